@@ -69,19 +69,33 @@ def start_with(cluster, programs, node, *flags):
     return process
 
 
+def health_at_3(cluster, node):
+    return next(each["health"] for each in cluster.json("nodes", node=3)["nodes"] if each["address"] == cluster.address(node))
+
+
+def times_waited(cluster, node):
+    with open(os.path.join(cluster.data, f"node-{node}.log"), errors="replace") as log:
+        return log.read().count("--accept-old-data")
+
+
 def restore_majority(cluster, programs):
     """The third node has the newest data and keeps running, but is no majority."""
     backups = {node: copy_of(cluster, node, f"backup-{node}") for node in (1, 2)}
-    # What only the last of these wrote may not have been durable on nodes 1 and 2, and then their disks lack nothing.
-    for _ in range(20):
-        cluster.run("store", "-", "/newest", node=1, stdin=b"known to node 3")
+    # Followers do not see each other's log positions, so node 3 may only know those of one node. It knows all restarts.
+    for node in backups:
+        cluster.run("dev", "kill", str(node), "--data", cluster.data)
+        until(f"node 3 does not notice that node {node} is dead", lambda: health_at_3(cluster, node) == "dead")
+        cluster.run("store", "-", "/newest", node=3, stdin=b"known to node 3")
+        cluster.run("dev", "start", str(node), "--data", cluster.data)
+        until(f"node 3 does not notice that node {node} is back", lambda: health_at_3(cluster, node) == "alive")
+        cluster.wait_healthy()
     for node, backup in backups.items():
         cluster.run("dev", "kill", str(node), "--data", cluster.data)
         replace_data(cluster, node, backup)
     for node in backups:
+        before = times_waited(cluster, node)
         cluster.run("dev", "start", str(node), "--data", cluster.data)
-    for node in backups:
-        until(f"node {node} does not say why it waits", lambda: "--accept-old-data" in cluster.end_of_log(f"node-{node}.log", 100))
+        until(f"node {node} does not say why it waits", lambda: times_waited(cluster, node) > before)
     direct = []
     for node in backups:
         cluster.run("dev", "kill", str(node), "--data", cluster.data)
