@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/decrease.h"
 #include "dht/partition/limits.h"
 
 namespace vnetfs::dht {
@@ -30,6 +31,7 @@ Task<Status> Backoff::wait(std::uint32_t hint_ms, Instant deadline) {
 
 Operations::Ticket::Ticket(PartitionNumber partition, std::shared_ptr<Session> session)
     : partition_(partition), session_(std::move(session)) {
+  CHECK_MSG(session_->id != 0, "an operation outside a session could be executed twice");
   id_.session = session_->id;
   id_.sequence = session_->next++;
   session_->outstanding.insert(id_.sequence);
@@ -44,7 +46,8 @@ Operations::Ticket& Operations::Ticket::operator=(Ticket&& other) noexcept {
 
 void Operations::Ticket::release() {
   if (!session_) return;
-  session_->outstanding.erase(id_.sequence);
+  const std::size_t erased = session_->outstanding.erase(id_.sequence);
+  CHECK(erased == 1);
   session_->changed.notify_all();
   session_.reset();
 }
@@ -262,7 +265,7 @@ Task<void> Operations::close(PartitionNumber partition, std::shared_ptr<Session>
   command.operation.session = session->id;
   Attempts attempts;
   (void)(co_await run(partition, command, attempts, deadline)).ok();
-  if (--closing.left == 0) closing.done.wake();
+  if (decrease(closing.left) == 0) closing.done.wake();
 }
 
 Task<void> Operations::stop(Duration patience) {

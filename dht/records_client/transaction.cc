@@ -1,5 +1,7 @@
 #include "dht/records_client/transaction.h"
 
+#include <algorithm>
+
 namespace vnetfs::dht {
 
 namespace {
@@ -21,6 +23,8 @@ Task<void> abort_undecided(Operations& operations, TransactionId id, std::vector
 }  // namespace
 
 Task<Result<Commit>> Transaction::run(Instant deadline) {
+  CHECK_MSG(parts_.size() >= 2 && std::ranges::is_sorted(parts_, {}, &BatchPart::partition),
+            "transactions that prepare partitions in different orders could block each other");
   Backoff backoff = operations_.backoff();
   while (true) {
     Commit commit;
@@ -124,6 +128,7 @@ Transaction::Prepared Transaction::refused(std::size_t part, Outcome outcome) co
 }
 
 Task<Result<Transaction::Step>> Transaction::decide(Instant deadline) {
+  CHECK_MSG(id_.operation.session != 0, "only a prepared transaction is decided");
   Command command;
   command.kind = CommandKind::decide;
   command.transaction = id_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/decrease.h"
 #include "base/limits.h"
 
 namespace vnetfs::node {
@@ -72,7 +73,7 @@ Task<Result<Piece>> WriteBehind::read(MutableBytes room) {
     std::copy_n(first.data() + at_, part, room.data() + piece.bytes);
     piece.bytes += part;
     at_ += part;
-    bytes_ -= part;
+    decrease(bytes_, part);
     if (at_ < first.size()) break;
     queue_.pop_front();
     at_ = 0;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/decrease.h"
 #include "base/event.h"
 
 namespace vnetfs::node {
@@ -87,7 +88,7 @@ Task<Status> Session::connect(Duration timeout) {
 
 Task<void> Session::ask_for_members(Search& search, net::Target node, Duration timeout) {
   auto reply = co_await peers_.call<net::ListMembers>(node, net::ListMembersRequest(), net::CallOptions(timeout));
-  --search.running;
+  decrease(search.running);
   search.changed.notify_all();
   if (search.members || reply.is(Code::cancelled)) co_return;
   if (reply.ok()) {

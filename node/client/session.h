@@ -5,6 +5,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/decrease.h"
 #include "base/task_group.h"
 #include "net/memory_credentials.h"
 #include "net/messages/admin.h"
@@ -49,7 +50,7 @@ class Session final : public NodeSelector, public ClusterView {
   // The gateway or, when many requests are in flight, other nodes in turn, so that a busy client does not load a single
   // node.
   net::Target next() override;
-  void ended(const net::Target&) override { --under_way_; }
+  void ended(const net::Target&) override { decrease(under_way_); }
   void failed(const net::Target& target, const Error& error) override;
   const dht::Ring& ring() override { return ring_; }
   net::Target target(const NodeId& node) override;

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/decrease.h"
 #include "base/id.h"
 #include "dht/groups/host.h"
 
@@ -21,7 +22,7 @@ class Partners {
     for (const NodeId& node : members) news |= shared_[node]++ == 0;
     for (const NodeId& node : known) {
       auto shared = shared_.find(node);
-      if (--shared->second > 0) continue;
+      if (decrease(shared->second) > 0) continue;
       shared_.erase(shared);
       news = true;
     }

@@ -1,5 +1,7 @@
 #include "node/mount/closed_files.h"
 
+#include "base/decrease.h"
+
 namespace vnetfs::node {
 
 namespace {
@@ -36,7 +38,7 @@ std::optional<LookedUp> ClosedFiles::take(const MountedInode& inode, std::uint64
 }
 
 void ClosedFiles::remove(Place place) {
-  bytes_ -= place->bytes;
+  decrease(bytes_, place->bytes);
   files_.erase(place->id);
   order_.erase(place);
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/decrease.h"
 #include "node/mount/open_file.h"
 #include "node/protocol/kept_directories.h"
 
@@ -189,7 +190,7 @@ Task<Result<net::KeepDirectoryResponse>> DirectoryCache::ask(std::string path, s
 
 void DirectoryCache::keep(DirectoryPtr directory) {
   Kept& kept = kept_[directory->id];
-  if (kept.directory) bytes_ -= kept.directory->bytes;
+  if (kept.directory) decrease(bytes_, kept.directory->bytes);
   bytes_ += directory->bytes;
   kept.used = env_.now();
   kept.directory = std::move(directory);
@@ -206,7 +207,7 @@ void DirectoryCache::make_room() {
   for (const auto& [used, id] : unused) {
     auto kept = kept_.find(id);
     if (bytes_ <= kKeptBytesMax && now < kept->second.directory->read + kDirectoryKept) continue;
-    bytes_ -= kept->second.directory->bytes;
+    decrease(bytes_, kept->second.directory->bytes);
     kept_.erase(kept);
   }
 }
@@ -278,7 +279,7 @@ Task<void> DirectoryCache::forget(std::vector<Id> directories) {
     if (found == kept_.end()) continue;
     const DirectoryPtr gone = std::move(found->second.directory);
     kept_.erase(found);
-    bytes_ -= gone->bytes;
+    decrease(bytes_, gone->bytes);
     MountedInode* directory = table_.find(id);
     add(directory);
     for (const KeptDirectory::Entry& entry : gone->entries)

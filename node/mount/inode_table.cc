@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/decrease.h"
 #include "node/mount/open_file.h"
 
 namespace vnetfs::node {
@@ -50,7 +51,7 @@ void InodeTable::add(MountedInode& directory, std::string_view name, MountedInod
   pin(directory);
   const Key key{&directory, fresh->name};
   names_.emplace(key, std::move(fresh));
-  --inode.pins;
+  decrease(inode.pins);
 }
 
 void InodeTable::unlink(MountedName& name) {
@@ -75,8 +76,7 @@ void InodeTable::forget(MountedInode& inode, std::uint64_t count) {
 }
 
 void InodeTable::unpin(MountedInode& inode) {
-  CHECK(inode.pins > 0);
-  --inode.pins;
+  decrease(inode.pins);
   drop_if_unused(inode);
 }
 

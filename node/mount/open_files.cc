@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/deadline.h"
+#include "base/decrease.h"
 #include "node/transfer/file_reader.h"
 
 namespace vnetfs::node {
@@ -46,8 +47,8 @@ OpenFiles::Use::Use(OpenFiles& files, MountedInode& inode, By by) : files_(files
 
 OpenFiles::Use::~Use() {
   OpenFile& file = *inode_.file;
-  --file.uses;
-  if (by_ == By::descriptor && --file.descriptors == 0) files_.open_.erase(file.place);
+  decrease(file.uses);
+  if (by_ == By::descriptor && decrease(file.descriptors) == 0) files_.open_.erase(file.place);
   files_.drop_if_unused(inode_);
 }
 
@@ -125,7 +126,7 @@ Task<void> OpenFiles::drop_pages(MountedInode& inode) {
   Use use(*this, inode);
   ++use->dropping;
   co_await kernel_.drop_pages(inode);
-  --use->dropping;
+  decrease(use->dropping);
 }
 
 Task<Status> OpenFiles::refresh(MountedInode& inode, DropPages drop) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "base/decrease.h"
 #include "base/limits.h"
 
 namespace vnetfs::node {
@@ -39,8 +40,7 @@ void WriteBuffer::clear(std::uint64_t offset, std::uint64_t length) {
   if (at != pieces_.begin() && end_of(*std::prev(at)) > offset) at = split(std::prev(at), offset);
   while (at != pieces_.end() && at->first < end) {
     if (end_of(*at) > end) split(at, end);
-    CHECK(bytes_ >= at->second.bytes.size());
-    bytes_ -= at->second.bytes.size();
+    decrease(bytes_, at->second.bytes.size());
     at = pieces_.erase(at);
   }
 }

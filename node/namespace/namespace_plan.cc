@@ -104,6 +104,7 @@ void NamespacePlan::steps(const EntryLocation& location, const std::vector<Chang
 bool NamespacePlan::step_known(std::size_t failed) const { return std::ranges::find(steps_, failed) != steps_.end(); }
 
 void NamespacePlan::remove_directory(const Id& directory, const std::vector<PartState>& parts) {
+  CHECK_MSG(!parts.empty(), "a directory would be removed without a proof that it is empty");
   dht::Key header = key_of(directory, RecordKind::header);
   require_exists(header);
   erase(std::move(header));

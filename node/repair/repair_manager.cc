@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/decrease.h"
+
 namespace vnetfs::node {
 
 namespace {
@@ -50,9 +52,8 @@ Task<void> RepairManager::stop() { return tasks_.stop(); }
 
 void RepairManager::no_longer_left(const RepairTask& need) {
   Counters& count = counters(need.urgency);
-  CHECK(count.left > 0 && count.bytes_left >= need.size);
-  --count.left;
-  count.bytes_left -= need.size;
+  decrease(count.left);
+  decrease(count.bytes_left, need.size);
 }
 
 void RepairManager::forget(dht::PartitionNumber partition) {
@@ -200,8 +201,7 @@ Task<void> RepairManager::work() {
       const Duration pause = outcome.is(Code::busy) ? kAfterBusy : kAfterFailure;
       slept = co_await sleep_for(env_, pause);
     }
-    CHECK(count.running > 0);
-    --count.running;
+    decrease(count.running);
     busy_.erase(at);
     if (!slept.ok()) co_return;
     if (outcome.ok()) {
@@ -299,6 +299,7 @@ std::optional<NodeId> RepairManager::substitute(const ChunkId& chunk, const Repl
 Task<Result<std::uint64_t>> RepairManager::make_copy(NodeId target, ChunkId chunk, std::uint32_t size,
                                                      ReplicationAssessment need, Seen& seen) {
   CHECK_MSG(!need.good.empty(), "a copy needs a source");
+  CHECK_MSG(std::ranges::find(need.good, target) == need.good.end(), "the target has a copy already");
   const std::vector<NodeId> owners = placement_.owners(chunk, need.wanted);
   std::vector<NodeId> sources = std::move(need.good);
   std::rotate(sources.begin(), sources.begin() + static_cast<std::ptrdiff_t>(turn_++ % sources.size()), sources.end());
@@ -325,6 +326,7 @@ Task<Result<std::uint64_t>> RepairManager::make_copy(NodeId target, ChunkId chun
 // Drops surplus copies after all remaining ones have been verified or created recently.
 Task<Status> RepairManager::drop_surplus(ChunkId chunk, ChunkRecords::Versioned known, ReplicationAssessment need,
                                          Seen seen) {
+  CHECK_MSG(!need.under(), "copies would be dropped while some are missing");
   std::size_t proven = 0;
   for (const Holder& holder : known.record->holders) {
     bool stays = std::ranges::find(need.good, holder.node) != need.good.end() &&

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "base/decrease.h"
+
 namespace vnetfs::node {
 
 namespace {
@@ -55,7 +57,7 @@ void Patches::write(std::uint64_t offset, ByteView bytes) {
       return;
     }
     if (from < old.size()) {
-      size_ -= old.size() - from;
+      decrease(size_, old.size() - from);
       old.resize(from);
       if (old.empty()) patches_.erase(before);
     }
@@ -64,7 +66,7 @@ void Patches::write(std::uint64_t offset, ByteView bytes) {
   ByteVector rest;
   for (auto next = patches_.lower_bound(offset); next != patches_.end() && next->first < end;) {
     const ByteVector& old = next->second;
-    size_ -= old.size();
+    decrease(size_, old.size());
     if (next->first + old.size() > end) rest.assign(old.begin() + place(end - next->first), old.end());
     next = patches_.erase(next);
   }

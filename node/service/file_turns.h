@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "base/decrease.h"
 #include "base/id.h"
 #include "base/semaphore.h"
 
@@ -28,7 +29,7 @@ class FileTurns {
       ++file_->second.users;
     }
     ~User() {
-      if (--file_->second.users == 0) turns_.files_.erase(file_);
+      if (decrease(file_->second.users) == 0) turns_.files_.erase(file_);
     }
     User(const User&) = delete;
     User& operator=(const User&) = delete;

@@ -8,7 +8,7 @@
 #include <optional>
 #include <utility>
 
-#include "base/check.h"
+#include "base/decrease.h"
 #include "base/time.h"
 
 namespace vnetfs::node {
@@ -48,8 +48,7 @@ class CopyRateController {
   // Counts the background copies in progress.
   void begin() { ++copies_; }
   void end(Instant now) {
-    CHECK(copies_ > 0);
-    --copies_;
+    decrease(copies_);
     ended_ = now;
   }
   // The limit in bytes per second; nothing when no client is active.

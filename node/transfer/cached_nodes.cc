@@ -1,5 +1,7 @@
 #include "node/transfer/cached_nodes.h"
 
+#include "base/decrease.h"
+
 namespace vnetfs::node {
 
 void CachedNodes::keep(const ChunkId& node, ByteVector bytes) {
@@ -10,7 +12,7 @@ void CachedNodes::keep(const ChunkId& node, ByteVector bytes) {
   kept.bytes = std::move(bytes);
   by_id_[node] = kept_.begin();
   while (bytes_ > bytes_max_) {
-    bytes_ -= kept_.back().bytes.size();
+    decrease(bytes_, kept_.back().bytes.size());
     by_id_.erase(kept_.back().node);
     kept_.pop_back();
   }

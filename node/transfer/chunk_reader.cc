@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/decrease.h"
 #include "base/event.h"
 #include "base/pool.h"
 #include "base/task_group.h"
@@ -85,7 +86,7 @@ Task<void> ChunkReader::ask(Race& race, NodeId node, bool hedge) {
     }
     note(node, std::max<Duration>(env_.now() - begun, options_.hedge_max));
   }
-  --race.running;
+  decrease(race.running);
   race.changed.notify_all();
 }
 

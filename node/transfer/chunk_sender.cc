@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/decrease.h"
 #include "base/event.h"
 #include "base/join_or_cancel.h"
 
@@ -55,8 +56,8 @@ Task<Result<Receipt>> ChunkSender::send_one(NodeId node, ChunkId chunk, std::uin
 Task<void> ChunkSender::send_to(Race& race, NodeId node) {
   const unsigned wave = race.wave;
   auto receipt = co_await send_one(node, race.pending->chunk, race.pending->form, race.pending->stored);
-  --race.running;
-  if (wave < race.wave) --race.late;
+  decrease(race.running);
+  if (wave < race.wave) decrease(race.late);
   bool sound = receipt.ok() && receipt->node == node && receipt->chunk == race.pending->chunk;
   if (sound) race.pending->staged.push_back(std::move(*receipt));
   if (!receipt.ok()) race.last = receipt.error();
@@ -117,6 +118,7 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
       race.late = race.running;
       timer = env_.clock().call_at(env_.now() + options_.slow_after, UniqueFunction<void()>(expire));
     }
+    CHECK(race.late <= race.running);
     std::size_t on_time = race.running - race.late;
     if (on_time < missing) launch(missing - on_time);
     if (next != before) ++stats_.substituted;

@@ -4,6 +4,7 @@
 #include <deque>
 #include <memory>
 
+#include "base/decrease.h"
 #include "base/pending_result.h"
 #include "base/task_group.h"
 #include "node/protocol/kill_points.h"
@@ -96,7 +97,7 @@ Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions option
     } else if (front.placed.extent.is_hole()) {
       status = co_await sink.hole(at, front.count);
     } else {
-      in_flight -= front.count;
+      decrease(in_flight, front.count);
       status = co_await sink.write(at, std::move(*bytes));
     }
     if (status.ok()) slots.pop_front();

@@ -109,6 +109,7 @@ Task<Status> UploadRun::close_batch() {
 
 Task<void> UploadRun::record_batch(std::unique_ptr<Batch> batch) {
   co_await join_or_cancel(batch->staging);
+  const std::size_t copies_min = send_options(upload_, options_.send).copies_min;
   Status settled = status_;
   if (settled.ok()) settled = co_await sender_.make_durable(batch->pending_chunks);
   kill_point(env_, kill_points::kClientSettled);
@@ -116,7 +117,7 @@ Task<void> UploadRun::record_batch(std::unique_ptr<Batch> batch) {
     std::vector<StoredCopies> copies;
     for (std::size_t i = at; i < std::min(at + kCopiesPerRequest, batch->pending_chunks.size()); ++i) {
       PendingChunk& pending = *batch->pending_chunks[i];
-      CHECK_MSG(!pending.durable.empty(), "only chunks with durable copies are recorded");
+      CHECK_MSG(pending.durable.size() >= copies_min, "only chunks with enough durable copies are recorded");
       StoredCopies stored;
       stored.chunk = pending.chunk;
       stored.stored_size = pending.durable.front().length;
