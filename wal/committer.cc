@@ -271,8 +271,8 @@ void Committer::fail_waiting(const Error& error) {
 
 void Committer::spares_changed() {
   const auto& failure = segments_.spare_failure();
-  bool hopeless = failure && blocked_on_spare_ && !segments_.has_spare();
-  if (hopeless) {
+  bool cannot_continue = failure && blocked_on_spare_ && !segments_.has_spare();
+  if (cannot_continue) {
     blocked_on_spare_ = false;
     fail_waiting(*failure);
   }

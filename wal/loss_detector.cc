@@ -8,16 +8,16 @@ namespace vnetfs::wal {
 
 namespace {
 // Larger than any number of records that an owner appends while the damaged segment is in use.
-constexpr std::uint64_t kDoubtGap = std::uint64_t(1) << 40;
+constexpr std::uint64_t kUncertainGap = std::uint64_t(1) << 40;
 }  // namespace
 
 void LossDetector::missing(OwnerId owner, bool certain, Lsn after, Lsn before, std::uint64_t count) {
   OwnerLoss loss;
   loss.owner = owner;
-  loss.certain = certain && count < kDoubtGap;
+  loss.certain = certain && count < kUncertainGap;
   loss.after = after;
   loss.before = before;
-  loss.missing = count < kDoubtGap ? count : 0;
+  loss.missing = count < kUncertainGap ? count : 0;
   losses_.push_back(loss);
 }
 
@@ -120,7 +120,7 @@ LossDetector::Findings LossDetector::finish() {
     for (auto& [owner, state] : owners_) {
       if (state.sequence == 0 || state.confirmed > last.from) continue;
       missing(owner, false, state.confirmed, last.to, 0);
-      state.sequence += kDoubtGap;
+      state.sequence += kUncertainGap;
     }
   }
   for (auto at = owners_.begin(); at != owners_.end();) {

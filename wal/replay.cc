@@ -76,8 +76,9 @@ Task<Status> Log::replay_segment(SegmentReplay& what, ReplayHandler& to) {
         read_group(found.header, found.bytes, body);
       }
       bool follows = what.sequence == 0 || found.header.sequence == what.sequence + 1;
-      bool excused = known || (found.from == 0 && known_damage(what.segment - 1, what.group_end, kSegmentBytesMax));
-      if ((!body.intact && !known) || (!follows && !excused)) co_return damaged_since_start(what, found.from);
+      bool gap_explained =
+          known || (found.from == 0 && known_damage(what.segment - 1, what.group_end, kSegmentBytesMax));
+      if ((!body.intact && !known) || (!follows && !gap_explained)) co_return damaged_since_start(what, found.from);
       what.group_end = found.to;
       what.sequence = found.header.sequence;
     } else {

@@ -16,7 +16,7 @@ constexpr std::size_t kLateBytes = 48 * kKiB;
 constexpr std::size_t kLateMemberBytes = 96;
 constexpr Duration kJoinAttempt = seconds(5);
 constexpr Duration kJoinPause = milliseconds(500);
-constexpr Duration kLookAtAddress = seconds(2);
+constexpr Duration kAddressProbeTimeout = seconds(2);
 constexpr Duration kDecideWithin = seconds(4);
 static_assert(kDecideWithin < kJoinAttempt);
 
@@ -25,7 +25,7 @@ bool passes(const Error& error) { return code_info(error.code()).retry_may_help;
 
 // Checks over TLS whether the node with this id is at the address.
 Task<Status> look_at(Env& env, const net::Identity& self, Address address, NodeId who) {
-  Instant deadline = env.now() + kLookAtAddress;
+  Instant deadline = env.now() + kAddressProbeTimeout;
   auto connecting = with_deadline<std::unique_ptr<Connection>>(env, deadline, env.network().connect(address));
   CO_ASSIGN_OR_RETURN(std::unique_ptr<Connection> connection, co_await std::move(connecting));
   net::TlsContext context(self);

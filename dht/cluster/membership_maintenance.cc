@@ -8,16 +8,16 @@
 namespace vnetfs::dht {
 
 namespace {
-constexpr Duration kLook = seconds(1);
+constexpr Duration kMembershipTick = seconds(1);
 constexpr Duration kRemember = seconds(30);
-constexpr Duration kTalkWithin = seconds(8);
+constexpr Duration kMemberCallTimeout = seconds(8);
 // Longer absences are treated as if they had lasted this long.
 constexpr Duration kAbsentMax = std::chrono::hours(24 * 365);
 constexpr std::size_t kOutsidersRemembered = 1024;
 // Dead members in one response.
-constexpr std::size_t kAbsentTold = 1024;
+constexpr std::size_t kAbsentPerResponse = 1024;
 // Between two searches for the current address of a dead member.
-constexpr Duration kLookForPause = seconds(15);
+constexpr Duration kAddressSearchPause = seconds(15);
 // Between two requests since when members have been dead; more often if members are lost sooner.
 constexpr Duration kAskPause = seconds(30);
 constexpr int kAskShare = 8;
@@ -25,7 +25,7 @@ constexpr Duration kFillRoutes = seconds(30);
 // Every member is visited, so this is rare while the directory does not change. A call may have failed, though.
 constexpr Duration kFillAnyway = std::chrono::minutes(3);
 // A member's absence ends when it has been back for this fraction of the time after which it is lost.
-constexpr int kStaysShare = 4;
+constexpr int kStableReturnShare = 4;
 // Size of the evicted members in one response, and of one of them without its strings.
 constexpr std::size_t kEvictedBytes = 64 * kKiB;
 constexpr std::size_t kEvictedMemberBytes = 96;
@@ -39,7 +39,7 @@ Task<void> Membership::maintain() {
     if (!confirmed.ok()) co_return env_.fail_stop(confirmed.error().to_string());
     take_part();
   }
-  Instant remember_at = env_.now() + kRemember, look_at = env_.now() + kLookForPause;
+  Instant remember_at = env_.now() + kRemember, search_at = env_.now() + kAddressSearchPause;
   Instant fill_at = env_.now() + kFillRoutes, fill_anyway_at = env_.now() + kFillAnyway;
   std::uint64_t filled_at = 0;  // changes of the directory
   const Instant knows_at = env_.now() + options_.rereplicate_after;
@@ -47,7 +47,7 @@ Task<void> Membership::maintain() {
   Instant ask_at = env_.now() + ask_pause;
   while (true) {
     if (!contacted_member_) co_await contact_members();
-    Status slept = co_await sleep_for(env_, kLook);
+    Status slept = co_await sleep_for(env_, kMembershipTick);
     if (!slept.ok()) co_return;
     update_lost_members(env_.now());
     // The member asked first may itself have started recently.
@@ -68,8 +68,8 @@ Task<void> Membership::maintain() {
       filled_at = directory_.changes();
       fill_routes();
     }
-    if (env_.now() >= look_at && !locating_ && directory_.alive() < directory_.member_count()) {
-      look_at = env_.now() + kLookForPause;
+    if (env_.now() >= search_at && !locating_ && directory_.alive() < directory_.member_count()) {
+      search_at = env_.now() + kAddressSearchPause;
       locating_ = true;
       tasks_.spawn(locate_dead_member());
     }
@@ -95,7 +95,7 @@ Task<void> Membership::contact_members() {
   for (const Member& member : sample_alive(directory_, id(), 3, env_.random()))
     targets.emplace_back(member.id, member.address);
   for (net::Target& target : targets) {
-    Status compared = co_await failure_detector_.compare_with(target, kTalkWithin);
+    Status compared = co_await failure_detector_.compare_with(target, kMemberCallTimeout);
     if (compared.is(Code::cancelled)) co_return;
     if (compared.is(Code::stale)) catch_up_with(target);
     if (!compared.ok()) continue;
@@ -110,7 +110,7 @@ Task<void> Membership::contact_members() {
 // elsewhere, so that all nodes agree on the placement of data.
 Task<void> Membership::request_absences(net::Target whom) {
   auto reply = co_await peers_.call<net::ListAbsentMembers>(std::move(whom), net::ListAbsentMembersRequest(),
-                                                            net::CallOptions(kTalkWithin));
+                                                            net::CallOptions(kMemberCallTimeout));
   if (!reply.ok()) co_return;
   const Instant now = env_.now();
   for (const net::AbsentMember& member : reply->response.members) {
@@ -128,7 +128,7 @@ net::ListAbsentMembersResponse Membership::list_absent() const {
   net::ListAbsentMembersResponse response;
   for (const auto& [id, absence] : absent_) {
     if (absence.back_since) continue;
-    if (response.members.size() == kAbsentTold) break;
+    if (response.members.size() == kAbsentPerResponse) break;
     net::AbsentMember& member = response.members.emplace_back();
     member.id = id;
     member.for_ms = static_cast<std::uint64_t>((env_.now() - absence.since) / milliseconds(1));
@@ -153,7 +153,7 @@ Task<void> Membership::locate_dead_member() {
     bool there = found.ok() && !found->nearest.empty() && found->nearest.front().id == lost->id;
     if (there && found->nearest.front().address != lost->address) {
       net::Target target(lost->id, found->nearest.front().address);
-      (void)co_await failure_detector_.compare_with(std::move(target), kTalkWithin);
+      (void)co_await failure_detector_.compare_with(std::move(target), kMemberCallTimeout);
     }
   }
   locating_ = false;
@@ -198,7 +198,7 @@ void Membership::fill_routes() {
 // A member that is alive only for moments now and then counts as dead throughout.
 void Membership::update_lost_members(Instant now) {
   auto stays = [&](const auto& it) {
-    return it.second.back_since && now - *it.second.back_since >= options_.rereplicate_after / kStaysShare;
+    return it.second.back_since && now - *it.second.back_since >= options_.rereplicate_after / kStableReturnShare;
   };
   std::erase_if(absent_, stays);
   for (const auto& [member, absence] : absent_)
@@ -261,7 +261,7 @@ Task<void> Membership::catch_up(net::Target from) {
     env_.log().info("members", "cannot fetch the latest cluster secret", Field("with", address),
                     Field("error", status.error()));
     // The next member asked may know more. Pause before that.
-    (void)co_await sleep_for(env_, kLook);
+    (void)co_await sleep_for(env_, kMembershipTick);
   }
   catching_up_ = false;
 }
@@ -273,7 +273,7 @@ Task<Status> Membership::fetch_secret(net::Target from) {
   presented.credential_kind = net::CredentialKind::identity;
   presented.cluster = state_.cluster;
   net::SecureHandshaker handshaker(env_.random(), local_end(), credentials_, std::move(presented));
-  Instant deadline = env_.now() + kTalkWithin;
+  Instant deadline = env_.now() + kMemberCallTimeout;
   net::CatchUpRequest request;
   std::optional<net::CatchUpResponse> first;
   do {

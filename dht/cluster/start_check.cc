@@ -102,13 +102,13 @@ std::vector<NodeId> StartCheck::some_members() const {
 }
 
 void StartCheck::add_targets(const NodeId& node, std::vector<net::Target>& targets) const {
-  std::vector<Address> places = node_.addresses_of(node);
-  if (auto met = met_.find(node); met != met_.end()) places.push_back(met->second);
-  if (auto starter = starters_.find(node); starter != starters_.end()) places.push_back(starter->second.address);
-  for (std::size_t i = 0; i < places.size(); ++i)
-    if (!places[i].host.empty() &&
-        std::count(places.begin(), places.begin() + static_cast<std::ptrdiff_t>(i), places[i]) == 0)
-      targets.emplace_back(node, places[i]);
+  std::vector<Address> addresses = node_.addresses_of(node);
+  if (auto met = met_.find(node); met != met_.end()) addresses.push_back(met->second);
+  if (auto starter = starters_.find(node); starter != starters_.end()) addresses.push_back(starter->second.address);
+  for (std::size_t i = 0; i < addresses.size(); ++i)
+    if (!addresses[i].host.empty() &&
+        std::count(addresses.begin(), addresses.begin() + static_cast<std::ptrdiff_t>(i), addresses[i]) == 0)
+      targets.emplace_back(node, addresses[i]);
 }
 
 // Returns how many of the targets may take the full time. After the first round, other members are asked as well: they
@@ -385,18 +385,19 @@ Task<Result<net::Reply<net::AskStart>>> StartCheck::serve_ask_start(net::Request
   const Starter before = std::exchange(starters_[node], asker);
   Address known;
   if (auto member = directory_.find(node)) known = member->address;
-  std::vector<Address> places = {known};
-  if (before.address != known && before.process != request.process) places.push_back(before.address);
-  for (const Address& place : places) {
-    if (place.host.empty()) continue;
-    auto there = co_await name_process(net::Target(node, place));
+  std::vector<Address> addresses = {known};
+  if (before.address != known && before.process != request.process) addresses.push_back(before.address);
+  for (const Address& candidate : addresses) {
+    if (candidate.host.empty()) continue;
+    auto there = co_await name_process(net::Target(node, candidate));
     // A member that was heard just now may only be slow.
     const bool slow = there.is(Code::timed_out) && env_.now() < node_.heard(node) + kSlowFor;
-    if (slow) response.rival = place;
+    if (slow) response.rival = candidate;
     if (!there.ok() || there->process == request.process) continue;
     auto rank = [&known](const Address& at, std::uint64_t process) { return std::make_pair(at == known, process); };
-    response.rival = place;
-    response.rival_stays = there->takes_part || rank(place, there->process) > rank(request.address, request.process);
+    response.rival = candidate;
+    response.rival_stays =
+        there->takes_part || rank(candidate, there->process) > rank(request.address, request.process);
     break;
   }
   co_return net::Reply<net::AskStart>(std::move(response));

@@ -22,7 +22,7 @@ GroupManager::GroupManager(Env& env, Host& host, const PlacementView& placement,
       host_(host),
       placement_(placement),
       options_(options),
-      pace_(env, options.changes_per_second, static_cast<double>(options.changes_at_once)),
+      change_rate_(env, options.changes_per_second, static_cast<double>(options.changes_at_once)),
       changes_(env.metrics().counter("vortex_raft_membership_changes_total",
                                      "Completed membership changes of groups that this node leads")),
       failures_(env.metrics().counter("vortex_raft_membership_changes_failed_total",
@@ -90,7 +90,7 @@ Step GroupManager::next(const GroupView& view) const {
 
 bool GroupManager::try_begin(GroupId group, Step step) {
   if (paused_ || step.kind == Step::Kind::nothing || busy_.contains(group)) return true;
-  if (busy_.size() >= options_.changes_at_once || !pace_.try_take(1)) {
+  if (busy_.size() >= options_.changes_at_once || !change_rate_.try_take(1)) {
     waiting_.push_back(group);
     return false;
   }
@@ -170,7 +170,7 @@ void GroupManager::balance() {
       best = voter.node;
       least = count;
     }
-    if (!best || busy_.contains(view.group) || !pace_.try_take(1)) continue;
+    if (!best || busy_.contains(view.group) || !change_rate_.try_take(1)) continue;
     ++given[*best];
     --here;
     transfers_.add();

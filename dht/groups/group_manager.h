@@ -64,7 +64,7 @@ class GroupManager {
   Host& host_;
   const PlacementView& placement_;
   const GroupManagerOptions options_;
-  TokenBucket pace_;
+  TokenBucket change_rate_;
   std::set<GroupId> busy_;
   std::vector<GroupId> waiting_;            // groups to try again; the next one is at the end
   std::map<GroupId, Instant> alone_since_;  // replicas without a leader: since when, or when they last asked

@@ -24,9 +24,9 @@ namespace vnetfs::dht::groups {
 namespace {
 // Space in a batch besides one command: headers and a hard state.
 constexpr std::size_t kBatchSpare = 4 * kKiB;
-constexpr Duration kHousePeriod = milliseconds(500);
+constexpr Duration kHousekeepingPeriod = milliseconds(500);
 // While writes wait for space in the log.
-constexpr Duration kReliefPeriod = milliseconds(50);
+constexpr Duration kCongestedPeriod = milliseconds(50);
 // Interval for saving the log positions of other nodes. A restored disk is usually much older.
 constexpr Duration kMarksPeriod = seconds(5);
 }  // namespace
@@ -170,7 +170,7 @@ Task<void> Host::Impl::run() {
 
 Task<void> Host::Impl::run_housekeeping() {
   while (true) {
-    const Duration period = log->congested() ? kReliefPeriod : kHousePeriod;
+    const Duration period = log->congested() ? kCongestedPeriod : kHousekeepingPeriod;
     Status slept = co_await sleep_for(env, period);
     if (!slept.ok()) break;
     snapshot_sender.check(env.now());

@@ -44,8 +44,8 @@ std::optional<Step> drop_learners(const GroupFacts& facts) {
 }
 
 std::size_t votes_wanted(const GroupFacts& facts) {
-  std::size_t places = facts.wanted.size();
-  return places % 2 == 1 ? places : std::max<std::size_t>(places, 2) - 1;
+  std::size_t wanted_count = facts.wanted.size();
+  return wanted_count % 2 == 1 ? wanted_count : std::max<std::size_t>(wanted_count, 2) - 1;
 }
 
 // Learners that may become voters now, nearest first.

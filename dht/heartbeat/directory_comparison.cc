@@ -70,10 +70,10 @@ Task<Status> DirectoryComparison::run(net::Target peer, Duration timeout) {
     if (!reply.ok()) co_return std::move(reply).error();
     isolation_.contacted(env_.now());
     net::CompareMembersResponse& answer = reply->response;
-    bool senseless = answer.buckets.size() != MemberDirectory::kBuckets || answer.next > MemberDirectory::kBuckets ||
-                     (first < MemberDirectory::kBuckets && answer.next <= first);
-    senseless = senseless || answer.id == self_;
-    if (senseless) co_return Error(Code::bad_message, "invalid response to a directory comparison");
+    bool invalid = answer.buckets.size() != MemberDirectory::kBuckets || answer.next > MemberDirectory::kBuckets ||
+                   (first < MemberDirectory::kBuckets && answer.next <= first);
+    invalid = invalid || answer.id == self_;
+    if (invalid) co_return Error(Code::bad_message, "invalid response to a directory comparison");
     if (first < MemberDirectory::kBuckets) add_missing(answer, first, reports);
     observer_.correct_reports(answer.id, answer.members);
     for (const Member& member : answer.members) {

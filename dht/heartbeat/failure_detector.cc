@@ -14,14 +14,14 @@ namespace {
 constexpr std::size_t kMovedOnMax = 1000;
 constexpr Duration kConnectWithin = seconds(5);
 constexpr Duration kForgetLink = seconds(60);
-constexpr Duration kForgetLedger = std::chrono::minutes(10);
+constexpr Duration kForgetLiveness = std::chrono::minutes(10);
 // If the timer fires later than this share of an interval, the process was delayed.
 constexpr int kLateShare = 2;
 // Urgent changes are sent after this share of an interval at the earliest.
-constexpr int kHurryShare = 4;
+constexpr int kUrgentShare = 4;
 // Random members serve the spread of gossip, and the second neighbours on the ring are a reserve in case the first ones
 // die together. Without changes to send, neither needs frequent heartbeats.
-constexpr int kLoosePeriods = 3;
+constexpr int kRelaxedPeriods = 3;
 constexpr Duration kVerdictsSpread = seconds(5);
 // Connections that were made for heartbeats and are not needed any more are closed after this idle time.
 constexpr Duration kCloseIdleAfter = seconds(5);
@@ -132,7 +132,7 @@ FailureDetector::Link& FailureDetector::link_to(const NodeId& id) {
 Duration FailureDetector::usual_period(const Link& link) const {
   if (link.partner) return std::min(options_.interval, options_.lease / 3);
   bool closely = link.watched && (link.nearest || topology() == Topology::all_to_all);
-  return closely ? options_.interval : kLoosePeriods * options_.interval;
+  return closely ? options_.interval : kRelaxedPeriods * options_.interval;
 }
 
 Duration FailureDetector::period_of(const Link& link) const {
@@ -161,18 +161,18 @@ void FailureDetector::tick() {
   }
   if (refute_) refute();
   if (selection_.due(now)) choose_links(now);
-  bool hurry = std::exchange(hurry_, false);
+  bool urgent_gossip = std::exchange(urgent_gossip_, false);
   retry_dead(now);
   Instant next = next_retry_;
   if (selection_.outdated()) next = std::min(next, now + options_.interval / 4);
-  for (Link* link : active_) next = std::min(next, serve_link(*link, hurry, now));
+  for (Link* link : active_) next = std::min(next, serve_link(*link, urgent_gossip, now));
   arm(std::max(next, now + std::min(options_.interval, options_.lease / 3) / 12));
 }
 
 // Does what is due and returns when to call again.
-Instant FailureDetector::serve_link(Link& link, bool hurry, Instant now) {
+Instant FailureDetector::serve_link(Link& link, bool urgent_gossip, Instant now) {
   if (link.watched) check_member(link, now);
-  if (hurry && now >= link.last_beat + options_.interval / kHurryShare && link.gossip.behind(directory_))
+  if (urgent_gossip && now >= link.last_beat + options_.interval / kUrgentShare && link.gossip.behind(directory_))
     link.next_beat = now;
   if (due_at(link) <= now) beat(link, now);
   Instant next = due_at(link);
@@ -294,10 +294,10 @@ Result<net::HeartbeatResponse> FailureDetector::serve(net::RequestContext& conte
   if (piggyback_)
     for (const GroupTerm& it : piggyback_->newer_terms_for(id)) {
       if (response.newer_terms.size() >= kMovedOnMax) break;
-      net::GroupTerm& said = response.newer_terms.emplace_back();
-      said.group = it.group;
-      said.group_epoch = it.group_epoch;
-      said.term = it.term;
+      net::GroupTerm& reported = response.newer_terms.emplace_back();
+      reported.group = it.group;
+      reported.group_epoch = it.group_epoch;
+      reported.term = it.term;
     }
   Instant now = env_.now();
   Link& link = link_to(id);
@@ -336,13 +336,14 @@ net::GossipMessage FailureDetector::message_for(Link& link) {
   bool more = link.gossip.add_changes(directory_, options_.self, message, postpones_changes(link));
   // On other links the peer sends the next heartbeat.
   if (more && (link.watched || link.random)) {
-    link.next_beat = std::min(link.next_beat, env_.now() + options_.interval / kHurryShare);
+    link.next_beat = std::min(link.next_beat, env_.now() + options_.interval / kUrgentShare);
     arm(link.next_beat);
   }
   // The peer must learn what is reported about it, however old the report is.
-  if (link.said != Health::alive && link.said_of != directory_.health_version(link.id)) link.said = Health::alive;
+  if (link.reported != Health::alive && link.reported_version != directory_.health_version(link.id))
+    link.reported = Health::alive;
   Health known = directory_.unreachable(link.id) ? Health::alive : directory_.health(link.id);
-  Health worst = std::max(known, link.said);
+  Health worst = std::max(known, link.reported);
   if (worst != Health::alive)
     if (auto peer = directory_.find(link.id)) {
       peer->health = worst;
@@ -355,16 +356,16 @@ net::GossipMessage FailureDetector::message_for(Link& link) {
 }
 
 // Did this node just hear from the member, although the report says that it is not alive?
-bool FailureDetector::contradicted(const Member& said) {
-  if (said.health == Health::alive || directory_.health(said.id) != Health::alive) return false;
-  auto found = links_.find(said.id);
-  if (found == links_.end() || health_version_of(said) != directory_.health_version(said.id)) return false;
+bool FailureDetector::contradicted(const Member& reported) {
+  if (reported.health == Health::alive || directory_.health(reported.id) != Health::alive) return false;
+  auto found = links_.find(reported.id);
+  if (found == links_.end() || health_version_of(reported) != directory_.health_version(reported.id)) return false;
   Link& link = *found->second;
   bool hears = link.watched && link.monitor.state() == MemberMonitor::State::healthy &&
                env_.now() < link.monitor.heard_at() + period_of(link) * 3 / 2;
   if (!hears) return false;
-  link.said = std::max(link.said, said.health);
-  link.said_of = health_version_of(said);
+  link.reported = std::max(link.reported, reported.health);
+  link.reported_version = health_version_of(reported);
   return true;
 }
 
@@ -395,7 +396,7 @@ void FailureDetector::remove_idle(Instant now) {
   };
   std::erase_if(links_, idle);
   isolation_.forget_old(now);
-  liveness_.forget_silent(now - kForgetLedger, now);
+  liveness_.forget_silent(now - kForgetLiveness, now);
 }
 
 std::size_t FailureDetector::memory() const {

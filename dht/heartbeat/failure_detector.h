@@ -91,7 +91,7 @@ class FailureDetector final : private DirectoryComparison::Observer {
   Duration usual_period(const Link& link) const;
   Duration period_of(const Link& link) const;
   Instant due_at(const Link& link) const;
-  Instant serve_link(Link& link, bool hurry, Instant now);
+  Instant serve_link(Link& link, bool urgent_gossip, Instant now);
   void remove_idle(Instant now);
   Link& link_to(const NodeId& id);
   void beat(Link& link, Instant now);
@@ -104,7 +104,7 @@ class FailureDetector final : private DirectoryComparison::Observer {
   bool postpones_changes(const Link& link) const;
   void take_message(Link& link, net::GossipMessage& message);
   bool note_heard(Link& link, std::uint64_t boot_epoch, Instant now);
-  bool contradicted(const Member& said);
+  bool contradicted(const Member& reported);
 
   // failure_detector_verdicts.cc: suspicion and confirmation
   void check_member(Link& link, Instant now);
@@ -146,11 +146,11 @@ class FailureDetector final : private DirectoryComparison::Observer {
   PeerSelection selection_;
   Isolation isolation_;
   DirectoryComparison comparison_;
-  bool refute_ = false;     // this node is suspected or declared dead
-  bool hurry_ = false;      // changes are waiting that must not be delayed until the next heartbeat
-  Instant last_change_;     // of the directory
-  Instant last_verdict_;    // of any member's health or membership state
-  Duration round_trip_{0};  // smoothed, over all links
+  bool refute_ = false;         // this node is suspected or declared dead
+  bool urgent_gossip_ = false;  // changes are waiting that must not be delayed until the next heartbeat
+  Instant last_change_;         // of the directory
+  Instant last_verdict_;        // of any member's health or membership state
+  Duration round_trip_{0};      // smoothed, over all links
   std::uint64_t observer_ = 0;
   TimerId timer_ = kNoTimer;
   Instant timer_at_;

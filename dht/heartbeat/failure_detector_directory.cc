@@ -31,7 +31,7 @@ void FailureDetector::changed(const Member& now, const MemberChange& change) {
   // Deaths, refutations and membership decisions must spread quickly; a new member can wait for the next heartbeat.
   if (!change.health && !change.decision) return;
   last_verdict_ = env_.now();
-  hurry_ = true;
+  urgent_gossip_ = true;
   arm(env_.now() + options_.interval / 12);
 }
 

@@ -49,8 +49,8 @@ struct FailureDetector::Link {
   bool withheld = false;  // the suspicion was not gossiped, because this node was isolated
   // Others report this health for the peer's current incarnation, but this node hears from it: the peer is told, so
   // that it can refute the report.
-  Health said = Health::alive;
-  HealthVersion said_of;
+  Health reported = Health::alive;
+  HealthVersion reported_version;
   std::vector<std::unique_ptr<HeartbeatCall>> beats;  // at most kBeatsMax; completed ones are reused
 
   static constexpr std::size_t kBeatsMax = 4;

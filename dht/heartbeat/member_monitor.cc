@@ -58,7 +58,7 @@ void MemberMonitor::probe_returned(bool reached, Instant now, const MonitorTimes
 }
 
 MemberMonitor::Action MemberMonitor::tick(Instant now, const MonitorTimes& times) {
-  if (flaps_ > 0 && now - flapped_ > kFlapFades) {
+  if (flaps_ > 0 && now - flapped_ > kFlapExpiry) {
     --flaps_;
     flapped_ = now;
   }
@@ -71,8 +71,8 @@ MemberMonitor::Action MemberMonitor::tick(Instant now, const MonitorTimes& times
       return Action::probe;
     }
     case State::probing: {
-      bool all_said_no = helpers_ > 0 && answers_ == helpers_;
-      if (!all_said_no && now < entered_ + times.probe) return Action::none;
+      bool all_probes_failed = helpers_ > 0 && answers_ == helpers_;
+      if (!all_probes_failed && now < entered_ + times.probe) return Action::none;
       // A broken connection alone is not enough: the peer may be reconnecting.
       if (silence(now) < 2 * times.period) return Action::none;
       become(State::suspect, now);

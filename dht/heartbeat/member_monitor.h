@@ -63,7 +63,7 @@ class MemberMonitor {
   static constexpr int kFlapsMax = 3;
   static constexpr int kIsolatedFactor = 4;
   static constexpr int kReachablePeriods = 4;
-  static constexpr Duration kFlapFades = seconds(60);
+  static constexpr Duration kFlapExpiry = seconds(60);
 
   // The silence after which probing starts.
   Duration timeout(const MonitorTimes& times) const { return timeout_.timeout(times.period) * (1 + flaps_); }

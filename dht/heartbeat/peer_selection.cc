@@ -9,7 +9,7 @@ namespace vnetfs::dht {
 namespace {
 constexpr std::size_t kNeighboursEachWay = 2;
 constexpr std::size_t kRandoms = 2, kRandomsMax = 4;
-constexpr Duration kRandomsStay = seconds(60);
+constexpr Duration kRandomPeersPeriod = seconds(60);
 constexpr Duration kNewcomer = seconds(1);
 
 std::uint64_t distance_after(const NodeId& from, const NodeId& to) { return to.prefix() - from.prefix(); }
@@ -31,7 +31,7 @@ void keep_nearest(Nearest& nearest, std::uint64_t distance, std::size_t index) {
 
 void PeerSelection::start(Instant now) {
   outdated_ = true;
-  randoms_until_ = now + kRandomsStay;
+  randoms_until_ = now + kRandomPeersPeriod;
   newcomer_until_ = now + kNewcomer;
 }
 
@@ -116,7 +116,8 @@ std::set<NodeId> PeerSelection::choose_random(Instant now) {
   };
   if (now >= randoms_until_) {
     if (!chosen.empty()) drop_one();
-    randoms_until_ = now + kRandomsStay / 2 + Duration(random_.below(static_cast<std::uint64_t>(kRandomsStay.count())));
+    randoms_until_ =
+        now + kRandomPeersPeriod / 2 + Duration(random_.below(static_cast<std::uint64_t>(kRandomPeersPeriod.count())));
   }
   // Members that were compared with are added for a while.
   while (chosen.size() > kRandomsMax) drop_one();

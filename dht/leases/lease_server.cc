@@ -38,16 +38,16 @@ Error not_admitted(const char* why) { return Error(Code::busy, why).with_retry_a
 // An admitted command: no leases are granted on its keys until it was proposed.
 class LeaseServer::Writing final : public WriteAdmission::Admitted {
  public:
-  Writing(LeaseServer& server, PartitionNumber partition, Reign& reign, const std::vector<Id>& keys)
-      : server_(server), partition_(partition), reign_(reign.number), keys_(keys) {
-    for (const Id& key : keys_) reign.table.begin_write(key);
+  Writing(LeaseServer& server, PartitionNumber partition, Leadership& leadership, const std::vector<Id>& keys)
+      : server_(server), partition_(partition), leadership_(leadership.number), keys_(keys) {
+    for (const Id& key : keys_) leadership.table.begin_write(key);
   }
-  ~Writing() override { server_.end_write(partition_, reign_, keys_); }
+  ~Writing() override { server_.end_write(partition_, leadership_, keys_); }
 
  private:
   LeaseServer& server_;
   const PartitionNumber partition_;
-  const std::uint64_t reign_;
+  const std::uint64_t leadership_;
   const std::vector<Id> keys_;
 };
 
@@ -75,13 +75,13 @@ void LeaseServer::serve(net::Dispatcher& dispatcher) {
   });
 }
 
-LeaseServer::Reign* LeaseServer::reign(PartitionNumber partition) {
+LeaseServer::Leadership* LeaseServer::leadership(PartitionNumber partition) {
   const auto leading = host_.leading(partition);
   if (!leading) return nullptr;
-  auto& entry = reigns_[partition];
-  if (!entry) entry = std::make_unique<Reign>(env_.loop());
+  auto& entry = leaderships_[partition];
+  if (!entry) entry = std::make_unique<Leadership>(env_.loop());
   if (entry->number != 0 && entry->term == leading->term && entry->since == leading->since) return entry.get();
-  entry->number = ++last_reign_;
+  entry->number = ++last_leadership_;
   entry->term = leading->term;
   entry->since = leading->since;
   entry->begun = entry->marking = entry->marker_doubtful = false;
@@ -93,12 +93,12 @@ LeaseServer::Reign* LeaseServer::reign(PartitionNumber partition) {
 
 // Finds out whether earlier leaders may have granted leases.
 Task<Status> LeaseServer::begin(PartitionNumber partition, Instant deadline) {
-  const Reign* const before = reign(partition);
+  const Leadership* const before = leadership(partition);
   if (!before || before->begun) co_return Status();
   const std::uint64_t number = before->number;
   Status current = co_await host_.read_barrier(partition, deadline);
   if (current.is(Code::cancelled)) co_return current;
-  Reign* now = reign(partition);
+  Leadership* now = leadership(partition);
   if (!now || now->number != number || now->begun) co_return Status();
   if (!current.ok()) co_return not_admitted("the leader does not know all earlier changes yet");
   now->begun = true;
@@ -127,7 +127,7 @@ std::vector<Id> LeaseServer::covered_keys(const Command& command) const {
 // while the transaction has intents.
 bool LeaseServer::admits(PartitionNumber partition, const Command& command) {
   if (command.kind != CommandKind::batch && command.kind != CommandKind::prepare) return true;
-  const Reign* now = reign(partition);
+  const Leadership* now = leadership(partition);
   if (!now) return true;  // the proposal will fail
   const bool open = now->begun && env_.now() >= now->opens_at;
   if (open && now->table.empty()) return true;
@@ -142,7 +142,7 @@ Task<Result<std::unique_ptr<WriteAdmission::Admitted>>> LeaseServer::admit(Parti
   const Instant began = env_.now();
   const Instant give_up = std::min(deadline, began + kAdmissionWait);
   while (true) {
-    Reign* now = reign(partition);
+    Leadership* now = leadership(partition);
     if (!now) co_return std::unique_ptr<Admitted>();
     if (!now->begun) {
       CO_RETURN_IF_ERROR(co_await begin(partition, give_up));
@@ -159,22 +159,22 @@ Task<Result<std::unique_ptr<WriteAdmission::Admitted>>> LeaseServer::admit(Parti
       if (!woken) co_return Code::cancelled;
     }
     // This node may have lost the leadership meanwhile.
-    if (reign(partition) != now || now->number != number) continue;
+    if (leadership(partition) != now || now->number != number) continue;
     if (env_.now() > began) write_delay_.record(env_.now() - began);
     co_return std::unique_ptr<Admitted>(std::move(writing));
   }
 }
 
-std::optional<Instant> LeaseServer::blocked_until(Reign& reign, const std::vector<Id>& keys) {
+std::optional<Instant> LeaseServer::blocked_until(Leadership& leadership, const std::vector<Id>& keys) {
   std::optional<Instant> until;
-  if (env_.now() < reign.opens_at) until = reign.opens_at;
+  if (env_.now() < leadership.opens_at) until = leadership.opens_at;
   for (const Id& key : keys)
-    if (auto held = reign.table.held_until(key, env_.now())) until = std::max(until.value_or(*held), *held);
+    if (auto held = leadership.table.held_until(key, env_.now())) until = std::max(until.value_or(*held), *held);
   return until;
 }
 
-Task<bool> LeaseServer::wait(Reign& reign, Instant until) {
-  Event& changed = reign.changed;
+Task<bool> LeaseServer::wait(Leadership& leadership, Instant until) {
+  Event& changed = leadership.changed;
   TimerId timer = env_.clock().call_at(until, UniqueFunction<void()>([&changed] { changed.notify_all(); }));
   const bool woken = co_await changed.wait();
   env_.clock().cancel(timer);
@@ -182,22 +182,22 @@ Task<bool> LeaseServer::wait(Reign& reign, Instant until) {
 }
 
 void LeaseServer::end_write(PartitionNumber partition, std::uint64_t number, const std::vector<Id>& keys) {
-  auto at = reigns_.find(partition);
-  if (at == reigns_.end() || at->second->number != number) return;
+  auto at = leaderships_.find(partition);
+  if (at == leaderships_.end() || at->second->number != number) return;
   const auto leading = host_.leading(partition);
   for (const Id& key : keys) at->second->table.end_write(key, leading ? leading->last : 0);
 }
 
 // --- recalls ---
 
-void LeaseServer::recall(PartitionNumber partition, Reign& reign, const std::vector<Id>& keys) {
+void LeaseServer::recall(PartitionNumber partition, Leadership& leadership, const std::vector<Id>& keys) {
   std::vector<LeaseTable::Recall> recalls;
-  for (const Id& key : keys) reign.table.recall(key, env_.now(), recalls);
+  for (const Id& key : keys) leadership.table.recall(key, env_.now(), recalls);
   recalled_.add(recalls.size());
   std::map<LeaseHolder, std::vector<LeaseTable::Recall>> by_holder;
   for (LeaseTable::Recall& one : recalls) by_holder[one.holder].push_back(std::move(one));
   for (auto& [holder, theirs] : by_holder)
-    tasks_.spawn(recall_from(partition, reign.number, holder, std::move(theirs)));
+    tasks_.spawn(recall_from(partition, leadership.number, holder, std::move(theirs)));
 }
 
 Task<void> LeaseServer::recall_from(PartitionNumber partition, std::uint64_t number, LeaseHolder holder,
@@ -213,7 +213,7 @@ Task<void> LeaseServer::recall_from(PartitionNumber partition, std::uint64_t num
     Status returned = co_await ask_back(holder, request, until);
     if (returned.is(Code::cancelled)) co_return;
     if (returned.ok()) {
-      Reign& now = *reigns_.at(partition);
+      Leadership& now = *leaderships_.at(partition);
       if (now.number != number) co_return;
       for (const LeaseTable::Recall& recall : recalls) now.table.returned(recall);
       now.changed.notify_all();
@@ -238,9 +238,9 @@ Task<Status> LeaseServer::ask_back(LeaseHolder holder, net::RecallLeasesRequest 
 }
 
 Task<Status> LeaseServer::release(PartitionNumber partition, Instant deadline) {
-  if (!reign(partition) || !marker(partition)) co_return Status();
+  if (!leadership(partition) || !marker(partition)) co_return Status();
   CO_RETURN_IF_ERROR(co_await begin(partition, deadline));
-  Reign* now = reign(partition);
+  Leadership* now = leadership(partition);
   if (!now || !now->begun || now->marking) co_return Status();
   const std::uint64_t number = now->number;
   now->released_until = env_.now() + kTransferTime;
@@ -251,7 +251,7 @@ Task<Status> LeaseServer::release(PartitionNumber partition, Instant deadline) {
     const bool woken = co_await wait(*now, std::min(*until, deadline));
     if (!woken) co_return Code::cancelled;
   }
-  if (reign(partition) != now || now->number != number || now->marking) co_return Status();
+  if (leadership(partition) != now || now->number != number || now->marking) co_return Status();
   const PackedRecordPtr record = marker(partition);
   if (!record || blocked_until(*now, now->table.leased())) co_return Status();
   now->marking = true;
@@ -266,7 +266,7 @@ Task<void> LeaseServer::release_one(PartitionNumber partition, Instant deadline)
 Task<void> LeaseServer::release_all(Duration patience) {
   TaskGroup releasing(env_.loop());
   std::vector<PartitionNumber> partitions;
-  for (const auto& [partition, entry] : reigns_) partitions.push_back(partition);
+  for (const auto& [partition, entry] : leaderships_) partitions.push_back(partition);
   for (const PartitionNumber partition : partitions) releasing.spawn(release_one(partition, env_.now() + patience));
   co_await join_or_cancel(releasing);
 }
@@ -292,7 +292,7 @@ Result<net::AcquireLeasesResponse> LeaseServer::acquire(const NodeId& node, cons
 }
 
 LeaseAnswer LeaseServer::grant(PartitionNumber partition, const Id& key, const LeaseHolder& holder) {
-  Reign* now = reign(partition);
+  Leadership* now = leadership(partition);
   if (!now) return LeaseAnswer::elsewhere;
   if (tasks_.cancelled()) return LeaseAnswer::refused;
   // There is no other leader, and everything from before this term is applied.
@@ -347,17 +347,17 @@ PackedRecordPtr LeaseServer::marker(PartitionNumber partition) {
 }
 
 // The marker must be of this term: an earlier leader's attempt to remove its own marker may still take effect.
-bool LeaseServer::marked(PartitionNumber partition, const Reign& reign) {
-  if (reign.marker_doubtful) return false;
+bool LeaseServer::marked(PartitionNumber partition, const Leadership& leadership) {
+  if (leadership.marker_doubtful) return false;
   const PackedRecordPtr record = marker(partition);
   if (!record) return false;
   const auto term = decode<raft::Term>(record->value());
-  return term.ok() && *term == reign.term;
+  return term.ok() && *term == leadership.term;
 }
 
 Task<void> LeaseServer::mark(PartitionNumber partition, std::uint64_t number) {
   Status begun = co_await begin(partition, env_.now() + kMarkerTimeout);
-  Reign& now = *reigns_.at(partition);
+  Leadership& now = *leaderships_.at(partition);
   if (begun.ok() && now.number == number && now.begun && !marked(partition, now)) {
     Batch batch;
     Write& write = batch.writes.emplace_back();
@@ -377,7 +377,7 @@ Task<void> LeaseServer::unmark(PartitionNumber partition, std::uint64_t number, 
   unchanged.version = version;
   batch.writes.emplace_back().key = unchanged.key;
   auto removed = co_await records_.commit(std::move(batch), kMarkerTimeout);
-  Reign& now = *reigns_.at(partition);
+  Leadership& now = *leaderships_.at(partition);
   if (now.number != number) co_return;
   now.marker_doubtful = !removed.ok();
   now.marking = false;
@@ -388,15 +388,15 @@ Task<void> LeaseServer::run() {
     Status slept = co_await sleep_for(env_, kSweepPeriod);
     if (!slept.ok()) co_return;
     leases_ = 0;
-    for (const auto& [partition, entry] : reigns_) sweep(partition);
+    for (const auto& [partition, entry] : leaderships_) sweep(partition);
     leases_gauge_.set(leases_);
   }
 }
 
 void LeaseServer::sweep(PartitionNumber partition) {
-  Reign* now = reign(partition);
+  Leadership* now = leadership(partition);
   if (!now) {
-    Reign& past = *reigns_.at(partition);
+    Leadership& past = *leaderships_.at(partition);
     past.number = 0;
     past.table = LeaseTable(options_.pauses);
     past.changed.notify_all();

@@ -60,8 +60,8 @@ class LeaseServer final : public WriteAdmission {
 
  private:
   // The time during which this node leads a partition in one term.
-  struct Reign {
-    explicit Reign(Loop& loop) : changed(loop) {}
+  struct Leadership {
+    explicit Leadership(Loop& loop) : changed(loop) {}
     std::uint64_t number = 0;  // unique on this node; 0 when it has ended
     raft::Term term = 0;
     Instant since;
@@ -72,36 +72,36 @@ class LeaseServer final : public WriteAdmission {
     Instant released_until;        // no leases are granted before
     Instant last_lease;
     LeaseTable table;
-    Event changed;  // leases were returned, or another reign has begun
+    Event changed;  // leases were returned, or another leadership has begun
   };
   class Writing;
 
-  // Null if this node does not lead the partition. The object remains valid, but may be used for a later reign.
-  Reign* reign(PartitionNumber partition);
+  // Null if this node does not lead the partition. The object remains valid, but may be used for a later term.
+  Leadership* leadership(PartitionNumber partition);
   Task<Status> begin(PartitionNumber partition, Instant deadline);
   bool covers(const Key& key) const;
   std::vector<Id> covered_keys(const Command& command) const;
   // Until when the command must wait, unless leases are returned.
-  std::optional<Instant> blocked_until(Reign& reign, const std::vector<Id>& keys);
-  // Until the reign changes. False if the task was cancelled.
-  Task<bool> wait(Reign& reign, Instant until);
-  void end_write(PartitionNumber partition, std::uint64_t reign, const std::vector<Id>& keys);
+  std::optional<Instant> blocked_until(Leadership& leadership, const std::vector<Id>& keys);
+  // Until the leadership changes. False if the task was cancelled.
+  Task<bool> wait(Leadership& leadership, Instant until);
+  void end_write(PartitionNumber partition, std::uint64_t leadership, const std::vector<Id>& keys);
 
   LeaseAnswer grant(PartitionNumber partition, const Id& key, const LeaseHolder& holder);
   bool being_changed(PartitionNumber partition, const Id& key);
 
   Task<void> release_one(PartitionNumber partition, Instant deadline);
-  void recall(PartitionNumber partition, Reign& reign, const std::vector<Id>& keys);
-  Task<void> recall_from(PartitionNumber partition, std::uint64_t reign, LeaseHolder holder,
+  void recall(PartitionNumber partition, Leadership& leadership, const std::vector<Id>& keys);
+  Task<void> recall_from(PartitionNumber partition, std::uint64_t leadership, LeaseHolder holder,
                          std::vector<LeaseTable::Recall> recalls);
   Task<Status> ask_back(LeaseHolder holder, net::RecallLeasesRequest request, Instant until);
 
   // The marker is a record in the partition itself, so that it is in every snapshot and on every replica.
   Key marker_key(PartitionNumber partition);
   PackedRecordPtr marker(PartitionNumber partition);
-  bool marked(PartitionNumber partition, const Reign& reign);
-  Task<void> mark(PartitionNumber partition, std::uint64_t reign);
-  Task<void> unmark(PartitionNumber partition, std::uint64_t reign, Version version);
+  bool marked(PartitionNumber partition, const Leadership& leadership);
+  Task<void> mark(PartitionNumber partition, std::uint64_t leadership);
+  Task<void> unmark(PartitionNumber partition, std::uint64_t leadership, Version version);
 
   Task<void> run();
   void sweep(PartitionNumber partition);
@@ -115,8 +115,8 @@ class LeaseServer final : public WriteAdmission {
   const LeaseOptions options_;
   NodeId self_;
   ReadLeases* local_ = nullptr;
-  std::map<PartitionNumber, std::unique_ptr<Reign>> reigns_;
-  std::uint64_t last_reign_ = 0;
+  std::map<PartitionNumber, std::unique_ptr<Leadership>> leaderships_;
+  std::uint64_t last_leadership_ = 0;
   std::size_t leases_ = 0;                     // of all partitions; may be too high until the next sweep
   std::vector<std::uint32_t> marker_numbers_;  // by partition
   Counter& granted_;

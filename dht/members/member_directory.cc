@@ -18,7 +18,7 @@ constexpr std::size_t kSlotsMin = 64;
 // reading the entry.
 constexpr std::uint32_t kIndexBits = 16, kIndexMask = (1u << kIndexBits) - 1;
 static_assert(kMembersMax <= kIndexMask);
-constexpr std::size_t kAskersOfOneDead = 16;
+constexpr std::size_t kProbersPerDeadMember = 16;
 std::uint32_t tag_of(const NodeId& id) { return static_cast<std::uint32_t>(id.prefix() >> 32) & ~kIndexMask; }
 
 std::optional<std::uint32_t> parse_ipv4(std::string_view text) {
@@ -487,7 +487,7 @@ std::vector<Member> sample_alive(const MemberDirectory& directory, const NodeId&
 
 std::optional<Member> sample_dead(const MemberDirectory& directory, const NodeId& self, Random& random) {
   const std::size_t dead = directory.member_count() - directory.alive();
-  if (dead == 0 || random.below(std::max<std::size_t>(directory.alive(), 1)) >= kAskersOfOneDead * dead)
+  if (dead == 0 || random.below(std::max<std::size_t>(directory.alive(), 1)) >= kProbersPerDeadMember * dead)
     return std::nullopt;
   std::size_t before = random.below(dead);
   for (std::size_t index = 0; index < directory.size(); ++index) {

@@ -75,7 +75,7 @@ std::optional<MomentPage> Moments::scan(MomentId moment, const RecordMap& presen
   std::map<KeyView, const PackedRecord*, ByKey> found;
   ByteVector covered_to = end;
   bool more = false;
-  auto look = [&](const RecordMap& records) {
+  auto examine = [&](const RecordMap& records) {
     std::size_t looked_at = 0;
     auto take = [&](const PackedRecord& record) {
       if (!is_before(record.key(), partition_key, covered_to)) return false;
@@ -89,8 +89,8 @@ std::optional<MomentPage> Moments::scan(MomentId moment, const RecordMap& presen
     };
     records.visit(KeyView(partition_key, from), take);
   };
-  for (const Kept* kept = first; kept != kept_.data() + kept_.size(); ++kept) look(kept->changed);
-  look(present);
+  for (const Kept* kept = first; kept != kept_.data() + kept_.size(); ++kept) examine(kept->changed);
+  examine(present);
 
   MomentPage page;
   std::size_t bytes = 0;
@@ -113,12 +113,12 @@ const PackedRecord* Moments::find_used(const KeyView& from, const ByteVector& en
   Version position = 0;  // of the latest moment so far that is needed
   for (const Kept& kept : kept_) {
     if (!kept.forgotten) position = kept.position;
-    auto look = [&](const PackedRecord& record) {
+    auto examine = [&](const PackedRecord& record) {
       if (!is_before(record.key(), from.partition_key, end)) return false;
       if (record.version() <= position) used = &record;
       return used == nullptr;
     };
-    kept.changed.visit(from, look);
+    kept.changed.visit(from, examine);
     if (used) return used;
   }
   return nullptr;

@@ -82,10 +82,10 @@ std::optional<Applied> Partition::earlier_outcome(const Command& command) {
 Applied Partition::batch(Version index, const Command& command) {
   if (auto before = earlier_outcome(command)) return std::move(*before);
   if (moments_.paused_for() != 0) return applied(OutcomeKind::busy);
-  if (auto hindrance = check_batch(command.batch, TransactionId())) {
+  if (auto rejection = check_batch(command.batch, TransactionId())) {
     // A blocked operation may be retried under its number; a refused one is complete.
-    if (hindrance->outcome.kind == OutcomeKind::condition_failed) sessions_.remember(command.operation, 0);
-    return std::move(*hindrance);
+    if (rejection->outcome.kind == OutcomeKind::condition_failed) sessions_.remember(command.operation, 0);
+    return std::move(*rejection);
   }
   write(index, command.batch.writes);
   sessions_.remember(command.operation, index);
@@ -100,9 +100,9 @@ Applied Partition::prepare(Version index, Command& command) {
   if (moments_.paused_for() != 0) return applied(OutcomeKind::busy);
   if (intents_.size() >= kTransactionsMax || (home && transaction_records_.size() >= kTransactionsMax))
     return applied(OutcomeKind::busy);
-  if (auto hindrance = check_batch(command.batch, command.transaction)) {
-    if (hindrance->outcome.kind == OutcomeKind::condition_failed) sessions_.remember(command.operation, 0);
-    return std::move(*hindrance);
+  if (auto rejection = check_batch(command.batch, command.transaction)) {
+    if (rejection->outcome.kind == OutcomeKind::condition_failed) sessions_.remember(command.operation, 0);
+    return std::move(*rejection);
   }
   Intents::Prepared prepared;
   prepared.version = index;
@@ -189,14 +189,14 @@ const PackedRecord* Partition::find_violation(const Condition& condition, bool& 
     return record;
   }
   const PackedRecord* first = nullptr;
-  auto look = [&first, &condition](const PackedRecord& record) {
+  auto examine = [&first, &condition](const PackedRecord& record) {
     const KeyView key = record.key();
     const bool beyond =
         !condition.end.empty() && compare(key, KeyView(condition.key.partition_key, condition.end)) >= 0;
     if (key.partition_key == condition.key.partition_key && !beyond) first = &record;
     return false;
   };
-  records_.visit(condition.key, look);
+  records_.visit(condition.key, examine);
   if (!first && condition.must == Must::range_unused) first = moments_.find_used(condition.key, condition.end);
   met = first == nullptr;
   return first;

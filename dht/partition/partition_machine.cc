@@ -112,14 +112,14 @@ Task<Status> PartitionMachine::load(wal::CheckpointReader& from) {
 
 Status PartitionMachine::check_values() const {
   Status status;
-  auto look = [this, &status](const PackedRecord& record) {
+  auto examine = [this, &status](const PackedRecord& record) {
     if (!record.in_file()) return true;
     auto location = decode<ValueLocation>(record.value());
     if (location.ok() && values_.knows(*location)) return true;
     status = Error(Code::damaged, "a value file is missing or too short");
     return false;
   };
-  for (const RecordMap* records : state_.all_records()) records->visit(Key(), look);
+  for (const RecordMap* records : state_.all_records()) records->visit(Key(), examine);
   return status;
 }
 

@@ -210,8 +210,8 @@ void Raft::on_newer_term(const NodeId& node, Term term, Instant now) {
 
 // A replica leads only once in a term, so all promises between it and this replica up to this term are void.
 void Raft::on_stepped_down(const Message& message, Instant now) {
-  bool of_this_life = message.boot_epoch >= last_leader_boot_epoch_;
-  if (last_leader_ == message.from && of_this_life && last_leader_term_ <= message.term) last_leader_.reset();
+  bool of_current_boot = message.boot_epoch >= last_leader_boot_epoch_;
+  if (last_leader_ == message.from && of_current_boot && last_leader_term_ <= message.term) last_leader_.reset();
   if (leader_ != message.from || message.boot_epoch < leader_boot_epoch_ || message.term < hard_.term) return;
   leader_.reset();
   if (role_ == Role::follower) campaign_soon(now);

@@ -16,8 +16,8 @@ Announcer::Announcer(Env& env, net::Peers& peers, const PartitionTable& table, C
       table_(table),
       choose_recipients_(std::move(audience)),
       wake_(env.loop()),
-      told_(env.metrics().counter("vortex_partition_locations_announced_total",
-                                  "Partition locations announced to other members")),
+      announced_(env.metrics().counter("vortex_partition_locations_announced_total",
+                                       "Partition locations announced to other members")),
       tasks_(env.loop()),
       calls_(env.loop()) {}
 
@@ -39,11 +39,11 @@ Task<void> Announcer::run() {
     }
     Status slept = co_await sleep_for(env_, kAnnouncePeriod);
     if (!slept.ok()) co_return;
-    tell_round();
+    announce_round();
   }
 }
 
-void Announcer::tell_round() {
+void Announcer::announce_round() {
   std::vector<PartitionNumber> partitions;
   for (const auto& [partition, rounds] : pending_) partitions.push_back(partition);
   for (auto& [target, wanted] : choose_recipients_(std::move(partitions))) {
@@ -52,15 +52,15 @@ void Announcer::tell_round() {
       std::vector<net::PartitionLocation> locations;
       for (std::size_t i = from; i < std::min(wanted.size(), from + kAnnounceLocationsMax); ++i)
         if (const net::PartitionLocation* location = table_.find(wanted[i])) locations.push_back(*location);
-      told_.add(locations.size());
-      if (!locations.empty()) calls_.spawn(tell(target, std::move(locations)));
+      announced_.add(locations.size());
+      if (!locations.empty()) calls_.spawn(announce_to(target, std::move(locations)));
     }
   }
   for (auto& [partition, rounds] : pending_) --rounds;
   std::erase_if(pending_, [](const auto& entry) { return entry.second == 0; });
 }
 
-Task<void> Announcer::tell(net::Target target, std::vector<net::PartitionLocation> locations) {
+Task<void> Announcer::announce_to(net::Target target, std::vector<net::PartitionLocation> locations) {
   net::AnnouncePartitionsRequest request;
   request.locations = std::move(locations);
   const net::CallOptions options(kAnnouncePatience);

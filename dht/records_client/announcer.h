@@ -39,8 +39,8 @@ class Announcer {
 
  private:
   Task<void> run();
-  void tell_round();
-  Task<void> tell(net::Target target, std::vector<net::PartitionLocation> locations);
+  void announce_round();
+  Task<void> announce_to(net::Target target, std::vector<net::PartitionLocation> locations);
 
   Env& env_;
   net::Peers& peers_;
@@ -48,7 +48,7 @@ class Announcer {
   ChooseRecipients choose_recipients_;
   std::map<PartitionNumber, unsigned> pending_;  // remaining rounds
   WaitPoint wake_;
-  Counter& told_;
+  Counter& announced_;
   TaskGroup tasks_;
   TaskGroup calls_;
 };

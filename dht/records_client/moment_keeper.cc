@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::size_t kPartitionsAtOnce = 1024;
 constexpr int kKeepTries = 3;
-constexpr Duration kRegistryTimeout = seconds(5), kForgetTimeout = seconds(2), kLookAgain = milliseconds(50);
+constexpr Duration kRegistryTimeout = seconds(5), kForgetTimeout = seconds(2), kRegistryPollPeriod = milliseconds(50);
 // The keeper of a moment that is neither confirmed nor given up after this time has failed.
 constexpr Duration kKeeperFailed = 2 * MomentKeeper::kConfirmedWithin;
 
@@ -100,7 +100,7 @@ Task<Result<MomentId>> MomentKeeper::begin(const std::vector<Condition>& conditi
       CO_ASSIGN_OR_RETURN(std::optional<Record> found, co_await records_.get(pending_key(), deadline - env_.now()));
       if (found && found->value == mine) co_return found->version;
     }
-    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kLookAgain));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kRegistryPollPeriod));
     if (env_.now() >= deadline) co_return Error(Code::busy, "other snapshots are being created; try again later");
   }
 }

@@ -9,7 +9,7 @@ namespace vnetfs::dht {
 namespace {
 
 constexpr std::size_t kMetMax = 4096;
-constexpr Duration kCleanersLook = milliseconds(5);
+constexpr Duration kCleanupPollPeriod = milliseconds(5);
 
 Error too_late(const Operations::Attempts& attempts, const Error& last) {
   Code code = attempts.unknown ? Code::outcome_unknown : Code::timed_out;
@@ -269,7 +269,7 @@ Task<void> Operations::stop(Duration patience) {
   const Instant deadline = env_.now() + patience;
   // Cleanup tasks hold sessions open.
   while (cleaners_.size() > 0 && env_.now() < deadline) {
-    Status slept = co_await sleep_for(env_, kCleanersLook);
+    Status slept = co_await sleep_for(env_, kCleanupPollPeriod);
     if (!slept.ok()) break;
   }
   co_await cleaners_.stop();

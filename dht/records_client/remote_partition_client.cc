@@ -101,7 +101,7 @@ template <class Method>
 Task<Result<typename Method::Response>> RemotePartitionClient::ask(PartitionNumber partition,
                                                                    typename Method::Request request, Instant deadline) {
   std::vector<NodeId> asked;
-  bool anybody_answered = false;
+  bool any_responded = false;
   Error last(Code::unreachable);
   while (asked.size() < options_.hops_max) {
     if (!table_.find(partition)) {
@@ -125,7 +125,7 @@ Task<Result<typename Method::Response>> RemotePartitionClient::ask(PartitionNumb
       if (!may_retry(last.code()) || !(Method::kInfo.idempotent || was_not_executed(last.code()))) co_return last;
       continue;
     }
-    anybody_answered = true;
+    any_responded = true;
     if (!response->redirect) {
       table_.confirm(partition, node);
       co_return std::move(*response);
@@ -134,7 +134,7 @@ Task<Result<typename Method::Response>> RemotePartitionClient::ask(PartitionNumb
     table_.learn(*response->redirect);
   }
   // If no member responds, the partition may have moved to other nodes.
-  if (!anybody_answered) table_.forget(partition);
+  if (!any_responded) table_.forget(partition);
   co_return last;
 }
 

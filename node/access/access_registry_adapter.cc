@@ -25,27 +25,27 @@ Task<Result<dht::TokenView>> AccessRegistryAdapter::add_token(net::Secret secret
   TokenTerms ours;
   ours.uses = terms.uses;
   ours.life = terms.lifetime;
-  CO_ASSIGN_OR_RETURN(JoinTokenInfo info, co_await book_.add_token(secret, ours, timeout));
+  CO_ASSIGN_OR_RETURN(JoinTokenInfo info, co_await registry_.add_token(secret, ours, timeout));
   co_return view_of(info);
 }
 
 Task<Result<std::vector<dht::TokenView>>> AccessRegistryAdapter::tokens() {
-  CO_ASSIGN_OR_RETURN(std::vector<JoinTokenInfo> all, co_await book_.tokens(kPatience));
+  CO_ASSIGN_OR_RETURN(std::vector<JoinTokenInfo> all, co_await registry_.tokens(kPatience));
   std::vector<dht::TokenView> views;
   for (const JoinTokenInfo& info : all) views.push_back(view_of(info));
   co_return views;
 }
 
 Task<Status> AccessRegistryAdapter::revoke_token(std::string id) {
-  co_return co_await book_.revoke_token(std::move(id), kPatience);
+  co_return co_await registry_.revoke_token(std::move(id), kPatience);
 }
 
 Task<Result<net::Secret>> AccessRegistryAdapter::find_token(std::string id) {
-  co_return co_await book_.find_token(std::move(id), kPatience);
+  co_return co_await registry_.find_token(std::move(id), kPatience);
 }
 
 Task<Status> AccessRegistryAdapter::redeem_token(std::string id, NodeId joiner) {
-  co_return co_await book_.redeem(std::move(id), joiner, kPatience);
+  co_return co_await registry_.redeem(std::move(id), joiner, kPatience);
 }
 
 Result<net::AccessKey> AccessRegistryAdapter::recall(const std::string& id) const {
@@ -58,12 +58,12 @@ Result<net::AccessKey> AccessRegistryAdapter::recall(const std::string& id) cons
 }
 
 Task<Result<net::AccessKey>> AccessRegistryAdapter::find_access_key(std::string id) {
-  auto found = co_await book_.find_key(id, kKeyPatience);
+  auto found = co_await registry_.find_key(id, kKeyPatience);
   const bool unreadable = !found.ok() && !found.is(Code::not_found) && !found.is(Code::cancelled);
   if (unreadable) {
     auto recalled = recall(id);
     if (recalled.ok()) co_return recalled;
-    found = co_await book_.find_key(id, kPatience - kKeyPatience);
+    found = co_await registry_.find_key(id, kPatience - kKeyPatience);
   }
   if (found.ok()) known_.remember(id, *found);
   if (found.is(Code::not_found)) known_.forget(id);

@@ -13,8 +13,8 @@ class AccessRegistryAdapter final : public dht::CredentialStore {
   // `read_locally`: reads this node's replica of a record.
   AccessRegistryAdapter(Env& env, dht::Records& records,
                         AccessRegistry::ReadLocally read_locally = AccessRegistry::ReadLocally())
-      : book_(env, records), read_locally_(std::move(read_locally)) {}
-  AccessRegistry& access() { return book_; }
+      : registry_(env, records), read_locally_(std::move(read_locally)) {}
+  AccessRegistry& access() { return registry_; }
   KnownKeys& known_keys() { return known_; }
 
   Task<Result<dht::TokenView>> add_token(net::Secret secret, dht::TokenTerms terms, Duration timeout) override;
@@ -28,7 +28,7 @@ class AccessRegistryAdapter final : public dht::CredentialStore {
  private:
   Result<net::AccessKey> recall(const std::string& id) const;
 
-  AccessRegistry book_;
+  AccessRegistry registry_;
   const AccessRegistry::ReadLocally read_locally_;
   KnownKeys known_;
 };

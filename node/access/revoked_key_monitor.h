@@ -30,8 +30,8 @@ class ConnectedKeys {
 
 class RevokedKeyMonitor {
  public:
-  RevokedKeyMonitor(Env& env, AccessRegistry& book, KnownKeys& known, ConnectedKeys& connected)
-      : env_(env), book_(book), known_(known), connected_(connected), tasks_(env.loop()) {}
+  RevokedKeyMonitor(Env& env, AccessRegistry& registry, KnownKeys& known, ConnectedKeys& connected)
+      : env_(env), registry_(registry), known_(known), connected_(connected), tasks_(env.loop()) {}
 
   void start() {
     tasks_.spawn(run());
@@ -44,7 +44,7 @@ class RevokedKeyMonitor {
   Task<void> confirm();
 
   Env& env_;
-  AccessRegistry& book_;
+  AccessRegistry& registry_;
   KnownKeys& known_;
   ConnectedKeys& connected_;
   TaskGroup tasks_;

@@ -24,7 +24,7 @@ constexpr Duration kSilentAfter = milliseconds(1500);
 constexpr Duration kCutOffAfter = milliseconds(2500);
 constexpr Duration kWatchInterval = milliseconds(250);
 // Requests in flight from which on helpers are used, too.
-constexpr std::size_t kCrowd = 32;
+constexpr std::size_t kHelpersFromRequests = 32;
 constexpr std::size_t kHelpers = 2;
 // Refused tokens of which the node is remembered: more than a client reads at once.
 constexpr std::size_t kRefusersMax = 4096;
@@ -210,7 +210,7 @@ void Session::choose_helpers() {
 }
 
 net::Target Session::next() {
-  if (under_way_++ < kCrowd) return gateway_;
+  if (under_way_++ < kHelpersFromRequests) return gateway_;
   std::size_t turn = turn_++ % (helpers_.size() + 1);
   return turn == 0 ? gateway_ : helpers_[turn - 1];
 }

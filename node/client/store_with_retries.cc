@@ -15,10 +15,10 @@ bool refused_for_now(Code code) { return code == Code::unreachable || code == Co
 
 // Records the results. Files to be repeated stay in `files`.
 void settle(std::vector<Result<Inode>> answers, std::vector<RemoteMetadataClient::SmallFile>& files,
-            std::vector<std::size_t>& places, std::vector<Result<Inode>>& results) {
+            std::vector<std::size_t>& indexes, std::vector<Result<Inode>>& results) {
   std::size_t left = 0;
   for (std::size_t i = 0; i < files.size(); ++i) {
-    Result<Inode>& result = results[places[i]];
+    Result<Inode>& result = results[indexes[i]];
     const bool doubted = result.is(Code::outcome_unknown);
     result = std::move(answers[i]);
     if (result.ok()) continue;
@@ -28,10 +28,10 @@ void settle(std::vector<Result<Inode>> answers, std::vector<RemoteMetadataClient
     if (!files[i].change.operation) continue;
     files[i].change.again = true;
     if (left != i) files[left] = std::move(files[i]);
-    places[left++] = places[i];
+    indexes[left++] = indexes[i];
   }
   files.resize(left);
-  places.resize(left);
+  indexes.resize(left);
 }
 
 }  // namespace
@@ -40,15 +40,15 @@ Task<Result<std::vector<Result<Inode>>>> store_with_retries(Env& env, RemoteMeta
                                                             std::vector<RemoteMetadataClient::SmallFile> files,
                                                             Duration timeout, Instant& moved) {
   std::vector<Result<Inode>> results(files.size(), Result<Inode>(Code::timed_out));
-  std::vector<std::size_t> places(files.size());
-  std::iota(places.begin(), places.end(), std::size_t(0));
+  std::vector<std::size_t> indexes(files.size());
+  std::iota(indexes.begin(), indexes.end(), std::size_t(0));
   const Instant begun = env.now();
   while (true) {
     const std::size_t asked = files.size();
     auto answers = co_await to.store_many(files, timeout);
     if (!answers.ok() && !in_doubt(answers.error().code())) co_return std::move(answers).error();
     if (!answers.ok()) answers = std::vector<Result<Inode>>(asked, Result<Inode>(Code::outcome_unknown));
-    settle(std::move(*answers), files, places, results);
+    settle(std::move(*answers), files, indexes, results);
     const Instant now = env.now();
     if (files.size() < asked) moved = now;
     const bool patient = now - std::max(moved, begun) < timeout && now - begun < kRetryTimeMax;

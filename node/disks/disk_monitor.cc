@@ -12,9 +12,9 @@ namespace {
 constexpr std::string_view kReserveName = "reserve";
 constexpr std::uint64_t kChunksMargin = 256 * kMiB, kChunksShare = 8;
 constexpr std::uint64_t kReserveMax = 64 * kMiB, kReserveMin = 4 * kMiB, kReserveShare = 256;
-constexpr Duration kLookEvery = seconds(1);
+constexpr Duration kDiskCheckPeriod = seconds(1);
 // While little space is left, it could be used up within a second.
-constexpr Duration kLookWhenNearlyFull = milliseconds(100);
+constexpr Duration kNearlyFullCheckPeriod = milliseconds(100);
 // Reading the file reaches the disk even if the operating system still knows the free space.
 constexpr Duration kReadEvery = seconds(5);
 // The disk counts as gone after failing for so many seconds, or without any response for so many. Some controllers need
@@ -100,7 +100,7 @@ Task<Status> DiskMonitor::read_file() {
   co_return Status();
 }
 
-Task<Status> DiskMonitor::look() {
+Task<Status> DiskMonitor::check_disk() {
   if (check) CO_RETURN_IF_ERROR(check());
   CO_ASSIGN_OR_RETURN(space_, co_await env_.disk().space(directory_));
   if (failures_ == 0 && env_.now() < read_next_) co_return Status();
@@ -111,25 +111,25 @@ Task<Status> DiskMonitor::look() {
 Task<void> DiskMonitor::watch() {
   while (true) {
     const bool often = failures_ == 0 && available() < 2 * margins_.chunks;
-    const Duration pause = often ? kLookWhenNearlyFull : kLookEvery;
+    const Duration pause = often ? kNearlyFullCheckPeriod : kDiskCheckPeriod;
     Status slept = co_await sleep_for(env_, pause);
     if (!slept.ok()) co_return;
-    Status looked = co_await look();
-    ++looks_;
-    if (looked.is(Code::cancelled)) co_return;
+    Status checked = co_await check_disk();
+    ++checks_;
+    if (checked.is(Code::cancelled)) co_return;
     // `busy`: the process has no descriptors or memory left, which says nothing about the disk.
-    if (looked.is(Code::busy)) continue;
-    if (looked.ok()) {
+    if (checked.is(Code::busy)) continue;
+    if (checked.ok()) {
       failures_ = 0;
       co_await adjust_reserve();
       continue;
     }
     if (++failures_ == 1)
       env_.log().error("disk", "a directory of this node is not accessible", Field("directory", directory_),
-                       Field("error", looked.error()));
+                       Field("error", checked.error()));
     if (failures_ < kFailuresMax) continue;
     std::string why = directory_ + " has not been accessible for " + std::to_string(kFailuresMax) +
-                      " seconds: " + std::string(looked.error().message());
+                      " seconds: " + std::string(checked.error().message());
     co_return co_await give_up(std::move(why));
   }
 }
@@ -139,10 +139,10 @@ Task<void> DiskMonitor::watch_responses() {
   std::uint64_t seen = 0;
   int silent = 0;
   while (silent < kSilenceMax) {
-    Status slept = co_await sleep_for(env_, kLookEvery);
+    Status slept = co_await sleep_for(env_, kDiskCheckPeriod);
     if (!slept.ok()) co_return;
-    silent = looks_ == seen ? silent + 1 : 0;
-    seen = looks_;
+    silent = checks_ == seen ? silent + 1 : 0;
+    seen = checks_;
   }
   std::string why = directory_ + " has not responded for " + std::to_string(kSilenceMax) + " seconds";
   co_await give_up(std::move(why));

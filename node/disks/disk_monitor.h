@@ -51,7 +51,7 @@ class DiskMonitor {
  private:
   Task<void> watch();
   Task<void> watch_responses();
-  Task<Status> look();
+  Task<Status> check_disk();
   Task<Status> read_file();
   Task<void> adjust_reserve();
   Task<void> release_reserve();
@@ -64,8 +64,8 @@ class DiskMonitor {
   DiskMargins margins_;
   DiskSpace space_;
   bool has_reserve_ = false;
-  int failures_ = 0;         // consecutive ones
-  std::uint64_t looks_ = 0;  // that the disk has responded to, also with errors
+  int failures_ = 0;          // consecutive ones
+  std::uint64_t checks_ = 0;  // that the disk has responded to, also with errors
   Instant read_next_{};
   TaskGroup tasks_;
 };

@@ -80,7 +80,7 @@ Inventory::Inventory(Env& env, ChunkStore& store, InventoryPort& port, Inventory
 
 void Inventory::start() {
   tasks_.spawn(run());
-  tasks_.spawn(tell_lost());
+  tasks_.spawn(report_lost());
 }
 Task<void> Inventory::stop() { return tasks_.stop(); }
 
@@ -116,7 +116,7 @@ Duration Inventory::period() const {
 
 Task<Status> Inventory::pass() {
   ++stats_.passes;
-  untold_.clear();
+  uncompared_.clear();
   std::optional<Id> after;
   Id from;
   bool last = false;
@@ -126,32 +126,32 @@ Task<Status> Inventory::pass() {
     Id to = last ? last_id() : held.back();
     if (!last) after = to;
     stats_.chunks += held.size();
-    CO_RETURN_IF_ERROR(co_await tell_range(from, to, std::move(held)));
+    CO_RETURN_IF_ERROR(co_await report_range(from, to, std::move(held)));
     from = next_id(to);
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kBetweenPieces));
   }
   // Copies that were compared and not reported are recorded by now, or gone.
   const std::uint32_t count = port_.partitions();
   std::erase_if(orphans_, [this, count](const auto& stray) {
-    return stray.second.pass != stats_.passes && !untold_.contains(dht::partition_of(stray.first, count));
+    return stray.second.pass != stats_.passes && !uncompared_.contains(dht::partition_of(stray.first, count));
   });
   co_return Status();
 }
 
-Task<Status> Inventory::tell_range(Id from, Id to, std::vector<ChunkId> held) {
+Task<Status> Inventory::report_range(Id from, Id to, std::vector<ChunkId> held) {
   std::set<dht::PartitionNumber> open;
   for (dht::PartitionNumber partition = 0; partition < port_.partitions(); ++partition) open.insert(partition);
-  (void)(co_await tell_partitions(from, to, held, open)).ok();
+  (void)(co_await report_partitions(from, to, held, open)).ok();
   // For the remaining partitions the leader was unknown or has changed.
   for (dht::PartitionNumber partition : open) (void)(co_await port_.find_leader(partition)).ok();
-  if (!open.empty()) (void)(co_await tell_partitions(from, to, held, open)).ok();
+  if (!open.empty()) (void)(co_await report_partitions(from, to, held, open)).ok();
   // The next inventory covers what could not be compared.
-  untold_.merge(open);
+  uncompared_.merge(open);
   co_return Status();
 }
 
-Task<Status> Inventory::tell_partitions(Id from, Id to, const std::vector<ChunkId>& held,
-                                        std::set<dht::PartitionNumber>& open) {
+Task<Status> Inventory::report_partitions(Id from, Id to, const std::vector<ChunkId>& held,
+                                          std::set<dht::PartitionNumber>& open) {
   Status last;
   const std::uint32_t count = port_.partitions();
   std::map<NodeId, InventoryPiece> pieces;
@@ -193,7 +193,7 @@ Task<Status> Inventory::recheck(NodeId leader, InventoryDifference difference) {
   if (gone.empty() && strays.empty()) co_return Status();
   stats_.gone += gone.size();
   stats_.strays += strays.size();
-  co_return co_await port_.tell(leader, std::move(gone), std::move(strays));
+  co_return co_await port_.report_copies(leader, std::move(gone), std::move(strays));
 }
 
 Task<std::optional<CopyNumber>> Inventory::orphan_past_grace(ChunkId chunk) {
@@ -217,7 +217,7 @@ Task<std::optional<CopyNumber>> Inventory::orphan_past_grace(ChunkId chunk) {
   co_return stray.copy;
 }
 
-Task<void> Inventory::tell_lost() {
+Task<void> Inventory::report_lost() {
   while (true) {
     while (lost_.empty()) {
       bool woken = co_await lost_more_.wait();
@@ -233,7 +233,7 @@ Task<void> Inventory::tell_lost() {
       std::set<dht::PartitionNumber> open;
       open.insert(dht::partition_of(chunk, port_.partitions()));
       std::vector<ChunkId> none;
-      Status told = co_await tell_partitions(chunk, chunk, none, open);
+      Status told = co_await report_partitions(chunk, chunk, none, open);
       if (told.ok() && open.empty()) continue;
       lost_.insert(chunk);
       if (!open.empty()) (void)(co_await port_.find_leader(*open.begin())).ok();

@@ -47,7 +47,7 @@ class InventoryPort {
   virtual Task<Status> find_leader(dht::PartitionNumber partition) = 0;
   virtual Task<Result<InventoryDifference>> compare(NodeId leader, InventoryPiece piece) = 0;
   // Reports copies that the node does not have, and copies that have not been recorded for a long time.
-  virtual Task<Status> tell(NodeId leader, std::vector<HeldCopy> gone, std::vector<HeldCopy> strays) = 0;
+  virtual Task<Status> report_copies(NodeId leader, std::vector<HeldCopy> gone, std::vector<HeldCopy> strays) = 0;
 };
 
 struct InventoryOptions {
@@ -95,11 +95,12 @@ class Inventory {
   // As they are now: shorter than configured while space is scarce.
   Duration orphan_grace() const;
   Duration period() const;
-  Task<void> tell_lost();
+  Task<void> report_lost();
   // Sends the chunks with ids in [from, to] to the leaders of their records.
-  Task<Status> tell_range(Id from, Id to, std::vector<ChunkId> held);
+  Task<Status> report_range(Id from, Id to, std::vector<ChunkId> held);
   // The same for the partitions in `open`. Partitions that a leader has compared are removed from it.
-  Task<Status> tell_partitions(Id from, Id to, const std::vector<ChunkId>& held, std::set<dht::PartitionNumber>& open);
+  Task<Status> report_partitions(Id from, Id to, const std::vector<ChunkId>& held,
+                                 std::set<dht::PartitionNumber>& open);
   Task<Status> recheck(NodeId leader, InventoryDifference difference);
   Task<std::optional<CopyNumber>> orphan_past_grace(ChunkId chunk);
 
@@ -109,7 +110,7 @@ class Inventory {
   const InventoryOptions options_;
   InventoryStats stats_;
   std::map<ChunkId, OrphanedCopy> orphans_;
-  std::set<dht::PartitionNumber> untold_;  // not, or not completely, compared in this inventory
+  std::set<dht::PartitionNumber> uncompared_;  // not, or not completely, compared in this inventory
   std::set<ChunkId> lost_;
   Event lost_more_;
   TaskGroup tasks_;

@@ -11,8 +11,8 @@ namespace {
 
 constexpr Duration kRecordPatience = seconds(20);
 constexpr Duration kComparePatience = seconds(30);
-constexpr Duration kTellPatience = seconds(60);
-constexpr std::size_t kTellMax = 4096;
+constexpr Duration kInventoryReportTimeout = seconds(60);
+constexpr std::size_t kCopiesPerReport = 4096;
 // Copies for which a node was busy are retried before the next inventory.
 constexpr int kSettleRounds = 4;
 constexpr Duration kReportRetryDelay = milliseconds(500);
@@ -60,19 +60,20 @@ Task<Result<InventoryDifference>> InventoryClient::compare(NodeId leader, Invent
   co_return difference;
 }
 
-Task<Status> InventoryClient::tell(NodeId leader, std::vector<HeldCopy> gone, std::vector<HeldCopy> strays) {
+Task<Status> InventoryClient::report_copies(NodeId leader, std::vector<HeldCopy> gone, std::vector<HeldCopy> strays) {
   Status last;
-  for (std::size_t at = 0; at < std::max(gone.size(), strays.size()); at += kTellMax) {
+  for (std::size_t at = 0; at < std::max(gone.size(), strays.size()); at += kCopiesPerReport) {
     net::ReconcileCopiesRequest request;
-    for (std::size_t i = at; i < std::min(gone.size(), at + kTellMax); ++i) request.gone.push_back(copy_name(gone[i]));
-    for (std::size_t i = at; i < std::min(strays.size(), at + kTellMax); ++i)
+    for (std::size_t i = at; i < std::min(gone.size(), at + kCopiesPerReport); ++i)
+      request.gone.push_back(copy_name(gone[i]));
+    for (std::size_t i = at; i < std::min(strays.size(), at + kCopiesPerReport); ++i)
       request.strays.push_back(copy_name(strays[i]));
     if (leader == self_) {
       auto settled = co_await own_.process(self_, std::move(request));
       if (!settled.ok()) last = settled.error();
     } else {
       auto told = co_await peers_.call<net::ReconcileCopies>(view_.target(leader), std::move(request),
-                                                             net::CallOptions(kTellPatience));
+                                                             net::CallOptions(kInventoryReportTimeout));
       if (!told.ok()) last = told.error();
     }
     if (last.is(Code::cancelled) || last.is(Code::unreachable) || last.is(Code::timed_out))
@@ -120,8 +121,8 @@ Task<Status> InventoryServer::process_orphan(NodeId holder, HeldCopy copy) {
     std::size_t proven = 0;
     for (const Holder& other : known.record->holders) {
       if (std::ranges::find(need.good, other.node) == need.good.end()) continue;
-      CO_ASSIGN_OR_RETURN(bool sound, co_await port_.prove(other.node, copy.chunk, other.copy, net::Fingerprint()));
-      if (sound) ++proven;
+      CO_ASSIGN_OR_RETURN(bool intact, co_await port_.prove(other.node, copy.chunk, other.copy, net::Fingerprint()));
+      if (intact) ++proven;
     }
     if (proven < need.wanted) co_return Status();
   }
@@ -150,7 +151,7 @@ Task<Result<net::ReconcileCopiesResponse>> InventoryServer::process(NodeId holde
   std::vector<ReportedCopy> open;
   CO_RETURN_IF_ERROR(take(open, request.gone, true));
   CO_RETURN_IF_ERROR(take(open, request.strays, false));
-  const Instant until = env_.now() + kTellPatience;
+  const Instant until = env_.now() + kInventoryReportTimeout;
   net::ReconcileCopiesResponse response;
   Status last;
   for (int round = 0; round < kSettleRounds && !open.empty(); ++round) {

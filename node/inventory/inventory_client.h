@@ -60,7 +60,7 @@ class InventoryClient final : public InventoryPort {
   std::optional<NodeId> leader(dht::PartitionNumber partition) override { return leaders_.leader(partition); }
   Task<Status> find_leader(dht::PartitionNumber partition) override { return leaders_.find_leader(partition); }
   Task<Result<InventoryDifference>> compare(NodeId leader, InventoryPiece piece) override;
-  Task<Status> tell(NodeId leader, std::vector<HeldCopy> gone, std::vector<HeldCopy> strays) override;
+  Task<Status> report_copies(NodeId leader, std::vector<HeldCopy> gone, std::vector<HeldCopy> strays) override;
 
  private:
   const NodeId self_;

@@ -129,8 +129,8 @@ Task<Status> GarbageCollector::collect(Garbage garbage) {
   auto overreplicated = [this](ChunkId chunk) { return lower(chunk); };
   CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.overreplicated), overreplicated, of_chunk));
   auto reclaimable = [this](ReclaimableChunk chunk) { return end_chunk(chunk); };
-  auto of_doomed = [](const ReclaimableChunk& chunk) { return xxh3(chunk.chunk.bytes); };
-  CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.reclaimable), reclaimable, of_doomed));
+  auto of_reclaimable = [](const ReclaimableChunk& chunk) { return xxh3(chunk.chunk.bytes); };
+  CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.reclaimable), reclaimable, of_reclaimable));
   co_return co_await forget_operations(std::move(garbage.operations));
 }
 

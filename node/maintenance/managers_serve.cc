@@ -46,9 +46,9 @@ net::MaintenanceReport Managers::report() const {
   report.partitions_led = static_cast<std::uint32_t>(seen.led);
   report.partitions_seen = static_cast<std::uint32_t>(seen.current);
   bool complete = false;
-  ReplicationCounts census = scanner_.counts(complete);
-  report.counts = to_message(census);
-  report.under_peak = std::max(under_peak_, census.under);
+  ReplicationCounts totals = scanner_.counts(complete);
+  report.counts = to_message(totals);
+  report.under_peak = std::max(under_peak_, totals.under);
   const RepairSettings& orders = repair_.settings();
   report.repair = report_of(repair_.repair(), orders.repair_paused);
   report.repair.waits = hindrance(repair_.blocked_reason(), report.repair.left > 0);

@@ -21,9 +21,9 @@ constexpr double kChangesPerSecond = 1000;
 // Before a leadership is transferred, the read leases under it are recalled. Nearly all are returned at once.
 constexpr Duration kReleaseTime = seconds(1);
 // All-to-all topology: members to which each informed node forwards a changed location.
-constexpr std::size_t kTellAtOnce = 3;
+constexpr std::size_t kAnnounceFanOut = 3;
 // Ring topology: nodes nearest to the partition that are informed, including its members.
-constexpr std::size_t kTellNearest = 8;
+constexpr std::size_t kAnnounceNearest = 8;
 
 dht::PartitionMachineFactory::Options machines_with(std::size_t memory_max) {
   dht::PartitionMachineFactory::Options options;
@@ -272,11 +272,11 @@ std::vector<std::pair<net::Target, std::vector<dht::PartitionNumber>>> Metadata:
   std::map<NodeId, std::vector<dht::PartitionNumber>> heard;
   if (membership_.settings().topology == net::Topology::all_to_all) {
     for (const dht::Member& member :
-         dht::sample_alive(membership_.directory(), membership_.id(), kTellAtOnce, env_.random()))
+         dht::sample_alive(membership_.directory(), membership_.id(), kAnnounceFanOut, env_.random()))
       heard[member.id] = partitions;
   } else {
     for (dht::PartitionNumber partition : partitions)
-      for (const NodeId& node : neighbours_->closest(partition, kTellNearest))
+      for (const NodeId& node : neighbours_->closest(partition, kAnnounceNearest))
         if (node != membership_.id()) heard[node].push_back(partition);
   }
   std::vector<std::pair<net::Target, std::vector<dht::PartitionNumber>>> audience;

@@ -21,7 +21,7 @@ constexpr Duration kReadPause = milliseconds(500), kRefusedPause = seconds(2), k
 // A directory that is in use is read again before it is too old.
 constexpr Duration kReadAgain = kDirectoryKept * 3 / 4;
 // After this time, the kernel does not use any more what it was told.
-constexpr Duration kToldMax = seconds(2);
+constexpr Duration kKernelCacheMax = seconds(2);
 constexpr Duration kWatchTimeout = seconds(2), kWatchAgainMin = milliseconds(100), kWatchAgainMax = seconds(2);
 constexpr Duration kIdle = kDirectoryKept;
 // Entries of a listing whose attributes are requested one by one.
@@ -201,7 +201,7 @@ void DirectoryCache::make_room() {
   const Instant now = env_.now();
   std::vector<std::pair<Instant, Id>> unused;
   for (const auto& [id, kept] : kept_)
-    if (now >= kept.used + kToldMax) unused.emplace_back(kept.used, id);
+    if (now >= kept.used + kKernelCacheMax) unused.emplace_back(kept.used, id);
   std::ranges::sort(unused);
   for (const auto& [used, id] : unused) {
     auto kept = kept_.find(id);

@@ -7,14 +7,14 @@
 namespace vnetfs::node {
 
 namespace {
-constexpr unsigned kKeepingsPerPeriod = 4;
+constexpr unsigned kKeepChecksPerPeriod = 4;
 constexpr Duration kReleaseAgain = seconds(1);
 }  // namespace
 
 // Only files that are open for some time: for the others, it would cost more than opening and reading them.
 Task<void> OpenFiles::keep_open_files() {
   while (true) {
-    Status slept = co_await sleep_for(env_, options_.keep_after / kKeepingsPerPeriod);
+    Status slept = co_await sleep_for(env_, options_.keep_after / kKeepChecksPerPeriod);
     if (!slept.ok()) co_return;
     const Instant before = env_.now() - options_.keep_after;
     auto due = [this, before](const MountedInode* inode) {

@@ -16,7 +16,7 @@ constexpr std::uint64_t kFirstWindow = 256 * kKiB;
 constexpr std::size_t kSegmentsAhead = 2;
 constexpr std::size_t kSegmentsMax = 8;
 // The kernel sends several requests at once, so a program that reads in order appears to jump a little.
-constexpr std::uint64_t kDisorder = 2 * kMiB;
+constexpr std::uint64_t kReorderWindow = 2 * kMiB;
 
 }  // namespace
 
@@ -60,7 +60,7 @@ ReadAhead::SegmentPtr ReadAhead::segment_at(std::uint64_t offset, std::uint64_t 
 }
 
 void ReadAhead::note_read(std::uint64_t offset, std::uint64_t end) {
-  const bool in_order = offset <= next_ + kDisorder && next_ <= offset + kDisorder;
+  const bool in_order = offset <= next_ + kReorderWindow && next_ <= offset + kReorderWindow;
   if (!in_order) {
     window_ = 0;
     next_ = end;
@@ -69,7 +69,7 @@ void ReadAhead::note_read(std::uint64_t offset, std::uint64_t end) {
     next_ = std::max(next_, end);
   }
   auto unused = [&](const auto& entry) {
-    return entry.second->end() + kDisorder <= next_ || (!in_order && entry.second->bytes);
+    return entry.second->end() + kReorderWindow <= next_ || (!in_order && entry.second->bytes);
   };
   std::erase_if(segments_, unused);
   while (segments_.size() > kSegmentsMax) segments_.erase(segments_.begin());

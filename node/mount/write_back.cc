@@ -13,7 +13,7 @@ namespace {
 
 // How often changes are applied again to a file that other clients change at the same time.
 constexpr unsigned kTriesMax = 10;
-constexpr unsigned kLooksPerPeriod = 4;
+constexpr unsigned kStoreChecksPerPeriod = 4;
 constexpr Duration kAccessPrecision = std::chrono::hours(24);
 // Separate pieces of a file that a member changes per second at least; extends the timeout of changes with many.
 constexpr std::size_t kPiecesInSecond = 100;
@@ -33,7 +33,7 @@ void simplify(AttributeChange& change, const Attributes& now) {
 }
 
 // Changes of these files can never be stored: the file is gone, or the lock under which it was changed was lost.
-bool is_hopeless(const Error& error) {
+bool is_permanent(const Error& error) {
   return error.is(Code::stale) || error.is(Code::not_found) || error.is(Code::expired);
 }
 
@@ -76,12 +76,12 @@ Task<void> OpenFiles::store_changes(MountedInode& inode) {
     end_sending(file);
   } else {
     // A file without a known name may just be moved, or its directory: then the next attempt succeeds.
-    const bool hopeless = is_hopeless(stored.error()) && (file.repeated || !stored.is(Code::stale));
+    const bool permanent = is_permanent(stored.error()) && (file.repeated || !stored.is(Code::stale));
     ++file.failures;
     file.failure = stored.error();
     file.failing = file.repeated = true;
     const bool closed = file.uses == 1;
-    const bool given_up = hopeless || (closed && !may_succeed(stored.error()));
+    const bool given_up = permanent || (closed && !may_succeed(stored.error()));
     env_.log().warn("mount", given_up ? "changes of a file are lost" : "cannot store changes yet",
                     Field("inode", inode.id), Field("why", stored.error()));
     if (given_up) give_up(inode, stored.error());
@@ -254,7 +254,7 @@ Task<Status> OpenFiles::sync(Use& use) {
 
 Task<void> OpenFiles::store_old_changes() {
   while (true) {
-    Status slept = co_await sleep_for(env_, options_.store_after / kLooksPerPeriod);
+    Status slept = co_await sleep_for(env_, options_.store_after / kStoreChecksPerPeriod);
     if (!slept.ok()) co_return;
     store_named(env_.now() - options_.store_after);
   }

@@ -101,18 +101,18 @@ bool WriteBuffer::touches(std::uint64_t offset, std::uint64_t length) const {
 
 void WriteBuffer::apply(std::uint64_t offset, MutableBytes range) const {
   const std::uint64_t end = offset + range.size();
-  auto place = [&](std::uint64_t at) { return range.begin() + static_cast<std::ptrdiff_t>(at - offset); };
-  if (cut_ && *cut_ < end) std::fill(place(std::max(*cut_, offset)), range.end(), std::uint8_t(0));
+  auto position_of = [&](std::uint64_t at) { return range.begin() + static_cast<std::ptrdiff_t>(at - offset); };
+  if (cut_ && *cut_ < end) std::fill(position_of(std::max(*cut_, offset)), range.end(), std::uint8_t(0));
   auto piece = pieces_.upper_bound(offset);
   if (piece != pieces_.begin()) --piece;
   for (; piece != pieces_.end() && piece->first < end; ++piece) {
     const std::uint64_t from = std::max(piece->first, offset), to = std::min(end_of(*piece), end);
     if (from >= to) continue;
     if (piece->second.hole > 0) {
-      std::fill(place(from), place(to), std::uint8_t(0));
+      std::fill(position_of(from), position_of(to), std::uint8_t(0));
     } else {
       auto begin = piece->second.bytes.begin() + static_cast<std::ptrdiff_t>(from - piece->first);
-      std::copy_n(begin, to - from, place(from));
+      std::copy_n(begin, to - from, position_of(from));
     }
   }
 }

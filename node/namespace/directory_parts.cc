@@ -44,8 +44,8 @@ Status DirectoryParts::read_markers(const std::vector<dht::Record>& records, Par
       state.moving = fork.moving;
     }
     if (name_in(record.key, RecordKind::modified)) {
-      ASSIGN_OR_RETURN(PartModified pulse, decode_record<PartModified>(record.value));
-      state.modified = pulse.at;
+      ASSIGN_OR_RETURN(PartModified part_time, decode_record<PartModified>(record.value));
+      state.modified = part_time.at;
     }
   }
   return Status();

@@ -22,7 +22,7 @@ constexpr Duration kMovePatience = seconds(3);
 // Pause after a page of which no entry could be moved, and the number of such pages after which the split is left for
 // later.
 constexpr Duration kMovePause = milliseconds(100);
-constexpr unsigned kVainPagesMax = 10;
+constexpr unsigned kPagesWithoutProgressMax = 10;
 
 template <class Marker>
 ByteVector marker_of(const Id& directory, Part part, bool moving = false) {
@@ -163,16 +163,16 @@ Task<Result<DirectoryParts::Moved>> DirectoryParts::move_some(Id directory, Part
 }
 
 Task<Status> DirectoryParts::finish_split(Id directory, Part part, Duration timeout) {
-  unsigned vain = 0;
+  unsigned without_progress = 0;
   while (true) {
     CO_ASSIGN_OR_RETURN(Moved moved, co_await move_some(directory, part, timeout));
     if (moved == Moved::none) {
-      if (++vain == kVainPagesMax)
+      if (++without_progress == kPagesWithoutProgressMax)
         co_return Error(Code::busy, "the entries of a directory part cannot be moved because they change constantly");
       CO_RETURN_IF_ERROR(co_await sleep_for(env_, kMovePause));
       continue;
     }
-    vain = 0;
+    without_progress = 0;
     if (moved == Moved::some) continue;
     CO_ASSIGN_OR_RETURN(PartState state, co_await read_part(directory, part, timeout));
     cache(directory, state);

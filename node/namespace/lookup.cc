@@ -150,12 +150,12 @@ Task<Result<Inode>> Tree::inode_of(Slot slot, RetryState& retry) {
   // changes do not conflict in the header.
   CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await parts_of(loaded, retry));
   Inode inode = to_inode(std::move(loaded.header));
-  std::optional<FileTime> pulse;
+  std::optional<FileTime> part_time;
   for (const PartState& part : parts)
-    if (part.modified) pulse = std::max(pulse.value_or(*part.modified), *part.modified);
-  if (pulse) {
-    inode.attributes.modified = *pulse;
-    inode.attributes.changed = std::max(inode.attributes.changed, *pulse);
+    if (part.modified) part_time = std::max(part_time.value_or(*part.modified), *part.modified);
+  if (part_time) {
+    inode.attributes.modified = *part_time;
+    inode.attributes.changed = std::max(inode.attributes.changed, *part_time);
   }
   co_return inode;
 }

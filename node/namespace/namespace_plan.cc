@@ -37,9 +37,9 @@ std::size_t NamespacePlan::name_free(const EntryLocation& location) {
 }
 
 void NamespacePlan::modified(const EntryLocation& location, FileTime now) {
-  PartModified pulse;
-  pulse.at = now;
-  write(key_of(location.partition_key, RecordKind::modified), encode_record(pulse));
+  PartModified part_time;
+  part_time.at = now;
+  write(key_of(location.partition_key, RecordKind::modified), encode_record(part_time));
 }
 
 void NamespacePlan::operation(const EntryLocation& location, const Change& change, const Id& id, std::uint64_t version,

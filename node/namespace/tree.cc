@@ -25,14 +25,14 @@ bool same_partition_key(const dht::Batch& batch) {
 // changes in a directory would wait for each other. So for batches over several partition keys these times are written
 // first, separately, on condition that the part exists; if it does not, the batch will fail, too.
 Task<Status> write_modified_before(dht::Records& records, dht::Batch& batch, Instant deadline, Env& env) {
-  auto is_pulse = [](const dht::Write& write) { return write.value && name_in(write.key, RecordKind::modified); };
-  auto first = std::stable_partition(batch.writes.begin(), batch.writes.end(), std::not_fn(is_pulse));
-  std::vector<dht::Write> pulses(std::make_move_iterator(first), std::make_move_iterator(batch.writes.end()));
+  auto is_part_time = [](const dht::Write& write) { return write.value && name_in(write.key, RecordKind::modified); };
+  auto first = std::stable_partition(batch.writes.begin(), batch.writes.end(), std::not_fn(is_part_time));
+  std::vector<dht::Write> part_times(std::make_move_iterator(first), std::make_move_iterator(batch.writes.end()));
   batch.writes.erase(first, batch.writes.end());
-  for (dht::Write& pulse : pulses) {
+  for (dht::Write& part_time : part_times) {
     BatchPlan alone;
-    alone.require_exists(key_of(pulse.key.partition_key, RecordKind::part));
-    alone.write(std::move(pulse.key), std::move(*pulse.value));
+    alone.require_exists(key_of(part_time.key.partition_key, RecordKind::part));
+    alone.write(std::move(part_time.key), std::move(*part_time.value));
     auto written = co_await records.commit(alone.take(), std::max<Duration>(deadline - env.now(), Duration(1)));
     if (!written.ok() && !written.is(Code::outcome_unknown)) co_return written.error();
   }
@@ -230,8 +230,9 @@ Task<Status> Tree::forget_operations(Id partition_key, std::size_t max) {
 }
 
 void Tree::entry_made(const EntryLocation& location) {
-  const bool look = location.old_partition_key.has_value() || env_.random().below(options_.parts.count_one_in) == 0;
-  if (!look || maintained_.size() >= kMaintainedMax || group_.cancelled()) return;
+  const bool check_size =
+      location.old_partition_key.has_value() || env_.random().below(options_.parts.count_one_in) == 0;
+  if (!check_size || maintained_.size() >= kMaintainedMax || group_.cancelled()) return;
   const Id part = location.old_partition_key.value_or(location.partition_key);
   if (maintained_.insert(part).second) group_.spawn(maintain(part, location.directory, location.name));
 }

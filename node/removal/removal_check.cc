@@ -64,7 +64,7 @@ void RemovalCheck::count_votes(dht::PartitionNumber partition, const NodeId& nod
   if (!view) return;
   const dht::MemberDirectory& directory = membership_.directory();
   const std::vector<dht::raft::Replica> lost = host_.lost_members(partition);
-  auto sound = [&](const dht::raft::Replica& replica) {
+  auto usable = [&](const dht::raft::Replica& replica) {
     return replica.node != node && dht::is_member(directory.membership_state(replica.node)) &&
            directory.health(replica.node) != dht::Health::dead && std::ranges::count(lost, replica) == 0;
   };
@@ -76,7 +76,7 @@ void RemovalCheck::count_votes(dht::PartitionNumber partition, const NodeId& nod
         votes = votes || replica.node == node;
         unsettled = unsettled || (replica.node != node && !dht::is_member(directory.membership_state(replica.node)));
       }
-    majority = majority && each->majority(sound);
+    majority = majority && each->majority(usable);
   }
   found.votes += votes ? 1 : 0;
   found.lost += votes && !majority ? 1 : 0;

@@ -109,8 +109,8 @@ Task<Result<net::Fingerprint>> Copier::check_bytes(ChunkId chunk, std::uint32_t 
   fresh.length = length;
   fresh.form = form_bits;
   auto work = [chunk, form, known, fresh, stored = std::move(stored)]() -> Result<net::Fingerprint> {
-    const bool alike = known.length > 0 && known.length == fresh.length && known.form == fresh.form;
-    if (alike && gmac(known.key, stored) == known.mac) return known;
+    const bool comparable = known.length > 0 && known.length == fresh.length && known.form == fresh.form;
+    if (comparable && gmac(known.key, stored) == known.mac) return known;
     RETURN_IF_ERROR(chunker::check_stored(chunk, form, stored));
     net::Fingerprint fingerprint = fresh;
     fingerprint.mac = gmac(fresh.key, stored);
@@ -136,10 +136,10 @@ Task<Result<Receipt>> Copier::take_over(ChunkId chunk, net::Fingerprint& fingerp
   co_return co_await durable(std::move(staged));
 }
 
-std::size_t Copier::line_max(bool urgent) const {
+std::size_t Copier::queue_max(bool urgent) const {
   double rate = rate_.rate() == TokenBucket::kUnlimited ? kDiskRate : rate_.rate();
   if (!urgent) rate = std::min(rate, service_.throttle().rate().value_or(rate));
-  return static_cast<std::size_t>(rate * to_seconds(options_.line_patience));
+  return static_cast<std::size_t>(rate * to_seconds(options_.queue_wait_max));
 }
 
 Task<Status> Copier::keep_rate(std::size_t size) {
@@ -150,8 +150,8 @@ Task<Status> Copier::keep_rate(std::size_t size) {
 }
 
 Task<Result<Permit>> Copier::enter(std::size_t size, bool urgent) {
-  lane(urgent).line.set_limit(line_max(urgent));
-  const std::optional<Permit> queued = lane(urgent).line.try_acquire(std::max(size, kQueuedBytesMin));
+  lane(urgent).queue.set_limit(queue_max(urgent));
+  const std::optional<Permit> queued = lane(urgent).queue.try_acquire(std::max(size, kQueuedBytesMin));
   if (!queued) co_return Error(Code::busy, "too many copies to this node are in progress");
   Permit turn;
   if (!urgent) {
@@ -159,7 +159,7 @@ Task<Result<Permit>> Copier::enter(std::size_t size, bool urgent) {
     CO_RETURN_IF_ERROR(co_await service_.throttle().admit(size));
   }
   CO_RETURN_IF_ERROR(co_await keep_rate(size));
-  co_return co_await lane(urgent).room.acquire(std::max<std::size_t>(size, 1));
+  co_return co_await lane(urgent).memory.acquire(std::max<std::size_t>(size, 1));
 }
 
 Task<Result<HeldBytes>> Copier::fetch_from(NodeId source, ChunkId chunk, bool urgent, Duration timeout,
@@ -205,7 +205,7 @@ Task<Result<HeldBytes>> Copier::fetch(ChunkId chunk, std::vector<NodeId> sources
   co_return Error(Code::too_few_nodes, "no source has an intact copy (" + last.to_string() + ")");
 }
 
-Task<Result<Receipt>> Copier::keep(ChunkId chunk, HeldBytes held, bool urgent, Permit room) {
+Task<Result<Receipt>> Copier::keep(ChunkId chunk, HeldBytes held, bool urgent, Permit memory) {
   CopyThrottle::BackgroundCopy copying(service_.throttle());
   const std::size_t size = held.bytes.size();
   bool existed = false;
@@ -214,12 +214,12 @@ Task<Result<Receipt>> Copier::keep(ChunkId chunk, HeldBytes held, bool urgent, P
   if (staged.is(Code::no_space)) full_ = env_.now();
   if (!staged.ok()) co_return staged.error();
   CO_ASSIGN_OR_RETURN(Permit written, co_await lane(urgent).not_durable.acquire(size));
-  room.release();
+  memory.release();
   co_return co_await durable(std::move(*staged));
 }
 
 Task<Result<CopyResult>> Copier::copy(ChunkId chunk, std::uint32_t size, std::vector<NodeId> sources, bool urgent) {
-  CO_ASSIGN_OR_RETURN(Permit room, co_await enter(size, urgent));
+  CO_ASSIGN_OR_RETURN(Permit memory, co_await enter(size, urgent));
   CopyResult copied;
   auto there = co_await take_over(chunk, copied.fingerprint);
   if (there.ok()) {
@@ -231,7 +231,7 @@ Task<Result<CopyResult>> Copier::copy(ChunkId chunk, std::uint32_t size, std::ve
   // Do not fetch data that probably cannot be stored.
   if (full_ && env_.now() - *full_ < kFullFor) co_return Error(Code::no_space, "the node had no space recently");
   CO_ASSIGN_OR_RETURN(HeldBytes held, co_await fetch(chunk, std::move(sources), urgent, copied));
-  CO_ASSIGN_OR_RETURN(copied.receipt, co_await keep(chunk, std::move(held), urgent, std::move(room)));
+  CO_ASSIGN_OR_RETURN(copied.receipt, co_await keep(chunk, std::move(held), urgent, std::move(memory)));
   ++stats_.copies;
   stats_.bytes += copied.moved;
   co_return copied;

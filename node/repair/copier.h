@@ -20,7 +20,7 @@ struct CopierOptions {
   std::size_t bytes_in_flight = 32 * kMiB;
   std::size_t bytes_not_durable = 64 * kMiB;
   // A copy that would wait longer than this at the current rate is refused as `busy`.
-  Duration line_patience = seconds(30);
+  Duration queue_wait_max = seconds(30);
   // How long to try the sources of a copy. A source that is serving clients may respond late.
   Duration source_patience = seconds(60);
 
@@ -63,15 +63,15 @@ class Copier {
  private:
   struct Lane {
     Lane(Loop& loop, const CopierOptions& options)
-        : line(loop, options.bytes_in_flight),
-          room(loop, options.bytes_in_flight),
+        : queue(loop, options.bytes_in_flight),
+          memory(loop, options.bytes_in_flight),
           not_durable(loop, options.bytes_not_durable) {}
-    Semaphore line;  // bytes of waiting copies
-    Semaphore room;  // bytes of copies in memory
+    Semaphore queue;   // bytes of waiting copies
+    Semaphore memory;  // bytes of copies in memory
     Semaphore not_durable;
   };
   Lane& lane(bool urgent) { return urgent ? urgent_ : others_; }
-  std::size_t line_max(bool urgent) const;
+  std::size_t queue_max(bool urgent) const;
   Task<Result<Permit>> enter(std::size_t size, bool urgent);
   Task<Status> keep_rate(std::size_t size);
   struct VerifiedCopy {
@@ -88,7 +88,7 @@ class Copier {
   Task<Result<HeldBytes>> fetch(ChunkId chunk, std::vector<NodeId> sources, bool urgent, CopyResult& copied);
   Task<Result<HeldBytes>> fetch_from(NodeId source, ChunkId chunk, bool urgent, Duration timeout,
                                      net::Fingerprint& fingerprint);
-  Task<Result<Receipt>> keep(ChunkId chunk, HeldBytes held, bool urgent, Permit room);
+  Task<Result<Receipt>> keep(ChunkId chunk, HeldBytes held, bool urgent, Permit memory);
 
   Env& env_;
   ChunkStore& store_;

@@ -8,7 +8,7 @@ namespace vnetfs::node {
 namespace {
 constexpr Duration kMeasureEvery = seconds(1);
 // The counts of completed work are reset after this time without work.
-constexpr Duration kStoryEnds = std::chrono::minutes(1);
+constexpr Duration kResetCountsAfter = std::chrono::minutes(1);
 constexpr Duration kAfterFailure = milliseconds(50), kAfterBusy = seconds(1);
 constexpr double kRateMemory = 0.7;
 // If a node did not respond, the chunk is retried after this multiple of the duration of the attempt, at most
@@ -28,7 +28,7 @@ constexpr std::size_t kFullTried = 4;
 // How many nodes after the owners in the ring's order may store an endangered chunk if its owners fail.
 constexpr std::size_t kSubstituteOwners = 4;
 // How long the verification of a copy remains valid.
-constexpr Duration kStillSound = seconds(10);
+constexpr Duration kVerificationValidFor = seconds(10);
 }  // namespace
 
 RepairManager::RepairManager(Env& env, ChunkRecords& records, Placement& placement, RepairPort& port,
@@ -134,8 +134,8 @@ void RepairManager::offer_again(const Item& item) {
 }
 
 void RepairManager::retry_after_backoff() {
-  std::erase_if(backoffs_, [this](const auto& resting) {
-    const auto& [chunk, rest] = resting;
+  std::erase_if(backoffs_, [this](const auto& backoff) {
+    const auto& [chunk, rest] = backoff;
     if (env_.now() < rest.until) return false;
     const std::map<ChunkId, RepairTask>& known = by_partition_[rest.partition];
     auto need = known.find(chunk);
@@ -217,8 +217,8 @@ void RepairManager::end(Counters& count) {
   count.active = false;
   count.idle_since = env_.now();
   count.rate = 0;
-  const std::uint64_t done = count.done - std::exchange(count.told, count.done);
-  const std::uint64_t moved = count.bytes_done - std::exchange(count.bytes_told, count.bytes_done);
+  const std::uint64_t done = count.done - std::exchange(count.reported, count.done);
+  const std::uint64_t moved = count.bytes_done - std::exchange(count.bytes_reported, count.bytes_done);
   if (done > 0 && on_event)
     on_event(&count == &repair_ ? "repair" : "rebalance",
              std::to_string(done) + " chunks copied, " + std::to_string(moved) + " bytes moved");
@@ -234,13 +234,13 @@ Task<void> RepairManager::measure() {
       count->rate = count->rate * kRateMemory + lately * (1 - kRateMemory);
       if (count->left > 0) count->active = true;
       if (count->active && count->running == 0 && count->left == 0) end(*count);
-      if (!count->active && env_.now() - count->idle_since >= kStoryEnds) *count = Counters();
+      if (!count->active && env_.now() - count->idle_since >= kResetCountsAfter) *count = Counters();
     }
     retry_after_backoff();
     bool too_many = too_many_dead() && !settings_.anyway;
-    if (too_many && !said_too_many_ && on_event) on_event("repair", "waiting: " + blocked_reason());
-    if (said_too_many_ && !too_many) changed_.notify_all();
-    said_too_many_ = too_many;
+    if (too_many && !reported_too_many_ && on_event) on_event("repair", "waiting: " + blocked_reason());
+    if (reported_too_many_ && !too_many) changed_.notify_all();
+    reported_too_many_ = too_many;
   }
 }
 
@@ -330,15 +330,15 @@ Task<Status> RepairManager::drop_surplus(ChunkId chunk, ChunkRecords::Versioned 
     bool stays = std::ranges::find(need.good, holder.node) != need.good.end() &&
                  std::ranges::find(need.drop, holder.node) == need.drop.end();
     if (!stays) continue;
-    const Instant since = env_.now() - kStillSound;
+    const Instant since = env_.now() - kVerificationValidFor;
     auto is_it = [&holder, since](const auto& copy) {
       return copy.first.node == holder.node && copy.first.copy >= holder.copy && copy.second > since;
     };
-    bool sound = std::ranges::any_of(seen.copies, is_it);
-    if (!sound) {
-      CO_ASSIGN_OR_RETURN(sound, co_await port_.prove(holder.node, chunk, holder.copy, seen.fingerprint));
+    bool intact = std::ranges::any_of(seen.copies, is_it);
+    if (!intact) {
+      CO_ASSIGN_OR_RETURN(intact, co_await port_.prove(holder.node, chunk, holder.copy, seen.fingerprint));
     }
-    if (!sound) {
+    if (!intact) {
       CO_RETURN_IF_ERROR(co_await records_.remove_copy(chunk, holder.node, holder.copy, options_.record_timeout));
       co_return Error(Code::damaged, "a copy that must be kept is damaged");
     }

@@ -94,9 +94,9 @@ class RepairManager {
     Duration length{};  // increases with each failure
   };
   struct Counters {
-    std::uint64_t done = 0, bytes_done = 0;  // kept for a while after the end of the work
-    std::uint64_t told = 0, bytes_told = 0;  // the part that was reported in events
-    std::uint64_t left = 0, bytes_left = 0;  // in by_partition_
+    std::uint64_t done = 0, bytes_done = 0;          // kept for a while after the end of the work
+    std::uint64_t reported = 0, bytes_reported = 0;  // the part that was reported in events
+    std::uint64_t left = 0, bytes_left = 0;          // in by_partition_
     std::uint64_t running = 0;
     bool active = false;
     Instant idle_since{};
@@ -154,7 +154,7 @@ class RepairManager {
   Counters repair_, rebalance_;
   Event changed_;
   std::uint64_t turn_ = 0;  // distributes reads over the sources
-  bool said_too_many_ = false;
+  bool reported_too_many_ = false;
   TaskGroup tasks_;
 };
 

@@ -12,13 +12,13 @@ namespace vnetfs::node {
 class FullNodes {
  public:
   // How long a node is considered full before it is asked again.
-  static constexpr Duration kBelieved = std::chrono::minutes(1);
+  static constexpr Duration kConsideredFullFor = std::chrono::minutes(1);
 
   // `clock` must outlive it.
   explicit FullNodes(const Clock& clock) : clock_(clock) {}
   void note(const NodeId& node) {
     changes_ += full(node) ? 0 : 1;
-    until_[node] = clock_.now() + kBelieved;
+    until_[node] = clock_.now() + kConsideredFullFor;
   }
   bool full(const NodeId& node) const {
     auto known = until_.find(node);

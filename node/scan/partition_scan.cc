@@ -128,7 +128,7 @@ class PartitionScanner {
 
   void close() {
     open_ = false;
-    ReplicationCounts& census = found_.counts;
+    ReplicationCounts& totals = found_.counts;
     const ByteVector header = begin_of(RecordKind::header);
     const dht::KeyView key(chunk_, header);
     // The chunk remains in use, with its number of replicas.
@@ -151,21 +151,21 @@ class PartitionScanner {
       note(Kind::reclaimable, key, found_.garbage.reclaimable, chunk);
     }
     if (references_ == 0 && !kept) {
-      ++census.condemned;
-      census.bytes_condemned += record_.stored_size * record_.holders.size();
+      ++totals.condemned;
+      totals.bytes_condemned += record_.stored_size * record_.holders.size();
       return;
     }
     if (replicas_ < record_.replicas && !kept) note(Kind::overreplicated, key, found_.garbage.overreplicated, chunk_);
     ReplicationAssessment need = assess_replication(chunk_, record_, placement_);
-    ++census.chunks;
-    census.bytes += record_.stored_size;
-    census.lost += need.lost ? 1 : 0;
-    census.endangered += need.endangered ? 1 : 0;
-    census.under += need.under() ? 1 : 0;
-    census.misplaced += need.misplaced ? 1 : 0;
-    census.below_policy += !need.under() && need.good.size() < record_.replicas ? 1 : 0;
-    census.copies_wanted = std::max<std::size_t>(census.copies_wanted, record_.replicas);
-    census.bytes_missing += need.add.size() * record_.stored_size;
+    ++totals.chunks;
+    totals.bytes += record_.stored_size;
+    totals.lost += need.lost ? 1 : 0;
+    totals.endangered += need.endangered ? 1 : 0;
+    totals.under += need.under() ? 1 : 0;
+    totals.misplaced += need.misplaced ? 1 : 0;
+    totals.below_policy += !need.under() && need.good.size() < record_.replicas ? 1 : 0;
+    totals.copies_wanted = std::max<std::size_t>(totals.copies_wanted, record_.replicas);
+    totals.bytes_missing += need.add.size() * record_.stored_size;
     if (need.idle()) return;
     RepairTask task;
     Kind kind = Kind::misplaced;

@@ -19,13 +19,14 @@ HolderState MemberPlacement::health(const NodeId& node) const {
 }
 
 MemberPlacement::Dead MemberPlacement::dead() const {
-  look();
+  refresh();
   Dead dead;
   const Instant now = clock_.now();
   for (std::size_t index = 0; index < dead_since_.size(); ++index) {
     if (!dead_since_[index] || !dht::is_member(directory_.state_at(index))) continue;
     Instant since = *dead_since_[index];
-    if (const auto told = told_ ? told_(directory_.id_at(index)) : std::nullopt) since = std::min(since, *told);
+    if (const auto told = reported_dead_since_ ? reported_dead_since_(directory_.id_at(index)) : std::nullopt)
+      since = std::min(since, *told);
     ++(now - since < kRecentDeath ? dead.recent : dead.long_since);
   }
   return dead;
@@ -35,24 +36,24 @@ std::size_t MemberPlacement::members() const { return directory_.member_count() 
 std::size_t MemberPlacement::silent() const { return dead().recent; }
 
 // Of all changes that members report about themselves (restarts, suspicions, addresses), only deaths affect placement.
-void MemberPlacement::look() const {
-  bool news = placed_ != directory_.placement_changes();
-  if (!news && heard_ == directory_.changes()) return;
+void MemberPlacement::refresh() const {
+  bool changed = placed_ != directory_.placement_changes();
+  if (!changed && heard_ == directory_.changes()) return;
   heard_ = directory_.changes();
   placed_ = directory_.placement_changes();
   dead_since_.resize(directory_.size());
   for (std::size_t index = 0; index < dead_since_.size(); ++index) {
     bool dead = directory_.health_at(index) == dht::Health::dead;
     if (dead == dead_since_[index].has_value()) continue;
-    news = true;
+    changed = true;
     dead_since_[index].reset();
     if (dead) dead_since_[index] = clock_.now();
   }
-  if (news) ++changes_;
+  if (changed) ++changes_;
 }
 
 std::uint64_t MemberPlacement::changes() const {
-  look();
+  refresh();
   return changes_ + full_.changes();
 }
 

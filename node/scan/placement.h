@@ -49,7 +49,7 @@ class MemberPlacement final : public Placement {
   using DeadSince = std::function<std::optional<Instant>(const NodeId&)>;
   // The arguments must outlive it.
   MemberPlacement(const Clock& clock, const dht::MemberDirectory& directory, DeadSince told = nullptr)
-      : clock_(clock), directory_(directory), told_(std::move(told)), view_(directory), full_(clock) {}
+      : clock_(clock), directory_(directory), reported_dead_since_(std::move(told)), view_(directory), full_(clock) {}
   std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override;
   HolderState health(const NodeId& node) const override;
   bool full(const NodeId& node) const override { return full_.full(node); }
@@ -66,11 +66,11 @@ class MemberPlacement final : public Placement {
   };
   Dead dead() const;
   // Updates the cached state from the directory.
-  void look() const;
+  void refresh() const;
 
   const Clock& clock_;
   const dht::MemberDirectory& directory_;
-  const DeadSince told_;
+  const DeadSince reported_dead_since_;
   MembersView view_;
   FullNodes full_;
   // Since when each member has been dead, by its index in the directory. `heard_` and `placed_` are the changes of the

@@ -22,8 +22,8 @@ void VersionHistory::record(Instant now, dht::Version version) {
     const bool last = i + 1 == seen_.size();
     const Instant next = last ? now : seen_[i + 1].at;
     bool between = !last && !kept.empty() && (next - kept.back().at) * kPrecision <= now - next;
-    bool ancient = !last && now - next >= kAgeMax;
-    if (!between && !ancient) kept.push_back(seen_[i]);
+    bool too_old = !last && now - next >= kAgeMax;
+    if (!between && !too_old) kept.push_back(seen_[i]);
   }
   Seen fresh;
   fresh.at = now;

@@ -13,7 +13,7 @@ struct EncodedPatch {
   VORTEX_FIELDS(offset, bytes)
 };
 
-auto place(std::uint64_t count) { return static_cast<std::ptrdiff_t>(count); }
+auto as_distance(std::uint64_t count) { return static_cast<std::ptrdiff_t>(count); }
 
 }  // namespace
 
@@ -51,7 +51,7 @@ void Patches::write(std::uint64_t offset, ByteView bytes) {
     ByteVector& old = before->second;
     const std::uint64_t from = offset - before->first;
     if (from < old.size() && end - before->first <= old.size()) {
-      std::copy(bytes.begin(), bytes.end(), old.begin() + place(from));
+      std::copy(bytes.begin(), bytes.end(), old.begin() + as_distance(from));
       return;
     }
     if (from < old.size()) {
@@ -65,7 +65,7 @@ void Patches::write(std::uint64_t offset, ByteView bytes) {
   for (auto next = patches_.lower_bound(offset); next != patches_.end() && next->first < end;) {
     const ByteVector& old = next->second;
     size_ -= old.size();
-    if (next->first + old.size() > end) rest.assign(old.begin() + place(end - next->first), old.end());
+    if (next->first + old.size() > end) rest.assign(old.begin() + as_distance(end - next->first), old.end());
     next = patches_.erase(next);
   }
   size_ += bytes.size() + rest.size();
@@ -91,8 +91,8 @@ void Patches::apply(std::uint64_t offset, MutableBytes bytes) const {
   if (patch == patches_.end()) patch = patches_.lower_bound(offset);
   for (; patch != patches_.end() && patch->first < end; ++patch) {
     const std::uint64_t from = std::max(offset, patch->first), to = std::min(end, patch->first + patch->second.size());
-    std::copy(patch->second.begin() + place(from - patch->first), patch->second.begin() + place(to - patch->first),
-              bytes.begin() + place(from - offset));
+    std::copy(patch->second.begin() + as_distance(from - patch->first),
+              patch->second.begin() + as_distance(to - patch->first), bytes.begin() + as_distance(from - offset));
   }
 }
 

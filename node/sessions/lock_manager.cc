@@ -10,7 +10,7 @@ namespace vnetfs::node {
 namespace {
 
 // How often a waiting request looks again, in case that the lock is released through another member.
-constexpr Duration kLookMin = milliseconds(10), kLookMax = milliseconds(250);
+constexpr Duration kLockPollMin = milliseconds(10), kLockPollMax = milliseconds(250);
 
 Error too_many() {
   return Error(Code::too_large,
@@ -79,7 +79,7 @@ Task<Result<std::optional<AdvisoryLock>>> LockManager::blocker_now(FileLocks& lo
 Task<Result<LockAnswer>> LockManager::lock(Id file, AdvisoryLock wanted, std::uint64_t ticket, Duration wait,
                                            Duration timeout) {
   const Instant deadline = env_.now() + timeout, until = env_.now() + wait;
-  Duration pause = kLookMin;
+  Duration pause = kLockPollMin;
   bool registered = false;   // by this call
   dht::Version checked = 0;  // of the locks, when a deadlock was last searched
   while (true) {
@@ -122,7 +122,7 @@ Task<Result<LockAnswer>> LockManager::lock(Id file, AdvisoryLock wanted, std::ui
     registered = true;
     if (env_.now() >= until) co_return answer;
     CO_RETURN_IF_ERROR(co_await wait_for_release(file, std::min<Duration>(pause, until - env_.now())));
-    pause = std::min(2 * pause, kLookMax);
+    pause = std::min(2 * pause, kLockPollMax);
   }
 }
 

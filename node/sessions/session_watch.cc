@@ -8,7 +8,7 @@
 namespace vnetfs::node {
 
 namespace {
-constexpr Duration kLookEvery = milliseconds(500);
+constexpr Duration kSessionCheckPeriod = milliseconds(500);
 constexpr Duration kEndPatience = seconds(5);
 }  // namespace
 
@@ -16,11 +16,11 @@ SessionWatch::SessionWatch(Env& env, const LedRecords& records, std::function<st
                            SessionRegistry& sessions)
     : env_(env), records_(records), partitions_(std::move(partitions)), sessions_(sessions), tasks_(env.loop()) {}
 
-void SessionWatch::look() {
+void SessionWatch::check_sessions() {
   const Instant now = env_.now();
   // After this process was suspended, the clients may have been, too, or may not have reached the leader.
-  const Duration passed = std::min<Duration>(now - looked_, 2 * kLookEvery);
-  looked_ = now;
+  const Duration passed = std::min<Duration>(now - checked_, 2 * kSessionCheckPeriod);
+  checked_ = now;
   std::map<Id, Seen> seen;
   const std::uint32_t partitions = partitions_();
   for (std::uint8_t group = 0; group < kSessionGroups && partitions > 0; ++group) {
@@ -47,7 +47,7 @@ void SessionWatch::look() {
 Task<void> SessionWatch::run() {
   Status slept;
   while (slept.ok()) {
-    look();
+    check_sessions();
     std::vector<std::pair<Id, dht::Version>> silent;
     for (const auto& [id, entry] : seen_)
       if (entry.unchanged >= kSessionSilent) silent.emplace_back(id, entry.version);
@@ -62,7 +62,7 @@ Task<void> SessionWatch::run() {
       const bool done = ended.ok() && *ended;
       if (done) env_.log().info("sessions", "ended a client session that was not renewed", Field("session", id));
     }
-    slept = co_await sleep_for(env_, kLookEvery);
+    slept = co_await sleep_for(env_, kSessionCheckPeriod);
   }
 }
 

@@ -25,13 +25,13 @@ class SessionWatch {
     Duration unchanged{0};  // for at least this long
   };
   Task<void> run();
-  void look();
+  void check_sessions();
 
   Env& env_;
   const LedRecords& records_;
   const std::function<std::uint32_t()> partitions_;
   SessionRegistry& sessions_;
-  Instant looked_{};
+  Instant checked_{};
   std::map<Id, Seen> seen_;  // by session id
   TaskGroup tasks_;
 };

@@ -19,9 +19,9 @@ constexpr Duration kSettled = seconds(2);
 constexpr Duration kPause = seconds(3), kPauseEvery = std::chrono::minutes(10), kPauseOften = seconds(30);
 constexpr Duration kAdjustEvery = milliseconds(250);
 // How long a measured latency ratio stays valid.
-constexpr Duration kBelieved = seconds(5);
+constexpr Duration kRatioValidFor = seconds(5);
 // Lower latencies are treated as equal to this one.
-constexpr Duration kNotFelt = milliseconds(1);
+constexpr Duration kLatencyFloor = milliseconds(1);
 // The rate is reduced above this latency ratio, to stay clear of 2. It falls quickly and rises slowly.
 constexpr double kLatencyRatioMax = 1.6;
 constexpr double kDown = 0.6, kUp = 1.1;
@@ -68,13 +68,13 @@ void CopyRateController::adjust_rate(Instant now) {
     if (!beside) continue;
     auto usual = times.usual.slowest(now);
     unknown = unknown || !usual;
-    if (usual) ratio = std::max(ratio.value_or(0), to_seconds(*beside) / to_seconds(std::max(*usual, kNotFelt)));
+    if (usual) ratio = std::max(ratio.value_or(0), to_seconds(*beside) / to_seconds(std::max(*usual, kLatencyFloor)));
   }
   if (ratio) {
     latency_ratio_ = *ratio;
     compared_ = now;
   }
-  if (now - compared_ > kBelieved) {
+  if (now - compared_ > kRatioValidFor) {
     latency_ratio_ = 0;
     rate_ = std::min(rate_, kRateInitial);
   } else if (ratio && latency_ratio_ > kLatencyRatioMax) {

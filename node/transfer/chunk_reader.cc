@@ -65,8 +65,8 @@ Task<void> ChunkReader::ask(Race& race, NodeId node, bool hedge) {
     ChunkId chunk = race.chunk;
     chunker::StoredForm form = form_of(*bytes);
     auto work = [chunk, form, stored] { return chunker::check_stored(chunk, form, stored); };
-    Status sound = co_await env_.pool().run(std::move(work));
-    if (!sound.ok()) bytes = sound.error();
+    Status verified = co_await env_.pool().run(std::move(work));
+    if (!verified.ok()) bytes = verified.error();
   }
   if (bytes.ok()) {
     note(node, env_.now() - begun);

@@ -57,8 +57,8 @@ Task<void> ChunkSender::send_to(Race& race, NodeId node) {
   auto receipt = co_await send_one(node, race.pending->chunk, race.pending->form, race.pending->stored);
   --race.running;
   if (wave < race.wave) --race.late;
-  bool sound = receipt.ok() && receipt->node == node && receipt->chunk == race.pending->chunk;
-  if (sound) race.pending->staged.push_back(std::move(*receipt));
+  bool matches = receipt.ok() && receipt->node == node && receipt->chunk == race.pending->chunk;
+  if (matches) race.pending->staged.push_back(std::move(*receipt));
   if (!receipt.ok()) race.last = receipt.error();
   race.changed.notify_all();
 }

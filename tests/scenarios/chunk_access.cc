@@ -25,11 +25,11 @@ struct Attacks {
   node::AccessKeyText root, reader;
   ByteVector hidden, large, single;  // the contents of the files
   std::uint64_t refused = 0;
-  std::string flaw;  // the first one
+  std::string violation;  // the first one
 
   void expect(bool holds, std::string what) {
     ++refused;
-    if (!holds && flaw.empty()) flaw = std::move(what);
+    if (!holds && violation.empty()) violation = std::move(what);
   }
 };
 
@@ -118,7 +118,7 @@ Task<Status> read_by_id(FullClient& root, LimitedClient& reader, chunker::Manife
   struct Attempt {
     ChunkId chunk;
     std::optional<net::ChunkToken> token;
-    const char* flaw;
+    const char* violation;
   };
   const std::vector<Attempt> attempts = {{chunk, std::nullopt, "a chunk was read without a token"},
                                          {chunk, own, "a token opened another chunk"},
@@ -130,7 +130,7 @@ Task<Status> read_by_id(FullClient& root, LimitedClient& reader, chunker::Manife
     attacks.expect(plain.is(Code::permission_denied), "a chunk was read by its id");
     for (const Attempt& attempt : attempts) {
       const Refusal refused = co_await reader.read(holder, attempt.chunk, attempt.token);
-      attacks.expect(refused == Code::expired, attempt.flaw);
+      attacks.expect(refused == Code::expired, attempt.violation);
     }
     const Refusal allowed = co_await reader.read(holder, node, own);
     attacks.expect(!allowed, "a valid token was refused");
@@ -183,8 +183,8 @@ Task<ByteVector> totals(LimitedClient& client) {
   net::ReportNodesRequest nodes;
   auto node = co_await client.end.session.ask<net::ReportNodes>(nodes, kAccessPatience);
   if (node.ok()) encoder(node->nodes.front().chunks, node->nodes.front().used, node->nodes.front().disk_available);
-  net::ReportMaintenanceRequest upkeep;
-  auto chunks = co_await client.end.session.ask<net::ReportMaintenance>(upkeep, kAccessPatience);
+  net::ReportMaintenanceRequest maintenance;
+  auto chunks = co_await client.end.session.ask<net::ReportMaintenance>(maintenance, kAccessPatience);
   if (chunks.ok()) encoder(chunks->nodes.front().counts.chunks, chunks->nodes.front().counts.bytes);
   co_return told;
 }
@@ -401,7 +401,7 @@ void chunk_access(Run& run) {
     world.machine(number).jump_wall_clock(std::chrono::hours(100 * number));
   if (done.ok()) done = world.run(world.add_machine("reader"), read_on_other_days, &attacks);
   run.expect(done.ok(), FailureKind::liveness, done.ok() ? "" : done.error().to_string());
-  run.expect(attacks.flaw.empty(), FailureKind::safety, attacks.flaw);
+  run.expect(attacks.violation.empty(), FailureKind::safety, attacks.violation);
   run.measure("checked", attacks.refused);
 }
 

@@ -24,10 +24,10 @@ constexpr Duration kReleasedWithin = seconds(20);
 std::string path_of(std::size_t file) { return "/counter-" + std::to_string(file); }
 
 // Lives outside the world.
-struct Ledger {
+struct LockResults {
   std::map<std::size_t, std::set<std::uint64_t>> written;  // acknowledged values by file
   std::uint64_t locked = 0, refused = 0, lost = 0, removed = 0, interrupted = 0;
-  std::string trouble;
+  std::string first_error;
   bool ready = false, over = false;
 };
 
@@ -82,7 +82,7 @@ std::uint64_t number_in(const ByteVector& text) {
 }
 
 // Increments the number in a file under an exclusive lock.
-Task<Status> count_up(Client& client, Dice& dice, Ledger& ledger, std::size_t file, std::uint64_t owner) {
+Task<Status> count_up(Client& client, Dice& dice, LockResults& results, std::size_t file, std::uint64_t owner) {
   CO_ASSIGN_OR_RETURN(Client::Opened opened, co_await client.open(path_of(file)));
   node::AdvisoryLock lock;
   lock.exclusive = true;
@@ -92,9 +92,9 @@ Task<Status> count_up(Client& client, Dice& dice, Ledger& ledger, std::size_t fi
     client.base.env.clock().call_at(client.base.env.now() + dice.between(milliseconds(1), seconds(3)),
                                     UniqueFunction<void()>([&client, ticket] { client.session.interrupt(ticket); }));
   CO_ASSIGN_OR_RETURN(node::LockAnswer answer, co_await client.session.lock(opened.id, opened.handle, lock, ticket));
-  if (answer.outcome == net::LockOutcome::withdrawn) ++ledger.interrupted;
+  if (answer.outcome == net::LockOutcome::withdrawn) ++results.interrupted;
   if (!answer.granted()) co_return Status();
-  ++ledger.locked;
+  ++results.locked;
   auto now = co_await client.open(opened.handle);
   Status written;
   if (now.ok()) {
@@ -103,46 +103,46 @@ Task<Status> count_up(Client& client, Dice& dice, Ledger& ledger, std::size_t fi
     const Duration longest = dice.one_in(8) ? seconds(3) : milliseconds(300);
     CO_RETURN_IF_ERROR(co_await sleep_for(client.base.env, dice.between(Duration(0), longest)));
     written = co_await client.write(answer.handle, next);
-    if (written.is(Code::expired)) ++ledger.refused;
-    const bool doubled = written.ok() && !ledger.written[file].insert(next).second;
-    if (doubled) ledger.trouble = "two clients wrote " + std::to_string(next) + " to " + path_of(file);
+    if (written.is(Code::expired)) ++results.refused;
+    const bool doubled = written.ok() && !results.written[file].insert(next).second;
+    if (doubled) results.first_error = "two clients wrote " + std::to_string(next) + " to " + path_of(file);
   }
   Status unlocked = co_await client.session.unlock(opened.id, lock);
   co_return unlocked.ok() ? std::move(written) : std::move(unlocked);
 }
 
 // Uses a file after it was removed.
-Task<Status> use_removed(Client& client, Dice& dice, Ledger& ledger, std::string path) {
+Task<Status> use_removed(Client& client, Dice& dice, LockResults& results, std::string path) {
   CO_RETURN_IF_ERROR(co_await client.write(path, 1));
   CO_ASSIGN_OR_RETURN(Client::Opened opened, co_await client.open(path));
-  const std::uint64_t lost = ledger.lost;
+  const std::uint64_t lost = results.lost;
   CO_RETURN_IF_ERROR(co_await client.session.unlink_open(path, kLockPatience));
   CO_RETURN_IF_ERROR(co_await client.write(opened.handle, 2));
   CO_RETURN_IF_ERROR(co_await sleep_for(client.base.env, dice.between(Duration(0), seconds(1))));
   auto again = co_await client.open(opened.handle);
   const bool wrong = again.ok() && number_in(again->content) != 2;
-  if (wrong) ledger.trouble = "a removed file has lost a change";
-  const bool missing = again.is(Code::not_found) && client.session.valid() && ledger.lost == lost;
-  if (missing) ledger.trouble = "a removed file is gone although its client has it open";
-  if (again.ok()) ++ledger.removed;
+  if (wrong) results.first_error = "a removed file has lost a change";
+  const bool missing = again.is(Code::not_found) && client.session.valid() && results.lost == lost;
+  if (missing) results.first_error = "a removed file is gone although its client has it open";
+  if (again.ok()) ++results.removed;
   co_return co_await client.session.release_open(opened.id, kLockPatience);
 }
 
 // Works until it is killed, or until the scenario is over.
 Task<void> use_locks(Env& env, World* world, ClusterPlan plan, node::AccessKeyText key, std::uint64_t number,
-                     Ledger* ledger) {
+                     LockResults* results) {
   Client client(env, plan, key);
   Dice dice = world->dice("client", number * 1000 + static_cast<std::uint64_t>(world->now().count()) % 1000);
-  client.session.on_lost([ledger] { ++ledger->lost; });
+  client.session.on_lost([results] { ++results->lost; });
   Status status = co_await client.base.session.connect(kLockPatience);
   std::uint64_t turn = 0;
-  while (!ledger->over && !status.is(Code::cancelled)) {
+  while (!results->over && !status.is(Code::cancelled)) {
     ++turn;
     if (dice.one_in(4)) {
       std::string path = "/removed-" + std::to_string(number) + "-" + std::to_string(dice.between(0, 1'000'000'000));
-      status = co_await use_removed(client, dice, *ledger, std::move(path));
+      status = co_await use_removed(client, dice, *results, std::move(path));
     } else {
-      status = co_await count_up(client, dice, *ledger, dice.between(0, kCounters - 1), turn % 2);
+      status = co_await count_up(client, dice, *results, dice.between(0, kCounters - 1), turn % 2);
     }
     if (status.is(Code::cancelled)) break;
     status = co_await sleep_for(env, dice.between(Duration(0), milliseconds(100)));
@@ -151,18 +151,18 @@ Task<void> use_locks(Env& env, World* world, ClusterPlan plan, node::AccessKeyTe
 }
 
 // When faults end, machines are started again, also this one: the files are created only once.
-Task<void> create_files(Env& env, ClusterPlan plan, node::AccessKeyText key, Ledger* ledger) {
-  if (ledger->ready) co_return;
+Task<void> create_files(Env& env, ClusterPlan plan, node::AccessKeyText key, LockResults* results) {
+  if (results->ready) co_return;
   Client client(env, plan, key);
   Status status = co_await client.base.session.connect(seconds(30));
   for (std::size_t file = 0; file < kCounters && status.ok(); ++file) status = co_await client.write(path_of(file), 0);
-  if (!status.ok()) ledger->trouble = "creating the files: " + status.error().to_string();
+  if (!status.ok()) results->first_error = "creating the files: " + status.error().to_string();
   co_await client.stop();
-  ledger->ready = true;
+  results->ready = true;
 }
 
 // Locks all files: `found` is set when this is done.
-Task<void> lock_all(Env& env, ClusterPlan plan, node::AccessKeyText key, Ledger* ledger) {
+Task<void> lock_all(Env& env, ClusterPlan plan, node::AccessKeyText key, LockResults* results) {
   Client client(env, plan, key);
   Status status = co_await client.base.session.connect(seconds(30));
   for (std::size_t file = 0; file < kCounters && status.ok(); ++file) {
@@ -170,17 +170,17 @@ Task<void> lock_all(Env& env, ClusterPlan plan, node::AccessKeyText key, Ledger*
     if (!opened.ok()) status = opened.error();
     if (!opened.ok()) break;
     // Nothing acknowledged may be missing.
-    const std::set<std::uint64_t>& written = ledger->written[file];
+    const std::set<std::uint64_t>& written = results->written[file];
     const bool behind = !written.empty() && number_in(opened->content) < *written.rbegin();
-    if (behind) ledger->trouble = "an acknowledged change is missing";
+    if (behind) results->first_error = "an acknowledged change is missing";
     node::AdvisoryLock lock;
     lock.exclusive = true;
     auto answer = co_await client.session.lock(opened->id, opened->handle, lock, client.session.new_ticket());
     if (!answer.ok()) status = answer.error();
   }
-  if (!status.ok()) ledger->trouble = "locking all files: " + status.error().to_string();
+  if (!status.ok()) results->first_error = "locking all files: " + status.error().to_string();
   co_await client.stop();
-  ledger->ready = true;
+  results->ready = true;
 }
 
 void client_locks(Run& run) {
@@ -195,49 +195,51 @@ void client_locks(Run& run) {
   node::AccessKeyText key = start_cluster(world, plan);
   if (world.failure() != FailureKind::none) return;
   world.run_for(seconds(5));
-  Ledger ledger;
+  LockResults results;
   KilledAtEnd killed(world);
-  world.add_machine("creator").start(program(create_files, plan, key, &ledger));
-  if (!run.expect(world.run_until([&] { return ledger.ready; }, seconds(60)), FailureKind::liveness, "no start"))
+  world.add_machine("creator").start(program(create_files, plan, key, &results));
+  if (!run.expect(world.run_until([&] { return results.ready; }, seconds(60)), FailureKind::liveness, "no start"))
     return;
   FaultInjectorOptions faults;
   for (std::size_t number = 1; number <= kMembers; ++number) faults.machines.push_back(world.machine(number).name());
   for (std::size_t number = 1; number <= kLockers; ++number) {
     Machine& machine = world.add_machine("client-" + std::to_string(number));
     machine.keep_running(milliseconds(500));
-    machine.start(program(use_locks, &world, plan, key, number, &ledger));
+    machine.start(program(use_locks, &world, plan, key, number, &results));
     faults.machines.push_back(machine.name());
   }
   faults.down_max = 2;
   faults.pause = 4;
   faults.lasts_max = seconds(25);
   faults.disk_hang = faults.disk_full = 0;
-  world.every(milliseconds(100), [&world, &ledger] {
-    if (!ledger.trouble.empty()) world.violation(FailureKind::safety, ledger.trouble);
+  world.every(milliseconds(100), [&world, &results] {
+    if (!results.first_error.empty()) world.violation(FailureKind::safety, results.first_error);
   });
   run.inject_faults(faults);
   world.run_for(seconds(90));
   run.stop_faults();
   world.run_for(seconds(20));
-  run.measure("locked", ledger.locked);
-  run.measure("changes refused", ledger.refused);
-  run.measure("sessions lost", ledger.lost);
-  run.measure("removed files used", ledger.removed);
-  run.measure("interrupted", ledger.interrupted);
+  run.measure("locked", results.locked);
+  run.measure("changes refused", results.refused);
+  run.measure("sessions lost", results.lost);
+  run.measure("removed files used", results.removed);
+  run.measure("interrupted", results.interrupted);
   std::size_t written = 0;
-  for (const auto& [file, numbers] : ledger.written) written += numbers.size();
+  for (const auto& [file, numbers] : results.written) written += numbers.size();
   run.expect(written >= 20, FailureKind::liveness, "only " + std::to_string(written) + " changes under locks");
 
   // All clients die, probably with locks and removed files. Others wait for these locks for a limited time.
-  ledger.over = true;
+  results.over = true;
   for (std::size_t number = 1; number <= kLockers; ++number)
     world.find_machine("client-" + std::to_string(number))->power_cut();
-  ledger.ready = false;
+  results.ready = false;
   const Duration began = world.now();
-  world.add_machine("heir").start(program(lock_all, plan, key, &ledger));
-  world.run_until([&] { return ledger.ready; }, seconds(60));
+  world.add_machine("heir").start(program(lock_all, plan, key, &results));
+  world.run_until([&] { return results.ready; }, seconds(60));
   run.measure("seconds until all locks are released", static_cast<std::uint64_t>(to_seconds(world.now() - began)));
-  if (!run.expect(ledger.ready && ledger.trouble.empty(), FailureKind::liveness, "no lock: " + ledger.trouble)) return;
+  if (!run.expect(results.ready && results.first_error.empty(), FailureKind::liveness,
+                  "no lock: " + results.first_error))
+    return;
   run.expect(world.now() - began <= kReleasedWithin * 5 / 4, FailureKind::liveness, "locks were released too late");
   world.run_for(seconds(60));
   auto report = world.run(world.add_machine("auditor"), deep_check, plan, key);

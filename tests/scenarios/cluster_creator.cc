@@ -25,7 +25,7 @@ struct Administration {
   bool done = false;
 };
 
-enum class AdminAction { make_token, drain_second, change_topology, evict_creator, evict_third, look };
+enum class AdminAction { make_token, drain_second, change_topology, evict_creator, evict_third, list_members };
 
 Task<Status> set_membership_state(FullClient& at, std::string host, net::MembershipState state, bool force) {
   for (const net::Member& member : at.session.members().members) {
@@ -72,7 +72,7 @@ Task<Status> administer(FullClient& at, AdminAction action, Administration& resu
       // As it is, with its votes and all that it knows.
       CO_RETURN_IF_ERROR(co_await set_membership_state(at, "m3", net::MembershipState::evicted, true));
       break;
-    case AdminAction::look: {
+    case AdminAction::list_members: {
       net::ReportPartitionsRequest request;
       request.everywhere = true;
       auto reports = co_await at.session.ask<net::ReportPartitions>(request, kDecisionPatience);
@@ -138,7 +138,7 @@ void creator_gone(Run& run) {
   if (world.failure() != FailureKind::none) return;
   // A node that will be killed must not be the only voter of a group.
   Duration complete_by = world.now() + seconds(90);
-  while (run_action(run, plan, key, AdminAction::look).complete < plan.partitions &&
+  while (run_action(run, plan, key, AdminAction::list_members).complete < plan.partitions &&
          world.failure() == FailureKind::none) {
     if (!run.expect(world.now() < complete_by, FailureKind::liveness, "the groups did not reach three voters")) return;
     world.run_for(seconds(1));
@@ -167,7 +167,7 @@ void creator_gone(Run& run) {
   run.expect(world.run_until(ended, seconds(60)), FailureKind::liveness, "an evicted node is still running");
   world.run_for(seconds(30));
   run.expect(!is_ready(world, 3), FailureKind::liveness, "an evicted node is in service again");
-  Administration seen = run_action(run, plan, key, AdminAction::look);
+  Administration seen = run_action(run, plan, key, AdminAction::list_members);
   if (world.failure() != FailureKind::none) return;
   run.expect(seen.states.size() == 3, FailureKind::liveness,
              std::to_string(seen.states.size()) + " members instead of three");
@@ -181,9 +181,8 @@ void creator_gone(Run& run) {
   run.expect(key_epoch_on(world, 1) <= 1, FailureKind::safety, "an evicted node has the new secret");
 }
 
-const Registration whole_creator_registration("cluster-creator-gone",
-                                              "complete nodes can be administered after the cluster's creator is lost",
-                                              creator_gone);
+const Registration cluster_creator_registration(
+    "cluster-creator-gone", "complete nodes can be administered after the cluster's creator is lost", creator_gone);
 
 }  // namespace
 

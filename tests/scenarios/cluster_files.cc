@@ -8,7 +8,7 @@ namespace vnetfs::sim {
 
 namespace {
 
-void whole_cluster(Run& run) {
+void cluster_files(Run& run) {
   WorldOptions options;
   options.clock_ratio_max = 1.25;
   options.buggify_sites = 0.2;
@@ -22,7 +22,7 @@ void whole_cluster(Run& run) {
   if (world.failure() != FailureKind::none) return;
   world.run_for(seconds(5));
   Archive archive;
-  std::optional<std::string> trouble;
+  std::optional<std::string> first_error;
   KilledAtEnd killed(world);
   world.add_machine("client").start(program(archivist, &world, plan, key, &archive));
   world.run_for(seconds(3));
@@ -46,14 +46,14 @@ void whole_cluster(Run& run) {
     if (!world.machine(number).running()) world.machine(number).start();
   world.run_for(seconds(10));
   if (world.failure() != FailureKind::none) return;
-  world.add_machine("reader").start(program(fetch_archive, &world, plan, key, &archive, &trouble));
-  world.run_until([&trouble] { return trouble.has_value(); }, seconds(600));
-  run.expect(trouble.has_value(), FailureKind::liveness, "fetching all files took too long");
-  if (trouble) run.expect(trouble->empty(), FailureKind::liveness, *trouble);
+  world.add_machine("reader").start(program(fetch_archive, &world, plan, key, &archive, &first_error));
+  world.run_until([&first_error] { return first_error.has_value(); }, seconds(600));
+  run.expect(first_error.has_value(), FailureKind::liveness, "fetching all files took too long");
+  if (first_error) run.expect(first_error->empty(), FailureKind::liveness, *first_error);
 }
 
-const Registration whole_cluster_registration("cluster-files",
-                                              "complete nodes keep acknowledged files under all faults", whole_cluster);
+const Registration cluster_files_registration("cluster-files",
+                                              "complete nodes keep acknowledged files under all faults", cluster_files);
 
 }  // namespace
 

@@ -123,20 +123,20 @@ Task<Status> evict_victim(Env& env, FullClient& client, ClusterFiles&) {
   co_return evicted;
 }
 
-using Errand = Task<Status> (*)(Env&, FullClient&, ClusterFiles&);
-Task<void> reader(Env& env, ClusterPlan plan, node::AccessKeyText key, Errand errand, ClusterFiles* state) {
+using ClientTask = Task<Status> (*)(Env&, FullClient&, ClusterFiles&);
+Task<void> reader(Env& env, ClusterPlan plan, node::AccessKeyText key, ClientTask task, ClusterFiles* state) {
   FullClient end(env, plan, key);
-  state->failed = co_await errand(env, end, *state);
+  state->failed = co_await task(env, end, *state);
   co_await end.session.stop();
   state->done = true;
 }
 
-bool send(Run& run, const ClusterPlan& plan, const node::AccessKeyText& key, Errand errand, ClusterFiles& state) {
+bool send(Run& run, const ClusterPlan& plan, const node::AccessKeyText& key, ClientTask task, ClusterFiles& state) {
   World& world = run.world();
   Machine* machine = world.find_machine("reader");
   if (!machine) machine = &world.add_machine("reader");
   state.done = false;
-  machine->start(program(reader, plan, key, errand, &state));
+  machine->start(program(reader, plan, key, task, &state));
   world.run_until([&state] { return state.done; }, seconds(120));
   return run.expect(state.done && state.failed.ok(), FailureKind::liveness,
                     state.failed.ok() ? "no end" : state.failed.error().to_string());

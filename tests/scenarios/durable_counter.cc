@@ -14,7 +14,7 @@ namespace vnetfs::sim {
 
 namespace {
 
-constexpr std::uint16_t kLedgerPort = 7000;
+constexpr std::uint16_t kCounterPort = 7000;
 constexpr std::size_t kRecord = 16;  // the number and its hash
 constexpr Duration kAnswerWithin = seconds(2);
 
@@ -69,7 +69,7 @@ class Server final : public Program {
   Task<Status> serve() {
     CO_RETURN_IF_ERROR(co_await recover());
     Address at;
-    at.port = kLedgerPort;
+    at.port = kCounterPort;
     CO_ASSIGN_OR_RETURN(listener_, env_.network().listen(at));
     while (true) {
       CO_ASSIGN_OR_RETURN(auto connection, co_await listener_->accept());
@@ -164,7 +164,7 @@ Task<Status> ask_many(Env& env, World* world, Address server, Seen* seen) {
   }
 }
 
-Task<void> ledger_client(Env& env, World* world, Address server, Seen* seen) {
+Task<void> counter_client(Env& env, World* world, Address server, Seen* seen) {
   while (true) {
     Status ended = co_await ask_many(env, world, server, seen);
     if (ended.is(Code::cancelled)) co_return;
@@ -194,7 +194,7 @@ void durable_counter(Run& run) {
   }
   for (std::size_t i = 0; i < servers; ++i)
     world.add_machine("client" + std::to_string(i + 1))
-        .start(program(ledger_client, &world, world.machine(i + 1).address(kLedgerPort), &seen[i]));
+        .start(program(counter_client, &world, world.machine(i + 1).address(kCounterPort), &seen[i]));
   run.inject_faults(fault_options);
   world.run_for(seconds(30));
   run.stop_faults();

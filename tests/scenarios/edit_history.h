@@ -46,8 +46,8 @@ class EditHistory {
 
   EditHistory(const std::deque<EditOperation>& operations, Cells first) : first_(std::move(first)) {
     for (const EditOperation& operation : operations) {
-      const bool no_matter = operation.refused || (!operation.known && operation.kind == EditOperation::Kind::read);
-      if (!no_matter) operations_.push_back(operation);
+      const bool irrelevant = operation.refused || (!operation.known && operation.kind == EditOperation::Kind::read);
+      if (!irrelevant) operations_.push_back(operation);
     }
   }
 

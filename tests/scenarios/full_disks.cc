@@ -21,7 +21,7 @@ struct Filling {
   std::uint64_t stored = 0, refused = 0, deleted = 0;
   int refused_in_a_row = 0;
   std::string last_refusal;
-  std::optional<std::string> trouble;
+  std::optional<std::string> first_error;
   bool full() const { return refused_in_a_row >= kRefusalsMax; }
 };
 
@@ -84,7 +84,7 @@ Task<void> deleter(Env& env, Filling* filling) {
     ++filling->deleted;
   }
   co_await end.session.stop();
-  filling->trouble.emplace(done.ok() ? std::string() : done.error().to_string());
+  filling->first_error.emplace(done.ok() ? std::string() : done.error().to_string());
 }
 
 // Fills the cluster. Returns false if that takes too long.
@@ -101,20 +101,20 @@ bool fill(Run& run, Filling& filling, std::size_t largest, Duration limit) {
   return full;
 }
 
-template <class Errand, class... Arguments>
-bool carry_out(Run& run, Filling& filling, const std::string& what, Errand errand, Arguments... arguments) {
-  filling.trouble.reset();
+template <class Body, class... Arguments>
+bool run_step(Run& run, Filling& filling, const std::string& what, Body function, Arguments... arguments) {
+  filling.first_error.reset();
   Machine& machine = run.world().add_machine();
-  machine.start(program(errand, arguments...));
-  run.world().run_until([&filling] { return filling.trouble.has_value(); }, seconds(900));
+  machine.start(program(function, arguments...));
+  run.world().run_until([&filling] { return filling.first_error.has_value(); }, seconds(900));
   machine.kill();
-  return run.expect(filling.trouble && filling.trouble->empty(), FailureKind::safety,
-                    what + ": " + filling.trouble.value_or("no end"));
+  return run.expect(filling.first_error && filling.first_error->empty(), FailureKind::safety,
+                    what + ": " + filling.first_error.value_or("no end"));
 }
 
 bool read_all(Run& run, Filling& filling) {
-  return carry_out(run, filling, "reading everything", fetch_archive, &run.world(), filling.plan, filling.key,
-                   &filling.archive, &filling.trouble);
+  return run_step(run, filling, "reading everything", fetch_archive, &run.world(), filling.plan, filling.key,
+                  &filling.archive, &filling.first_error);
 }
 
 void restart_all(World& world, const ClusterPlan& plan) {
@@ -150,7 +150,7 @@ void full_disks(Run& run) {
   if (!run.expect(fill(run, filling, 60'000, seconds(400)), FailureKind::liveness, "metadata does not fill up")) return;
   restart_all(world, filling.plan);
   if (!read_all(run, filling)) return;
-  if (!carry_out(run, filling, "deleting files on full disks", deleter, &filling)) return;
+  if (!run_step(run, filling, "deleting files on full disks", deleter, &filling)) return;
   run.measure("stored", filling.stored);
   run.measure("refused", filling.refused);
   run.measure("deleted", filling.deleted);

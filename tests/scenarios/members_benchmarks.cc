@@ -18,14 +18,14 @@ struct Size {
   dht::Topology topology;
   Duration bootstrap_within;
 };
-constexpr Size kDesk{24, dht::Topology::all_to_all, seconds(10)};
-constexpr Size kDeskRing{48, dht::Topology::ring, seconds(20)};
+constexpr Size kSmallCluster{24, dht::Topology::all_to_all, seconds(10)};
+constexpr Size kSmallRing{48, dht::Topology::ring, seconds(20)};
 constexpr Size kAll100{100, dht::Topology::all_to_all, seconds(10)};
 constexpr Size kRing1000{1000, dht::Topology::ring, seconds(30)};
 constexpr Size kRing10000{10'000, dht::Topology::ring, seconds(60)};
 
 constexpr Duration kQuiet = seconds(20);
-constexpr Duration kLook = milliseconds(20);
+constexpr Duration kSamplePeriod = milliseconds(20);
 constexpr Duration kTwoMinutes = std::chrono::minutes(2);
 constexpr std::uint64_t kLookups = 500;
 
@@ -152,7 +152,7 @@ void measure_detection(Run& run, MembersCluster& cluster, const Size& size, std:
     Duration began = world.now();
     std::size_t others = cluster.running(), told = 0;
     while (told < others && world.now() < began + seconds(30)) {
-      world.run_for(kLook);
+      world.run_for(kSamplePeriod);
       std::size_t now = cluster.count_seeing(cluster.id(victim), dht::Health::dead);
       for (; told < now; ++told) times.push_back(static_cast<std::uint64_t>(to_ms(world.now() - began)));
     }
@@ -233,11 +233,11 @@ void members_all(Run& run, const Size& size, std::size_t victims, Duration lasts
 constexpr ScenarioKind kMembersBenchmark = ScenarioKind::benchmark;
 using std::chrono::minutes;
 
-const Registration bootstrap_desk("members-bootstrap", "time, traffic and memory of forming a cluster: 24 nodes",
-                                  [](Run& run) { members_bootstrap(run, kDesk); });
-const Registration bootstrap_desk_ring("members-bootstrap-ring",
-                                       "time, traffic and memory of forming a cluster: 48 nodes, ring",
-                                       [](Run& run) { members_bootstrap(run, kDeskRing); });
+const Registration bootstrap_small("members-bootstrap", "time, traffic and memory of forming a cluster: 24 nodes",
+                                   [](Run& run) { members_bootstrap(run, kSmallCluster); });
+const Registration bootstrap_small_ring("members-bootstrap-ring",
+                                        "time, traffic and memory of forming a cluster: 48 nodes, ring",
+                                        [](Run& run) { members_bootstrap(run, kSmallRing); });
 const Registration bootstrap_100(
     "members-bootstrap-100", "time, traffic and memory of forming a cluster: 100 nodes",
     [](Run& run) { members_bootstrap(run, kAll100); }, kMembersBenchmark);
@@ -248,10 +248,10 @@ const Registration bootstrap_10000(
     "members-bootstrap-10000", "time, traffic and memory of forming a cluster: 10,000 nodes, ring",
     [](Run& run) { members_bootstrap(run, kRing10000); }, kMembersBenchmark);
 
-const Registration detect_desk("members-detect", "time until all nodes know of a crash: 24 nodes",
-                               [](Run& run) { members_detect(run, kDesk, 3); });
-const Registration detect_desk_ring("members-detect-ring", "time until all nodes know of a crash: 48 nodes, ring",
-                                    [](Run& run) { members_detect(run, kDeskRing, 3); });
+const Registration detect_small("members-detect", "time until all nodes know of a crash: 24 nodes",
+                                [](Run& run) { members_detect(run, kSmallCluster, 3); });
+const Registration detect_small_ring("members-detect-ring", "time until all nodes know of a crash: 48 nodes, ring",
+                                     [](Run& run) { members_detect(run, kSmallRing, 3); });
 const Registration detect_100(
     "members-detect-100", "time until all nodes know of a crash: 100 nodes",
     [](Run& run) { members_detect(run, kAll100, 20); }, kMembersBenchmark);
@@ -262,11 +262,11 @@ const Registration detect_10000(
     "members-detect-10000", "time until all nodes know of a crash: 10,000 nodes, ring",
     [](Run& run) { members_detect(run, kRing10000, 5); }, kMembersBenchmark);
 
-const Registration deaths_desk("members-false-deaths", "a bad network and pauses cause no false deaths: 24 nodes",
-                               [](Run& run) { members_false_deaths(run, kDesk, minutes(2)); });
-const Registration deaths_desk_ring("members-false-deaths-ring",
-                                    "a bad network and pauses cause no false deaths: 48 nodes, ring",
-                                    [](Run& run) { members_false_deaths(run, kDeskRing, minutes(2)); });
+const Registration deaths_small("members-false-deaths", "a bad network and pauses cause no false deaths: 24 nodes",
+                                [](Run& run) { members_false_deaths(run, kSmallCluster, minutes(2)); });
+const Registration deaths_small_ring("members-false-deaths-ring",
+                                     "a bad network and pauses cause no false deaths: 48 nodes, ring",
+                                     [](Run& run) { members_false_deaths(run, kSmallRing, minutes(2)); });
 const Registration deaths_100(
     "members-false-deaths-100", "a bad network and pauses cause no false deaths: 100 nodes, 30 minutes",
     [](Run& run) { members_false_deaths(run, kAll100, minutes(30)); }, kMembersBenchmark);
@@ -277,8 +277,8 @@ const Registration deaths_10000(
     "members-false-deaths-10000", "a bad network and pauses cause no false deaths: 10,000 nodes, ring, 2 minutes",
     [](Run& run) { members_false_deaths(run, kRing10000, minutes(2)); }, kMembersBenchmark);
 
-const Registration all_desk("members-all-benchmarks", "all membership benchmarks on one cluster: 48 nodes, ring",
-                            [](Run& run) { members_all(run, kDeskRing, 2, minutes(1)); });
+const Registration all_small("members-all-benchmarks", "all membership benchmarks on one cluster: 48 nodes, ring",
+                             [](Run& run) { members_all(run, kSmallRing, 2, minutes(1)); });
 const Registration all_1000(
     "members-all-benchmarks-1000", "all membership benchmarks on one cluster: 1,000 nodes, ring",
     [](Run& run) { members_all(run, kRing1000, 5, minutes(2)); }, kMembersBenchmark);

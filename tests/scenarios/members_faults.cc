@@ -11,7 +11,7 @@ namespace vnetfs::sim {
 namespace {
 
 constexpr std::size_t kNodes = 9;
-constexpr Duration kTrouble = seconds(60);
+constexpr Duration kFaultsLast = seconds(60);
 constexpr Duration kRecoverWithin = seconds(90);
 
 void members_faults(Run& run) {
@@ -43,7 +43,7 @@ void members_faults(Run& run) {
   fault_options.clock_rate = 1;
   fault_options.stop = 0;
   run.inject_faults(fault_options);
-  world.run_for(kTrouble);
+  world.run_for(kFaultsLast);
   run.stop_faults();
   if (!run.expect(cluster.settle(kRecoverWithin), FailureKind::liveness, "the members did not reconnect")) return;
   world.run_for(seconds(40));
@@ -246,7 +246,7 @@ void members_flapping(Run& run) {
 
 // Many changes at once, while no process is delayed: no observer may consider itself delayed and discard what it has
 // seen.
-void members_much_news(Run& run) {
+void members_gossip_burst(Run& run) {
   WorldOptions options;
   options.log_level = LogLevel::warn;
   World& world = run.make_world(options);
@@ -305,8 +305,9 @@ const Registration crash_loop_registration("members-crash-loop", "a node crashes
 const Registration flapping_registration("members-flapping",
                                          "a node that runs only for seconds at a time receives no data",
                                          members_flapping);
-const Registration much_news_registration("members-gossip-burst",
-                                          "many changes at once do not disturb failure detection", members_much_news);
+const Registration gossip_burst_registration("members-gossip-burst",
+                                             "many changes at once do not disturb failure detection",
+                                             members_gossip_burst);
 const Registration bad_link_registration("members-bad-link", "a single bad link causes no false death",
                                          members_bad_link);
 

@@ -28,9 +28,9 @@ constexpr Duration kPatience = seconds(15);
 constexpr std::size_t kBackupsKept = 3;
 
 // Accesses records like a member of the cluster that has no replicas.
-class Clerk final : public Program {
+class RecordsProgram final : public Program {
  public:
-  Clerk(Env& env, const ClusterPlan& plan, const dht::NodeState& member, RecordsWorkload& workload)
+  RecordsProgram(Env& env, const ClusterPlan& plan, const dht::NodeState& member, RecordsWorkload& workload)
       : workload_(workload),
         credentials_(member.cluster, member.keys.front().secret),
         handshaker_(env.random(), local_end(env), credentials_, net::PresentedCredential()),
@@ -90,12 +90,13 @@ class Clerk final : public Program {
   TaskGroup tasks_;
 };
 
-struct Census {
+struct PartitionCount {
   std::size_t complete = 0;
   bool done = false;
 };
 
-Task<void> count_partitions(Env& env, ClusterPlan plan, node::AccessKeyText key, std::shared_ptr<Census> census) {
+Task<void> count_partitions(Env& env, ClusterPlan plan, node::AccessKeyText key,
+                            std::shared_ptr<PartitionCount> count) {
   FullClient end(env, plan, key);
   Status connected = co_await end.session.connect(kPatience);
   net::ReportPartitionsRequest request;
@@ -104,10 +105,10 @@ Task<void> count_partitions(Env& env, ClusterPlan plan, node::AccessKeyText key,
     auto reports = co_await end.session.ask<net::ReportPartitions>(request, kPatience);
     if (reports.ok())
       for (const net::PartitionReport& report : reports->partitions)
-        if (std::ranges::count_if(report.members, &net::PartitionReplica::voter) >= 3) ++census->complete;
+        if (std::ranges::count_if(report.members, &net::PartitionReplica::voter) >= 3) ++count->complete;
   }
   co_await end.session.stop();
-  census->done = true;
+  count->done = true;
 }
 
 class OldDisks {
@@ -118,9 +119,9 @@ class OldDisks {
     plan_.nodes = dice_.between(3, 4);
     plan_.partitions = 4;
     key_ = start_cluster(world_, plan_);
-    if (world_.failure() != FailureKind::none || !becomes_whole("the start")) return;
+    if (world_.failure() != FailureKind::none || !recovers("the start")) return;
     start_alone();
-    if (!becomes_whole("one node was alone")) return;
+    if (!recovers("one node was alone")) return;
     backups_.resize(plan_.nodes + 1);
     auto identity = world_.machine(1).drive().peek("data/identity");
     member_.emplace(*dht::decode_state(*identity));
@@ -130,10 +131,10 @@ class OldDisks {
     RecordsWorkload workload(world_, records), later(world_, records);
     std::optional<Status> audited;
     KilledAtEnd killed(world_);
-    start_clerks(workload);
+    start_record_clients(workload);
     for (int round = 0; round < 3 && world_.failure() == FailureKind::none; ++round) {
-      trouble();
-      if (!becomes_whole("faults")) return;
+      inject_fault();
+      if (!recovers("faults")) return;
       back_up_some();
       world_.run_for(dice_.between(Duration(0), seconds(4)));
       if (dice_.one_in(3)) {
@@ -141,9 +142,9 @@ class OldDisks {
       } else {
         restore_one();
       }
-      if (!becomes_whole(last_)) return;
+      if (!recovers(last_)) return;
     }
-    for (const char* name : {"clerk1", "clerk2"}) world_.find_machine(name)->kill();
+    for (const char* name : {"client1", "client2"}) world_.find_machine(name)->kill();
     read_everything(workload, audited);
     workload.check();
     run_.expect(workload.done > 50 && workload.transfers > 5, FailureKind::liveness, "too few operations were done");
@@ -153,43 +154,43 @@ class OldDisks {
   }
 
  private:
-  void start_clerks(RecordsWorkload& workload) {
-    for (const char* name : {"clerk1", "clerk2"}) {
+  void start_record_clients(RecordsWorkload& workload) {
+    for (const char* name : {"client1", "client2"}) {
       Machine* known = world_.find_machine(name);
       Machine& machine = known ? *known : world_.add_machine(name);
       machine.start([this, &workload](Env& env) -> std::unique_ptr<Program> {
-        return std::make_unique<Clerk>(env, plan_, *member_, workload);
+        return std::make_unique<RecordsProgram>(env, plan_, *member_, workload);
       });
     }
   }
 
-  bool sound(std::size_t number) {
+  bool is_undamaged(std::size_t number) {
     Machine& machine = world_.machine(number);
     if (!machine.running() || !is_ready(world_, number)) return false;
     return machine.process()->metrics().gauge("vortex_raft_groups_damaged", "").value() == 0;
   }
 
   // Waits until every partition has three voters and no replica is damaged.
-  bool becomes_whole(const std::string& after) {
+  bool recovers(const std::string& after) {
     const Duration end = world_.now() + seconds(120);
-    bool whole = false;
-    while (!whole && world_.now() < end && world_.failure() == FailureKind::none) {
+    bool recovered = false;
+    while (!recovered && world_.now() < end && world_.failure() == FailureKind::none) {
       world_.run_for(seconds(2));
       bool all = true;
-      for (std::size_t number = 1; number <= plan_.nodes; ++number) all = all && sound(number);
-      whole = all && complete() == plan_.partitions;
+      for (std::size_t number = 1; number <= plan_.nodes; ++number) all = all && is_undamaged(number);
+      recovered = all && complete() == plan_.partitions;
     }
-    return run_.expect(whole, FailureKind::liveness, "the partitions did not recover after " + after);
+    return run_.expect(recovered, FailureKind::liveness, "the partitions did not recover after " + after);
   }
 
   std::size_t complete() {
-    auto census = std::make_shared<Census>();
+    auto count = std::make_shared<PartitionCount>();
     Machine* machine = world_.find_machine("auditor");
     if (!machine) machine = &world_.add_machine("auditor");
     machine->kill();
-    machine->start(program(count_partitions, plan_, key_, census));
-    world_.run_until([census] { return census->done; }, seconds(60));
-    return census->complete;
+    machine->start(program(count_partitions, plan_, key_, count));
+    world_.run_until([count] { return count->done; }, seconds(60));
+    return count->complete;
   }
 
   Machine& any_node() { return world_.machine(dice_.between(std::size_t(1), plan_.nodes)); }
@@ -215,7 +216,7 @@ class OldDisks {
   }
 
   // Ordinary faults, which must not be mistaken for a restored disk.
-  void trouble() {
+  void inject_fault() {
     Machine& machine = any_node();
     Fault fault;
     fault.machine = machine.name();
@@ -224,7 +225,7 @@ class OldDisks {
     fault.action = kActions[dice_.below(4)];
     if (fault.action == "partition") fault.group.push_back(machine.name());
     if (dice_.one_in(3)) {
-      everybody_loses_power();
+      cut_all_power();
     } else {
       Status applied = apply(world_, fault);
       CHECK_MSG(applied.ok(), applied.error().to_string());
@@ -233,7 +234,7 @@ class OldDisks {
     recover(world_);
   }
 
-  void everybody_loses_power() {
+  void cut_all_power() {
     for (std::size_t number = 1; number <= plan_.nodes; ++number) world_.machine(number).power_cut();
     world_.run_for(seconds(1));
     for (std::size_t number = 1; number <= plan_.nodes; ++number) {
@@ -256,7 +257,7 @@ class OldDisks {
       backups_[number].push_back(machine.drive().back_up());
       if (backups_[number].size() > kBackupsKept) backups_[number].pop_front();
       if (stopped) machine.start();
-      if (stopped && !becomes_whole("a backup")) return;
+      if (stopped && !recovers("a backup")) return;
     }
   }
 
@@ -332,10 +333,10 @@ class OldDisks {
 
   void read_everything(RecordsWorkload& workload, std::optional<Status>& audited) {
     auto audit = [](Env& env, OldDisks* all, RecordsWorkload* what, std::optional<Status>* into) -> Task<void> {
-      Clerk clerk(env, all->plan_, *all->member_, *what);
-      Status status = co_await what->read_all(env, clerk.records(), seconds(60));
-      if (status.ok()) status = co_await what->audit(env, clerk.records(), seconds(60));
-      co_await clerk.finish();
+      RecordsProgram reader(env, all->plan_, *all->member_, *what);
+      Status status = co_await what->read_all(env, reader.records(), seconds(60));
+      if (status.ok()) status = co_await what->audit(env, reader.records(), seconds(60));
+      co_await reader.finish();
       into->emplace(std::move(status));
     };
     world_.find_machine("auditor")->start(program(audit, this, &workload, &audited));
@@ -347,7 +348,7 @@ class OldDisks {
 
   // The history of the workload ends here, so it is not checked.
   void restore_all(RecordsWorkload& workload) {
-    start_clerks(workload);
+    start_record_clients(workload);
     std::vector<Backup> moments(plan_.nodes + 1);
     std::vector<std::size_t> order;
     for (std::size_t number = 1; number <= plan_.nodes; ++number)
@@ -358,7 +359,7 @@ class OldDisks {
       moments[number] = world_.machine(number).drive().back_up();
     }
     world_.run_for(dice_.between(Duration(0), seconds(6)));
-    for (const char* name : {"clerk1", "clerk2"}) world_.find_machine(name)->kill();
+    for (const char* name : {"client1", "client2"}) world_.find_machine(name)->kill();
     for (std::size_t number = 1; number <= plan_.nodes; ++number) {
       world_.machine(number).power_cut();
       world_.machine(number).drive().restore(moments[number]);
@@ -374,7 +375,7 @@ class OldDisks {
       restart_node(world_, accepting, number);
       if (dice_.one_in(2)) world_.run_for(dice_.between(Duration(0), seconds(5)));
     }
-    if (!becomes_whole("all disks were restored")) return;
+    if (!recovers("all disks were restored")) return;
     replicas_agree(workload);
     run_.measure("clusters restored", 1);
   }
@@ -387,9 +388,9 @@ class OldDisks {
       std::optional<Result<Contents>> found;
       auto read = [](Env& env, OldDisks* all, RecordsWorkload* what,
                      std::optional<Result<Contents>>* into) -> Task<void> {
-        Clerk clerk(env, all->plan_, *all->member_, *what);
-        auto contents = co_await what->contents(env, clerk.records(), seconds(60));
-        co_await clerk.finish();
+        RecordsProgram reader(env, all->plan_, *all->member_, *what);
+        auto contents = co_await what->contents(env, reader.records(), seconds(60));
+        co_await reader.finish();
         into->emplace(std::move(contents));
       };
       world_.find_machine("auditor")->kill();
@@ -418,7 +419,7 @@ class OldDisks {
     }
     restart_node(world_, plan_, away);
     plan_ = moved;
-    becomes_whole("all other nodes had changed their addresses");
+    recovers("all other nodes had changed their addresses");
   }
 
   Run& run_;

@@ -123,7 +123,7 @@ void check_everything(Run& run, World& world, const GroupSetup& shared) {
 }
 
 // Wipes or damages the disk of one machine; only called while sound() holds.
-void hurt_one(World& world, const GroupSetup& shared, Dice& dice) {
+void damage_one(World& world, const GroupSetup& shared, Dice& dice) {
   Machine& machine = world.machine(dice.between(1, shared.nodes));
   if (dice.one_in(2)) {
     machine.lose_disk();
@@ -183,16 +183,16 @@ void vortex_raft_groups(Run& run) {
                   "the groups did not spread over the machines" + describe(world, shared)))
     return;
 
-  bool hurting = true;
+  bool damaging = true;
   std::uint64_t hurt = 0;
   world.every(seconds(2), [&] {
-    if (!hurting || !dice.one_in(2) || !sound(world, shared)) return;
+    if (!damaging || !dice.one_in(2) || !sound(world, shared)) return;
     ++hurt;
-    hurt_one(world, shared, dice);
+    damage_one(world, shared, dice);
   });
   run.inject_faults(fault_options);
   world.run_for(seconds(40));
-  hurting = false;
+  damaging = false;
   run.stop_faults();
   for (std::size_t number = 1; number <= shared.nodes; ++number)
     if (!world.machine(number).running()) world.machine(number).start();

@@ -355,7 +355,7 @@ class NodeFaults {
 };
 
 Task<void> read_all_files(Env& env, World* world, Roster* roster, ClientFiles* expected, std::size_t number,
-                          std::optional<std::string>* trouble) {
+                          std::optional<std::string>* first_error) {
   RosterView view(*roster);
   ClientEndpoint end(env, roster->facts(), number, &view);
   std::string first;
@@ -369,7 +369,7 @@ Task<void> read_all_files(Env& env, World* world, Roster* roster, ClientFiles* e
     if (!read.ok() && first.empty()) first = name + ": " + read.error().to_string();
   }
   co_await end.stop();
-  trouble->emplace(first);
+  first_error->emplace(first);
 }
 
 ClusterFacts facts_of(std::uint64_t seed, const ClusterShape& shape, dht::LocalPartitions& partitions) {
@@ -410,7 +410,7 @@ void run_repair(Run& run, const ClusterShape& shape) {
   ConsistencyChecker checker(world, roster);
   NodeFaults node_faults(world, roster, checker, shape);
   ClientFiles expected{shape, {}};
-  std::optional<std::string> trouble;
+  std::optional<std::string> first_error;
   KilledAtEnd ending(world);
   const std::size_t nodes = dice.between(shape.nodes_min, shape.nodes_max);
   FaultInjectorOptions fault_options;
@@ -456,9 +456,10 @@ void run_repair(Run& run, const ClusterShape& shape) {
   const FailureKind otherwise = !problem.empty() && checker.lost() ? FailureKind::safety : FailureKind::liveness;
   if (!run.expect(problem.empty(), otherwise, "not repaired:  " + problem)) return;
   world.add_machine("reader").start(
-      program(read_all_files, &world, &roster, &expected, shape.ever + shape.clients + 1, &trouble));
-  world.run_until([&trouble] { return trouble.has_value(); }, seconds(300));
-  run.expect(trouble && trouble->empty(), FailureKind::safety, trouble ? *trouble : "reading all files took too long");
+      program(read_all_files, &world, &roster, &expected, shape.ever + shape.clients + 1, &first_error));
+  world.run_until([&first_error] { return first_error.has_value(); }, seconds(300));
+  run.expect(first_error && first_error->empty(), FailureKind::safety,
+             first_error ? *first_error : "reading all files took too long");
 }
 
 // Loses one of several nodes, each with the same amount of data, and measures the time until every chunk has all its

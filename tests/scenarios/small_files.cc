@@ -17,7 +17,7 @@ constexpr Duration kPatience = seconds(10);
 
 struct Tree {
   std::uint64_t stored = 0;
-  std::string trouble;
+  std::string first_error;
   bool done = false;
 };
 
@@ -37,26 +37,26 @@ Task<void> store_some(FullClient& client, Tree& tree, Instant& moved, std::size_
     files[i].change.only_if.absent = true;
   }
   auto stored = co_await node::store_with_retries(client.env, client.files, std::move(files), kPatience, moved);
-  if (!stored.ok()) tree.trouble = "a request: " + stored.error().to_string();
+  if (!stored.ok()) tree.first_error = "a request: " + stored.error().to_string();
   if (!stored.ok()) co_return;
   for (const Result<node::Inode>& file : *stored) {
     if (file.ok()) ++tree.stored;
-    if (!file.ok()) tree.trouble = "a file: " + file.error().to_string();
+    if (!file.ok()) tree.first_error = "a file: " + file.error().to_string();
   }
 }
 
 Task<void> store_tree(Env& env, ClusterPlan plan, node::AccessKeyText key, Tree* tree) {
   FullClient client(env, plan, key);
   Status connected = co_await client.session.connect(seconds(30));
-  if (!connected.ok()) tree->trouble = "no node answers";
+  if (!connected.ok()) tree->first_error = "no node answers";
   {
     Instant moved{};
     Semaphore window(env.loop(), kRequestsAtOnce);
     TaskGroup group(env.loop());
-    for (std::size_t directory = 0; directory < kDirectories && tree->trouble.empty(); ++directory) {
+    for (std::size_t directory = 0; directory < kDirectories && tree->first_error.empty(); ++directory) {
       auto made =
           co_await client.names.make_directory(directory_name(directory), true, node::Attributes(), 3 * kPatience);
-      if (!made.ok()) tree->trouble = "a directory: " + made.error().to_string();
+      if (!made.ok()) tree->first_error = "a directory: " + made.error().to_string();
       for (std::size_t first = 0; first < kFilesInEach && made.ok(); first += kFilesInRequest) {
         auto permit = co_await window.acquire(1);
         if (!permit.ok()) break;
@@ -72,13 +72,13 @@ Task<void> store_tree(Env& env, ClusterPlan plan, node::AccessKeyText key, Tree*
 Task<void> read_tree(Env& env, ClusterPlan plan, node::AccessKeyText key, Tree* tree) {
   FullClient client(env, plan, key);
   Status connected = co_await client.session.connect(seconds(30));
-  if (!connected.ok()) tree->trouble = "no node answers";
-  for (std::size_t at = 0; at < kDirectories * kFilesInEach && tree->trouble.empty(); ++at) {
+  if (!connected.ok()) tree->first_error = "no node answers";
+  for (std::size_t at = 0; at < kDirectories * kFilesInEach && tree->first_error.empty(); ++at) {
     const std::size_t directory = at / kFilesInEach, file = at % kFilesInEach;
     std::string path = directory_name(directory) + "/" + std::to_string(file);
     auto opened = co_await client.files.open(path, kPatience);
-    if (!opened.ok()) tree->trouble = path + ": " + opened.error().to_string();
-    if (opened.ok() && opened->content != content_of(directory, file)) tree->trouble = path + " has wrong content";
+    if (!opened.ok()) tree->first_error = path + ": " + opened.error().to_string();
+    if (opened.ok() && opened->content != content_of(directory, file)) tree->first_error = path + " has wrong content";
   }
   co_await client.session.stop();
   tree->done = true;
@@ -122,12 +122,13 @@ void small_files(Run& run) {
   pause_nodes(world, dice, stored);
   run.measure("stored", stored.stored);
   if (!run.expect(stored.done, FailureKind::liveness, "the store did not end")) return;
-  if (!run.expect(stored.trouble.empty(), FailureKind::liveness, stored.trouble)) return;
+  if (!run.expect(stored.first_error.empty(), FailureKind::liveness, stored.first_error)) return;
   const bool caught_up = world.run_until([&world] { return lag(world) == 0; }, seconds(30));
   run.expect(caught_up, FailureKind::liveness, "a replica did not catch up");
   world.add_machine("reader").start(program(read_tree, plan, key, &read));
   world.run_until([&read] { return read.done; }, seconds(300));
-  run.expect(read.done && read.trouble.empty(), FailureKind::safety, "not all files are correct:  " + read.trouble);
+  run.expect(read.done && read.first_error.empty(), FailureKind::safety,
+             "not all files are correct:  " + read.first_error);
 }
 
 const Registration small_files_registration("small-files",

@@ -16,7 +16,7 @@ using Work = Task<void> (*)(Env&, FileClient, World*, ExpectedFiles*);
 using Enter = std::function<Task<void>(Env&, Work)>;
 
 // Runs the workload and the faults. Machines m1, m2, … are the nodes.
-void trouble(Run& run, std::size_t nodes, const Enter& enter, ExpectedFiles& expected) {
+void run_with_faults(Run& run, std::size_t nodes, const Enter& enter, ExpectedFiles& expected) {
   World& world = run.world();
   auto name_of_node = [](std::size_t number) { return "m" + std::to_string(number); };
   world.add_machine("client").start(program([enter](Env& env) { return enter(env, run_file_workload); }));
@@ -105,7 +105,7 @@ void store_and_fetch(Run& run) {
   Enter enter = [=, &world, &expected](Env& env, Work work) {
     return enter_cluster(env, plan, key, &world, &expected, work);
   };
-  trouble(run, plan.nodes, enter, expected);
+  run_with_faults(run, plan.nodes, enter, expected);
 }
 
 Task<void> enter_stand_ins(Env& env, ClusterFacts facts, World* world, ExpectedFiles* expected, Work work) {
@@ -142,7 +142,7 @@ void store_unknown_outcomes(Run& run) {
   Enter enter = [=, &world, &expected](Env& env, Work work) {
     return enter_stand_ins(env, facts, &world, &expected, work);
   };
-  trouble(run, facts.nodes, enter, expected);
+  run_with_faults(run, facts.nodes, enter, expected);
 }
 
 const Registration fetch_registration("store-and-fetch", "acknowledged files stay complete under all faults",

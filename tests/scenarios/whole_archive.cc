@@ -98,7 +98,7 @@ Task<void> archivist(Env& env, World* world, ClusterPlan plan, node::AccessKeyTe
 }
 
 Task<void> fetch_archive(Env& env, World* world, ClusterPlan plan, node::AccessKeyText key, Archive* archive,
-                         std::optional<std::string>* trouble) {
+                         std::optional<std::string>* first_error) {
   FullClient end(env, plan, key);
   std::string first;
   Status connected = co_await end.session.connect(seconds(60));
@@ -113,7 +113,7 @@ Task<void> fetch_archive(Env& env, World* world, ClusterPlan plan, node::AccessK
     if (!fetched.ok() && first.empty()) first = name + ": " + fetched.error().to_string();
   }
   co_await end.session.stop();
-  trouble->emplace(first);
+  first_error->emplace(first);
 }
 
 }  // namespace vnetfs::sim

@@ -80,7 +80,7 @@ void disk_full(FaultTarget& target) {
   Drive& drive = target.machine->drive();
   drive.set_capacity(drive.space().used + static_cast<std::uint64_t>(target.fault.number("left_bytes", 0)));
 }
-void disk_roomy(FaultTarget& target) {
+void end_disk_full(FaultTarget& target) {
   target.machine->drive().set_capacity(target.machine->drive().options().capacity);
 }
 void disk_slow(FaultTarget& target) { target.machine->drive().set_slowness(target.fault.number("factor", 20)); }
@@ -88,7 +88,7 @@ void disk_quick(FaultTarget& target) { target.machine->drive().set_slowness(1); 
 void disk_hang(FaultTarget& target) { target.machine->drive().hang(); }
 void disk_release(FaultTarget& target) { target.machine->drive().release(); }
 void disk_broken(FaultTarget& target) { target.machine->drive().set_broken(true); }
-void disk_mended(FaultTarget& target) { target.machine->drive().set_broken(false); }
+void end_disk_broken(FaultTarget& target) { target.machine->drive().set_broken(false); }
 void disk_errors(FaultTarget& target) {
   DriveOptions& options = target.machine->drive().options();
   options.read_errors = target.fault.number("read", options.read_errors);
@@ -164,10 +164,10 @@ std::span<const Action> actions() {
       {"silence", Needs::link, {}, silence},
       {"heal-all", Needs::nothing, {}, heal_all},
       {"bad-network", Needs::nothing, {"resets", "refusals", "read_splits"}, bad_network, good_network},
-      {"disk-full", Needs::machine, {"left_bytes"}, disk_full, disk_roomy},
+      {"disk-full", Needs::machine, {"left_bytes"}, disk_full, end_disk_full},
       {"disk-slow", Needs::machine, {"factor"}, disk_slow, disk_quick},
       {"disk-hang", Needs::machine, {}, disk_hang, disk_release},
-      {"disk-broken", Needs::machine, {}, disk_broken, disk_mended},
+      {"disk-broken", Needs::machine, {}, disk_broken, end_disk_broken},
       {"disk-errors", Needs::machine, {"read", "write", "sync", "names", "flips"}, disk_errors, disk_sound},
       {"disk-call", Needs::machine, {"effect", "op", "path", "skip", "count"}, disk_call, forget_disk_calls},
       {"flip-bits", Needs::machine, {"count", "path", "offset", "bit"}, flip_bits},
@@ -292,7 +292,8 @@ void recover(World& world) {
     Machine& machine = world.machine(number);
     Fault fault;
     FaultTarget target{world, fault, &machine, nullptr, {}, {}};
-    for (FaultFunction end : {disk_roomy, disk_quick, disk_release, disk_mended, disk_sound, forget_disk_calls, resume})
+    for (FaultFunction end :
+         {end_disk_full, disk_quick, disk_release, end_disk_broken, disk_sound, forget_disk_calls, resume})
       end(target);
     machine.set_clock_rate(machine.clock().rate());
     start_again(target);

@@ -129,8 +129,8 @@ void Process::write(const LogRecord& record) {
 }
 
 void keep_forever(std::unique_ptr<Process> process) {
-  static auto& graveyard = *new std::vector<std::unique_ptr<Process>>();
-  graveyard.push_back(std::move(process));
+  static auto& leaked = *new std::vector<std::unique_ptr<Process>>();
+  leaked.push_back(std::move(process));
 }
 
 }  // namespace vnetfs::sim

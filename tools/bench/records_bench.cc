@@ -18,7 +18,7 @@ constexpr Duration kTimeout = seconds(20);
 constexpr std::size_t kInFlight = 256;
 constexpr std::size_t kValue = 256;
 constexpr std::size_t kSmallValue = 100;
-constexpr std::size_t kPlaces = 64;  // spread over the partitions
+constexpr std::size_t kPartitionKeys = 64;  // spread over the partitions
 constexpr std::size_t kRecords = 1'000'000;
 constexpr std::size_t kBatch = 64;
 constexpr std::size_t kScansInFlight = 4;
@@ -27,7 +27,7 @@ constexpr std::size_t kIdleNodes = 5;
 
 Id partition_key_of(std::size_t number) {
   Id partition_key;
-  store_le(partition_key.bytes.data(), static_cast<std::uint64_t>(number % kPlaces));
+  store_le(partition_key.bytes.data(), static_cast<std::uint64_t>(number % kPartitionKeys));
   return partition_key;
 }
 
@@ -69,14 +69,14 @@ Task<void> reader(dht::RecordsClient& client, std::size_t number, const Stopwatc
   }
 }
 
-Task<void> scanner(dht::RecordsClient& client, std::size_t place, const Stopwatch& watch, double until,
+Task<void> scanner(dht::RecordsClient& client, std::size_t key_number, const Stopwatch& watch, double until,
                    std::uint64_t& count, Status& failed) {
   ByteVector from;
   dht::ScanLimits limits;
   limits.records = 4000;
   limits.bytes = kMiB;
   while (watch.seconds() < until && failed.ok()) {
-    auto page = co_await client.scan(partition_key_of(place), from, ByteVector(), limits, kTimeout);
+    auto page = co_await client.scan(partition_key_of(key_number), from, ByteVector(), limits, kTimeout);
     if (!page.ok()) failed = page.error();
     if (!page.ok()) break;
     count += page->records.size();
@@ -88,11 +88,11 @@ Task<void> loader(dht::RecordsClient& client, std::size_t& next, Status& failed)
   while (next < kRecords && failed.ok()) {
     dht::Batch batch;
     // All records have the same partition key, so that a batch is not a transaction.
-    std::size_t place = next / kBatch;
+    std::size_t key_number = next / kBatch;
     for (std::size_t i = 0; i < kBatch; ++i, ++next) {
       dht::Write& write = batch.writes.emplace_back();
       write.key = key_of(next);
-      write.key.partition_key = partition_key_of(place);
+      write.key.partition_key = partition_key_of(key_number);
       write.value = ByteVector(kSmallValue, 'v');
     }
     auto put = co_await client.commit(std::move(batch), kTimeout);
@@ -181,7 +181,7 @@ Status add_operations(const Options& options, Report& report) {
     auto work = [&](Env& env, dht::RecordsClient& client) {
       return put_records(env, client, options.seconds, microseconds);
     };
-    ASSIGN_OR_RETURN(double rate, BenchClient(cluster->places()).run(work));
+    ASSIGN_OR_RETURN(double rate, BenchClient(cluster->targets()).run(work));
     rates.push_back(rate);
   }
   Row row = row_of("put-256B-256-in-flight", "puts/s", median(rates), Goal::at_least(60e3));
@@ -192,7 +192,7 @@ Status add_operations(const Options& options, Report& report) {
     auto work = [&](Env& env, dht::RecordsClient& client) {
       return repeat(env, client, reader, kInFlight, options.seconds);
     };
-    ASSIGN_OR_RETURN(double rate, BenchClient(cluster->places()).run(work));
+    ASSIGN_OR_RETURN(double rate, BenchClient(cluster->targets()).run(work));
     rates.push_back(rate);
   }
   report.rows.push_back(row_of("get-by-lease-256-in-flight", "reads/s", median(rates), Goal::at_least(250e3)));
@@ -206,14 +206,14 @@ Status add_bulk(const Options& options, Report& report) {
   about.nodes = 1;
   ASSIGN_OR_RETURN(auto cluster, RecordsCluster::start(about));
   const double before = used_bytes();
-  ASSIGN_OR_RETURN(double rate, BenchClient(cluster->places()).run(load_all));
+  ASSIGN_OR_RETURN(double rate, BenchClient(cluster->targets()).run(load_all));
   report.rows.push_back(row_of("load-100B-one-node", "records/s", rate, Goal()));
   std::vector<double> rates;
   for (int round = 0; round < options.rounds; ++round) {
     auto work = [&](Env& env, dht::RecordsClient& client) {
       return repeat(env, client, scanner, kScansInFlight, options.seconds);
     };
-    ASSIGN_OR_RETURN(double scanned, BenchClient(cluster->places()).run(work));
+    ASSIGN_OR_RETURN(double scanned, BenchClient(cluster->targets()).run(work));
     rates.push_back(scanned);
   }
   report.rows.push_back(row_of("scan-100B", "records/s", median(rates), Goal::at_least(1e6)));

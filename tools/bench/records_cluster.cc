@@ -11,7 +11,7 @@ namespace vnetfs::bench {
 namespace {
 
 constexpr Duration kStartTimeout = seconds(20);
-constexpr Duration kLookAgain = milliseconds(5);
+constexpr Duration kBenchPollPeriod = milliseconds(5);
 
 RealOptions quiet_node() {
   RealOptions options;
@@ -83,10 +83,10 @@ Result<net::Target> RecordsNode::listen() {
   return listening_.get_future().get();
 }
 
-Result<double> RecordsNode::join(Places all_nodes, bool founder) {
-  asio::post(env().loop().context(), [this, all_nodes = std::move(all_nodes), founder]() mutable {
-    everybody_ = std::move(all_nodes);
-    founder_ = founder;
+Result<double> RecordsNode::join(Targets all_nodes, bool creator) {
+  asio::post(env().loop().context(), [this, all_nodes = std::move(all_nodes), creator]() mutable {
+    all_nodes_ = std::move(all_nodes);
+    creator_ = creator;
     joined_ = true;
     turn_.wake();
   });
@@ -124,7 +124,7 @@ Task<int> RecordsNode::live() {
     host_->start(nullptr);
     failure_detector_->start();
     Status founded;
-    if (founder_) founded = co_await found();
+    if (creator_) founded = co_await found();
     Result<double> answer = opening_;
     if (!founded.ok()) answer = founded.error();
     ready_.set_value(std::move(answer));
@@ -144,7 +144,7 @@ Task<void> RecordsNode::close() {
 
 dht::AddressOf RecordsNode::addresses() const {
   return [this](const NodeId& node) -> std::optional<Address> {
-    for (const net::Target& one : everybody_)
+    for (const net::Target& one : all_nodes_)
       if (one.id == node) return one.address;
     return std::nullopt;
   };
@@ -158,7 +158,7 @@ dht::FailureDetectorOptions RecordsNode::beats_of(const NodeId& id) {
 
 void RecordsNode::fill_directory() {
   std::vector<NodeId> partners;
-  for (const net::Target& one : everybody_) {
+  for (const net::Target& one : all_nodes_) {
     dht::Member member;
     member.id = one.id;
     member.address = one.address;
@@ -195,7 +195,7 @@ Task<Status> RecordsNode::found() {
   for (std::uint32_t partition = 0; partition < partitions_; ++partition) {
     Status grown = co_await grow(partition);
     while (!grown.ok() && env().now() < deadline) {
-      CO_RETURN_IF_ERROR(co_await sleep_for(env(), kLookAgain));
+      CO_RETURN_IF_ERROR(co_await sleep_for(env(), kBenchPollPeriod));
       grown = co_await grow(partition);
     }
     CO_RETURN_IF_ERROR(std::move(grown));
@@ -204,11 +204,11 @@ Task<Status> RecordsNode::found() {
 }
 
 // The founder and two of the other nodes, in rotation.
-Places RecordsNode::members_of(std::uint32_t partition) const {
-  Places members(1, everybody_.front());
-  const std::size_t others = everybody_.size() - 1;
+Targets RecordsNode::members_of(std::uint32_t partition) const {
+  Targets members(1, all_nodes_.front());
+  const std::size_t others = all_nodes_.size() - 1;
   for (std::size_t i = 0; i < std::min(others, kReplicas - 1); ++i)
-    members.push_back(everybody_[1 + (partition + i) % others]);
+    members.push_back(all_nodes_[1 + (partition + i) % others]);
   return members;
 }
 
@@ -216,7 +216,7 @@ Task<Status> RecordsNode::grow(std::uint32_t partition) {
   auto view = host_->view(partition);
   if (!view || view->role != dht::raft::Role::leader) co_return Code::not_leader;
   const Instant deadline = env().now() + kStartTimeout;
-  const Places wanted = members_of(partition);
+  const Targets wanted = members_of(partition);
   for (const net::Target& one : wanted) {
     bool member = false;
     for (const dht::raft::Replica& replica : view->configuration.members()) member |= replica.node == one.id;
@@ -232,7 +232,7 @@ Task<Status> RecordsNode::grow(std::uint32_t partition) {
 
 // --- client ---
 
-BenchClient::BenchClient(Places all_nodes)
+BenchClient::BenchClient(Targets all_nodes)
     : RecordsEndpoint(kUserNumber),
       port_(
           env(), peers_, table_, [](const NodeId&) { return std::optional<Address>(); },
@@ -259,11 +259,11 @@ Result<std::unique_ptr<RecordsCluster>> RecordsCluster::start(const RecordsClust
   for (std::size_t number = 1; number <= options.nodes; ++number) {
     std::string directory = options.directory + "/node-" + std::to_string(number);
     cluster->nodes_.push_back(std::make_unique<RecordsNode>(number, options.boot_epoch, directory, options.partitions));
-    ASSIGN_OR_RETURN(net::Target place, cluster->nodes_.back()->listen());
-    cluster->places_.push_back(std::move(place));
+    ASSIGN_OR_RETURN(net::Target listening, cluster->nodes_.back()->listen());
+    cluster->targets_.push_back(std::move(listening));
   }
   for (std::size_t i = options.nodes; i-- > 0;) {
-    ASSIGN_OR_RETURN(double took, cluster->nodes_[i]->join(cluster->places_, i == 0));
+    ASSIGN_OR_RETURN(double took, cluster->nodes_[i]->join(cluster->targets_, i == 0));
     if (opening != nullptr) *opening = std::max(*opening, took);
   }
   return cluster;

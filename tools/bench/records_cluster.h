@@ -45,7 +45,7 @@ class RecordsEndpoint {
 };
 
 // The addresses of all nodes.
-using Places = std::vector<net::Target>;
+using Targets = std::vector<net::Target>;
 
 class RecordsNode final : public RecordsEndpoint {
  public:
@@ -54,16 +54,16 @@ class RecordsNode final : public RecordsEndpoint {
 
   // Starts the thread, which runs until leave(). Returns the address.
   Result<net::Target> listen();
-  // Opens the data on disk. The `founder` creates missing partitions, with itself and two other nodes as voters.
+  // Opens the data on disk. The `creator` creates missing partitions, with itself and two other nodes as voters.
   // Returns the seconds that opening took.
-  Result<double> join(Places all_nodes, bool founder);
+  Result<double> join(Targets all_nodes, bool creator);
   void leave();
 
  private:
   Task<int> live();
   Task<Status> open();
   Task<Status> found();
-  Places members_of(std::uint32_t partition) const;
+  Targets members_of(std::uint32_t partition) const;
   Task<Status> grow(std::uint32_t partition);
   Task<void> close();
   void fill_directory();
@@ -73,8 +73,8 @@ class RecordsNode final : public RecordsEndpoint {
   const std::uint64_t boot_epoch_;
   const std::string directory_path_;
   const std::uint32_t partitions_;
-  Places everybody_;
-  bool founder_ = false;
+  Targets all_nodes_;
+  bool creator_ = false;
   double opening_ = 0;
   dht::MemberDirectory directory_;
   std::unique_ptr<net::Server> server_;
@@ -92,7 +92,7 @@ class RecordsNode final : public RecordsEndpoint {
 
 class BenchClient final : public RecordsEndpoint {
  public:
-  explicit BenchClient(Places all_nodes);
+  explicit BenchClient(Targets all_nodes);
   using Work = std::function<Task<Result<double>>(Env&, dht::RecordsClient&)>;
   Result<double> run(const Work& work);
 
@@ -115,11 +115,11 @@ class RecordsCluster {
   // Starts the nodes and waits until every partition has a leader. `opening` is set to the longest time a node took to
   // open its data.
   static Result<std::unique_ptr<RecordsCluster>> start(const RecordsClusterOptions& options, double* opening = nullptr);
-  const Places& places() const { return places_; }
+  const Targets& targets() const { return targets_; }
 
  private:
   std::vector<std::unique_ptr<RecordsNode>> nodes_;
-  Places places_;
+  Targets targets_;
 };
 
 }  // namespace vnetfs::bench

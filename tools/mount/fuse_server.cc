@@ -16,7 +16,7 @@ namespace {
 
 // Requests that are read from the kernel before other work gets its turn.
 constexpr int kRequestsAtOnce = 64;
-constexpr Duration kLookAgain = milliseconds(100);
+constexpr Duration kFusePollPeriod = milliseconds(100);
 // A process that takes longer for a reply was probably suspended.
 constexpr Duration kReplyMax = milliseconds(50);
 
@@ -125,7 +125,7 @@ Task<void> FuseServer::watch_interrupted(std::uint64_t number) {
   while (true) {
     auto found = running_.find(number);
     if (found != running_.end() && found->second.interrupt) found->second.interrupt();
-    Status slept = co_await sleep_for(env_, kLookAgain);
+    Status slept = co_await sleep_for(env_, kFusePollPeriod);
     found = running_.find(number);
     if (!slept.ok() || found == running_.end()) co_return;
     if (found->second.interrupt) continue;

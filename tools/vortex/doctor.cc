@@ -59,8 +59,8 @@ class Doctor {
     check_addresses();
     check_size();
     check_zones();
-    auto graver = [](const Finding& a, const Finding& b) { return a.severity > b.severity; };
-    std::stable_sort(findings_.begin(), findings_.end(), graver);
+    auto more_severe = [](const Finding& a, const Finding& b) { return a.severity > b.severity; };
+    std::stable_sort(findings_.begin(), findings_.end(), more_severe);
     return std::move(findings_);
   }
 

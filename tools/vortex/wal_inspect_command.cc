@@ -30,12 +30,12 @@ nlohmann::json damage_json(const wal::Damage& damage) {
           {"what", damage.what}};
 }
 
-nlohmann::json hurt_json(const wal::OwnerLoss& hurt) {
-  return {{"owner", hurt.owner},
-          {"certain", hurt.certain},
-          {"after", hurt.after.to_string()},
-          {"before", hurt.before.to_string()},
-          {"missing", hurt.missing}};
+nlohmann::json loss_json(const wal::OwnerLoss& loss) {
+  return {{"owner", loss.owner},
+          {"certain", loss.certain},
+          {"after", loss.after.to_string()},
+          {"before", loss.before.to_string()},
+          {"missing", loss.missing}};
 }
 
 void put(const wal::RecoveryReport& report, cli::Output& out) {
@@ -44,7 +44,7 @@ void put(const wal::RecoveryReport& report, cli::Output& out) {
   out.put("segments", json_list(report.segments, segment_json));
   out.put("spares", report.spares);
   out.put("damages", json_list(report.damaged_ranges, damage_json));
-  out.put("hurt", json_list(report.losses, hurt_json));
+  out.put("hurt", json_list(report.losses, loss_json));
   out.put("names_complete", report.losses_complete);
   if (report.torn_tail) {
     const wal::TornTail& tail = *report.torn_tail;

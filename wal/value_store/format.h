@@ -92,11 +92,11 @@ enum class RecordKind : std::uint8_t {
 };
 std::string_view to_string(RecordKind kind);
 // Flag of a quarantine record: the damaged bytes could not be saved elsewhere, so their segment must be kept.
-inline constexpr std::uint16_t kBytesStay = 1;
+inline constexpr std::uint16_t kKeepSegment = 1;
 
 struct RecordHeader {
   RecordKind kind = RecordKind::value;
-  std::uint16_t form = 0;    // for a value, defined by the caller; for a quarantine record, kBytesStay or 0
+  std::uint16_t form = 0;    // for a value, defined by the caller; for a quarantine record, kKeepSegment or 0
   std::uint64_t number = 0;  // CopyNumber::packed()
   Id id;
   // For a value, its length. For a tombstone, another segment that may hold the erased record (0: none).

@@ -59,7 +59,7 @@ Task<Status> quarantine(StoreCore& core, Id id, Location location, std::string w
   PendingRecord note(core.env.loop());
   note.header.kind = RecordKind::quarantine;
   note.header.id = id;
-  note.header.form = kept ? 0 : kBytesStay;
+  note.header.form = kept ? 0 : kKeepSegment;
   // At least the copy's own number, since no newer copy can exist while its lock is held.
   note.header.number = core.last_number().packed();
   note.header.old_segment = segment->number;

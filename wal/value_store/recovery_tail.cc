@@ -237,7 +237,7 @@ Task<Status> Recovery::take_record(Segment& segment, SegmentScanner& scanner, co
 
 void Recovery::take_erasure(Segment& segment, const RecordHeader& header) {
   core_.catalog.keep_tombstones(segment, header.old_segment, header.length);
-  if (header.kind != RecordKind::quarantine || header.form != kBytesStay) return;
+  if (header.kind != RecordKind::quarantine || header.form != kKeepSegment) return;
   if (auto holder = core_.catalog.find_segment(header.old_segment)) holder->pinned = true;
 }
 

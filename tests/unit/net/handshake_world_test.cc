@@ -9,7 +9,7 @@ using namespace vnetfs::net;
 using namespace vnetfs::net::test;
 
 namespace {
-constexpr std::uint16_t kDoor = 7400;
+constexpr std::uint16_t kListenPort = 7400;
 constexpr Duration kPatience = seconds(5);
 
 // The cluster and identity of a machine.
@@ -49,7 +49,7 @@ Task<void> accept_one(Env& env, Settings settings, std::unique_ptr<Connection> c
 Task<void> serve(Env& env, Settings settings, Count* count) {
   TaskGroup group(env.loop());
   Address any;
-  any.port = kDoor;
+  any.port = kListenPort;
   auto listener = env.network().listen(any);
   REQUIRE(listener.ok());
   while (true) {
@@ -98,7 +98,7 @@ std::uint64_t call_all(std::uint64_t seed, Transport transport, Count& count) {
   for (std::uint64_t i = 1; i <= kMachines; ++i)
     for (std::uint64_t j = 1; j <= kMachines; ++j)
       if (i != j)
-        world.run(world.machine(i), call, settings_of(i), world.machine(j).address(kDoor), settings_of(j).cluster,
+        world.run(world.machine(i), call, settings_of(i), world.machine(j).address(kListenPort), settings_of(j).cluster,
                   &count);
   world.run_for(seconds(10));
   return world.trace().hash();
@@ -156,10 +156,10 @@ TEST_CASE("a caller that sends its first message byte by byte is refused at the 
       *cut = co_await drip(env, to, std::move(what));
     };
     bool cut = false;
-    slow.spawn(dripping(slow.env(), node.address(kDoor), bytes, &cut));
+    slow.spawn(dripping(slow.env(), node.address(kListenPort), bytes, &cut));
     world.run_for(seconds(2));
     settings.seed = 2;
-    EXPECT(world.run(honest, call, settings, node.address(kDoor), settings.cluster, &count));
+    EXPECT(world.run(honest, call, settings, node.address(kListenPort), settings.cluster, &count));
     EXPECT(!cut);
     world.run_for(seconds(10));
     EXPECT_EQ(count.timed_out, 1);

@@ -26,7 +26,7 @@ class MemoryInventoryPort final : public InventoryPort {
     ++pieces;
     return compare_inventory(rig_.machine.env(), rig_.led, partitions(), kHolder, std::move(piece));
   }
-  Task<Status> tell(NodeId, std::vector<HeldCopy> lost, std::vector<HeldCopy> stray) override {
+  Task<Status> report_copies(NodeId, std::vector<HeldCopy> lost, std::vector<HeldCopy> stray) override {
     for (const HeldCopy& copy : lost) {
       gone.push_back(copy.chunk);
       CO_RETURN_IF_ERROR(co_await rig_.chunk_records.remove_copy(copy.chunk, kHolder, copy.copy, seconds(1)));
@@ -212,13 +212,13 @@ TEST_CASE("a damaged copy is reported immediately") {
   InventoryRig all;
   all.put(1, true);
   all.say_held(100);
-  auto tell = [](Env& env, InventoryRig* of) -> Task<Status> {
+  auto report_copies = [](Env& env, InventoryRig* of) -> Task<Status> {
     of->inventory.start();
     of->inventory.lost(of->chunk(1));
     of->inventory.lost(of->chunk(100));
     co_return co_await sleep_for(env, seconds(2));
   };
-  REQUIRE(all.rig.world.run(all.rig.machine, tell, &all).ok());
+  REQUIRE(all.rig.world.run(all.rig.machine, report_copies, &all).ok());
   // A copy that exists after all is not given up.
   REQUIRE_EQ(all.port.gone.size(), 1);
   EXPECT(all.port.gone[0] == all.chunk(100));

@@ -22,7 +22,7 @@ TEST_CASE("a client that may not read everything cannot tell from totals whether
   EXPECT(nodes(20) == nodes(21));
   EXPECT(nodes(0) == nodes(1));
   EXPECT(nodes(20) == nodes(10'000));
-  auto upkeep = [](std::uint64_t chunks) {
+  auto maintenance = [](std::uint64_t chunks) {
     net::ReportMaintenanceResponse response;
     net::MaintenanceReport& node = response.nodes.emplace_back();
     node.counts.chunks = chunks;
@@ -33,9 +33,9 @@ TEST_CASE("a client that may not read everything cannot tell from totals whether
     limit(response);
     return encode(response);
   };
-  EXPECT(upkeep(20) == upkeep(21));
-  EXPECT(upkeep(0) == upkeep(1));
-  EXPECT(upkeep(0) == upkeep(10'000));
+  EXPECT(maintenance(20) == maintenance(21));
+  EXPECT(maintenance(0) == maintenance(1));
+  EXPECT(maintenance(0) == maintenance(10'000));
   auto replication = [](std::uint64_t chunks) {
     net::ReportReplicationResponse response;
     net::ReplicationReport& node = response.nodes.emplace_back();

@@ -34,8 +34,8 @@ class SomeLed final : public LedRecords {
   dht::LocalPartitions& partitions_;
 };
 
-struct UpkeepRig {
-  explicit UpkeepRig(MaintenanceScanOptions options = MaintenanceScanOptions())
+struct MaintenanceRig {
+  explicit MaintenanceRig(MaintenanceScanOptions options = MaintenanceScanOptions())
       : led(rig.partitions), maintenance(rig.machine.env(), led, rig.placement, rig.keeper, options) {
     auto start = [](Env&, MaintenanceScanner* of) -> Task<Status> {
       of->start();
@@ -43,7 +43,7 @@ struct UpkeepRig {
     };
     REQUIRE(rig.world.run(rig.machine, start, &maintenance).ok());
   }
-  ~UpkeepRig() {
+  ~MaintenanceRig() {
     auto stop = [](Env&, MaintenanceScanner* of) -> Task<Status> {
       co_await of->stop();
       co_return Status();
@@ -76,7 +76,7 @@ dht::Member member(std::size_t number) {
 TEST_CASE("a partition that was just taken over is scanned immediately, independently of the others") {
   MaintenanceScanOptions options;
   options.period = std::chrono::minutes(10);
-  UpkeepRig all(options);
+  MaintenanceRig all(options);
   REQUIRE(all.rig.partitions.count() >= 8);
   all.led.here = {0, 1};
   all.rig.world.run_for(seconds(3));
@@ -99,7 +99,7 @@ TEST_CASE("a partition that was just taken over is scanned immediately, independ
 TEST_CASE("a partition that cannot be scanned yet is retried soon, but not continuously") {
   MaintenanceScanOptions options;
   options.period = std::chrono::minutes(10);
-  UpkeepRig all(options);
+  MaintenanceRig all(options);
   all.led.here = {0};
   all.led.unready = true;
   all.rig.world.run_for(seconds(12));
@@ -114,7 +114,7 @@ TEST_CASE("a partition that cannot be scanned yet is retried soon, but not conti
 TEST_CASE("all partitions are scanned again when members change, and a single one when it is marked") {
   MaintenanceScanOptions options;
   options.period = std::chrono::minutes(10);
-  UpkeepRig all(options);
+  MaintenanceRig all(options);
   all.led.here = {0, 1, 2};
   std::vector<dht::PartitionNumber> looked;
   all.maintenance.on_needs(

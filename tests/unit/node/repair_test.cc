@@ -21,7 +21,7 @@ class MemoryPort final : public RepairPort {
       co_return stuck_as;
     }
     if (full.contains(target)) co_return Error(Code::no_space, "full");
-    if (sick.contains(target)) co_return Code::timed_out;
+    if (unresponsive.contains(target)) co_return Code::timed_out;
     if (failures > 0) {
       --failures;
       co_return Code::unreachable;
@@ -69,7 +69,7 @@ class MemoryPort final : public RepairPort {
   std::size_t failures = 0;  // of the next copies
   Duration clients_take{0};  // the time that a copy waits for clients, unless it is urgent
   std::vector<ChunkId> order;
-  std::set<NodeId> full, sick;
+  std::set<NodeId> full, unresponsive;
   std::set<ChunkId> stuck;
   Code stuck_as = Code::timed_out;
 
@@ -97,13 +97,13 @@ struct RepairRig {
   ReplicationCounts look() { return rig.look(Duration(0), true); }
   // Scans and repairs until nothing is left to do or no progress is possible.
   ReplicationCounts heal() {
-    ReplicationCounts census;
+    ReplicationCounts totals;
     for (int round = 0; round < 10; ++round) {
-      census = look();
+      totals = look();
       repair.needs(0, rig.needs);
       rig.world.run_for(seconds(2));
     }
-    return census;
+    return totals;
   }
   // Every chunk is exactly on its owners, in the record and on the disks.
   void expect_in_place(std::size_t copies) {
@@ -184,8 +184,8 @@ TEST_CASE("copies on a draining node are removed only after others have them, so
   REQUIRE(all.rig.store("/f", random_bytes(60'000, 1)).ok());
   all.rig.placement.takes_none.insert(MemoryHolders::id(3));
   for (int round = 0; round < 20; ++round) {
-    ReplicationCounts census = all.look();
-    EXPECT_EQ(census.under, 0);
+    ReplicationCounts totals = all.look();
+    EXPECT_EQ(totals.under, 0);
     all.repair.needs(0, all.rig.needs);
     all.rig.world.run_for(milliseconds(200));
   }
@@ -254,8 +254,8 @@ TEST_CASE("a chunk with one copy left is copied immediately, before all others")
   std::vector<NodeId> owners = all.rig.placement.owners(chunk, 3);
   all.rig.placement.other_health[owners[0]] = HolderState::unavailable;
   all.rig.placement.other_health[owners[1]] = HolderState::unavailable;
-  ReplicationCounts census = all.look();
-  EXPECT_GT(census.endangered, 0);
+  ReplicationCounts totals = all.look();
+  EXPECT_GT(totals.endangered, 0);
   REQUIRE(!all.rig.needs.empty());
   EXPECT(all.rig.needs[0].urgency == Urgency::endangered);
   EXPECT_EQ(all.heal().endangered, 0);
@@ -269,7 +269,7 @@ TEST_CASE("a chunk with one copy left is copied to another node if its owners ca
   const std::vector<NodeId> owners = all.rig.placement.owners(chunk, 5);
   all.rig.placement.other_health[owners[0]] = HolderState::unavailable;
   all.rig.placement.other_health[owners[1]] = HolderState::unavailable;
-  all.port.sick.insert(owners[3]);
+  all.port.unresponsive.insert(owners[3]);
   EXPECT_EQ(all.look().endangered, 1);
   all.repair.needs(0, all.rig.needs);
   all.rig.world.run_for(seconds(1));
@@ -358,7 +358,7 @@ TEST_CASE("an owner without space is replaced by the next one, and asked again a
   EXPECT_EQ(all.port.order.size(), asked);
   // Space is freed on the node.
   all.port.full.clear();
-  all.rig.world.run_for(FullNodes::kBelieved);
+  all.rig.world.run_for(FullNodes::kConsideredFullFor);
   EXPECT_EQ(all.heal().misplaced, 0);
   EXPECT(all.rig.placement.all_full().empty());
   all.expect_in_place(3);
@@ -374,13 +374,13 @@ TEST_CASE("chunks that cannot be repaired delay neither other repairs nor the re
   // The first chunks, as many as are processed concurrently.
   for (std::size_t i = 0; i < RepairRig::options().tasks_at_once && i < all.rig.needs.size(); ++i)
     all.port.stuck.insert(all.rig.needs[i].chunk);
-  ReplicationCounts census;
+  ReplicationCounts totals;
   for (int round = 0; round < 30; ++round) {
-    census = all.look();
+    totals = all.look();
     all.repair.needs(0, all.rig.needs);
     all.rig.world.run_for(seconds(5));
   }
-  EXPECT_LE(census.under, all.port.stuck.size());
+  EXPECT_LE(totals.under, all.port.stuck.size());
   for (const RepairTask& need : all.rig.needs) EXPECT(all.port.stuck.contains(need.chunk));
   all.port.stuck.clear();
   all.rig.world.run_for(seconds(60));
@@ -414,7 +414,7 @@ TEST_CASE("if all nodes are full, missing copies are reported and nodes are not 
   EXPECT_GT(all.heal().under, 0);
   EXPECT_LE(all.port.order.size(), 3 * RepairRig::options().tasks_at_once);
   all.port.full.clear();
-  all.rig.world.run_for(FullNodes::kBelieved);
+  all.rig.world.run_for(FullNodes::kConsideredFullFor);
   EXPECT_EQ(all.heal().under, 0);
 }
 

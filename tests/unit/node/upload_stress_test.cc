@@ -43,7 +43,7 @@ struct UploadStress {
   std::map<std::string, std::size_t> files;  // acknowledged files and the index of their content
   std::vector<Drop> late;                    // never delivered, or delivered and sent once more
   std::size_t busy = kClients;
-  std::uint64_t stored = 0, beaten = 0;
+  std::uint64_t stored = 0, lost_races = 0;
 };
 
 Task<Status> UploadStress::drop(UploadStress* stress, NodeId node, ChunkId chunk, CopyNumber up_to) {
@@ -69,7 +69,7 @@ Task<void> store(UploadStress* stress, std::string path) {
   StoreOptions options;
   auto stored = co_await storer.store(path, source, options);
   if (stored.ok()) stress->files[path] = which;
-  ++(stored.ok() ? stress->stored : stress->beaten);
+  ++(stored.ok() ? stress->stored : stress->lost_races);
 }
 
 Task<void> read(UploadStress* stress, std::string path) {
@@ -196,7 +196,7 @@ void look_at_what_is_left(UploadStress& stress) {
 TEST_CASE(
     "acknowledged files stay complete under concurrent stores, renames and removals of the same bytes, and no space is "
     "leaked") {
-  std::uint64_t stored = 0, beaten = 0;
+  std::uint64_t stored = 0, lost_races = 0;
   for (std::uint64_t seed = 1; seed <= stress_seeds(); ++seed) {
     CAPTURE(seed);
     FileRig rig(kHolders, FileRig::small_chunks(), seed);
@@ -204,9 +204,9 @@ TEST_CASE(
     REQUIRE(rig.world.run(rig.machine, rage, &stress).ok());
     look_at_what_is_left(stress);
     stored += stress.stored;
-    beaten += stress.beaten;
+    lost_races += stress.lost_races;
   }
   // Both must happen, otherwise the test shows nothing.
   EXPECT_GT(stored, 5 * stress_seeds());
-  EXPECT_GT(beaten, stress_seeds() / 2);
+  EXPECT_GT(lost_races, stress_seeds() / 2);
 }

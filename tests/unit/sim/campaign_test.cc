@@ -64,7 +64,7 @@ void forever(Run& run) {
   idle(run);
   while (true) ::usleep(1000);
 }
-void moody(Run& run) {
+void nondeterministic(Run& run) {
   static int times = 0;
   World& world = run.make_world(WorldOptions());
   world.note(EventKind::note, nullptr, "always");
@@ -132,7 +132,7 @@ TEST_CASE("a crash by a signal ends only its seed, not the campaign") {
 
 TEST_CASE("two runs of one seed that differ are reported with the first event that differs") {
   EXPECT_EQ(run_one(idle, true).outcome.failure, FailureKind::none);
-  auto outcome = run_one(moody, true).outcome;
+  auto outcome = run_one(nondeterministic, true).outcome;
   EXPECT_EQ(outcome.failure, FailureKind::crash);
   EXPECT(outcome.text.find("event 2: 0.000000000 world note this is time 3") != std::string::npos);
 }

@@ -166,8 +166,8 @@ TEST_CASE("an empty or too large batch, and one for a closed log, is refused wit
 
 TEST_CASE("a submitted batch calls its completion once, and not after the completion was destroyed") {
   Rig rig;
-  struct Told final : Completion {
-    explicit Told(int& c) : count(c) {}
+  struct CountedCompletion final : Completion {
+    explicit CountedCompletion(int& c) : count(c) {}
     void finished(const Status& status) override { count += status.ok() ? 1 : 1000; }
     int& count;
   };
@@ -177,10 +177,10 @@ TEST_CASE("a submitted batch calls its completion once, and not after the comple
     record.owner = 4;
     record.payload = as_bytes("staged");
     std::span<const Record> batch(&record, 1);
-    Told first(count);
+    CountedCompletion first(count);
     CO_RETURN_IF_ERROR(log.submit(batch, first));
     {
-      Told second(count);
+      CountedCompletion second(count);
       CO_RETURN_IF_ERROR(log.submit(batch, second));
     }
     CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));

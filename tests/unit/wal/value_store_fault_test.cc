@@ -80,7 +80,7 @@ Task<void> play(Env& env, ValueStoreOptions options, Script& script) {
   script.ended = true;
 }
 
-Task<void> judge(Env& env, ValueStoreOptions options, Script& script) {
+Task<void> verify_script(Env& env, ValueStoreOptions options, Script& script) {
   auto opening = co_await ValueStore::open(env, "values", options);
   if (!opening.ok()) {
     script.model.fault("failed to open again:  " + opening.error().to_string());
@@ -146,7 +146,7 @@ void sweep(sim::DiskEffect effect) {
     // In any case the power is cut now.
     machine.power_cut();
     script.model.crashed();
-    machine.spawn(judge(machine.env(), tiny(), script));
+    machine.spawn(verify_script(machine.env(), tiny(), script));
     world.run_for(seconds(60));
     INFO(script.model.first_fault());
     REQUIRE(script.model.faults().empty());

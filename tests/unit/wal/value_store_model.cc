@@ -278,7 +278,7 @@ Task<void> random_client(Env& env, ValueStore& store, ValueModel& model, sim::Di
   }
 }
 
-Task<void> random_upkeep(Env& env, ValueStore& store, sim::Dice dice) {
+Task<void> random_maintenance(Env& env, ValueStore& store, sim::Dice dice) {
   for (;;) {
     auto slept = co_await sleep_for(env, microseconds(static_cast<std::int64_t>(dice.below(4000))));
     if (!slept.ok()) co_return;

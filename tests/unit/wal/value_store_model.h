@@ -86,7 +86,7 @@ class ValueModel {
 // Executes random operations on the store until it is cancelled.
 Task<void> random_client(Env& env, ValueStore& store, ValueModel& model, sim::Dice dice);
 // Runs checkpoints, seals segments and reclaims space at random until it is cancelled.
-Task<void> random_upkeep(Env& env, ValueStore& store, sim::Dice dice);
+Task<void> random_maintenance(Env& env, ValueStore& store, sim::Dice dice);
 // Reads every value once after the store was opened.
 Task<Status> verify_after_crash(ValueStore& store, ValueModel& model);
 

@@ -32,7 +32,7 @@ struct Evictions {
   std::ptrdiff_t lost_next = 0;
   bool lost = false;
   std::size_t drained = 0, evicted = 0, refused = 0, finished = 0;
-  std::string trouble;  // the first unexpected error
+  std::string first_error;  // the first unexpected error
 };
 
 // Like the command, repeats the request while the answer is "not yet".
@@ -114,8 +114,8 @@ Task<void> evicting_administrator(Env& env, Evictions* all, std::vector<Machine*
       all->world->after(Duration(0), [all, machine] { note_eviction(*all, *machine); });
     } else if (done.is(Code::precondition_failed)) {
       ++all->refused;
-    } else if (!done.is(Code::cancelled) && all->trouble.empty()) {
-      all->trouble = machine->name() + " could not be evicted: " + done.error().to_string();
+    } else if (!done.is(Code::cancelled) && all->first_error.empty()) {
+      all->first_error = machine->name() + " could not be evicted: " + done.error().to_string();
     }
     co_await end.session.stop();
   }
@@ -170,30 +170,31 @@ Task<Status> fill_archive(FullClient& at, Evictions& all, Archive& archive) {
   co_return Status();
 }
 
-Task<void> archive_founder(Env& env, Evictions* all, Archive* archive, std::optional<std::string>* trouble) {
+Task<void> create_archive(Env& env, Evictions* all, Archive* archive, std::optional<std::string>* first_error) {
   FullClient end(env, all->plan, all->key);
   Status filled = co_await fill_archive(end, *all, *archive);
   co_await end.session.stop();
-  trouble->emplace(filled.ok() ? std::string() : filled.error().to_string());
+  first_error->emplace(filled.ok() ? std::string() : filled.error().to_string());
 }
 
-Task<void> majority_inspector(Env& env, Evictions* all, std::optional<std::string>* trouble) {
+Task<void> majority_inspector(Env& env, Evictions* all, std::optional<std::string>* first_error) {
   FullClient end(env, all->plan, all->key);
   Status led = co_await end.session.connect(kLedWithin);
   if (led.ok()) led = co_await wait_for_partitions(end, 1);
   co_await end.session.stop();
-  trouble->emplace(led.ok() ? std::string() : led.error().to_string());
+  first_error->emplace(led.ok() ? std::string() : led.error().to_string());
 }
 
 // Runs the program on a new machine until it reports the result.
 template <class Start>
 bool succeeds(Run& run, FailureKind otherwise, const std::string& what, Start start) {
-  std::optional<std::string> trouble;
+  std::optional<std::string> first_error;
   Machine& machine = run.world().add_machine();
-  start(machine, &trouble);
-  run.world().run_until([&trouble] { return trouble.has_value(); }, seconds(600));
+  start(machine, &first_error);
+  run.world().run_until([&first_error] { return first_error.has_value(); }, seconds(600));
   machine.kill();
-  return run.expect(trouble && trouble->empty(), otherwise, what + ": " + trouble.value_or("this took too long"));
+  return run.expect(first_error && first_error->empty(), otherwise,
+                    what + ": " + first_error.value_or("this took too long"));
 }
 
 void evictions(Run& run) {
@@ -217,7 +218,7 @@ void evictions(Run& run) {
     all.plan.contacts.insert(number);
     machines.push_back(&world.machine(number));
   }
-  auto fill = [&](Machine& at, auto* trouble) { at.start(program(archive_founder, &all, &archive, trouble)); };
+  auto fill = [&](Machine& at, auto* first_error) { at.start(program(create_archive, &all, &archive, first_error)); };
   if (!succeeds(run, FailureKind::liveness, "the cluster could not be filled", fill)) return;
 
   for (std::size_t i = machines.size() - 1; i > 0; --i) std::swap(machines[i], machines[dice.below(i + 1)]);
@@ -227,25 +228,25 @@ void evictions(Run& run) {
   if (all.by_force) work.push_back(machines);
   for (Machine* machine : machines)
     if (!all.by_force) work.push_back({machine});
-  std::vector<Machine*> staff;
+  std::vector<Machine*> administrators;
   for (const std::vector<Machine*>& own : work) {
-    staff.push_back(&world.add_machine());
-    staff.back()->start(program(evicting_administrator, &all, own));
+    administrators.push_back(&world.add_machine());
+    administrators.back()->start(program(evicting_administrator, &all, own));
   }
   const Duration began = world.now();
   auto ended = [&] { return all.lost || all.finished == work.size(); };
   world.run_until(ended, 4 * kEvictWithin);
-  for (Machine* administrator : staff) administrator->kill();
+  for (Machine* administrator : administrators) administrator->kill();
   world.run_for(milliseconds(1));  // the last evicted machine is switched off
   run.measure("ms of evictions", static_cast<std::uint64_t>(to_ms(world.now() - began)));
   run.measure("evicted", all.evicted);
   run.measure("refused", all.refused);
-  if (!run.expect(ended() && all.trouble.empty(), FailureKind::liveness,
-                  all.trouble.empty() ? "an eviction does not end" : all.trouble))
+  if (!run.expect(ended() && all.first_error.empty(), FailureKind::liveness,
+                  all.first_error.empty() ? "an eviction does not end" : all.first_error))
     return;
-  auto inspect = [&](Machine& at, auto* trouble) { at.start(program(majority_inspector, &all, trouble)); };
-  auto read = [&](Machine& at, auto* trouble) {
-    at.start(program(fetch_archive, &world, all.plan, all.key, &archive, trouble));
+  auto inspect = [&](Machine& at, auto* first_error) { at.start(program(majority_inspector, &all, first_error)); };
+  auto read = [&](Machine& at, auto* first_error) {
+    at.start(program(fetch_archive, &world, all.plan, all.key, &archive, first_error));
   };
   if (succeeds(run, FailureKind::safety, "partitions were lost", inspect))
     (void)succeeds(run, FailureKind::safety, "files were lost", read);

@@ -22,11 +22,11 @@ constexpr int kSeconds = 60;  // duration of the faults
 // A disk is restored about this often, after the cluster was complete for kIntactFor.
 constexpr int kRestoreEvery = 15, kIntactFor = 2;
 constexpr std::size_t kBackupsPerNode = 3;
-constexpr Duration kAdminPatience = seconds(10), kEvictPatience = seconds(40), kWholeWithin = seconds(240);
+constexpr Duration kAdminPatience = seconds(10), kEvictPatience = seconds(40), kRecoveryTimeout = seconds(240);
 
 // What the administrators have done, and which machines the scenario must still add or switch off. Lives outside the
 // world.
-struct Office {
+struct AdminState {
   ClusterPlan plan;  // with the current nodes
   node::AccessKeyText key;
   std::vector<std::string> directories;
@@ -40,127 +40,126 @@ struct Office {
   std::uint64_t drained = 0, undrained = 0, evictions = 0, refused = 0, policies = 0, restored = 0;
   std::string unexplained;  // the first refusal without a reason
   // Result of the latest check.
-  std::string complaint = "no check was made";
-  bool looked = false;
+  std::string problem = "no check was made";
+  bool checked = false;
 };
 
-void note_refusal(Office& office, const Error& error) {
+void note_refusal(AdminState& admin, const Error& error) {
   if (error.is(Code::cancelled)) return;
-  ++office.refused;
+  ++admin.refused;
   // An overloaded node may reject any request like this, with a time after which to retry.
   const bool overloaded = error.is(Code::busy) && error.retry_after_ms() > 0;
   const bool decided = !overloaded && (error.is(Code::precondition_failed) || error.is(Code::busy));
-  if (decided && error.message() == Error(error.code()).message()) office.unexplained = error.to_string();
+  if (decided && error.message() == Error(error.code()).message()) admin.unexplained = error.to_string();
 }
 
-Task<Status> decide_about(FullClient& at, const net::Member& node, net::MembershipState state, Office& office) {
+Task<Status> decide_about(FullClient& at, const net::Member& node, net::MembershipState state, AdminState& admin) {
   net::SetMembershipStateRequest request;
   request.id = node.id;
   request.state = state;
   auto decided = co_await at.session.ask<net::SetMembershipState>(request, kAdminPatience);
   if (decided.ok()) co_return Status();
-  note_refusal(office, decided.error());
+  note_refusal(admin, decided.error());
   co_return decided.error();
 }
 
 // Like `vortex evict`: drains the node, then tries to evict it until nothing depends on it any more.
-Task<Status> evict_node(FullClient& at, net::Member node, Office& office) {
+Task<Status> evict_node(FullClient& at, net::Member node, AdminState& admin) {
   if (node.health != net::Health::dead && node.state == net::MembershipState::active)
-    CO_RETURN_IF_ERROR(co_await decide_about(at, node, net::MembershipState::draining, office));
+    CO_RETURN_IF_ERROR(co_await decide_about(at, node, net::MembershipState::draining, admin));
   const Instant until = at.env.now() + kEvictPatience;
   Status evicted;
   do {
-    evicted = co_await decide_about(at, node, net::MembershipState::evicted, office);
+    evicted = co_await decide_about(at, node, net::MembershipState::evicted, admin);
     if (evicted.ok()) {
-      ++office.evictions;
-      office.evicted.insert(node.address.host);
+      ++admin.evictions;
+      admin.evicted.insert(node.address.host);
       co_return Status();
     }
     CO_RETURN_IF_ERROR(co_await sleep_for(at.env, milliseconds(500)));
-  } while (code_info(evicted.error().code()).retry_may_help && at.env.now() < until && !office.waits);
+  } while (code_info(evicted.error().code()).retry_may_help && at.env.now() < until && !admin.waits);
   co_return evicted;
 }
 
-Task<Status> change_copies(FullClient& at, Office& office) {
+Task<Status> change_copies(FullClient& at, AdminState& admin) {
   node::AttributeChange change;
   node::FilePolicy& policy = change.policy.emplace();
-  policy.replicas = static_cast<std::uint8_t>((office.restores_chunks ? 2 : 1) + at.env.random().below(3));
+  policy.replicas = static_cast<std::uint8_t>((admin.restores_chunks ? 2 : 1) + at.env.random().below(3));
   policy.replicas_min = std::min<std::uint8_t>(policy.replicas, 2);
   policy.inline_max = 1 * kKiB;
   policy.chunks.cut = chunker::CutPolicy::fixed(64 * kKiB);
-  const std::string directory = office.directories[at.env.random().below(office.directories.size())];
+  const std::string directory = admin.directories[at.env.random().below(admin.directories.size())];
   auto changed = co_await at.names.set(directory, true, std::move(change), kAdminPatience);
   if (!changed.ok()) co_return changed.error();
-  ++office.policies;
+  ++admin.policies;
   co_return Status();
 }
 
-Task<Status> ask_for_node(FullClient& at, Office& office) {
+Task<Status> ask_for_node(FullClient& at, AdminState& admin) {
   net::CreateTokenRequest request;
   request.life_s = 3600;
   auto made = co_await at.session.ask<net::CreateToken>(request, kAdminPatience);
   if (!made.ok()) co_return made.error();
-  office.tokens.push_back(made->token);
+  admin.tokens.push_back(made->token);
   co_return Status();
 }
 
-Task<Status> administer_at_random(FullClient& at, Office& office) {
+Task<Status> administer_at_random(FullClient& at, AdminState& admin) {
   const std::vector<net::Member> nodes = at.session.members().members;
   const net::Member node = nodes[at.env.random().below(nodes.size())];
   switch (at.env.random().below(10)) {
     case 0:
     case 1: {
-      Status drained = co_await decide_about(at, node, net::MembershipState::draining, office);
-      office.drained += drained.ok() ? 1 : 0;
+      Status drained = co_await decide_about(at, node, net::MembershipState::draining, admin);
+      admin.drained += drained.ok() ? 1 : 0;
       co_return drained;
     }
     case 2:
     case 3: {
       if (node.state != net::MembershipState::draining) co_return Status();
-      Status undrained = co_await decide_about(at, node, net::MembershipState::active, office);
-      office.undrained += undrained.ok() ? 1 : 0;
+      Status undrained = co_await decide_about(at, node, net::MembershipState::active, admin);
+      admin.undrained += undrained.ok() ? 1 : 0;
       co_return undrained;
     }
     case 4:
     case 5:
     case 6:
-      co_return co_await evict_node(at, node, office);
+      co_return co_await evict_node(at, node, admin);
     case 7:
     case 8:
       if (nodes.size() >= kMembersMost) co_return Status();
-      co_return co_await ask_for_node(at, office);
+      co_return co_await ask_for_node(at, admin);
     default:
-      co_return co_await change_copies(at, office);
+      co_return co_await change_copies(at, admin);
   }
 }
 
 // Each action uses a new session, which may lead to another node.
-Task<void> random_administrator(Env& env, Office* office) {
+Task<void> random_administrator(Env& env, AdminState* admin) {
   Status done;
   while (!done.is(Code::cancelled)) {
-    FullClient end(env, office->plan, office->key);
-    if (!office->waits) done = co_await end.session.connect(kAdminPatience);
-    if (done.ok() && !office->waits) done = co_await administer_at_random(end, *office);
+    FullClient end(env, admin->plan, admin->key);
+    if (!admin->waits) done = co_await end.session.connect(kAdminPatience);
+    if (done.ok() && !admin->waits) done = co_await administer_at_random(end, *admin);
     co_await end.session.stop();
     if (!done.is(Code::cancelled)) done = co_await sleep_for(env, milliseconds(env.random().below(2000)));
   }
 }
 
-Task<Status> make_archives(FullClient& at, Office& office) {
+Task<Status> make_archives(FullClient& at, AdminState& admin) {
   CO_RETURN_IF_ERROR(co_await at.session.connect(kAdminPatience));
-  for (const std::string& directory : office.directories) {
+  for (const std::string& directory : admin.directories) {
     node::Attributes attributes;
     attributes.mode = 0755;
     auto made = co_await at.names.make_directory(directory, false, attributes, kAdminPatience);
     if (!made.ok()) co_return made.error();
   }
-  for (std::size_t i = 0; i < 2 * office.directories.size(); ++i)
-    CO_RETURN_IF_ERROR(co_await change_copies(at, office));
+  for (std::size_t i = 0; i < 2 * admin.directories.size(); ++i) CO_RETURN_IF_ERROR(co_await change_copies(at, admin));
   co_return Status();
 }
 
 // The first deviation from a completely repaired cluster; empty if there is none.
-Task<Result<std::string>> missing_to_whole(FullClient& at) {
+Task<Result<std::string>> first_deviation(FullClient& at) {
   CO_RETURN_IF_ERROR(co_await at.session.connect(kAdminPatience));
   std::size_t dead = 0, takes_data = 0;
   for (const net::Member& member : at.session.members().members) {
@@ -198,57 +197,57 @@ Task<Result<std::string>> missing_to_whole(FullClient& at) {
   co_return std::string();
 }
 
-Task<void> inspector(Env& env, Office* office) {
-  FullClient end(env, office->plan, office->key);
-  auto missing = co_await missing_to_whole(end);
-  office->complaint = missing.ok() ? *missing : missing.error().to_string();
+Task<void> inspector(Env& env, AdminState* admin) {
+  FullClient end(env, admin->plan, admin->key);
+  auto missing = co_await first_deviation(end);
+  admin->problem = missing.ok() ? *missing : missing.error().to_string();
   co_await end.session.stop();
-  office->looked = true;
+  admin->checked = true;
 }
 
-Task<void> founder_of_archives(Env& env, Office* office) {
-  FullClient end(env, office->plan, office->key);
-  Status made = co_await make_archives(end, *office);
-  office->complaint = made.ok() ? std::string() : made.error().to_string();
+Task<void> create_directories(Env& env, AdminState* admin) {
+  FullClient end(env, admin->plan, admin->key);
+  Status made = co_await make_archives(end, *admin);
+  admin->problem = made.ok() ? std::string() : made.error().to_string();
   co_await end.session.stop();
-  office->looked = true;
+  admin->checked = true;
 }
 
 // Runs the task on a separate machine until it ends. Returns false if it reports a problem.
-template <class Errand>
-bool send_out(World& world, Errand errand, Office& office) {
+template <class Function>
+bool run_task(World& world, Function function, AdminState& admin) {
   Machine* machine = world.find_machine("inspector");
   if (!machine) machine = &world.add_machine("inspector");
   // The end of the faults starts all stopped machines, including this one.
   machine->kill();
-  office.looked = false;
-  machine->start(program(errand, &office));
-  world.run_until([&office] { return office.looked; }, seconds(120));
+  admin.checked = false;
+  machine->start(program(function, &admin));
+  world.run_until([&admin] { return admin.checked; }, seconds(120));
   machine->kill();
-  return office.looked && office.complaint.empty();
+  return admin.checked && admin.problem.empty();
 }
 
 // Switches off evicted nodes, and starts the nodes that administrators have requested.
-void serve_office(World& world, Office& office) {
-  for (const std::string& host : office.evicted) {
+void apply_requests(World& world, AdminState& admin) {
+  for (const std::string& host : admin.evicted) {
     Machine* machine = world.find_machine(host);
     machine->keep_running(std::chrono::hours(10));
     machine->kill();
-    office.plan.contacts.erase(machine->number());
+    admin.plan.contacts.erase(machine->number());
   }
-  office.evicted.clear();
-  for (std::string& token : office.tokens) {
-    if (office.plan.nodes == kNodesEver) break;
-    add_node(world, office.plan, std::move(token));
-    office.plan.contacts.insert(world.machines());
-    ++office.plan.nodes;
+  admin.evicted.clear();
+  for (std::string& token : admin.tokens) {
+    if (admin.plan.nodes == kNodesEver) break;
+    add_node(world, admin.plan, std::move(token));
+    admin.plan.contacts.insert(world.machines());
+    ++admin.plan.nodes;
   }
-  office.tokens.clear();
+  admin.tokens.clear();
 }
 
 // Do all nodes run, and are all replicas intact and where they should be?
-bool is_intact(World& world, const Office& office) {
-  return std::ranges::all_of(office.plan.contacts, [&world](std::size_t number) {
+bool is_intact(World& world, const AdminState& admin) {
+  return std::ranges::all_of(admin.plan.contacts, [&world](std::size_t number) {
     if (!is_ready(world, number)) return false;
     Metrics& metrics = world.machine(number).process()->metrics();
     const double open = metrics.gauge("vortex_raft_groups_damaged", "").value() +
@@ -259,12 +258,12 @@ bool is_intact(World& world, const Office& office) {
 }
 
 // The metadata may be on a different disk than the chunks, so each may be restored alone.
-void restore_disk(World& world, Office& office, Dice& dice) {
-  auto chosen = office.backups.begin();
-  std::advance(chosen, static_cast<std::ptrdiff_t>(dice.below(office.backups.size())));
+void restore_disk(World& world, AdminState& admin, Dice& dice) {
+  auto chosen = admin.backups.begin();
+  std::advance(chosen, static_cast<std::ptrdiff_t>(dice.below(admin.backups.size())));
   Machine& machine = world.machine(chosen->first);
   const Backup& old = chosen->second[dice.below(chosen->second.size())];
-  const bool all = office.restores_chunks && dice.one_in(2);
+  const bool all = admin.restores_chunks && dice.one_in(2);
   auto is_restored = [all](const std::string& path) { return all || path.starts_with("data/meta/"); };
   machine.power_cut();
   Backup drive = machine.drive().back_up();
@@ -273,58 +272,59 @@ void restore_disk(World& world, Office& office, Dice& dice) {
     if (is_restored(path)) drive.files[path] = file;
   machine.drive().restore(drive);
   machine.start();
-  ++office.restored;
+  ++admin.restored;
 }
 
 // Called every second. One disk at a time is restored, and only after all replicas have been intact: a majority must
 // never lose what it has acknowledged. For that, administrators pause; they go on while the node returns.
-void restore_sometimes(World& world, Office& office, Dice& dice, int passed) {
-  std::erase_if(office.backups, [&office](const auto& kept) { return !office.plan.contacts.contains(kept.first); });
-  for (const std::size_t number : office.plan.contacts) {
+void restore_sometimes(World& world, AdminState& admin, Dice& dice, int passed) {
+  std::erase_if(admin.backups, [&admin](const auto& kept) { return !admin.plan.contacts.contains(kept.first); });
+  for (const std::size_t number : admin.plan.contacts) {
     if (!dice.one_in(10) || !is_ready(world, number)) continue;
-    std::deque<Backup>& kept = office.backups[number];
+    std::deque<Backup>& kept = admin.backups[number];
     kept.push_back(world.machine(number).drive().back_up());
     if (kept.size() > kBackupsPerNode) kept.pop_front();
   }
-  office.waits = passed >= office.next_restore && !office.backups.empty();
-  office.intact_for = is_intact(world, office) ? office.intact_for + 1 : 0;
-  if (!office.waits || office.intact_for <= kIntactFor) return;
-  restore_disk(world, office, dice);
-  office.waits = false;
-  office.intact_for = 0;
-  office.next_restore = passed + static_cast<int>(dice.between(kRestoreEvery / 2, 2 * kRestoreEvery));
+  admin.waits = passed >= admin.next_restore && !admin.backups.empty();
+  admin.intact_for = is_intact(world, admin) ? admin.intact_for + 1 : 0;
+  if (!admin.waits || admin.intact_for <= kIntactFor) return;
+  restore_disk(world, admin, dice);
+  admin.waits = false;
+  admin.intact_for = 0;
+  admin.next_restore = passed + static_cast<int>(dice.between(kRestoreEvery / 2, 2 * kRestoreEvery));
 }
 
-bool comes_back_whole(Run& run, Office& office) {
+bool cluster_recovers(Run& run, AdminState& admin) {
   World& world = run.world();
   const Duration began = world.now();
-  while (!send_out(world, inspector, office) && world.now() - began < kWholeWithin &&
+  while (!run_task(world, inspector, admin) && world.now() - began < kRecoveryTimeout &&
          world.failure() == FailureKind::none)
     world.run_for(seconds(2));
-  run.measure("seconds until it is whole", static_cast<std::uint64_t>(to_seconds(world.now() - began)));
-  return run.expect(office.complaint.empty(), FailureKind::safety, "the cluster did not recover: " + office.complaint);
+  run.measure("seconds until it has recovered", static_cast<std::uint64_t>(to_seconds(world.now() - began)));
+  return run.expect(admin.problem.empty(), FailureKind::safety, "the cluster did not recover: " + admin.problem);
 }
 
-void read_archive(Run& run, const Office& office, Archive& archive) {
-  std::optional<std::string> trouble;
+void read_archive(Run& run, const AdminState& admin, Archive& archive) {
+  std::optional<std::string> unreadable;
   Machine& reader = run.world().add_machine();
-  reader.start(program(fetch_archive, &run.world(), office.plan, office.key, &archive, &trouble));
-  run.world().run_until([&trouble] { return trouble.has_value(); }, seconds(600));
+  reader.start(program(fetch_archive, &run.world(), admin.plan, admin.key, &archive, &unreadable));
+  run.world().run_until([&unreadable] { return unreadable.has_value(); }, seconds(600));
   reader.kill();
-  run.expect(trouble && trouble->empty(), FailureKind::safety, trouble ? *trouble : "reading everything took too long");
+  run.expect(unreadable && unreadable->empty(), FailureKind::safety,
+             unreadable ? *unreadable : "reading everything took too long");
 }
 
-void measure_office(Run& run, const Office& office, const Archive& archive) {
+void measure_administration(Run& run, const AdminState& admin, const Archive& archive) {
   run.measure("stored", archive.stored);
   run.measure("fetched", archive.fetched);
   run.measure("failed", archive.stores_failed + archive.fetches_failed);
-  run.measure("drained", office.drained);
-  run.measure("undrained", office.undrained);
-  run.measure("evicted", office.evictions);
-  run.measure("refused", office.refused);
-  run.measure("policies", office.policies);
-  run.measure("nodes", office.plan.nodes);
-  run.measure("disks restored", office.restored);
+  run.measure("drained", admin.drained);
+  run.measure("undrained", admin.undrained);
+  run.measure("evicted", admin.evictions);
+  run.measure("refused", admin.refused);
+  run.measure("policies", admin.policies);
+  run.measure("nodes", admin.plan.nodes);
+  run.measure("disks restored", admin.restored);
 }
 
 void administrators(Run& run) {
@@ -333,43 +333,43 @@ void administrators(Run& run) {
   options.buggify_sites = 0.2;
   World& world = run.make_world(options);
   Dice dice = world.dice("administrators");
-  Office office;
-  office.plan.nodes = dice.between(5, 8);
-  office.restores_chunks = dice.one_in(2);
-  office.plan.topology = dice.one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
-  office.key = start_cluster(world, office.plan);
+  AdminState admin;
+  admin.plan.nodes = dice.between(5, 8);
+  admin.restores_chunks = dice.one_in(2);
+  admin.plan.topology = dice.one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
+  admin.key = start_cluster(world, admin.plan);
   if (world.failure() != FailureKind::none) return;
   FaultInjectorOptions fault_options;
-  for (std::size_t number = 1; number <= office.plan.nodes; ++number) {
-    office.plan.contacts.insert(number);
+  for (std::size_t number = 1; number <= admin.plan.nodes; ++number) {
+    admin.plan.contacts.insert(number);
     fault_options.machines.push_back(world.machine(number).name());
   }
   Archive archive;
   archive.directories = {"/a", "/b", "/c", "/d"};
-  office.directories = archive.directories;
+  admin.directories = archive.directories;
   KilledAtEnd killed(world);
   world.run_for(seconds(5));
-  if (!run.expect(send_out(world, founder_of_archives, office), FailureKind::liveness, office.complaint)) return;
+  if (!run.expect(run_task(world, create_directories, admin), FailureKind::liveness, admin.problem)) return;
   Machine& client = world.add_machine();
-  client.start(program(archivist, &world, office.plan, office.key, &archive));
-  std::vector<Machine*> staff;
+  client.start(program(archivist, &world, admin.plan, admin.key, &archive));
+  std::vector<Machine*> admin_machines;
   for (std::size_t i = 0; i < kAdministrators; ++i) {
-    staff.push_back(&world.add_machine());
-    staff.back()->start(program(random_administrator, &office));
+    admin_machines.push_back(&world.add_machine());
+    admin_machines.back()->start(program(random_administrator, &admin));
   }
   run.inject_faults(fault_options);
   for (int passed = 0; passed < kSeconds && world.failure() == FailureKind::none; ++passed) {
     world.run_for(seconds(1));
-    serve_office(world, office);
-    restore_sometimes(world, office, dice, passed);
+    apply_requests(world, admin);
+    restore_sometimes(world, admin, dice, passed);
   }
   run.stop_faults();
   client.kill();
-  for (Machine* administrator : staff) administrator->kill();
-  serve_office(world, office);
-  measure_office(run, office, archive);
-  run.expect(office.unexplained.empty(), FailureKind::safety, "a refusal without a reason: " + office.unexplained);
-  if (comes_back_whole(run, office)) read_archive(run, office, archive);
+  for (Machine* administrator : admin_machines) administrator->kill();
+  apply_requests(world, admin);
+  measure_administration(run, admin, archive);
+  run.expect(admin.unexplained.empty(), FailureKind::safety, "a refusal without a reason: " + admin.unexplained);
+  if (cluster_recovers(run, admin)) read_archive(run, admin, archive);
 }
 
 const Registration administrators_registration(
