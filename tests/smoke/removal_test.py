@@ -50,7 +50,15 @@ def read_all(cluster, contents, node):
                 must(file.read() == content, f"{path} is not what was stored")
 
 
+def drain_and_undrain(cluster, node_id):
+    """Other nodes still list the node as draining for a moment afterwards. That must not mislead an eviction."""
+    cluster.run("--timeout", str(PATIENCE), "drain", node_id, node=1)
+    state = cluster.json("--timeout", str(PATIENCE), "undrain", node_id, node=7)["state"]
+    must(state == "active", f"a node is {state} after undrain")
+
+
 def evict_three(cluster, ids):
+    drain_and_undrain(cluster, ids[cluster.address(2)])
     begun = time.monotonic()
     evictions = [cluster.start("--timeout", str(PATIENCE), "evict", ids[cluster.address(node)], node=through)
                  for node, through in ((2, 1), (4, 3), (6, 5))]

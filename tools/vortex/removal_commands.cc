@@ -157,7 +157,8 @@ Task<Status> evict(Remote& at, const cli::Invocation& invocation, cli::Output& o
   if (invocation.has("--force")) co_return co_await evict_by_force(at, std::move(node), out);
   const std::string name = node.id.short_hex();
   bool drains = node.state == MembershipState::draining;
-  if (!drains && node.health != net::Health::dead) {
+  // Also if it is listed as draining: the list may be older than an `undrain`.
+  if (node.health != net::Health::dead) {
     auto draining = co_await ask_patiently(at, node.id, MembershipState::draining, false, out);
     if (draining.is(Code::precondition_failed))
       out.hint("add a node first, or drain it with fewer copies: vortex drain --force " + name);
