@@ -220,8 +220,8 @@ void RepairManager::end(Counters& count) {
   const std::uint64_t done = count.done - std::exchange(count.reported, count.done);
   const std::uint64_t moved = count.bytes_done - std::exchange(count.bytes_reported, count.bytes_done);
   if (done > 0 && on_event)
-    on_event(&count == &repair_ ? "repair" : "rebalance",
-             std::to_string(done) + " chunks copied, " + std::to_string(moved) + " bytes moved");
+    on_event(&count == &repair_ ? "repair" : "rebalance", std::to_string(done) + (done == 1 ? " chunk" : " chunks") +
+                                                              " copied, " + std::to_string(moved) + " bytes moved");
 }
 
 Task<void> RepairManager::measure() {

@@ -12,6 +12,7 @@ import re
 import shutil
 import signal
 import stat
+import struct
 import subprocess
 import sys
 import time
@@ -239,6 +240,29 @@ def keys(cluster):
     expect(cluster.run("cat", "/tree/deep/1") != b"a letter", "a store is not redirected by the link of another key")
 
 
+def key_epoch(cluster, number):
+    """The version of the newest cluster secret that a node has on its disk (docs/formats/node-state.md)."""
+    with open(os.path.join(cluster.data, f"node-{number}", "identity"), "rb") as file:
+        identity = file.read()
+    (private_key_bytes,) = struct.unpack_from("<I", identity, 6)
+    # Then follow the boot epoch, the cluster id and the number of secrets.
+    return struct.unpack_from("<I", identity, 10 + private_key_bytes + 8 + 32 + 4)[0]
+
+
+def secrets(cluster):
+    """The cluster secret is replaced when an administration key is revoked, and on demand. The first join token expires
+    within a day."""
+    administrator = cluster.json("key", "create", "rwa:/")["id"]
+    for command in (("key", "revoke", administrator), ("secret", "replace")):
+        before = max(key_epoch(cluster, number) for number in (1, 2, 3))
+        cluster.run(*command)
+        until(f"{' '.join(command[:2])} does not replace the secret on all nodes",
+              lambda: all(key_epoch(cluster, number) > before for number in (1, 2, 3)))
+    tokens = cluster.json("token", "list")["tokens"]
+    tomorrow = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(time.time() + 24 * 3600))
+    expect(tokens and all(token["expires"] <= tomorrow for token in tokens), f"join tokens: {tokens}")
+
+
 def way_back(cluster):
     """The last administration key cannot be revoked. A node that is started for this purpose writes a new one."""
     root = next(key["id"] for key in cluster.json("key", "list")["keys"] if key["label"] == "root")
@@ -432,7 +456,10 @@ def truth(cluster):
 
     until("doctor does not say the same", diagnosed)
     cluster.run("repair", "resume")
+    before = cluster.json("df")["bytes_reclaimable"]
     cluster.run("rm", "-r", "/five", "/thirty")
+    until("df does not show deleted data as reclaimable",
+          lambda: cluster.json("df")["bytes_reclaimable"] >= before + 30_000_000)
 
 
 def started_together(cluster):
@@ -516,6 +543,8 @@ def examined(cluster):
     number = next(i for i in (1, 2, 3) if cluster.address(i) == nodes[holder])
     through = 1 if number != 1 else 2
     cluster.run("dev", "kill", str(number), "--data", cluster.data)
+    until("replicas on a dead node are not reported as missing",
+          lambda: cluster.json("status", node=through)["partitions_short_of_members"] > 0)
     cluster.run("evict", "--force", holder, node=through)
 
     def reported():
@@ -528,7 +557,8 @@ def examined(cluster):
 def main(programs):
     failures = 0
     with Cluster(programs, 3, BASE_PORT) as cluster:
-        for part in (trees, synchronized, modes, resumed, interrupted, links, keys, way_back, versions, snapshots, parts, long_names, places, metrics, keeping, looking_around, truth, started_together,
+        for part in (trees, synchronized, modes, resumed, interrupted, links, keys, secrets, way_back, versions,
+                     snapshots, parts, long_names, places, metrics, keeping, looking_around, truth, started_together,
                      fields, on_a_terminal, figures, examined):
             try:
                 part(cluster)

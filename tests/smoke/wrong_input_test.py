@@ -84,6 +84,8 @@ def paths(table, cluster):
     table.expect(1, "policy", "set", "/full", "code=4+2", says="erasure-coded files cannot be stored yet")
     table.expect(2, "policy", "set", "/full", "inline-max=1MiB", says="64KiB")
     table.expect(3, "xattr", "remove", "/full/file", "user.no", says="/full/file")
+    for command in ("drain", "evict"):
+        table.expect(4, command, cluster.address(2), says="2 nodes would remain, and 3 copies are required")
     table.expect(2, "completion", "fish", says="fish")
     table.expect(2, "bench", "sotre-small", says="sotre-small")
     table.expect(2, "fetch", "--range", "x-y", "/full/file", "-", says="--range")

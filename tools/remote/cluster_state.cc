@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "tools/cli/text_table.h"
 
@@ -67,9 +68,11 @@ void summarize_leaderless(ClusterState& state) {
 }
 
 void summarize(ClusterState& state) {
+  std::set<NodeId> dead;
   for (const net::Member& member : state.members.members) {
     ++state.nodes_total;
     if (member.health == net::Health::alive) ++state.nodes_alive;
+    if (member.health == net::Health::dead) dead.insert(member.id);
   }
   for (const net::NodeReport& node : state.nodes.nodes) {
     state.bytes_stored += node.used;
@@ -85,8 +88,9 @@ void summarize(ClusterState& state) {
   // A group has an odd number of voters, on different nodes.
   std::size_t wanted = std::min<std::size_t>(settings.replicas, state.nodes_total);
   if (wanted % 2 == 0 && wanted > 0) --wanted;
+  auto votes = [&dead](const net::PartitionReplica& replica) { return replica.voter && !dead.contains(replica.node); };
   for (const net::PartitionReport& partition : state.partitions.partitions) {
-    auto voters = std::ranges::count_if(partition.members, &net::PartitionReplica::voter);
+    auto voters = std::ranges::count_if(partition.members, votes);
     if (static_cast<std::size_t>(voters) < wanted) ++state.short_of_replicas;
   }
 }
