@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/deadline.h"
 #include "node/scan/partition_scan.h"
 
 namespace vnetfs::node {
@@ -17,6 +18,7 @@ constexpr Duration kTryAgain = seconds(2);
 constexpr Duration kOrphanGraceMin = std::chrono::minutes(2);
 // The time of the next inventory is determined again after this time, since the period may become shorter.
 constexpr Duration kPeriodChecked = seconds(10);
+constexpr Duration kConfirmationChecked = milliseconds(100);
 constexpr Duration kBetweenPieces = milliseconds(5);
 
 Id next_id(Id id) {
@@ -76,7 +78,13 @@ Task<Result<InventoryDifference>> compare_inventory(Env& env, const LedRecords& 
 }
 
 Inventory::Inventory(Env& env, ChunkStore& store, InventoryPort& port, InventoryOptions options)
-    : env_(env), store_(store), port_(port), options_(options), lost_more_(env.loop()), tasks_(env.loop()) {}
+    : env_(env),
+      store_(store),
+      port_(port),
+      options_(options),
+      lost_more_(env.loop()),
+      request_(env.loop()),
+      tasks_(env.loop()) {}
 
 void Inventory::start() {
   tasks_.spawn(run());
@@ -91,18 +99,42 @@ void Inventory::lost(const ChunkId& chunk) {
 }
 
 Task<void> Inventory::run() {
-  Status waited = co_await sleep_for(env_, options_.first);
+  Status waited = co_await rest_until(env_.now() + options_.first);
   while (waited.ok()) {
     const Instant begun = env_.now();
     (void)(co_await pass()).ok();
     const Instant ended = env_.now();
+    requested_ = false;
     auto next = [&] {
       const Duration rest = std::max<Duration>(period() / 2, ended - begun);
       return std::max<Instant>(begun + period(), ended + rest);
     };
-    while (waited.ok() && env_.now() < next())
-      waited = co_await sleep_until(env_, std::min<Instant>(next(), env_.now() + kPeriodChecked));
+    while (waited.ok() && env_.now() < next() && !requested_)
+      waited = co_await rest_until(std::min<Instant>(next(), env_.now() + kPeriodChecked));
   }
+}
+
+Task<Status> Inventory::wait_for_request() {
+  while (!requested_) {
+    const bool woken = co_await request_.wait();
+    if (!woken) co_return Code::cancelled;
+  }
+  co_return Status();
+}
+
+Task<Status> Inventory::rest_until(Instant until) {
+  (void)(co_await with_deadline<void>(env_, until, wait_for_request())).ok();
+  if (tasks_.cancelled()) co_return Code::cancelled;
+  co_return Status();
+}
+
+Task<Status> Inventory::confirm_copies() {
+  while (!confirmed_) {
+    requested_ = true;
+    request_.notify_all();
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kConfirmationChecked));
+  }
+  co_return Status();
 }
 
 Duration Inventory::orphan_grace() const {
@@ -116,6 +148,8 @@ Duration Inventory::period() const {
 
 Task<Status> Inventory::pass() {
   ++stats_.passes;
+  const std::uint64_t gone_before = stats_.gone;
+  const bool knows_partitions = port_.partitions() > 0;
   uncompared_.clear();
   std::optional<Id> after;
   Id from;
@@ -130,6 +164,7 @@ Task<Status> Inventory::pass() {
     from = next_id(to);
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kBetweenPieces));
   }
+  confirmed_ = confirmed_ || (knows_partitions && uncompared_.empty() && stats_.gone == gone_before);
   // Copies that were compared and not reported are recorded by now, or gone.
   const std::uint32_t count = port_.partitions();
   std::erase_if(orphans_, [this, count](const auto& stray) {

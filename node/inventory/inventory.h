@@ -83,6 +83,9 @@ class Inventory {
   void lost(const ChunkId& chunk);
   // Runs one inventory now. Fails only with `cancelled`.
   Task<Status> pass();
+  // Returns when an inventory since the node's start has found all recorded copies on the disk, and has inventories
+  // run until then. Before that, the records may name copies that were lost while the node was down.
+  Task<Status> confirm_copies();
   const InventoryStats& stats() const { return stats_; }
 
  private:
@@ -92,6 +95,9 @@ class Inventory {
     std::uint64_t pass = 0;
   };
   Task<void> run();
+  // Ends early if an inventory is requested. Fails only with `cancelled`.
+  Task<Status> rest_until(Instant until);
+  Task<Status> wait_for_request();
   // As they are now: shorter than configured while space is scarce.
   Duration orphan_grace() const;
   Duration period() const;
@@ -113,6 +119,9 @@ class Inventory {
   std::set<dht::PartitionNumber> uncompared_;  // not, or not completely, compared in this inventory
   std::set<ChunkId> lost_;
   Event lost_more_;
+  bool confirmed_ = false;
+  bool requested_ = false;  // the next inventory is to begin at once
+  Event request_;
   TaskGroup tasks_;
 };
 

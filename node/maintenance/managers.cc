@@ -73,7 +73,7 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
       inventory_server_(env, records_, files.chunk_records(), placement_, repair_client_, leaders_),
       inventory_client_(membership.id(), inventory_server_, membership.peers(), view_, leaders_),
       inventory_(env, chunks, inventory_client_, inventory_options(options.inventory, free_space_, membership.id())),
-      removal_check_(env, membership, metadata.host(), records_, placement_, files.service()),
+      removal_check_(env, membership, metadata.host(), records_, placement_, files.service(), inventory_),
       removal_(env, membership, metadata.records(), removal_check_),
       scrub_(env, chunks, options.directory + "/scrub", options.scrub),
       capacity_given_(options.disks.capacity > 0),

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/deadline.h"
 #include "net/typed_handlers.h"
 #include "node/scan/partition_scan.h"
 
@@ -101,11 +102,21 @@ Task<Status> RemovalCheck::check_partition(dht::PartitionNumber partition, NodeI
   co_return Status();
 }
 
+// The copies on this member are about to count as replacements for those of the evicted node.
+Task<Status> RemovalCheck::confirm_copies(Instant deadline) {
+  const Duration patience = (deadline - env_.now()) / 2;
+  Status confirmed = co_await with_timeout<void>(env_, patience, inventory_.confirm_copies());
+  if (confirmed.is(Code::timed_out))
+    co_return Error(Code::busy, "it has not compared its disk with the chunk records since its start");
+  co_return confirmed;
+}
+
 Task<Result<net::CheckRemovalResponse>> RemovalCheck::check(net::CheckRemovalRequest request, Instant deadline) {
   adopt(request.node);
   if (membership_.key_epoch() < request.key_epoch)
     co_return Error(Code::busy, "the node has not received the last eviction yet");
   if (request.last_check) {
+    CO_RETURN_IF_ERROR(co_await confirm_copies(deadline));
     const Duration left = deadline - env_.now();
     const Instant decided_by = env_.now() + kPatienceShare * left;
     CO_RETURN_IF_ERROR(co_await files_.refuse_copies_on(request.node.id, decided_by, left));

@@ -5,6 +5,7 @@
 #include "dht/groups/host.h"
 #include "net/dispatcher.h"
 #include "net/messages/removal.h"
+#include "node/inventory/inventory.h"
 #include "node/scan/led_records.h"
 #include "node/scan/placement.h"
 #include "node/service/file_service.h"
@@ -18,8 +19,14 @@ class RemovalCheck {
  public:
   // The arguments must outlive it.
   RemovalCheck(Env& env, dht::Membership& membership, dht::groups::Host& host, const LedRecords& records,
-               Placement& placement, FileService& files)
-      : env_(env), membership_(membership), host_(host), records_(records), placement_(placement), files_(files) {}
+               Placement& placement, FileService& files, Inventory& inventory)
+      : env_(env),
+        membership_(membership),
+        host_(host),
+        records_(records),
+        placement_(placement),
+        files_(files),
+        inventory_(inventory) {}
   void serve(net::Dispatcher& dispatcher);
 
   // Reads the current records of all partitions that this member leads. Leaves out a partition whose leadership is lost
@@ -28,6 +35,7 @@ class RemovalCheck {
 
  private:
   void adopt(const dht::Member& told);
+  Task<Status> confirm_copies(Instant deadline);
   void count_votes(dht::PartitionNumber partition, const NodeId& node, net::CheckRemovalResponse& found) const;
   Task<Status> check_partition(dht::PartitionNumber partition, NodeId node, net::CheckRemovalResponse& all,
                                Instant deadline);
@@ -38,6 +46,7 @@ class RemovalCheck {
   const LedRecords& records_;
   Placement& placement_;
   FileService& files_;
+  Inventory& inventory_;
 };
 
 // Adds the counts of `one` to `sum`.

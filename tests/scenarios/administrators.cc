@@ -248,7 +248,7 @@ void apply_requests(World& world, AdminState& admin) {
 // Do all nodes run, and are all replicas intact and where they should be?
 bool is_intact(World& world, const AdminState& admin) {
   return std::ranges::all_of(admin.plan.contacts, [&world](std::size_t number) {
-    if (!is_ready(world, number)) return false;
+    if (!takes_part(world, number)) return false;
     Metrics& metrics = world.machine(number).process()->metrics();
     const double open = metrics.gauge("vortex_raft_groups_damaged", "").value() +
                         metrics.gauge("vortex_raft_groups_misplaced", "").value() +

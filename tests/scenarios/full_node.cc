@@ -66,6 +66,11 @@ bool is_ready(World& world, std::size_t number) {
   return program != nullptr && program->node() != nullptr;
 }
 
+bool takes_part(World& world, std::size_t number) {
+  return is_ready(world, number) &&
+         dynamic_cast<FullNode&>(*world.machine(number).program()).node()->waits_for().empty();
+}
+
 void add_node(World& world, const ClusterPlan& plan, std::string token) {
   Machine& machine = world.add_machine();
   node::NodeOptions options = options_of(plan, machine.number());

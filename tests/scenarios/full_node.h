@@ -62,6 +62,8 @@ node::AccessKeyText start_cluster(World& world, const ClusterPlan& plan);
 // Adds the next machine, with a node that joins by this token. is_ready() tells whether a node is in service.
 void add_node(World& world, const ClusterPlan& plan, std::string token);
 bool is_ready(World& world, std::size_t number);
+// False for a node that is ready but waits, for example because its disk is old.
+bool takes_part(World& world, std::size_t number);
 
 // Starts the node on an existing machine again, with the settings of this plan. Kills its process first.
 void restart_node(World& world, const ClusterPlan& plan, std::size_t number);

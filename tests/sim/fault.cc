@@ -36,6 +36,7 @@ struct Action {
 };
 
 void start_again(FaultTarget& target) {
+  target.machine->want_running();
   if (!target.machine->running()) target.machine->start();
 }
 void kill(FaultTarget& target) { target.machine->kill(); }

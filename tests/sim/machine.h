@@ -38,6 +38,8 @@ class Machine {
   void start();
   // SIGTERM: asks the program to stop and returns immediately; the process exits when its run() returns.
   void stop();
+  // If the process is still stopping, its exit counts as one that was not asked for: see keep_running().
+  void want_running() { stop_requested_ = false; }
   // SIGKILL: written data stays in the page cache and the system closes the connections. Does nothing without a
   // process.
   void kill();

@@ -1,5 +1,6 @@
 // The content of a disk and the chunk records are reconciled.
 #include "node/inventory/inventory.h"
+#include "base/deadline.h"
 
 #include "node/inventory/inventory_client.h"
 #include "tests/unit/node/file_rig.h"
@@ -162,6 +163,21 @@ TEST_CASE("a recorded chunk that is not on the disk is reported as missing, what
     EXPECT(holder_of(all.rig.record(all.chunk(number)), kHolder) == nullptr);
   all.pass();
   EXPECT_EQ(all.port.gone.size(), 10);
+}
+
+TEST_CASE("copies are confirmed on request, but only after those that are missing were reported") {
+  InventoryRig all;
+  all.put(1, true);
+  all.say_held(2);
+  auto confirm = [](Env& env, InventoryRig* of) -> Task<Status> {
+    of->inventory.start();
+    Status confirmed = co_await with_timeout<void>(env, seconds(5), of->inventory.confirm_copies());
+    co_await of->inventory.stop();
+    co_return confirmed;
+  };
+  EXPECT(all.rig.world.run(all.rig.machine, confirm, &all).ok());
+  EXPECT(holder_of(all.rig.record(all.chunk(2)), kHolder) == nullptr);
+  EXPECT_EQ(all.inventory.stats().passes, 2);
 }
 
 TEST_CASE("an unrecorded copy is erased after some time, but not if its chunk is stored again") {
