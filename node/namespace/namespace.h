@@ -9,6 +9,7 @@
 
 #include "node/access/file_handle.h"
 #include "node/namespace/caller.h"
+#include "node/namespace/directory_paths.h"
 #include "node/namespace/tree.h"
 
 namespace vnetfs::node {
@@ -174,6 +175,7 @@ class Namespace {
   Tree& tree_;
   const FileHandles handles_;
   const std::optional<Base> base_;
+  DirectoryPaths paths_{tree_};
 };
 
 }  // namespace vnetfs::node

@@ -162,8 +162,8 @@ Task<Status> Namespace::try_rename(const Caller& caller, std::string path, const
   if (from.root() || at.root()) co_return Error(Code::in_use, "the root directory cannot be moved");
   CO_RETURN_IF_ERROR(caller.check_directory(at.path));
   CO_RETURN_IF_ERROR(caller.check_exposure(from.path, at.path));
-  // Handles of a directory keep the permissions of the path where it was looked up. What others store in it after a
-  // move must not become readable through them.
+  // Files that are open keep the permissions of the path where they were looked up, and for a moment so do the handles
+  // of a directory. What others store in it after a move must not become readable through them.
   const Status exposed = caller.check_exposure(at.path, from.path);
   options.files_only = !exposed.ok();
   if (options.exchange) {

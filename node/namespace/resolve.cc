@@ -164,10 +164,12 @@ Task<Result<Resolved>> Namespace::resolve_above(Caller caller, std::string text,
   if (FileHandles::begins(text)) {
     CO_ASSIGN_OR_RETURN(FileHandle handle, handles_.take(rest, caller.key));
     CO_ASSIGN_OR_RETURN(Path found, Path::parse(handle.path));
+    CO_ASSIGN_OR_RETURN(Path present, co_await paths_.present_path(caller, handle, found, right, timeout));
     expires = handle.expires;
     if (!handle.directory) {
       if (!rest.empty()) co_return Code::not_directory;
-      if (!caller.may(right, found)) co_return denied(found);
+      // Both paths, since the file may have left the directory before that was moved.
+      if (!caller.may(right, found) || !caller.may(right, present)) co_return denied(found);
       Resolved file;
       file.directory = handle.parent;
       file.name = found.names.back();
@@ -178,7 +180,7 @@ Task<Result<Resolved>> Namespace::resolve_above(Caller caller, std::string text,
       co_return file;
     }
     if (rest.empty()) rest = "/";
-    walk.begin_at(handle.id, std::move(found));
+    walk.begin_at(handle.id, std::move(present));
   }
   CO_ASSIGN_OR_RETURN(Path path, Path::parse(rest));
   Path whole = walk.base;

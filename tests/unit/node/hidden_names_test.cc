@@ -32,7 +32,57 @@ TEST_CASE("a symbolic link does not reveal which names exist where its maker may
   EXPECT(rig.run([&](Env&) { return rig.names.stat(caller, "/inbox/l/inbox", FollowSymlinks::yes, seconds(1)); }).ok());
 }
 
-TEST_CASE("a handle cannot be renewed by itself, so it ends when its directory has been moved out of reach") {
+TEST_CASE("a handle has the permissions of the path to which its directory was moved") {
+  TreeRig rig;
+  for (const char* directory : {"/pub", "/pub/in", "/pub/in/a", "/pub/in/a/b", "/secret"})
+    REQUIRE(rig.mkdir(directory).ok());
+  REQUIRE(rig.put("/pub/in/a/b/f", "text").ok());
+  SUBCASE("with the names of directories in their headers") {}
+  SUBCASE("without them, as older versions have created them") {
+    const dht::Key key = key_of(rig.stat("/pub/in/a/b")->id, RecordKind::header);
+    auto record = rig.run([&](Env&) { return rig.tree.records().get(key, seconds(1)); });
+    DirectoryHeader header = *decode_record<DirectoryHeader>((*record)->value);
+    header.name.clear();
+    BatchPlan plan;
+    plan.write(key, encode_record(header));
+    const dht::Batch batch = plan.take();
+    REQUIRE(rig.run([&](Env&) { return rig.tree.records().commit(batch, seconds(1)); }).ok());
+  }
+  Caller caller;
+  caller.name = caller.key = "pub";
+  std::vector<AccessRule> rules = {*parse_access_rule("r:/pub"), *parse_access_rule("w:/pub/in")};
+  caller.rights = std::make_shared<const Rights>(std::move(rules));
+  auto look_up = [&](const std::string& path) {
+    return rig.run([&](Env&) { return rig.names.look_up(caller, path, FollowSymlinks::no, seconds(1)); });
+  };
+  const NewContent content = NewContent::of(as_bytes("new"));
+  auto put = [&](const std::string& path) {
+    return rig.run([&](Env&) { return rig.names.put(caller, path, content, Attributes(), Change()); });
+  };
+  auto move = [&](const std::string& from, const std::string& to) {
+    REQUIRE(rig.rename(from, to).ok());
+    rig.world.run_for(DirectoryPaths::kKnownFor);
+  };
+  const std::string directory = look_up("/pub/in/a/b")->handle, file = look_up("/pub/in/a/b/f")->handle;
+  move("/pub/in/a", "/pub/in/c");
+  for (const std::string& path : {directory + "/f", file}) EXPECT(put(path).ok());
+  move("/pub/in/c", "/pub/c");
+  for (const std::string& path : {directory + "/f", file}) {
+    EXPECT(look_up(path).ok());
+    EXPECT(put(path).is(Code::permission_denied));
+  }
+  move("/pub/c", "/secret/c");
+  for (const std::string& path : {directory, directory + "/f", directory + "/missing", file}) {
+    auto found = look_up(path);
+    REQUIRE(found.is(Code::expired));
+    EXPECT(found.error().message().find("secret") == std::string::npos);
+  }
+  // The member remembers the former path, but refuses nothing because of it.
+  REQUIRE(rig.rename("/secret/c", "/pub/in/d").ok());
+  EXPECT(put(look_up("/pub/in/d/b")->handle + "/g").ok());
+}
+
+TEST_CASE("a handle cannot be renewed by itself") {
   TreeRig rig;
   REQUIRE(rig.mkdir("/pub").ok());
   auto look_up = [&](const std::string& path) {
