@@ -35,7 +35,7 @@ Task<Result<Slot>> Tree::find_file_to_change(const FoundDirectory& directory, st
 }
 
 Task<Result<bool>> Tree::plan_open(NamespacePlan& plan, Id file, bool own_record, const std::optional<Id>& session,
-                                   RetryState& retry) {
+                                   RetryState& retry, bool read_only) {
   const dht::Key key = key_of(file, RecordKind::open_file);
   OpenFileRecord open;
   dht::Version version = 0;
@@ -50,7 +50,8 @@ Task<Result<bool>> Tree::plan_open(NamespacePlan& plan, Id file, bool own_record
   plan.require_version(key, version);
   if (session) {
     const bool listed = std::ranges::find(open.sessions, *session) != open.sessions.end();
-    if (!listed && open.sessions.size() >= OpenFileRecord::kSessionsMax)
+    const std::size_t sessions_max = OpenFileRecord::kSessionsMax / (read_only ? 2 : 1);
+    if (!listed && open.sessions.size() >= sessions_max)
       co_return Error(Code::busy, "too many clients have the file open");
     if (!listed) open.sessions.push_back(*session);
     plan.write(key, encode_record(open));
@@ -70,7 +71,7 @@ Task<Status> Tree::plan_content_move(NamespacePlan& plan, const Inode& inode, Id
 }
 
 Task<Tree::Attempt> Tree::try_keep_open(const FoundDirectory& directory, std::string name, const Change& change,
-                                        RetryState& retry, const Id& session) {
+                                        RetryState& retry, const Id& session, bool read_only) {
   CO_ASSIGN_OR_RETURN(Slot slot, co_await find_file_to_change(directory, name, change.only_if.inode, retry));
   if (!slot.exists()) co_return Code::not_found;
   if (slot.entry.kind == EntryKind::directory) co_return Code::is_directory;
@@ -91,16 +92,16 @@ Task<Tree::Attempt> Tree::try_keep_open(const FoundDirectory& directory, std::st
     if (moved.is(Code::stale)) co_return std::nullopt;
     CO_RETURN_IF_ERROR(std::move(moved));
   }
-  auto open = co_await plan_open(plan, inode.id, linked, session, retry);
+  auto open = co_await plan_open(plan, inode.id, linked, session, retry, read_only);
   if (!open.ok()) co_return open.error();
   CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await commit(std::move(plan), change, retry));
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
   co_return inode;
 }
 
-Task<Status> Tree::keep_open(FoundDirectory directory, std::string name, Id session, Change change) {
+Task<Status> Tree::keep_open(FoundDirectory directory, std::string name, Id session, Change change, bool read_only) {
   auto kept = co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_keep_open,
-                                        session);
+                                        session, read_only);
   if (!kept.ok()) co_return kept.error();
   co_return Status();
 }

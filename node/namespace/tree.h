@@ -83,8 +83,9 @@ class Tree {
                       RenameOptions options, Change change);
 
   // Keeps the file for a client session that has it open: it stays when its last name is removed. This gives it an
-  // inode record of its own.
-  Task<Status> keep_open(FoundDirectory directory, std::string name, Id session, Change change);
+  // inode record of its own. `read_only`: the client may not change the file. Such clients leave half of the list of
+  // sessions to the others, which need a place in it to lock or remove the file.
+  Task<Status> keep_open(FoundDirectory directory, std::string name, Id session, Change change, bool read_only = false);
   // Ends that for these sessions. Removes the file if it has no names and is not open any more.
   Task<Status> release_open(Id file, std::vector<Id> sessions, Duration timeout);
 
@@ -151,7 +152,7 @@ class Tree {
                            const FoundDirectory& to_directory, const std::string& to_name,
                            const RenameOptions& options);
   Task<Attempt> try_keep_open(const FoundDirectory& directory, std::string name, const Change& change,
-                              RetryState& retry, const Id& session);
+                              RetryState& retry, const Id& session, bool read_only);
 
   // `not_found` when there is no such directory.
   Task<Result<Slot>> find(Id directory, std::string name, RetryState& retry);
@@ -192,7 +193,7 @@ class Tree {
                             const std::optional<Id>& kept_for, RetryState& retry);
   // Requires that the sessions that have the file open do not change, and adds one. Returns whether there are any.
   Task<Result<bool>> plan_open(NamespacePlan& plan, Id file, bool own_record, const std::optional<Id>& session,
-                               RetryState& retry);
+                               RetryState& retry, bool read_only = false);
   Task<Status> plan_content_move(NamespacePlan& plan, const Inode& inode, Id from, Id to, RetryState& retry);
   Task<Result<std::vector<Ancestor>>> ancestors(Id from, const std::vector<Ancestor>& below, RetryState& retry);
   Task<Result<MovePaths>> move_paths(Id from, Id to, RetryState& retry);

@@ -136,8 +136,17 @@ Task<Result<LockAnswer>> LockManager::test(Id file, AdvisoryLock wanted, Duratio
 }
 
 Task<Status> LockManager::unlock(Id file, AdvisoryLock range, Duration timeout) {
-  return change(
-      file, [range](FileLocks& locks) { return release(locks, range); }, timeout);
+  // Releasing the middle of a lock leaves two.
+  bool full = false;
+  Edit edit = [range, &full](FileLocks& locks) {
+    const std::size_t locks_max = std::max(locks.held.size(), FileLocks::kLocksMax);
+    const bool released = release(locks, range);
+    full = locks.held.size() > locks_max;
+    return released && !full;
+  };
+  CO_RETURN_IF_ERROR(co_await change(file, std::move(edit), timeout));
+  if (full) co_return too_many();
+  co_return Status();
 }
 
 Task<Status> LockManager::withdraw(Id file, Id session, std::uint64_t ticket, Duration timeout) {

@@ -9,6 +9,17 @@ constexpr std::size_t kKnownMax = 16 * 1024;
 }  // namespace
 
 Task<Status> SessionRegistry::renew(Id session, SessionRecord record, Duration timeout) {
+  if (record.renewals > 0) co_return co_await write(session, std::move(record), timeout);
+  const auto opening = opening_.try_emplace(record.access_key, 0).first;
+  if (opening->second == kOpeningOfKeyMax)
+    co_return Error(Code::busy, "too many client sessions are being opened with this access key; try again");
+  ++opening->second;
+  Status opened = co_await write(session, std::move(record), timeout);
+  if (--opening->second == 0) opening_.erase(opening);
+  co_return opened;
+}
+
+Task<Status> SessionRegistry::write(Id session, SessionRecord record, Duration timeout) {
   const bool opens = record.renewals == 0;
   if (opens) CO_RETURN_IF_ERROR(co_await may_open(session, record.access_key, timeout));
   dht::Key key = session_key(session);
@@ -38,7 +49,8 @@ Task<Status> SessionRegistry::may_open(Id session, std::string access_key, Durat
       ++all;
       own += known.access_key == access_key;
     }
-    if (own >= kGroupOfKeyMax || all >= kGroupMax)
+    // An access key may use as much as it leaves to the others, as in net/load.h.
+    if (own >= kGroupOfKeyMax || all + own >= kGroupMax)
       co_return Error(Code::busy, "too many client sessions are open; unmount those that are not needed");
     from = std::move(page.next);
   }

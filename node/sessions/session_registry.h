@@ -4,6 +4,7 @@
 
 #include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "base/env.h"
@@ -36,12 +37,16 @@ class SessionRegistry {
  private:
   // Limits for each of the `kSessionGroups`: for all access keys, and for one.
   static constexpr std::size_t kGroupMax = 4096, kGroupOfKeyMax = 1024;
+  // Sessions that are being opened are not counted yet, so an access key can exceed its limit by this many per member.
+  static constexpr std::size_t kOpeningOfKeyMax = 16;
+  Task<Status> write(Id session, SessionRecord record, Duration timeout);
   // `busy` if there are too many sessions.
   Task<Status> may_open(Id session, std::string access_key, Duration timeout);
 
   Env& env_;
   dht::Records& records_;
-  std::map<Id, Instant> known_;  // when these sessions existed
+  std::map<Id, Instant> known_;                 // when these sessions existed
+  std::map<std::string, std::size_t> opening_;  // sessions that are being opened, by access key; never 0
 };
 
 }  // namespace vnetfs::node

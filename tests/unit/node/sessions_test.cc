@@ -1,4 +1,6 @@
 // Client sessions and the locks that belong to them.
+#include "base/join_or_cancel.h"
+#include "node/schema/batch_plan.h"
 #include "node/sessions/session_watch.h"
 #include "tests/unit/node/session_rig.h"
 
@@ -43,7 +45,80 @@ std::shared_ptr<const Rights> rights_of(const std::string& rule) {
   return std::make_shared<const Rights>(std::move(rules));
 }
 
+template <class Record>
+void plant_record(SessionRig& rig, const dht::Key& key, const Record& record) {
+  BatchPlan plan;
+  plan.write(key, encode_record(record));
+  const dht::Batch batch = plan.take();
+  REQUIRE(rig.run([&](Env&) { return rig.tree.records().commit(batch, seconds(1)); }).ok());
+}
+
+// Opens a session of the first group, and counts it if that succeeds.
+Task<void> open_counted(Env& env, SessionRegistry& sessions, std::string access_key, std::size_t& opened) {
+  Id id = env.random().id();
+  id.bytes[0] = 0;
+  SessionRecord record;
+  record.access_key = std::move(access_key);
+  Status status = co_await sessions.renew(id, std::move(record), seconds(10));
+  EXPECT((status.ok() || status.is(Code::busy)));
+  opened += status.ok();
+}
+
+Task<Result<std::size_t>> open_at_once(Env& env, SessionRegistry& sessions, std::string access_key, std::size_t count) {
+  std::size_t opened = 0;
+  TaskGroup group(env.loop());
+  for (std::size_t i = 0; i < count; ++i) group.spawn(open_counted(env, sessions, access_key, opened));
+  co_await join_or_cancel(group);
+  co_return opened;
+}
+
 }  // namespace
+
+TEST_CASE("an access key cannot exceed its number of sessions by opening them at the same time") {
+  SessionRig rig;
+  auto open = [&](const char* access_key, std::size_t count) {
+    return *rig.run([&](Env& env) { return open_at_once(env, rig.sessions.registry(), access_key, count); });
+  };
+  const std::size_t opened = open("greedy", 4096);
+  EXPECT(opened > 0);
+  EXPECT(opened <= 1024);
+  EXPECT_EQ(open("other", 1), 1);
+  EXPECT_EQ(open("greedy", 1), 1);
+}
+
+TEST_CASE("a file does not get more than the maximum of locks by releasing parts of them") {
+  SessionRig rig;
+  const Id file = SessionRig::id_of(9);
+  FileLocks locks;
+  for (std::uint64_t i = 0; i < FileLocks::kLocksMax; ++i) locks.held.push_back(exclusive_lock(1, 10 * i, 10 * i + 5));
+  plant_record(rig, key_of(file, RecordKind::locks), locks);
+  auto unlock = [&](std::uint64_t begin, std::uint64_t end) {
+    return rig.run([&](Env&) { return rig.sessions.locks().unlock(file, exclusive_lock(1, begin, end), seconds(1)); });
+  };
+  EXPECT(unlock(2, 3).is(Code::too_large));
+  EXPECT(unlock(0, 1).ok());
+  EXPECT(unlock(10, 15).ok());
+  EXPECT(unlock(2, 3).ok());
+}
+
+TEST_CASE("clients that may only read a file cannot keep others from opening and removing it") {
+  SessionRig rig;
+  REQUIRE(rig.put("/f", "text").ok());
+  const std::string handle = rig.look_up("/f");
+  auto keep = [&](const Caller& caller, std::uint8_t session) {
+    return rig.run([&](Env&) { return rig.names.keep_open(caller, handle, SessionRig::id_of(session), seconds(1)); });
+  };
+  Caller reader;
+  reader.rights = rights_of("r:/");
+  REQUIRE(keep(reader, 1).ok());
+  OpenFileRecord open;
+  open.sessions.assign(OpenFileRecord::kSessionsMax / 2 - 1, SessionRig::id_of(1));
+  plant_record(rig, key_of(rig.stat(handle)->id, RecordKind::open_file), open);
+  EXPECT(keep(reader, 2).ok());
+  EXPECT(keep(reader, 3).is(Code::busy));
+  EXPECT(keep(rig.root, 4).ok());
+  EXPECT(rig.unlink_open("/f", SessionRig::id_of(5)).ok());
+}
 
 TEST_CASE("a session lasts as long as its client renews it, and ends soon afterwards") {
   SessionRig rig;
