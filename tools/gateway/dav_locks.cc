@@ -25,6 +25,9 @@ constexpr std::uint32_t kLockedPage = 1000;
 // Locks below a directory are looked for among so many files.
 constexpr std::size_t kLookedThroughMax = 100'000;
 
+Error may_not_change() { return Error(Code::permission_denied, "the access key does not permit to change this file"); }
+Task<Result<node::Inode>> refuse_lookup() { co_return may_not_change(); }
+
 // A line for each lock, with encoded texts: token, path, scope, depth, time and owner.
 std::string locks_text(const std::vector<DavLock>& locks) {
   std::string text;
@@ -248,11 +251,18 @@ std::string describe_locks(const std::vector<DavLock>& locks, std::int64_t now_s
 
 Reply refuse_locked() { return refuse(s3::kLocked); }
 
+FindFile DavGuard::within(std::shared_ptr<const net::AccessRights> rights, FindFile find) {
+  return [rights = std::move(rights), find = std::move(find)](std::string path) {
+    const auto* known = dynamic_cast<const node::Rights*>(rights.get());
+    return known && !known->allow_traversal(path) ? refuse_lookup() : find(std::move(path));
+  };
+}
+
 Task<Result<RealPath>> DavGuard::locate(std::string path, bool follow) {
   auto at = co_await paths_.find(std::move(path), follow);
   const auto* known = dynamic_cast<const node::Rights*>(rights_.get());
   const bool denied = at.ok() && known && !known->allow(node::Permission::write, at->path);
-  if (denied) co_return Error(Code::permission_denied, "the access key does not permit to change this file");
+  if (denied) co_return may_not_change();
   co_return at;
 }
 

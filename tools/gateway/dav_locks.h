@@ -46,7 +46,7 @@ class DavGuard {
   DavGuard(node::ClientParts& client, FindFile find, std::shared_ptr<const net::AccessRights> rights,
            IfHeader condition)
       : client_(client),
-        paths_(std::move(find)),
+        paths_(within(rights, std::move(find))),
         rights_(std::move(rights)),
         condition_(std::move(condition)),
         tokens_(condition_.tokens()) {}
@@ -71,6 +71,8 @@ class DavGuard {
   const IfHeader& condition() const { return condition_; }
 
  private:
+  // Refuses what neither lies within the rights nor leads there: the reply must not depend on what exists elsewhere.
+  static FindFile within(std::shared_ptr<const net::AccessRights> rights, FindFile find);
   // `permission_denied` if the client may not change the file.
   Task<Result<RealPath>> locate(std::string path, bool follow);
   Task<Reply> check_condition(std::string path);

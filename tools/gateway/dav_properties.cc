@@ -36,15 +36,15 @@ Reply bad_properties(const Error& error) {
 
 // The body of a request, and the place that it takes in memory.
 struct PropertiesBody {
-  Permit place;
+  std::unique_ptr<KeyPermit> place;
   std::string text;
 
   PropertiesBody() {}
 };
 
 // Without a body, the reply says why.
-Task<Reply> read_body(HttpConnection& http, Env& env, TransferLimits& limits, PropertiesBody& into) {
-  auto place = co_await acquire_place(env, limits.texts, kPropertiesBodyMax);
+Task<Reply> read_body(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, PropertiesBody& into) {
+  auto place = co_await limits.acquire(client, limits.texts, kPropertiesBodyMax);
   if (!place.ok()) co_return explain(place.error(), s3::kNoSuchKey);
   const ChunkSignatures none;
   ObjectBody body(http, none);
@@ -148,7 +148,7 @@ node::AttributeChange attribute_change(const std::vector<PropertyChange>& change
 
 Task<Reply> find_properties(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, std::string path) {
   PropertiesBody body;
-  Reply refused = co_await read_body(http, client.env, limits, body);
+  Reply refused = co_await read_body(http, client, limits, body);
   if (refused.error || refused.sent) co_return refused;
   auto wanted = read_property_names(body.text);
   if (!wanted.ok()) co_return bad_properties(wanted.error());
@@ -192,7 +192,7 @@ Task<Reply> find_properties(HttpConnection& http, node::ClientParts& client, Tra
 Task<Reply> change_properties(HttpConnection& http, node::ClientParts& client, TransferLimits& limits,
                               std::string path) {
   PropertiesBody body;
-  Reply unread = co_await read_body(http, client.env, limits, body);
+  Reply unread = co_await read_body(http, client, limits, body);
   if (unread.error || unread.sent) co_return unread;
   const auto changes = read_property_changes(body.text);
   if (!changes.ok()) co_return bad_properties(changes.error());

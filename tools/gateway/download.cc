@@ -116,10 +116,10 @@ Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferL
     response.add("Content-Range", "bytes " + std::to_string(range.first) + "-" +
                                       std::to_string(range.first + range.length - 1) + "/" + std::to_string(size));
   }
-  Permit permit;
+  std::unique_ptr<KeyPermit> permit;
   const bool whole_answer = request.method != "HEAD";
   if (whole_answer && range.length > kSmallDownload) {
-    auto acquired = co_await acquire_place(client.env, limits.downloads, 1);
+    auto acquired = co_await limits.acquire(client, limits.downloads, 1);
     if (acquired.is(Code::cancelled)) co_return already_sent();
     if (!acquired.ok()) co_return explain(acquired.error(), s3::kNoSuchKey);
     permit = std::move(*acquired);

@@ -47,7 +47,7 @@ void HttpConnection::Pace::record(std::uint64_t transferred, Duration waited) {
 }
 
 void HttpConnection::close() {
-  idle_ = false;
+  idle_ = replaceable_ = false;
   stream_->close();
 }
 
@@ -110,6 +110,7 @@ Task<Status> HttpConnection::receive() {
   added_.clear();
   header_.clear();
   idle_ = begin_ == end_;
+  replaceable_ = true;
   idle_since_ = env_.now();
   // The header must arrive as a whole until then, however many bytes come at once.
   Instant until = idle_since_ + (idle_ ? kIdleMax : kHeaderTime);

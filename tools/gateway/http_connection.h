@@ -27,6 +27,9 @@ class HttpConnection {
   // True while no request has begun to arrive, since idle_since().
   bool idle() const { return idle_; }
   Instant idle_since() const { return idle_since_; }
+  // The current request has proven an access key. Until then the connection may be closed to make room for another.
+  void set_authenticated() { replaceable_ = false; }
+  bool replaceable() const { return replaceable_; }
   // The next bytes of the body; 0 at its end.
   Task<Result<std::size_t>> read_body(MutableBytes room);
 
@@ -80,6 +83,7 @@ class HttpConnection {
   HttpFields added_;    // to the response
   std::string header_;  // of the response, until it is sent with the first bytes of the body
   bool idle_ = true;
+  bool replaceable_ = true;
   Instant idle_since_;
   ByteView chunk_;               // decoded bytes in the buffer that were not read yet
   std::uint64_t body_left_ = 0;  // of a body that is not sent in chunks

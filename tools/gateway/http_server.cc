@@ -57,7 +57,7 @@ bool HttpServer::make_room_for(const std::string& peer) {
   std::size_t count = 0;
   HttpConnection *longest = nullptr, *longest_of_peer = nullptr;
   auto prefer = [](HttpConnection*& longer, HttpConnection* connection) {
-    if (!connection->idle()) return;
+    if (!connection->replaceable()) return;
     if (!longer || connection->idle_since() < longer->idle_since()) longer = connection;
   };
   for (HttpConnection* connection : connections_) {

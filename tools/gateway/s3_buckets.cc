@@ -142,7 +142,7 @@ Task<Reply> delete_bucket(S3Request& at) {
 Task<Reply> delete_objects(S3Request& at) {
   ObjectBody body(at.http, at.signatures);
   const std::size_t size = std::min<std::uint64_t>(body.size().value_or(kDeleteBodyMax), kDeleteBodyMax);
-  auto memory = co_await acquire_place(at.client.env, at.limits.texts, size);
+  auto memory = co_await at.limits.acquire(at.client, at.limits.texts, size);
   if (!memory.ok()) co_return explain(memory.error(), s3::kNoSuchBucket);
   auto text = co_await body.read_text(kDeleteBodyMax);
   if (body.refused()) co_return refuse(*body.refused());

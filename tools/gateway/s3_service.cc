@@ -105,6 +105,7 @@ Task<Reply> S3Service::answer(HttpConnection& http) {
   const std::int64_t now_s = env_.clock().wall_now().time_since_epoch() / seconds(1);
   Status valid = verify(request, *signature, derived.signing, now_s);
   if (!valid.ok()) co_return refuse_signature(valid.error(), *signature);
+  http.set_authenticated();
   auto client = co_await keys_.client(signature->key, key->secret);
   if (!client.ok()) co_return explain(client.error(), s3::kInvalidAccessKeyId);
   ObjectName name = object_in(request, domain_);
