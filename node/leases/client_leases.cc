@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/protocol/kept_directories.h"
+#include "node/service/response_memory.h"
 
 namespace vnetfs::node {
 
@@ -74,15 +75,18 @@ void ClientLeases::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::WatchLeases>([this, on_watch](net::RequestContext context, net::WatchLeasesRequest request) {
     return on_watch(this, std::move(context), std::move(request));
   });
-  auto on_keep = [](ClientLeases* self, net::RequestContext context,
+  auto on_keep = [](ClientLeases* self, ResponseMemory* memory, net::RequestContext context,
                     net::KeepDirectoryRequest request) -> Task<Result<net::KeepDirectoryResponse>> {
     CO_ASSIGN_OR_RETURN(Caller caller, self->files_.caller_of(context));
+    CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory->reserve_listing(caller.key, kEntriesAtOnce));
     const Duration timeout = time_left(self->env_, context);
     co_return co_await self->keep(std::move(caller), std::move(request), timeout);
   };
-  dispatcher.on<net::KeepDirectory>([this, on_keep](net::RequestContext context, net::KeepDirectoryRequest request) {
-    return on_keep(this, std::move(context), std::move(request));
-  });
+  auto listings = std::make_shared<ResponseMemory>(env_.loop());
+  dispatcher.on<net::KeepDirectory>(
+      [this, on_keep, listings](net::RequestContext context, net::KeepDirectoryRequest request) {
+        return on_keep(this, listings.get(), std::move(context), std::move(request));
+      });
 }
 
 void ClientLeases::stop() {

@@ -10,6 +10,7 @@
 #include "net/messages/chunk.h"
 #include "node/access/rights.h"
 #include "node/schema/chunk_record.h"
+#include "node/service/response_memory.h"
 
 namespace vnetfs::node {
 
@@ -131,12 +132,14 @@ Result<std::vector<chunker::Record>> records_of(const ChunkId& node, std::uint8_
   return chunker::decode_node(plain.view(), level);
 }
 
-Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore& store, net::RequestContext context,
-                                              net::ReadChunkRequest request) {
+Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore& store, ResponseMemory& memory,
+                                              net::RequestContext context, net::ReadChunkRequest request) {
   CopyThrottle::ClientRequest timed(&service.throttle(), RequestKind::get_chunk, context);
   const std::string& key = context.peer->credential;
   if (!service.access().tokens || !service.access().tokens->valid(request.id, request.token, key))
     co_return Error(Code::expired, "the permission to read the chunk is not valid any more; open the file again");
+  const std::size_t bytes_max = std::clamp<std::uint64_t>(request.length, 1, kChunkStoredMax);
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(key, bytes_max));
   CO_ASSIGN_OR_RETURN(Chunk chunk, co_await store.get(request.id, request.offset, request.length));
   service.step(kill_points::kChunkRead);
   net::ChunkTokens tokens;
@@ -267,8 +270,9 @@ void ChunkService::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::GetChunk>([this](net::RequestContext context, net::GetChunkRequest request) {
     return vnetfs::node::get(*this, store_, std::move(context), std::move(request));
   });
-  dispatcher.on<net::ReadChunk>([this](net::RequestContext context, net::ReadChunkRequest request) {
-    return read(*this, store_, std::move(context), std::move(request));
+  auto memory = std::make_shared<ResponseMemory>(env_.loop());
+  dispatcher.on<net::ReadChunk>([this, memory](net::RequestContext context, net::ReadChunkRequest request) {
+    return read(*this, store_, *memory, std::move(context), std::move(request));
   });
   dispatcher.on<net::EraseChunk>(
       [this](net::RequestContext, net::EraseChunkRequest request) { return erase(store_, std::move(request)); });

@@ -10,6 +10,7 @@
 #include "node/protocol/kill_points.h"
 #include "node/protocol/wire.h"
 #include "node/service/file_service.h"
+#include "node/service/response_memory.h"
 
 namespace vnetfs::node {
 
@@ -80,9 +81,10 @@ bool add_entry(net::ListFilesResponse& response, net::ListedFile entry, std::siz
   return true;
 }
 
-Task<Result<net::ListFilesResponse>> serve(FileService& service, net::RequestContext context,
-                                           net::ListFilesRequest request) {
+Task<Result<net::ListFilesResponse>> serve_listing(FileService& service, ResponseMemory& memory,
+                                                   net::RequestContext context, net::ListFilesRequest request) {
   CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve_listing(caller.key, request.max));
   Duration timeout = time_left(service.env(), context);
   net::ListFilesResponse response;
   std::size_t bytes = 0;
@@ -297,7 +299,10 @@ void serve_uploads(net::Dispatcher& dispatcher, FileService& service);
 void FileService::serve(net::Dispatcher& dispatcher) {
   serve_with<net::OpenFile>(dispatcher, *this);
   serve_with<net::LookUpFile>(dispatcher, *this);
-  serve_with<net::ListFiles>(dispatcher, *this);
+  auto memory = std::make_shared<ResponseMemory>(env_.loop());
+  dispatcher.on<net::ListFiles>([this, memory](net::RequestContext context, net::ListFilesRequest request) {
+    return serve_listing(*this, *memory, std::move(context), std::move(request));
+  });
   serve_with<net::StoreFile>(dispatcher, *this);
   serve_with<net::StoreFiles>(dispatcher, *this);
   serve_with<net::MakeDirectory>(dispatcher, *this);

@@ -1,28 +1,33 @@
 #!/usr/bin/env python3
 """Idle nodes use little memory, also after they have stored much data: temporary memory is returned to the system. A client
-that stores many small files uses little as well.
+that stores many small files uses little as well. A client that asks for many chunks at once does not fill a node.
 
 usage: memory_test.py PROGRAMS   (the folder with vortex and vortex-node)
 """
 
+import contextlib
 import os
+import struct
 import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import PATIENCE, Cluster
+from cluster import PATIENCE, Cluster, until
+from native_client import OK, Fields, NativeClient, sized
 
 NODES = 3
 BASE_PORT = 17960
 CLIENTS, FILE_BYTES = 2, 160 << 20
 AT_REST_KIB = 32 * 1024  # including caches for the next clients a node uses 50 to 125 MiB
 FILES, CLIENT_KIB = 40_000, 320 * 1024  # usual: 175 MiB, however many files there are
+READ_CHUNK, LOOK_UP_FILE = 161, 163
+READS, READS_KIB = 400, 640 * 1024  # of 4 MiB each; the limits for one access key and connection add up to 205 MiB
 
 
-def memory_kib(pid):
+def memory_kib(pid, kind="VmRSS"):
     with open(f"/proc/{pid}/status") as status:
-        return next(int(line.split()[1]) for line in status if line.startswith("VmRSS"))
+        return next(int(line.split()[1]) for line in status if line.startswith(kind))
 
 
 def store_tree(cluster):
@@ -38,6 +43,23 @@ def store_tree(cluster):
     if status != 0:
         raise SystemExit(f"storing {FILES} files failed: {client.stderr.read().decode()}")
     return usage.ru_maxrss
+
+
+def read_at_once(cluster, pid):
+    """Returns how much the first node's peak of memory grows while a client asks for the same chunk many times."""
+    cluster.run("store", "-", "/chunk", stdin=os.urandom(4 << 20))
+    key = cluster.run("key", "create", "r:/chunk").decode()
+    with contextlib.closing(NativeClient(cluster.address(1), key)) as client:
+        fields = Fields(client.call(LOOK_UP_FILE, sized("/chunk") + b"\1\1\0").body)
+        fields.sized(), fields.take(1), fields.sized()  # the inode; neither content nor a handle
+        level_and_expiry, _, chunk, seal = fields.take(9), fields.number(4), fields.take(32), fields.take(16)
+        request = chunk + struct.pack("<QQ", 0, 1 << 32) + level_and_expiry + seal
+        until("the first node has a copy", lambda: client.call(READ_CHUNK, request).code == OK)
+        before = memory_kib(pid, "VmHWM")
+        client.send_all(READ_CHUNK, [request] * READS)
+        for _ in range(READS):
+            client.receive()
+    return memory_kib(pid, "VmHWM") - before
 
 
 def main(programs):
@@ -60,6 +82,10 @@ def main(programs):
         print(f"{used} KiB in the client that stored {FILES} files")
         if used > CLIENT_KIB:
             raise SystemExit(f"client memory: {used} KiB instead of at most {CLIENT_KIB}")
+        grown = read_at_once(cluster, pids[0])
+        print(f"{grown} KiB more in the node that was asked for {READS} chunks at once")
+        if grown > READS_KIB:
+            raise SystemExit(f"memory for reads: {grown} KiB instead of at most {READS_KIB}")
 
 
 if __name__ == "__main__":
