@@ -181,7 +181,7 @@ endif()
 
 # Clusters of real processes, used through the command line.
 if(NOT VORTEX_SANITIZE STREQUAL "thread")
-  set(smoke_tests funny_test wrong_input_test commands_test http_test)
+  set(smoke_tests funny_test wrong_input_test commands_test http_test read_only_key_test)
   if(NOT VORTEX_SANITIZE)
     # They take long, and one has time limits.
     list(APPEND smoke_tests heal_test grow_test leader_test tour_test membership_test large_directory_test kill_points_test memory_test removal_test old_disk_test full_disk_test vanished_disk_test mount_test outage_test)
