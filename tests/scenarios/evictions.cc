@@ -2,6 +2,7 @@
 // or one evicts running nodes by force, each as soon as the previous one is removed. Evicted machines are switched off.
 // Enough nodes must remain for all copies, every partition must keep a majority, and every file must stay readable.
 #include <algorithm>
+#include <iterator>
 #include <set>
 
 #include "base/hash.h"
@@ -251,6 +252,65 @@ void evictions(Run& run) {
   if (succeeds(run, FailureKind::safety, "partitions were lost", inspect))
     (void)succeeds(run, FailureKind::safety, "files were lost", read);
 }
+
+// The request follows the verdict at once, before the cluster has tried to replace the node's copies.
+Task<void> evict_when_dead(Env& env, Evictions* all, Machine* machine, std::optional<Status>* outcome) {
+  FullClient end(env, all->plan, all->key);
+  Status done = co_await end.session.connect(kRequestPatience);
+  Result<NodeId> node = co_await find_node(end, machine->name());
+  if (done.ok() && !node.ok()) done = node.error();
+  while (done.ok() && !end.session.dead(*node)) {
+    done = co_await sleep_for(env, milliseconds(20));
+    if (done.ok()) done = co_await end.session.refresh(kRequestPatience);
+  }
+  if (done.ok()) done = co_await decide_patiently(end, *node, net::MembershipState::evicted, false);
+  co_await end.session.stop();
+  outcome->emplace(std::move(done));
+}
+
+// One node returns without its chunks, which the records still name. Then another one dies, and is to be evicted.
+void eviction_after_restore(Run& run) {
+  World& world = run.make_world(WorldOptions());
+  Evictions all;
+  all.world = &world;
+  all.plan.nodes = 4;
+  all.with_chunks = true;
+  Archive archive;
+  std::optional<Status> outcome;
+  KilledAtEnd killed(world);
+  all.key = start_cluster(world, all.plan);
+  if (world.failure() != FailureKind::none) return;
+  Machine &restored = world.machine(3), &dying = world.machine(4);
+  all.plan.contacts = {1, 2};
+  const Backup empty = restored.drive().back_up();
+  auto fill = [&](Machine& at, auto* first_error) { at.start(program(create_archive, &all, &archive, first_error)); };
+  if (!succeeds(run, FailureKind::liveness, "the cluster could not be filled", fill)) return;
+
+  restored.power_cut();
+  Backup drive = restored.drive().back_up();
+  auto holds_chunks = [](const auto& file) { return file.first.starts_with("data/chunks/"); };
+  std::erase_if(drive.files, holds_chunks);
+  std::ranges::copy_if(empty.files, std::inserter(drive.files, drive.files.end()), holds_chunks);
+  restored.drive().restore(drive);
+  restored.start();
+  world.run_for(world.dice("restore").between(seconds(1), seconds(10)));
+  switch_off(dying);
+  world.add_machine().start(program(evict_when_dead, &all, &dying, &outcome));
+  world.run_until([&outcome] { return outcome.has_value(); }, 2 * kEvictWithin);
+  const bool refused = outcome && outcome->is(Code::precondition_failed);
+  if (!run.expect(refused || (outcome && outcome->ok()), FailureKind::liveness, "the eviction does not end")) return;
+  run.measure("refused", refused ? 1 : 0);
+  if (refused) dying.start();
+  world.run_for(seconds(5));
+  auto read = [&](Machine& at, auto* first_error) {
+    at.start(program(fetch_archive, &world, all.plan, all.key, &archive, first_error));
+  };
+  (void)succeeds(run, FailureKind::safety, "files were lost", read);
+}
+
+const Registration eviction_after_restore_registration(
+    "eviction-after-restore", "a dead node is evicted while another one lacks its recorded copies: no file is lost",
+    eviction_after_restore);
 
 const Registration evictions_registration(
     "evictions", "nodes are evicted at the same moment, or by force in quick succession: no partition is lost",
