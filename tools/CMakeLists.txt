@@ -14,11 +14,13 @@ vortex_tool(bench OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4 
 vortex_tool(dev)
 # Commands that talk to a cluster.
 vortex_tool(remote vortex_tools_cli)
+# Commands that `vortex` and the console share.
+vortex_tool(commands vortex_tools_remote)
 # Mounting through FUSE.
 vortex_tool(mount PkgConfig::FUSE3)
-vortex_tool(vortex vortex_tools_cli vortex_tools_bench vortex_tools_dev vortex_tools_remote vortex_tools_mount)
+vortex_tool(vortex vortex_tools_cli vortex_tools_bench vortex_tools_dev vortex_tools_commands vortex_tools_mount)
 vortex_compile_O1_inline(vortex_tools_bench)
-foreach(commands cli dev remote mount vortex)
+foreach(commands cli dev remote commands mount vortex)
   vortex_compile_O1(vortex_tools_${commands})
 endforeach()
 target_compile_definitions(vortex_tools_cli PRIVATE VORTEX_VERSION="${PROJECT_VERSION}" VORTEX_BUILD_TYPE="${CMAKE_BUILD_TYPE}")

@@ -43,10 +43,27 @@ Status run_session(const cli::Invocation& invocation, cli::Output& out, const Bo
   return cli::run_in_event_loop(task, settings.log_level);
 }
 
+// Has a name, so that its body can be found in a command.
+struct WithCluster {
+  Status operator()(const cli::Invocation& invocation, cli::Output& out) const {
+    return run_with_cluster(invocation, out, body, subject);
+  }
+  Body body;
+  Subject subject;
+};
+
 }  // namespace
 
+Remote::Remote(node::ClientParts& shared, Duration request_timeout, net::Transport used)
+    : parts(shared), timeout(request_timeout), transport(used) {}
+
+Remote::Remote(std::unique_ptr<node::ClientParts> own, net::Transport used) : Remote(*own, own->timeout, used) {
+  own_ = std::move(own);
+}
+
 Remote::Remote(Env& environment, const cli::ConnectionSettings& settings)
-    : ClientParts(environment, session_options(settings), settings.timeout), transport(settings.transport) {}
+    : Remote(std::make_unique<node::ClientParts>(environment, session_options(settings), settings.timeout),
+             settings.transport) {}
 
 Task<Status> Remote::connect(Duration within) {
   Status connected = co_await session.connect(within);
@@ -75,9 +92,16 @@ Status run_with_cluster(const cli::Invocation& invocation, cli::Output& out, con
 }
 
 std::function<Status(const cli::Invocation&, cli::Output&)> with_cluster(Body body, Subject subject) {
-  return [body = std::move(body), subject](const cli::Invocation& invocation, cli::Output& out) {
-    return run_with_cluster(invocation, out, body, subject);
-  };
+  return WithCluster{std::move(body), subject};
+}
+
+Task<Status> run_connected(const cli::Command& command, Remote& remote, const cli::Invocation& invocation,
+                           cli::Output& out) {
+  const WithCluster* run = command.run.target<WithCluster>();
+  if (!run) co_return Error(Code::unsupported, "'" + command.name + "' runs only on the command line");
+  Status done = co_await run->body(remote, invocation, out);
+  if (!done.ok() && !out.has_hint()) out.hint(hint_after(done.error(), remote.explained, run->subject));
+  co_return done;
 }
 
 std::function<Status(const cli::Invocation&, cli::Output&)> without_connection(Body body) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <optional>
 
 #include "node/client/client_parts.h"
@@ -11,8 +12,12 @@
 
 namespace vnetfs::remote {
 
-struct Remote : node::ClientParts {
+struct Remote {
+  // Uses connections that others may use at the same time. They must outlive it.
+  Remote(node::ClientParts& shared, Duration request_timeout, net::Transport used = net::Transport::tls);
+  // Has connections of its own.
   Remote(Env& environment, const cli::ConnectionSettings& settings);
+  operator node::ClientParts&() { return parts; }  // NOLINT(google-explicit-constructor)
 
   // Connects to one of the configured nodes. Errors are explained.
   Task<Status> connect(Duration within);
@@ -21,8 +26,19 @@ struct Remote : node::ClientParts {
   // Keeps the next step for an error that explains itself.
   Error with_hint(Error error, std::string hint);
 
+  node::ClientParts& parts;
+  Env& env = parts.env;
+  node::Session& session = parts.session;
+  node::RemoteMetadataClient& files = parts.files;
+  node::RemoteHolders& holders = parts.holders;
+  node::RemoteNamespace& names = parts.names;
+  const Duration timeout;  // for one request
   const net::Transport transport;
   std::optional<Failure> explained;  // the first one; its hint is printed if the command ends with it
+
+ private:
+  Remote(std::unique_ptr<node::ClientParts> own, net::Transport used);
+  std::unique_ptr<node::ClientParts> own_;
 };
 
 using Body = std::function<Task<Status>(Remote& remote, const cli::Invocation& invocation, cli::Output& out)>;
@@ -35,6 +51,9 @@ Status run_with_cluster(const cli::Invocation& invocation, cli::Output& out, con
                         Subject subject = Subject::cluster);
 // The same as the `run` function of a command.
 std::function<Status(const cli::Invocation&, cli::Output&)> with_cluster(Body body, Subject subject = Subject::cluster);
+// Runs such a command over an existing connection, and sets the hint. `unsupported` for other commands.
+Task<Status> run_connected(const cli::Command& command, Remote& remote, const cli::Invocation& invocation,
+                           cli::Output& out);
 // For a body that calls connect() itself.
 std::function<Status(const cli::Invocation&, cli::Output&)> without_connection(Body body);
 

@@ -4,9 +4,9 @@
 
 #include "net/messages/metrics.h"
 #include "tools/cli/output.h"
+#include "tools/commands/nodes_view.h"
 #include "tools/remote/remote.h"
 #include "tools/vortex/commands.h"
-#include "tools/vortex/nodes_view.h"
 
 namespace vnetfs {
 

@@ -8,9 +8,9 @@
 
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
+#include "tools/commands/doctor.h"
 #include "tools/remote/cluster_state.h"
 #include "tools/vortex/commands.h"
-#include "tools/vortex/doctor.h"
 
 namespace vnetfs {
 

@@ -3,8 +3,8 @@
 
 #include "tools/cli/event_loop.h"
 #include "tools/cli/output.h"
+#include "tools/commands/json_list.h"
 #include "tools/vortex/commands.h"
-#include "tools/vortex/json_list.h"
 #include "wal/inspect.h"
 
 namespace vnetfs {

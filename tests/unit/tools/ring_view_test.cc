@@ -1,4 +1,4 @@
-#include "tools/vortex/ring_view.h"
+#include "tools/commands/ring_view.h"
 
 #include <algorithm>
 #include <map>
@@ -8,7 +8,7 @@
 #include "base/hash.h"
 #include "tests/unit/test.h"
 #include "tools/cli/text_table.h"
-#include "tools/vortex/nodes_view.h"
+#include "tools/commands/nodes_view.h"
 
 using namespace vnetfs;
 

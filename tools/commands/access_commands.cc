@@ -7,9 +7,9 @@
 #include "node/access/s3_secret.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
+#include "tools/commands/shared_commands.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
-#include "tools/vortex/commands.h"
 
 namespace vnetfs {
 

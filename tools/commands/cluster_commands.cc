@@ -6,12 +6,13 @@
 
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
+#include "tools/commands/doctor.h"
+#include "tools/commands/shared_commands.h"
+#include "tools/commands/state_json.h"
+#include "tools/commands/work_view.h"
 #include "tools/remote/cluster_state.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
-#include "tools/vortex/commands.h"
-#include "tools/vortex/doctor.h"
-#include "tools/vortex/work_view.h"
 
 namespace vnetfs {
 
@@ -87,7 +88,7 @@ constexpr std::array<const char*, 12> kTotals = {"chunks",
                                                  "repair",
                                                  "rebalance"};
 
-json status_json(const ClusterState& state) {
+json status_with_totals(const ClusterState& state) {
   return {{"cluster_id", state.members.cluster.hex()},
           {"nodes_total", state.nodes_total},
           {"nodes_alive", state.nodes_alive},
@@ -135,9 +136,7 @@ Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output
     if (!reset.ok()) co_return reset.error();
   }
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
-  json fields = status_json(state);
-  if (state.totals_hidden)
-    for (const char* total : kTotals) fields.erase(total);
+  const json fields = status_json(state);
   for (const auto& [name, value] : fields.items()) out.put(name, value);
   out.text("cluster     " + state.members.cluster.short_hex() + "\n");
   out.text("nodes       " + std::to_string(state.nodes_alive) + " of " + std::to_string(state.nodes_total) +
@@ -215,6 +214,13 @@ cli::Command monitoring_command(std::string name, std::string summary,
 }
 
 }  // namespace
+
+json status_json(const ClusterState& state) {
+  json fields = status_with_totals(state);
+  if (state.totals_hidden)
+    for (const char* total : kTotals) fields.erase(total);
+  return fields;
+}
 
 std::vector<cli::Command> cluster_commands() {
   cli::Command overview = monitoring_command("status", "show cluster status", remote::with_cluster(status));

@@ -5,9 +5,10 @@
 #include "base/task_group.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
-#include "tools/vortex/commands.h"
-#include "tools/vortex/doctor.h"
-#include "tools/vortex/json_list.h"
+#include "tools/commands/doctor.h"
+#include "tools/commands/json_list.h"
+#include "tools/commands/shared_commands.h"
+#include "tools/commands/state_json.h"
 
 namespace vnetfs {
 
@@ -50,15 +51,13 @@ nlohmann::json finding_json(const Finding& finding) {
 
 Task<Status> doctor(Remote& from, const cli::Invocation&, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
-  std::vector<MembershipView> views;
-  co_await ask_views(from, state, views);
-  std::vector<Finding> findings = diagnose(state, views);
+  std::vector<Finding> findings = co_await examine(from, state);
   for (const Finding& finding : findings) {
     out.text(word_of(finding.severity) + ": " + finding.problem + "\n");
     if (!finding.fix.empty()) out.text("  fix: " + finding.fix + "\n");
   }
   if (findings.empty()) out.text("no problems found on " + counted(state.nodes_total, "node", "nodes") + "\n");
-  out.put("findings", json_list(findings, finding_json));
+  out.put("findings", findings_json(findings));
   auto critical = [](const Finding& finding) { return finding.severity == Finding::Severity::critical; };
   const auto count = static_cast<std::uint64_t>(std::ranges::count_if(findings, critical));
   if (count > 0) co_return Error(Code::failed, counted(count, "critical problem", "critical problems") + " found");
@@ -66,6 +65,14 @@ Task<Status> doctor(Remote& from, const cli::Invocation&, cli::Output& out) {
 }
 
 }  // namespace
+
+nlohmann::json findings_json(const std::vector<Finding>& findings) { return json_list(findings, finding_json); }
+
+Task<std::vector<Finding>> examine(Remote& from, const ClusterState& state) {
+  std::vector<MembershipView> views;
+  co_await ask_views(from, state, views);
+  co_return diagnose(state, views);
+}
 
 cli::Command doctor_command() {
   cli::Command command;

@@ -8,9 +8,9 @@
 #include "chunker/policy.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
+#include "tools/commands/shared_commands.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
-#include "tools/vortex/commands.h"
 
 namespace vnetfs {
 

@@ -1,4 +1,4 @@
-#include "tools/vortex/doctor.h"
+#include "tools/commands/doctor.h"
 
 #include <algorithm>
 #include <map>

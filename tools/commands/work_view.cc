@@ -1,4 +1,4 @@
-#include "tools/vortex/work_view.h"
+#include "tools/commands/work_view.h"
 
 #include <nlohmann/json.hpp>
 

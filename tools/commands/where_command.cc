@@ -7,9 +7,9 @@
 #include "node/transfer/chunk_reader.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
+#include "tools/commands/shared_commands.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
-#include "tools/vortex/commands.h"
 
 namespace vnetfs {
 
@@ -77,7 +77,7 @@ std::vector<NodeId> holders_of(const std::optional<node::ChunkRecord>& record) {
   return holders;
 }
 
-Task<Status> show_extents(Remote& from, chunker::Manifest manifest, cli::Output& out) {
+Task<Status> show_extents(Remote& from, chunker::Manifest manifest, std::uint64_t count, cli::Output& out) {
   const std::uint64_t size = manifest.size;
   node::ChunkReader reader(from.env, from.files, from.holders);
   chunker::ManifestReader finder(reader, std::move(manifest));
@@ -85,8 +85,9 @@ Task<Status> show_extents(Remote& from, chunker::Manifest manifest, cli::Output&
   TextTable table;
   for (const char* title : {"OFFSET", "LENGTH"}) table.column(title, TextTable::Align::right);
   for (const char* title : {"CHUNK", "HOLDERS", "OWNERS"}) table.column(title);
-  for (std::uint64_t at = 0; at < size;) {
-    CO_ASSIGN_OR_RETURN(chunker::ExtentLookup found, co_await finder.find(at, size - at, kExtentsAtOnce));
+  for (std::uint64_t at = 0; at < size && list.size() < count;) {
+    const auto wanted = static_cast<std::size_t>(std::min<std::uint64_t>(kExtentsAtOnce, count - list.size()));
+    CO_ASSIGN_OR_RETURN(chunker::ExtentLookup found, co_await finder.find(at, size - at, wanted));
     if (found.covered_to <= at) co_return Error(Code::damaged, "the chunk list of the file is incomplete");
     at = found.covered_to;
     std::vector<ChunkId> chunks;
@@ -123,6 +124,7 @@ Task<Status> show_extents(Remote& from, chunker::Manifest manifest, cli::Output&
 
 Task<Status> where(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
   const std::string& path = invocation.arguments[0];
+  CO_ASSIGN_OR_RETURN(const auto count, invocation.whole_number("--count"));
   auto located = co_await from.files.locate(path, from.timeout);
   if (!located.ok()) co_return from.failed(remote::Attempt::read, path, located.error());
   CO_ASSIGN_OR_RETURN(node::Inode inode, node::decode_record<node::Inode>(located->inode));
@@ -135,7 +137,8 @@ Task<Status> where(Remote& from, const cli::Invocation& invocation, cli::Output&
     if (!opened.ok()) co_return from.failed(remote::Attempt::read, path, opened.error());
     if (!opened->inode.manifest) co_return Error(Code::busy, path + " is being changed; try again");
     out.put("small_changes", opened->inode.patched);
-    CO_RETURN_IF_ERROR(co_await show_extents(from, std::move(*opened->inode.manifest), out));
+    CO_RETURN_IF_ERROR(
+        co_await show_extents(from, std::move(*opened->inode.manifest), count.value_or(UINT64_MAX), out));
     if (opened->inode.patched) out.text("small changes that are not in chunks yet are stored in this partition\n");
     co_return Status();
   }
@@ -161,6 +164,7 @@ cli::Command where_command() {
       "Shows the metadata partition of the directory entry and, for each chunk, the nodes that have a copy (holders) "
       "and\n"
       "those that should have one (owners).";
+  command.flags = {{"--count", "N", "show only the first N chunks", 0}};
   command.run = remote::with_cluster(where);
   return command;
 }

@@ -1,4 +1,4 @@
-#include "tools/vortex/ring_view.h"
+#include "tools/commands/ring_view.h"
 
 #include <algorithm>
 #include <array>
@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "tools/cli/text_table.h"
-#include "tools/vortex/json_list.h"
-#include "tools/vortex/nodes_view.h"
+#include "tools/commands/json_list.h"
+#include "tools/commands/nodes_view.h"
 
 namespace vnetfs {
 

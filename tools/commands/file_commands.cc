@@ -2,11 +2,11 @@
 #include <nlohmann/json.hpp>
 
 #include "tools/cli/output.h"
+#include "tools/commands/shared_commands.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/remote.h"
 #include "tools/remote/target.h"
-#include "tools/vortex/commands.h"
 
 namespace vnetfs {
 

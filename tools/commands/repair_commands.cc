@@ -4,10 +4,11 @@
 #include "base/units.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
+#include "tools/commands/shared_commands.h"
+#include "tools/commands/state_json.h"
+#include "tools/commands/work_view.h"
 #include "tools/remote/cluster_state.h"
 #include "tools/remote/file_text.h"
-#include "tools/vortex/commands.h"
-#include "tools/vortex/work_view.h"
 
 namespace vnetfs {
 
@@ -97,13 +98,11 @@ Task<Status> events(Remote& from, const cli::Invocation& invocation, cli::Output
   request.everywhere = true;
   request.max = static_cast<std::uint32_t>(std::min(count, 1000.0));
   CO_ASSIGN_OR_RETURN(net::ListEventsResponse all, co_await from.session.ask<net::ListEvents>(request, from.timeout));
-  json list = json::array();
   for (const net::EventReport& event : all.events) {
     std::string time = remote::time_text(event.time_ns);
-    list.push_back({{"time", time}, {"node", event.node.hex()}, {"kind", event.kind}, {"text", event.text}});
     out.text(time + "  " + event.node.short_hex() + "  " + event.kind + ": " + remote::printable(event.text) + "\n");
   }
-  out.put("events", list);
+  out.put("events", events_json(all.events));
   co_return Status();
 }
 
@@ -117,6 +116,15 @@ cli::Command manager_command(std::string group, std::string name, std::string su
 }
 
 }  // namespace
+
+json events_json(const std::vector<net::EventReport>& events) {
+  json list = json::array();
+  for (const net::EventReport& event : events) {
+    const std::string time = remote::time_text(event.time_ns);
+    list.push_back({{"time", time}, {"node", event.node.hex()}, {"kind", event.kind}, {"text", event.text}});
+  }
+  return list;
+}
 
 std::vector<cli::Command> repair_commands() {
   using net::ManagerCommand;

@@ -8,10 +8,11 @@
 #include "base/hash.h"
 #include "base/units.h"
 #include "tools/cli/output.h"
+#include "tools/commands/nodes_view.h"
+#include "tools/commands/ring_view.h"
+#include "tools/commands/shared_commands.h"
+#include "tools/commands/state_json.h"
 #include "tools/remote/cluster_state.h"
-#include "tools/vortex/commands.h"
-#include "tools/vortex/nodes_view.h"
-#include "tools/vortex/ring_view.h"
 
 namespace vnetfs {
 
@@ -26,8 +27,7 @@ std::map<NodeId, net::NodeReport> by_id(const ClusterState& state) {
   return reports;
 }
 
-Task<Status> nodes(Remote& from, const cli::Invocation&, cli::Output& out) {
-  CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
+std::vector<NodeView> node_views(const ClusterState& state) {
   std::map<NodeId, net::NodeReport> reports = by_id(state);
   std::vector<NodeView> views;
   for (const net::Member& member : state.members.members) {
@@ -44,8 +44,13 @@ Task<Status> nodes(Remote& from, const cli::Invocation&, cli::Output& out) {
     view.uptime_s = report.uptime_s;
     view.version = report.version;
   }
-  out.text(nodes_text(views));
-  out.put("nodes", nodes_json(views));
+  return views;
+}
+
+Task<Status> nodes(Remote& from, const cli::Invocation&, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
+  out.text(nodes_text(node_views(state)));
+  out.put("nodes", nodes_json(state));
   co_return Status();
 }
 
@@ -146,6 +151,8 @@ Task<Status> topology(Remote& from, const cli::Invocation& invocation, cli::Outp
 }
 
 }  // namespace
+
+nlohmann::json nodes_json(const ClusterState& state) { return nodes_json(node_views(state)); }
 
 std::vector<cli::Command> nodes_commands() {
   cli::Command all_nodes;

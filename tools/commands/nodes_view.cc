@@ -1,4 +1,4 @@
-#include "tools/vortex/nodes_view.h"
+#include "tools/commands/nodes_view.h"
 
 #include <algorithm>
 #include <map>
@@ -6,7 +6,7 @@
 #include <tuple>
 
 #include "tools/cli/text_table.h"
-#include "tools/vortex/json_list.h"
+#include "tools/commands/json_list.h"
 
 namespace vnetfs {
 

@@ -9,11 +9,11 @@
 #include "dht/members/member.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
+#include "tools/commands/nodes_view.h"
+#include "tools/commands/shared_commands.h"
 #include "tools/remote/cluster_state.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
-#include "tools/vortex/commands.h"
-#include "tools/vortex/nodes_view.h"
 
 namespace vnetfs {
 

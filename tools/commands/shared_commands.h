@@ -1,0 +1,21 @@
+// The commands that need nothing but a connection to the cluster. Both the `vortex` program and the console run them.
+#pragma once
+
+#include <vector>
+
+#include "tools/cli/command.h"
+
+namespace vnetfs {
+
+// One function per command or group of related commands, each in a file of the same name.
+std::vector<cli::Command> access_commands();
+std::vector<cli::Command> cluster_commands();
+cli::Command doctor_command();
+std::vector<cli::Command> file_commands();
+std::vector<cli::Command> nodes_commands();
+std::vector<cli::Command> policy_commands();
+std::vector<cli::Command> removal_commands();
+std::vector<cli::Command> repair_commands();
+cli::Command where_command();
+
+}  // namespace vnetfs
