@@ -8,6 +8,7 @@
 #include "node/access/access_registry_adapter.h"
 #include "node/access/revoked_key_monitor.h"
 #include "node/admin/admin_service.h"
+#include "node/admin/history_service.h"
 #include "node/chunks/chunk_store.h"
 #include "node/disks/disk_monitor.h"
 #include "node/leases/client_leases.h"
@@ -74,6 +75,7 @@ struct Node::Parts {
   Task<Status> open_chunks();
   Task<Status> open_metadata();
   void watch_disks();
+  void record_history();
   std::string path(const std::string& name) const { return options.data + "/" + name; }
   Task<Status> write_file(std::string name, std::string text);
   Task<Result<bool>> is_there(std::string name);
@@ -95,6 +97,7 @@ struct Node::Parts {
   std::unique_ptr<ClientLeases> client_leases;
   std::unique_ptr<Managers> managers;
   std::unique_ptr<AdminService> views;
+  std::unique_ptr<HistoryService> history;
   std::unique_ptr<ServerKeys> connected_keys;
   std::unique_ptr<RevokedKeyMonitor> revoked_key_monitor;
 };
@@ -149,6 +152,7 @@ Task<Status> Node::Parts::open() {
   metadata->on_old_disk = [this](const std::string& replicas) { managers->restored(replicas); };
   views = std::make_unique<AdminService>(env, *membership, *metadata, *chunks, *book, options.version);
   views->serve(dispatcher);
+  record_history();
   decisions = std::make_unique<dht::DecisionStore>(env, metadata->records());
   membership->use(*book, *decisions);
   connected_keys = std::make_unique<ServerKeys>(membership->server());
@@ -223,6 +227,7 @@ Task<Status> Node::Parts::begin() {
   if (unfinished) CO_RETURN_IF_ERROR(co_await found());
   membership->when_taking_part([this] { managers->start(); });
   revoked_key_monitor->start();
+  history->start();
   if (!options.new_root_key || unfinished) co_return Status();
   Status created = co_await create_root_key();
   if (!created.ok())
@@ -323,12 +328,23 @@ Task<Result<bool>> Node::Parts::is_there(std::string name) {
   co_return std::ranges::any_of(entries, [&name](const DirectoryEntry& entry) { return entry.name == name; });
 }
 
+void Node::Parts::record_history() {
+  HistoryService::Sources sources;
+  sources.node = [this] { return views->report(); };
+  sources.chunks_under = [this] {
+    bool complete = false;
+    return managers->scanner().counts(complete).under;
+  };
+  history = std::make_unique<HistoryService>(env, dispatcher, *membership, std::move(sources));
+}
+
 // Also works after a start that failed halfway.
 Task<void> Node::Parts::stop() {
   if (data_disk) co_await data_disk->stop();
   if (meta_disk) co_await meta_disk->stop();
   if (membership) membership->when_taking_part(nullptr);
   if (revoked_key_monitor) co_await revoked_key_monitor->stop();
+  if (history) co_await history->stop();
   if (client_leases) client_leases->stop();
   if (managers) co_await managers->stop();
   if (files) co_await files->stop();

@@ -8,6 +8,7 @@
 #include "net/messages/basic.h"
 #include "net/messages/chunk.h"
 #include "net/messages/files.h"
+#include "net/messages/history.h"
 #include "net/messages/kademlia.h"
 #include "net/messages/key_secrets.h"
 #include "net/messages/leases.h"
@@ -53,6 +54,7 @@
   VORTEX_KEY_SECRETS_MESSAGES(X)  \
   VORTEX_REPAIR_MESSAGES(X)       \
   VORTEX_REMOVAL_MESSAGES(X)      \
-  VORTEX_SPACE_MESSAGES(X)
+  VORTEX_SPACE_MESSAGES(X)        \
+  VORTEX_HISTORY_MESSAGES(X)
 
 #define VORTEX_RETIRED_MESSAGES(X) X(69) X(141) X(144) X(147)

@@ -8,6 +8,7 @@
 #include "chunker/unpack.h"
 #include "net/channel.h"
 #include "net/messages/repair.h"
+#include "node/throttle/client_metrics.h"
 
 namespace vnetfs::node {
 
@@ -234,6 +235,7 @@ Task<Result<CopyResult>> Copier::copy(ChunkId chunk, std::uint32_t size, std::ve
   CO_ASSIGN_OR_RETURN(copied.receipt, co_await keep(chunk, std::move(held), urgent, std::move(room)));
   ++stats_.copies;
   stats_.bytes += copied.moved;
+  copied_bytes(env_.metrics()).add(copied.moved);
   co_return copied;
 }
 

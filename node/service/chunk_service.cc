@@ -40,6 +40,7 @@ Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestConte
   CO_RETURN_IF_ERROR(check_may_write(context));
   if (service.drains && service.drains()) co_return Error(Code::busy, "this node is being drained");
   if (context.payload.empty()) co_return Error(Code::invalid_argument, "the chunk is empty");
+  timed.received(context.payload.size());
   net::PutChunkResponse response;
   Receipt receipt;
   if (reads_everything(*context.peer)) {
@@ -113,6 +114,7 @@ Task<Result<net::Reply<net::GetChunk>>> get(ChunkService& service, ChunkStore& s
     CO_ASSIGN_OR_RETURN(chunk, co_await store.get(request.id, request.offset, request.length));
   }
   service.step(kill_points::kChunkRead);
+  timed.sent(chunk.bytes.size());
   co_return reply_with<net::GetChunk>(std::move(chunk));
 }
 
@@ -145,6 +147,7 @@ Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore&
     CO_ASSIGN_OR_RETURN(const std::vector<chunker::Record> records, records_of(request.id, level, chunk));
     tokens = service.access().tokens->extend(request.token, records, key);
   }
+  timed.sent(chunk.bytes.size());
   auto reply = reply_with<net::ReadChunk>(std::move(chunk));
   reply.response.tokens = std::move(tokens);
   co_return reply;

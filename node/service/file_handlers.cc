@@ -44,6 +44,7 @@ Task<Result<net::OpenFileResponse>> serve(FileService& service, net::RequestCont
   net::OpenFileResponse response;
   response.inode = encode_record(file.inode);
   response.content = std::move(file.content);
+  if (response.content) timed.sent(response.content->size());
   co_return response;
 }
 
@@ -68,6 +69,7 @@ Task<Result<net::LookUpFileResponse>> serve(FileService& service, net::RequestCo
     response.tokens = service.tokens()->issue(*inode.manifest, context.peer->credential);
   response.inode = encode_record(inode);
   response.content = std::move(found.file.content);
+  if (response.content) timed.sent(response.content->size());
   response.handle = std::move(found.handle);
   co_return response;
 }
@@ -126,12 +128,16 @@ Task<Result<net::FileResponse>> serve(FileService& service, net::RequestContext 
   CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::write_name, context);
   CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
   Duration timeout = time_left(service.env(), context);
+  timed.received(request.content.size());
   co_return answer(co_await store_one(service, std::move(caller), std::move(request), timeout));
 }
 
 Task<void> store_into(FileService& service, Caller caller, net::StoreFileRequest request, Duration timeout,
                       net::StoredFileResult& out, Permit) {
+  const Instant begun = service.env().now();
+  if (service.throttle()) service.throttle()->clients().received.add(request.content.size());
   auto stored = co_await store_one(service, std::move(caller), std::move(request), timeout);
+  if (service.throttle()) service.throttle()->clients().requests.record(service.env().now() - begun);
   if (stored.ok()) {
     out.inode = encode_record(*stored);
   } else {

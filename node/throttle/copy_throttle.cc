@@ -17,6 +17,7 @@ constexpr double kChargedMax = 2.0 * static_cast<double>(kChunkStoredMax);
 CopyThrottle::CopyThrottle(Env& env)
     : env_(env),
       turn_(env.loop(), 1),
+      clients_(env.metrics()),
       rate_gauge_(env.metrics().gauge("vortex_background_copy_bytes_per_second",
                                       "Rate limit for background copies while clients are busy; 0: no limit")),
       latency_gauge_(env.metrics().gauge(
@@ -26,6 +27,7 @@ CopyThrottle::CopyThrottle(Env& env)
 void CopyThrottle::served(RequestKind kind, Instant begun) {
   const Instant now = env_.now();
   controller_.served(now, kind, now - begun);
+  clients_.requests.record(now - begun);
 }
 
 std::optional<double> CopyThrottle::settle() {

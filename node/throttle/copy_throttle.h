@@ -9,6 +9,7 @@
 #include "base/metrics.h"
 #include "base/semaphore.h"
 #include "net/dispatcher.h"
+#include "node/throttle/client_metrics.h"
 #include "node/throttle/copy_rate.h"
 
 namespace vnetfs::node {
@@ -32,6 +33,13 @@ class CopyThrottle {
     }
     ClientRequest(const ClientRequest&) = delete;
     ClientRequest& operator=(const ClientRequest&) = delete;
+    // Count content that the request has transferred.
+    void received(std::size_t bytes) {
+      if (throttle_) throttle_->clients_.received.add(bytes);
+    }
+    void sent(std::size_t bytes) {
+      if (throttle_) throttle_->clients_.sent.add(bytes);
+    }
 
    private:
     CopyThrottle* const throttle_;
@@ -60,6 +68,7 @@ class CopyThrottle {
   std::optional<double> rate() const { return controller_.rate(env_.now()); }
   // Describes the limit if copies were delayed lately; otherwise empty.
   std::string limit_reason() const;
+  ClientMetrics& clients() { return clients_; }
 
  private:
   void served(RequestKind kind, Instant begun);
@@ -76,6 +85,7 @@ class CopyThrottle {
   Instant settled_{};         // when `owed_` was updated
   double reported_rate_ = 0;  // the rate that delayed a copy lately; 0: none was delayed
   TimerId forget_ = kNoTimer;
+  ClientMetrics clients_;
   Gauge& rate_gauge_;
   Gauge& latency_gauge_;
 };
