@@ -35,7 +35,17 @@ vortex_tool(gateway vortex_tools_remote OpenSSL::SSL OpenSSL::Crypto PkgConfig::
 set_source_files_properties(gateway/http_parser.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 vortex_compile_O1_inline(vortex_tools_gateway)
 
-vortex_tool(vortex-node vortex_tools_cli vortex_tools_gateway)
+# The console. The files of its page become a library of their own, which compiles in a moment.
+file(GLOB_RECURSE page_files CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/console/web/*)
+add_custom_command(OUTPUT console_assets.cc DEPENDS ${page_files} console/embed.cmake
+  COMMAND ${CMAKE_COMMAND} -DFOLDER=${CMAKE_CURRENT_SOURCE_DIR}/console/web -DOUTPUT=console_assets.cc
+          -P ${CMAKE_CURRENT_SOURCE_DIR}/console/embed.cmake)
+add_library(vortex_console_assets STATIC console_assets.cc)
+target_include_directories(vortex_console_assets PRIVATE ${CMAKE_SOURCE_DIR})
+vortex_tool(console vortex_tools_commands vortex_tools_gateway vortex_console_assets)
+vortex_compile_O1(vortex_tools_console)
+
+vortex_tool(vortex-node vortex_tools_cli vortex_tools_console vortex_tools_gateway)
 add_executable(vortex-node vortex-node/main.cc)
 target_link_libraries(vortex-node PRIVATE vortex_tools_vortex-node)
 vortex_use_jemalloc(vortex-node)

@@ -63,6 +63,7 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   KeyClients keys(env, find, std::move(cluster));
   CorsCache cors(env, find_file);
   HttpService service(env, env_.metrics(), keys, cors, find_file, options_.domain);
+  if (options_.pages) service.add_pages(options_.pages, env, keys);
   auto serve = [&service](HttpConnection& http) { return service.serve(http); };
   HttpServer server(env, env_.metrics(), serve);
   server.use_certificate(std::move(certificate));
@@ -75,6 +76,7 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   while (serves && !stopping_) co_await stop.wait();
   stop_ = nullptr;
   server_ = nullptr;
+  service.stop_pages();
   co_await server.stop();
   co_await keys.stop();
   post_to_node([this] {

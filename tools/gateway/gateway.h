@@ -9,6 +9,7 @@
 #include "base/task_group.h"
 #include "net/secure_handshaker.h"
 #include "node/node.h"
+#include "tools/gateway/node_pages.h"
 
 namespace vnetfs::gateway {
 
@@ -23,6 +24,7 @@ struct GatewayOptions {
   Address node;
   net::Transport transport = net::Transport::tls;
   RealOptions real;  // for the thread
+  MakePages pages;   // may be empty
 
   GatewayOptions() {}
 };

@@ -58,6 +58,7 @@ Task<void> HttpService::answer_preflight(HttpConnection& http, HttpFields permis
 Task<void> HttpService::serve_node_page(HttpConnection& http) {
   const HttpRequest& request = http.request();
   const std::string_view page = std::string_view(request.path).substr(kNodePages.size());
+  if (pages_ && page != "health" && page != "metrics") co_return co_await pages_->serve(http, std::string(page));
   HttpResponse response;
   std::string body;
   if (request.method != "GET" && request.method != "HEAD") {

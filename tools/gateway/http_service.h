@@ -3,6 +3,7 @@
 
 #include "base/metrics.h"
 #include "tools/gateway/cors_cache.h"
+#include "tools/gateway/node_pages.h"
 #include "tools/gateway/rest_service.h"
 #include "tools/gateway/s3_service.h"
 
@@ -13,6 +14,11 @@ class HttpService {
   // The arguments must outlive it. `metrics`: of the node. `domain`: its subdomains are buckets; may be empty.
   HttpService(Env& env, Metrics& metrics, KeyClients& keys, CorsCache& cors, FindFile find, std::string domain);
   Task<void> serve(HttpConnection& http);
+  // They get all requests below /_/ but those for health and metrics.
+  void add_pages(const MakePages& make, Env& env, KeyClients& keys) { pages_ = make(env, keys, limits_, rest_); }
+  void stop_pages() {
+    if (pages_) pages_->stop();
+  }
 
  private:
   Task<void> serve_node_page(HttpConnection& http);
@@ -25,6 +31,7 @@ class HttpService {
   TransferLimits limits_;
   S3Service s3_;
   RestService rest_;
+  std::unique_ptr<NodePages> pages_;  // may be null
 };
 
 }  // namespace vnetfs::gateway

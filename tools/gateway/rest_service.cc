@@ -159,6 +159,14 @@ Task<Reply> RestService::put(HttpConnection& http, node::ClientParts& client, Da
   co_return reply;
 }
 
+Task<Reply> RestService::store_body(HttpConnection& http, node::ClientParts& client, net::AccessKey key,
+                                    std::string path) {
+  const auto plain = plain_path(path);
+  if (!plain.ok()) co_return refuse(s3::kInvalidRequest, std::string(plain.error().message()));
+  DavGuard guard(client, find_, key.rights, IfHeader());
+  co_return co_await put(http, client, guard, *plain);
+}
+
 Task<Result<RestService::Authenticated>> RestService::authenticate(HttpConnection& http) {
   const auto credentials = credentials_in(http.request());
   if (!credentials) co_return Code::permission_denied;

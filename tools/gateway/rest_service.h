@@ -16,6 +16,8 @@ class RestService {
   Task<void> serve(HttpConnection& http);
   // Whether the request has the credentials of such an access key.
   Task<bool> may_read_everything(HttpConnection& http);
+  // Like PUT, for a caller that was authenticated in another way.
+  Task<Reply> store_body(HttpConnection& http, node::ClientParts& client, net::AccessKey key, std::string path);
 
  private:
   struct Authenticated {

@@ -14,6 +14,7 @@
 #include "base/task_group.h"
 #include "node/node.h"
 #include "tools/cli/version.h"
+#include "tools/console/console.h"
 #include "tools/gateway/gateway.h"
 #include "tools/vortex-node/huge_pages.h"
 #include "tools/vortex-node/log_file.h"
@@ -107,6 +108,7 @@ std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const
   if (options.node.port == 0) options.node.port = node.address().port;
   options.transport = settings.node.transport;
   options.real = real;
+  options.pages = console::pages(node.id(), !options.certificate.empty());
   return std::make_unique<gateway::Gateway>(env, node, std::move(options));
 }
 

@@ -79,6 +79,9 @@ Status up(const cli::Invocation& invocation, cli::Output& out) {
   show(*cluster, out);
   out.put("config", cluster->client_config());
   out.put("s3_environment", cluster->s3_environment());
+  const std::string console = "http://" + cluster->nodes().front().http() + "/_/";
+  out.put("console", console);
+  out.text("\nconsole: " + console + " (sign in with " + cluster->nodes().front().data + "/root.key)\n");
   out.text("\nexport VORTEX_CONFIG=" + cluster->client_config() + "\n");
   return Status();
 }

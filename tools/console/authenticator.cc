@@ -1,0 +1,87 @@
+#include "tools/console/authenticator.h"
+
+#include "tools/console/cookie.h"
+
+namespace vnetfs::console {
+
+namespace {
+
+constexpr std::string_view kBearer = "Bearer ";
+
+Error unknown_key() { return Error(Code::unauthenticated, "this access key is not valid in this cluster"); }
+Error no_session() { return Error(Code::unauthenticated, "sign in, or send an access key as Bearer credentials"); }
+
+// SameSite cookies are not enough: other ports and subdomains of the host count as the same site.
+bool is_from_console(const gateway::HttpRequest& request) {
+  const std::string_view site = request.header("sec-fetch-site");
+  if (!site.empty() && site != "same-origin" && site != "none") return false;
+  return request.method == "GET" || request.method == "HEAD" || !request.header(kConsoleHeader).empty();
+}
+
+}  // namespace
+
+Authenticator::Authenticator(Env& env, gateway::KeyClients& keys, std::string cookie, bool encrypted)
+    : keys_(keys), cookie_(std::move(cookie)), encrypted_(encrypted), sessions_(env), confirming_(env.loop(), 1) {}
+
+Task<Result<Viewer>> Authenticator::authenticate(const gateway::HttpRequest& request, std::string peer) {
+  Viewer viewer;
+  const std::string_view credentials = request.header("authorization");
+  if (credentials.starts_with(kBearer)) {
+    auto text = node::AccessKeyText::parse(credentials.substr(kBearer.size()));
+    if (!text.ok()) co_return Error(Code::unauthenticated, std::string(text.error().message()));
+    viewer.key_id = text->id();
+    auto found = co_await look_up(std::move(viewer), std::move(peer));
+    if (found.ok() && !(found->key.secret == text->secret)) co_return unknown_key();
+    co_return found;
+  }
+  for (std::string_view token : cookies_named(request.header("cookie"), cookie_)) {
+    viewer.token = token;
+    viewer.key_id = sessions_.key_of(token);
+    if (!viewer.key_id.empty()) break;
+  }
+  if (viewer.key_id.empty()) co_return no_session();
+  if (!is_from_console(request))
+    co_return Error(Code::permission_denied, "the request does not come from the page of the console");
+  co_return co_await look_up(std::move(viewer), std::move(peer));
+}
+
+Task<Result<Viewer>> Authenticator::look_up(Viewer viewer, std::string peer) {
+  auto key = co_await keys_.find(viewer.key_id, std::move(peer));
+  if (!key.ok() && !key.is(Code::not_found)) co_return key.error();
+  if (key.ok() && !key->expired) viewer.rights = std::dynamic_pointer_cast<const node::Rights>(key->rights);
+  if (!viewer.rights) {
+    sessions_.close_all_of(viewer.key_id);
+    co_return unknown_key();
+  }
+  viewer.key = std::move(*key);
+  co_return viewer;
+}
+
+Task<Status> Authenticator::confirm(const Viewer& viewer, std::string peer) {
+  CO_ASSIGN_OR_RETURN(Permit permit, co_await confirming_.acquire(1));
+  if (!viewer.token.empty() && sessions_.key_of(viewer.token).empty()) co_return no_session();
+  Viewer again;
+  again.key_id = viewer.key_id;
+  auto found = co_await look_up(std::move(again), std::move(peer));
+  if (!found.ok()) co_return found.error();
+  co_return Status();
+}
+
+std::string Authenticator::sign_in(const gateway::HttpRequest& request, const Viewer& viewer, Duration life) {
+  return cookie_text(request, sessions_.open(viewer.key_id, life), life);
+}
+
+std::string Authenticator::sign_out(const gateway::HttpRequest& request, const Viewer& viewer) {
+  sessions_.close(viewer.token);
+  return cookie_text(request, std::string(), Duration(0));
+}
+
+std::string Authenticator::cookie_text(const gateway::HttpRequest& request, const std::string& token,
+                                       Duration life) const {
+  // A proxy may have decrypted the request.
+  const bool secure = encrypted_ || request.header("origin").starts_with("https:");
+  return cookie_ + "=" + token + "; Path=/_/api/; Max-Age=" + std::to_string(life / seconds(1)) +
+         "; HttpOnly; SameSite=Strict" + (secure ? "; Secure" : "");
+}
+
+}  // namespace vnetfs::console

@@ -1,0 +1,56 @@
+// Finds out with which access key a request is made, and that no other web page has made it.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "node/access/rights.h"
+#include "tools/console/sessions.h"
+#include "tools/gateway/http_message.h"
+#include "tools/gateway/key_clients.h"
+
+namespace vnetfs::console {
+
+// Browsers let other pages send a header of their choice only if the server permits it, which the console never does.
+inline constexpr const char* kConsoleHeader = "x-vortex-console";
+
+struct Viewer {
+  std::string key_id;
+  net::AccessKey key;
+  std::shared_ptr<const node::Rights> rights;  // not null
+  std::string token;                           // of its session; empty if the request has the key itself
+
+  Viewer() {}
+  bool reads_everything() const { return rights->allow(node::Permission::read, "/"); }
+};
+
+class Authenticator {
+ public:
+  // `cookie`: its name. `encrypted`: clients connect with TLS.
+  Authenticator(Env& env, gateway::KeyClients& keys, std::string cookie, bool encrypted);
+
+  // By the access key as Bearer credentials, or else by the cookie of a session. Secrets for S3 are not accepted: they
+  // must not lead to administration. Fails with `unauthenticated`, with `permission_denied` if another web page may
+  // have made the request, and with other errors if keys cannot be looked up at the moment. `peer`: the client's host.
+  Task<Result<Viewer>> authenticate(const gateway::HttpRequest& request, std::string peer);
+  // For long responses: `unauthenticated` if the session has ended or the key was revoked meanwhile.
+  Task<Status> confirm(const Viewer& viewer, std::string peer);
+
+  // Both return the value for a Set-Cookie header.
+  std::string sign_in(const gateway::HttpRequest& request, const Viewer& viewer, Duration life);
+  std::string sign_out(const gateway::HttpRequest& request, const Viewer& viewer);
+  void sign_out_all_of(const std::string& key_id) { sessions_.close_all_of(key_id); }
+
+ private:
+  // Adds the key and its rights.
+  Task<Result<Viewer>> look_up(Viewer viewer, std::string peer);
+  std::string cookie_text(const gateway::HttpRequest& request, const std::string& token, Duration life) const;
+
+  gateway::KeyClients& keys_;
+  const std::string cookie_;
+  const bool encrypted_;
+  Sessions sessions_;
+  Semaphore confirming_;  // for one task, so that many viewers with one key cause one lookup
+};
+
+}  // namespace vnetfs::console

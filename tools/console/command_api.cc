@@ -1,0 +1,137 @@
+#include "tools/console/command_api.h"
+
+#include <algorithm>
+#include <sstream>
+
+#include "base/deadline.h"
+#include "tools/cli/output.h"
+#include "tools/commands/shared_commands.h"
+#include "tools/gateway/transfer_limits.h"
+#include "tools/remote/remote.h"
+
+namespace vnetfs::console {
+
+namespace {
+
+using Effect = ApiCommand::Effect;
+
+constexpr std::size_t kCommandsAtOnce = 32;
+// Then a command is stopped as by Ctrl-C. Removing a large directory takes long.
+constexpr Duration kCommandTime = seconds(30), kFileCommandTime = std::chrono::minutes(10);
+// Of `where`: the result is collected in the memory of the node.
+constexpr const char* kChunksShown = "1000";
+
+struct Offered {
+  const char* name;
+  Effect effect;
+  std::vector<std::string> flags = {};
+};
+
+// Nothing here may use files of the node's machine, or return a result without a limit.
+std::vector<Offered> offered_commands() {
+  return {{"status", Effect::none},
+          {"nodes", Effect::none},
+          {"ring", Effect::none, {"--with", "--without"}},
+          {"doctor", Effect::none},
+          {"df", Effect::none},
+          {"partitions", Effect::none},
+          {"events", Effect::none, {"--count"}},
+          {"where", Effect::none},
+          {"policy get", Effect::none},
+          {"repair status", Effect::none},
+          {"rebalance status", Effect::none},
+          {"scrub status", Effect::none},
+          {"key list", Effect::none},
+          {"key show", Effect::none},
+          {"token list", Effect::none},
+          {"mkdir", Effect::files, {"--parents"}},
+          {"mv", Effect::files, {"--no-clobber"}},
+          {"rm", Effect::files, {"--recursive"}},
+          {"policy set", Effect::files},
+          {"drain", Effect::cluster, {"--force"}},
+          {"undrain", Effect::cluster},
+          {"evict", Effect::cluster, {"--force"}},
+          {"repair pause", Effect::cluster},
+          {"repair resume", Effect::cluster, {"--anyway"}},
+          {"rebalance pause", Effect::cluster},
+          {"rebalance resume", Effect::cluster},
+          {"rebalance rate", Effect::cluster},
+          {"scrub start", Effect::cluster},
+          {"key create", Effect::cluster, {"--label"}},
+          {"key revoke", Effect::cluster},
+          {"token create", Effect::cluster, {"--uses", "--expires"}},
+          {"token revoke", Effect::cluster}};
+}
+
+std::vector<cli::Command> declared_commands() {
+  std::vector<cli::Command> all = {doctor_command(), where_command()};
+  for (auto family : {access_commands, cluster_commands, file_commands, nodes_commands, policy_commands,
+                      removal_commands, repair_commands})
+    std::ranges::move(family(), std::back_inserter(all));
+  return all;
+}
+
+Task<Status> run_command(const ApiCommand& command, remote::Remote& remote, const cli::Invocation& invocation,
+                         cli::Output& out) {
+  // Decisions about nodes need their present state; the connection is old.
+  if (command.effect == Effect::cluster) CO_RETURN_IF_ERROR(co_await remote.session.refresh(remote.timeout));
+  co_return co_await remote::run_connected(command.command, remote, invocation, out);
+}
+
+}  // namespace
+
+Result<cli::Invocation> invocation_of(const ApiCommand& command, const gateway::HttpFields& query) {
+  const cli::Command& declared = command.command;
+  cli::Invocation invocation;
+  for (const gateway::HttpField& field : query) {
+    if (field.name == "arg") {
+      invocation.arguments.push_back(field.value);
+      continue;
+    }
+    const std::string name = "--" + field.name;
+    const auto flag = std::ranges::find(declared.flags, name, &cli::Flag::name);
+    if (flag == declared.flags.end() || std::ranges::count(command.flags, name) == 0)
+      return Error(Code::invalid_argument, "'" + declared.name + "' has no parameter '" + field.name + "'");
+    // Otherwise "force=false" would force.
+    if (flag->value.empty() && !field.value.empty() && field.value != "true")
+      return Error(Code::invalid_argument, "the parameter '" + field.name + "' must be true or left out");
+    invocation.set(name, field.value);
+  }
+  const std::size_t count = invocation.arguments.size();
+  if (count < declared.arguments_min || count > declared.arguments_max)
+    return Error(Code::invalid_argument, "wrong number of parameters 'arg' for '" + declared.name + "'");
+  if (declared.name == "where") invocation.set("--count", kChunksShown);
+  return invocation;
+}
+
+CommandApi::CommandApi(Env& env) : env_(env), running_(env.loop(), kCommandsAtOnce) {
+  const std::vector<cli::Command> declared = declared_commands();
+  for (Offered& offered : offered_commands()) {
+    std::string name = offered.name;
+    const auto command = std::ranges::find(declared, name, &cli::Command::name);
+    CHECK(command != declared.end());
+    std::ranges::replace(name, ' ', '/');
+    commands_[name] = ApiCommand{*command, offered.effect, std::move(offered.flags)};
+  }
+}
+
+const ApiCommand* CommandApi::find(const std::string& name) const {
+  auto found = commands_.find(name);
+  return found == commands_.end() ? nullptr : &found->second;
+}
+
+Task<gateway::Reply> CommandApi::run(const ApiCommand& command, ApiRequest& at) {
+  const auto invocation = invocation_of(command, at.request.query);
+  if (!invocation.ok()) co_return error_reply(invocation.error());
+  auto permit = co_await gateway::acquire_place(env_, running_, 1);
+  if (!permit.ok()) co_return error_reply(permit.error());
+  std::ostringstream text;
+  cli::Output out(true, text, text);
+  remote::Remote remote(at.client, kApiTimeout);
+  const Duration limit = command.effect == Effect::files ? kFileCommandTime : kCommandTime;
+  const Status done = co_await with_timeout(env_, limit, run_command(command, remote, *invocation, out));
+  out.finish(done);
+  co_return json_reply(std::move(text).str(), done.ok() ? 200 : http_status(done.error().code()));
+}
+
+}  // namespace vnetfs::console

@@ -1,0 +1,155 @@
+#include "tools/console/console.h"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "tools/console/assets.h"
+#include "tools/console/command_api.h"
+#include "tools/console/file_api.h"
+#include "tools/console/live_reports.h"
+#include "tools/gateway/download.h"
+#include "tools/gateway/rest_service.h"
+
+namespace vnetfs::console {
+
+namespace {
+
+using gateway::HttpConnection;
+using gateway::HttpRequest;
+using gateway::Reply;
+
+constexpr std::string_view kApi = "api/";
+// Stored files have the same origin. So the page must never take text for markup, which trusted types enforce.
+constexpr const char* kPagePolicy =
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; media-src 'self'; frame-src 'self'; "
+    "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
+    "require-trusted-types-for 'script'; trusted-types lit-html";
+
+const char* asset_type(std::string_view name) {
+  if (name.ends_with(".html")) return "text/html; charset=utf-8";
+  if (name.ends_with(".js")) return "text/javascript; charset=utf-8";
+  if (name.ends_with(".css")) return "text/css; charset=utf-8";
+  return name.ends_with(".svg") ? "image/svg+xml" : "text/plain; charset=utf-8";
+}
+
+Reply no_such_page() { return error_reply(Error(Code::not_found, "there is no such page")); }
+
+Reply only_with(const char* method) {
+  Reply reply = json_reply(error_text(Error(Code::invalid_argument, std::string("this page needs ") + method)), 405);
+  reply.head.add("Allow", method);
+  return reply;
+}
+
+Reply asset_reply(const HttpRequest& request, std::string_view name) {
+  const auto asset = std::ranges::find(assets(), name.empty() ? "index.html" : name, &Asset::name);
+  if (asset == assets().end()) return no_such_page();
+  if (request.method != "GET" && request.method != "HEAD") return only_with("GET");
+  const std::string etag(asset->digest);
+  Reply reply(gateway::lists_etag(request.header("if-none-match"), etag) ? 304 : 200);
+  reply.head.add("Content-Type", asset_type(asset->name));
+  reply.head.add("ETag", "\"" + etag + "\"");
+  reply.head.add("Cache-Control", "no-cache");
+  reply.head.add(gateway::kContentPolicy, kPagePolicy);
+  reply.head.add("Referrer-Policy", "same-origin");
+  reply.body = asset->content;
+  return reply;
+}
+
+class Console final : public gateway::NodePages {
+ public:
+  // Browsers share cookies between the ports of a host, so each node has a name of its own for them.
+  Console(Env& env, gateway::KeyClients& keys, gateway::TransferLimits& limits, gateway::RestService& rest, NodeId node,
+          bool encrypted)
+      : keys_(keys),
+        limits_(limits),
+        rest_(rest),
+        node_(node),
+        authenticator_(env, keys, "vortex-" + node.short_hex(), encrypted),
+        commands_(env),
+        reports_(env, keys, authenticator_) {}
+
+  Task<void> serve(HttpConnection& http, std::string page) override {
+    gateway::HttpFields always = {{"Cross-Origin-Resource-Policy", "same-origin"}};
+    http.add_response_headers(std::move(always));
+    Reply reply;
+    if (page.starts_with(kApi)) {
+      reply = co_await answer_api(http, page.substr(kApi.size()));
+    } else {
+      reply = asset_reply(http.request(), page);
+    }
+    if (reply.sent) co_return;
+    Status sent = co_await http.respond(std::move(reply.head), std::move(reply.body));
+    if (!sent.ok()) http.close();
+  }
+
+  void stop() override { reports_.stop(); }
+
+ private:
+  Task<Reply> answer_api(HttpConnection& http, std::string name) {
+    const auto viewer = co_await authenticator_.authenticate(http.request(), http.stream().peer().host);
+    if (!viewer.ok()) co_return error_reply(viewer.error());
+    if (name == "session") co_return answer_session(http.request(), *viewer);
+    const std::string route = http.request().method + " " + name;
+    if (route == "GET overview") co_return co_await reports_.overview(*viewer);
+    if (route == "GET history") co_return co_await reports_.history(*viewer, http.request().parameter("day"));
+    if (route == "GET stream") co_return co_await reports_.stream(http, *viewer);
+    const auto client = co_await keys_.client(viewer->key_id, viewer->key.secret);
+    if (!client.ok()) co_return error_reply(client.error());
+    ApiRequest at(http, *viewer, (*client)->parts);
+    if (route == "GET list") co_return co_await list_files(at);
+    if (route == "GET search") co_return co_await search_files(at);
+    if (route == "GET content") co_return co_await send_content(at, limits_);
+    if (route == "PUT content") co_return co_await store_content(at);
+    if (route == "POST share") co_return co_await share_file(at);
+    const ApiCommand* command = commands_.find(name);
+    if (!command) co_return no_such_page();
+    co_return co_await answer_command(*command, at);
+  }
+
+  Reply answer_session(const HttpRequest& request, const Viewer& viewer) {
+    nlohmann::json rules = nlohmann::json::array();
+    for (const node::AccessRule& rule : viewer.rights->rules()) rules.push_back(node::to_string(rule));
+    Reply reply = json_reply(json_text(
+        {{"key", viewer.key_id}, {"label", viewer.rights->label()}, {"rules", rules}, {"node", node_.hex()}}));
+    if (request.method == "DELETE") reply.head.add("Set-Cookie", authenticator_.sign_out(request, viewer));
+    if (request.method != "POST") return reply;
+    if (!viewer.token.empty()) return error_reply(Error(Code::permission_denied, "a new session needs the access key"));
+    const auto life = requested_life(request, "12h");
+    if (!life.ok()) return error_reply(life.error());
+    reply.head.add("Set-Cookie", authenticator_.sign_in(request, viewer, *life));
+    return reply;
+  }
+
+  Task<Reply> store_content(ApiRequest& at) {
+    Reply reply = co_await rest_.store_body(at.http, at.client, at.viewer.key, at.parameter("path"));
+    co_return with_json_error(std::move(reply));
+  }
+
+  Task<Reply> answer_command(const ApiCommand& command, ApiRequest& at) {
+    const char* method = command.effect == ApiCommand::Effect::none ? "GET" : "POST";
+    if (at.request.method != method) co_return only_with(method);
+    Reply reply = co_await commands_.run(command, at);
+    if (command.effect != ApiCommand::Effect::cluster || reply.head.status != 200) co_return reply;
+    if (command.command.name == "key revoke") authenticator_.sign_out_all_of(at.parameter("arg"));
+    reports_.expire();
+    co_return reply;
+  }
+
+  gateway::KeyClients& keys_;
+  gateway::TransferLimits& limits_;
+  gateway::RestService& rest_;
+  const NodeId node_;
+  Authenticator authenticator_;
+  CommandApi commands_;
+  LiveReports reports_;
+};
+
+}  // namespace
+
+gateway::MakePages pages(NodeId node, bool encrypted) {
+  return [=](Env& env, gateway::KeyClients& keys, gateway::TransferLimits& limits, gateway::RestService& rest) {
+    return std::make_unique<Console>(env, keys, limits, rest, node, encrypted);
+  };
+}
+
+}  // namespace vnetfs::console

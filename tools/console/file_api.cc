@@ -1,0 +1,172 @@
+#include "tools/console/file_api.h"
+
+#include <array>
+#include <deque>
+#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "node/access/s3_secret.h"
+#include "node/schema/path.h"
+#include "tools/gateway/dates.h"
+#include "tools/gateway/download.h"
+#include "tools/gateway/object_metadata.h"
+#include "tools/gateway/signature.h"
+#include "tools/gateway/uri.h"
+#include "tools/remote/file_text.h"
+#include "tools/remote/remote.h"
+
+namespace vnetfs::console {
+
+namespace {
+
+using gateway::Reply;
+using remote::Attempt;
+
+constexpr std::uint32_t kListed = 500;
+constexpr std::size_t kFoundMax = 200, kSearchedMax = 50'000, kDirectoriesWaitingMax = 2000;
+constexpr Duration kSearchTime = seconds(10);
+
+constexpr std::string_view kPdf = "application/pdf";
+constexpr std::array<std::pair<std::string_view, std::string_view>, 15> kShownTypes = {{{".avif", "image/avif"},
+                                                                                        {".flac", "audio/flac"},
+                                                                                        {".gif", "image/gif"},
+                                                                                        {".jpeg", "image/jpeg"},
+                                                                                        {".jpg", "image/jpeg"},
+                                                                                        {".mov", "video/mp4"},
+                                                                                        {".mp3", "audio/mpeg"},
+                                                                                        {".mp4", "video/mp4"},
+                                                                                        {".ogg", "audio/ogg"},
+                                                                                        {".pdf", kPdf},
+                                                                                        {".png", "image/png"},
+                                                                                        {".svg", "image/svg+xml"},
+                                                                                        {".wav", "audio/wav"},
+                                                                                        {".webm", "video/webm"},
+                                                                                        {".webp", "image/webp"}}};
+
+// Empty if browsers must not show the file.
+std::string_view shown_type(const std::string& path) {
+  const std::string lower = gateway::lower_case(path);
+  for (const auto& [ending, type] : kShownTypes)
+    if (lower.ends_with(ending)) return type;
+  return std::string_view();
+}
+
+Reply file_error(ApiRequest& at, Attempt attempt, const std::string& path, const Error& error) {
+  return error_reply(remote::Remote(at.client, kApiTimeout).failed(attempt, path, error));
+}
+
+Reply entries_reply(nlohmann::json entries, bool more) {
+  return json_reply(json_text({{"entries", std::move(entries)}, {"more", more}}));
+}
+
+Error not_a_file(const std::string& path) { return Error(Code::invalid_argument, path + " is not a regular file"); }
+
+// The path and query of a presigned URL.
+std::string presign(const ApiRequest& at, const std::string& path, std::int64_t now_ns, Duration life) {
+  gateway::Signature signature;
+  signature.time = gateway::iso_date(now_ns).substr(0, std::string_view("2026-12-22T08:45:00").size()) + "Z";
+  std::erase_if(signature.time, [](char c) { return c == '-' || c == ':'; });
+  signature.scope = signature.time.substr(0, signature.time.find('T')) + "/us-east-1/s3/aws4_request";
+  signature.headers = {"host"};
+  signature.payload = "UNSIGNED-PAYLOAD";
+  gateway::HttpRequest get;
+  get.method = "GET";
+  get.path = path;
+  get.headers = {{"host", std::string(at.request.header("host"))}};
+  get.query = {{"X-Amz-Algorithm", "AWS4-HMAC-SHA256"},
+               {"X-Amz-Credential", at.viewer.key_id + "/" + signature.scope},
+               {"X-Amz-Date", signature.time},
+               {"X-Amz-Expires", std::to_string(life / seconds(1))},
+               {"X-Amz-SignedHeaders", "host"}};
+  const Id key = gateway::signing_key(node::s3_secret_of(at.viewer.key.secret), signature.scope);
+  std::string link = gateway::uri_encode(path, gateway::Slashes::keep) + "?";
+  for (const gateway::HttpField& field : get.query)
+    link += field.name + "=" + gateway::uri_encode(field.value, gateway::Slashes::encode) + "&";
+  return link + "X-Amz-Signature=" + gateway::sign(get, signature, key);
+}
+
+}  // namespace
+
+Task<Reply> list_files(ApiRequest& at) {
+  const std::string path = at.parameter("path");
+  auto page = co_await at.client.names.list(path, at.parameter("after"), kListed, kApiTimeout);
+  if (!page.ok()) co_return file_error(at, Attempt::list, path, page.error());
+  nlohmann::json entries = nlohmann::json::array();
+  for (const auto& entry : page->entries)
+    entries.push_back(remote::file_json(remote::below(path, entry.name), entry.inode));
+  co_return entries_reply(std::move(entries), page->more);
+}
+
+Task<Reply> search_files(ApiRequest& at) {
+  const std::string top = at.parameter("path"), wanted = gateway::lower_case(at.parameter("name"));
+  const Instant deadline = at.client.env.now() + kSearchTime;
+  nlohmann::json found = nlohmann::json::array();
+  std::deque<std::string> waiting(1, top);
+  std::string after;
+  bool skipped = false;
+  for (std::size_t searched = 0; !waiting.empty();) {
+    if (searched >= kSearchedMax || found.size() >= kFoundMax || at.client.env.now() >= deadline) break;
+    const std::string directory = waiting.front();
+    auto page = co_await at.client.names.list(directory, after, kListed, kApiTimeout);
+    // Directories can be removed meanwhile.
+    const bool gone = page.is(Code::not_found) && directory != top;
+    if (!page.ok() && !gone) co_return file_error(at, Attempt::list, directory, page.error());
+    const bool more = page.ok() && page->more && !page->entries.empty();
+    after = more ? page->entries.back().name : std::string();
+    if (!more) waiting.pop_front();
+    if (gone) continue;
+    searched += page->entries.size();
+    for (const auto& entry : page->entries) {
+      const std::string path = remote::below(directory, entry.name);
+      if (gateway::lower_case(entry.name).find(wanted) != std::string::npos)
+        found.push_back(remote::file_json(path, entry.inode));
+      if (entry.inode.type != node::FileType::directory) continue;
+      if (waiting.size() < kDirectoriesWaitingMax) {
+        waiting.push_back(path);
+      } else {
+        skipped = true;
+      }
+    }
+  }
+  co_return entries_reply(std::move(found), skipped || !waiting.empty());
+}
+
+Task<Reply> send_content(ApiRequest& at, gateway::TransferLimits& limits) {
+  const std::string path = at.parameter("path");
+  auto file = co_await at.client.files.open(path, kApiTimeout);
+  if (!file.ok()) co_return file_error(at, Attempt::read, path, file.error());
+  if (file->inode.type != node::FileType::regular) co_return error_reply(not_a_file(path));
+  const std::string_view type = at.request.parameter("download") ? std::string_view() : shown_type(path);
+  const std::string name = gateway::uri_encode(remote::last_name(path), gateway::Slashes::encode);
+  gateway::HttpResponse response;
+  response.add("Content-Type", type.empty() ? "application/octet-stream" : std::string(type));
+  response.add("Content-Disposition", (type.empty() ? "attachment" : "inline") + ("; filename*=UTF-8''" + name));
+  // Browsers do not show PDF in a sandbox. Their viewers keep documents away from the origin.
+  const std::string sandbox = type == kPdf ? "" : "sandbox; ";
+  response.add(gateway::kContentPolicy,
+               sandbox + "default-src 'none'; media-src 'self'; style-src 'unsafe-inline'; frame-ancestors 'self'");
+  response.add("ETag", "\"" + gateway::etag_of(file->inode) + "\"");
+  response.add("Accept-Ranges", "bytes");
+  response.add("Cache-Control", "no-store");
+  Reply reply = co_await gateway::send_file(at.http, at.client, limits, std::move(*file), std::move(response));
+  co_return with_json_error(std::move(reply));
+}
+
+Task<Reply> share_file(ApiRequest& at) {
+  const auto life = requested_life(at.request, "24h");
+  if (!life.ok()) co_return error_reply(life.error());
+  const auto parsed = node::Path::parse(at.parameter("path"));
+  if (!parsed.ok()) co_return error_reply(parsed.error());
+  const std::string path = parsed->to_string();
+  auto file = co_await at.client.names.stat(path, true, kApiTimeout);
+  if (!file.ok()) co_return file_error(at, Attempt::read, path, file.error());
+  if (file->type != node::FileType::regular) co_return error_reply(not_a_file(path));
+  if (path.rfind('/') == 0 || path.starts_with("/_/"))
+    co_return error_reply(Error(Code::invalid_argument, "cannot share " + path + ": it is in no bucket of S3"));
+  const std::int64_t now_ns = at.client.env.clock().wall_now().time_since_epoch().count();
+  const nlohmann::json shared = {{"link", presign(at, path, now_ns, *life)},
+                                 {"expires", remote::time_text(now_ns + life->count())}};
+  co_return json_reply(json_text(shared));
+}
+
+}  // namespace vnetfs::console

@@ -1,0 +1,117 @@
+#include "tools/console/live_reports.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "tools/console/reports.h"
+
+namespace vnetfs::console {
+
+namespace {
+
+using gateway::Reply;
+using Text = SharedReport::Text;
+
+constexpr Duration kOverviewInterval = seconds(2), kHourInterval = seconds(5), kDayInterval = seconds(60);
+// After a failure that is not shared, the report is due at once.
+constexpr Duration kPauseMin = milliseconds(100);
+
+Reply report_reply(const Result<Text>& text) { return text.ok() ? json_reply(**text) : error_reply(text.error()); }
+
+// The event for a report; empty if the viewer has this text already.
+std::string event_for(const char* name, const Result<Text>& text, Text& sent) {
+  if (!text.ok()) return "event: failure\ndata: " + error_text(text.error()) + "\n\n";
+  if (std::exchange(sent, *text) == *text) return std::string();
+  return std::string("event: ") + name + "\ndata: " + **text + "\n\n";
+}
+
+}  // namespace
+
+LiveReports::Audience::Audience(Env& env) : overview(env, kOverviewInterval), events(env, kOverviewInterval) {}
+
+LiveReports::LiveReports(Env& env, gateway::KeyClients& keys, Authenticator& authenticator)
+    : env_(env),
+      keys_(keys),
+      authenticator_(authenticator),
+      everything_(env),
+      limited_(env),
+      hour_(env, kHourInterval),
+      day_(env, kDayInterval),
+      changed_(env) {}
+
+Task<Result<Text>> LiveReports::get(SharedReport& report, Reader reader, const Viewer& viewer) {
+  return report.get([this, reader, &viewer] { return read(reader, viewer); });
+}
+
+Task<Result<std::string>> LiveReports::read(Reader reader, const Viewer& viewer) {
+  CO_ASSIGN_OR_RETURN(const auto client, co_await keys_.client(viewer.key_id, viewer.key.secret));
+  co_return co_await reader(client->parts);
+}
+
+Task<Reply> LiveReports::overview(const Viewer& viewer) {
+  const auto text = co_await get(audience_of(viewer).overview, read_overview, viewer);
+  co_return report_reply(text);
+}
+
+Task<Reply> LiveReports::history(const Viewer& viewer, bool day) {
+  if (!viewer.reads_everything())
+    co_return error_reply(Error(Code::permission_denied, "graphs are only shown to keys that may read everything"));
+  SharedReport& report = day ? day_ : hour_;
+  const Reader reader = day ? read_day : read_hour;
+  const auto text = co_await get(report, reader, viewer);
+  co_return report_reply(text);
+}
+
+Task<Reply> LiveReports::stream(gateway::HttpConnection& http, const Viewer& viewer) {
+  if (streams_.size() >= kStreamsMax || streams_.count(viewer.key_id) >= kStreamsOfKeyMax)
+    co_return error_reply(Error(Code::busy, "too many consoles are open at this node; try again"));
+  const auto place = streams_.insert(viewer.key_id);
+  gateway::HttpResponse response;
+  response.add("Content-Type", "text/event-stream");
+  response.add("Cache-Control", "no-store");
+  // Otherwise nginx collects the events.
+  response.add("X-Accel-Buffering", "no");
+  Status sent = co_await http.begin_response(std::move(response), std::nullopt);
+  if (sent.ok()) sent = co_await keep_sending(http, viewer);
+  if (sent.ok()) sent = co_await http.end_body();
+  streams_.erase(place);
+  if (!sent.ok()) http.close();
+  co_return gateway::already_sent();
+}
+
+Task<Status> LiveReports::keep_sending(gateway::HttpConnection& http, const Viewer& viewer) {
+  Audience& audience = audience_of(viewer);
+  const std::string peer = http.stream().peer().host;
+  Text overview_sent, events_sent;
+  while (!stopping_) {
+    // If the key cannot be looked up at the moment, the viewer should see why.
+    Status valid = co_await authenticator_.confirm(viewer, peer);
+    if (valid.is(Code::unauthenticated)) break;
+    auto text = co_await get(audience.overview, read_overview, viewer);
+    if (text.is(Code::unauthenticated)) break;
+    std::string event = event_for("overview", text, overview_sent);
+    CO_RETURN_IF_ERROR(co_await http.write(as_bytes(event)));
+    text = co_await get(audience.events, read_events, viewer);
+    event = text.ok() ? event_for("events", text, events_sent) : std::string();
+    CO_RETURN_IF_ERROR(co_await http.write(as_bytes(event)));
+    if (stopping_) break;
+    Status waited = co_await changed_.wait(std::max(audience.overview.due(), env_.now() + kPauseMin));
+    if (waited.is(Code::cancelled)) co_return waited;
+  }
+  co_return Status();
+}
+
+void LiveReports::expire() {
+  for (Audience* audience : {&everything_, &limited_}) {
+    audience->overview.expire();
+    audience->events.expire();
+  }
+  changed_.notify_all();
+}
+
+void LiveReports::stop() {
+  stopping_ = true;
+  changed_.notify_all();
+}
+
+}  // namespace vnetfs::console

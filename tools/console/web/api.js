@@ -1,0 +1,61 @@
+// Requests to the node that serves the page.
+
+export class ApiError extends Error {
+  constructor(status, {code = 'unreachable', message = 'the node does not respond', hint = ''} = {}) {
+    super(message);
+    Object.assign(this, {status, code, hint});
+  }
+}
+
+// Proves that a request comes from this page.
+const OWN = {'X-Vortex-Console': '1'};
+let onSignedOut = () => {};
+export const whenSignedOut = callback => { onSignedOut = callback; };
+
+// A list is a repeated parameter; false and undefined are left out.
+export function url(name, parameters = {}) {
+  const pairs = Object.entries(parameters).flatMap(([key, value]) =>
+    [value].flat().filter(one => one !== false && one !== undefined).map(one => `${key}=${encodeURIComponent(one)}`));
+  return `api/${name}${pairs.length ? '?' : ''}${pairs.join('&')}`;
+}
+
+function result(status, text) {
+  let body = {};
+  try {
+    body = JSON.parse(text || '{}');
+  } catch {
+    // A proxy has answered.
+  }
+  if (status >= 200 && status < 300) return body;
+  if (status === 401) onSignedOut();
+  throw new ApiError(status, body.error);
+}
+
+export async function request(method, name, parameters, {headers, keepalive} = {}) {
+  let status = 0, text = '';
+  try {
+    const response = await fetch(url(name, parameters), {method, keepalive, headers: {...OWN, ...headers}});
+    text = await response.text();
+    status = response.status;
+  } catch {
+    // Reported with status 0.
+  }
+  return result(status, text);
+}
+
+export const get = (name, parameters) => request('GET', name, parameters);
+export const post = (name, parameters) => request('POST', name, parameters);
+
+// Unlike fetch(), this reports progress.
+export function upload(path, file, {replace, progress, signal}) {
+  return new Promise(resolve => {
+    const sending = new XMLHttpRequest();
+    sending.open('PUT', url('content', {path}));
+    for (const [name, value] of Object.entries(OWN)) sending.setRequestHeader(name, value);
+    if (!replace) sending.setRequestHeader('If-None-Match', '*');
+    sending.upload.onprogress = event => progress(event.loaded);
+    sending.onloadend = () => resolve(sending);
+    signal.onabort = () => sending.abort();
+    sending.send(file);
+  }).then(sent => result(sent.status, sent.responseText));
+}

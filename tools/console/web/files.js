@@ -1,0 +1,178 @@
+// The view of the files: one directory, or the results of a search below it.
+import {get, post} from './api.js';
+import {deleteWithUndo, finishDeletions, isDeleted} from './deletion.js';
+import {directoryView, fileView, inspect, kindOf} from './inspector.js';
+import {html, nothing} from './lib/lit-html.js';
+import {focusOn, may, parseRule, state, update} from './state.js';
+import {below, counted, date, lastName, parent, size} from './text.js';
+import {droppedFiles, enqueue, whenStored} from './uploads.js';
+import {complain, dialog, explain, icon, iconButton} from './widgets.js';
+
+// Replaced as a whole for another directory or search, so that late responses change nothing that is shown.
+let listing = {path: '/', query: '', entries: null};
+let selection = null, dragging = false;
+
+const address = path => `#/files${path.split('/').map(encodeURIComponent).join('/')}`;
+
+// Where a key may not list a directory, the paths of its rules lead on.
+function entrances(path) {
+  const paths = state.session.rules.map(parseRule).filter(rule => /[rw]/.test(rule.rights)).map(rule => rule.path);
+  return [...new Set(paths)].filter(one => one !== path && one.startsWith(below(path, '')))
+    .map(one => ({path: one, type: 'directory'}));
+}
+
+async function load(into, after) {
+  const {path, query} = into, turn = into.turn = (into.turn ?? 0) + 1;
+  try {
+    const page = !may('r', path) ? {entries: entrances(path)}
+      : await (query ? get('search', {path, name: query}) : get('list', {path, after}));
+    if (turn !== into.turn) return;
+    Object.assign(into,
+      {entries: after ? [...into.entries, ...page.entries] : page.entries, more: page.more, problem: ''});
+  } catch (error) {
+    Object.assign(into, {entries: [], more: false, problem: explain(error)});
+  }
+  update();
+}
+
+async function reload() {
+  const into = listing;
+  if (!state.session) return;
+  if (may('r', into.path))
+    get('policy/get', {arg: into.path}).then(policy => update(void (into.policy = policy)), () => {});
+  await load(into);
+  if (!selection || into !== listing) return;
+  const entry = into.entries?.find(one => one.path === selection.entry.path);
+  if (entry?.version !== selection.entry.version) choose(entry);
+}
+whenStored(reload);
+
+export function openDirectory(path, query = '') {
+  listing = {path, query, entries: null};
+  selection = null;
+  update();
+  reload();
+}
+
+function choose(entry) {
+  selection = entry ? inspect(entry) : null;
+  update();
+}
+
+const change = (command, parameters) => finishDeletions().then(() => post(command, parameters)).then(reload);
+
+function ask({title, label, action, value = '', pattern = '[^\\/]+'}, submit) {
+  dialog({title, action, submit: data => submit(data.get('text')), body: () =>
+    html`<label>${label}<input name="text" value=${value} pattern=${pattern} required autocomplete="off"></label>`});
+}
+
+const makeDirectory = ({path}) => ask({title: 'New directory', label: 'Name', action: 'Create'},
+  name => change('mkdir', {arg: below(path, name)}));
+const rename = ({path}) => ask(
+  {title: `Rename ${lastName(path)}`, label: 'New name', action: 'Rename', value: lastName(path)},
+  name => name === lastName(path) || change('mv', {arg: [path, below(parent(path), name)], 'no-clobber': true}));
+const move = ({path}) => ask(
+  {title: `Move ${lastName(path)}`, label: 'Into the directory', action: 'Move', value: parent(path), pattern: '\\/.*'},
+  to => change('mv', {arg: [path, to.replace(/\/*$/, '/')], 'no-clobber': true}));
+
+function remove(entry) {
+  const run = () => {
+    if (selection?.entry.path === entry.path) selection = null;
+    deleteWithUndo(entry, reload);
+    focusOn('h1');
+  };
+  if (entry.type !== 'directory') return run();
+  dialog({title: `Delete ${lastName(entry.path)}?`, action: 'Delete', danger: true, submit: run,
+    body: () => html`<p>The directory is deleted with everything in it.</p>`});
+}
+
+const store = (into, files) =>
+  enqueue(into.path, files, path => !isDeleted(path) && Boolean(into.entries?.some(entry => entry.path === path)));
+
+function picked({target}) {
+  store(listing, [...target.files].map(file => ({name: file.name, file})));
+  target.value = '';
+}
+
+function drag(event) {
+  if (!event.dataTransfer.types.includes('Files')) return;
+  event.preventDefault();
+  const into = listing, allowed = may('w', into.path);
+  if (event.type === 'drop' && allowed) droppedFiles(event.dataTransfer).then(files => store(into, files), complain);
+  const over = allowed &&
+    (event.type === 'dragover' || (event.type === 'dragleave' && event.currentTarget.contains(event.relatedTarget)));
+  if (over !== dragging) update(void (dragging = over));
+}
+
+function search(event) {
+  event.preventDefault();
+  openDirectory(listing.path, event.target.elements.query.value);
+}
+
+function breadcrumbs(path) {
+  const names = path.split('/').filter(Boolean);
+  return html`<h1 class="path" tabindex="-1"><a href="#/files/">Files</a>${names.map((name, index) => html`
+    <span aria-hidden="true">/</span>
+      <a href=${address(`/${names.slice(0, index + 1).join('/')}`)}>${name}</a>`)}</h1>`;
+}
+
+function row(entry) {
+  const kind = kindOf(entry), name = entry.path.slice(below(listing.path, '').length);
+  const selected = entry.path === selection?.entry.path, label = html`${icon(kind)}<span>${name}</span>`;
+  const pick = () => {
+    choose(selected ? null : entry);
+    // In a narrow window the details are above the list.
+    document.querySelector('.inspector').scrollIntoView({block: 'nearest'});
+  };
+  return html`<tr class="${kind} ${selected ? 'selected' : ''}">
+    <th scope="row">${kind === 'directory' ? html`<a class="name" href=${address(entry.path)}>${label}</a>`
+      : entry.type === 'file' ? html`<button class="name" aria-pressed=${selected} @click=${pick}>${label}</button>`
+      : html`<span class="name">${label}
+        <small>${entry.target ? `→ ${entry.target}` : entry.type}</small></span>`}</th>
+    <td class="number">${entry.type === 'file' ? size(entry.size) : ''}</td>
+    <td class="wide">${entry.mtime ? date(entry.mtime * 1000) : ''}</td>
+    <td class="tools">${may('w', parent(entry.path)) ? [iconButton('rename', `Rename ${name}`, () => rename(entry)),
+      iconButton('move', `Move ${name}`, () => move(entry)),
+        iconButton('trash', `Delete ${name}`, () => remove(entry))] : nothing}</td>
+  </tr>`;
+}
+
+function table() {
+  const {path, query, entries, more, problem} = listing;
+  if (problem) return html`<p class="problem" role="alert">${problem}</p>`;
+  if (!entries) return html`<p class="empty">${query ? 'Searching…' : 'Loading…'}</p>`;
+  const shown = entries.filter(entry => !isDeleted(entry.path))
+    .sort((a, b) => (b.type === 'directory') - (a.type === 'directory'));
+  const none = query ? `No name contains “${query}”.`
+    : may('r', path) ? 'This directory is empty.' : 'Your key may not read this directory.';
+  const drop = may('w', path) && !query ? ' Drop files or directories here to upload them.' : '';
+  return html`${shown.length ? html`<table class="listing">
+      <thead><tr><th>Name</th><th class="number">Size</th><th class="wide">Modified</th>
+        <th class="tools"><span class="unseen">Actions</span></th></tr></thead>
+      <tbody>${shown.map(row)}</tbody></table>` : nothing}
+    <p class="empty">
+      ${shown.length ? `${counted(shown.length, 'entry', 'entries')}${more ? ' so far' : ''}.` : none}${drop}
+      ${!more ? nothing : query ? 'The search has reached its limit: search in a subdirectory.'
+        : html`<button class="small" @click=${() => load(listing, lastName(entries.at(-1).path))}>
+          Show more</button>`}</p>`;
+}
+
+export function filesView() {
+  const {path, query, policy} = listing;
+  return html`<div class="stack" @dragover=${drag} @dragleave=${drag} @drop=${drag}>
+    <header class="toolbar">${breadcrumbs(path)}
+      ${may('r', path) ? html`<form role="search" @submit=${search}>
+        <input name="query" type="search" aria-label="Search by name" placeholder="Search by name" .value=${query}
+               @input=${event => query && !event.target.value && openDirectory(path)}></form>` : nothing}
+      ${may('w', path) ? html`<button @click=${() => makeDirectory(listing)}>${icon('plus')}New directory</button>
+        <button class="primary" @click=${() => document.getElementById('picker').click()}>
+          ${icon('upload')}Upload</button>
+        <input id="picker" type="file" multiple hidden @change=${picked}>` : nothing}
+    </header>
+    <div class="browser ${selection ? 'inspecting' : ''}">
+      <section class="card entries ${dragging ? 'dragging' : ''}" aria-label="Entries">${table()}</section>
+      <aside class="card inspector" aria-label="Details">
+        ${selection ? fileView(selection, () => choose(null)) : directoryView(policy, reload)}</aside>
+    </div>
+  </div>`;
+}

@@ -1,0 +1,78 @@
+// The health of the cluster in one sentence, and the doctor's findings.
+import {html, nothing} from './lib/lit-html.js';
+import {evict, steer} from './nodes.js';
+import {isFull} from './ring.js';
+import {may, state} from './state.js';
+import {capital, counted} from './text.js';
+import {icon, snippet} from './widgets.js';
+
+const FINDINGS_SHOWN = 2;
+
+// {level, word, sentence}. The numbers of chunks are missing for keys that may not read everything.
+export function health() {
+  const say = (level, word, sentence) => ({level, word, sentence});
+  if (state.failure) return say('critical', 'No contact', `The state of the cluster is unknown: ${state.failure}.`);
+  if (!state.overview) return say('note', 'Connecting', 'Asking the nodes…');
+  const {status, nodes, findings, problem} = state.overview;
+  const dead = nodes.filter(node => node.health === 'dead').length, full = nodes.filter(isFull).length;
+  const down = `${counted(dead, 'node is', 'nodes are')} down`;
+  const under = `${counted(status.chunks_underreplicated ?? 0, 'chunk lacks', 'chunks lack')} a copy`;
+  const gravest = findings[0]?.severity ?? 'note';
+  if (status.partitions_without_leader)
+    return say('critical', 'Unavailable', `${dead ? `${down}, and some` : 'Some'} files cannot be read or changed.`);
+  if (status.chunks_lost)
+    return say('critical', 'Data lost', `${counted(status.chunks_lost, 'chunk has', 'chunks have')} no known copy.`);
+  if (full)
+    return say(gravest === 'critical' ? gravest : 'warning', 'Nearly full',
+      full === nodes.length ? 'The cluster is running out of space.'
+        : `${dead ? `${down}, and ` : ''}${counted(full, 'node is', 'nodes are')} running out of space.`);
+  if (status.repair?.left && !status.repair.paused)
+    return say('busy', 'Healing', `${dead ? `${down}; the` : 'The'} cluster is replacing the missing copies.`);
+  if (dead) {
+    const level = gravest === 'critical' ? gravest : 'warning';
+    if (!status.repair || status.partitions_not_counted) return say(level, 'Degraded', `${down}.`);
+    return say(level, 'Degraded',
+      `${down}, ${status.chunks_underreplicated ? `and ${under}` : 'but no copy is missing'}.`);
+  }
+  if (gravest !== 'note') return say(gravest, 'Needs attention', `${capital(findings[0].message)}.`);
+  if (status.rebalance?.left && !status.rebalance.paused)
+    return say('busy', 'Rebalancing', 'The cluster is moving chunks to their new owners.');
+  if (problem && (status.repair || status.nodes_alive < nodes.length))
+    return say('busy', 'Settling', `${capital(problem)}.`);
+  const up = nodes.length === 1 ? 'The only node is up' : `All ${nodes.length} nodes are up`;
+  return say('good', 'Healthy', status.repair ? `${up}, and every chunk has all its copies.` : `${up}.`);
+}
+
+// What the console can do in place of a command that a finding suggests: {label, run}.
+function remedy(command) {
+  const [, verb, object] = command.split(' ');
+  const node = verb === 'evict' && state.overview.nodes.find(one => one.id.startsWith(object));
+  if (node) return {label: 'Evict…', run: () => evict(node)};
+  if (!['repair resume', 'rebalance resume', 'scrub start'].includes(`${verb} ${object}`)) return null;
+  return {label: capital(`${object} ${verb}`), run: () => steer(`${verb}/${object}`)};
+}
+
+function finding({severity, message, fix}) {
+  // Fixes have commands in quotes, or at their end.
+  const [, inside, last] = fix.match(/'(vortex [^']+)'|(?:^|: )(vortex [\w -]+)$/) ?? [];
+  const command = inside ?? last, offer = command && may('a') && remedy(command);
+  return html`<li class=${severity}>${icon(severity)}
+    <div><strong><span class="unseen">${severity}: </span>${capital(message)}</strong>
+      <span class="muted">${capital(last ? fix.slice(0, -last.length) : fix)}</span></div>
+    ${command ? snippet(command) : nothing}
+    ${offer ? html`<button @click=${offer.run}>${offer.label}</button>` : nothing}
+  </li>`;
+}
+
+export function healthView() {
+  const {level, sentence} = health(), findings = state.overview && !state.failure ? state.overview.findings : [];
+  const rest = findings.slice(FINDINGS_SHOWN);
+  return html`<section class="health ${level}" aria-label="Health">
+    <div class="verdict"><span class="badge">${icon(level)}</span><h1 tabindex="-1">${sentence}</h1></div>
+    ${findings.length ? html`<div class="card">
+      <ul class="findings">${findings.slice(0, FINDINGS_SHOWN).map(finding)}</ul>
+      ${rest.length ? html`<details><summary>${counted(rest.length, 'more finding')}</summary>
+        <ul class="findings">${rest.map(finding)}</ul></details>` : nothing}
+    </div>` : nothing}
+  </section>`;
+}

@@ -1,0 +1,40 @@
+// What the page knows. Change it, then call update().
+
+export const state = {
+  session: undefined,  // null: signed out
+  notice: '',  // for the form to sign in
+  overview: null,
+  growth: new Map(),  // bytes per second, by node id
+  failure: '',  // why the overview is old
+  events: [],
+  history: null,
+  day: false,  // the range of the graphs
+  node: null,  // the id of the selected one
+  preview: null,  // of a change of the ring
+  toasts: [],
+};
+
+let draw = () => {}, scheduled = false;
+export const drawWith = callback => { draw = callback; };
+
+export function update(changes) {
+  Object.assign(state, changes);
+  if (scheduled) return;
+  scheduled = true;
+  queueMicrotask(() => {
+    scheduled = false;
+    draw();
+  });
+}
+
+// For keyboards and screen readers, when the element that had the focus is gone. Call it after update().
+export const focusOn = selector => queueMicrotask(() => document.querySelector(selector)?.focus({preventScroll: true}));
+
+// "rw:/photos" as {rights: "rw", path: "/photos"}.
+export const parseRule = rule => ({rights: rule.slice(0, rule.indexOf(':')), path: rule.slice(rule.indexOf(':') + 1)});
+
+// Only decides what is offered: the nodes check every request. `right` is r, w or a.
+export function may(right, path = '/') {
+  const covers = prefix => prefix === '/' || path === prefix || path.startsWith(`${prefix}/`);
+  return state.session.rules.map(parseRule).some(rule => rule.rights.includes(right) && covers(rule.path));
+}
