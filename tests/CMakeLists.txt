@@ -181,7 +181,7 @@ endif()
 
 # Clusters of real processes, used through the command line.
 if(NOT VORTEX_SANITIZE STREQUAL "thread")
-  set(smoke_tests funny_test wrong_input_test commands_test http_test)
+  set(smoke_tests funny_test wrong_input_test commands_test http_test console_test)
   if(NOT VORTEX_SANITIZE)
     # They take long, and one has time limits.
     list(APPEND smoke_tests heal_test grow_test leader_test tour_test membership_test large_directory_test kill_points_test memory_test removal_test old_disk_test full_disk_test vanished_disk_test mount_test outage_test)
@@ -198,6 +198,12 @@ if(NOT VORTEX_SANITIZE STREQUAL "thread")
       set_tests_properties(${prefix}smoke_${name} PROPERTIES RUN_SERIAL TRUE)
     endif()
   endforeach()
+endif()
+
+# The console in a browser; skipped without `scripts/setup browser`.
+if(NOT VORTEX_SANITIZE)
+  add_test(NAME ${prefix}browser COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/browser/run.py $<TARGET_FILE_DIR:vortex-node>)
+  set_tests_properties(${prefix}browser PROPERTIES LABELS smoke TIMEOUT ${patience} RESOURCE_LOCK smoke SKIP_RETURN_CODE 77)
 endif()
 
 # The public API under many threads, against real nodes. For the thread sanitizer only the code with several threads is built: the API and

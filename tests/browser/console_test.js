@@ -1,0 +1,244 @@
+// Uses the console as people do. The steps build on each other.
+const assert = require('node:assert/strict');
+const {execFileSync} = require('node:child_process');
+const {randomBytes} = require('node:crypto');
+const fs = require('node:fs');
+const {nodes, origin, rootKey, run, signIn, until, vortex, withConsole} = require('./support.js');
+
+const FOLDER = process.env.FOLDER, LARGE = randomBytes(5 << 20);
+const MARKUP = '<img src=x onerror=alert(1)>.html', SCRIPT = '<script>document.title = "ran"</script>';
+const names = path => vortex('ls', path).entries.map(entry => entry.path.slice(path.length + 1));
+let page, guestKey;
+
+const button = name => page.getByRole('button', {name, exact: true});
+const inDialog = name => page.getByRole('dialog').getByRole('button', {name, exact: true});
+const shows = text => page.getByText(text).first().waitFor();
+const health = word => page.locator('.bar').getByText(word, {exact: true}).waitFor();
+const nodeRow = index => page.locator('.nodes > li', {hasText: nodes[index - 1].address});
+
+// The heading gets the focus when the view has changed.
+async function open(link, heading) {
+  await page.getByRole('link', {name: link, exact: true}).first().click();
+  await page.locator('h1:focus', {hasText: heading}).waitFor();
+}
+
+async function confirm(action) {
+  await inDialog(action).click();
+  await page.getByRole('dialog').waitFor({state: 'hidden'});
+}
+
+async function tabTo(target, key = 'Tab') {
+  await target.waitFor();
+  for (let presses = 0; !await target.evaluate(element => element === document.activeElement); ++presses) {
+    assert(presses < 100, `the keyboard does not reach ${target}`);
+    await page.keyboard.press(key);
+  }
+}
+
+const STEPS = {
+  async 'a wrong key is refused, and the right one shows a healthy cluster'() {
+    await signIn(page, 'vxkey1wrong');
+    await page.getByRole('alert').waitFor();
+    await signIn(page, rootKey);
+    await shows('All 5 nodes are up, and every chunk has all its copies.');
+    assert.equal(await page.locator('.ring .arc').count(), 5);
+    assert.equal(await page.evaluate(() => document.cookie), '');
+  },
+
+  async 'a directory is created with the keyboard only'() {
+    await tabTo(page.getByRole('link', {name: 'Files'}), 'Shift+Tab');
+    await page.keyboard.press('Enter');
+    await tabTo(button('New directory'));
+    await page.keyboard.press('Enter');
+    await page.locator('dialog input:focus').waitFor();
+    await page.keyboard.type('photos\n');
+    await page.getByRole('dialog').waitFor({state: 'hidden'});
+    await tabTo(page.getByRole('link', {name: 'photos'}));
+    await page.keyboard.press('Enter');
+    await shows('This directory is empty.');
+  },
+
+  async 'files are uploaded by choosing and by dropping them'() {
+    fs.writeFileSync(`${FOLDER}/large.bin`, LARGE);
+    await page.locator('#picker').setInputFiles([`${FOLDER}/moon.png`, `${FOLDER}/large.bin`]);
+    await button('large.bin').waitFor();
+    await button('moon.png').waitFor();
+    assert(run(['cat', '/photos/large.bin']).equals(LARGE));
+    async function drop(text) {
+      const dataTransfer = await page.evaluateHandle(([content, name]) => {
+        const transfer = new DataTransfer();
+        transfer.items.add(new File([content], name, {type: 'text/html'}));
+        return transfer;
+      }, [text, MARKUP]);
+      await page.locator('.entries').dispatchEvent('drop', {dataTransfer});
+    }
+    await drop('old');
+    await button(MARKUP).waitFor();
+    await drop(SCRIPT);
+    await button('Replace').waitFor();
+    assert.equal(run(['cat', `/photos/${MARKUP}`]).toString(), 'old');
+    await button('Replace').click();
+    await page.getByRole('row', {name: `${SCRIPT.length} B`}).waitFor();
+  },
+
+  async 'a file is previewed, downloaded, and shown on the ring'() {
+    await button('moon.png').click();
+    await until('the picture', () => page.locator('.viewer img').evaluate(picture => picture.naturalWidth === 200));
+    await button('large.bin').click();
+    await shows(/^2 chunks with/);
+    assert(await page.locator('.ring .chunk').count() >= 4);
+    const [download] = await Promise.all([page.waitForEvent('download'), page.getByText('Download').click()]);
+    assert(fs.readFileSync(await download.path()).equals(LARGE));
+  },
+
+  async 'an uploaded page is shown as text, and its shared link runs no script'() {
+    await button(MARKUP).click();
+    assert.equal(await page.getByLabel('Preview').textContent(), SCRIPT);
+    await button('Share…').click();
+    await inDialog('Create link').click();
+    const other = await page.context().newPage();
+    const response = await other.goto(await page.locator('dialog code').textContent());
+    assert.equal(await response.text(), SCRIPT);
+    assert.equal(await other.title(), '');
+    await other.close();
+    await confirm('Close');
+  },
+
+  async 'files are renamed, moved and found, and a policy is set'() {
+    vortex('mkdir', '/photos/old');
+    await button('Rename moon.png').click();
+    await page.getByLabel('New name').fill('large.bin');
+    await inDialog('Rename').click();
+    await page.getByRole('dialog').getByText('exists').waitFor();
+    await page.getByLabel('New name').fill('luna.png');
+    await confirm('Rename');
+    await button('Move luna.png').click();
+    await page.getByLabel('Into the directory').fill('/photos/old');
+    await confirm('Move');
+    await page.getByRole('searchbox').fill('LUNA');
+    await page.keyboard.press('Enter');
+    await button('old/luna.png').waitFor();
+    await page.getByRole('searchbox').fill('');
+    await button('large.bin').waitFor();
+    await button('Change…').click();
+    await page.getByLabel('Copies', {exact: true}).fill('4');
+    await confirm('Save');
+    assert.equal(vortex('policy', 'get', '/photos').replicas, 4);
+  },
+
+  async 'a deletion can be undone, and otherwise happens even if the page is left'() {
+    // In one step of the page, so that a slow machine cannot miss the time for it.
+    await button('Delete large.bin').evaluate(async element => {
+      element.click();
+      await null;
+      [...document.querySelectorAll('.toast button')].find(one => one.textContent === 'Undo').click();
+    });
+    await button(`Delete ${MARKUP}`).click();
+    await button(MARKUP).waitFor({state: 'hidden'});
+    await page.reload();
+    await until('the file is deleted', () => !names('/photos').includes(MARKUP));
+    assert.deepEqual(names('/photos'), ['large.bin', 'old']);
+  },
+
+  async 'rclone works with the pasted settings of a new key'() {
+    await open('Access', 'Access');
+    await button('New key').click();
+    await page.getByLabel('Label').fill('guest');
+    await page.getByLabel('Path').fill('/photos');
+    await page.getByRole('combobox').selectOption('r');
+    await inDialog('Create key').click();
+    await inDialog('rclone').click();
+    const [key, settings] = await page.locator('dialog code').allTextContents();
+    guestKey = key;
+    fs.writeFileSync(`${FOLDER}/rclone.conf`, settings);
+    const words = ['--config', `${FOLDER}/rclone.conf`, 'cat', 'vortex:photos/large.bin'];
+    assert(execFileSync('rclone', words, {maxBuffer: 2 * LARGE.length}).equals(LARGE));
+    await confirm('Close');
+  },
+
+  async 'nothing is wider than a telephone'() {
+    await page.setViewportSize({width: 360, height: 700});
+    for (const [view, part] of [['Overview', '.node'], ['Files', '.listing'], ['Access', '.access']]) {
+      await open(view, view === 'Overview' ? '' : view);
+      await page.locator(part).first().waitFor();
+      assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 360, view);
+    }
+    await page.setViewportSize({width: 1280, height: 720});
+  },
+
+  async 'a node is drained after a preview, and that is cancelled'() {
+    await open('Overview', '');
+    await health('Healthy');
+    await nodeRow(4).getByRole('button').click();
+    await button('Preview draining').click();
+    await shows(/would move, \d+% of all copies/);
+    await button('Drain…').click();
+    await confirm('Drain');
+    await nodeRow(4).getByText('draining', {exact: true}).waitFor();
+    await button('Cancel draining').click();
+    await nodeRow(4).getByText('alive').waitFor();
+    await health('Healthy');
+  },
+
+  async 'a node dies, its copies are replaced, and it is evicted'() {
+    run(['store', '-', '/late.bin'], randomBytes(1 << 20));
+    const place = () => vortex('where', '/late.bin').extents[0];
+    await until('the owners have the chunk', () => {
+      const {holders, owners} = place();
+      return String(holders.sort()) === String(owners.sort());
+    });
+    await button('Pause repair').click();
+    await confirm('Pause');
+    await shows('Repair is paused');
+    const {holders} = place();
+    const victim = vortex('nodes').nodes.find(node => holders.includes(node.id) && node.address !== nodes[0].address);
+    const {index} = nodes.find(node => node.address === victim.address);
+    vortex('dev', 'kill', String(index));
+    await shows(/^1 node is down, and \d+ chunks? lacks? a copy/);
+    await nodeRow(index).getByText('dead').waitFor();
+    await page.locator('.timeline').getByText(`${victim.address} is dead`).first().waitFor();
+    await page.getByLabel('Background work').getByRole('button', {name: 'Resume repair'}).click();
+    await shows('1 node is down, but no copy is missing.');
+    await shows(`vortex evict ${victim.id.slice(0, 8)}`);
+    await button('Evict…').first().click();
+    // The cluster refuses until the replicas of the node are replaced.
+    await until('the node is evicted', async () => {
+      await inDialog('Evict').click();
+      await page.locator('dialog [aria-busy=true]').waitFor({state: 'detached'});
+      return !await page.getByRole('dialog').isVisible();
+    });
+    await shows('All 4 nodes are up, and every chunk has all its copies.');
+    await page.locator('.graph', {hasText: 'Throughput'}).waitFor();
+  },
+
+  async 'a limited key is offered only what it may do'() {
+    await button('Sign out').click();
+    await signIn(page, guestKey);
+    await shows('All 4 nodes are up.');
+    assert.doesNotMatch(await page.locator('#page').innerText(), /Access|Activity|Background work|Preview|chunks\n/);
+    await open('Files', 'Files');
+    await open('photos', 'photos');
+    await button('large.bin').waitFor();
+    assert.equal(await page.getByRole('button', {name: /Upload|New directory|Delete|Rename|Change/}).count(), 0);
+  },
+
+  async 'an expired session leads back to the form'() {
+    // The page stays open while its cookie is replaced by one of a short session.
+    const headers = {Authorization: `Bearer ${rootKey}`};
+    await page.request.post(`${origin}/_/api/session?expires=1s`, {headers});
+    await until('the session expires',
+      async () => (await page.request.get(`${origin}/_/api/session`)).status() === 401);
+    await page.evaluate(() => { location.hash = '#/files/photos/old'; });
+    await shows('Your session has ended.');
+  },
+};
+
+withConsole(async opened => {
+  page = opened;
+  for (const [name, step] of Object.entries(STEPS)) {
+    const began = Date.now();
+    process.stdout.write(name);
+    await step();
+    console.log(` (${Date.now() - began} ms)`);
+  }
+});
