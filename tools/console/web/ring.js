@@ -80,6 +80,7 @@ function nodeArc(arc, {selected, select, copies, labels}) {
   return svg`<g class="arc ${level} ${marks}" @click=${select && !node.planned ? () => select(node.id) : null}>
     <title>${node.address ?? ''} ${word}</title>
     <path class="track" d=${sector(from, to)}/>
+    ${copies ? nothing : svg`<path class="rim" d=${line(from, to, OUTER + 2)}/>`}
     ${share > 0 && !copies ? svg`<path class="used" d=${used}/>` : nothing}
     ${labels ? label(arc, copies ? `${count} ${count === 1 ? 'copy' : 'copies'}` : usual) : nothing}
   </g>`;
