@@ -1,0 +1,243 @@
+// Commands that show the state of the whole cluster.
+#include <algorithm>
+#include <array>
+#include <map>
+#include <nlohmann/json.hpp>
+
+#include "tools/cli/output.h"
+#include "tools/cli/text_table.h"
+#include "tools/commands/doctor.h"
+#include "tools/commands/shared_commands.h"
+#include "tools/commands/state_json.h"
+#include "tools/commands/work_view.h"
+#include "tools/remote/cluster_state.h"
+#include "tools/remote/file_text.h"
+#include "tools/remote/remote.h"
+
+namespace vnetfs {
+
+namespace {
+
+using nlohmann::json;
+using remote::ClusterState;
+using remote::Remote;
+
+constexpr Duration kCheckAgain = milliseconds(200);
+constexpr Duration kConnectMin = milliseconds(1);
+// In seconds: the age from which on it is shown.
+constexpr std::uint64_t kOldCounts = 15;
+
+json partition_json(const net::PartitionReport& partition) {
+  json members = json::array();
+  for (const net::PartitionReplica& replica : partition.members)
+    members.push_back({{"id", replica.node.hex()}, {"voter", replica.voter}});
+  return {{"id", partition.id},           {"leader", partition.leader.hex()}, {"term", partition.term},
+          {"members", members},           {"applied", partition.applied},     {"lag", partition.lag},
+          {"records", partition.records}, {"bytes", partition.bytes}};
+}
+
+Task<Status> partitions(Remote& from, const cli::Invocation&, cli::Output& out) {
+  net::ReportPartitionsRequest request;
+  request.everywhere = true;
+  CO_ASSIGN_OR_RETURN(net::ReportPartitionsResponse all,
+                      co_await from.session.ask<net::ReportPartitions>(request, from.timeout));
+  json list = json::array();
+  TextTable table;
+  table.column("PARTITION", TextTable::Align::right);
+  table.column("LEADER");
+  for (const char* title : {"TERM", "VOTERS", "REPLICAS", "APPLIED", "LAG", "RECORDS", "SIZE"})
+    table.column(title, TextTable::Align::right);
+  for (const net::PartitionReport& each : all.partitions) {
+    list.push_back(partition_json(each));
+    std::vector<std::string> cells = {std::to_string(each.id), each.leader.short_hex(), std::to_string(each.term)};
+    cells.push_back(std::to_string(std::ranges::count_if(each.members, &net::PartitionReplica::voter)));
+    cells.push_back(std::to_string(each.members.size()));
+    for (std::uint64_t number : {each.applied, each.lag, each.records}) cells.push_back(std::to_string(number));
+    cells.push_back(human_size(each.bytes));
+    table.row(std::move(cells));
+  }
+  out.text(table.to_text());
+  if (all.partitions.size() < all.partitions_total)
+    out.text(counted(all.partitions_total - all.partitions.size(), "partition has", "partitions have") +
+             " no leader that responds\n");
+  out.put("partitions", list);
+  co_return Status();
+}
+
+json leaderless_json(const ClusterState::Leaderless& known) {
+  return {{"partitions", known.partitions},
+          {"partitions_counted", known.counted},
+          {"chunks", known.counts.chunks},
+          {"chunks_underreplicated", known.counts.under},
+          {"chunks_lost", known.counts.lost},
+          {"bytes_logical", known.counts.bytes},
+          {"age_s", known.age_s}};
+}
+
+// Of `status`. They are left out for access keys that are not told, so that no script takes them for 0.
+constexpr std::array<const char*, 12> kTotals = {"chunks",
+                                                 "chunks_underreplicated",
+                                                 "chunks_below_policy",
+                                                 "chunks_underreplicated_peak",
+                                                 "chunks_endangered",
+                                                 "chunks_lost",
+                                                 "chunks_misplaced",
+                                                 "chunks_condemned",
+                                                 "bytes_logical",
+                                                 "bytes_stored",
+                                                 "repair",
+                                                 "rebalance"};
+
+json status_with_totals(const ClusterState& state) {
+  return {{"cluster_id", state.members.cluster.hex()},
+          {"nodes_total", state.nodes_total},
+          {"nodes_alive", state.nodes_alive},
+          {"partitions", state.partitions.partitions_total},
+          {"partitions_without_leader", state.without_leader},
+          {"partitions_short_of_members", state.short_of_replicas},
+          {"chunks", state.counts.chunks},
+          {"chunks_underreplicated", state.under_replicated()},
+          {"chunks_below_policy", state.below_policy},
+          {"chunks_underreplicated_peak", state.under_peak},
+          {"chunks_endangered", state.counts.endangered},
+          {"chunks_lost", state.counts.lost},
+          {"chunks_misplaced", state.counts.misplaced},
+          {"chunks_condemned", state.counts.condemned},
+          {"partitions_not_counted", state.partitions_unscanned},
+          {"chunks_counted_s", state.counted_s},
+          {"leaderless", leaderless_json(state.leaderless)},
+          {"bytes_logical", state.counts.bytes},
+          {"repair", work_json(state.repair)},
+          {"rebalance", work_json(state.rebalance)},
+          {"bytes_stored", state.bytes_stored},
+          {"bytes_capacity", state.bytes_capacity},
+          {"warnings", warnings_of(state)}};
+}
+
+std::string chunks_text(const ClusterState& state) {
+  std::string text = "chunks      " + std::to_string(state.counts.chunks) + ": " +
+                     std::to_string(state.under_replicated()) + " under-replicated, " +
+                     std::to_string(state.counts.misplaced) + " misplaced";
+  if (state.counted_s >= kOldCounts) text += "; counted " + human_age(state.counted_s) + " ago";
+  text += "\n";
+  const ClusterState::Leaderless& leaderless = state.leaderless;
+  if (leaderless.partitions == 0) return text;
+  return text + "            " + std::to_string(leaderless.counts.chunks) + " more in " +
+         counted(leaderless.counted, "partition", "partitions") + " without a leader, as of " +
+         human_age(leaderless.age_s) + " ago\n";
+}
+
+Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
+  if (invocation.has("--reset-peaks")) {
+    net::ControlManagersRequest request;
+    request.what = net::ManagerCommand::reset_peaks;
+    request.everywhere = true;
+    auto reset = co_await from.session.ask<net::ControlManagers>(request, from.timeout);
+    if (!reset.ok()) co_return reset.error();
+  }
+  CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
+  const json fields = status_json(state);
+  for (const auto& [name, value] : fields.items()) out.put(name, value);
+  out.text("cluster     " + state.members.cluster.short_hex() + "\n");
+  out.text("nodes       " + std::to_string(state.nodes_alive) + " of " + std::to_string(state.nodes_total) +
+           " alive\n");
+  out.text("partitions  " + std::to_string(state.partitions.partitions_total) + ": " +
+           std::to_string(state.without_leader) + " without a leader, " + std::to_string(state.short_of_replicas) +
+           " with too few replicas\n");
+  if (state.totals_hidden) {
+    out.text("space       " + human_size(state.bytes_capacity) +
+             "; chunks and used space are only shown to keys with r:/\n");
+  } else {
+    out.text(chunks_text(state));
+    out.text("space       " + human_size(state.bytes_stored) + " of " + human_size(state.bytes_capacity) +
+             " used, including all copies\n");
+  }
+  auto show = [&out](const std::string& title, const net::WorkReport& work) {
+    if (work.active || work.paused || work.left > 0) out.text(title + work_text(work) + "\n");
+  };
+  show("repair      ", state.repair);
+  show("rebalance   ", state.rebalance);
+  for (const std::string& warning : warnings_of(state)) out.text("warning     " + warning + "\n");
+  co_return Status();
+}
+
+Task<Status> check_health(Remote& from, bool& connected, Instant deadline) {
+  if (!connected) CO_RETURN_IF_ERROR(co_await from.connect(std::max<Duration>(deadline - from.env.now(), kConnectMin)));
+  connected = true;
+  CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
+  if (!state.healthy()) co_return Error(Code::timed_out, state.problem());
+  co_return Status();
+}
+
+// Also waits while no node can be reached.
+Task<Status> wait_healthy(Remote& from, const cli::Invocation&, cli::Output& out) {
+  const Instant deadline = from.env.now() + from.timeout;
+  bool connected = false;
+  while (true) {
+    Status healthy = co_await check_health(from, connected, deadline);
+    out.put("healthy", healthy.ok());
+    if (healthy.ok() || !code_info(healthy.error().code()).retry_may_help) co_return healthy;
+    if (from.env.now() >= deadline) {
+      out.hint(connected ? "'vortex doctor' finds problems and suggests fixes" : from.explained->hint);
+      co_return std::move(healthy).error().with_context("the cluster is not healthy");
+    }
+    CO_RETURN_IF_ERROR(co_await sleep_for(from.env, kCheckAgain));
+  }
+}
+
+Task<Status> df(Remote& from, const cli::Invocation&, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
+  if (state.totals_hidden)
+    co_return Error(Code::permission_denied,
+                    "used and free space are only shown to access keys that may read everything (r:/)");
+  std::uint64_t left = state.bytes_capacity - std::min(state.bytes_capacity, state.bytes_stored);
+  TextTable table;
+  for (const char* title : {"SIZE", "USED", "FREE", "RECLAIMABLE"}) table.column(title, TextTable::Align::right);
+  table.row({human_size(state.bytes_capacity), human_size(state.bytes_stored), human_size(left),
+             human_size(state.bytes_reclaimable)});
+  out.text(table.to_text());
+  out.put("bytes_capacity", state.bytes_capacity);
+  out.put("bytes_stored", state.bytes_stored);
+  out.put("bytes_left", left);
+  out.put("bytes_reclaimable", state.bytes_reclaimable);
+  co_return Status();
+}
+
+cli::Command monitoring_command(std::string name, std::string summary,
+                                std::function<Status(const cli::Invocation&, cli::Output&)> run) {
+  cli::Command command;
+  command.name = std::move(name);
+  command.group = "Monitoring";
+  command.summary = std::move(summary);
+  command.run = std::move(run);
+  return command;
+}
+
+}  // namespace
+
+json status_json(const ClusterState& state) {
+  json fields = status_with_totals(state);
+  if (state.totals_hidden)
+    for (const char* total : kTotals) fields.erase(total);
+  return fields;
+}
+
+std::vector<cli::Command> cluster_commands() {
+  cli::Command overview = monitoring_command("status", "show cluster status", remote::with_cluster(status));
+  overview.flags = {{"--reset-peaks", "", "first reset chunks_underreplicated_peak, which --json shows", 0}};
+  cli::Command waiting =
+      monitoring_command("wait healthy", "wait until the cluster is healthy", remote::without_connection(wait_healthy));
+  waiting.details =
+      "A cluster is healthy when all nodes are alive, all partitions have a leader and enough replicas, and no chunk "
+      "is\n"
+      "under-replicated or misplaced. Copies that are missing only because there are too few nodes do not count. Fails "
+      "if that takes longer than --timeout.";
+  cli::Command space = monitoring_command("df", "show used and free space", remote::with_cluster(df));
+  space.details =
+      "All copies of the data are counted. RECLAIMABLE is the size of deleted data that still takes up space: it is\n"
+      "erased after a grace period (reclaim-grace), which becomes shorter when less than a fifth of a disk is free.";
+  return {overview, waiting,
+          monitoring_command("partitions", "list metadata partitions", remote::with_cluster(partitions)), space};
+}
+
+}  // namespace vnetfs

@@ -1,0 +1,318 @@
+#include "tools/commands/doctor.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "dht/ring/analysis.h"
+#include "node/client/session.h"
+#include "tools/cli/text_table.h"
+
+namespace vnetfs {
+
+namespace {
+
+using Severity = Finding::Severity;
+using net::Health;
+using net::Member;
+using net::MembershipState;
+
+// With more nodes, all-to-all heartbeats cause too much traffic.
+constexpr std::size_t kAllToAllMax = 300;
+// A node that is fuller than this will soon refuse new chunks.
+constexpr double kNearlyFull = 0.9;
+// The same for its disk, which other files may fill.
+constexpr double kDiskNearlyFull = 0.97;
+constexpr const char* kMakeSpace = "remove files, add a node, or free space on this disk";
+
+std::string name_of(const Member& member) {
+  return "node " + member.id.short_hex() + " at " + member.address.to_string();
+}
+
+class Doctor {
+ public:
+  Doctor(const remote::ClusterState& state, const std::vector<MembershipView>& views) : state_(state), views_(views) {
+    for (const net::NodeReport& report : state.nodes.nodes) reports_[report.id] = &report;
+    for (const net::ReplicationReport& report : state.replication.nodes)
+      if (report.capacity_given) capacity_given_.insert(report.node);
+    for (const net::DiskReport& disk : state.disks.nodes) {
+      disks_[disk.node] = &disk;
+      for (const net::DiskFailure& failure : disk.failures) failures_[failure.node] = failure.why;
+    }
+  }
+
+  std::vector<Finding> diagnose() {
+    for (const Member& member : state_.members.members) {
+      check_health(member);
+      check_state(member);
+      check_space(member);
+      check_disk(member);
+    }
+    if (state_.totals_hidden)
+      find(Severity::note, "this access key may not read everything: missing chunks and full disks are not shown to it",
+           "use a key with the permission r:/");
+    check_chunks();
+    check_work();
+    compare_views();
+    compare_versions();
+    check_old_disks();
+    check_addresses();
+    check_size();
+    check_zones();
+    auto more_severe = [](const Finding& a, const Finding& b) { return a.severity > b.severity; };
+    std::stable_sort(findings_.begin(), findings_.end(), more_severe);
+    return std::move(findings_);
+  }
+
+ private:
+  void find(Severity severity, std::string problem, std::string fix = std::string()) {
+    findings_.push_back(Finding{severity, std::move(problem), std::move(fix)});
+  }
+  bool lost(const NodeId& id) const { return std::ranges::find(state_.members.lost, id) != state_.members.lost.end(); }
+  bool any_dead() const { return std::ranges::count(state_.members.members, Health::dead, &Member::health) > 0; }
+  const net::NodeReport* report_of(const NodeId& id) const {
+    auto found = reports_.find(id);
+    return found == reports_.end() ? nullptr : found->second;
+  }
+  std::string name_of_id(const NodeId& id) const {
+    for (const Member& member : state_.members.members)
+      if (member.id == id) return name_of(member);
+    return "node " + id.short_hex();
+  }
+
+  void check_health(const Member& member) {
+    if (member.health == Health::suspect)
+      return find(Severity::note, name_of(member) + " is not responding; its state will be confirmed within seconds");
+    if (member.health == Health::alive) {
+      if (!report_of(member.id))
+        find(Severity::warning,
+             name_of(member) + " is not responding; if it has stopped, that will be confirmed within seconds",
+             "if it stays alive, it is overloaded or the network is unreliable: check its log on " +
+                 member.address.host);
+      return;
+    }
+    auto failure = failures_.find(member.id);
+    const std::string why = failure == failures_.end() ? "" : " (" + failure->second + ")";
+    std::string restart =
+        "restart it on " + member.address.host + ", or remove it permanently: vortex evict " + member.id.short_hex();
+    if (lost(member.id)) {
+      find(Severity::warning,
+           name_of(member) + " has been dead for so long that its data is re-replicated to other nodes" + why,
+           std::move(restart));
+    } else {
+      find(Severity::critical, name_of(member) + " is dead" + why, std::move(restart));
+    }
+  }
+
+  void check_state(const Member& member) {
+    if (member.state != MembershipState::draining) return;
+    const net::NodeReport* report = report_of(member.id);
+    if (!report) return;
+    if (state_.totals_hidden) return find(Severity::note, name_of(member) + " is draining");
+    if (report->used > 0 || report->groups > 0)
+      return find(Severity::note, name_of(member) + " is draining: it still holds " + human_size(report->used) +
+                                      " and " + counted(report->groups, "partition", "partitions"));
+    find(Severity::note, name_of(member) + " is drained and holds no data",
+         "remove it permanently: vortex evict " + member.id.short_hex());
+  }
+
+  void check_space(const Member& member) {
+    const net::NodeReport* report = report_of(member.id);
+    if (!report || report->capacity == 0 || state_.totals_hidden) return;
+    double share = static_cast<double>(report->used) / static_cast<double>(report->capacity);
+    if (share > kNearlyFull)
+      find(Severity::warning, name_of(member) + " is " + human_share(share) + " full",
+           "add a node, or restart this one with a larger --capacity");
+    auto disk = disks_.find(member.id);
+    if (disk != disks_.end() && disk->second->nearly_full) return report_full_disk(member, *disk->second);
+    if (static_cast<double>(report->disk_available) < static_cast<double>(report->capacity) * (1 - kDiskNearlyFull))
+      return find(Severity::warning,
+                  name_of(member) + " has " + human_size(report->disk_available) + " left on its disk", kMakeSpace);
+    // Other files may use the space that --capacity reserves for chunks.
+    std::uint64_t promised = report->capacity - std::min(report->capacity, report->used);
+    if (capacity_given_.contains(member.id) && report->disk_available < promised / 2)
+      find(Severity::warning,
+           name_of(member) + " has " + human_size(report->disk_available) +
+               " left on its disk, but its capacity allows " + human_size(promised) + " more",
+           "free disk space, or restart it with a smaller --capacity");
+  }
+
+  void report_full_disk(const Member& member, const net::DiskReport& disk) {
+    if (disk.full)
+      return find(Severity::critical, name_of(member) + " has a full disk: it can only delete data", kMakeSpace);
+    find(Severity::warning, name_of(member) + " has only " + human_size(disk.available) + " left on its disk",
+         kMakeSpace);
+  }
+
+  void check_disk(const Member& member) {
+    auto found = disks_.find(member.id);
+    if (found == disks_.end()) return;
+    for (const std::string& problem : found->second->problems)
+      find(Severity::warning, name_of(member) + ": " + problem, "check its disk; if it fails again, replace it");
+  }
+
+  void check_chunks() {
+    const net::ChunkCounts& counts = state_.counts;
+    if (counts.lost > 0)
+      find(Severity::critical, counted(counts.lost, "chunk has", "chunks have") + " no known copy",
+           "'vortex doctor --deep' lists the damaged files; restart nodes that are down, or restore the files from a "
+           "backup");
+    if (counts.endangered > counts.lost)
+      find(Severity::warning,
+           counted(counts.endangered - counts.lost, "chunk has", "chunks have") + " at most one available copy",
+           "restart the nodes that are down");
+    if (state_.below_policy > 0)
+      find(Severity::warning,
+           counted(state_.below_policy, "chunk has", "chunks have") +
+               " fewer copies than the policy of the directory (" + std::to_string(state_.copies_wanted) +
+               "), because there are not enough nodes",
+           "add nodes; 'vortex policy set' changes only files that are stored later");
+    for (const net::NodeReport& node : state_.nodes.nodes)
+      if (node.chunks_damaged > 0)
+        find(Severity::warning,
+             "node " + node.id.short_hex() + " has " + counted(node.chunks_damaged, "damaged chunk", "damaged chunks"),
+             "check its disk; 'vortex scrub start' reads all chunks again");
+  }
+
+  void check_work() {
+    const std::string& repair = state_.repair.waits;
+    if (state_.repair.paused) {
+      find(Severity::warning, "repair is paused: missing copies are not replaced", "vortex repair resume");
+    } else if (!repair.empty()) {
+      find(Severity::warning, "repair: " + repair);
+    }
+    const std::string& rebalance = state_.rebalance.waits;
+    if (state_.rebalance.paused) {
+      find(Severity::note, "rebalancing is paused", "vortex rebalance resume");
+    } else if (!rebalance.empty() && rebalance != repair) {
+      find(Severity::note, "rebalance: " + rebalance);
+    }
+  }
+
+  // A node that reports another one as dead, which the others see alive, cannot reach it.
+  void compare_views() {
+    std::uint32_t newest = state_.members.settings.version;
+    for (const MembershipView& view : views_) newest = std::max(newest, view.members.settings.version);
+    for (const MembershipView& view : views_) {
+      if (view.members.settings.version < newest)
+        find(Severity::note, name_of_id(view.node) + " has not received the latest cluster settings yet");
+      std::map<NodeId, const Member*> theirs;
+      for (const Member& member : view.members.members) theirs[member.id] = &member;
+      std::size_t unknown = 0;
+      for (const Member& member : state_.members.members) {
+        auto found = theirs.find(member.id);
+        unknown += found == theirs.end() ? 1 : 0;
+        if (found == theirs.end() || member.health != Health::alive || found->second->health != Health::dead) continue;
+        find(Severity::warning,
+             name_of_id(view.node) + " reports " + name_of(member) + " as dead, but " + member.id.short_hex() +
+                 " is alive: check the network between them",
+             "check that both can connect to each other; a firewall may block one direction");
+      }
+      if (unknown > 0)
+        find(Severity::warning,
+             name_of_id(view.node) + " does not know " + counted(unknown, "member", "members") +
+                 " of the cluster; it may be cut off from the others",
+             "if this persists, restart it with --contact " + state_.members.members.front().address.to_string());
+    }
+  }
+
+  void compare_versions() {
+    std::map<std::string, std::size_t> versions;
+    for (const net::NodeReport& report : state_.nodes.nodes) ++versions[report.version];
+    if (versions.size() < 2) return;
+    std::string list;
+    for (const auto& [version, count] : versions)
+      list += (list.empty() ? "" : ", ") + (version.empty() ? "unknown" : version) + " on " +
+              counted(count, "node", "nodes");
+    find(Severity::note, "the nodes run different versions: " + list, "upgrade the older nodes, one at a time");
+  }
+
+  // These replicas have no votes, so their partitions survive fewer failures.
+  void check_old_disks() {
+    for (const net::DamagedReplicas& damaged : state_.old_disks.damaged) {
+      std::string partitions;
+      for (std::uint32_t group : damaged.groups) partitions += (partitions.empty() ? "" : ", ") + std::to_string(group);
+      if (damaged.count > damaged.groups.size()) partitions += ", …";
+      find(Severity::warning,
+           name_of_id(damaged.node) + " has " +
+               counted(damaged.count, "outdated or damaged metadata replica", "outdated or damaged metadata replicas") +
+               " that are not replaced yet (partitions " + partitions + ")",
+           "they are replaced as soon as most of the other replicas of these partitions are running: start dead nodes");
+    }
+    for (const net::WaitingNode& waiting : state_.old_disks.waiting)
+      find(Severity::critical,
+           name_of_id(waiting.node) + " does not take part: its disk was restored to an earlier state, and " +
+               counted(waiting.needed_for, "partition has", "partitions have") + " no majority without it",
+           "start the other nodes; if most of them have old disks too, restart all nodes with --accept-old-data");
+  }
+
+  void check_addresses() {
+    std::map<std::string, std::vector<const Member*>> by_address;
+    for (const Member& member : state_.members.members) by_address[member.address.to_string()].push_back(&member);
+    for (const auto& [address, there] : by_address) {
+      if (there.size() < 2) continue;
+      for (const Member* member : there)
+        if (member->health == Health::dead)
+          find(Severity::warning, name_of(*member) + " is dead, and another node now uses its address",
+               "remove it permanently: vortex evict " + member->id.short_hex());
+    }
+  }
+
+  void check_size() {
+    const net::ClusterSettings& settings = state_.members.settings;
+    std::size_t storing = 0;
+    for (const Member& member : state_.members.members)
+      if (member.state == MembershipState::active && !lost(member.id)) ++storing;
+    if (storing < settings.replicas)
+      find(
+          Severity::warning,
+          "only " + counted(storing, "node stores", "nodes store") + " data, but " + std::to_string(settings.replicas) +
+              " copies are required",
+          "add a node: run 'vortex token create > FILE', then 'vortex-node --data DIR --join FILE' on another machine");
+    if (state_.nodes_total > kAllToAllMax && settings.topology == net::Topology::all_to_all)
+      find(Severity::warning,
+           std::to_string(state_.nodes_total) + " nodes use the all-to-all topology, which is made for up to " +
+               std::to_string(kAllToAllMax),
+           "switch to the ring topology: vortex topology ring");
+    if (state_.without_leader > 0)
+      find(Severity::critical,
+           counted(state_.without_leader, "partition has", "partitions have") +
+               " no leader: some files cannot be read or changed",
+           any_dead() ? "restart the dead nodes"
+                      : "wait some seconds until new leaders are elected; if it lasts, check the network");
+    if (state_.leaderless.counts.lost > 0)
+      find(Severity::critical, counted(state_.leaderless.counts.lost, "chunk", "chunks") +
+                                   " of partitions without a leader had no known copy " +
+                                   human_age(state_.leaderless.age_s) + " ago");
+  }
+
+  void check_zones() {
+    dht::Ring ring = node::ring_of(state_.members);
+    if (ring.size() == 0) return;
+    for (const std::string& warning : dht::zone_warnings(ring, state_.members.settings.replicas))
+      find(Severity::warning, warning, "start the nodes with --zone NAME, and use one name per failure domain");
+  }
+
+  const remote::ClusterState& state_;
+  const std::vector<MembershipView>& views_;
+  std::map<NodeId, const net::NodeReport*> reports_;
+  std::set<NodeId> capacity_given_;
+  std::map<NodeId, const net::DiskReport*> disks_;
+  std::map<NodeId, std::string> failures_;  // why nodes have ended, as they announced
+  std::vector<Finding> findings_;
+};
+
+}  // namespace
+
+std::vector<Finding> diagnose(const remote::ClusterState& state, const std::vector<MembershipView>& views) {
+  return Doctor(state, views).diagnose();
+}
+
+std::vector<std::string> warnings_of(const remote::ClusterState& state) {
+  std::vector<std::string> warnings;
+  for (Finding& finding : diagnose(state, {}))
+    if (finding.severity != Severity::note) warnings.push_back(std::move(finding.problem));
+  return warnings;
+}
+
+}  // namespace vnetfs

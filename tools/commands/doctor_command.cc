@@ -1,0 +1,86 @@
+// `vortex doctor`: finds problems and suggests fixes.
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "base/task_group.h"
+#include "tools/cli/output.h"
+#include "tools/cli/text_table.h"
+#include "tools/commands/doctor.h"
+#include "tools/commands/json_list.h"
+#include "tools/commands/shared_commands.h"
+#include "tools/commands/state_json.h"
+
+namespace vnetfs {
+
+namespace {
+
+using remote::ClusterState;
+using remote::Remote;
+
+// The number of nodes whose views are compared.
+constexpr std::size_t kViewsMax = 64;
+constexpr Duration kViewWithin = seconds(3);
+
+Task<void> ask_view(Remote& from, net::Target target, std::vector<MembershipView>& into) {
+  net::ListMembersRequest request;
+  net::CallOptions options(kViewWithin);
+  auto seen = co_await from.session.peers().call<net::ListMembers>(target, std::move(request), std::move(options));
+  if (!seen.ok()) co_return;
+  MembershipView& view = into.emplace_back();
+  view.node = target.id;
+  view.members = std::move(seen->response);
+}
+
+Task<void> ask_views(Remote& from, const ClusterState& state, std::vector<MembershipView>& into) {
+  TaskGroup asking(from.env.loop());
+  std::size_t asked = 0;
+  for (const net::Member& member : state.members.members)
+    if (member.health == net::Health::alive && asked++ < kViewsMax)
+      asking.spawn(ask_view(from, net::Target(member.id, member.address), into));
+  co_await asking.join();
+}
+
+std::string word_of(Finding::Severity severity) {
+  if (severity == Finding::Severity::critical) return "critical";
+  return severity == Finding::Severity::warning ? "warning" : "note";
+}
+
+nlohmann::json finding_json(const Finding& finding) {
+  return {{"severity", word_of(finding.severity)}, {"message", finding.problem}, {"fix", finding.fix}};
+}
+
+Task<Status> doctor(Remote& from, const cli::Invocation&, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
+  std::vector<Finding> findings = co_await examine(from, state);
+  for (const Finding& finding : findings) {
+    out.text(word_of(finding.severity) + ": " + finding.problem + "\n");
+    if (!finding.fix.empty()) out.text("  fix: " + finding.fix + "\n");
+  }
+  if (findings.empty()) out.text("no problems found on " + counted(state.nodes_total, "node", "nodes") + "\n");
+  out.put("findings", findings_json(findings));
+  auto critical = [](const Finding& finding) { return finding.severity == Finding::Severity::critical; };
+  const auto count = static_cast<std::uint64_t>(std::ranges::count_if(findings, critical));
+  if (count > 0) co_return Error(Code::failed, counted(count, "critical problem", "critical problems") + " found");
+  co_return Status();
+}
+
+}  // namespace
+
+nlohmann::json findings_json(const std::vector<Finding>& findings) { return json_list(findings, finding_json); }
+
+Task<std::vector<Finding>> examine(Remote& from, const ClusterState& state) {
+  std::vector<MembershipView> views;
+  co_await ask_views(from, state, views);
+  co_return diagnose(state, views);
+}
+
+cli::Command doctor_command() {
+  cli::Command command;
+  command.name = "doctor";
+  command.group = "Monitoring";
+  command.summary = "find problems and suggest fixes";
+  command.run = remote::with_cluster(doctor);
+  return command;
+}
+
+}  // namespace vnetfs

@@ -1,0 +1,140 @@
+// Commands that change directory entries without transferring data.
+#include <nlohmann/json.hpp>
+
+#include "tools/cli/output.h"
+#include "tools/commands/shared_commands.h"
+#include "tools/remote/file_text.h"
+#include "tools/remote/local_attributes.h"
+#include "tools/remote/remote.h"
+#include "tools/remote/target.h"
+
+namespace vnetfs {
+
+namespace {
+
+using remote::Attempt;
+using remote::Remote;
+
+cli::Command file_command(std::string name, std::string arguments, std::size_t least, std::size_t most,
+                          std::string summary, remote::Body body) {
+  cli::Command command;
+  command.name = std::move(name);
+  command.group = "Files";
+  command.arguments = std::move(arguments);
+  command.arguments_min = least;
+  command.arguments_max = most;
+  command.summary = std::move(summary);
+  command.run = remote::with_cluster(std::move(body), remote::Subject::files);
+  return command;
+}
+
+Task<Status> mkdir(Remote& to, const cli::Invocation& invocation, cli::Output&) {
+  for (const std::string& path : invocation.arguments) {
+    node::Attributes attributes = remote::new_attributes(to.env, 0755);
+    auto made = co_await to.names.make_directory(path, invocation.has("--parents"), attributes, to.timeout);
+    if (!made.ok()) co_return to.failed(Attempt::create_directory, path, made.error());
+  }
+  co_return Status();
+}
+
+Task<Status> rmdir(Remote& to, const cli::Invocation& invocation, cli::Output&) {
+  for (const std::string& path : invocation.arguments) {
+    CO_RETURN_IF_ERROR(remote::check_removable(path));
+    Status removed = co_await to.names.remove(path, net::RemoveWhat::directory, to.timeout);
+    if (!removed.ok()) co_return to.failed(Attempt::remove, path, removed.error());
+  }
+  co_return Status();
+}
+
+// Returns the number of removed entries.
+Task<Result<std::uint64_t>> rm_one(Remote& to, std::string path, bool recursive) {
+  if (recursive) co_return co_await to.names.remove_tree(path, to.timeout);
+  Status removed = co_await to.names.remove(path, net::RemoveWhat::file, to.timeout);
+  if (!removed.ok()) co_return removed.error();
+  co_return std::uint64_t(1);
+}
+
+Task<Status> rm(Remote& to, const cli::Invocation& invocation, cli::Output& out) {
+  std::uint64_t entries = 0;
+  for (const std::string& path : invocation.arguments) {
+    CO_RETURN_IF_ERROR(remote::check_removable(path));
+    auto removed = co_await rm_one(to, path, invocation.has("--recursive"));
+    if (removed.is(Code::not_found) && invocation.has("--force")) continue;
+    if (removed.is(Code::is_directory)) out.hint("'vortex rm -r' removes a directory and its contents");
+    if (!removed.ok()) co_return to.failed(Attempt::remove, path, removed.error());
+    entries += *removed;
+  }
+  out.put("removed", entries);
+  co_return Status();
+}
+
+// Explains why a source could not be moved, copied or linked. With not_found, either the source or the directory of the
+// target is missing.
+Task<Error> explain_pair(Remote& at, Attempt attempt, std::string source, std::string target, Error error) {
+  if (error.is(Code::not_found)) {
+    auto found = co_await at.names.stat(source, false, at.timeout);
+    if (found.is(Code::not_found)) co_return at.failed(attempt, source, error);
+    error = Error(Code::not_found, remote::printable(remote::parent_of(target)) + " does not exist");
+  }
+  co_return at.failed(attempt, source + " to " + target, error);
+}
+
+Task<Status> mv(Remote& to, const cli::Invocation& invocation, cli::Output&) {
+  const std::size_t sources = invocation.arguments.size() - 1;
+  CO_ASSIGN_OR_RETURN(remote::Target target, co_await remote::find_target(to, invocation.arguments.back(), sources));
+  for (std::size_t i = 0; i < sources; ++i) {
+    const std::string& source = invocation.arguments[i];
+    std::string path = target.for_source(source);
+    Status moved = co_await to.names.rename(source, path, invocation.has("--no-clobber"), to.timeout);
+    if (!moved.ok()) co_return co_await explain_pair(to, Attempt::rename, source, path, moved.error());
+  }
+  co_return Status();
+}
+
+Task<Status> cp(Remote& to, const cli::Invocation& invocation, cli::Output&) {
+  const std::size_t sources = invocation.arguments.size() - 1;
+  CO_ASSIGN_OR_RETURN(remote::Target target, co_await remote::find_target(to, invocation.arguments.back(), sources));
+  for (std::size_t i = 0; i < sources; ++i) {
+    const std::string& source = invocation.arguments[i];
+    std::string path = target.for_source(source);
+    auto copied = co_await to.names.copy(source, path, to.timeout);
+    if (!copied.ok()) co_return co_await explain_pair(to, Attempt::copy, source, path, copied.error());
+  }
+  co_return Status();
+}
+
+Task<Status> ln(Remote& to, const cli::Invocation& invocation, cli::Output&) {
+  const std::string& source = invocation.arguments[0];
+  const std::string& path = invocation.arguments[1];
+  if (invocation.has("--symbolic")) {
+    auto made = co_await to.names.make_symlink(source, path, remote::new_attributes(to.env, 0777), to.timeout);
+    if (!made.ok()) co_return to.failed(Attempt::create, path, made.error());
+    co_return Status();
+  }
+  auto linked = co_await to.names.link(source, path, to.timeout);
+  if (!linked.ok()) co_return co_await explain_pair(to, Attempt::link, source, path, linked.error());
+  co_return Status();
+}
+
+}  // namespace
+
+std::vector<cli::Command> file_commands() {
+  constexpr std::size_t any = cli::Command::kAny;
+  std::vector<cli::Command> all = {
+      file_command("mkdir", "PATH...", 1, any, "create directories", mkdir),
+      file_command("rmdir", "PATH...", 1, any, "remove empty directories", rmdir),
+      file_command("rm", "PATH...", 1, any, "remove files, or directories with -r", rm),
+      file_command("mv", "SRC... DST", 2, any, "move or rename files and directories", mv),
+      file_command("cp", "SRC... DST", 2, any, "copy files within the cluster", cp),
+      file_command("ln", "SRC PATH", 2, 2, "create a hard link, or a symbolic link with -s", ln)};
+  all[0].flags = {{"--parents", "", "create parent directories; ignore existing ones", 'p'}};
+  all[2].flags = {{"--recursive", "", "remove directories and their contents", 'r'},
+                  {"--force", "", "ignore missing files", 'f'}};
+  all[3].details = "Replaces an existing file. If DST is a directory, SRC is moved into it.";
+  all[3].flags = {{"--no-clobber", "", "do not replace an existing file", 'n'}};
+  all[4].details = "No data is transferred: the copy refers to the same chunks.";
+  all[5].flags = {{"--symbolic", "", "create a symbolic link; its target may be missing", 's'}};
+  return all;
+}
+
+}  // namespace vnetfs

@@ -1,0 +1,182 @@
+// `vortex nodes` and `vortex ring`, over a cluster.
+#include <unistd.h>
+
+#include <algorithm>
+#include <map>
+#include <nlohmann/json.hpp>
+
+#include "base/hash.h"
+#include "base/units.h"
+#include "tools/cli/output.h"
+#include "tools/commands/nodes_view.h"
+#include "tools/commands/ring_view.h"
+#include "tools/commands/shared_commands.h"
+#include "tools/commands/state_json.h"
+#include "tools/remote/cluster_state.h"
+
+namespace vnetfs {
+
+namespace {
+
+using remote::ClusterState;
+using remote::Remote;
+
+std::map<NodeId, net::NodeReport> by_id(const ClusterState& state) {
+  std::map<NodeId, net::NodeReport> reports;
+  for (const net::NodeReport& report : state.nodes.nodes) reports[report.id] = report;
+  return reports;
+}
+
+std::vector<NodeView> node_views(const ClusterState& state) {
+  std::map<NodeId, net::NodeReport> reports = by_id(state);
+  std::vector<NodeView> views;
+  for (const net::Member& member : state.members.members) {
+    const net::NodeReport& report = reports[member.id];
+    NodeView& view = views.emplace_back();
+    view.id = member.id;
+    view.address = member.address.to_string();
+    view.zone = member.zone;
+    view.health = dht::to_string(member.health);
+    view.state = dht::to_string(member.state);
+    view.capacity = member.capacity;
+    view.used = report.used;
+    view.leads = report.leads;
+    view.uptime_s = report.uptime_s;
+    view.version = report.version;
+  }
+  return views;
+}
+
+Task<Status> nodes(Remote& from, const cli::Invocation&, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
+  out.text(nodes_text(node_views(state)));
+  out.put("nodes", nodes_json(state));
+  co_return Status();
+}
+
+RingView view_of(const ClusterState& state) {
+  std::map<NodeId, net::NodeReport> reports = by_id(state);
+  RingView view;
+  view.copies = state.members.settings.replicas;
+  view.stored = state.bytes_stored;
+  for (const net::Member& member : state.members.members) {
+    RingNodeView& node = view.nodes.emplace_back();
+    bool lost = std::ranges::find(state.members.lost, member.id) != state.members.lost.end();
+    node.id = member.id;
+    node.address = member.address.to_string();
+    node.zone = member.zone;
+    node.weight = member.state == net::MembershipState::active && !lost ? member.capacity : 0;
+    node.used = reports[member.id].used;
+    node.alive = member.health == net::Health::alive;
+  }
+  return view;
+}
+
+// "2TiB" or "2TiB,rack-3".
+Result<dht::RingNode> parse_new_node(const std::string& text) {
+  std::size_t comma = std::min(text.find(','), text.size());
+  dht::RingNode node;
+  auto capacity = parse_size(text.substr(0, comma));
+  if (!capacity.ok() || *capacity == 0)
+    return Error(Code::invalid_argument,
+                 "--with " + text + ": expected SIZE or SIZE,ZONE, such as 2TiB or 2TiB,rack-3");
+  node.weight = *capacity;
+  node.zone = text.substr(std::min(comma + 1, text.size()));
+  // Shares do not depend on the id.
+  node.id = sha256(as_bytes("a node that may join"));
+  return node;
+}
+
+// The ring after the change that --with or --without describes.
+Result<dht::Ring> ring_after(const RingView& view, const net::ListMembersResponse& members,
+                             const cli::Invocation& invocation) {
+  dht::Ring ring = ring_of(view);
+  if (auto joins = invocation.text("--with")) {
+    ASSIGN_OR_RETURN(dht::RingNode node, parse_new_node(*joins));
+    ring = dht::with_node(ring, std::move(node));
+  }
+  if (auto leaves = invocation.text("--without")) {
+    ASSIGN_OR_RETURN(net::Member member, member_named(members, *leaves));
+    ring = dht::without_node(ring, member.id);
+  }
+  return ring;
+}
+
+Task<Status> ring(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
+  RingView view = view_of(state);
+  if (invocation.has("--with") || invocation.has("--without")) {
+    CO_ASSIGN_OR_RETURN(dht::Ring after, ring_after(view, state.members, invocation));
+    dht::RingPreview preview = dht::preview_bytes(ring_of(view), after, view.copies, view.stored);
+    out.text(preview_text(preview, view));
+    const nlohmann::json fields = preview_json(preview);
+    for (const auto& [name, value] : fields.items()) out.put(name, value);
+    co_return Status();
+  }
+  RingStyle style;
+  style.color = ::isatty(STDOUT_FILENO) != 0;
+  out.text(ring_text(view, style));
+  const nlohmann::json fields = ring_json(view);
+  for (const auto& [name, value] : fields.items()) out.put(name, value);
+  co_return Status();
+}
+
+// Shows the settings, after changing those that are given.
+Task<Status> topology(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
+  CO_RETURN_IF_ERROR(co_await from.session.refresh(from.timeout));
+  net::ClusterSettings settings = from.session.members().settings;
+  net::ChangeSettingsRequest request;
+  request.topology = settings.topology;
+  request.heartbeat_ms = settings.heartbeat_ms;
+  if (!invocation.arguments.empty()) {
+    const std::string& word = invocation.arguments[0];
+    if (word != "ring" && word != "all-to-all")
+      co_return Error(Code::invalid_argument, "invalid topology '" + word + "': expected all-to-all or ring");
+    request.topology = word == "ring" ? net::Topology::ring : net::Topology::all_to_all;
+  }
+  if (auto said = invocation.text("--heartbeat")) {
+    CO_ASSIGN_OR_RETURN(Duration heartbeat, parse_duration(*said));
+    request.heartbeat_ms = static_cast<std::uint32_t>(std::max<std::int64_t>(0, to_ms(heartbeat)));
+  }
+  if (!invocation.arguments.empty() || invocation.has("--heartbeat")) {
+    auto changed = co_await from.session.ask<net::ChangeSettings>(request, from.timeout);
+    if (!changed.ok()) co_return std::move(changed).error();
+    settings = changed->settings;
+  }
+  std::string name(dht::to_string(settings.topology));
+  out.text(name + ", heartbeat interval " + std::to_string(settings.heartbeat_ms) + " ms\n");
+  out.put("topology", name);
+  out.put("heartbeat_ms", settings.heartbeat_ms);
+  co_return Status();
+}
+
+}  // namespace
+
+nlohmann::json nodes_json(const ClusterState& state) { return nodes_json(node_views(state)); }
+
+std::vector<cli::Command> nodes_commands() {
+  cli::Command all_nodes;
+  all_nodes.name = "nodes";
+  all_nodes.group = "Monitoring";
+  all_nodes.summary = "list nodes";
+  all_nodes.run = remote::with_cluster(nodes);
+  cli::Command drawing;
+  drawing.name = "ring";
+  drawing.group = "Monitoring";
+  drawing.summary = "show how data is distributed over the nodes";
+  drawing.details = "--with and --without change nothing: they show how much data such a change would move.";
+  drawing.flags = {{"--with", "SIZE[,ZONE]", "preview the addition of a node with this capacity"},
+                   {"--without", "NODE", "preview the removal of this node"}};
+  drawing.run = remote::with_cluster(ring);
+  cli::Command links;
+  links.name = "topology";
+  links.group = "Administration";
+  links.arguments = "[all-to-all|ring]";
+  links.arguments_max = 1;
+  links.summary = "show or change the heartbeat topology";
+  links.flags = {{"--heartbeat", "TIME", "heartbeat interval, from 20ms to 10s"}};
+  links.run = remote::with_cluster(topology);
+  return {all_nodes, drawing, links};
+}
+
+}  // namespace vnetfs

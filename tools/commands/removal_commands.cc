@@ -1,0 +1,209 @@
+// Commands that remove nodes from a cluster: drain, undrain, evict.
+#include <unistd.h>
+
+#include <algorithm>
+#include <iostream>
+#include <nlohmann/json.hpp>
+#include <optional>
+
+#include "dht/members/member.h"
+#include "tools/cli/output.h"
+#include "tools/cli/text_table.h"
+#include "tools/commands/nodes_view.h"
+#include "tools/commands/shared_commands.h"
+#include "tools/remote/cluster_state.h"
+#include "tools/remote/file_text.h"
+#include "tools/remote/remote.h"
+
+namespace vnetfs {
+
+namespace {
+
+using net::MembershipState;
+using remote::Remote;
+
+// Each request scans all records. The pause depends on its duration, so that scans take at most a fifth of the time.
+constexpr Duration kAskAgainMin = milliseconds(500), kAskAgainMax = seconds(10);
+constexpr int kRestShare = 4;
+
+// Shows on a terminal why a node is not removed yet, in a line that is updated in place.
+class StatusLine {
+ public:
+  StatusLine(Remote& at, bool wanted) : clock_(at.env.clock()), shown_(wanted && ::isatty(STDERR_FILENO) != 0) {}
+  ~StatusLine() {
+    if (drawn_) std::cerr << "\r\x1b[K" << std::flush;
+  }
+  StatusLine(const StatusLine&) = delete;
+  StatusLine& operator=(const StatusLine&) = delete;
+
+  // Notes what is left to do, without values that change all the time.
+  void note(const std::string& left) {
+    if (left != left_) changed_ = clock_.now();
+    left_ = left;
+  }
+  // The time since this last changed.
+  Duration unchanged() const { return clock_.now() - changed_; }
+  bool shown() const { return shown_; }
+  void show(const std::string& text) {
+    drawn_ = true;
+    std::cerr << "\r\x1b[K" << remote::printable(text) << std::flush;
+  }
+
+ private:
+  Clock& clock_;
+  const bool shown_;
+  bool drawn_ = false;
+  std::string left_;
+  Instant changed_ = clock_.now();
+};
+
+Task<Result<net::Member>> ask(Remote& at, NodeId node, MembershipState state, bool force) {
+  net::SetMembershipStateRequest request;
+  request.id = node;
+  request.state = state;
+  request.force = force;
+  auto done = co_await at.session.ask<net::SetMembershipState>(request, at.timeout);
+  if (!done.ok()) co_return std::move(done).error();
+  co_return std::move(done->member);
+}
+
+// The speed of rebalancing and the reason for delays, as text. Empty if unknown.
+Task<std::string> pace_of_moves(Remote& at) {
+  auto state = co_await remote::read_cluster_state(at);
+  if (!state.ok()) co_return std::string();
+  std::string text;
+  const net::WorkReport& work = state->rebalance;
+  if (work.rate_bytes > 0) text += ", " + human_size(work.rate_bytes) + "/s";
+  auto left = remote::eta_seconds(work);
+  if (left && *left > 0) text += ", about " + human_age(*left) + " left";
+  if (!work.waits.empty()) text += "; " + work.waits;
+  co_return text;
+}
+
+// Repeats the request while the answer is "not yet". Gives up when nothing changes for the time that --timeout says,
+// and after `last`.
+Task<Result<net::Member>> ask_patiently(Remote& at, NodeId node, MembershipState state, bool force,
+                                        const cli::Output& out, Instant last = Instant::max()) {
+  StatusLine waiting(at, !out.json());
+  while (true) {
+    const Instant asked = at.env.now();
+    auto done = co_await ask(at, node, state, force);
+    const Duration pause = std::clamp<Duration>((at.env.now() - asked) * kRestShare, kAskAgainMin, kAskAgainMax);
+    if (done.ok() || done.is(Code::cancelled) || !code_info(done.error().code()).retry_may_help) co_return done;
+    const std::string why(done.error().message());
+    waiting.note(why);
+    const bool hopeless = waiting.unchanged() >= at.timeout || at.env.now() >= last;
+    if (hopeless || waiting.shown()) {
+      const std::string pace = co_await pace_of_moves(at);
+      if (hopeless) co_return Error(done.error().code(), why + pace);
+      waiting.show(why + pace);
+    }
+    CO_RETURN_IF_ERROR(co_await sleep_for(at.env, pause));
+  }
+}
+
+void show(const net::Member& node, cli::Output& out) {
+  const std::string state(dht::to_string(node.state));
+  out.text(node.id.short_hex() + " " + node.address.to_string() + " is " + state + "\n");
+  out.put("id", node.id.hex());
+  out.put("state", state);
+}
+
+template <MembershipState kState>
+Task<Status> set_membership_state(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(net::Member node, member_named(at.session.members(), invocation.arguments[0]));
+  auto set = co_await ask_patiently(at, node.id, kState, invocation.has("--force"), out);
+  if (set.is(Code::precondition_failed) && kState == MembershipState::draining)
+    out.hint("add a node first, or use --force to drain it and keep fewer copies");
+  if (!set.ok()) co_return set.error();
+  show(*set, out);
+  co_return Status();
+}
+
+// Waits for earlier evictions first, since partitions that are replacing a voter could lose their majority. Reports the
+// data that is lost with the node.
+Task<Status> evict_by_force(Remote& at, net::Member node, cli::Output& out) {
+  // Moving all data off a draining node may take too long.
+  const bool drains = node.state == MembershipState::draining && node.health != net::Health::dead;
+  const Instant last = drains ? at.env.now() + at.timeout : Instant::max();
+  auto evicted = co_await ask_patiently(at, node.id, MembershipState::evicted, false, out, last);
+  if (evicted.is(Code::cancelled)) co_return evicted.error();
+  std::string lost;
+  if (!evicted.ok()) {
+    lost = evicted.error().message();
+    evicted = co_await ask(at, node.id, MembershipState::evicted, true);
+  }
+  if (!evicted.ok()) co_return evicted.error();
+  show(*evicted, out);
+  if (!lost.empty()) out.text("evicted by force, although " + remote::printable(lost) + "\n");
+  out.put("lost", lost);
+  co_return Status();
+}
+
+// A node that left is not listed, but its identity is still accepted until it is evicted.
+Result<net::Member> member_or_left(const net::ListMembersResponse& members, const std::string& name) {
+  auto listed = member_named(members, name);
+  const std::optional<NodeId> id = NodeId::from_hex(name);
+  if (!listed.is(Code::not_found) || !id) return listed;
+  net::Member left;
+  left.id = *id;
+  left.state = MembershipState::left;
+  left.health = net::Health::dead;
+  return left;
+}
+
+Task<Status> evict(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(net::Member node, member_or_left(at.session.members(), invocation.arguments[0]));
+  if (invocation.has("--force")) co_return co_await evict_by_force(at, std::move(node), out);
+  const std::string name = node.id.short_hex();
+  bool drains = node.state == MembershipState::draining;
+  // Also if it is listed as draining: the list may be older than an `undrain`.
+  if (node.health != net::Health::dead) {
+    auto draining = co_await ask_patiently(at, node.id, MembershipState::draining, false, out);
+    if (draining.is(Code::precondition_failed))
+      out.hint("add a node first, or drain it with fewer copies: vortex drain --force " + name);
+    if (!draining.ok()) co_return draining.error();
+    drains = true;
+  }
+  auto done = co_await ask_patiently(at, node.id, MembershipState::evicted, false, out);
+  if (done.ok()) {
+    show(*done, out);
+    co_return Status();
+  }
+  if (done.is(Code::precondition_failed))
+    out.hint(
+        "if the node is down, restart it; --force removes it anyway, and data that only it has is lost permanently");
+  if (!drains || done.is(Code::precondition_failed)) co_return done.error();
+  out.hint("'vortex evict " + name + "' continues; 'vortex undrain " + name + "' cancels");
+  const std::string why = done.is(Code::cancelled) ? "stopped" : std::string(done.error().message());
+  co_return Error(done.error().code(), why + "; node " + name + " is still draining");
+}
+
+cli::Command of_node(std::string name, std::string summary, remote::Body body) {
+  cli::Command command;
+  command.name = std::move(name);
+  command.group = "Administration";
+  command.arguments = "NODE";
+  command.arguments_min = command.arguments_max = 1;
+  command.summary = std::move(summary);
+  command.run = remote::with_cluster(std::move(body));
+  return command;
+}
+
+}  // namespace
+
+std::vector<cli::Command> removal_commands() {
+  std::vector<cli::Command> all = {
+      of_node("drain", "start moving all data off a node", set_membership_state<MembershipState::draining>),
+      of_node("undrain", "cancel draining a node", set_membership_state<MembershipState::active>),
+      of_node("evict", "permanently remove a node", evict)};
+  all[0].flags = {{"--force", "", "drain even if too few nodes remain for all copies"}};
+  all[2].flags = {{"--force", "", "remove the node even if data is lost, once earlier evictions are complete"}};
+  all[2].details =
+      "A running node is drained first, which can take a long time; Ctrl-C leaves it draining. A dead node is removed\n"
+      "once no data depends on it. A node that was replaced by another one at its address is no longer listed:\n"
+      "use its complete id.";
+  return all;
+}
+
+}  // namespace vnetfs

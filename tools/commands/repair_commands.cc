@@ -1,0 +1,156 @@
+// Commands that show and control repair, rebalancing and scrubbing, and the list of events.
+#include <nlohmann/json.hpp>
+
+#include "base/units.h"
+#include "tools/cli/output.h"
+#include "tools/cli/text_table.h"
+#include "tools/commands/shared_commands.h"
+#include "tools/commands/state_json.h"
+#include "tools/commands/work_view.h"
+#include "tools/remote/cluster_state.h"
+#include "tools/remote/file_text.h"
+
+namespace vnetfs {
+
+namespace {
+
+using nlohmann::json;
+using remote::ClusterState;
+using remote::Remote;
+
+Task<Status> show_work(Remote& from, cli::Output& out, net::WorkReport ClusterState::*which) {
+  CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
+  const net::WorkReport& work = state.*which;
+  const json fields = work_json(work);
+  for (const auto& [name, value] : fields.items()) out.put(name, value);
+  out.text(work_text(work) + "\n");
+  if (state.partitions_unscanned > 0)
+    out.text(counted(state.partitions_unscanned, "partition is", "partitions are") + " not scanned yet\n");
+  co_return Status();
+}
+Task<Status> repair_status(Remote& from, const cli::Invocation&, cli::Output& out) {
+  return show_work(from, out, &ClusterState::repair);
+}
+Task<Status> rebalance_status(Remote& from, const cli::Invocation&, cli::Output& out) {
+  return show_work(from, out, &ClusterState::rebalance);
+}
+
+Task<Status> order(Remote& at, net::ManagerCommand what, std::uint64_t rate, bool everywhere, cli::Output& out) {
+  net::ControlManagersRequest request;
+  request.what = what;
+  request.rate_bytes = rate;
+  request.everywhere = everywhere;
+  CO_ASSIGN_OR_RETURN(net::ControlManagersResponse done,
+                      co_await at.session.ask<net::ControlManagers>(request, at.timeout));
+  if (everywhere) out.put("nodes", done.nodes);
+  co_return Status();
+}
+
+template <net::ManagerCommand kWhat>
+Task<Status> steer(Remote& at, const cli::Invocation&, cli::Output& out) {
+  return order(at, kWhat, 0, false, out);
+}
+Task<Status> repair_resume(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+  bool anyway = invocation.has("--anyway");
+  return order(at, anyway ? net::ManagerCommand::resume_repair_anyway : net::ManagerCommand::resume_repair, 0, false,
+               out);
+}
+Task<Status> rebalance_rate(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+  std::uint64_t rate = 0;
+  if (invocation.arguments[0] != "unlimited") {
+    CO_ASSIGN_OR_RETURN(rate, parse_size(invocation.arguments[0]));
+  }
+  CO_RETURN_IF_ERROR(co_await order(at, net::ManagerCommand::set_rate, rate, false, out));
+  out.put("rate_bytes", rate);
+  co_return Status();
+}
+Task<Status> scrub_start(Remote& at, const cli::Invocation&, cli::Output& out) {
+  return order(at, net::ManagerCommand::start_scrub, 0, true, out);
+}
+
+Task<Status> scrub_status(Remote& from, const cli::Invocation&, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
+  json nodes = json::array();
+  for (const net::MaintenanceReport& node : state.maintenance.nodes) {
+    const net::ScrubWork& scrub = node.scrub;
+    std::string finished = scrub.finished_ns == 0 ? std::string() : remote::time_text(scrub.finished_ns);
+    nodes.push_back({{"id", node.node.hex()},
+                     {"active", scrub.active},
+                     {"passes", scrub.passes},
+                     {"bytes", scrub.bytes},
+                     {"chunks", scrub.values},
+                     {"damaged", scrub.damaged},
+                     {"finished", finished}});
+    std::string text = node.node.short_hex() + "  " + (scrub.active ? "running, " : "idle, ");
+    text += counted(scrub.passes, "pass", "passes");
+    if (!finished.empty())
+      text += "; last finished " + finished + ": " + counted(scrub.values, "chunk", "chunks") + ", " +
+              human_size(scrub.bytes) + ", " + std::to_string(scrub.damaged) + " damaged";
+    out.text(text + "\n");
+  }
+  out.put("nodes", nodes);
+  co_return Status();
+}
+
+Task<Status> events(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(double count, invocation.number("--count", 100, 1));
+  net::ListEventsRequest request;
+  request.everywhere = true;
+  request.max = static_cast<std::uint32_t>(std::min(count, 1000.0));
+  CO_ASSIGN_OR_RETURN(net::ListEventsResponse all, co_await from.session.ask<net::ListEvents>(request, from.timeout));
+  for (const net::EventReport& event : all.events) {
+    std::string time = remote::time_text(event.time_ns);
+    out.text(time + "  " + event.node.short_hex() + "  " + event.kind + ": " + remote::printable(event.text) + "\n");
+  }
+  out.put("events", events_json(all.events));
+  co_return Status();
+}
+
+cli::Command manager_command(std::string group, std::string name, std::string summary, remote::Body body) {
+  cli::Command command;
+  command.name = std::move(name);
+  command.group = std::move(group);
+  command.summary = std::move(summary);
+  command.run = remote::with_cluster(std::move(body));
+  return command;
+}
+
+}  // namespace
+
+json events_json(const std::vector<net::EventReport>& events) {
+  json list = json::array();
+  for (const net::EventReport& event : events) {
+    const std::string time = remote::time_text(event.time_ns);
+    list.push_back({{"time", time}, {"node", event.node.hex()}, {"kind", event.kind}, {"text", event.text}});
+  }
+  return list;
+}
+
+std::vector<cli::Command> repair_commands() {
+  using net::ManagerCommand;
+  auto administration = [](const char* name, const char* summary, remote::Body body) {
+    return manager_command("Administration", name, summary, std::move(body));
+  };
+  cli::Command resume = administration("repair resume", "resume repair", repair_resume);
+  resume.flags = {{"--anyway", "", "repair for one hour even if many nodes appear to be dead", 0}};
+  cli::Command rate = administration("rebalance rate", "limit the rate at which nodes receive copies", rebalance_rate);
+  rate.arguments = "SIZE|unlimited";
+  rate.arguments_min = rate.arguments_max = 1;
+  rate.details = "SIZE is in bytes per second and node, such as 50MiB. The limit applies to repair and rebalancing.";
+  cli::Command history = manager_command("Monitoring", "events", "show recent events of all nodes", events);
+  history.flags = {{"--count", "N", "show the latest N events (default: 100)", 0}};
+  return {history,
+          administration("repair status", "show repair progress", repair_status),
+          administration("repair pause", "stop replacing missing copies until 'repair resume'",
+                         steer<ManagerCommand::pause_repair>),
+          resume,
+          administration("rebalance status", "show rebalancing progress", rebalance_status),
+          administration("rebalance pause", "stop moving copies to their owners until 'rebalance resume'",
+                         steer<ManagerCommand::pause_rebalance>),
+          administration("rebalance resume", "resume rebalancing", steer<ManagerCommand::resume_rebalance>),
+          rate,
+          administration("scrub start", "verify all stored chunks now", scrub_start),
+          administration("scrub status", "show the results of chunk verification", scrub_status)};
+}
+
+}  // namespace vnetfs

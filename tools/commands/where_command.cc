@@ -1,0 +1,172 @@
+// `vortex where`: the partition of a file's directory entry, and the holders and owners of its chunks.
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "chunker/manifest_reader.h"
+#include "dht/partition/key_space.h"
+#include "node/transfer/chunk_reader.h"
+#include "tools/cli/output.h"
+#include "tools/cli/text_table.h"
+#include "tools/commands/shared_commands.h"
+#include "tools/remote/file_text.h"
+#include "tools/remote/remote.h"
+
+namespace vnetfs {
+
+namespace {
+
+using nlohmann::json;
+using remote::Remote;
+
+// Chunks per request.
+constexpr std::size_t kExtentsAtOnce = 128;
+
+struct Where {
+  std::uint32_t partition = 0;
+  std::optional<net::PartitionReport> report;  // empty if no leader responds
+};
+
+Task<Result<Where>> partition_at(Remote& from, Id partition_key) {
+  const std::uint32_t partitions = from.session.members().settings.partitions;
+  if (!dht::valid_partition_count(partitions))
+    co_return Error(Code::bad_message, "the cluster reports an invalid number of partitions");
+  Where where;
+  where.partition = dht::partition_of(partition_key, partitions);
+  net::ReportPartitionsRequest request;
+  request.everywhere = true;
+  CO_ASSIGN_OR_RETURN(net::ReportPartitionsResponse all,
+                      co_await from.session.ask<net::ReportPartitions>(request, from.timeout));
+  for (net::PartitionReport& report : all.partitions)
+    if (report.id == where.partition) where.report = std::move(report);
+  co_return where;
+}
+
+void show_partition(const Where& where, cli::Output& out) {
+  json members = json::array();
+  std::string text = "partition  " + std::to_string(where.partition);
+  if (where.report) {
+    text += "  leader " + where.report->leader.short_hex() + "  replicas";
+    for (const net::PartitionReplica& replica : where.report->members) {
+      members.push_back(replica.node.hex());
+      text += " " + replica.node.short_hex();
+    }
+  } else {
+    text += "  (no leader responds)";
+  }
+  json leader = where.report ? json(where.report->leader.hex()) : json(nullptr);
+  out.put("partition", {{"id", where.partition}, {"leader", leader}, {"members", members}});
+  out.text(text + "\n");
+}
+
+json ids(const std::vector<NodeId>& nodes) {
+  json list = json::array();
+  for (const NodeId& node : nodes) list.push_back(node.hex());
+  return list;
+}
+
+std::string short_ids(const std::vector<NodeId>& nodes) {
+  std::string text;
+  for (const NodeId& node : nodes) text += (text.empty() ? "" : " ") + node.short_hex();
+  return text.empty() ? "-" : text;
+}
+
+std::vector<NodeId> holders_of(const std::optional<node::ChunkRecord>& record) {
+  std::vector<NodeId> holders;
+  if (!record) return holders;
+  for (const node::Holder& holder : record->holders) holders.push_back(holder.node);
+  return holders;
+}
+
+Task<Status> show_extents(Remote& from, chunker::Manifest manifest, std::uint64_t count, cli::Output& out) {
+  const std::uint64_t size = manifest.size;
+  node::ChunkReader reader(from.env, from.files, from.holders);
+  chunker::ManifestReader finder(reader, std::move(manifest));
+  json list = json::array();
+  TextTable table;
+  for (const char* title : {"OFFSET", "LENGTH"}) table.column(title, TextTable::Align::right);
+  for (const char* title : {"CHUNK", "HOLDERS", "OWNERS"}) table.column(title);
+  for (std::uint64_t at = 0; at < size && list.size() < count;) {
+    const auto wanted = static_cast<std::size_t>(std::min<std::uint64_t>(kExtentsAtOnce, count - list.size()));
+    CO_ASSIGN_OR_RETURN(chunker::ExtentLookup found, co_await finder.find(at, size - at, wanted));
+    if (found.covered_to <= at) co_return Error(Code::damaged, "the chunk list of the file is incomplete");
+    at = found.covered_to;
+    std::vector<ChunkId> chunks;
+    for (const chunker::FileExtent& placed : found.extents)
+      if (!placed.extent.is_hole()) chunks.push_back(placed.extent.chunk);
+    CO_ASSIGN_OR_RETURN(auto records, co_await from.files.find_chunks(chunks, from.timeout));
+    std::size_t next = 0;
+    for (const chunker::FileExtent& placed : found.extents) {
+      json entry = {{"offset", placed.offset}, {"length", placed.extent.length}};
+      std::vector<std::string> cells = {std::to_string(placed.offset), std::to_string(placed.extent.length)};
+      if (placed.extent.is_hole()) {
+        entry["hole"] = true;
+        cells.insert(cells.end(), {"hole", "-", "-"});
+        table.row(std::move(cells));
+        list.push_back(entry);
+        continue;
+      }
+      const std::optional<node::ChunkRecord>& record = records[next++];
+      std::vector<NodeId> holders = holders_of(record);
+      std::vector<NodeId> owners =
+          from.session.ring().owners(placed.extent.chunk, record ? record->replicas : std::size_t(3));
+      entry["chunk"] = placed.extent.chunk.hex();
+      entry["holders"] = ids(holders);
+      entry["owners"] = ids(owners);
+      list.push_back(entry);
+      cells.insert(cells.end(), {placed.extent.chunk.short_hex(), short_ids(holders), short_ids(owners)});
+      table.row(std::move(cells));
+    }
+  }
+  out.text(table.to_text());
+  out.put("extents", list);
+  co_return Status();
+}
+
+Task<Status> where(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
+  const std::string& path = invocation.arguments[0];
+  CO_ASSIGN_OR_RETURN(const auto count, invocation.whole_number("--count"));
+  auto located = co_await from.files.locate(path, from.timeout);
+  if (!located.ok()) co_return from.failed(remote::Attempt::read, path, located.error());
+  CO_ASSIGN_OR_RETURN(node::Inode inode, node::decode_record<node::Inode>(located->inode));
+  CO_ASSIGN_OR_RETURN(Where location, co_await partition_at(from, located->partition_key));
+  out.put("path", path);
+  show_partition(location, out);
+  if (inode.manifest) {
+    // With the permission to read its chunks.
+    auto opened = co_await from.files.open(path, from.timeout);
+    if (!opened.ok()) co_return from.failed(remote::Attempt::read, path, opened.error());
+    if (!opened->inode.manifest) co_return Error(Code::busy, path + " is being changed; try again");
+    out.put("small_changes", opened->inode.patched);
+    CO_RETURN_IF_ERROR(
+        co_await show_extents(from, std::move(*opened->inode.manifest), count.value_or(UINT64_MAX), out));
+    if (opened->inode.patched) out.text("small changes that are not in chunks yet are stored in this partition\n");
+    co_return Status();
+  }
+  out.put("inline", true);
+  if (inode.type == node::FileType::directory) {
+    out.text("directory: its entries are stored in this partition\n");
+  } else {
+    out.text("inline: " + std::to_string(inode.size) + " bytes are stored in the directory entry\n");
+  }
+  co_return Status();
+}
+
+}  // namespace
+
+cli::Command where_command() {
+  cli::Command command;
+  command.name = "where";
+  command.group = "Monitoring";
+  command.arguments = "PATH";
+  command.arguments_min = command.arguments_max = 1;
+  command.summary = "show where a file is stored";
+  command.details =
+      "Shows the metadata partition of the directory entry and, for each chunk, the nodes that have a copy (holders) "
+      "and\n"
+      "those that should have one (owners).";
+  command.flags = {{"--count", "N", "show only the first N chunks", 0}};
+  command.run = remote::with_cluster(where);
+  return command;
+}
+
+}  // namespace vnetfs
