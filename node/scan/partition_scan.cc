@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/schema/session.h"
+#include "node/schema/temporary_snapshot.h"
 
 namespace vnetfs::node {
 
@@ -53,6 +54,9 @@ class PartitionScanner {
       case RecordKind::locks:
         session_property(record);
         break;
+      case RecordKind::snapshot:
+        temporary_snapshot(key);
+        break;
       case RecordKind::upload:
         upload(record);
         break;
@@ -100,6 +104,12 @@ class PartitionScanner {
     version_ = version;
     references_ = 0;
     replicas_ = 0;
+  }
+
+  void temporary_snapshot(const dht::KeyView& key) {
+    const std::optional<Id> session = session_of_snapshot(key.name);
+    if (!session) return;
+    note(Kind::session_property, key, found_.garbage.session_properties, SessionProperty{key.copy(), {*session}});
   }
 
   void reference(const dht::PackedRecord& record) {

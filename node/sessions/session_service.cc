@@ -1,11 +1,28 @@
 #include "node/sessions/session_service.h"
 
+#include "dht/records_client/moment_keeper.h"
+#include "node/schema/batch_plan.h"
+#include "node/schema/snapshot.h"
 #include "node/sessions/lock_rules.h"
 
 namespace vnetfs::node {
 
 namespace {
 constexpr Duration kCleanUpPatience = seconds(20);
+
+// The partitions notice by themselves that the moment is not needed any more.
+Task<Status> delete_temporary_snapshot(dht::Records& records, dht::Key key) {
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records.get(key, kCleanUpPatience));
+  if (!record) co_return Status();
+  CO_ASSIGN_OR_RETURN(SnapshotRecord snapshot, decode_record<SnapshotRecord>(record->value));
+  BatchPlan plan;
+  plan.require_version(key, record->version);
+  plan.erase(key);
+  dht::Batch batch = plan.take();
+  dht::MomentKeeper::release(batch, snapshot.moment);
+  CO_RETURN_IF_ERROR(co_await records.commit(std::move(batch), kCleanUpPatience));
+  co_return Status();
+}
 }  // namespace
 
 Task<Status> SessionService::remove_open(Caller caller, Id session, std::string path,
@@ -43,6 +60,8 @@ Task<Status> SessionService::clean_up(SessionProperty property) {
   }
   CO_ASSIGN_OR_RETURN(std::vector<Id> ended, co_await registry_.ended(std::move(property.sessions), kCleanUpPatience));
   if (ended.empty()) co_return Status();
+  if (name_in(property.key, RecordKind::snapshot))
+    co_return co_await delete_temporary_snapshot(records_, std::move(property.key));
   if (name_in(property.key, RecordKind::locks))
     co_return co_await locks_.release_sessions(file, std::move(ended), kCleanUpPatience);
   co_return co_await files_.names().tree().release_open(file, std::move(ended), kCleanUpPatience);
