@@ -5,6 +5,7 @@
 #include "base/endian.h"
 #include "base/hash.h"
 #include "base/limits.h"
+#include "wal/checkpoint_block.h"
 #include "wal/limits.h"
 #include "wal/sync_failure.h"
 
@@ -60,6 +61,13 @@ std::string unfinished_path(const std::string& directory, const std::string& nam
   return directory + "/" + name + std::string(kUnfinished);
 }
 }  // namespace
+
+std::optional<CheckpointBlock> decode_checkpoint_block(ByteView bytes, std::uint64_t number) {
+  BlockHeader header;
+  if (bytes.size() != kCheckpointBlock || !decode(bytes, header) || header.number != number) return std::nullopt;
+  if (load_le<std::uint16_t>(bytes.data() + 4) > kCheckpointVersion) return std::nullopt;
+  return CheckpointBlock{bytes.subspan(kBlockHeader, header.length), header.label, (header.flags & kFlagLast) != 0};
+}
 
 CheckpointWriter::CheckpointWriter(Env& env, std::string directory, std::string name, std::uint64_t label)
     : env_(env),
