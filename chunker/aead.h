@@ -1,4 +1,4 @@
-// AES-256-GCM, in place or from one buffer to another. Internal to the chunker.
+// AES-256-GCM, in place or from one buffer to another. For the chunker and for backups.
 #pragma once
 
 #include <array>

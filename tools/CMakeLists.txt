@@ -14,10 +14,17 @@ vortex_tool(bench OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4 
 vortex_tool(dev)
 # Commands that talk to a cluster.
 vortex_tool(remote vortex_tools_cli)
+# Backups in local directories, and files from the disks of a dead cluster.
+vortex_tool(backup vortex_tools_remote)
+vortex_tool(salvage vortex_tools_remote)
 # Mounting through FUSE.
 vortex_tool(mount PkgConfig::FUSE3)
 vortex_tool(vortex vortex_tools_cli vortex_tools_bench vortex_tools_dev vortex_tools_remote vortex_tools_mount)
 vortex_compile_O1_inline(vortex_tools_bench)
+foreach(tool backup salvage)
+  target_link_libraries(vortex_tools_vortex PUBLIC vortex_tools_${tool})
+  vortex_compile_O1_inline(vortex_tools_${tool})
+endforeach()
 foreach(commands cli dev remote mount vortex)
   vortex_compile_O1(vortex_tools_${commands})
 endforeach()

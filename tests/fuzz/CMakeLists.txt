@@ -18,3 +18,7 @@ foreach(name aws_chunks cors dates digest http_message http_parser if_header obj
   target_sources(http_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/gateway/${name}.cc)
 endforeach()
 target_link_libraries(http_fuzz PRIVATE PkgConfig::PUGIXML)
+target_sources(backup_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/backup/format.cc)
+foreach(name salvage/checkpoint_remains salvage/partition_replay salvage/sources remote/local_io remote/local_attributes)
+  target_sources(salvage_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/${name}.cc)
+endforeach()

@@ -38,6 +38,8 @@ Status write_all(const Descriptor& descriptor, ByteView bytes) {
   return Status();
 }
 
+}  // namespace
+
 Status write_all_at(const Descriptor& descriptor, std::uint64_t offset, ByteView bytes) {
   while (!bytes.empty()) {
     ssize_t written = ::pwrite(descriptor.number(), bytes.data(), bytes.size(), static_cast<off_t>(offset));
@@ -48,8 +50,6 @@ Status write_all_at(const Descriptor& descriptor, std::uint64_t offset, ByteView
   }
   return Status();
 }
-
-}  // namespace
 
 std::string local_file(const std::string& path) { return "local file " + path; }
 

@@ -33,6 +33,9 @@ std::string local_file(const std::string& path);
 // The error of a system call: "cannot ACTION OBJECT: No such file or directory".
 Error local_error(int number, std::string_view action, std::string_view object);
 
+// Blocks.
+Status write_all_at(const Descriptor& descriptor, std::uint64_t offset, ByteView bytes);
+
 // "-" is standard input.
 Result<Descriptor> open_to_read(const std::string& path);
 

@@ -46,7 +46,9 @@ Status run_session(const cli::Invocation& invocation, cli::Output& out, const Bo
 }  // namespace
 
 Remote::Remote(Env& environment, const cli::ConnectionSettings& settings)
-    : ClientParts(environment, session_options(settings), settings.timeout), transport(settings.transport) {}
+    : ClientParts(environment, session_options(settings), settings.timeout),
+      transport(settings.transport),
+      key_id(settings.key.id()) {}
 
 Task<Status> Remote::connect(Duration within) {
   Status connected = co_await session.connect(within);

@@ -22,6 +22,7 @@ struct Remote : node::ClientParts {
   Error with_hint(Error error, std::string hint);
 
   const net::Transport transport;
+  const std::string key_id;          // of the access key
   std::optional<Failure> explained;  // the first one; its hint is printed if the command ends with it
 };
 

@@ -14,19 +14,6 @@ namespace vnetfs::remote {
 
 namespace {
 
-mode_t format_of(node::FileType type) {
-  switch (type) {
-    case node::FileType::socket:
-      return S_IFSOCK;
-    case node::FileType::character_device:
-      return S_IFCHR;
-    case node::FileType::block_device:
-      return S_IFBLK;
-    default:
-      return S_IFIFO;
-  }
-}
-
 Task<Status> make(Remote& to, struct stat about, std::string path) {
   net::MakeSpecialFileRequest request;
   request.path = std::move(path);
@@ -40,6 +27,19 @@ Task<Status> make(Remote& to, struct stat about, std::string path) {
 }
 
 }  // namespace
+
+mode_t format_of(node::FileType type) {
+  switch (type) {
+    case node::FileType::socket:
+      return S_IFSOCK;
+    case node::FileType::character_device:
+      return S_IFCHR;
+    case node::FileType::block_device:
+      return S_IFBLK;
+    default:
+      return S_IFIFO;
+  }
+}
 
 Task<Status> store_special(Remote& to, struct stat about, std::string path, bool if_absent, Transfer& done) {
   Status made = co_await make(to, about, path);

@@ -9,6 +9,9 @@
 
 namespace vnetfs::remote {
 
+// The bits of a local mode for this type of special file.
+mode_t format_of(node::FileType type);
+
 // Both replace an existing file of another kind, but not a directory.
 Task<Status> store_special(Remote& to, struct stat about, std::string path, bool if_absent, Transfer& done);
 // Files that this user may not create are counted as left out.

@@ -1,0 +1,212 @@
+#!/usr/bin/env python3
+"""Backups of a cluster of real processes: complete, incremental, consistent, encrypted, interrupted, damaged and pruned,
+and restored into the same cluster and a new one.
+
+usage: backup_test.py PROGRAMS   (the folder with vortex and vortex-node)
+"""
+
+import glob
+import json
+import os
+import signal
+import sys
+
+from cluster import Cluster, until
+from sample_tree import MIB, expect, expect_same, fetched, flip, store_sample, write
+
+BASE_PORT = 18300
+FLAGS = ["--partitions", "16"]
+
+
+def ends_with(cluster, status, *words):
+    """Returns what the command prints with --json."""
+    process = cluster.start("--json", *words)
+    output = process.communicate()[0]
+    expect(process.returncode == status, f"{words} ends with {status}, not with {process.returncode}: {output}")
+    return json.loads(output)
+
+
+def objects(directory):
+    return glob.glob(directory + "/objects/*/*")
+
+
+def snapshots(cluster, path):
+    return [each["name"] for each in cluster.json("snapshot", "list", path)["snapshots"]]
+
+
+def staged(directory):
+    return [path for path in glob.glob(directory + "/incoming/*") if os.path.getsize(path) > 2 * MIB]
+
+
+def start_stuck(cluster, path, directory):
+    """A backup of two files that waits for days after it has read them, because of its rate."""
+    cluster.run("mkdir", path)
+    for name in "ab":
+        cluster.run("store", "-", f"{path}/{name}", stdin=os.urandom(2 * MIB))
+    process = cluster.start("--json", "backup", "create", "--rate", "1", path, directory)
+    until("the files are not saved", lambda: len(staged(directory)) == 2 or process.poll() is not None)
+    expect(process.poll() is None, "the backup waits")
+    return process
+
+
+def killed(cluster):
+    """A killed backup is no backup, and the next one continues. Returns the name of the snapshot that it has left."""
+    there = cluster.file("killed")
+    process = start_stuck(cluster, "/killed", there)
+    try:
+        for words in (["create", "/killed", there], ["prune", there, "--keep-last", "1"]):
+            expect(ends_with(cluster, 1, "backup", *words)["error"]["code"] == "in_use", "one command at a time")
+        expect(cluster.json("backup", "list", there)["backups"] == [], "no backup yet")
+        (left,) = snapshots(cluster, "/killed")
+    finally:
+        process.kill()
+        process.communicate()
+    flip(staged(there)[0], MIB, 4096)  # as after a power cut
+    done = cluster.json("backup", "create", "/killed", there)
+    expect(done["backup"] == 1 and done["bytes_read"] == 2 * MIB, f"only the torn object is read again: {done}")
+    cluster.run("backup", "verify", there)
+    return left
+
+
+def expect_sample(cluster, path, wanted):
+    expect_same(fetched(cluster, path), wanted, path)
+    for name, value in (("/large", "blue"), ("/deep/1/1", "green")):
+        expect(cluster.json("xattr", "list", path + name)["xattrs"] == {"user.colour": value}, f"the attribute of {name}")
+    expect(list(cluster.json("xattr", "list", path + "/deep")["xattrs"]) == ["user.long"], "the attribute of a directory")
+    expect("chunk=4KiB" in cluster.json("policy", "get", path + "/fine")["chunks"], "the policy")
+    expect(cluster.json("stat", path + "/fine/tiny")["chunks"] == 1, "the policy applies to the restored files")
+
+
+def complete_and_incremental(cluster, there, sample):
+    first = cluster.json("backup", "create", "/data", there)
+    expect(first["consistent"] and first["files"] == 211 and snapshots(cluster, "/data") == [], f"the first backup: {first}")
+    cluster.run("restore", there, "/copies/first")
+    expect_sample(cluster, "/copies/first", sample)
+    second = cluster.json("backup", "create", "/data", there)
+    expect(second["bytes_read"] == 0 and second["bytes_written"] == 0, f"nothing has changed: {second}")
+    cluster.run("store", "--offset", "5MiB", "-", "/data/large", stdin=os.urandom(100_000))
+    cluster.run("store", "-", "/data/new", stdin=b"new")
+    cluster.run("mv", "/data/text", "/data/deep/text")
+    cluster.run("rm", "-r", "/data/deep/3")
+    third = cluster.json("backup", "create", "/data", there)
+    expect(third["bytes_read"] == 100_003, f"only the changes are read: {third}")
+    cluster.run("restore", there, "/copies/third")
+    expect_same(fetched(cluster, "/copies/third"), fetched(cluster, "/data"), "the third backup")
+    ends_with(cluster, 4, "backup", "create", "/copies", there)
+    ends_with(cluster, 4, "backup", "create", "/data", cluster.file("sample"))
+
+
+def parts_and_existing_files(cluster, there):
+    cluster.run("restore", there, "/data/deep/3", "--only", "/data/deep/3", "--backup", "1")
+    expect_same(fetched(cluster, "/data/deep/3"), fetched(cluster, "/copies/first/deep/3"), "a deleted directory")
+    expect(cluster.json("restore", there, "/one", "--only", "/data/new", "--at", "2200-01-01")["backup"] == 3, "the latest")
+    expect(cluster.run("cat", "/one") == b"new", "a single file")
+    ends_with(cluster, 3, "restore", there, "/none", "--at", "2001-01-01")
+    ends_with(cluster, 3, "restore", there, "/none", "--only", "/data/missing")
+    ends_with(cluster, 2, "restore", there, "/none", "--at", "yesterday")
+    ends_with(cluster, 4, "restore", there, "/copies/third")
+    wanted = fetched(cluster, "/copies/third")
+    cluster.run("store", "-", "/copies/third/new", stdin=b"newer")
+    cluster.run("rm", "/copies/third/second name")
+    done = cluster.json("restore", there, "/copies/third", "--resume")
+    expect(done["files"] == 1 and cluster.run("cat", "/copies/third/new") == b"newer", f"only what is missing: {done}")
+    cluster.run("restore", there, "/copies/third", "--overwrite")
+    expect_same(fetched(cluster, "/copies/third"), wanted, "after --overwrite")
+    cluster.run("mkdir", "/trap", "/outside")
+    cluster.run("ln", "-s", "/outside", "/trap/1")
+    done = ends_with(cluster, 1, "restore", there, "/trap", "--only", "/data/deep", "--overwrite")
+    expect([one["path"] for one in done["problems"]] == ["/trap/1"], f"the link is reported: {done}")
+    expect(cluster.json("ls", "/outside")["entries"] == [], "no link is followed")
+
+
+def damaged_and_pruned(cluster, there):
+    before = len(objects(there))
+    ends_with(cluster, 2, "backup", "prune", there)
+    expect(cluster.json("backup", "prune", there, "--keep-last", "1", "--dry-run")["removed"] == [1, 2], "the forecast")
+    flip(there + "/backups/3", 20)
+    ends_with(cluster, 7, "backup", "prune", there, "--keep-last", "1")
+    ends_with(cluster, 7, "restore", there, "/none")
+    expect(len(objects(there)) == before and len(os.listdir(there + "/backups")) == 3, "nothing is removed")
+    flip(there + "/backups/3", 20)
+    done = cluster.json("backup", "prune", there, "--keep-last", "1")
+    expect(done["removed"] == [1, 2] and len(objects(there)) == before - done["objects_removed"] < before, f"pruned: {done}")
+    cluster.run("backup", "verify", there)
+    flip(max(objects(there), key=os.path.getsize), MIB)
+    found = ends_with(cluster, 7, "backup", "verify", there)
+    harmed = ["3:/data/deep/large again", "3:/data/large"]
+    expect([one["path"] for one in found["damaged_files"]] == harmed, f"the files concerned: {found}")
+    done = ends_with(cluster, 7, "restore", there, "/copies/damaged")
+    expect(len(done["problems"]) == 2 and done["files"] > 150, f"the other files are restored: {done}")
+    ends_with(cluster, 3, "stat", "/copies/damaged/large")
+    ends_with(cluster, 7, "backup", "verify", there, "--remove-damaged")
+    cluster.run("backup", "create", "/data", there)
+    cluster.run("backup", "verify", there)
+
+
+def encrypted(cluster, there, secret):
+    """With a key that can only read."""
+    write(secret, b"open sesame\n")
+    write(cluster.file("wrong"), b"open barley\n")
+    write(cluster.file("reader.key"), cluster.run("key", "create", "r:/data"))
+    process = cluster.start("--key", cluster.file("reader.key"), "backup", "create", "/data", there, "--passphrase-file", secret)
+    errors = process.communicate()[1]
+    expect(process.returncode == 0 and b"not show a single moment" in errors, f"a warning: {errors}")
+    listed = cluster.json("backup", "list", there, "--passphrase-file", secret)
+    expect(listed["encrypted"] and not listed["backups"][0]["consistent"], f"the list: {listed}")
+    for path in objects(there) + [there + "/backups/1"]:
+        with open(path, "rb") as file:
+            content = file.read()
+        expect(not any(text in content for text in (b"odd name", b"patched", b"/data")), f"{path} is readable")
+    ends_with(cluster, 6, "backup", "list", there)
+    ends_with(cluster, 6, "backup", "create", "/data", there, "--passphrase-file", cluster.file("wrong"))
+    ends_with(cluster, 2, "backup", "list", cluster.file("killed"), "--passphrase-file", secret)
+
+
+def changed_meanwhile(cluster):
+    """Files are changed while the backup waits, and a node dies. Only the first files have been read by then."""
+    for i in range(300):
+        write(cluster.file(f"moment/{i // 100}/{i}"), os.urandom(100))
+    cluster.run("store", "-r", cluster.file("moment"), "/moment")
+    wanted, there = fetched(cluster, "/moment"), cluster.file("moment-backup")
+    process = cluster.start("--json", "backup", "create", "--rate", "10000", "/moment", there)
+    until("the backup saves nothing", lambda: glob.glob(there + "/incoming/*") or process.poll() is not None)
+    cluster.run("mv", "/moment/2", "/moment/0/moved")
+    cluster.run("store", "-", "/moment/1/199", stdin=b"later")
+    cluster.run("dev", "kill", "3", "--data", cluster.data)
+    output = process.communicate()[0]
+    expect(process.returncode == 0, f"the backup succeeds: {output}")
+    cluster.run("restore", there, "/copies/moment")
+    expect_same(fetched(cluster, "/copies/moment"), wanted, "the moment")
+
+
+def main(programs):
+    with Cluster(programs, 3, BASE_PORT, flags=FLAGS) as cluster:
+        running = start_stuck(cluster, "/interrupted", cluster.file("interrupted"))
+        try:
+            left = killed(cluster)
+            store_sample(cluster, "/data")
+            sample, plain = fetched(cluster, "/data"), cluster.file("plain")
+            secret, sealed = cluster.file("passphrase"), cluster.file("sealed")
+            encrypted(cluster, sealed, secret)
+            complete_and_incremental(cluster, plain, sample)
+            parts_and_existing_files(cluster, plain)
+            damaged_and_pruned(cluster, plain)
+            with Cluster(programs, 1, BASE_PORT + 10, flags=FLAGS) as new:
+                new.run("restore", sealed, "/", "--passphrase-file", secret)
+                expect_same(fetched(new, "/"), sample, "the new cluster")
+            changed_meanwhile(cluster)
+            until("the snapshot of the killed backup stays", lambda: left not in snapshots(cluster, "/killed"))
+            expect(len(snapshots(cluster, "/interrupted")) == 1, "the snapshot of a running backup stays")
+            running.send_signal(signal.SIGINT)
+            running.communicate()
+            expect(running.returncode == 8, f"an interrupted backup ends with 8, not {running.returncode}")
+            until("the snapshot of the interrupted backup stays", lambda: not snapshots(cluster, "/interrupted"))
+        finally:
+            running.kill()
+    return 0
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    sys.exit(main(os.path.abspath(sys.argv[1])))

@@ -1,0 +1,182 @@
+#include <filesystem>
+
+#include "dht/partition/state_stream.h"
+#include "node/schema/keys.h"
+#include "tests/unit/base/real_world.h"
+#include "tests/unit/tools/support.h"
+#include "tools/cli/event_loop.h"
+#include "tools/salvage/partition_replay.h"
+#include "tools/salvage/salvage_command.h"
+#include "wal/checkpoint.h"
+
+namespace vnetfs::salvage {
+namespace {
+
+using Terms = std::vector<dht::raft::Term>;
+
+// The terms of the entries from index 1 on; 0: the entry is lost.
+ReplicaLog replica_with(const Terms& terms) {
+  ReplicaLog replica;
+  for (std::size_t i = 0; i < terms.size(); ++i)
+    if (terms[i] != 0) replica.entries.push_back(LoggedEntry{i + 1, terms[i]});
+  return replica;
+}
+
+Terms merged_terms(const std::vector<ReplicaLog>& replicas) {
+  const MergedLog log = merge_logs(replicas);
+  Terms terms(log.last);
+  for (const LoggedEntry& entry : log.entries) terms.at(entry.index - 1) = entry.term;
+  return terms;
+}
+
+TEST_CASE("salvage takes the most up-to-date log, and fills its gaps from the others") {
+  EXPECT_EQ(merged_terms({replica_with({1, 1, 1, 1}), replica_with({1, 2})}), Terms{1, 2});
+  EXPECT_EQ(merged_terms({replica_with({1, 0, 3}), replica_with({0, 1, 0})}), Terms{1, 1, 3});
+  EXPECT_EQ(merged_terms({replica_with({1, 0, 3}), replica_with({1})}), Terms{1, 0, 3});
+  // The leader of term 2 has appended an entry that was never committed.
+  EXPECT_EQ(merged_terms({replica_with({1, 0, 3}), replica_with({1, 2}), replica_with({1, 1, 3})}), Terms{1, 1, 3});
+}
+
+dht::Key numbered_key(std::uint32_t number) {
+  return dht::Key{Id(), {static_cast<std::uint8_t>(number >> 8), static_cast<std::uint8_t>(number)}};
+}
+
+// Of the session that the first entry opens.
+dht::Command command_writing(std::uint64_t sequence, std::vector<dht::Write> writes) {
+  dht::Command command;
+  command.operation = {1, sequence};
+  command.acknowledged = sequence;
+  command.batch.writes = std::move(writes);
+  return command;
+}
+
+dht::Command replacing(std::uint64_t sequence, std::uint32_t key, dht::Version version) {
+  dht::Command command = command_writing(sequence, {dht::Write{numbered_key(key), ByteVector{1}}});
+  command.batch.conditions.push_back(dht::Condition{numbered_key(key), dht::Must::have_version, version, {}});
+  return command;
+}
+
+TEST_CASE("after lost entries and sessions, salvage executes commands unless a known record contradicts them") {
+  PartitionReplay replay(0);
+  replay.take(9000, replacing(5000, 1, 8000));
+  replay.take(9001, replacing(5001, 1, 8000));
+  replay.take(9002, replacing(5002, 1, 0));
+  EXPECT(!replay.complete());
+  REQUIRE(replay.state().records().find(numbered_key(1)) != nullptr);
+  EXPECT_EQ(replay.state().records().find(numbered_key(1))->version(), 9000);
+}
+
+constexpr std::uint32_t kCheckpointedRecords = 3000;
+
+Task<Status> write_checkpoint(Env& env, std::string directory, std::string name) {
+  ByteVector tables, bytes;
+  Encoder encoder(tables);
+  dht::Partition(0).encode_tables(encoder);
+  dht::write_tables(tables, bytes);
+  for (std::uint32_t i = 0; i < kCheckpointedRecords; ++i) {
+    ByteVector value(i % 200);
+    env.random().fill(value);
+    dht::write_record(numbered_key(i), 1, value, false, bytes);
+  }
+  dht::write_end(kCheckpointedRecords, bytes);
+  CO_ASSIGN_OR_RETURN(auto writer, co_await wal::CheckpointWriter::create(env, directory, name, dht::kStateFormat));
+  CO_RETURN_IF_ERROR(co_await writer->write(bytes));
+  co_return co_await writer->finish();
+}
+
+TEST_CASE("salvage combines checkpoints that are damaged in different blocks") {
+  TestDirectory directory;
+  PartitionReplay replay(0);
+  DamageList damage;
+  for (const std::uint64_t block : {0u, 3u}) {
+    const std::string name = std::to_string(block);
+    REQUIRE(cli::run_in_event_loop([&](Env& env) { return write_checkpoint(env, directory.path(), name); }).ok());
+    flip_byte(directory / name, block * wal::kCheckpointBlock + 1000);
+    CheckpointRemains remains = read_checkpoint(directory / name, 0, damage).value();
+    EXPECT_EQ(remains.lost.size(), 1);
+    EXPECT_GT(remains.state.records().size(), kCheckpointedRecords * 3 / 4);
+    replay.take(std::move(remains), 5);
+    EXPECT_EQ(replay.complete(), block == 3);
+  }
+  EXPECT_EQ(replay.state().records().size(), kCheckpointedRecords);
+  EXPECT_EQ(damage.listed().size(), 2);
+}
+
+// The commands of each partition, after the one that opens the session.
+using Commands = std::map<dht::PartitionNumber, std::vector<dht::Command>>;
+
+Task<Status> write_commands(Env& env, std::string directory, const Commands& commands) {
+  wal::Options options;
+  options.segment_bytes = wal::kSegmentBytesMin;
+  options.group_bytes = wal::kSegmentBytesMin / 4;
+  CO_ASSIGN_OR_RETURN(auto log, co_await wal::Log::open(env, std::move(directory), options));
+  for (const auto& partition : commands) {
+    dht::groups::Batch batch(partition.first);
+    std::vector<dht::Command> all(1);
+    all[0].kind = dht::CommandKind::open_session;
+    all.insert(all.end(), partition.second.begin(), partition.second.end());
+    for (std::size_t i = 0; i < all.size(); ++i)
+      batch.add(dht::raft::Entry{1, i + 1, dht::raft::EntryKind::command, dht::encode_command(all[i])});
+    const std::vector<wal::Record> records = batch.records();
+    CO_RETURN_IF_ERROR(co_await log->append(records));
+  }
+  co_return co_await log->close();
+}
+
+using Paths = std::set<std::string>;
+
+Paths whole_after(const Commands& commands) {
+  TestDirectory directory;
+  REQUIRE(cli::run_in_event_loop([&](Env& env) { return write_commands(env, directory / "wal", commands); }).ok());
+  const CommandResult result = run_json(salvage_command(), {"salvage", "--list", "--from", directory.path()});
+  Paths paths;
+  for (const nlohmann::json& entry : result.json.at("entries"))
+    if (entry.at("state") == "whole") paths.insert(entry.at("path").get<std::string>());
+  return paths;
+}
+
+dht::Write empty_file_in(const Id& partition_key, std::string_view name) {
+  return {node::entry_key(partition_key, name), node::encode_record(node::entry_with(node::Inode()))};
+}
+
+TEST_CASE("salvage finishes a rename between partitions as it was decided") {
+  const dht::TransactionId transaction{0, {1, 1}};
+  dht::Command removes = command_writing(1, {dht::Write{node::entry_key(node::kRootDirectory, "old"), std::nullopt}});
+  dht::Command adds = command_writing(1, {empty_file_in(node::kRootDirectory, "new")});
+  removes.kind = adds.kind = dht::CommandKind::prepare;
+  removes.participants = {1};
+  dht::Command decides;
+  decides.kind = dht::CommandKind::decide;
+  decides.commit = true;
+  removes.transaction = adds.transaction = decides.transaction = transaction;
+  const dht::Command creates = command_writing(0, {empty_file_in(node::kRootDirectory, "old")});
+  EXPECT_EQ(whole_after({{0, {creates, removes}}, {1, {adds}}}), Paths{"/old"});
+  EXPECT_EQ(whole_after({{0, {creates, removes, decides}}, {1, {adds}}}), Paths{"/new"});
+  EXPECT_EQ(whole_after({{1, {adds}}}), Paths{"/new"});
+}
+
+TEST_CASE("salvage joins the parts of directories, and finds directories without their entries") {
+  using node::RecordKind;
+  auto directory_in = [](const Id& parent, std::uint8_t number, std::string name) {
+    node::DirectoryHeader header;
+    header.id.bytes[0] = number;
+    header.parent = parent;
+    header.name = std::move(name);
+    return dht::Write{node::key_of(header.id, RecordKind::header), node::encode_record(header)};
+  };
+  Id unknown;
+  unknown.bytes[0] = 9;
+  const dht::Write split = directory_in(node::kRootDirectory, 1, "split"), orphan = directory_in(unknown, 2, "orphan");
+  const Id& id = split.key.partition_key;
+  const dht::Write fork{node::key_of(id, RecordKind::fork),
+                        node::encode_record(node::PartFork{id, node::Part(), true})};
+  const dht::Command command =
+      command_writing(0, {split, fork, empty_file_in(id, "a"), empty_file_in(node::partition_key_of(id, {1, 0}), "b"),
+                          empty_file_in(node::partition_key_of(id, {1, 1}), "c"), empty_file_in(id, "../escape"),
+                          orphan, empty_file_in(orphan.key.partition_key, "d")});
+  EXPECT_EQ(whole_after({{0, {command}}}),
+            Paths{"/split/a", "/split/b", "/split/c", "lost+found/directories/" + unknown.hex() + "/orphan/d"});
+}
+
+}  // namespace
+}  // namespace vnetfs::salvage

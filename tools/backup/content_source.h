@@ -1,0 +1,40 @@
+// The content of a file in a backup, as a stream with holes.
+#pragma once
+
+#include <list>
+#include <utility>
+#include <vector>
+
+#include "node/schema/patches.h"
+#include "node/transfer/stream.h"
+#include "tools/backup/repository.h"
+
+namespace vnetfs::backup {
+
+class ContentSource final : public node::ByteSource {
+ public:
+  // The arguments must outlive it. The entry must be a valid one of a regular file.
+  ContentSource(Env& env, const Repository& repository, const Entry& entry);
+  // `damaged` if an object is missing or does not fit the entry.
+  Task<Result<node::Piece>> read(MutableBytes room) override;
+
+ private:
+  // The extents of a file that was changed in place alternate between a few chunks.
+  static constexpr std::size_t kChunksKept = 4;
+
+  Result<node::Piece> read_now(MutableBytes room);
+  Status next_extent();
+  Result<ByteView> bytes_of(const Extent& extent);
+
+  Env& env_;
+  const Repository& repository_;
+  const Entry& entry_;
+  node::Patches patches_;
+  std::vector<Extent> extents_;  // the current list
+  std::size_t lists_taken_ = 0, extents_taken_ = 0;
+  Extent rest_;  // of the current extent, from `offset_` on
+  std::uint64_t offset_ = 0;
+  std::list<std::pair<ChunkId, ByteVector>> chunks_;  // the most recently used first
+};
+
+}  // namespace vnetfs::backup

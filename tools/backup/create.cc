@@ -1,0 +1,185 @@
+#include "tools/backup/create.h"
+
+#include <deque>
+#include <memory>
+
+#include "base/hash.h"
+#include "base/pending_result.h"
+#include "tools/backup/entry_reader.h"
+#include "tools/backup/file_saver.h"
+#include "tools/remote/file_text.h"
+
+namespace vnetfs::backup {
+
+namespace {
+
+constexpr std::size_t kSavedAtOnce = 64;
+constexpr std::uint32_t kListedAtOnce = 1000;
+// A page ends after one in so many names. So a change leaves the other pages as they are.
+constexpr std::uint64_t kPageEntriesMean = 512;
+constexpr std::size_t kPageBytesMax = 512 * kKiB;
+// So many files in a row that cannot be reached mean that the cluster has failed, not the files.
+constexpr unsigned kUnreachableInRowMax = 16;
+
+// Lists the tree in order, saves several files at once, and writes their entries in the order of the listing.
+class TreeSaver {
+ public:
+  TreeSaver(remote::Remote& from, const Repository& repository, CreateOptions options, remote::Progress& progress,
+            Created& created)
+      : from_(from),
+        options_(std::move(options)),
+        progress_(progress),
+        created_(created),
+        summary_(created.summary),
+        objects_(from.env, repository),
+        files_(from, objects_, progress, options_.rate),
+        tasks_(from.env.loop()) {}
+
+  Task<Status> run();
+
+ private:
+  struct Slot {
+    explicit Slot(Loop& loop) : saved(loop) {}
+    std::string path;  // below the top directory
+    Entry entry;
+    PendingResult<> saved;
+  };
+
+  Task<Status> walk();
+  Task<Status> add(std::string path, std::uint32_t depth, node::RemoteNamespace::Named named);
+  Task<Status> add_entries(std::string path, std::uint32_t depth);
+  Task<void> save(Slot& slot);
+  Task<Status> write_first();
+  // Fails unless the backup can continue without this file or directory.
+  Status leave_out(const std::string& path, const Error& error);
+  Task<Status> end_page();
+
+  remote::Remote& from_;
+  const CreateOptions options_;
+  remote::Progress& progress_;
+  Created& created_;
+  Summary& summary_;
+  ObjectWriter objects_;
+  FileSaver files_;
+  std::deque<std::unique_ptr<Slot>> slots_;
+  ByteVector page_;
+  unsigned unreachable_in_row_ = 0;
+  TaskGroup tasks_;
+};
+
+Task<Status> TreeSaver::run() {
+  Status done = co_await walk();
+  co_await tasks_.stop();
+  if (done.ok()) done = co_await objects_.finish();
+  created_.bytes_read = files_.bytes_read();
+  created_.bytes_written = objects_.bytes_written();
+  summary_.left_out = created_.left_out.count;
+  co_return done;
+}
+
+Task<Status> TreeSaver::walk() {
+  auto top = co_await from_.names.stat(options_.read_at, true, from_.timeout);
+  if (!top.ok()) co_return from_.failed(remote::Attempt::read, summary_.path, top.error());
+  node::RemoteNamespace::Named named;
+  named.inode = std::move(*top);
+  CO_RETURN_IF_ERROR(co_await add(std::string(), 0, std::move(named)));
+  while (!slots_.empty()) CO_RETURN_IF_ERROR(co_await write_first());
+  // If the directory has disappeared, so have files that would be missed otherwise.
+  top = co_await from_.names.stat(options_.read_at, true, from_.timeout);
+  if (top.is(Code::not_found) && summary_.from_snapshot) co_return Code::stale;
+  if (!top.ok()) co_return from_.failed(remote::Attempt::read, summary_.path, top.error());
+  co_return co_await end_page();
+}
+
+Task<Status> TreeSaver::add(std::string path, std::uint32_t depth, node::RemoteNamespace::Named named) {
+  if (slots_.size() == kSavedAtOnce) CO_RETURN_IF_ERROR(co_await write_first());
+  const node::FileType type = named.inode.type;
+  Slot& slot = *slots_.emplace_back(std::make_unique<Slot>(from_.env.loop()));
+  slot.path = path;
+  slot.entry.depth = depth;
+  slot.entry.name = std::move(named.name);
+  slot.entry.inode = std::move(named.inode);
+  if (type == node::FileType::regular) {
+    tasks_.spawn(save(slot));
+    co_return Status();
+  }
+  slot.entry.inode = portable(std::move(slot.entry.inode));
+  slot.saved.set(Status());
+  if (type != node::FileType::directory) co_return Status();
+  co_return co_await add_entries(std::move(path), depth + 1);
+}
+
+Task<Status> TreeSaver::add_entries(std::string path, std::uint32_t depth) {
+  std::string after;
+  for (bool more = true; more;) {
+    auto page = co_await from_.names.list(path_below(options_.read_at, path), after, kListedAtOnce, from_.timeout);
+    if (!page.ok()) {
+      if (!code_info(page.error().code()).retry_may_help) co_return leave_out(path, page.error());
+      co_return from_.failed(remote::Attempt::list, path_below(summary_.path, path), page.error());
+    }
+    if (page->more && page->entries.empty())
+      co_return leave_out(path, Error(Code::damaged, "the listing of the directory does not continue"));
+    more = page->more;
+    for (node::RemoteNamespace::Named& named : page->entries) {
+      after = named.name;
+      CO_RETURN_IF_ERROR(co_await add(path + "/" + after, depth, std::move(named)));
+    }
+  }
+  co_return Status();
+}
+
+Task<void> TreeSaver::save(Slot& slot) {
+  Status saved = co_await files_.save(path_below(options_.read_at, slot.path), slot.entry);
+  slot.saved.set(std::move(saved));
+}
+
+Status TreeSaver::leave_out(const std::string& path, const Error& error) {
+  RETURN_IF_ERROR(objects_.status());
+  const bool gone = error.is(Code::not_found) || error.is(Code::not_directory) || error.is(Code::is_directory);
+  if (gone && !summary_.from_snapshot) return Status();
+  const bool unreachable = error.is(Code::unreachable) && ++unreachable_in_row_ < kUnreachableInRowMax;
+  if (!gone && !unreachable && !error.is(Code::damaged) && !error.is(Code::invalid_path))
+    return from_.failed(remote::Attempt::read, path_below(summary_.path, path), error);
+  created_.left_out.add(path_below(summary_.path, path), error);
+  return Status();
+}
+
+Task<Status> TreeSaver::write_first() {
+  const Status saved = co_await slots_.front()->saved.wait();
+  if (saved.is(Code::cancelled)) co_return saved;
+  const std::unique_ptr<Slot> slot = std::move(slots_.front());
+  slots_.pop_front();
+  if (!saved.ok()) co_return leave_out(slot->path, saved.error());
+  const node::Inode& inode = slot->entry.inode;
+  ++(inode.type == node::FileType::directory ? summary_.directories : summary_.files);
+  if (inode.type == node::FileType::regular) {
+    unreachable_in_row_ = 0;
+    summary_.bytes += inode.size;
+    progress_.file(slot->path, 0);
+  }
+  append_entry(slot->entry, page_);
+  if (page_.size() < kPageBytesMax && xxh3(as_bytes(slot->path)) % kPageEntriesMean != 0) co_return Status();
+  co_return co_await end_page();
+}
+
+Task<Status> TreeSaver::end_page() {
+  if (page_.empty()) co_return Status();
+  const ObjectKey key = key_of_content(ObjectKind::page, page_);
+  summary_.pages.push_back(key.hash);
+  CO_RETURN_IF_ERROR(co_await objects_.add(key, page_));
+  page_.clear();
+  co_return Status();
+}
+
+}  // namespace
+
+Task<Status> create_backup(remote::Remote& from, const Repository& repository, CreateOptions options,
+                           remote::Progress& progress, Created& created) {
+  TreeSaver saver(from, repository, std::move(options), progress, created);
+  CO_RETURN_IF_ERROR(co_await saver.run());
+  const Id salt = from.env.random().id();
+  auto add = [&] { return repository.add(created.summary, salt); };
+  co_return co_await from.env.pool().run(add);
+}
+
+}  // namespace vnetfs::backup

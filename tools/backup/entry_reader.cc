@@ -1,0 +1,39 @@
+#include "tools/backup/entry_reader.h"
+
+namespace vnetfs::backup {
+
+Result<std::optional<EntryReader::Found>> EntryReader::next() {
+  while (rest_.left() == 0) {
+    if (pages_read_ == summary_.pages.size()) return std::optional<Found>();
+    ASSIGN_OR_RETURN(page_, repository_.read(ObjectKey{ObjectKind::page, summary_.pages[pages_read_++]}));
+    rest_ = Decoder(page_);
+  }
+  Found found;
+  ASSIGN_OR_RETURN(found.entry, take_entry(rest_));
+  ASSIGN_OR_RETURN(found.path, order_.add(found.entry));
+  return std::optional(std::move(found));
+}
+
+Status visit_objects(const Repository& repository, const Entry& entry,
+                     const std::function<void(const ObjectKey&)>& visit) {
+  auto visit_chunks = [&visit](const std::vector<Extent>& extents) {
+    for (const Extent& extent : extents)
+      if (!extent.chunk.is_zero()) visit(ObjectKey{ObjectKind::chunk, extent.chunk});
+  };
+  if (entry.small()) visit(key_of_small_file(entry.inode.etag));
+  for (const Id& hash : entry.extent_lists) {
+    const ObjectKey key{ObjectKind::extents, hash};
+    visit(key);
+    ASSIGN_OR_RETURN(const ByteVector list, repository.read(key));
+    ASSIGN_OR_RETURN(const std::vector<Extent> extents, decode_extents(list));
+    visit_chunks(extents);
+  }
+  visit_chunks(entry.extents);
+  return Status();
+}
+
+std::string path_below(const std::string& top, const std::string& path) {
+  return top == "/" && !path.empty() ? path : top + path;
+}
+
+}  // namespace vnetfs::backup

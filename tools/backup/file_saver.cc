@@ -1,0 +1,167 @@
+#include "tools/backup/file_saver.h"
+
+#include <algorithm>
+
+#include "base/hash.h"
+#include "base/join_or_cancel.h"
+
+namespace vnetfs::backup {
+
+// The chunks of one file that are being saved.
+class FileSaver::Transfers {
+ public:
+  explicit Transfers(Loop& loop) : tasks_(loop) {}
+  bool running(const ChunkId& chunk) const { return running_.contains(chunk); }
+  void start(const ChunkId& chunk, Task<Status> task, Permit permit) {
+    running_.insert(chunk);
+    tasks_.spawn(follow(chunk, std::move(task), std::move(permit)));
+  }
+  const Status& status() const { return status_; }
+  Task<void> join() { return join_or_cancel(tasks_); }
+
+ private:
+  Task<void> follow(ChunkId chunk, Task<Status> task, Permit) {
+    const Status done = co_await std::move(task);
+    if (status_.ok()) status_ = done;
+    running_.erase(chunk);
+  }
+
+  std::set<ChunkId> running_;
+  Status status_;
+  TaskGroup tasks_;
+};
+
+FileSaver::FileSaver(remote::Remote& from, ObjectWriter& objects, remote::Progress& progress, std::uint64_t rate)
+    : from_(from),
+      objects_(objects),
+      progress_(progress),
+      chunks_(from.env.loop(), kChunksAtOnce),
+      copied_(from.env.loop()),
+      rate_(from.env, static_cast<double>(rate), std::max(static_cast<double>(rate), 1.0)) {}
+
+Task<Status> FileSaver::save(std::string path, Entry& entry) {
+  node::OpenedFile file;
+  file.inode = entry.inode;
+  file.path = path;
+  Status saved = co_await save_version(file, false, entry);
+  for (unsigned attempt = 1; saved.is(Code::stale) && attempt < kAttemptsMax; ++attempt) {
+    CO_ASSIGN_OR_RETURN(file, co_await from_.files.open(path, from_.timeout));
+    if (file.inode.type != node::FileType::regular) co_return Code::not_found;
+    saved = co_await save_version(file, true, entry);
+  }
+  if (saved.is(Code::stale)) co_return Error(Code::damaged, "its chunks are missing, or it is replaced all the time");
+  entry.inode = portable(std::move(file.inode));
+  co_return saved;
+}
+
+Task<Status> FileSaver::save_version(node::OpenedFile& file, bool opened, Entry& entry) {
+  entry.extent_lists.clear();
+  entry.extents.clear();
+  entry.patches.clear();
+  if (file.inode.size == 0) co_return Status();
+  if (file.inode.small()) co_return co_await save_small(file, opened);
+  if (file.inode.patched && !opened) co_return Code::stale;
+  if (file.inode.patched && !file.content) co_return Error(Code::internal, "the response lacks the file's patches");
+  if (file.inode.patched) entry.patches = *file.content;
+  CO_RETURN_IF_ERROR(chunker::validate(*file.inode.manifest));
+  node::ChunkReader reader(from_.env, from_.files, from_.holders, node::ReadOptions(), node::ReadFile(file));
+  Transfers transfers(from_.env.loop());
+  Status saved = co_await save_extents(file, reader, transfers, entry);
+  co_await transfers.join();
+  if (saved.ok()) saved = transfers.status();
+  // The content was replaced since the file was listed or opened.
+  if (saved.is(Code::not_found)) co_return Code::stale;
+  co_return saved;
+}
+
+Task<Status> FileSaver::save_small(node::OpenedFile& file, bool opened) {
+  if (!opened) {
+    const bool known = co_await objects_.has(key_of_small_file(file.inode.etag));
+    if (!known) co_return Code::stale;
+    co_return Status();
+  }
+  if (!file.content || file.content->size() != file.inode.size)
+    co_return Error(Code::damaged, "its content does not match its recorded size");
+  file.inode.etag = chunker::etag_of_inline(*file.content);
+  CO_RETURN_IF_ERROR(co_await objects_.add(key_of_small_file(file.inode.etag), *file.content));
+  co_return co_await count_read(file.content->size());
+}
+
+Task<Status> FileSaver::save_extents(const node::OpenedFile& file, node::ChunkReader& reader, Transfers& transfers,
+                                     Entry& entry) {
+  chunker::ManifestReader manifest(reader, *file.inode.manifest);
+  const std::uint64_t end = std::min(file.inode.size, file.inode.manifest->size);
+  for (std::uint64_t at = 0; at < end;) {
+    CO_ASSIGN_OR_RETURN(const chunker::ExtentLookup found, co_await manifest.find(at, end - at, kExtentsInList));
+    at = found.covered_to;
+    for (const chunker::FileExtent& placed : found.extents) {
+      const chunker::Extent& part = placed.extent;
+      const Extent extent{part.chunk, part.chunk_offset, std::min(part.length, end - placed.offset)};
+      CO_RETURN_IF_ERROR(co_await add_extent(extent, entry));
+      if (part.is_hole() || transfers.running(part.chunk)) continue;
+      const ObjectKey key{ObjectKind::chunk, part.chunk};
+      const bool known = co_await objects_.has(key);
+      if (known) continue;
+      CO_ASSIGN_OR_RETURN(Permit permit, co_await chunks_.acquire(1));
+      CO_RETURN_IF_ERROR(transfers.status());
+      transfers.start(part.chunk, save_chunk(reader, placed), std::move(permit));
+    }
+  }
+  if (end == file.inode.size) co_return Status();
+  // Only patches have written there.
+  const Extent rest{ChunkId(), 0, file.inode.size - end};
+  co_return co_await add_extent(rest, entry);
+}
+
+Task<Status> FileSaver::add_extent(Extent extent, Entry& entry) {
+  entry.extents.push_back(extent);
+  if (entry.extents.size() < kExtentsInList) co_return Status();
+  const ByteVector list = encode(entry.extents);
+  const ObjectKey key = key_of_content(ObjectKind::extents, list);
+  entry.extents.clear();
+  entry.extent_lists.push_back(key.hash);
+  co_return co_await objects_.add(key, list);
+}
+
+// Files that share a chunk take turns, so that it is read once, and each of them learns if that fails.
+Task<Status> FileSaver::save_chunk(node::ChunkReader& reader, chunker::FileExtent placed) {
+  const ObjectKey key{ObjectKind::chunk, placed.extent.chunk};
+  while (!copying_.insert(key.hash).second) {
+    const bool woken = co_await copied_.wait();
+    if (!woken) co_return Code::cancelled;
+  }
+  Status copied;
+  const bool known = co_await objects_.has(key);
+  if (!known) copied = co_await copy_chunk(reader, placed);
+  copying_.erase(key.hash);
+  copied_.notify_all();
+  co_return copied;
+}
+
+// Copies the whole chunk, so that it need not be read again when a change divides the extent.
+Task<Status> FileSaver::copy_chunk(node::ChunkReader& reader, chunker::FileExtent placed) {
+  const chunker::Extent& extent = placed.extent;
+  const ObjectKey key{ObjectKind::chunk, extent.chunk};
+  // Most extents are whole chunks, and are read faster as extents. For a compressed one, only its hash tells.
+  const bool may_be_whole = extent.compressed || extent.stored_size == chunker::kHeaderSize + extent.length;
+  if (extent.chunk_offset == 0 && may_be_whole) {
+    CO_ASSIGN_OR_RETURN(const Buffer bytes, co_await reader.read(extent, placed.offset, 0, extent.length));
+    auto hash = [&bytes] { return sha256(bytes); };
+    const Id id = co_await from_.env.pool().run(hash);
+    if (id == extent.chunk) {
+      CO_RETURN_IF_ERROR(co_await objects_.add(key, bytes));
+      co_return co_await count_read(bytes.size());
+    }
+  }
+  CO_ASSIGN_OR_RETURN(const ByteVector whole, co_await reader.load(extent.chunk));
+  CO_RETURN_IF_ERROR(co_await objects_.add(key, whole));
+  co_return co_await count_read(whole.size());
+}
+
+Task<Status> FileSaver::count_read(std::size_t bytes) {
+  bytes_read_ += bytes;
+  progress_.moved(bytes);
+  return rate_.take(static_cast<double>(bytes));
+}
+
+}  // namespace vnetfs::backup

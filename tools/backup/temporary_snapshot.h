@@ -1,0 +1,37 @@
+// A snapshot that lasts as long as this client does (node/schema/temporary_snapshot.h).
+#pragma once
+
+#include <string>
+
+#include "base/task_group.h"
+#include "net/messages/sessions.h"
+#include "tools/remote/remote.h"
+
+namespace vnetfs::backup {
+
+class TemporarySnapshot {
+ public:
+  // Call stop() before it is destroyed.
+  TemporarySnapshot(remote::Remote& at, std::string directory);
+
+  // `permission_denied` without an administration key.
+  Task<Status> create();
+  // Where the directory is read.
+  std::string path() const;
+  // Deletes the snapshot, also if the caller is cancelled. If that fails, the cluster does it later.
+  Task<void> stop();
+
+ private:
+  Task<Status> renew(Duration timeout);
+  Task<void> keep_renewed();
+  Task<void> remove();
+
+  remote::Remote& at_;
+  const std::string directory_;
+  net::RenewSessionRequest renewal_;
+  std::string name_;
+  bool created_ = false;
+  TaskGroup renewing_;
+};
+
+}  // namespace vnetfs::backup

@@ -1,0 +1,177 @@
+#include "tools/salvage/chunk_copies.h"
+
+#include <algorithm>
+
+#include "base/hash.h"
+#include "base/join_or_cancel.h"
+#include "chunker/unpack.h"
+#include "wal/value_store/scanner.h"
+
+namespace vnetfs::salvage {
+
+namespace {
+
+namespace values = wal::values;
+
+// Only headers are read, and most values are much larger.
+constexpr std::size_t kHeaderWindow = 16 * kKiB;
+constexpr std::size_t kCombinedMax = 16;
+
+// All checksums of a store depend on its id, which is in each of its files.
+std::optional<values::StoreId> store_id(const std::string& directory, const std::vector<DirectoryEntry>& files,
+                                        DamageList& damage) {
+  auto store = values::decode_store_file(read_range(directory + "/STORE", 0, values::kStoreFileBytes));
+  if (store.ok()) return store->store;
+  damage.add(directory + "/STORE", store.error());
+  for (const DirectoryEntry& file : files) {
+    if (!values::parse_segment_name(file.name)) continue;
+    auto header =
+        values::decode_segment_header(read_range(directory + "/" + file.name, 0, values::kSegmentHeaderBytes));
+    if (header.ok()) return header->store;
+  }
+  return std::nullopt;
+}
+
+// A record as it was read from a disk.
+struct ReadCopy {
+  Buffer checksums, stored;
+  bool plain = false;  // the content follows the chunk's header as it is
+};
+
+// Empty unless it is the chunk.
+Buffer verified_content(const ChunkId& chunk, const Buffer& stored, bool plain) {
+  if (stored.size() <= chunker::kHeaderSize) return Buffer();
+  if (plain) {
+    const Buffer content = stored.slice(chunker::kHeaderSize, stored.size() - chunker::kHeaderSize);
+    return sha256(content) == chunk ? content : Buffer();
+  }
+  auto header = chunker::decode_header(stored);
+  if (!header.ok()) return Buffer();
+  chunker::FileExtent whole;
+  whole.extent.chunk = chunk;
+  whole.extent.length = header->plain_size;
+  whole.extent.stored_size = static_cast<std::uint32_t>(stored.size());
+  whole.extent.compressed = header->form().compressed;
+  auto content = chunker::unpack(whole, stored, nullptr, chunker::AlreadyVerified::nothing);
+  return content.ok() ? *content : Buffer();
+}
+
+// The stored form of `model`, with each block from a copy in which it is intact. The others are zeros.
+Buffer combined(const ReadCopy& model, const std::vector<ReadCopy>& copies, std::vector<ByteRange>& missing) {
+  const std::size_t size = model.stored.size();
+  Buffer stored = Buffer::allocate(size);
+  for (std::uint32_t block = 0; block * kChunkCheckBlock < size; ++block) {
+    const std::size_t offset = block * kChunkCheckBlock, length = std::min(kChunkCheckBlock, size - offset);
+    const MutableBytes room = stored.writable().subspan(offset, length);
+    const auto intact = std::ranges::find_if(copies, [&](const ReadCopy& copy) {
+      return copy.stored.size() == size &&
+             values::block_intact(model.checksums, block, copy.stored.view().subspan(offset, length));
+    });
+    if (intact != copies.end()) {
+      std::ranges::copy(intact->stored.view().subspan(offset, length), room.begin());
+      continue;
+    }
+    std::ranges::fill(room, std::uint8_t(0));
+    const std::size_t from = std::max(offset, chunker::kHeaderSize);
+    if (offset + length > from) missing.push_back(ByteRange{from - chunker::kHeaderSize, offset + length - from});
+  }
+  return stored;
+}
+
+}  // namespace
+
+Task<Status> ChunkCopies::load(Env& env, const Sources& sources, DamageList& damage) {
+  TaskGroup disks(env.loop());
+  for (const std::string& directory : sources.value_stores) disks.spawn(load_store(env, directory, damage));
+  co_await join_or_cancel(disks);
+  if (disks.cancelled()) co_return Code::cancelled;
+  co_return Status();
+}
+
+Task<void> ChunkCopies::load_store(Env& env, std::string directory, DamageList& damage) {
+  auto files = co_await env.disk().list(directory);
+  if (!files.ok()) damage.add(directory, files.error());
+  if (!files.ok()) co_return;
+  const std::optional<values::StoreId> store = store_id(directory, *files, damage);
+  if (!store) co_return;
+  Numbers numbers;
+  for (const DirectoryEntry& file : *files) {
+    const std::optional<std::uint32_t> segment = values::parse_segment_name(file.name);
+    if (!segment) continue;
+    const auto index = static_cast<std::uint32_t>(files_.size());
+    files_.push_back(SegmentFile{directory + "/" + file.name, directory});
+    const std::uint64_t seed = values::segment_checksum_seed(*store, *segment);
+    const Status read = co_await load_segment(env, index, file.size, seed, numbers, damage);
+    if (!read.ok()) damage.add(files_[index].path, read.error());
+    const Status slept = co_await sleep_for(env, Duration(0));
+    if (!slept.ok()) co_return;
+  }
+  for (auto& [chunk, copies] : copies_)
+    for (Copy& copy : copies)
+      if (files_[copy.file].store == directory) copy.live = numbers[chunk].newest > numbers[chunk].erased;
+}
+
+Task<Status> ChunkCopies::load_segment(Env& env, std::uint32_t file, std::uint64_t bytes, std::uint64_t seed,
+                                       Numbers& numbers, DamageList& damage) {
+  OpenOptions read_only;
+  read_only.read_only = true;
+  CO_ASSIGN_OR_RETURN(const auto opened, co_await env.disk().open(files_[file].path, read_only));
+  values::SegmentScanner scanner(*opened, seed, values::kSegmentHeaderBytes, bytes, kHeaderWindow);
+  values::ScanItem item;
+  while (true) {
+    CO_ASSIGN_OR_RETURN(const bool more, co_await scanner.next(item));
+    if (!more) co_return Status();
+    if (!item.record) {
+      damage.add(
+          Damage{files_[file].path, item.offset, std::to_string(item.length) + " bytes have no readable record"});
+      continue;
+    }
+    const values::RecordHeader& record = *item.record;
+    // A copy that was quarantined is still needed, and may have intact blocks.
+    if (record.kind == values::RecordKind::quarantine) continue;
+    std::uint64_t& number = record.erases() ? numbers[record.id].erased : numbers[record.id].newest;
+    number = std::max(number, record.number);
+    if (record.kind == values::RecordKind::value && !record.id.is_zero())
+      copies_[record.id].push_back(Copy{file, record.length, item.offset, record.form, false});
+  }
+}
+
+std::vector<ChunkId> ChunkCopies::live() const {
+  std::vector<ChunkId> chunks;
+  for (const auto& [chunk, copies] : copies_)
+    if (std::ranges::any_of(copies, &Copy::live)) chunks.push_back(chunk);
+  std::ranges::sort(chunks);
+  return chunks;
+}
+
+ChunkContent ChunkCopies::read(const ChunkId& chunk) const {
+  ChunkContent content;
+  const auto found = copies_.find(chunk);
+  if (found == copies_.end()) return content;
+  std::vector<ReadCopy> damaged;
+  for (std::size_t i = 0; i < found->second.size(); ++i) {
+    // The reads are spread over the disks.
+    const Copy& copy = found->second[(chunk.bytes[0] + i) % found->second.size()];
+    const std::size_t prefix = values::value_prefix_bytes(copy.length);
+    const Buffer record = read_range(files_[copy.file].path, copy.offset, prefix + copy.length);
+    ReadCopy read{record.slice(0, prefix), record.slice(prefix, copy.length), copy.form == 0};
+    content.bytes = verified_content(chunk, read.stored, read.plain);
+    if (!content.bytes.empty()) return content;
+    content.damage.push_back(Damage{files_[copy.file].path, copy.offset, "chunk " + chunk.short_hex() + " is damaged"});
+    if (damaged.size() < kCombinedMax) damaged.push_back(std::move(read));
+  }
+  for (const ReadCopy& model : damaged) {
+    std::vector<ByteRange> missing;
+    const Buffer stored = combined(model, damaged, missing);
+    if (Buffer whole = verified_content(chunk, stored, model.plain); !whole.empty())
+      return ChunkContent{std::move(whole), {}, std::move(content.damage)};
+    // Without all its blocks, a compressed chunk is of no use.
+    const bool useful = model.plain && !missing.empty() && missing.size() * kChunkCheckBlock < stored.size();
+    if (!useful || (!content.bytes.empty() && content.missing.size() <= missing.size())) continue;
+    content.bytes = stored.slice(chunker::kHeaderSize, stored.size() - chunker::kHeaderSize);
+    content.missing = std::move(missing);
+  }
+  return content;
+}
+
+}  // namespace vnetfs::salvage

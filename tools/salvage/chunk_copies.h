@@ -1,0 +1,60 @@
+// The copies of chunks in the value stores of several nodes.
+#pragma once
+
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "tools/salvage/sources.h"
+
+namespace vnetfs::salvage {
+
+struct ByteRange {
+  std::uint64_t offset = 0, length = 0;
+  auto operator<=>(const ByteRange&) const = default;
+};
+
+struct ChunkContent {
+  Buffer bytes;                    // plain; empty if nothing of it is left
+  std::vector<ByteRange> missing;  // zeros in `bytes`. If there are none, the content matches the chunk's id
+  std::vector<Damage> damage;      // of the copies that were read
+};
+
+// Finds the copies by the headers of their records, without an index. Copies that were erased, but are still on a
+// disk, count too.
+class ChunkCopies {
+ public:
+  // Fails only if cancelled.
+  Task<Status> load(Env& env, const Sources& sources, DamageList& damage);
+
+  bool has(const ChunkId& chunk) const { return copies_.contains(chunk); }
+  // The chunks that are not erased on every disk, sorted.
+  std::vector<ChunkId> live() const;
+  // Blocks, on any thread. If all copies are damaged, their intact blocks are combined.
+  ChunkContent read(const ChunkId& chunk) const;
+
+ private:
+  struct Copy {
+    std::uint32_t file = 0;    // in files_
+    std::uint32_t length = 0;  // of the stored form
+    std::uint64_t offset = 0;  // of its record
+    std::uint16_t form = 0;
+    bool live = false;
+  };
+  struct CopyNumbers {
+    std::uint64_t newest = 0, erased = 0;
+  };
+  using Numbers = std::unordered_map<ChunkId, CopyNumbers>;
+
+  Task<void> load_store(Env& env, std::string directory, DamageList& damage);
+  Task<Status> load_segment(Env& env, std::uint32_t file, std::uint64_t bytes, std::uint64_t seed, Numbers& numbers,
+                            DamageList& damage);
+
+  struct SegmentFile {
+    std::string path, store;
+  };
+  std::vector<SegmentFile> files_;
+  std::unordered_map<ChunkId, std::vector<Copy>> copies_;
+};
+
+}  // namespace vnetfs::salvage

@@ -1,0 +1,154 @@
+#include "tools/salvage/file_assembler.h"
+
+#include <algorithm>
+#include <map>
+
+#include "node/schema/patches.h"
+
+namespace vnetfs::salvage {
+
+namespace {
+
+constexpr std::size_t kRangesShown = 16;
+
+// "bytes 0-65535, 131072-196607 are missing"
+std::string missing_text(std::vector<ByteRange> ranges) {
+  std::ranges::sort(ranges);
+  std::vector<ByteRange> joined;
+  for (const ByteRange& range : ranges) {
+    if (joined.empty() || joined.back().offset + joined.back().length < range.offset)
+      joined.push_back({range.offset, 0});
+    joined.back().length = range.offset + range.length - joined.back().offset;
+  }
+  std::string text = "bytes";
+  for (std::size_t i = 0; i < std::min(joined.size(), kRangesShown); ++i)
+    text += (i == 0 ? " " : ", ") + std::to_string(joined[i].offset) + "-" +
+            std::to_string(joined[i].offset + joined[i].length - 1);
+  if (joined.size() > kRangesShown) text += " and " + std::to_string(joined.size() - kRangesShown) + " more ranges";
+  return text + " are missing";
+}
+
+}  // namespace
+
+// One file in chunks.
+struct FileAssembler::Job {
+  Job(Loop& loop, const remote::Descriptor* file) : to(file), tasks(loop) {}
+  const remote::Descriptor* const to;
+  std::vector<ByteRange> missing;
+  bool has_data = false;
+  Status written;
+  TaskGroup tasks;
+};
+
+Task<ChunkContent> FileAssembler::read(ChunkId chunk) {
+  auto work = [this, &chunk] { return chunks_.read(chunk); };
+  ChunkContent content = co_await env_.pool().run(work);
+  for (Damage& damage : content.damage) damage_.add(std::move(damage));
+  progress_.moved(content.bytes.size());
+  co_return content;
+}
+
+Task<Result<Outcome>> FileAssembler::write_file(const node::Inode& inode, Result<ByteVector> record,
+                                                const remote::Descriptor* to) {
+  Outcome outcome;
+  outcome.size = inode.size;
+  if (inode.small()) {
+    if (!record.ok()) co_return Outcome{State::lost, inode.size, std::string(record.error().message())};
+    if (to != nullptr) CO_RETURN_IF_ERROR(remote::write_all_at(*to, 0, *record));
+    progress_.moved(record->size());
+    co_return outcome;
+  }
+  if (!chunker::validate(*inode.manifest).ok()) co_return Outcome{State::lost, inode.size, "its manifest is invalid"};
+  Job job(env_.loop(), to);
+  const Status started = co_await write_records(job, inode.manifest->level, inode.manifest->records, 0);
+  co_await job.tasks.join();
+  CO_RETURN_IF_ERROR(started);
+  CO_RETURN_IF_ERROR(job.written);
+  if (!job.missing.empty()) outcome.detail = missing_text(std::move(job.missing));
+  if (inode.patched) {
+    Result<node::Patches> patches = Code::damaged;
+    if (record.ok()) patches = node::Patches::decode(*record);
+    if (!patches.ok())
+      outcome.detail += (outcome.detail.empty() ? "" : "; ") + std::string("small changes are missing");
+    if (!patches.ok()) patches = node::Patches();
+    for (const auto& patch : patches->all()) {
+      if (to != nullptr) CO_RETURN_IF_ERROR(remote::write_all_at(*to, patch.first, patch.second));
+      job.has_data = true;
+    }
+  }
+  if (!outcome.detail.empty()) outcome.state = job.has_data ? State::partial : State::lost;
+  co_return outcome;
+}
+
+// Unlike chunker::ManifestReader, it continues behind a node that is lost.
+Task<Status> FileAssembler::write_records(Job& job, std::uint8_t level, std::vector<chunker::Record> records,
+                                          std::uint64_t offset) {
+  std::map<ChunkId, std::vector<chunker::FileExtent>> by_chunk;
+  for (const chunker::Record& record : records) {
+    const std::uint64_t at = offset, length = chunker::record_length(level, record);
+    offset += length;
+    if (level == 0) {
+      const chunker::Extent extent = chunker::decode_extent(record).value();
+      if (!extent.is_hole()) by_chunk[extent.chunk].push_back(chunker::FileExtent{at, extent});
+      continue;
+    }
+    const ChunkId node = chunker::decode_reference(record)->node;
+    const auto below = static_cast<std::uint8_t>(level - 1);
+    used_.insert(node);
+    const ChunkContent content = co_await read(node);
+    auto children = chunker::decode_node(content.bytes, below);
+    if (!children.ok() || !content.missing.empty()) {
+      job.missing.push_back(ByteRange{at, length});
+      continue;
+    }
+    CO_RETURN_IF_ERROR(co_await write_records(job, below, std::move(*children), at));
+  }
+  for (auto& chunk : by_chunk) {
+    used_.insert(chunk.first);
+    CO_ASSIGN_OR_RETURN(Permit permit, co_await window_.acquire(1));
+    CO_RETURN_IF_ERROR(job.written);
+    job.tasks.spawn(write_extents(job, std::move(chunk.second), std::move(permit)));
+  }
+  co_return Status();
+}
+
+// Takes extents of the same chunk.
+Task<void> FileAssembler::write_extents(Job& job, std::vector<chunker::FileExtent> extents, Permit) {
+  const ChunkId chunk = extents.front().extent.chunk;
+  if (job.to == nullptr && chunks_.has(chunk)) {
+    job.has_data = true;
+    co_return;
+  }
+  const ChunkContent content = co_await read(chunk);
+  for (const chunker::FileExtent& placed : extents) {
+    const std::uint64_t from = placed.extent.chunk_offset, end = from + placed.extent.length;
+    if (end > content.bytes.size()) {
+      job.missing.push_back(ByteRange{placed.offset, end - from});
+      continue;
+    }
+    for (const ByteRange& range : content.missing) {
+      const std::uint64_t first = std::max(from, range.offset), last = std::min(end, range.offset + range.length);
+      if (first < last) job.missing.push_back(ByteRange{placed.offset + first - from, last - first});
+    }
+    job.has_data = true;
+    const ByteView bytes = content.bytes.view().subspan(from, end - from);
+    auto write = [&job, &placed, bytes] { return remote::write_all_at(*job.to, placed.offset, bytes); };
+    const Status written = co_await env_.pool().run(write);
+    if (job.written.ok()) job.written = written;
+  }
+}
+
+Task<Result<Outcome>> FileAssembler::write_chunk(ChunkId chunk, const remote::Descriptor* to) {
+  Outcome outcome;
+  if (to == nullptr) co_return outcome;
+  CO_ASSIGN_OR_RETURN(const Permit permit, co_await window_.acquire(1));
+  const ChunkContent content = co_await read(chunk);
+  if (content.bytes.empty()) co_return Outcome{State::lost, 0, "all its copies are damaged"};
+  outcome.size = content.bytes.size();
+  if (!content.missing.empty()) outcome = Outcome{State::partial, outcome.size, missing_text(content.missing)};
+  auto write = [to, &content] { return remote::write_all_at(*to, 0, content.bytes); };
+  CO_RETURN_IF_ERROR(co_await env_.pool().run(write));
+  co_return outcome;
+}
+
+}  // namespace vnetfs::salvage

@@ -1,0 +1,46 @@
+// Puts the content of files together from chunks, small contents and patches.
+#pragma once
+
+#include <unordered_set>
+#include <vector>
+
+#include "base/semaphore.h"
+#include "base/task_group.h"
+#include "node/schema/inode.h"
+#include "tools/remote/progress.h"
+#include "tools/salvage/chunk_copies.h"
+#include "tools/salvage/report.h"
+
+namespace vnetfs::salvage {
+
+// Calls may overlap; they share one limit for the chunks in memory. Without a file to write to, they only look whether
+// the chunks have copies. They fail only if the file cannot be written, or if cancelled.
+class FileAssembler {
+ public:
+  // The arguments must outlive it.
+  FileAssembler(Env& env, const ChunkCopies& chunks, DamageList& damage, remote::Progress& progress)
+      : env_(env), chunks_(chunks), damage_(damage), progress_(progress), window_(env.loop(), kChunksAtOnce) {}
+
+  // `record`: the content record of the file, if it has one. The references must outlive the call.
+  Task<Result<Outcome>> write_file(const node::Inode& inode, Result<ByteVector> record, const remote::Descriptor* to);
+  Task<Result<Outcome>> write_chunk(ChunkId chunk, const remote::Descriptor* to);
+  // Whether a file has needed the chunk.
+  bool used(const ChunkId& chunk) const { return used_.contains(chunk); }
+
+ private:
+  static constexpr std::size_t kChunksAtOnce = 16;
+  struct Job;
+
+  Task<Status> write_records(Job& job, std::uint8_t level, std::vector<chunker::Record> records, std::uint64_t offset);
+  Task<void> write_extents(Job& job, std::vector<chunker::FileExtent> extents, Permit permit);
+  Task<ChunkContent> read(ChunkId chunk);
+
+  Env& env_;
+  const ChunkCopies& chunks_;
+  DamageList& damage_;
+  remote::Progress& progress_;
+  std::unordered_set<ChunkId> used_;
+  Semaphore window_;
+};
+
+}  // namespace vnetfs::salvage

@@ -1,0 +1,251 @@
+#include "tools/salvage/metadata.h"
+
+#include <algorithm>
+#include <bit>
+#include <charconv>
+#include <filesystem>
+
+#include "base/hash.h"
+#include "node/schema/keys.h"
+
+namespace vnetfs::salvage {
+
+namespace {
+
+// Nothing for a directory that cannot be read.
+std::vector<std::string> local_names(const std::string& directory) {
+  std::vector<std::string> names;
+  std::error_code error;
+  for (std::filesystem::directory_iterator each(directory, error), end; !error && each != end; each.increment(error))
+    names.push_back(each->path().filename().string());
+  return names;
+}
+
+bool describes_files(const dht::KeyView& key, ByteView value, bool in_file) {
+  using node::RecordKind;
+  if (key.name.empty()) return false;
+  const auto kind = static_cast<RecordKind>(key.name.front());
+  // Unlike chunk records, directory headers and inodes begin with their id.
+  if (kind == RecordKind::header)
+    return in_file || (value.size() > Id::kSize && equal(value.subspan(1, Id::kSize), key.partition_key.bytes));
+  return kind == RecordKind::part || kind == RecordKind::fork || kind == RecordKind::modified ||
+         kind == RecordKind::entry || kind == RecordKind::content;
+}
+
+// The checkpoint includes at least the entries up to this one.
+Index highest_version(const dht::Partition& state) {
+  Index highest = 0;
+  state.records().visit(dht::Key(), [&highest](const dht::PackedRecord& record) {
+    highest = std::max(highest, record.version());
+    return true;
+  });
+  return highest;
+}
+
+}  // namespace
+
+Task<Status> Metadata::load(Env& env, const Sources& sources) {
+  Logs logs;
+  for (const std::string& directory : sources.metadata)
+    CO_RETURN_IF_ERROR(co_await read_log(env, directory, logs, damage_));
+  for (const std::string& directory : sources.metadata) find_checkpoints(directory, logs);
+  log_files_ = std::move(logs.files);
+  for (const auto& [number, replicas] : logs.replicas) origins_[number];
+  const std::uint32_t seen = origins_.empty() ? dht::kPartitionsDefault : std::bit_ceil(origins_.rbegin()->first + 1);
+  partition_count_ = sources.partitions.value_or(seen);
+  for (dht::PartitionNumber number = 0; number < partition_count_; ++number) {
+    if (!origins_.contains(number)) {
+      missing_.push_back(number);
+      continue;
+    }
+    CO_RETURN_IF_ERROR(rebuild(number, std::move(logs.replicas[number])));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, Duration(0)));
+  }
+  resolve_transactions();
+  co_return Status();
+}
+
+void Metadata::find_checkpoints(const std::string& directory, const Logs& logs) {
+  for (const std::string& instance : local_names(directory + "/ck")) {
+    dht::PartitionNumber number = 0;
+    const auto parsed = std::from_chars(instance.data(), instance.data() + instance.size(), number);
+    if (parsed.ec != std::errc() || number >= dht::kPartitionsMax) continue;
+    const dht::groups::Base* base = nullptr;
+    std::uint32_t epoch = 0;
+    if (const auto replicas = logs.replicas.find(number); replicas != logs.replicas.end()) {
+      for (const ReplicaLog& replica : replicas->second) {
+        if (replica.base) epoch = std::max(epoch, replica.base->group_epoch);
+        if (replica.base && replica.directory == directory) base = &*replica.base;
+      }
+    }
+    if (base != nullptr && base->group_epoch < epoch) continue;
+    const bool current = base != nullptr && instance == std::to_string(number) + "-" + std::to_string(base->instance);
+    for (const std::string& name : local_names(directory + "/ck/" + instance)) {
+      if (!name.starts_with("state-") || name.ends_with(".new")) continue;
+      Checkpoint checkpoint{directory + "/ck/" + instance, name, std::nullopt};
+      if (current && name == "state-" + std::to_string(base->checkpoint)) checkpoint.index = base->index;
+      origins_[number].checkpoints.push_back(std::move(checkpoint));
+    }
+  }
+}
+
+Status Metadata::rebuild(dht::PartitionNumber number, std::vector<ReplicaLog> replicas) {
+  Origin& origin = origins_[number];
+  keep_latest_epoch(replicas);
+  MergedLog log = merge_logs(replicas);
+  origin.log = std::move(log.entries);
+  origin.last = log.last;
+  std::ranges::sort(origin.checkpoints, std::greater<>(), &Checkpoint::index);
+  ASSIGN_OR_RETURN(PartitionReplay replayed, replay(number, false));
+  const bool complete = replayed.complete() && !log.end_uncertain;
+  if (!complete && !origin.checkpoints.empty() && !origin.checkpoints.back().index) {
+    ASSIGN_OR_RETURN(replayed, replay(number, true));
+  }
+  if (!complete) incomplete_.push_back(number);
+  keep(replayed.state());
+  return Status();
+}
+
+// Begins with the newest intact checkpoint, and takes the remains of newer ones when the log reaches them.
+Result<PartitionReplay> Metadata::replay(dht::PartitionNumber number, bool with_unknown_indices) {
+  const Origin& origin = origins_.at(number);
+  std::multimap<Index, CheckpointRemains> checkpoints;
+  bool found_intact = false;
+  for (std::uint32_t i = 0; i < origin.checkpoints.size(); ++i) {
+    const std::optional<Index> known = origin.checkpoints[i].index;
+    if (known ? found_intact : !with_unknown_indices) continue;
+    ASSIGN_OR_RETURN(CheckpointRemains remains, read(number, i));
+    found_intact = found_intact || remains.intact();
+    const Index index = known ? *known : highest_version(remains.state);
+    checkpoints.emplace(index, std::move(remains));
+  }
+  PartitionReplay replayed(number);
+  Index start = 0;
+  for (const auto& [index, remains] : checkpoints)
+    if (remains.intact()) start = index;
+  auto entry = std::ranges::upper_bound(origin.log, start, std::less<>(), &LoggedEntry::index);
+  auto replay_to = [&](Index last) -> Status {
+    for (; entry != origin.log.end() && entry->index <= last; ++entry) {
+      if (entry->length == 0) {
+        replayed.take(entry->index, std::nullopt);
+        continue;
+      }
+      auto command = command_of(*entry);
+      if (command.is(Code::unsupported_version)) return command.error();
+      if (command.ok()) replayed.take(entry->index, std::move(*command));
+    }
+    return Status();
+  };
+  for (auto& [index, remains] : checkpoints) {
+    if (index < start) continue;
+    RETURN_IF_ERROR(replay_to(index));
+    replayed.take(std::move(remains), index);
+  }
+  RETURN_IF_ERROR(replay_to(origin.last));
+  if (replayed.index() < origin.last) replayed.doubt();
+  return replayed;
+}
+
+// The locations of large values get the number of the checkpoint, since they differ between replicas.
+Result<CheckpointRemains> Metadata::read(dht::PartitionNumber number, std::uint32_t checkpoint) {
+  const std::string path = origins_.at(number).checkpoints[checkpoint].path();
+  ASSIGN_OR_RETURN(CheckpointRemains remains, read_checkpoint(path, number, damage_));
+  const dht::RecordMap records = remains.state.records();
+  records.visit(dht::Key(), [&](const dht::PackedRecord& record) {
+    if (!record.in_file()) return true;
+    const ValueOnDisk place{decode<dht::ValueLocation>(record.value()).value(), number, checkpoint};
+    return remains.state.restore_record(record.key(), record.version(), encode(place), true);
+  });
+  return remains;
+}
+
+Result<dht::Command> Metadata::command_of(const LoggedEntry& entry) const {
+  const Buffer bytes = read_range(log_files_[entry.file], entry.offset, entry.length);
+  if (static_cast<std::uint32_t>(xxh3(bytes)) != entry.checksum) return Code::damaged;
+  ASSIGN_OR_RETURN(dht::Command command, dht::decode_command(bytes));
+  RETURN_IF_ERROR(dht::validate(command));
+  return command;
+}
+
+void Metadata::keep(const dht::Partition& state) {
+  const Origin& origin = origins_.at(state.number());
+  state.records().visit(dht::Key(), [&](const dht::PackedRecord& record) {
+    if (!describes_files(record.key(), record.value(), record.in_file())) return true;
+    // The version of a record is the index of the entry with its value.
+    if (record.value().size() > dht::kValueInMemoryMax && find_entry(origin.log, record.version()) != nullptr) {
+      ValueOnDisk place;
+      place.location.size = static_cast<std::uint32_t>(record.size());
+      place.partition = state.number();
+      records_.put(dht::PackedRecord::make(record.key(), record.version(), encode(place), true));
+    } else {
+      records_.put(dht::PackedRecordPtr(&record));
+    }
+    return true;
+  });
+  intents_.insert(intents_.end(), state.intents().prepared().begin(), state.intents().prepared().end());
+  for (const auto& [operation, record] : state.transaction_records().all())
+    decisions_[dht::TransactionId{state.number(), operation}] = record.state;
+}
+
+// Does what the resolver would. If the decision is lost, records are added, but none is replaced or removed: a renamed
+// file may get two names rather than none.
+void Metadata::resolve_transactions() {
+  for (const auto& [transaction, prepared] : intents_) {
+    const auto decision = decisions_.find(transaction);
+    const bool committed = decision != decisions_.end() && decision->second == dht::TransactionState::committed;
+    const bool home_known = !std::ranges::binary_search(missing_, transaction.home) &&
+                            !std::ranges::binary_search(incomplete_, transaction.home);
+    if (!committed && home_known) continue;
+    for (const dht::Write& write : prepared.batch.writes) {
+      if (!committed && records_.find(write.key) != nullptr) continue;
+      if (!write.value) records_.erase(write.key);
+      if (write.value && describes_files(write.key, *write.value, false))
+        records_.put(dht::PackedRecord::make(write.key, prepared.version, *write.value, false));
+    }
+  }
+  intents_.clear();
+  decisions_.clear();
+}
+
+std::optional<ByteVector> Metadata::value_in(const Checkpoint& checkpoint, const dht::ValueLocation& location) {
+  if (location.size > kRecordValueMax) return std::nullopt;
+  const std::string path = checkpoint.directory + "/values-" + std::to_string(location.file);
+  const Buffer bytes = read_range(path, location.offset, location.size);
+  if (xxh3(bytes) == location.sum) return to_vector(bytes);
+  damage_.add(Damage{path, location.offset, "a value is damaged or missing"});
+  return std::nullopt;
+}
+
+const dht::RecordMap& Metadata::spare(dht::PartitionNumber number, std::uint32_t checkpoint) {
+  const std::string path = origins_.at(number).checkpoints[checkpoint].path();
+  for (const auto& [known, records] : spares_)
+    if (known == path) return records;
+  if (spares_.size() == kSparesKept) spares_.pop_back();
+  auto remains = read(number, checkpoint);
+  return spares_.emplace_front(path, remains.ok() ? remains->state.records() : dht::RecordMap()).second;
+}
+
+Result<ByteVector> Metadata::value(const dht::PackedRecord& record) {
+  if (!record.in_file()) return to_vector(record.value());
+  const ValueOnDisk place = decode<ValueOnDisk>(record.value()).value();
+  const Origin& origin = origins_.at(place.partition);
+  if (place.checkpoint != ValueOnDisk::kInLog)
+    if (auto value = value_in(origin.checkpoints[place.checkpoint], place.location)) return std::move(*value);
+  if (const LoggedEntry* entry = find_entry(origin.log, record.version())) {
+    auto command = command_of(*entry);
+    for (std::size_t i = 0; command.ok() && i < command->batch.writes.size(); ++i) {
+      dht::Write& write = command->batch.writes[i];
+      if (write.value && dht::KeyView(write.key) == record.key()) return std::move(*write.value);
+    }
+  }
+  for (std::uint32_t i = 0; i < origin.checkpoints.size(); ++i) {
+    const dht::PackedRecord* other = i == place.checkpoint ? nullptr : spare(place.partition, i).find(record.key());
+    if (other == nullptr || other->version() != record.version()) continue;
+    if (!other->in_file()) return to_vector(other->value());
+    if (auto value = value_in(origin.checkpoints[i], decode<ValueOnDisk>(other->value())->location))
+      return std::move(*value);
+  }
+  return Error(Code::damaged, "its record is damaged on all disks");
+}
+
+}  // namespace vnetfs::salvage

@@ -1,0 +1,75 @@
+// The records of the file system, rebuilt from the newest state of each partition that the disks have together.
+#pragma once
+
+#include <list>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "dht/partition/value_files.h"
+#include "tools/salvage/partition_replay.h"
+
+namespace vnetfs::salvage {
+
+// Keeps the records in memory, like a node. Values of more than 1 KiB stay on disk.
+class Metadata {
+ public:
+  explicit Metadata(DamageList& damage) : damage_(damage) {}
+
+  // Fails if cancelled, or for a newer format.
+  Task<Status> load(Env& env, const Sources& sources);
+
+  // Only those that describe directories and files.
+  const dht::RecordMap& records() const { return records_; }
+  // Blocks. Takes a damaged value from another disk; `damaged` if none has it.
+  Result<ByteVector> value(const dht::PackedRecord& record);
+
+  std::uint32_t partitions() const { return partition_count_; }
+  // Those of which no disk has a replica, and those of which records or changes may be missing.
+  const std::vector<dht::PartitionNumber>& missing() const { return missing_; }
+  const std::vector<dht::PartitionNumber>& incomplete() const { return incomplete_; }
+
+ private:
+  struct Checkpoint {
+    std::string directory, name;
+    std::optional<Index> index;  // unknown without its base record
+    std::string path() const { return directory + "/" + name; }
+  };
+  struct Origin {
+    std::vector<Checkpoint> checkpoints;
+    std::vector<LoggedEntry> log;
+    Index last = 0;
+  };
+  // Takes the place of a value that is on disk.
+  struct ValueOnDisk {
+    static constexpr std::uint32_t kInLog = UINT32_MAX;
+    dht::ValueLocation location;
+    dht::PartitionNumber partition = 0;
+    std::uint32_t checkpoint = kInLog;
+    VORTEX_FIELDS(location, partition, checkpoint)
+  };
+  // Other checkpoints that were read because of damaged values.
+  static constexpr std::size_t kSparesKept = 8;
+
+  void find_checkpoints(const std::string& directory, const Logs& logs);
+  Status rebuild(dht::PartitionNumber number, std::vector<ReplicaLog> replicas);
+  Result<PartitionReplay> replay(dht::PartitionNumber number, bool with_unknown_indices);
+  Result<CheckpointRemains> read(dht::PartitionNumber number, std::uint32_t checkpoint);
+  Result<dht::Command> command_of(const LoggedEntry& entry) const;
+  void keep(const dht::Partition& state);
+  void resolve_transactions();
+  std::optional<ByteVector> value_in(const Checkpoint& checkpoint, const dht::ValueLocation& location);
+  const dht::RecordMap& spare(dht::PartitionNumber number, std::uint32_t checkpoint);
+
+  DamageList& damage_;
+  std::vector<std::string> log_files_;
+  std::map<dht::PartitionNumber, Origin> origins_;
+  dht::RecordMap records_;
+  std::vector<std::pair<dht::TransactionId, dht::Intents::Prepared>> intents_;
+  std::map<dht::TransactionId, dht::TransactionState> decisions_;
+  std::list<std::pair<std::string, dht::RecordMap>> spares_;  // by path; the newest first
+  std::uint32_t partition_count_ = 0;
+  std::vector<dht::PartitionNumber> missing_, incomplete_;
+};
+
+}  // namespace vnetfs::salvage

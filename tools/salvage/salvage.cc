@@ -1,0 +1,314 @@
+#include "tools/salvage/salvage.h"
+
+#include <set>
+#include <unordered_set>
+
+#include "node/schema/path.h"
+#include "tools/remote/file_text.h"
+#include "tools/remote/parallel_transfers.h"
+#include "tools/salvage/directories.h"
+#include "tools/salvage/file_assembler.h"
+
+namespace vnetfs::salvage {
+
+namespace {
+
+using node::RecordKind;
+
+// So many files are handled before signals get a turn.
+constexpr std::uint64_t kFilesPerTurn = 256;
+
+// Errors of the output that concern a single file, such as a path that is too long.
+bool concerns_one_file(const Error& error) {
+  return !error.is(Code::no_space) && !error.is(Code::io_error) && !error.is(Code::cancelled);
+}
+
+class Salvager {
+ public:
+  Salvager(Env& env, Remains remains, OutputTree* output, remote::Progress& progress, Report& report)
+      : env_(env),
+        metadata_(remains.metadata),
+        chunks_(remains.chunks),
+        output_(output),
+        report_(report),
+        directories_(find_directories(remains.metadata)),
+        assembler_(env, remains.chunks, remains.damage, progress),
+        transfers_(env) {}
+
+  Task<Status> run();
+
+ private:
+  struct File {
+    std::string path;
+    node::Inode inode;
+    Id partition_key;              // of its content record
+    std::optional<ChunkId> chunk;  // instead: the content is this chunk
+    bool named = true;
+  };
+  struct FirstName {
+    std::string path;
+    Outcome outcome;
+  };
+  using Pending = std::vector<std::pair<Id, std::string>>;  // directories and their paths
+
+  Task<Status> add_named();
+  Task<Status> add_tree(Id top, std::string path);
+  Task<Status> add_directory(Id id, std::string path, Pending& pending);
+  Task<Status> add_entry(const dht::PackedRecord& record, std::string path, Pending& pending);
+  Task<Status> add_unnamed_records();
+  Task<Status> add_unnamed_chunks();
+  Task<Status> add(File file);
+  Task<Status> write(File file);
+  Task<Result<Outcome>> write_regular(File& file);
+  Result<ByteVector> content_record(const File& file);
+  Status add_links();
+  Status make_lost_and_found(const std::string& name);
+  Status note(const std::string& path, bool named, Result<Outcome> outcome);
+
+  Env& env_;
+  Metadata& metadata_;
+  const ChunkCopies& chunks_;
+  OutputTree* const output_;
+  Report& report_;
+  const std::map<Id, Directory> directories_;
+  std::set<Id> visited_;
+  std::set<std::string> made_;                         // lost+found and its directories
+  std::unordered_set<const dht::PackedRecord*> used_;  // inodes and contents
+  std::map<Id, FirstName> first_names_;                // of files that have several
+  std::vector<std::pair<Id, std::string>> links_;
+  std::uint64_t added_ = 0;
+  FileAssembler assembler_;
+  remote::ParallelTransfers transfers_;
+};
+
+Task<Status> Salvager::run() {
+  for (auto step : {&Salvager::add_named, &Salvager::add_unnamed_records, &Salvager::add_unnamed_chunks}) {
+    const Status added = co_await (this->*step)();
+    if (!added.ok()) transfers_.fail(added.error());
+    CO_RETURN_IF_ERROR(co_await transfers_.finish());
+  }
+  CO_RETURN_IF_ERROR(add_links());
+  if (output_ != nullptr) output_->finish();
+  co_return Status();
+}
+
+Status Salvager::note(const std::string& path, bool named, Result<Outcome> outcome) {
+  if (!outcome.ok() && !concerns_one_file(outcome.error())) return outcome.error();
+  if (!outcome.ok()) outcome = Outcome{State::lost, 0, std::string(outcome.error().message())};
+  ++(named ? report_.files : report_.unnamed)[static_cast<std::size_t>(outcome->state)];
+  if (outcome->state != State::lost) report_.bytes += outcome->size;
+  report_.on_file(path, *outcome);
+  return Status();
+}
+
+Status Salvager::make_lost_and_found(const std::string& name) {
+  for (const std::string& path : {std::string("lost+found"), "lost+found/" + name})
+    if (output_ != nullptr && made_.insert(path).second) RETURN_IF_ERROR(output_->make_directory(path, std::nullopt));
+  return Status();
+}
+
+Task<Status> Salvager::add_named() {
+  CO_RETURN_IF_ERROR(co_await add_tree(node::kRootDirectory, "/"));
+  // First the directories that nothing leads to. What remains after them is in a circle, or has failed.
+  for (const bool only_tops : {true, false}) {
+    for (const auto& each : directories_) {
+      const Directory& directory = each.second;
+      if (visited_.contains(each.first) || (only_tops && (directory.has_entry || directory.header))) continue;
+      if (directory.parts.empty() && directory.children.empty()) continue;
+      CO_RETURN_IF_ERROR(make_lost_and_found("directories"));
+      ++report_.unattached;
+      CO_RETURN_IF_ERROR(co_await add_tree(each.first, "lost+found/directories/" + each.first.hex()));
+    }
+  }
+  co_return Status();
+}
+
+Task<Status> Salvager::add_tree(Id top, std::string path) {
+  Pending pending;
+  pending.emplace_back(top, std::move(path));
+  while (!pending.empty()) {
+    std::pair<Id, std::string> next = std::move(pending.back());
+    pending.pop_back();
+    if (!visited_.contains(next.first)) CO_RETURN_IF_ERROR(co_await add_directory(next.first, next.second, pending));
+  }
+  co_return Status();
+}
+
+Task<Status> Salvager::add_directory(Id id, std::string path, Pending& pending) {
+  const Directory& directory = directories_.at(id);
+  std::optional<node::Attributes> attributes;
+  if (directory.header) attributes = directory.header->attributes;
+  if (attributes && directory.modified != 0) attributes->modified = directory.modified;
+  if (output_ != nullptr) {
+    const Status made = output_->make_directory(path, std::move(attributes));
+    if (!made.ok()) co_return note(path, true, made.error());
+  }
+  visited_.insert(id);
+  ++report_.directories;
+  if (!directory.header && id != node::kRootDirectory) {
+    const Outcome unknown{directory.parts.empty() ? State::lost : State::partial, 0,
+                          "entries of the directory are missing"};
+    CO_RETURN_IF_ERROR(note(path + "/", true, unknown));
+  }
+  const std::map<std::string, const dht::PackedRecord*> entries = entries_of(directory, metadata_.records());
+  for (const auto& entry : entries)
+    if (node::check_name(entry.first).ok())
+      CO_RETURN_IF_ERROR(co_await add_entry(*entry.second, remote::below(path, entry.first), pending));
+  // A directory knows its parent and its name, so it does not depend on its entry.
+  for (const Id& child : directory.children) {
+    const std::string& name = directories_.at(child).header->name;
+    const bool free = node::check_name(name).ok() && !entries.contains(name);
+    if (!directories_.at(child).has_entry) pending.emplace_back(child, remote::below(path, free ? name : child.hex()));
+  }
+  co_return Status();
+}
+
+Task<Status> Salvager::add_entry(const dht::PackedRecord& record, std::string path, Pending& pending) {
+  auto value = metadata_.value(record);
+  if (!value.ok()) co_return note(path, true, value.error());
+  auto entry = node::decode_entry(*value);
+  if (!entry.ok()) co_return note(path, true, entry.error());
+  if (entry->kind == node::EntryKind::directory) {
+    if (directories_.contains(entry->id)) pending.emplace_back(entry->id, std::move(path));
+    co_return Status();
+  }
+  File file;
+  file.path = std::move(path);
+  file.partition_key = entry->inode ? record.key().partition_key : entry->id;
+  if (entry->inode) {
+    file.inode = std::move(*entry->inode);
+    co_return co_await add(std::move(file));
+  }
+  if (first_names_.contains(entry->id)) {
+    links_.emplace_back(entry->id, std::move(file.path));
+    co_return Status();
+  }
+  const dht::PackedRecord* header = metadata_.records().find(node::key_of(entry->id, RecordKind::header));
+  auto inode = read_record<node::Inode>(metadata_, header);
+  if (!inode.ok()) co_return note(file.path, true, inode.error());
+  used_.insert(header);
+  first_names_[entry->id].path = file.path;
+  file.inode = std::move(*inode);
+  co_return co_await add(std::move(file));
+}
+
+// Inodes whose names are lost, then the contents of small files whose inodes are lost.
+Task<Status> Salvager::add_unnamed_records() {
+  for (const RecordKind kind : {RecordKind::header, RecordKind::content}) {
+    std::vector<const dht::PackedRecord*> unused;
+    metadata_.records().visit(dht::Key(), [&](const dht::PackedRecord& record) {
+      if (node::name_in(record.key().name, kind) && !used_.contains(&record)) unused.push_back(&record);
+      return true;
+    });
+    for (const dht::PackedRecord* record : unused) {
+      File file;
+      file.named = false;
+      file.partition_key = record->key().partition_key;
+      if (kind == RecordKind::header) {
+        auto inode = read_record<node::Inode>(metadata_, record);
+        if (!inode.ok() || inode->id != file.partition_key || inode->type != node::FileType::regular) continue;
+        file.inode = std::move(*inode);
+      } else {
+        auto content = read_record<node::SmallContent>(metadata_, record);
+        if (!content.ok() || record->key().name.size() != 1 + Id::kSize) continue;
+        std::ranges::copy(record->key().name.subspan(1), file.inode.id.bytes.begin());
+        file.inode.etag = content->etag;
+        file.inode.size = content->bytes.size();
+      }
+      file.path = "lost+found/files/" + file.inode.id.hex();
+      CO_RETURN_IF_ERROR(make_lost_and_found("files"));
+      CO_RETURN_IF_ERROR(co_await add(std::move(file)));
+    }
+    CO_RETURN_IF_ERROR(co_await transfers_.finish());
+  }
+  co_return Status();
+}
+
+Task<Status> Salvager::add_unnamed_chunks() {
+  const std::vector<ChunkId> live = chunks_.live();
+  report_.chunks = live.size();
+  for (const ChunkId& chunk : live) {
+    if (assembler_.used(chunk)) {
+      ++report_.chunks_in_files;
+      continue;
+    }
+    File file;
+    file.named = false;
+    file.chunk = chunk;
+    file.path = "lost+found/chunks/" + chunk.hex();
+    CO_RETURN_IF_ERROR(make_lost_and_found("chunks"));
+    CO_RETURN_IF_ERROR(co_await add(std::move(file)));
+  }
+  co_return Status();
+}
+
+Task<Status> Salvager::add(File file) {
+  if (++added_ % kFilesPerTurn == 0) CO_RETURN_IF_ERROR(co_await sleep_for(env_, Duration(0)));
+  if (!file.chunk && !file.inode.manifest) co_return co_await write(std::move(file));
+  auto start = [this](File one) { return write(std::move(one)); };
+  const bool started = co_await transfers_.add(start, std::move(file));
+  if (started) co_return Status();
+  co_return co_await transfers_.finish();
+}
+
+Task<Status> Salvager::write(File file) {
+  Result<Outcome> outcome = Outcome();
+  if (file.inode.type == node::FileType::regular) {
+    outcome = co_await write_regular(file);
+  } else if (output_ != nullptr) {
+    const Status made = output_->make_other(file.path, file.inode);
+    if (!made.ok()) outcome = made.error();
+  }
+  if (const auto first = first_names_.find(file.inode.id); first != first_names_.end())
+    first->second.outcome = outcome.ok() ? *outcome : Outcome{State::lost, 0, "its first name could not be created"};
+  co_return note(file.path, file.named, std::move(outcome));
+}
+
+Task<Result<Outcome>> Salvager::write_regular(File& file) {
+  std::optional<remote::Descriptor> local;
+  if (output_ != nullptr) {
+    CO_ASSIGN_OR_RETURN(remote::Descriptor created, output_->create_file(file.path));
+    local.emplace(std::move(created));
+  }
+  const remote::Descriptor* to = local ? &*local : nullptr;
+  Result<Outcome> outcome = Outcome();
+  if (file.chunk) {
+    outcome = co_await assembler_.write_chunk(*file.chunk, to);
+    if (outcome.ok()) file.inode.size = outcome->size;
+  } else {
+    outcome = co_await assembler_.write_file(file.inode, content_record(file), to);
+  }
+  const State state = outcome.ok() ? outcome->state : State::lost;
+  if (local) CO_RETURN_IF_ERROR(output_->finish_file(file.path, *local, file.inode, state));
+  co_return outcome;
+}
+
+Result<ByteVector> Salvager::content_record(const File& file) {
+  if (!file.inode.has_content_record()) return ByteVector();
+  const dht::PackedRecord* record =
+      metadata_.records().find(node::key_of(file.partition_key, RecordKind::content, file.inode.id.bytes));
+  ASSIGN_OR_RETURN(node::SmallContent content, read_record<node::SmallContent>(metadata_, record));
+  if (content.etag != file.inode.etag) return Error(Code::damaged, "its content is that of another version");
+  used_.insert(record);
+  return std::move(content.bytes);
+}
+
+Status Salvager::add_links() {
+  for (const auto& [id, path] : links_) {
+    const FirstName& first = first_names_.at(id);
+    Status linked;
+    if (output_ != nullptr && first.outcome.state != State::lost)
+      linked = output_->link(first.path, path, first.outcome.state);
+    RETURN_IF_ERROR(note(path, true, linked.ok() ? Result<Outcome>(first.outcome) : linked.error()));
+  }
+  return Status();
+}
+
+}  // namespace
+
+Task<Status> salvage_files(Env& env, Remains remains, OutputTree* output, remote::Progress& progress, Report& report) {
+  Salvager salvager(env, remains, output, progress, report);
+  co_return co_await salvager.run();
+}
+
+}  // namespace vnetfs::salvage

@@ -1,0 +1,22 @@
+// Salvages all files that the records and chunks of a dead cluster still describe.
+#pragma once
+
+#include "tools/remote/progress.h"
+#include "tools/salvage/chunk_copies.h"
+#include "tools/salvage/metadata.h"
+#include "tools/salvage/output_tree.h"
+#include "tools/salvage/report.h"
+
+namespace vnetfs::salvage {
+
+struct Remains {
+  Metadata& metadata;
+  const ChunkCopies& chunks;
+  DamageList& damage;
+};
+
+// First the tree below the root, then directories whose place is unknown, then content that has no name. Without
+// `output` nothing is written, and chunks are not verified. What is lost is a part of the report, not an error.
+Task<Status> salvage_files(Env& env, Remains remains, OutputTree* output, remote::Progress& progress, Report& report);
+
+}  // namespace vnetfs::salvage

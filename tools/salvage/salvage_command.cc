@@ -1,0 +1,186 @@
+#include "tools/salvage/salvage_command.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <filesystem>
+#include <fstream>
+#include <nlohmann/json.hpp>
+
+#include "tools/cli/event_loop.h"
+#include "tools/cli/output.h"
+#include "tools/cli/text_table.h"
+#include "tools/remote/file_text.h"
+#include "tools/salvage/salvage.h"
+
+namespace vnetfs::salvage {
+
+namespace {
+
+namespace fs = std::filesystem;
+using remote::printable;
+
+// Of files that are not whole, and of damage, in JSON. The report has all.
+constexpr std::size_t kListedInJsonMax = 1000;
+
+// Returns its absolute path.
+Result<std::string> prepare_output(const std::string& given, const std::vector<std::string>& sources) {
+  std::error_code error;
+  std::string top = fs::weakly_canonical(fs::absolute(given, error), error).string();
+  if (error) return remote::local_error(error.value(), "create", "local directory " + given);
+  for (const std::string& source : sources)
+    if ((top + "/").starts_with(remote::below(fs::weakly_canonical(source, error).string(), "")))
+      return Error(Code::invalid_argument, given + " is in " + source + ", to which nothing is written");
+  if (::mkdir(top.c_str(), 0700) == 0) return top;
+  if (errno != EEXIST) return remote::local_error(errno, "create", "local directory " + given);
+  if (fs::is_directory(top, error) && fs::is_empty(top, error)) return top;
+  return Error(Code::not_empty, given + " exists and is not an empty directory");
+}
+
+// The report gets its name when everything is durable.
+Status finish_output(const std::string& top) {
+  const remote::Descriptor directory(::open(top.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC), true, top);
+  const bool done = ::syncfs(directory.number()) == 0 &&
+                    ::rename((top + "/report.unfinished").c_str(), (top + "/report.txt").c_str()) == 0;
+  return done ? Status() : remote::local_error(errno, "write", "local directory " + top);
+}
+
+std::string counts_text(const Report::Counts& counts) {
+  return std::to_string(counts[0]) + " whole, " + std::to_string(counts[1]) + " partial, " + std::to_string(counts[2]) +
+         " lost";
+}
+
+nlohmann::json counts_json(const Report::Counts& counts) {
+  return {{"whole", counts[0]}, {"partial", counts[1]}, {"lost", counts[2]}};
+}
+
+std::string summary_text(const Report& report, const Metadata& metadata, const DamageList& damage) {
+  std::string text = "partitions  " + std::to_string(metadata.partitions()) + ": " +
+                     std::to_string(metadata.missing().size()) + " missing, " +
+                     std::to_string(metadata.incomplete().size()) + " incomplete\n";
+  text += "files       " + counts_text(report.files) + ", in " +
+          counted(report.directories, "directory", "directories") + "\n";
+  if (report.unattached > 0)
+    text += "            " + counted(report.unattached, "directory", "directories") + " in lost+found\n";
+  text +=
+      "chunks      " + std::to_string(report.chunks) + ": " + std::to_string(report.chunks_in_files) + " in files\n";
+  text += "unnamed     " + counts_text(report.unnamed) + "\n";
+  text += "size        " + human_size(report.bytes) + "\n";
+  if (report.attributes_lost > 0)
+    text += "attributes  not all could be set for " + counted(report.attributes_lost, "file", "files") + "\n";
+  return text + "damage      " +
+         (damage.listed().empty() ? "none found" : counted(damage.listed().size(), "place", "places")) + "\n";
+}
+
+void put_summary(const Report& report, const Metadata& metadata, const DamageList& damage, cli::Output& out) {
+  out.put("partitions", metadata.partitions());
+  out.put("partitions_missing", metadata.missing());
+  out.put("partitions_incomplete", metadata.incomplete());
+  out.put("files", counts_json(report.files));
+  out.put("unnamed", counts_json(report.unnamed));
+  out.put("directories", report.directories);
+  out.put("directories_unattached", report.unattached);
+  out.put("chunks", report.chunks);
+  out.put("chunks_in_files", report.chunks_in_files);
+  out.put("bytes", report.bytes);
+  nlohmann::json places = nlohmann::json::array();
+  for (const Damage& place : damage.listed())
+    if (places.size() < kListedInJsonMax)
+      places.push_back({{"file", place.file}, {"offset", place.offset}, {"what", place.what}});
+  out.put("damage", std::move(places));
+}
+
+Status verdict(const Report& report, const Metadata& metadata, cli::Output& out) {
+  if (!metadata.missing().empty() || !metadata.incomplete().empty()) {
+    out.hint("add the directories of more nodes, and those that were given as --meta-dir");
+    return Error(Code::damaged, "the metadata is incomplete: files may be missing, outdated or without their names");
+  }
+  const std::uint64_t harmed = report.files[1] + report.files[2] + report.unnamed[1] + report.unnamed[2];
+  if (harmed == 0) return Status();
+  out.hint("add the directories of more nodes, if there are any");
+  return Error(Code::damaged, counted(harmed, "file is", "files are") + " partial or lost");
+}
+
+Task<Status> run_salvage(Env& env, const cli::Invocation& invocation, cli::Output& out) {
+  DamageList damage;
+  CO_ASSIGN_OR_RETURN(const Sources sources, find_sources(invocation.arguments, damage));
+  Report report;
+  std::string top;
+  std::optional<OutputTree> output;
+  std::ofstream file;
+  if (!invocation.has("--list")) {
+    CO_ASSIGN_OR_RETURN(top, prepare_output(*invocation.text("--to"), invocation.arguments));
+    output.emplace(top, report);
+    file.open(top + "/report.unfinished");
+  }
+  auto print = [&](const std::string& line) { output ? static_cast<void>(file << line) : out.text(line); };
+  nlohmann::json entries = nlohmann::json::array();
+  report.on_file = [&](const std::string& path, const Outcome& outcome) {
+    print(std::string(name_of(outcome.state)) + "\t" + std::to_string(outcome.size) + "\t" + printable(path) +
+          (outcome.detail.empty() ? "" : "\t" + printable(outcome.detail)) + "\n");
+    if (out.json() && (!output || (outcome.state != State::whole && entries.size() < kListedInJsonMax)))
+      entries.push_back(
+          {{"path", path}, {"state", name_of(outcome.state)}, {"size", outcome.size}, {"detail", outcome.detail}});
+  };
+  Metadata metadata(damage);
+  ChunkCopies chunks;
+  CO_RETURN_IF_ERROR(co_await metadata.load(env, sources));
+  CO_RETURN_IF_ERROR(co_await chunks.load(env, sources, damage));
+  remote::Progress progress(env.clock(), output && !out.json());
+  const Remains remains{metadata, chunks, damage};
+  OutputTree* const to = output ? &*output : nullptr;
+  CO_RETURN_IF_ERROR(co_await salvage_files(env, remains, to, progress, report));
+  progress.end();
+  for (const Damage& place : damage.listed())
+    print("damage\t" + std::to_string(place.offset) + "\t" + printable(place.file) + "\t" + printable(place.what) +
+          "\n");
+  const std::string summary = summary_text(report, metadata, damage);
+  out.text(summary);
+  put_summary(report, metadata, damage, out);
+  out.put("entries", std::move(entries));
+  if (output) {
+    file << "\n" << summary;
+    file.close();
+    if (!file) co_return Error(Code::io_error, "cannot write the report in " + top);
+    CO_RETURN_IF_ERROR(finish_output(top));
+    out.text("report      " + top + "/report.txt\n");
+  }
+  co_return verdict(report, metadata, out);
+}
+
+}  // namespace
+
+cli::Command salvage_command() {
+  cli::Command command;
+  command.name = "salvage";
+  command.group = "Disaster";
+  command.arguments = "--from DIR...";
+  command.arguments_min = 1;
+  command.arguments_max = cli::Command::kAny;
+  command.summary = "extract files from the disks of a dead cluster";
+  command.flags = {{"--from", "", "precedes the data directories, and those that were given as --meta-dir"},
+                   {"--to", "OUT", "write to this new or empty local directory"},
+                   {"--list", "", "only list what the disks have, without verifying chunks"}};
+  command.details =
+      "Needs no running node and no access key, and never writes to the sources. Give as many disks as there are: "
+      "what\n"
+      "is damaged on one is taken from the others.\n"
+      "\n"
+      "OUT/files        the files that are whole, under their full names\n"
+      "OUT/partial      files of which parts are missing; these are zeros\n"
+      "OUT/lost+found   directories, files and chunks whose names are lost, and deleted data that was not erased yet\n"
+      "OUT/report.txt   each file as whole, partial or lost, and the damage that was found\n"
+      "\n"
+      "The exit status is 7 unless all metadata was found and all files are whole.";
+  command.run = [](const cli::Invocation& invocation, cli::Output& out) -> Status {
+    if (!invocation.has("--list") && !invocation.has("--to"))
+      return Error(Code::invalid_argument, "say where to write the files with --to, or use --list");
+    ASSIGN_OR_RETURN(const LogLevel level, cli::log_level_of(invocation));
+    return cli::run_in_event_loop([&](Env& env) { return run_salvage(env, invocation, out); }, level);
+  };
+  return command;
+}
+
+}  // namespace vnetfs::salvage

@@ -1,0 +1,48 @@
+// The directories from which files are salvaged, and the damage that is found in them. They are only read.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "tools/remote/local_io.h"
+
+namespace vnetfs::salvage {
+
+struct Damage {
+  std::string file;
+  std::uint64_t offset = 0;
+  std::string what;
+  auto operator<=>(const Damage&) const = default;
+};
+
+class DamageList {
+ public:
+  static constexpr std::size_t kListedMax = 100'000;
+  void add(Damage damage) {
+    if (listed_.size() < kListedMax) listed_.insert(std::move(damage));
+  }
+  void add(std::string file, const Error& error) { add(Damage{std::move(file), 0, std::string(error.message())}); }
+  const std::set<Damage>& listed() const { return listed_; }
+
+ private:
+  std::set<Damage> listed_;
+};
+
+struct Sources {
+  std::vector<std::string> metadata;        // directories with a log and checkpoints
+  std::vector<std::string> value_stores;    // directories with chunks
+  std::optional<std::uint32_t> partitions;  // their number, if the identity of a node has survived
+  std::vector<remote::Descriptor> locks;    // keep nodes from starting
+};
+
+// Takes data directories and metadata directories. Fails if a node is running on one, or if they belong to different
+// clusters.
+Result<Sources> find_sources(const std::vector<std::string>& directories, DamageList& damage);
+
+// Blocks, on any thread. What cannot be read, or lies behind the end of the file, is zero: checksums tell.
+Buffer read_range(const std::string& path, std::uint64_t offset, std::size_t length);
+
+}  // namespace vnetfs::salvage
