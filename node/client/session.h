@@ -38,6 +38,7 @@ class Session final : public NodeSelector, public ClusterView {
   Task<void> stop();
 
   net::Peers& peers() { return peers_; }
+  std::string key_id() const { return options_.key.id(); }
   // As of the last refresh. Valid after connect().
   const net::ListMembersResponse& members() const { return members_; }
   // Refreshes the list of members now.
