@@ -110,7 +110,7 @@ Task<Result<bool>> FetchWalk::entry(std::string source, std::string here, node::
   auto make = [this](std::string a, std::string b, FetchParameters with) {
     return fetch_file(from_, std::move(a), std::move(b), std::move(with), done_);
   };
-  co_return co_await transfers_.add(make, std::move(source), std::move(here), std::move(parameters));
+  co_return co_await transfers_.add_sized(inode.size, make, std::move(source), std::move(here), std::move(parameters));
 }
 
 }  // namespace

@@ -222,7 +222,8 @@ Task<Result<bool>> StoreWalk::transfer(std::string source, std::string path, str
     parameters.resume = false;  // it was compared already
     return store_file(to_, std::move(a), std::move(b), std::move(parameters), done_);
   };
-  co_return co_await transfers_.add(make, std::move(source), std::move(path));
+  co_return co_await transfers_.add_sized(static_cast<std::uint64_t>(about.st_size), make, std::move(source),
+                                          std::move(path));
 }
 
 }  // namespace

@@ -35,7 +35,7 @@ class VerifyWalk {
 Task<Result<bool>> VerifyWalk::entry(std::string path, node::Inode inode) {
   if (inode.type == node::FileType::regular) {
     auto verify = [this](std::string of, std::uint64_t version) { return file(std::move(of), version); };
-    co_return co_await transfers_.add(verify, std::move(path), inode.version);
+    co_return co_await transfers_.add_sized(inode.size, verify, std::move(path), inode.version);
   }
   if (inode.type != node::FileType::directory) co_return true;
   RemoteEntries entries(from_, path);
