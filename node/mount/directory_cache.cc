@@ -4,6 +4,7 @@
 
 #include "node/mount/open_file.h"
 #include "node/protocol/kept_directories.h"
+#include "node/schema/snapshot.h"
 
 namespace vnetfs::node {
 
@@ -91,7 +92,7 @@ Result<const Inode*> DirectoryCache::look_up(const Id& directory, std::string_vi
   const DirectoryPtr kept = find(directory);
   if (!kept) return Code::unsupported;
   const KeptDirectory::Entry* entry = kept->find(name);
-  if (entry == nullptr) return Code::not_found;
+  if (entry == nullptr) return name == kSnapshotsName ? Code::unsupported : Code::not_found;
   if (entry->covered) return &entry->inode;
   const DirectoryPtr below = entry->inode.type == FileType::directory ? find(entry->inode.id) : nullptr;
   if (!below) return Code::unsupported;
@@ -119,6 +120,7 @@ void DirectoryCache::missed(MountedInode& directory, Miss what) {
 
 void DirectoryCache::begin_reading(MountedInode& directory) {
   const Instant now = env_.now();
+  if (directory.snapshot) return;  // no lease covers it
   if (now < directory.keep_after || reading_.size() >= kReadingMax || group_.cancelled()) return;
   if (!reading_.try_emplace(directory.id, false).second) return;
   directory.keep_after = now + kReadPause;

@@ -1,5 +1,7 @@
 #include "node/mount/directory_stream.h"
 
+#include "node/mount/snapshot_inodes.h"
+
 namespace vnetfs::node {
 
 namespace {
@@ -47,7 +49,10 @@ Task<Result<DirectoryStream::Listed>> DirectoryStream::read(std::uint64_t positi
     CO_ASSIGN_OR_RETURN(page_, co_await client_.at<RemoteNamespace::Listing>(directory_, std::move(request)));
     // A program that went back gets new positions, and the old ones stay valid.
     position = page_at_ = ends_.size();
-    for (const RemoteNamespace::Named& entry : page_.entries) remember(entry.name);
+    for (RemoteNamespace::Named& entry : page_.entries) {
+      remember(entry.name);
+      entry.inode.id = mounted_id(directory_, entry.name, entry.inode.id);
+    }
     if (page_.entries.empty()) co_return listed;
   }
   listed.entry = &page_.entries[position - page_at_];

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -44,6 +45,9 @@ struct MountedInode {
   Instant missed_at{}, keep_after{};
   unsigned misses = 0;
   std::unique_ptr<OpenFile> file;
+  // Of `.snapshots` and what is below it: the id of the snapshot, or of `.snapshots` itself (snapshot_inodes.h).
+  std::optional<Id> snapshot;
+  bool lists_snapshots = false;
 };
 
 class InodeTable {

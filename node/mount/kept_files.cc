@@ -19,7 +19,8 @@ Task<void> OpenFiles::keep_open_files() {
     const Instant before = env_.now() - options_.keep_after;
     auto due = [this, before](const MountedInode* inode) {
       const OpenFile& file = *inode->file;
-      return !file.kept && !file.removed && file.looked <= before && !releasing_.contains(inode->id);
+      return !inode->snapshot && !file.kept && !file.removed && file.looked <= before &&
+             !releasing_.contains(inode->id);
     };
     for (auto next = std::ranges::find_if(open_, due); next != open_.end(); next = std::ranges::find_if(open_, due))
       (void)(co_await keep_open(**next)).ok();

@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "node/mount/open_files.h"
+#include "node/mount/snapshot_inodes.h"
 #include "node/sessions/lock_rules.h"
 
 namespace vnetfs::node {
@@ -56,6 +57,9 @@ std::uint64_t OpenFiles::number_owner(Use& use, const AdvisoryLock& lock) {
 }
 
 Task<Result<net::LockOutcome>> OpenFiles::lock(Use& use, AdvisoryLock wanted, ClientSession::Ticket ticket) {
+  // In a snapshot, there are no exclusive locks that a shared one could conflict with.
+  if (wanted.exclusive) CO_RETURN_IF_ERROR(check_writable(use.inode()));
+  if (use.inode().snapshot) co_return net::LockOutcome::granted;
   // If the request is cancelled, the lock may be acquired nevertheless, and must be released at the end.
   const std::uint64_t number = wanted.owner = number_owner(use, wanted);
   const bool wrote = use->lock_owners[number].writes();
@@ -158,6 +162,7 @@ Task<Status> OpenFiles::unlock_all(Use& use) {
 }
 
 Task<Result<std::optional<AdvisoryLock>>> OpenFiles::test_lock(Use& use, AdvisoryLock wanted) {
+  if (use.inode().snapshot) co_return std::optional<AdvisoryLock>();
   if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await refresh(use.inode()));
   wanted.owner = find_owner(use, wanted);
   std::string handle = use->handle;

@@ -1,5 +1,7 @@
 #include "node/mount/mount.h"
 
+#include "node/mount/snapshot_inodes.h"
+
 namespace vnetfs::node {
 
 namespace {
@@ -58,6 +60,7 @@ Task<Status> Mount::stop() {
 Mount::Entry Mount::tell(MountedInode& directory, const std::string& name, const Inode& inode) {
   Entry entry;
   entry.inode = &table_.add(directory, name, inode);
+  inherit_snapshot(directory, *entry.inode);
   ++entry.inode->known;
   entry.inode->shown = inode.version;
   const bool plain = inode.attributes.xattrs.empty();
@@ -69,6 +72,8 @@ Mount::Entry Mount::tell(MountedInode& directory, const std::string& name, const
 
 Mount::Entry Mount::listed(MountedInode& directory, const DirectoryStream::Listed& listed) {
   const Inode& found = listed.entry->inode;
+  // A snapshot is listed with the time when it was taken, and not with the attributes of its directory.
+  if (directory.lists_snapshots) return Entry();
   if (listed.kept || !directories_.look_up(directory.id, listed.entry->name).is(Code::unsupported)) return Entry();
   Entry entry = tell(directory, listed.entry->name, found);
   const OpenFile* file = entry.inode->file.get();
@@ -97,6 +102,10 @@ Task<Result<Mount::Entry>> Mount::request_look_up(MountedInode& directory, std::
   if (!found.ok()) co_return found.error();
   Entry entry = tell(directory, name, found->inode);
   MountedInode& inode = *entry.inode;
+  if (found->in_snapshot && !directory.snapshot) {
+    inode.snapshot = inode.id;
+    inode.lists_snapshots = true;
+  }
   if (inode.directory()) {
     inode.handle = std::move(found->handle);
     inode.handle_until = env_.now() + kHandleUsed;
@@ -133,6 +142,7 @@ Attributes Mount::attributes_of(const MountedInode& directory, const NewInode& m
 }
 
 Task<Result<Inode>> Mount::request_new(MountedInode& directory, std::string name, NewInode made) {
+  CO_RETURN_IF_ERROR(check_writable(directory));
   const Attributes attributes = attributes_of(directory, made);
   DirectoryCache::changes(directory);
   MountClient::Request<Inode> request;
@@ -174,6 +184,8 @@ Task<Result<Mount::Created>> Mount::create(MountedInode& directory, std::string 
 }
 
 Task<Result<Mount::Entry>> Mount::link(MountedInode& inode, MountedInode& directory, std::string name) {
+  CO_RETURN_IF_ERROR(check_writable(inode));
+  CO_RETURN_IF_ERROR(check_writable(directory));
   CO_RETURN_IF_ERROR(co_await files_.store(inode));
   Held held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(&inode));
@@ -202,6 +214,7 @@ void Mount::name_changed(MountedInode& inode, MountedInode& directory, const std
 }
 
 Task<Status> Mount::remove(MountedInode& directory, std::string name, net::RemoveWhat what) {
+  CO_RETURN_IF_ERROR(check_writable(directory));
   MountedInode* inode = table_.find(directory, name);
   DirectoryCache::changes(directory);
   // While the request is answered, others may notice that the name is gone.
@@ -233,6 +246,8 @@ Task<Status> Mount::request_rename(MountedInode& directory, std::string name, Mo
 
 Task<Status> Mount::rename(MountedInode& directory, std::string name, MountedInode& to_directory, std::string to_name,
                            RenameMode mode) {
+  CO_RETURN_IF_ERROR(check_writable(directory));
+  CO_RETURN_IF_ERROR(check_writable(to_directory));
   MountedInode* from = table_.find(directory, name);
   MountedInode* other = table_.find(to_directory, to_name);
   const bool same = from != nullptr && other == from;  // two names of one file: both stay
@@ -289,6 +304,7 @@ Task<Result<FileStatus>> Mount::status(MountedInode& inode) {
 }
 
 Task<Result<FileStatus>> Mount::set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size) {
+  CO_RETURN_IF_ERROR(check_writable(inode));
   if (inode.names != nullptr) DirectoryCache::changes(*inode.names->directory);
   auto status = co_await request_set(inode, std::move(change), size);
   directories_.note_told(inode, options_.files.valid);

@@ -2,7 +2,9 @@
 
 #include "net/messages/mounts.h"
 #include "node/mount/open_file.h"
+#include "node/mount/snapshot_inodes.h"
 #include "node/protocol/wire.h"
+#include "node/schema/snapshot.h"
 
 namespace vnetfs::node {
 
@@ -12,7 +14,7 @@ bool is_kept(const MountedInode& inode) { return inode.file && inode.file->kept 
 
 Task<Result<LookedUp>> MountClient::ask(std::string path, bool content) {
   net::LookUpFileRequest request;
-  request.path = std::move(path);
+  request.path = path;
   request.content = content;
   CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response, co_await files_.look_up(std::move(request), timeout_));
   LookedUp found;
@@ -20,6 +22,8 @@ Task<Result<LookedUp>> MountClient::ask(std::string path, bool content) {
   if (found.inode.manifest) CO_RETURN_IF_ERROR(chunker::validate(*found.inode.manifest));
   found.content = std::move(response.content);
   found.handle = std::move(response.handle);
+  found.in_snapshot = found.handle.empty() && path.find(kSnapshotsName) != std::string::npos;
+  if (found.in_snapshot) found.handle = std::move(path);
   if (found.handle.empty()) co_return Error(Code::unsupported, "the cluster issues no file handles");
   co_return found;
 }
@@ -35,6 +39,11 @@ Task<Status> MountClient::find_root() {
   if (root.id != Id() && found.inode.id != root.id)
     co_return Error(Code::stale, root_ + " is another directory now: mount it again");
   root.id = found.inode.id;
+  if (found.in_snapshot) {
+    const std::optional<SnapshotPath> parts = snapshot_path_in(root_, 0);
+    root.snapshot = root.id;
+    root.lists_snapshots = parts && parts->name.empty();
+  }
   root.mode = found.inode.attributes.mode;
   root.gid = found.inode.attributes.gid;
   root.handle = std::move(found.handle);
@@ -43,7 +52,9 @@ Task<Status> MountClient::find_root() {
 }
 
 Task<Result<LookedUp>> MountClient::look_up(MountedInode& directory, std::string name, bool content) {
-  co_return co_await in(directory, std::move(name), asking(content));
+  auto found = co_await in(directory, name, asking(content));
+  if (found.ok()) found->inode.id = mounted_id(directory, name, found->inode.id);
+  co_return found;
 }
 
 Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {

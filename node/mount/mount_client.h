@@ -19,6 +19,7 @@ struct LookedUp {
   Inode inode;
   std::optional<ByteVector> content;  // of a small file, or patches, if it was asked for
   std::string handle;
+  bool in_snapshot = false;  // `.snapshots` or below it; the handle is its path
 };
 
 class MountClient {

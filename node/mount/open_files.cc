@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/deadline.h"
+#include "node/mount/snapshot_inodes.h"
 #include "node/transfer/file_reader.h"
 
 namespace vnetfs::node {
@@ -109,6 +110,8 @@ bool OpenFiles::learn(MountedInode& inode, LookedUp found, Instant asked) {
   // Older than what this mount has stored since it asked.
   if (!first && found.inode.version < file.inode.version) return false;
   const bool other = first || found.inode.etag != file.inode.etag;
+  // It was restored from the trash.
+  if (found.inode.links > 0 && found.inode.version > file.inode.version) file.removed = false;
   if (other || found.content) file.content = std::move(found.content);
   file.inode = std::move(found.inode);
   inode.mode = file.inode.attributes.mode;
@@ -152,6 +155,7 @@ Task<Status> OpenFiles::refresh_pages(MountedInode& inode) {
 }
 
 Task<Result<OpenFiles::Opened>> OpenFiles::open(MountedInode& inode, bool truncate) {
+  if (truncate) CO_RETURN_IF_ERROR(check_writable(inode));
   auto use = std::make_unique<Use>(*this, inode, Use::By::descriptor);
   OpenFile& file = **use;
   if (!is_current_to_read(inode)) CO_RETURN_IF_ERROR(co_await refresh_pages(inode));

@@ -2,6 +2,7 @@
 
 #include <cerrno>
 
+#include "node/mount/snapshot_inodes.h"
 #include "tools/mount/fuse_server.h"
 
 namespace vnetfs::mount {
@@ -62,7 +63,7 @@ int errno_of(const Error& error) {
     case Code::expired:
       return ESTALE;
     case Code::unsupported:
-      return EOPNOTSUPP;
+      return node::is_read_only(error) ? EROFS : EOPNOTSUPP;
     default:
       return EIO;
   }
