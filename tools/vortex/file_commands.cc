@@ -2,6 +2,7 @@
 #include <nlohmann/json.hpp>
 
 #include "tools/cli/output.h"
+#include "tools/remote/copy_tree.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/remote.h"
@@ -91,13 +92,21 @@ Task<Status> mv(Remote& to, const cli::Invocation& invocation, cli::Output&) {
   co_return Status();
 }
 
-Task<Status> cp(Remote& to, const cli::Invocation& invocation, cli::Output&) {
+Task<Status> cp(Remote& to, const cli::Invocation& invocation, cli::Output& out) {
+  std::uint64_t entries = 0;
   const std::size_t sources = invocation.arguments.size() - 1;
   CO_ASSIGN_OR_RETURN(remote::Target target, co_await remote::find_target(to, invocation.arguments.back(), sources));
   for (std::size_t i = 0; i < sources; ++i) {
     const std::string& source = invocation.arguments[i];
     std::string path = target.for_source(source);
+    if (invocation.has("--recursive")) {
+      if (remote::last_name(source) == ".") path = target.path;
+      CO_ASSIGN_OR_RETURN(std::uint64_t count, co_await remote::copy_tree(to, source, path));
+      out.put("copied", entries += count);
+      continue;
+    }
     auto copied = co_await to.names.copy(source, path, to.timeout);
+    if (copied.is(Code::is_directory)) out.hint("'vortex cp -r' copies a directory and its contents");
     if (!copied.ok()) co_return co_await explain_pair(to, Attempt::copy, source, path, copied.error());
   }
   co_return Status();
@@ -128,11 +137,17 @@ std::vector<cli::Command> file_commands() {
       file_command("cp", "SRC... DST", 2, any, "copy files within the cluster", cp),
       file_command("ln", "SRC PATH", 2, 2, "create a hard link, or a symbolic link with -s", ln)};
   all[0].flags = {{"--parents", "", "create parent directories; ignore existing ones", 'p'}};
+  all[2].details = "What is removed stays in the trash for some time; see 'vortex help trash list'.";
   all[2].flags = {{"--recursive", "", "remove directories and their contents", 'r'},
                   {"--force", "", "ignore missing files", 'f'}};
   all[3].details = "Replaces an existing file. If DST is a directory, SRC is moved into it.";
   all[3].flags = {{"--no-clobber", "", "do not replace an existing file", 'n'}};
-  all[4].details = "No data is transferred: the copy refers to the same chunks.";
+  all[4].details =
+      "No data is transferred: the copy refers to the same chunks.\n"
+      "\n"
+      "-r keeps owners, modes, times and links. It merges into an existing directory, and replaces files there.\n"
+      "If SRC ends in /. its contents are copied: 'vortex cp -r /a/.snapshots/monday/. /a' restores a snapshot.";
+  all[4].flags = {{"--recursive", "", "copy directories and their contents", 'r'}};
   all[5].flags = {{"--symbolic", "", "create a symbolic link; its target may be missing", 's'}};
   return all;
 }
