@@ -14,6 +14,7 @@
 #include "node/maintenance/managers.h"
 #include "node/metadata/metadata.h"
 #include "node/service/files_stack.h"
+#include "node/trash/retention.h"
 
 namespace vnetfs::node {
 
@@ -94,6 +95,7 @@ struct Node::Parts {
   std::unique_ptr<SessionService> sessions;
   std::unique_ptr<ClientLeases> client_leases;
   std::unique_ptr<Managers> managers;
+  std::unique_ptr<Retention> retention;
   std::unique_ptr<AdminService> views;
   std::unique_ptr<ServerKeys> connected_keys;
   std::unique_ptr<RevokedKeyMonitor> revoked_key_monitor;
@@ -124,6 +126,8 @@ Task<Status> Node::Parts::open() {
   TreeOptions tree;
   tree.partitions_near = [this](const Id& partition_key) { return metadata->partitions_near(partition_key); };
   tree.paths = &metadata->paths();
+  tree.trash.partitions = [this] { return metadata->table().partitions(); };
+  tree.trash.kept = options.trash;
   auto durable_at = [this](const Id& partition_key) { return metadata->durable_at(partition_key); };
   files = std::make_unique<FilesStack>(env, dispatcher, *membership, metadata->records(), *chunks, std::move(tree),
                                        durable_at, metadata->partitions(), metadata->moments());
@@ -146,6 +150,8 @@ Task<Status> Node::Parts::open() {
   inventory.period = std::clamp<Duration>(grace, kInventoryPeriodMin, inventory.period);
   managers =
       std::make_unique<Managers>(env, dispatcher, *membership, *metadata, *chunks, *files, *sessions, about_managers);
+  retention =
+      std::make_unique<Retention>(env, dispatcher, *membership, *metadata, *files, *managers, options.metadata_memory);
   metadata->on_old_disk = [this](const std::string& replicas) { managers->restored(replicas); };
   views = std::make_unique<AdminService>(env, *membership, *metadata, *chunks, *book, options.version);
   views->serve(dispatcher);
@@ -221,7 +227,10 @@ Task<Status> Node::Parts::begin() {
   // Also completes the creation of a cluster that was interrupted by a crash.
   CO_ASSIGN_OR_RETURN(bool unfinished, co_await is_there(kFounding));
   if (unfinished) CO_RETURN_IF_ERROR(co_await found());
-  membership->when_taking_part([this] { managers->start(); });
+  membership->when_taking_part([this] {
+    managers->start();
+    retention->start();
+  });
   revoked_key_monitor->start();
   if (!options.new_root_key || unfinished) co_return Status();
   Status created = co_await create_root_key();
@@ -330,6 +339,7 @@ Task<void> Node::Parts::stop() {
   if (membership) membership->when_taking_part(nullptr);
   if (revoked_key_monitor) co_await revoked_key_monitor->stop();
   if (client_leases) client_leases->stop();
+  if (retention) co_await retention->stop();
   if (managers) co_await managers->stop();
   if (files) co_await files->stop();
   if (membership) membership->set_decision_duty(nullptr);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <bit>
 
+#include "node/schema/trash.h"
+
 namespace vnetfs::node {
 
 namespace {
@@ -79,6 +81,8 @@ void declare(Settings& settings, NodeOptions& options) {
                     "re-replicate a dead node's data after this time; the same on all nodes");
   settings.duration("reclaim-grace", options.reclaim_grace, seconds(1), std::chrono::hours(24 * 30),
                     "keep deleted data for this time before its space is reclaimed");
+  settings.duration("trash", options.trash, Duration(0), kTrashTimeMax,
+                    "keep removed files for this time where no policy says otherwise; the same on all nodes");
 }
 
 Result<std::vector<Address>> contacts_of(const NodeOptions& options) { return addresses_in(options.contact); }

@@ -58,6 +58,8 @@ struct NodeOptions {
   Duration rereplicate_after = std::chrono::minutes(10);
   // Chunks are kept for this time after their last reference is removed.
   Duration reclaim_grace = std::chrono::hours(1);
+  // Removed files are kept in the trash for this time, unless a policy says otherwise.
+  Duration trash = std::chrono::hours(24);
 
   // Not a user setting: derived from the process's limit on open files.
   net::ConnectionLimits connections;

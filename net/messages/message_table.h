@@ -26,6 +26,7 @@
 #include "net/messages/replication.h"
 #include "net/messages/sessions.h"
 #include "net/messages/space.h"
+#include "net/messages/trash.h"
 #include "net/messages/writes.h"
 
 // In order of their numbers.
@@ -53,6 +54,7 @@
   VORTEX_KEY_SECRETS_MESSAGES(X)  \
   VORTEX_REPAIR_MESSAGES(X)       \
   VORTEX_REMOVAL_MESSAGES(X)      \
-  VORTEX_SPACE_MESSAGES(X)
+  VORTEX_SPACE_MESSAGES(X)        \
+  VORTEX_TRASH_MESSAGES(X)
 
 #define VORTEX_RETIRED_MESSAGES(X) X(69) X(141) X(144) X(147)

@@ -60,6 +60,7 @@ class Managers {
   RepairManager& repair() { return repair_; }
   GarbageCollector& garbage_collector() { return garbage_collector_; }
   Inventory& inventory() { return inventory_; }
+  const FreeSpace& free_space() const { return free_space_; }
   EventLog& events() { return events_; }
   DiskReporter& disk_reporter() { return disk_reporter_; }
 

@@ -55,6 +55,8 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
   dht::groups::Host& host() { return *host_; }
   dht::PartitionTable& table() { return table_; }
   dht::RecordsServer& server() { return *server_; }
+  // The bytes of memory that the records of all replicas take.
+  std::size_t memory() const { return machines_.memory(); }
   PathSource& paths() { return *paths_; }
   // The read leases of this node, under which it may keep records.
   dht::ReadLeases& leases() { return *leases_; }

@@ -193,13 +193,14 @@ void Audit::check_directories() {
 
 void Audit::check_files() {
   for (const auto& [id, file] : files_) {
-    ++report_.files;
-    if (file.linked) ++report_.linked_files;
+    const bool only_in_trash = file.names == 0 && file.trashed;
+    if (!only_in_trash) ++report_.files;
+    if (file.linked && !only_in_trash) ++report_.linked_files;
     std::string which = "file " + id.short_hex();
     if (file.names != file.inode.links)
       report_.defect(which + " has " + std::to_string(file.names) + " names, but a link count of " +
                      std::to_string(file.inode.links));
-    if (file.names == 0 && !open_files_.contains(id))
+    if (file.names == 0 && !file.trashed && !open_files_.contains(id))
       report_.defect(which + " has no names, and no client has it open");
     uploads_in_use_.insert(file.inode.uploads.begin(), file.inode.uploads.end());
     if (!file.inode.has_content_record()) continue;
@@ -300,6 +301,7 @@ Task<Result<AuditReport>> Audit::run(RecordSource& source) {
     if (records.empty()) break;
     for (const dht::Record& record : records) {
       take(record);
+      take_trash(record);
       SnapshotRecord snapshot;
       if (!name_in(record.key, RecordKind::snapshot) || !read(record, snapshot)) continue;
       ++report_.snapshots;
@@ -310,6 +312,7 @@ Task<Result<AuditReport>> Audit::run(RecordSource& source) {
   check_parts();
   check_entries();
   check_directories();
+  check_trash();
   check_files();
   CO_RETURN_IF_ERROR(co_await check_chunks());
   check_references();

@@ -33,6 +33,7 @@ struct AuditReport {
   std::uint64_t unsettled = 0;
   std::uint64_t snapshots = 0;
   std::uint64_t snapshot_chunks = 0;  // only snapshots can need them
+  std::uint64_t trash = 0;            // removed names that are kept
   std::uint64_t defects = 0;
   std::vector<std::string> findings;  // the first `kFindingsKept` defects
 
@@ -62,6 +63,7 @@ class Audit {
     Inode inode;
     std::uint32_t names = 0;
     bool linked = false;
+    bool trashed = false;  // it has a name in the trash
   };
 
   void take(const dht::Record& record);
@@ -74,6 +76,8 @@ class Audit {
   Task<Status> check_chunks();
   void check_references();
   void check_sessions();
+  void take_trash(const dht::Record& record);
+  void check_trash();
 
   Env& env_;
   chunker::NodeSource& nodes_;
@@ -94,6 +98,8 @@ class Audit {
   std::map<Id, FileLocks> locks_;                       // by inode id
   std::set<std::pair<Id, Id>> lock_holds_;              // inode id, hold id
   std::set<Id> with_snapshots_;                         // directories
+  std::vector<Named> trash_;                            // with paths as names
+  std::map<Id, std::uint64_t> trashed_names_;           // by inode id
 };
 
 }  // namespace vnetfs::node

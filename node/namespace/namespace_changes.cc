@@ -130,6 +130,12 @@ Task<Result<Inode>> Namespace::set(Caller caller, std::string path, FollowSymlin
                                      std::cref(attributes));
 }
 
+Task<Result<Tree::Trash>> Namespace::trash_for(const Resolved& at, Duration timeout) {
+  Path directory = at.path;
+  directory.names.pop_back();
+  return tree_.trash().terms(at.directory.id, std::move(directory), at.expires != 0, timeout);
+}
+
 Task<Status> Namespace::try_unlink(const Caller& caller, std::string path, const Change& change) {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, std::move(path), change.timeout));
   if (at.root()) co_return Code::is_directory;
@@ -138,7 +144,8 @@ Task<Status> Namespace::try_unlink(const Caller& caller, std::string path, const
     if (!entry) co_return Code::not_found;
     if (entry->type != FileType::directory) co_return Code::not_directory;
   }
-  co_return co_await tree_.unlink(at.directory, at.name, change);
+  CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(at, change.timeout));
+  co_return co_await tree_.unlink(at.directory, at.name, change, std::move(trash));
 }
 
 Task<Status> Namespace::unlink(Caller caller, std::string path, Change change) {
@@ -148,7 +155,8 @@ Task<Status> Namespace::unlink(Caller caller, std::string path, Change change) {
 Task<Status> Namespace::try_rmdir(const Caller& caller, std::string path, const Change& change) {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, std::move(path), change.timeout));
   if (at.root()) co_return Error(Code::in_use, "the root directory cannot be removed");
-  co_return co_await tree_.rmdir(at.directory, at.name, change);
+  CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(at, change.timeout));
+  co_return co_await tree_.rmdir(at.directory, at.name, change, std::move(trash));
 }
 
 Task<Status> Namespace::rmdir(Caller caller, std::string path, Change change) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/namespace/run_with_retries.h"
+#include "node/namespace/trash_changes.h"
 #include "node/schema/path.h"
 #include "node/schema/session.h"
 
@@ -128,7 +129,12 @@ Task<Status> Tree::release_open(Id file, std::vector<Id> sessions, Duration time
         plan.require_version(inode_key, record->version);
         CO_ASSIGN_OR_RETURN(inode, decode_record<Inode>(record->value));
       }
-      if (record && inode.links == 0) {
+      bool stays = !record || inode.links > 0;
+      if (!stays) {
+        TrashChanges trashing(*this, plan, retry);
+        CO_ASSIGN_OR_RETURN(stays, co_await trashing.count_names(file, 0));
+      }
+      if (!stays) {
         plan.erase(inode_key);
         plan.release_content(file, inode, std::nullopt, wall_now(), env_.random().id());
       }

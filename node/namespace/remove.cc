@@ -1,5 +1,8 @@
 // Removing names.
+#include <functional>
+
 #include "node/namespace/run_with_retries.h"
+#include "node/namespace/trash_changes.h"
 
 namespace vnetfs::node {
 
@@ -8,15 +11,16 @@ constexpr std::size_t kLeftOperationsMax = 10'000;
 }  // namespace
 
 Task<Status> Tree::plan_removal(NamespacePlan& plan, Slot slot, const Precondition& only_if,
-                                const std::optional<Id>& kept_for, RetryState& retry) {
+                                const std::optional<Id>& kept_for, const Trash& trash, RetryState& retry) {
+  TrashChanges trashing(*this, plan, retry);
   FileTime now = wall_now();
   plan.require_version(slot.location.key(), slot.version);
   plan.erase(slot.location.key());
   if (slot.entry.kind == EntryKind::directory) {
     CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await load_header(slot.entry.id, retry));
-    CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await parts_of(std::move(loaded), retry));
+    CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await parts_of(loaded, retry));
     plan.remove_directory(slot.entry.id, parts);
-    co_return Status();
+    co_return co_await trashing.keep_directory(slot.location, std::move(loaded.header), trash);
   }
   CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await load_inode(slot, retry));
   CO_RETURN_IF_ERROR(check(only_if, loaded.inode));
@@ -27,6 +31,15 @@ Task<Status> Tree::plan_removal(NamespacePlan& plan, Slot slot, const Preconditi
   if (kept_for || (linked && !stays)) {
     CO_ASSIGN_OR_RETURN(bool open, co_await plan_open(plan, inode.id, linked, kept_for, retry));
     stays = stays || open;
+  }
+  const bool own_record = linked || stays;
+  const Entry kept = own_record ? entry_of(EntryKind::linked, inode.id, inode.type) : std::move(slot.entry);
+  const bool trashed = trashing.keep_file(slot.location, kept, inode.links > 1 ? 0 : inode.size, trash);
+  if (trashed && !own_record) co_return Status();
+  if (trashed || (linked && !stays)) {
+    const int added = trashed ? 1 : 0;
+    CO_ASSIGN_OR_RETURN(bool in_trash, co_await trashing.count_names(inode.id, added));
+    stays = stays || in_trash;
   }
   if (!stays) {
     if (linked) plan.erase(loaded.key);
@@ -41,13 +54,13 @@ Task<Status> Tree::plan_removal(NamespacePlan& plan, Slot slot, const Preconditi
 }
 
 Task<Tree::Attempt> Tree::try_unlink(const FoundDirectory& directory, std::string name, const Change& change,
-                                     RetryState& retry) {
+                                     RetryState& retry, const Trash& trash) {
   CO_ASSIGN_OR_RETURN(Slot slot, co_await find_to_change(directory, name, retry));
   if (!slot.exists()) co_return Code::not_found;
   if (slot.entry.kind == EntryKind::directory) co_return Code::is_directory;
   NamespacePlan plan;
   plan.in_part(slot.location);
-  Status planned = co_await plan_removal(plan, slot, change.only_if, change.kept_for, retry);
+  Status planned = co_await plan_removal(plan, slot, change.only_if, change.kept_for, trash, retry);
   if (planned.is(Code::stale)) co_return std::nullopt;
   CO_RETURN_IF_ERROR(std::move(planned));
   FileTime now = wall_now();
@@ -61,13 +74,13 @@ Task<Tree::Attempt> Tree::try_unlink(const FoundDirectory& directory, std::strin
 }
 
 Task<Tree::Attempt> Tree::try_rmdir(const FoundDirectory& directory, std::string name, const Change& change,
-                                    RetryState& retry) {
+                                    RetryState& retry, const Trash& trash) {
   CO_ASSIGN_OR_RETURN(Slot slot, co_await find_to_change(directory, name, retry));
   if (!slot.exists()) co_return Code::not_found;
   if (slot.entry.kind != EntryKind::directory) co_return Code::not_directory;
   NamespacePlan plan;
   plan.in_part(slot.location);
-  Status planned = co_await plan_removal(plan, slot, change.only_if, change.kept_for, retry);
+  Status planned = co_await plan_removal(plan, slot, change.only_if, change.kept_for, trash, retry);
   if (planned.is(Code::stale)) co_return std::nullopt;
   CO_RETURN_IF_ERROR(std::move(planned));
   FileTime now = wall_now();
@@ -81,20 +94,23 @@ Task<Tree::Attempt> Tree::try_rmdir(const FoundDirectory& directory, std::string
   }
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
   parts_.forget(slot.entry.id);
+  trash_.forget(slot.entry.id);
   (void)(co_await forget_operations(slot.entry.id, kLeftOperationsMax)).ok();
   Inode gone;
   gone.id = slot.entry.id;
   co_return gone;
 }
 
-Task<Status> Tree::unlink(FoundDirectory directory, std::string name, Change change) {
-  auto gone = co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_unlink);
+Task<Status> Tree::unlink(FoundDirectory directory, std::string name, Change change, Trash trash) {
+  auto gone = co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_unlink,
+                                        std::cref(trash));
   if (!gone.ok()) co_return gone.error();
   co_return Status();
 }
 
-Task<Status> Tree::rmdir(FoundDirectory directory, std::string name, Change change) {
-  auto gone = co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_rmdir);
+Task<Status> Tree::rmdir(FoundDirectory directory, std::string name, Change change, Trash trash) {
+  auto gone = co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_rmdir,
+                                        std::cref(trash));
   if (!gone.ok()) co_return gone.error();
   co_return Status();
 }

@@ -12,20 +12,19 @@ constexpr std::size_t kRemovePage = 256;
 constexpr std::size_t kRemovalsAtOnce = 32;
 }  // namespace
 
-Task<void> Namespace::remove_file(Id directory, std::string name, RemovedTree& removed, Status& status,
-                                  Duration timeout) {
+Task<void> Namespace::remove_file(Id directory, std::string name, const Tree::Trash& trash, RemovedTree& removed,
+                                  Status& status, Duration timeout) {
   Change change;
   change.timeout = timeout;
-  Status gone = co_await tree_.unlink(directory, std::move(name), std::move(change));
+  Status gone = co_await tree_.unlink(directory, std::move(name), std::move(change), trash);
   if (gone.ok()) ++removed.entries;
   // Removed or replaced by a directory meanwhile: the next listing shows.
   bool fine = gone.ok() || gone.is(Code::not_found) || gone.is(Code::is_directory);
   if (!fine && status.ok()) status = std::move(gone);
 }
 
-// Removes the contents of the directory, which is called so, up to `max` entries.
-Task<Status> Namespace::empty(Id directory, std::string called, std::uint64_t max, RemovedTree& removed,
-                              Duration timeout) {
+// Removes the contents of the directory, which has this path, up to `max` entries.
+Task<Status> Namespace::empty(Id directory, Path path, std::uint64_t max, RemovedTree& removed, Duration timeout) {
   // The directory could not be removed in the end.
   dht::ScanLimits one;
   one.records = 1;
@@ -33,13 +32,14 @@ Task<Status> Namespace::empty(Id directory, std::string called, std::uint64_t ma
                                                                          end_of(RecordKind::snapshot), one, timeout));
   if (!snapshots.records.empty())
     co_return Error(Code::precondition_failed,
-                    called + " has snapshots; delete them first ('vortex snapshot list' shows them)");
+                    path.names.back() + " has snapshots; delete them first ('vortex snapshot list' shows them)");
   std::string after;
   while (removed.entries < max) {
     std::size_t page = std::min<std::uint64_t>(kRemovePage, max - removed.entries);
     auto listing = co_await tree_.list(directory, after, page, timeout);
     if (listing.is(Code::not_found)) co_return Status();
     if (!listing.ok()) co_return listing.error();
+    CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await tree_.trash().terms(directory, path, false, timeout));
     Status failed;
     {
       Semaphore window(tree_.env().loop(), kRemovalsAtOnce);
@@ -48,20 +48,24 @@ Task<Status> Namespace::empty(Id directory, std::string called, std::uint64_t ma
         if (listed.entry.kind == EntryKind::directory) continue;
         auto permit = co_await window.acquire(1);
         if (!permit.ok()) break;
-        auto body = [](Namespace& self, Id in, std::string name, RemovedTree& count, Status& status, Duration limit,
-                       Permit) -> Task<void> { co_await self.remove_file(in, std::move(name), count, status, limit); };
-        group.spawn(body(*this, directory, listed.name, removed, failed, timeout, std::move(*permit)));
+        auto body = [](Namespace& self, Id in, std::string name, const Tree::Trash& terms, RemovedTree& count,
+                       Status& status, Duration limit, Permit) -> Task<void> {
+          co_await self.remove_file(in, std::move(name), terms, count, status, limit);
+        };
+        group.spawn(body(*this, directory, listed.name, trash, removed, failed, timeout, std::move(*permit)));
       }
       co_await join_or_cancel(group);
     }
     CO_RETURN_IF_ERROR(std::move(failed));
     for (Listed& listed : listing->entries) {
       if (listed.entry.kind != EntryKind::directory) continue;
-      CO_RETURN_IF_ERROR(co_await empty(listed.entry.id, listed.name, max, removed, timeout));
+      Path below = path;
+      below.names.push_back(listed.name);
+      CO_RETURN_IF_ERROR(co_await empty(listed.entry.id, std::move(below), max, removed, timeout));
       if (removed.entries >= max) co_return Status();
       Change change;
       change.timeout = timeout;
-      Status gone = co_await tree_.rmdir(directory, listed.name, std::move(change));
+      Status gone = co_await tree_.rmdir(directory, listed.name, std::move(change), trash);
       if (gone.ok()) ++removed.entries;
       bool fine = gone.ok() || gone.is(Code::not_found) || gone.is(Code::not_empty) || gone.is(Code::not_directory);
       if (!fine) co_return gone;
@@ -85,13 +89,18 @@ Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, 
   }
   CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree_.entry(at.directory.id, at.name, timeout));
   if (!entry) co_return Code::not_found;
+  CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(at, timeout));
   Status gone;
   if (entry->kind == EntryKind::directory) {
-    CO_RETURN_IF_ERROR(co_await empty(entry->id, at.name, max, removed, timeout));
+    if (trash) {
+      at.path = trash->directory;
+      at.path.names.push_back(at.name);
+    }
+    CO_RETURN_IF_ERROR(co_await empty(entry->id, at.path, max, removed, timeout));
     if (removed.entries >= max) co_return Status();
-    gone = co_await tree_.rmdir(at.directory, at.name, change);
+    gone = co_await tree_.rmdir(at.directory, at.name, change, trash);
   } else {
-    gone = co_await tree_.unlink(at.directory, at.name, change);
+    gone = co_await tree_.unlink(at.directory, at.name, change, trash);
   }
   // Something was created in the directory, or in its place, meanwhile.
   if (gone.is(Code::not_empty) || gone.is(Code::is_directory) || gone.is(Code::not_directory)) co_return Code::stale;

@@ -122,7 +122,8 @@ Task<Status> Tree::plan_rename(NamespacePlan& plan, const Slot& from, const Slot
   }
   if (to.exists()) {
     const Precondition none;
-    CO_RETURN_IF_ERROR(co_await plan_removal(plan, to, none, kept_for, retry));
+    const Trash not_kept;
+    CO_RETURN_IF_ERROR(co_await plan_removal(plan, to, none, kept_for, not_kept, retry));
   } else {
     plan.name_free(to.location);
   }
@@ -189,6 +190,8 @@ Task<Tree::Attempt> Tree::commit_rename(Slot from, Slot to, const MovePaths& pat
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
   if (is_directory(from)) parts_.forget_place(from.entry.id);
   if (is_directory(to)) parts_.forget_place(to.entry.id);
+  trash_.forget(from.entry.id);
+  trash_.forget(to.entry.id);
   entry_made(to.location);
   Inode result;
   result.id = from.entry.id;

@@ -17,7 +17,10 @@ constexpr std::size_t kMaintainedMax = 64;
 
 bool same_partition_key(const dht::Batch& batch) {
   if (batch.writes.empty()) return true;
-  auto here = [&batch](const auto& item) { return item.key.partition_key == batch.writes.front().key.partition_key; };
+  // The trash for a name is in the partition of its entry.
+  auto here = [&batch](const auto& item) {
+    return item.key.partition_key == batch.writes.front().key.partition_key || name_in(item.key, RecordKind::trash);
+  };
   return std::ranges::all_of(batch.writes, here) && std::ranges::all_of(batch.conditions, here);
 }
 
@@ -50,7 +53,12 @@ NewContent NewContent::of(ByteVector bytes) {
 }
 
 Tree::Tree(Env& env, dht::Records& records, TreeOptions options)
-    : env_(env), records_(records), options_(options), parts_(env, records, options.parts), group_(env.loop()) {}
+    : env_(env),
+      records_(records),
+      options_(options),
+      parts_(env, records, options.parts),
+      trash_(env, records, options.trash),
+      group_(env.loop()) {}
 
 Task<void> Tree::stop() { co_await group_.stop(); }
 

@@ -18,6 +18,7 @@
 #include "node/namespace/namespace_plan.h"
 #include "node/namespace/new_content.h"
 #include "node/namespace/path_source.h"
+#include "node/namespace/trash_policies.h"
 #include "node/namespace/tree_types.h"
 #include "node/schema/upload.h"
 
@@ -30,6 +31,7 @@ struct TreeOptions {
   std::function<std::uint32_t(const Id& partition_key)> partitions_near;
   // If set, it is asked before the steps of a path are read one by one. Must outlive the tree.
   PathSource* paths = nullptr;
+  TrashOptions trash;
   TreeOptions() {}
 };
 
@@ -75,8 +77,13 @@ class Tree {
   Task<Result<Inode>> mkdir(FoundDirectory directory, std::string name, Attributes attributes, Change change);
   Task<Result<Inode>> set(FoundDirectory directory, std::string name, AttributeChange attributes, Change change);
   Task<Result<Inode>> set_directory(Id id, AttributeChange attributes, Change change);
-  Task<Status> unlink(FoundDirectory directory, std::string name, Change change);
-  Task<Status> rmdir(FoundDirectory directory, std::string name, Change change);
+  using Trash = std::optional<TrashTerms>;  // none: the name is not kept in the trash
+  Task<Status> unlink(FoundDirectory directory, std::string name, Change change, Trash trash = std::nullopt);
+  Task<Status> rmdir(FoundDirectory directory, std::string name, Change change, Trash trash = std::nullopt);
+  // Gives what this record of the trash has a new name. `expired` when the record is gone.
+  Task<Result<Inode>> restore(dht::Record trashed, FoundDirectory directory, std::string name, Change change);
+  // Removes records of the trash for good, and returns how many were still there. `timeout` is for each batch.
+  Task<Result<std::size_t>> purge(std::vector<dht::Record> trashed, Duration timeout);
   Task<Result<Inode>> link(FoundDirectory directory, std::string name, FoundDirectory to_directory, std::string to_name,
                            Change change);
   Task<Status> rename(FoundDirectory directory, std::string name, FoundDirectory to_directory, std::string to_name,
@@ -106,10 +113,12 @@ class Tree {
   void on_release(std::function<void(const dht::Key&)> observer) { on_release_ = std::move(observer); }
 
   DirectoryParts& parts() { return parts_; }
+  TrashPolicies& trash() { return trash_; }
   Env& env() { return env_; }
   dht::Records& records() { return records_; }
 
  private:
+  friend class TrashChanges;
   // The result of one attempt; nothing when the operation must be retried.
   using Attempt = Result<std::optional<Inode>>;
 
@@ -143,8 +152,12 @@ class Tree {
                                   RetryState& retry, const AttributeChange& attributes);
   Task<Attempt> set_directory_at(Id id, EntryLocation location, const Change& change, RetryState& retry,
                                  const AttributeChange& attributes);
-  Task<Attempt> try_unlink(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry);
-  Task<Attempt> try_rmdir(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry);
+  Task<Attempt> try_unlink(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
+                           const Trash& trash);
+  Task<Attempt> try_rmdir(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
+                          const Trash& trash);
+  Task<Attempt> try_restore(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
+                            const dht::Record& trashed);
   Task<Attempt> try_link(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
                          const FoundDirectory& from_directory, const std::string& from_name);
   Task<Attempt> try_rename(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
@@ -189,7 +202,7 @@ class Tree {
   // Adds the removal of a name to the plan, on condition that the slot's version is unchanged. `stale` when the inode
   // was removed meanwhile.
   Task<Status> plan_removal(NamespacePlan& plan, Slot slot, const Precondition& only_if,
-                            const std::optional<Id>& kept_for, RetryState& retry);
+                            const std::optional<Id>& kept_for, const Trash& trash, RetryState& retry);
   // Requires that the sessions that have the file open do not change, and adds one. Returns whether there are any.
   Task<Result<bool>> plan_open(NamespacePlan& plan, Id file, bool own_record, const std::optional<Id>& session,
                                RetryState& retry);
@@ -220,13 +233,10 @@ class Tree {
   dht::Records& records_;
   const TreeOptions options_;
   DirectoryParts parts_;
+  TrashPolicies trash_;
   std::function<void(const dht::Key&)> on_release_;
   std::set<Id> maintained_;  // partition keys of parts that are being maintained
   TaskGroup group_;
 };
-
-std::uint64_t next_version(std::uint64_t version, FileTime now);
-// Sets what the record of an earlier execution tells about the inode.
-void take_result(Inode& inode, const OperationRecord& operation);
 
 }  // namespace vnetfs::node

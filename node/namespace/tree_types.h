@@ -37,4 +37,8 @@ struct SmallFile {
   ByteVector bytes;
 };
 
+std::uint64_t next_version(std::uint64_t version, FileTime now);
+// Sets what the record of an earlier execution tells about the inode.
+void take_result(Inode& inode, const OperationRecord& operation);
+
 }  // namespace vnetfs::node

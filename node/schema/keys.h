@@ -27,6 +27,10 @@ enum class RecordKind : std::uint8_t {
   release = 0x38,    // + release id
   content = 0x40,    // + inode id
   reference = 0x50,  // + upload id; the partition key is the chunk id
+  // See trash.h:
+  trash = 0x60,          // + path and label; the partition key is a bin
+  retention = 0x61,      // + directory id; the partition key is a bin
+  trashed_names = 0x62,  // the partition key is the inode id
 };
 
 // The partition key of a directory part.

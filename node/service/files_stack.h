@@ -26,6 +26,7 @@ class FilesStack {
 
   Tree& tree() { return tree_; }
   FileService& service() { return service_; }
+  Snapshots& snapshots() { return snapshots_; }
   ChunkRecords& chunk_records() { return chunk_records_; }
   ChunkReader& reader() { return reader_; }
   MemberHolders& holders() { return holders_; }

@@ -7,6 +7,7 @@
 #include "node/schema/path.h"
 #include "node/schema/session.h"
 #include "node/schema/snapshot.h"
+#include "node/schema/trash.h"
 
 using namespace vnetfs;
 using namespace vnetfs::node;
@@ -37,6 +38,17 @@ void try_chunk(ByteView input) {
   }
 }
 
+void try_trash(ByteView input) {
+  (void)trash_label_in(input);
+  const dht::Key key = trash_key(Id(), as_text(input), TrashLabel());
+  const TrashRange range = trash_range(as_text(input), true);
+  CHECK(trash_label_in(key.name) && range.begin <= key.name && key.name < range.end);
+  auto rules = parse_snapshot_rules(as_text(input));
+  if (!rules.ok()) return;
+  auto again = parse_snapshot_rules(format_snapshot_rules(*rules));
+  CHECK(again.ok() && *again == *rules);
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -58,6 +70,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   try_record<FileLocks>(input);
   try_record<LockHold>(input);
   try_record<SnapshotRecord>(input);
+  try_record<TrashRecord>(input);
+  try_record<TrashedNames>(input);
+  try_record<RetentionPolicy>(input);
+  try_trash(input);
   try_chunk(input);
   if (auto entry = decode_entry(input); entry.ok()) check_encoding(*entry, input);
   if (auto receipt = decode<Receipt>(input); receipt.ok()) {

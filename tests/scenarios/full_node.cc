@@ -19,6 +19,8 @@ node::NodeOptions options_of(const ClusterPlan& plan, std::size_t number) {
   options.transport = plan.transport;
   options.partitions = plan.partitions;
   options.reclaim_grace = plan.reclaim_grace;
+  options.trash = plan.trash;
+  options.metadata_memory = plan.metadata_memory;
   options.capacity = plan.capacity;
   options.accept_old_data = plan.accept_old_data;
   return options;

@@ -53,6 +53,8 @@ struct ClusterPlan {
   EnvWrap wrap;
   std::uint16_t port = 7400;
   bool accept_old_data = false;
+  Duration trash{0};  // unlike real nodes, none by default
+  std::uint64_t metadata_memory = 4 * kGiB;
 };
 
 // Starts a node on each of the machines m1, m2, …; the first one creates the cluster and the others join. Returns the

@@ -58,7 +58,7 @@ def flip(path, every):
 
 
 def main(programs):
-    flags = ("--rereplicate-after", "4s", "--reclaim-grace", "2s")
+    flags = ("--rereplicate-after", "4s", "--reclaim-grace", "2s", "--trash", "2s")
     with Cluster(programs, NODES, BASE_PORT, flags=flags) as cluster:
         contents = {}
         for number in range(FILES):

@@ -141,7 +141,7 @@ def sound(cluster):
 def main(programs, library):
     names = all_points()
     must({name.split(":")[0] for name in names} == {"member", "client"}, f"the list of kill points is incomplete: {names}")
-    cluster = Cluster(programs, NODES, BASE_PORT, topology="ring", flags=("--log-level", "debug", "--reclaim-grace", "1s"))
+    cluster = Cluster(programs, NODES, BASE_PORT, topology="ring", flags=("--log-level", "debug", "--reclaim-grace", "1s", "--trash", "0"))
     trap = cluster.file("trap")
     cluster.environment.update(LD_PRELOAD=library, END_AT_POINT=trap)
     with cluster:

@@ -8,7 +8,9 @@
 #include <cerrno>
 #include <cstring>
 
+#include "node/mount/snapshot_inodes.h"
 #include "tools/mount/fuse_requests.h"
+#include "tools/mount/mounted_path.h"
 
 namespace vnetfs::mount {
 
@@ -215,6 +217,8 @@ Task<void> get_xattr(FuseServer& server, fuse_req_t request, MountedInode& inode
 void on_getxattr(fuse_req_t request, fuse_ino_t number, const char* name, std::size_t room) {
   if (refuse_acl(request, name)) return;
   FuseServer& server = server_of(request);
+  if (number == FUSE_ROOT_ID && name == kLocationXattr)
+    return reply_bytes(request, as_bytes(server.options().location), room);
   server.start(request, get_xattr(server, request, server.inode(number), name, room));
 }
 
@@ -267,6 +271,8 @@ void reply_open(fuse_req_t request, fuse_file_info info, OpenFiles::Descriptor d
 }
 
 Task<void> open(FuseServer& server, fuse_req_t request, MountedInode& inode, fuse_file_info info) {
+  const Status writable = node::check_writable(inode);
+  if ((info.flags & O_ACCMODE) != O_RDONLY && !writable.ok()) co_return fail(request, writable.error());
   auto opened = co_await server.files().files().open(inode, (info.flags & O_TRUNC) != 0);
   if (!opened.ok()) co_return fail(request, opened.error());
   info.keep_cache = opened->keep_pages ? 1 : 0;

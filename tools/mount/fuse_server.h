@@ -22,6 +22,7 @@ struct Space {
 struct FuseOptions {
   std::string mountpoint;         // an absolute path
   std::string source = "vortex";  // shown as the device in the list of mounts
+  std::string location;           // of the mounted directory; see mounted_path.h
   bool read_only = false;
   // How long the kernel may use names and attributes without asking again.
   Duration valid = seconds(1);

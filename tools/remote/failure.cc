@@ -28,6 +28,8 @@ std::string_view verb_of(Attempt attempt) {
       return "copy";
     case Attempt::link:
       return "link";
+    case Attempt::restore:
+      return "restore";
   }
   return "access";
 }

@@ -9,7 +9,7 @@
 
 namespace vnetfs::remote {
 
-enum class Attempt { read, list, store, create, create_directory, remove, change, rename, copy, link };
+enum class Attempt { read, list, store, create, create_directory, remove, change, rename, copy, link, restore };
 
 struct Failure {
   Error error;

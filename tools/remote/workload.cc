@@ -11,6 +11,7 @@
 
 #include "base/limits.h"
 #include "base/task_group.h"
+#include "node/client/remote_trash.h"
 #include "node/transfer/fetcher.h"
 #include "node/transfer/storer.h"
 
@@ -284,6 +285,9 @@ Task<Result<WorkloadRun>> Run::run() {
   auto removed = co_await on_.names.remove_tree(directory_, on_.timeout);
   CO_RETURN_IF_ERROR(std::move(status));
   if (!removed.ok()) co_return removed.error();
+  node::RemoteTrash trash(on_.env, on_.files, on_.names, on_.timeout);
+  auto purged = co_await trash.empty(directory_);
+  if (!purged.ok()) co_return purged.error();
   run_.workload = options_.workload;
   run_.clients = clients_;
   if (workload != "list") run_.ops = latencies_.size();

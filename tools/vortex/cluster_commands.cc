@@ -4,6 +4,7 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "node/client/remote_trash.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/cluster_state.h"
@@ -186,6 +187,19 @@ Task<Status> wait_healthy(Remote& from, const cli::Invocation&, cli::Output& out
   }
 }
 
+Task<Status> show_trash_totals(Remote& from, cli::Output& out) {
+  node::RemoteTrash trash(from.env, from.files, from.names, from.timeout);
+  CO_ASSIGN_OR_RETURN(net::ReportTrashResponse totals, co_await trash.totals());
+  out.put("bytes_trash", totals.bytes);
+  out.put("trash_items", totals.items);
+  out.put("trash_kept_percent", totals.kept_permille / 10);
+  std::string text = "trash: " + counted(totals.items, "entry", "entries") + " with " + human_size(totals.bytes);
+  if (totals.kept_permille < 1000)
+    text += "; space is scarce, so they are kept for " + std::to_string(totals.kept_permille / 10) + "% of their time";
+  out.text(text + "\n");
+  co_return Status();
+}
+
 Task<Status> df(Remote& from, const cli::Invocation&, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
   if (state.totals_hidden)
@@ -201,7 +215,7 @@ Task<Status> df(Remote& from, const cli::Invocation&, cli::Output& out) {
   out.put("bytes_stored", state.bytes_stored);
   out.put("bytes_left", left);
   out.put("bytes_reclaimable", state.bytes_reclaimable);
-  co_return Status();
+  co_return co_await show_trash_totals(from, out);
 }
 
 cli::Command monitoring_command(std::string name, std::string summary,
@@ -229,7 +243,8 @@ std::vector<cli::Command> cluster_commands() {
   cli::Command space = monitoring_command("df", "show used and free space", remote::with_cluster(df));
   space.details =
       "All copies of the data are counted. RECLAIMABLE is the size of deleted data that still takes up space: it is\n"
-      "erased after a grace period (reclaim-grace), which becomes shorter when less than a fifth of a disk is free.";
+      "erased after a grace period (reclaim-grace), which becomes shorter when less than a fifth of a disk is free.\n"
+      "Files in the trash are a part of USED; their size is shown without copies.";
   return {overview, waiting,
           monitoring_command("partitions", "list metadata partitions", remote::with_cluster(partitions)), space};
 }

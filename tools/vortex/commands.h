@@ -31,6 +31,7 @@ std::vector<cli::Command> policy_commands();
 std::vector<cli::Command> snapshot_commands();
 cli::Command top_command();
 std::vector<cli::Command> transfer_commands();
+std::vector<cli::Command> trash_commands();
 cli::Command version_command();
 cli::Command wal_inspect_command();
 cli::Command where_command();

@@ -102,6 +102,7 @@ Task<Status> check_deep(Remote& from, const cli::Invocation&, cli::Output& out) 
   out.put("references", report.references);
   out.put("pending_cleanups", report.unsettled);
   out.put("snapshots", report.snapshots);
+  out.put("trash", report.trash);
   out.put("defects", report.defects);
   out.put("findings", report.findings);
   if (report.sound()) co_return Status();

@@ -9,6 +9,7 @@
 #include "tools/mount/background.h"
 #include "tools/mount/fuse_server.h"
 #include "tools/mount/mount_point.h"
+#include "tools/mount/mounted_path.h"
 #include "tools/remote/remote.h"
 #include "tools/vortex/commands.h"
 
@@ -90,6 +91,8 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
   mount::FuseOptions options;
   options.mountpoint = directory;
   options.source = invocation.text("--source").value_or(options.source);
+  options.location =
+      mount::location_text(remote.session.members().cluster.hex(), invocation.text("--path").value_or("/"));
   options.read_only = invocation.has("--read-only");
   options.space = [&space] { return space.read(); };
   auto server = std::make_unique<mount::FuseServer>(remote.env, std::move(options));

@@ -11,6 +11,7 @@
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
 #include "tools/vortex/commands.h"
+#include "tools/vortex/retention_settings.h"
 
 namespace vnetfs {
 
@@ -20,8 +21,9 @@ using node::FilePolicy;
 using remote::Attempt;
 using remote::Remote;
 
-const std::vector<std::string> kSettingNames = {"replicas",  "min-replicas", "inline-max",  "cut",     "chunk",
-                                                "chunk-min", "chunk-max",    "compression", "sealing", "code"};
+const std::vector<std::string> kSettingNames = {"replicas", "min-replicas", "inline-max", "cut",
+                                                "chunk",    "chunk-min",    "chunk-max",  "compression",
+                                                "sealing",  "code",         "trash",      "snapshots"};
 
 Result<std::uint8_t> copies_in(const std::string& name, const std::string& value) {
   std::uint8_t number = 0;
@@ -81,7 +83,7 @@ Task<Result<node::Inode>> directory_at(Remote& at, std::string path) {
 Task<Status> policy_get(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(node::Inode inode, co_await directory_at(at, invocation.arguments[0]));
   show(invocation.arguments[0], inode.policy.value_or(FilePolicy()), inode.policy.has_value(), out);
-  co_return Status();
+  co_return co_await RetentionSettings::show(at, invocation.arguments[0], out);
 }
 
 Task<Status> policy_set(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
@@ -89,16 +91,25 @@ Task<Status> policy_set(Remote& at, const cli::Invocation& invocation, cli::Outp
   CO_ASSIGN_OR_RETURN(node::Inode inode, co_await directory_at(at, path));
   FilePolicy policy = inode.policy.value_or(FilePolicy());
   Status applied;
-  for (std::size_t i = 1; i < invocation.arguments.size() && applied.ok(); ++i)
-    applied = apply(policy, invocation.arguments[i]);
+  RetentionSettings retention;
+  bool others = false;
+  for (std::size_t i = 1; i < invocation.arguments.size() && applied.ok(); ++i) {
+    const Result<bool> taken = retention.take(invocation.arguments[i]);
+    if (taken.ok() && *taken) continue;
+    others = true;
+    applied = taken.ok() ? apply(policy, invocation.arguments[i]) : Status(taken.error());
+  }
   if (applied.ok()) applied = validate(policy);
   if (!applied.ok()) out.hint("'vortex help policy set' lists the settings");
   CO_RETURN_IF_ERROR(applied);
+  CO_RETURN_IF_ERROR(co_await retention.apply(at, path));
+  if (!others) co_return co_await policy_get(at, invocation, out);
   node::AttributeChange change;
   change.policy = policy;
   auto set = co_await at.names.set(path, true, change, at.timeout);
   if (!set.ok()) co_return at.failed(Attempt::change, path, set.error());
   show(path, policy, true, out);
+  CO_RETURN_IF_ERROR(co_await RetentionSettings::show(at, path, out));
   const std::size_t nodes = node::ring_of(at.session.members()).size();
   out.put("nodes", nodes);
   if (policy.replicas > nodes)
@@ -178,6 +189,13 @@ std::vector<cli::Command> policy_commands() {
       "chunk-min=SIZE       smallest chunk with cut=content\n"
       "chunk-max=SIZE       largest chunk with cut=content\n"
       "compression=lz4      none, lz4 or lz4-high";
+  all[4].details +=
+      "\n\n"
+      "These apply to the directory with everything below it, also to existing subdirectories:\n"
+      "\n"
+      "trash=1d             keep what is removed from now on for this time; 0: not at all; inherit: as above\n"
+      "snapshots=1h:24,1d:7 take a snapshot in each interval, and keep so many of them; none: take no more.\n"
+      "                     Needs an administration key. A cluster keeps at most 56 snapshots by schedule";
   return all;
 }
 

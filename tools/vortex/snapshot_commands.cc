@@ -92,6 +92,7 @@ std::vector<cli::Command> snapshot_commands() {
   all[0].details =
       "The directory with everything below it stays readable as it is now, under PATH/.snapshots/NAME.\n"
       "The name is the current time by default. 'vortex cp' restores files without transferring data.\n"
+      "'vortex policy set PATH snapshots=1h:24,1d:7' takes snapshots on a schedule.\n"
       "\n"
       "This needs an administration key (rwa:/), because it concerns the whole cluster: all changes are paused for a\n"
       "moment, and as long as there are snapshots, deleted and replaced data keeps its space everywhere.";

@@ -5,6 +5,7 @@
 #include "node/schema/keys.h"
 #include "node/schema/session.h"
 #include "node/schema/snapshot.h"
+#include "node/schema/trash.h"
 #include "tests/unit/node/golden_schema.h"
 #include "tests/unit/test.h"
 
@@ -127,6 +128,9 @@ TEST_CASE("all file system records have their specified bytes") {
   expect_golden<FileLocks>("FileLocks");
   expect_golden<LockHold>("LockHold");
   expect_golden<SnapshotRecord>("SnapshotRecord");
+  expect_golden<TrashRecord>("TrashRecord");
+  expect_golden<TrashedNames>("TrashedNames");
+  expect_golden<RetentionPolicy>("RetentionPolicy");
 }
 
 TEST_CASE("file system records have their specified keys") {

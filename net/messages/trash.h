@@ -1,0 +1,113 @@
+// The trash, and the policies for it and for scheduled snapshots.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "net/messages/files.h"
+
+namespace vnetfs::net {
+
+// The key of a record of the trash. As a position: all records up to this one.
+struct TrashKey {
+  std::uint32_t partition = 0;
+  ByteVector name;
+  VORTEX_FIELDS(partition, name)
+};
+struct TrashItem {
+  TrashKey key;
+  std::string path;
+  std::uint8_t type = 0;                  // FileType
+  std::uint64_t size = 0;                 // 0 if the file had other names
+  std::int64_t removed = 0, expires = 0;  // nanoseconds since 1970
+  std::uint64_t id = 0;                   // tells removals of the same path apart
+  VORTEX_FIELDS(key, path, type, size, removed, expires, id)
+};
+
+// Lists what was removed at the path, partition by partition. Requires the right to read the path.
+struct ListTrashRequest {
+  std::string path;
+  bool below = true;  // also at the paths below it
+  TrashKey after;
+  VORTEX_FIELDS(path, below, after)
+};
+struct ListTrashResponse {
+  std::vector<TrashItem> items;
+  std::optional<TrashKey> next;  // continue after it
+  VORTEX_FIELDS(items, next)
+};
+
+// Gives a file, or a directory without its contents, a name that does not exist. Requires the right to write to both
+// paths. `expired` when it is not in the trash.
+struct RestoreFromTrashRequest {
+  TrashKey key;
+  std::string to;
+  ChangeConditions conditions;
+  VORTEX_FIELDS(key, to, conditions)
+};
+
+// Purges what ListTrash would return. Requires the rights to read and write the path.
+struct EmptyTrashRequest {
+  std::string path;
+  TrashKey after;
+  VORTEX_FIELDS(path, after)
+};
+struct EmptyTrashResponse {
+  std::uint64_t purged = 0;
+  std::optional<TrashKey> next;
+  VORTEX_FIELDS(purged, next)
+};
+
+// The totals of the partitions that the receiver leads, or of all nodes that can be reached, as last counted. Requires
+// the right to read everything.
+struct ReportTrashRequest {
+  bool everywhere = false;
+  VORTEX_FIELDS(everywhere)
+};
+struct ReportTrashResponse {
+  std::uint64_t items = 0, bytes = 0;
+  std::uint32_t kept_permille = 1000;  // of the time that policies ask for; less when space is scarce
+  VORTEX_FIELDS(items, bytes, kept_permille)
+};
+
+struct GetRetentionRequest {
+  std::string path;
+  VORTEX_FIELDS(path)
+};
+struct RetentionResponse {
+  ByteVector policy;          // record: the directory's own RetentionPolicy
+  std::uint32_t trash_s = 0;  // what applies, possibly inherited
+  VORTEX_FIELDS(policy, trash_s)
+};
+// Returns when all nodes apply the change. Changing the snapshots requires all rights.
+struct SetRetentionRequest {
+  std::string path;
+  ByteVector policy;                      // record
+  bool trash = false, snapshots = false;  // the parts of it that are set
+  VORTEX_FIELDS(path, policy, trash, snapshots)
+};
+
+// Sent to all members, every few seconds while less than a fifth of the sender's memory for metadata is free.
+struct AnnounceFreeMemoryRequest {
+  std::uint32_t free_permille = 1000;
+  VORTEX_FIELDS(free_permille)
+};
+struct AnnounceFreeMemoryResponse {
+  VORTEX_FIELDS()
+};
+
+// clang-format off
+#define VORTEX_TRASH_MESSAGES(X) \
+  X(223, ListTrash,          ListTrashRequest,          ListTrashResponse,          kFrameBodyMax, 0, 0, frame, true,  client, normal) \
+  X(224, RestoreFromTrash,   RestoreFromTrashRequest,   FileResponse,               kFrameBodyMax, 0, 0, frame, false, client, normal) \
+  X(225, EmptyTrash,         EmptyTrashRequest,         EmptyTrashResponse,         64 * kKiB,     0, 0, frame, false, client, normal) \
+  X(226, ReportTrash,        ReportTrashRequest,        ReportTrashResponse,        1 * kKiB,      0, 0, frame, true,  client, normal) \
+  X(227, GetRetention,       GetRetentionRequest,       RetentionResponse,          64 * kKiB,     0, 0, frame, true,  client, normal) \
+  X(228, SetRetention,       SetRetentionRequest,       RetentionResponse,          64 * kKiB,     0, 0, frame, false, client, normal) \
+  X(229, AnnounceFreeMemory, AnnounceFreeMemoryRequest, AnnounceFreeMemoryResponse, 1 * kKiB,      0, 0, frame, true,  member, normal)
+// clang-format on
+VORTEX_TRASH_MESSAGES(VORTEX_MESSAGE_TAG)
+
+}  // namespace vnetfs::net

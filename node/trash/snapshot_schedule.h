@@ -1,0 +1,47 @@
+// Takes and deletes snapshots as the retention policies ask, for the directories in the partitions that this node
+// leads. The name of a snapshot follows from its interval and the time, and a name is created only once, so it does not
+// matter if two nodes work on one directory, or if one fails at any step.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "node/maintenance/events.h"
+#include "node/scan/led_records.h"
+#include "node/snapshots/snapshots.h"
+
+namespace vnetfs::node {
+
+// The name for the interval that contains this time, such as auto-1h-2026-12-22T12-00-00. Intervals begin at multiples
+// of their length since 1970, in UTC.
+std::string scheduled_snapshot_name(const SnapshotRule& rule, FileTime now);
+
+class SnapshotSchedule {
+ public:
+  // The arguments must outlive it.
+  SnapshotSchedule(Env& env, const LedRecords& records, TrashPolicies& policies, Snapshots& snapshots, EventLog& events)
+      : env_(env), records_(records), policies_(policies), snapshots_(snapshots), events_(events), tasks_(env.loop()) {}
+  void start() { tasks_.spawn(run()); }
+  Task<void> stop() { return tasks_.stop(); }
+
+ private:
+  Task<void> run();
+  Task<Status> round();
+  Task<Status> follow(Id directory);
+  Task<Status> follow_rule(Id directory, SnapshotRule rule);
+
+  Env& env_;
+  const LedRecords& records_;
+  TrashPolicies& policies_;
+  Snapshots& snapshots_;
+  EventLog& events_;
+  struct Failing {
+    unsigned failures = 0;
+    Instant next;  // attempt
+  };
+  std::map<Id, Failing> failing_;  // by directory, among those of the last round
+  TaskGroup tasks_;
+};
+
+}  // namespace vnetfs::node

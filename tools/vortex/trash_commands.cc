@@ -1,0 +1,170 @@
+// Commands for the trash: what was removed, and can still be restored.
+#include <array>
+#include <charconv>
+#include <cinttypes>
+#include <cstdio>
+#include <nlohmann/json.hpp>
+
+#include "base/units.h"
+#include "node/client/remote_trash.h"
+#include "tools/cli/output.h"
+#include "tools/cli/text_table.h"
+#include "tools/mount/mounted_path.h"
+#include "tools/remote/file_text.h"
+#include "tools/remote/remote.h"
+#include "tools/vortex/commands.h"
+
+namespace vnetfs {
+
+namespace {
+
+using remote::Attempt;
+using remote::Remote;
+
+// The path in the cluster for an argument, which may be a local path inside a mount.
+Result<std::string> trash_path_of(Remote& at, const std::string& argument) {
+  if (argument.empty()) return Error(Code::invalid_path, "a path must not be empty");
+  const std::optional<mount::MountedPath> mounted = mount::mounted_path(argument);
+  if (mounted && mounted->cluster != at.session.members().cluster.hex())
+    return Error(Code::wrong_cluster, remote::printable(argument) + " is in a mount of another cluster");
+  // Otherwise "." would be the root of the cluster.
+  if (!mounted && !argument.starts_with('/'))
+    return Error(Code::invalid_path,
+                 remote::printable(argument) + " is not inside a mount; a path in the cluster must begin with /");
+  ASSIGN_OR_RETURN(node::Path path, node::Path::parse(mounted ? mounted->path : argument));
+  return path.to_string();
+}
+
+std::string trash_id_text(std::uint64_t id) {
+  std::array<char, 17> text{};
+  std::snprintf(text.data(), text.size(), "%016" PRIx64, id);
+  return text.data();
+}
+
+Result<node::TrashFilter> trash_filter_of(Env& env, const cli::Invocation& invocation) {
+  node::TrashFilter filter;
+  if (const std::optional<std::string> since = invocation.text("--since")) {
+    auto age = parse_duration(*since);
+    if (!age.ok())
+      return Error(Code::invalid_argument, "invalid value '" + *since + "' for --since: expected a time, such as 10m");
+    filter.since = env.clock().wall_now().time_since_epoch().count() - age->count();
+  }
+  if (const std::optional<std::string> id = invocation.text("--id")) {
+    const auto [end, failure] = std::from_chars(id->data(), id->data() + id->size(), filter.id.emplace(), 16);
+    if (failure != std::errc() || end != id->data() + id->size())
+      return Error(Code::invalid_argument,
+                   "invalid value '" + *id + "' for --id: expected an ID of 'vortex trash list'");
+    filter.below = false;
+  }
+  return filter;
+}
+
+Task<Status> list_trash(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(std::string path,
+                      trash_path_of(at, invocation.arguments.empty() ? "/" : invocation.arguments[0]));
+  CO_ASSIGN_OR_RETURN(node::TrashFilter filter, trash_filter_of(at.env, invocation));
+  node::RemoteTrash trash(at.env, at.files, at.names, at.timeout);
+  auto items = co_await trash.list(path, filter);
+  if (!items.ok()) co_return at.failed(Attempt::list, "the trash of " + path, items.error());
+  nlohmann::json all = nlohmann::json::array();
+  TextTable table;
+  for (const char* title : {"ID", "REMOVED", "EXPIRES"}) table.column(title);
+  table.column("SIZE", TextTable::Align::right);
+  table.column("PATH");
+  for (const net::TrashItem& item : *items) {
+    const auto type = static_cast<node::FileType>(item.type);
+    const bool directory = type == node::FileType::directory;
+    const std::string removed = remote::time_text(item.removed), expires = remote::time_text(item.expires);
+    if (out.json()) {
+      all.push_back({{"id", trash_id_text(item.id)},
+                     {"path", item.path},
+                     {"type", remote::type_text(type)},
+                     {"size", item.size},
+                     {"removed", removed},
+                     {"expires", expires}});
+    } else {
+      table.row({trash_id_text(item.id), removed, expires, directory ? "" : human_size(item.size),
+                 remote::printable(item.path) + (directory ? "/" : "")});
+    }
+  }
+  out.text(table.to_text());
+  out.put("items", all);
+  co_return Status();
+}
+
+Task<Status> restore_from_trash(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(std::string path, trash_path_of(at, invocation.arguments[0]));
+  CO_ASSIGN_OR_RETURN(node::TrashFilter filter, trash_filter_of(at.env, invocation));
+  std::string to;
+  if (invocation.has("--to")) {
+    CO_ASSIGN_OR_RETURN(to, trash_path_of(at, *invocation.text("--to")));
+  }
+  node::RemoteTrash trash(at.env, at.files, at.names, at.timeout);
+  auto tree = co_await trash.restore(path, filter, to);
+  if (!tree.ok()) co_return at.failed(Attempt::restore, path, tree.error());
+  if (tree->found == 0)
+    co_return at.with_hint(Error(Code::not_found, "the trash has nothing to restore at " + remote::printable(path)),
+                           "'vortex trash list' shows what it has");
+  out.put("restored", tree->restored);
+  out.put("skipped", tree->skipped);
+  out.text("restored " + counted(tree->restored, "entry", "entries") + "\n");
+  if (tree->skipped == 0) co_return Status();
+  nlohmann::json skipped = nlohmann::json::array();
+  for (const node::RestoredTree::Skipped& each : tree->first_skipped) {
+    out.warn("cannot restore " + remote::printable(each.path + ": " + std::string(each.why.message())));
+    skipped.push_back(each.path);
+  }
+  out.put("skipped_paths", skipped);
+  co_return at.with_hint(Error(Code::exists, counted(tree->skipped, "entry was", "entries were") + " not restored"),
+                         "existing files are never replaced; use --to for another place");
+}
+
+Task<Status> empty_trash(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(std::string path, trash_path_of(at, invocation.arguments[0]));
+  node::RemoteTrash trash(at.env, at.files, at.names, at.timeout);
+  auto purged = co_await trash.empty(path);
+  if (!purged.ok()) co_return at.failed(Attempt::remove, "the trash of " + path, purged.error());
+  out.put("purged", *purged);
+  out.text("purged " + counted(*purged, "entry", "entries") + "\n");
+  co_return Status();
+}
+
+cli::Command trash_command(std::string name, std::string summary, remote::Body body) {
+  cli::Command command;
+  command.name = std::move(name);
+  command.group = "Disaster";
+  command.arguments = "PATH";
+  command.arguments_min = command.arguments_max = 1;
+  command.summary = std::move(summary);
+  command.run = remote::with_cluster(std::move(body), remote::Subject::files);
+  return command;
+}
+
+}  // namespace
+
+std::vector<cli::Command> trash_commands() {
+  std::vector<cli::Command> all = {
+      trash_command("trash list", "list removed files that can be restored", list_trash),
+      trash_command("trash restore", "restore a removed file or directory tree", restore_from_trash),
+      trash_command("trash empty", "delete removed files permanently", empty_trash)};
+  const cli::Flag since = {"--since", "TIME", "only what was removed within this time, such as 10m"};
+  all[0].arguments = "[PATH]";
+  all[0].arguments_min = 0;
+  all[0].flags = {since};
+  all[0].details =
+      "Shows what was removed at PATH (default: /) and below it, by the path that it had then. Times are in UTC.\n"
+      "In all trash commands, PATH may also be a local path inside a mount.\n"
+      "\n"
+      "Removed files are kept for a day, or as 'vortex policy set PATH trash=TIME' says, and for less when space is\n"
+      "scarce. Content that was overwritten, also by a rename, is not kept.";
+  all[1].flags = {since,
+                  {"--id", "ID", "restore this removal of PATH instead of the latest"},
+                  {"--to", "PATH", "restore under this path instead of the original one"}};
+  all[1].details =
+      "Restores the latest removal of PATH and of each path below it, with owners, modes and other attributes, and\n"
+      "missing directories above it. Existing files are never replaced. An interrupted command can be repeated.";
+  all[2].details = "Deletes what was removed at PATH and below it. The space is released after --reclaim-grace.";
+  return all;
+}
+
+}  // namespace vnetfs
