@@ -14,6 +14,9 @@ static_assert(kScheduledSnapshotsMax < dht::kMomentsMax);
 constexpr Duration kScheduleEvery = seconds(2), kScheduleTimeout = seconds(20);
 // An attempt may pause all changes, so the time between failing ones doubles, up to this number of times.
 constexpr unsigned kScheduleDoublingsMax = 7;
+// A snapshot of a later interval was taken by a leader whose clock is ahead, and this one waits for that time. Beyond
+// this difference the other clock was wrong, which must not stop the schedule.
+constexpr Duration kClocksDifferMax = std::chrono::hours(1);
 
 std::string scheduled_prefix(const SnapshotRule& rule) {
   return "auto-" + format_duration(seconds(rule.every_s)) + "-";
@@ -101,8 +104,11 @@ Task<Status> SnapshotSchedule::follow_rule(Id directory, SnapshotRule rule) {
     Status removed = co_await snapshots_.remove(place, change);
     if (!removed.ok() && !removed.is(Code::not_found)) co_return removed;
   }
-  place.name = scheduled_snapshot_name(rule, env_.clock().wall_now().time_since_epoch().count());
-  if (std::ranges::count(taken, place.name, &Snapshots::Named::name) > 0) co_return Status();
+  const FileTime now = env_.clock().wall_now().time_since_epoch().count();
+  place.name = scheduled_snapshot_name(rule, now);
+  const std::string ahead = scheduled_snapshot_name(rule, now + kClocksDifferMax.count());
+  auto covers = [&](const Snapshots::Named& each) { return each.name >= place.name && each.name <= ahead; };
+  if (std::ranges::any_of(taken, covers)) co_return Status();
   auto created = co_await snapshots_.create(std::move(place), change);
   if (!created.ok() && !created.is(Code::exists)) co_return created.error();
   if (!created.ok() || taken.size() < rule.kept) co_return Status();

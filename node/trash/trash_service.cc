@@ -61,7 +61,7 @@ void TrashService::serve(net::Dispatcher& dispatcher) {
   serve_one<net::SetRetention>(dispatcher);
 }
 
-// Reads only the range of the path, so that positions tell nothing about other paths.
+// Reads only the range of the path, so that positions contain no other paths.
 Task<Result<TrashService::Found>> TrashService::find(Path path, bool below, net::TrashKey after, Duration timeout) {
   const Instant begun = env_.now();
   const TrashRange range = trash_range(path.to_string(), below);

@@ -133,6 +133,8 @@ void full_disks(Run& run) {
   Filling filling;
   filling.plan.nodes = dice.between(3, 4);
   filling.plan.capacity = 0;
+  // The trash must not delay anything.
+  if (run.seed() % 2 == 1) filling.plan.trash = std::chrono::hours(24);
   filling.key = start_cluster(world, filling.plan);
   if (world.failure() != FailureKind::none) return;
   KilledAtEnd killed(world);

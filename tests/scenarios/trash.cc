@@ -1,0 +1,315 @@
+// Clients remove small trees and restore them at about the time when they expire, while another one empties the trash
+// and nodes fail. Whatever is restored has its content, also after the garbage collector has had its turn. What a
+// policy keeps for long can be restored after all faults. In the end nothing is left.
+#include <algorithm>
+#include <map>
+
+#include "node/client/remote_trash.h"
+#include "tests/scenarios/deep_check.h"
+#include "tests/scenarios/killed_at_end.h"
+#include "tests/sim/dice.h"
+#include "tests/sim/scenario.h"
+
+namespace vnetfs::sim {
+
+namespace {
+
+constexpr Duration kTrashPatience = seconds(8), kShortTrash = seconds(3), kShortGrace = seconds(1);
+const std::vector<std::string> kTrashedNames = {"/small", "/large", "/in/linked", "/in/second"};
+
+// Lives outside the world.
+struct Dump {
+  ClusterPlan plan;
+  node::AccessKeyText key;
+  std::uint64_t trees = 0, restored = 0, missed = 0, read = 0, purged = 0;
+  std::vector<std::uint64_t> kept;  // trees that were removed below /long
+  std::size_t working = 0;
+  bool ending = false;
+};
+
+struct TrashClient : FullClient {
+  TrashClient(Env& environment, const Dump& dump)
+      : FullClient(environment, dump.plan, dump.key), trash(environment, files, names, kTrashPatience) {}
+  node::RemoteTrash trash;
+};
+
+ByteVector trashed_content(std::uint64_t tree, const std::string& name) {
+  const bool linked = name.starts_with("/in/");
+  Dice dice(tree * 2 + (linked ? 1 : 0));
+  ByteVector content(name == "/small" || (linked && tree % 2 == 0) ? 300 : 20'000);
+  dice.fill(content);
+  return content;
+}
+
+Task<Status> plant_tree(TrashClient& client, std::string path, std::uint64_t tree) {
+  auto made = co_await client.names.make_directory(path + "/in", true, node::Attributes(), kTrashPatience);
+  for (const std::string& name : kTrashedNames) {
+    if (!made.ok()) break;
+    if (name == "/in/second") {
+      made = co_await client.names.link(path + "/in/linked", path + name, kTrashPatience);
+      continue;
+    }
+    const ByteVector content = trashed_content(tree, name);
+    node::MemorySource source(content);
+    node::StoreOptions options;
+    options.change = client.names.change(kTrashPatience);
+    options.record_timeout = kTrashPatience;
+    made = co_await client.storer.store(path + name, source, options);
+  }
+  if (!made.ok()) co_return made.error();
+  co_return Status();
+}
+
+// Returns how many files of the tree exist. Each of them must have its content.
+Task<Result<std::size_t>> read_tree(TrashClient& client, World* world, std::string path, std::uint64_t tree) {
+  std::size_t found = 0;
+  for (const std::string& name : kTrashedNames) {
+    auto inode = co_await client.names.stat(path + name, false, kTrashPatience);
+    if (inode.is(Code::not_found)) continue;
+    if (!inode.ok()) co_return inode.error();
+    node::MemorySink sink;
+    node::FetchOptions options;
+    options.record_timeout = kTrashPatience;
+    auto fetched = co_await client.fetcher.fetch(path + name, sink, options);
+    const bool gone = fetched.is(Code::not_found) || fetched.is(Code::damaged);
+    if (!fetched.ok() && !gone) co_return fetched.error();
+    if (gone || sink.take() != trashed_content(tree, name))
+      world->violation(FailureKind::safety, path + name + " was restored without its content");
+    ++found;
+  }
+  co_return found;
+}
+
+Task<void> restore_elsewhere(TrashClient& client, std::string path) {
+  const node::TrashFilter all;
+  (void)(co_await client.trash.restore(path, all, path + "-other")).ok();
+}
+
+Task<Status> remove_and_restore(TrashClient& client, World* world, Dump* dump) {
+  Env& env = client.env;
+  const std::uint64_t tree = ++dump->trees;
+  const bool lasting = env.random().chance(0.2);
+  const std::string path = (lasting ? "/long/" : "/short/") + std::to_string(tree);
+  CO_RETURN_IF_ERROR(co_await plant_tree(client, path, tree));
+  auto removed = co_await client.names.remove_tree(path, kTrashPatience);
+  if (!removed.ok()) co_return removed.error();
+  if (lasting) dump->kept.push_back(tree);
+  if (lasting) co_return Status();
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(env.random().below(7000))));
+  TaskGroup rival(env.loop());
+  if (env.random().chance(0.3)) rival.spawn(restore_elsewhere(client, path));
+  const node::TrashFilter all;
+  auto restored = co_await client.trash.restore(path, all, std::string());
+  co_await rival.join();
+  if (restored.ok()) (restored->restored > 0 ? dump->restored : dump->missed) += 1;
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(env.random().below(3000))));
+  CO_ASSIGN_OR_RETURN(std::size_t found, co_await read_tree(client, world, path, tree));
+  dump->read += found;
+  co_return Status();
+}
+
+Task<void> use_trash(Env& env, World* world, Dump* dump) {
+  TrashClient client(env, *dump);
+  Status status = co_await client.session.connect(seconds(30));
+  while (!dump->ending && !status.is(Code::cancelled)) {
+    status = co_await remove_and_restore(client, world, dump);
+    if (!status.is(Code::cancelled)) status = co_await sleep_for(env, milliseconds(100));
+  }
+  co_await client.session.stop();
+  --dump->working;
+}
+
+// Empties the trash of the latest trees, whose restoration may be in progress.
+Task<void> empty_trash(Env& env, Dump* dump) {
+  TrashClient client(env, *dump);
+  Status status = co_await client.session.connect(seconds(30));
+  while (!dump->ending && !status.is(Code::cancelled)) {
+    auto purged = co_await client.trash.empty("/short/" + std::to_string(dump->trees - env.random().below(8)));
+    if (purged.ok()) dump->purged += *purged;
+    status = co_await sleep_for(env, milliseconds(env.random().below(3000)));
+  }
+  co_await client.session.stop();
+  --dump->working;
+}
+
+Task<Status> prepare_dump(TrashClient& client, World*, Dump*) {
+  for (const char* place : {"/short", "/long"}) {
+    CO_ASSIGN_OR_RETURN(node::Inode made,
+                        co_await client.names.make_directory(place, true, node::Attributes(), kTrashPatience));
+    node::AttributeChange change;
+    change.policy = made.policy;
+    change.policy->inline_max = 1 * kKiB;
+    CO_ASSIGN_OR_RETURN(made, co_await client.names.set(place, true, change, kTrashPatience));
+  }
+  node::RetentionPolicy policy;
+  policy.trash_s = 300 * 24 * 3600;  // longer than wall clocks jump
+  auto set = co_await client.trash.set_policy("/long", policy, true, false);
+  if (!set.ok()) co_return set.error();
+  co_return Status();
+}
+
+// Restores what was kept for long, reads everything once more, and removes it.
+Task<Status> clear_dump(TrashClient& client, World* world, Dump* dump) {
+  const node::TrashFilter all;
+  auto restored = co_await client.trash.restore("/long", all, std::string());
+  if (!restored.ok()) co_return restored.error();
+  CO_RETURN_IF_ERROR(co_await sleep_for(client.env, seconds(15)));
+  for (std::uint64_t tree : dump->kept) {
+    CO_ASSIGN_OR_RETURN(std::size_t found, co_await read_tree(client, world, "/long/" + std::to_string(tree), tree));
+    if (found != kTrashedNames.size()) world->violation(FailureKind::safety, "the trash has lost a file early");
+  }
+  for (std::uint64_t tree = 1; tree <= dump->trees; ++tree) {
+    for (const char* suffix : {"", "-other"}) {
+      auto found = co_await read_tree(client, world, "/short/" + std::to_string(tree) + suffix, tree);
+      if (!found.ok()) co_return found.error();
+    }
+  }
+  CO_ASSIGN_OR_RETURN(node::AuditReport report, co_await deep_check(client.env, dump->plan, dump->key));
+  if (!report.sound()) world->violation(FailureKind::safety, "the deep check reports: " + report.findings.front());
+  for (const char* place : {"/short", "/long"}) {
+    auto removed = co_await client.names.remove_tree(place, seconds(30));
+    if (!removed.ok()) co_return removed.error();
+  }
+  auto purged = co_await client.trash.empty("/long");
+  if (!purged.ok()) co_return purged.error();
+  co_return Status();
+}
+
+using DumpErrand = Task<Status> (*)(TrashClient&, World*, Dump*);
+Task<Status> at_dump(Env& env, DumpErrand errand, World* world, Dump* dump) {
+  TrashClient client(env, *dump);
+  Status status = co_await client.session.connect(seconds(30));
+  if (status.ok()) status = co_await errand(client, world, dump);
+  co_await client.session.stop();
+  co_return status;
+}
+
+bool run_at_dump(Run& run, DumpErrand errand, Dump& dump) {
+  Status done = run.world().run(run.world().add_machine(), at_dump, errand, &run.world(), &dump);
+  return run.expect(done.ok(), FailureKind::liveness, done.ok() ? "" : done.error().to_string());
+}
+
+bool start_dump(Run& run, Dump& dump) {
+  WorldOptions options;
+  options.clock_ratio_max = 1.25;
+  options.buggify_sites = 0.2;
+  World& world = run.make_world(options);
+  dump.plan.nodes = world.dice("trash").between(3, 4);
+  dump.plan.partitions = 4;
+  dump.plan.reclaim_grace = kShortGrace;
+  dump.plan.trash = kShortTrash;
+  dump.key = start_cluster(world, dump.plan);
+  if (world.failure() == FailureKind::none) world.run_for(seconds(5));
+  return world.failure() == FailureKind::none;
+}
+
+FaultInjectorOptions dump_faults(World& world, const Dump& dump) {
+  FaultInjectorOptions faults;
+  for (std::size_t number = 1; number <= dump.plan.nodes; ++number)
+    faults.machines.push_back(world.machine(number).name());
+  faults.disk_full = 0;  // would empty the trash
+  return faults;
+}
+
+void trash(Run& run) {
+  Dump dump;
+  if (!start_dump(run, dump)) return;
+  World& world = run.world();
+  KilledAtEnd killed(world);
+  if (!run_at_dump(run, prepare_dump, dump)) return;
+  for (; dump.working < 6; ++dump.working) world.add_machine().start(program(use_trash, &world, &dump));
+  ++dump.working;
+  world.add_machine().start(program(empty_trash, &dump));
+  run.inject_faults(dump_faults(world, dump));
+  world.run_for(seconds(30));
+  run.stop_faults();
+  world.run_until([&dump] { return dump.read > 0; }, seconds(120));
+  dump.ending = true;
+  const bool ended = world.run_until([&dump] { return dump.working == 0; }, seconds(200));
+  run.measure("trees", dump.trees);
+  run.measure("restored", dump.restored);
+  run.measure("too late", dump.missed);
+  run.measure("purged by a client", dump.purged);
+  if (!run.expect(ended && dump.read > 0, FailureKind::liveness, "nothing could be restored")) return;
+  if (!run_at_dump(run, clear_dump, dump)) return;
+  std::string left;
+  for (int looks = 0; looks < 20 && world.failure() == FailureKind::none; ++looks) {
+    world.run_for(seconds(20));
+    auto report = world.run(world.add_machine(), deep_check, dump.plan, dump.key);
+    if (!run.expect(report.ok(), FailureKind::liveness, report.ok() ? "" : report.error().to_string())) return;
+    if (report->sound() && report->trash + report->files + report->chunks + report->references == 0) return;
+    left = std::to_string(report->trash) + " names in the trash and " + std::to_string(report->chunks) +
+           " chunks are left; " + (report->sound() ? "no defects" : report->findings.front());
+  }
+  run.expect(false, FailureKind::liveness, left);
+}
+
+const Registration trash_registration("trash", "what is restored from the trash has its content", trash);
+
+// --- snapshots on a schedule ---
+
+constexpr std::uint32_t kScheduledEvery = 10, kScheduledKept = 3;
+
+Task<Status> schedule_snapshots(TrashClient& client, World*, Dump*) {
+  node::RetentionPolicy policy;
+  policy.snapshots.emplace_back().every_s = kScheduledEvery;
+  policy.snapshots.back().kept = kScheduledKept;
+  auto manual = co_await client.names.create_snapshot("/", "manual", seconds(30));
+  if (!manual.ok()) co_return manual.error();
+  auto set = co_await client.trash.set_policy("/", policy, false, true);
+  if (!set.ok()) co_return set.error();
+  co_return Status();
+}
+
+// `dump->trees` counts the snapshots that were seen, and `dump->read` those that exist.
+Task<void> watch_schedule(Env& env, World* world, Dump* dump) {
+  TrashClient client(env, *dump);
+  std::map<std::string, node::FileTime> seen;
+  Status status = co_await client.session.connect(seconds(30));
+  while (!status.is(Code::cancelled)) {
+    auto listing = co_await client.names.list("/.snapshots", std::string(), 100, kTrashPatience);
+    if (listing.ok()) {
+      if (listing->entries.empty() || listing->entries.back().name != "manual") {
+        world->violation(FailureKind::safety, "the schedule has deleted a snapshot that was taken by hand");
+        break;
+      }
+      listing->entries.pop_back();
+      for (const auto& entry : listing->entries)
+        if (seen.emplace(entry.name, entry.inode.attributes.modified).first->second != entry.inode.attributes.modified)
+          world->violation(FailureKind::safety, "snapshot " + entry.name + " was taken twice");
+      if (listing->entries.size() < std::min<std::uint64_t>(dump->read, kScheduledKept))
+        world->violation(FailureKind::safety, "too many snapshots were deleted");
+      dump->trees = seen.size();
+      dump->read = listing->entries.size();
+    }
+    status = co_await sleep_for(env, milliseconds(500));
+  }
+  co_await client.session.stop();
+}
+
+void scheduled_snapshots(Run& run) {
+  Dump dump;
+  if (!start_dump(run, dump)) return;
+  World& world = run.world();
+  KilledAtEnd killed(world);
+  if (!run_at_dump(run, schedule_snapshots, dump)) return;
+  world.add_machine().start(program(watch_schedule, &world, &dump));
+  FaultInjectorOptions faults = dump_faults(world, dump);
+  faults.wall_jump = 0;  // a clock that goes back repeats intervals whose snapshots are deleted
+  run.inject_faults(faults);
+  world.run_for(seconds(50));
+  run.stop_faults();
+  const std::uint64_t before = dump.trees;
+  auto goes_on = [&] { return dump.trees >= before + kScheduledKept + 1 && dump.read == kScheduledKept; };
+  run.expect(world.run_until(goes_on, seconds(300)), FailureKind::liveness,
+             "the schedule does not go on: " + std::to_string(dump.read) + " snapshots exist");
+  run.measure("snapshots", dump.trees);
+}
+
+const Registration scheduled_snapshots_registration("scheduled-snapshots",
+                                                    "a schedule takes each snapshot once, and keeps the latest",
+                                                    scheduled_snapshots);
+
+}  // namespace
+
+}  // namespace vnetfs::sim

@@ -1,0 +1,176 @@
+#!/usr/bin/env python3
+"""The ways back after a mistake, on real processes: the trash, snapshots on a schedule, and `cp -r`; through the command
+line, and through a mount where FUSE is available.
+
+usage: trash_test.py PROGRAMS   (the folder with vortex and vortex-node)
+"""
+
+import errno
+import fcntl
+import os
+import subprocess
+import sys
+
+from cluster import Cluster, CommandFailed, until
+from mount_test import expect, fails, read, write
+
+BASE_PORT = 18500
+LARGE = os.urandom(300_000)
+
+
+def refused(cluster, status, *words):
+    try:
+        cluster.run(*words)
+    except CommandFailed as failed:
+        expect(failed.status == status, f"exit status {status}: {failed}")
+    else:
+        raise AssertionError(f"vortex {' '.join(words)} succeeded")
+
+
+def trashed(cluster, path):
+    return [item["path"] for item in cluster.json("trash", "list", path)["items"]]
+
+
+def plant(cluster, top):
+    cluster.run("mkdir", "-p", top + "/in/empty")
+    cluster.run("store", "-", top + "/small", stdin=b"small")
+    cluster.run("store", "-", top + "/in/large", stdin=LARGE)
+    cluster.run("ln", top + "/in/large", top + "/second")
+    cluster.run("ln", "-s", "small", top + "/link")
+    cluster.run("chmod", "750", top + "/in")
+    cluster.run("chown", "7:8", top + "/in")
+    cluster.run("xattr", "set", top + "/small", "user.colour", "red")
+
+
+def described(cluster, top):
+    """What must be the same after a tree was restored."""
+    expect(cluster.run("cat", top + "/second") == LARGE and cluster.run("cat", top + "/link") == b"small", "the contents")
+    expect(cluster.json("xattr", "list", top + "/small")["xattrs"] == {"user.colour": "red"}, "the extended attribute")
+    return {entry["path"][len(top):]: [entry[field] for field in ("type", "size", "mode", "uid", "gid", "links")] +
+            [entry["mtime"] if entry["type"] == "file" else 0] for entry in cluster.json("ls", "-R", top)["entries"]}
+
+
+def trees(cluster):
+    plant(cluster, "/work/tree")
+    before = described(cluster, "/work/tree")
+    cluster.run("rm", "-r", "/work")
+    expect(len(trashed(cluster, "/work")) == 8 and trashed(cluster, "/wor") == [], "all removed names are listed")
+    until("df does not show the trash", lambda: cluster.json("df")["bytes_trash"] >= len(LARGE))
+    report = cluster.json("doctor", "--deep")
+    expect(report["trash"] == 8 and report["files"] == 0, f"the deep check knows the trash: {report}")
+    cluster.run("trash", "restore", "/work/tree/in/large", node=2)
+    expect(cluster.json("stat", "/work/tree/in")["uid"] == 7, "the directories above a file are restored with it")
+    expect(cluster.json("trash", "restore", "/work", node=3)["restored"] == 4, "the rest is restored")
+    expect(described(cluster, "/work/tree") == before and trashed(cluster, "/") == [], "the tree is as it was")
+    refused(cluster, 3, "trash", "restore", "/work")
+
+
+def versions(cluster):
+    for content in (b"first", b"second"):
+        cluster.run("store", "-", "/note", stdin=content)
+        cluster.run("rm", "/note")
+    refused(cluster, 3, "trash", "restore", "--since", "0", "/note")
+    cluster.run("trash", "restore", "/note")
+    refused(cluster, 4, "trash", "restore", "/note")
+    (older,) = cluster.json("trash", "list", "/note")["items"]
+    cluster.run("trash", "restore", "--id", older["id"], "--to", "/older", "/note")
+    expect(cluster.run("cat", "/note") == b"second" and cluster.run("cat", "/older") == b"first", "both versions")
+    for wrong in (("empty", "."), ("empty", ""), ("list", "--since", "soon"), ("restore", "--id", "xyz", "/note")):
+        refused(cluster, 2, "trash", *wrong)
+
+
+def policies(cluster):
+    cluster.run("mkdir", "-p", "/scratch/below")
+    expect(cluster.json("policy", "get", "/scratch")["trash_s"] == 86400, "a day by default")
+    cluster.run("policy", "set", "/scratch", "trash=0")
+    cluster.run("store", "-", "/scratch/below/gone", stdin=b"x")
+    cluster.run("rm", "/scratch/below/gone", node=2)
+    expect(trashed(cluster, "/scratch") == [], "the policy applies to existing subdirectories")
+    for wrong in ("trash=soon", "trash=400d", "snapshots=1h", "snapshots=1s:3", "snapshots=1h:0", "snapshots=1h:99"):
+        refused(cluster, 2, "policy", "set", "/scratch", wrong)
+
+
+def schedule(cluster):
+    plant(cluster, "/album")
+    before = described(cluster, "/album")
+    cluster.run("policy", "set", "/album", "snapshots=365d:30")
+    refused(cluster, 2, "policy", "set", "/scratch", "snapshots=365d:30")
+    until("no snapshot is taken", lambda: cluster.json("snapshot", "list", "/album")["snapshots"])
+    cluster.run("policy", "set", "/album", "snapshots=none")
+    snapshot = cluster.json("snapshot", "list", "/album")["snapshots"][0]["path"]
+    cluster.run("rm", "-r", "/album/in", "/album/link")
+    cluster.run("store", "-", "/album/small", stdin=b"changed")
+    cluster.run("cp", "-r", snapshot, "/copy")
+    expect(described(cluster, "/copy") == before, "a copy of the snapshot is as the directory was")
+    cluster.run("cp", "-r", snapshot + "/.", "/album")
+    expect(described(cluster, "/album") == before, "the snapshot is restored in place")
+    refused(cluster, 2, "cp", "-r", "/copy", "/copy/in")
+    return snapshot
+
+
+def in_mount(cluster, here, snapshot):
+    old = here + snapshot[len("/album"):]
+    write(here + "/small", b"present")
+    expect(".snapshots" not in os.listdir(here) and os.path.basename(old) in os.listdir(here + "/.snapshots"), "hidden")
+    expect(read(old + "/link") == b"small" and read(old + "/in/large") == LARGE, "the files of the snapshot")
+    numbers = [os.stat(top + name).st_ino for top in (here, old) for name in ("", "/small", "/in")]
+    expect(len(set(numbers)) == 6 and os.path.samefile(old + "/second", old + "/in/large"), "the inode numbers")
+    expect({e.name: e.inode() for e in os.scandir(old)}["small"] == numbers[4], "the numbers in listings")
+    for call, *arguments in ((write, old + "/small", b""), (os.open, old + "/small", os.O_RDWR), (os.unlink, old + "/small"),
+                             (os.mkdir, here + "/.snapshots/new"), (os.rmdir, old), (os.chmod, old + "/small", 0o600),
+                             (os.rename, old + "/small", here + "/moved"), (os.link, old + "/small", here + "/linked")):
+        fails(errno.EROFS, call, *arguments)
+    with open(old + "/small") as file:
+        fcntl.lockf(file, fcntl.LOCK_SH)
+    subprocess.run(["cp", "-r", old + "/in", here + "/again"], check=True)
+    # A file that is removed and restored while it is open keeps what is written to it afterwards.
+    with open(here + "/again/large", "rb"):
+        subprocess.run(["rm", "-r", here + "/again"], check=True)
+        expect(cluster.start("trash", "restore", "again", cwd=here).wait() == 0, "a relative path in a mount is restored")
+        until("the file is not restored", lambda: os.path.exists(here + "/again/large"))
+        write(here + "/again/large", b"more", "ab")
+    expect(cluster.run("cat", "/album/again/large") == LARGE + b"more", "the restored file")
+    os.unlink(here + "/small")
+    expect(trashed(cluster, here + "/small") == ["/album/small"], "a local path is translated")
+
+
+def mounted(cluster, snapshot):
+    here = cluster.file("mount")
+    os.mkdir(here)
+    if not os.access("/dev/fuse", os.R_OK | os.W_OK) or os.geteuid() != 0:
+        return print("no mount: it needs FUSE, and root for the files of other users")
+    try:
+        cluster.run("mount", "--path", "/album", here)
+    except CommandFailed as failure:
+        if "cannot mount at" not in str(failure):
+            raise
+        return print(f"no mount: {failure}")
+    try:
+        in_mount(cluster, here, snapshot)
+    finally:
+        cluster.start("unmount", "--force", here).wait()
+
+
+def emptied(cluster):
+    for snapshot in cluster.json("snapshot", "list", "/album")["snapshots"]:
+        cluster.run("snapshot", "delete", "/album", snapshot["name"])
+    cluster.run("rm", "-r", *(entry["path"] for entry in cluster.json("ls", "/")["entries"]))
+    expect(cluster.json("trash", "empty", "/")["purged"] > 20 and trashed(cluster, "/") == [], "the trash is empty")
+    until("chunks are left", lambda: cluster.json("status")["chunks"] == 0)
+
+
+def main(programs):
+    with Cluster(programs, 3, BASE_PORT, flags=("--partitions", "16")) as cluster:
+        cluster.wait_healthy()
+        trees(cluster)
+        versions(cluster)
+        policies(cluster)
+        mounted(cluster, schedule(cluster))
+        emptied(cluster)
+    print("trash: ok")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    main(os.path.abspath(sys.argv[1]))
