@@ -277,8 +277,9 @@ Task<Status> read_snapshot_in_mount(Env&, FakeKernel& kernel) {
   CO_ASSIGN_OR_RETURN(std::string before, co_await kernel.read_all("a"));
   std::set<std::uint64_t> numbers;
   numbers.insert(inode_number((*co_await kernel.find("a"))->id));
-  for (const char* name : {"one", "two"})
+  for (const char* name : {"one", "two"}) {
     EXPECT((co_await kernel.client.names.create_snapshot("/", name, kTrashTestPatience)).ok());
+  }
   CO_RETURN_IF_ERROR(co_await store_in_cluster(kernel.client, "/a", 10));
   // Also when the directory is kept, and has no such entry.
   while (mount.kept_directories() == 0) (void)(co_await kernel.find("missing")).ok();
