@@ -3,6 +3,7 @@
 // policy keeps for long can be restored after all faults. In the end nothing is left.
 #include <algorithm>
 #include <map>
+#include <optional>
 
 #include "node/client/remote_trash.h"
 #include "tests/scenarios/deep_check.h"
@@ -25,6 +26,7 @@ struct Dump {
   std::vector<std::uint64_t> kept;  // trees that were removed below /long
   std::size_t working = 0;
   bool ending = false;
+  std::optional<Status> outcome;  // of the last errand
 };
 
 struct TrashClient : FullClient {
@@ -176,16 +178,21 @@ Task<Status> clear_dump(TrashClient& client, World* world, Dump* dump) {
 }
 
 using DumpErrand = Task<Status> (*)(TrashClient&, World*, Dump*);
-Task<Status> at_dump(Env& env, DumpErrand errand, World* world, Dump* dump) {
+Task<void> at_dump(Env& env, DumpErrand errand, World* world, Dump* dump) {
   TrashClient client(env, *dump);
   Status status = co_await client.session.connect(seconds(30));
   if (status.ok()) status = co_await errand(client, world, dump);
   co_await client.session.stop();
-  co_return status;
+  dump->outcome = std::move(status);
 }
 
 bool run_at_dump(Run& run, DumpErrand errand, Dump& dump) {
-  Status done = run.world().run(run.world().add_machine(), at_dump, errand, &run.world(), &dump);
+  World& world = run.world();
+  dump.outcome.reset();
+  world.add_machine().start(program(at_dump, errand, &world, &dump));
+  world.run_until([&dump] { return dump.outcome.has_value(); }, seconds(600));
+  if (world.failure() != FailureKind::none) return false;
+  const Status done = dump.outcome.value_or(Code::timed_out);
   return run.expect(done.ok(), FailureKind::liveness, done.ok() ? "" : done.error().to_string());
 }
 
