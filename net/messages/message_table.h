@@ -27,6 +27,7 @@
 #include "net/messages/replication.h"
 #include "net/messages/sessions.h"
 #include "net/messages/space.h"
+#include "net/messages/trash.h"
 #include "net/messages/writes.h"
 
 // In order of their numbers.
@@ -55,6 +56,7 @@
   VORTEX_REPAIR_MESSAGES(X)       \
   VORTEX_REMOVAL_MESSAGES(X)      \
   VORTEX_SPACE_MESSAGES(X)        \
-  VORTEX_HISTORY_MESSAGES(X)
+  VORTEX_HISTORY_MESSAGES(X)      \
+  VORTEX_TRASH_MESSAGES(X)
 
 #define VORTEX_RETIRED_MESSAGES(X) X(69) X(141) X(144) X(147)

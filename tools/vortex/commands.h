@@ -24,6 +24,7 @@ cli::Command mounts_command();
 std::vector<cli::Command> snapshot_commands();
 cli::Command top_command();
 std::vector<cli::Command> transfer_commands();
+std::vector<cli::Command> trash_commands();
 cli::Command version_command();
 cli::Command wal_inspect_command();
 

@@ -31,6 +31,7 @@ inline constexpr const char* kGoldenMessages =
 #include "tests/unit/net/golden_messages/removal.inc"
 #include "tests/unit/net/golden_messages/space.inc"
 #include "tests/unit/net/golden_messages/history.inc"
+#include "tests/unit/net/golden_messages/trash.inc"
     ;
 // clang-format on
 
