@@ -169,6 +169,15 @@ Task<Tree::Attempt> Tree::try_rename(const FoundDirectory& directory, std::strin
 Task<Tree::Attempt> Tree::commit_rename(Slot from, Slot to, const MovePaths& paths, const Change& change,
                                         RetryState& retry, RenameOptions options) {
   NamespacePlan plan;
+  // A condition on the version concerns the file that is moved.
+  if (change.only_if.version) {
+    if (is_directory(from)) co_return Code::is_directory;
+    auto loaded = co_await load_inode(from, retry);
+    if (loaded.is(Code::stale)) co_return std::nullopt;
+    if (!loaded.ok()) co_return loaded.error();
+    CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
+    if (from.entry.kind == EntryKind::linked) plan.require_version(loaded->key, loaded->version);
+  }
   Status planned = co_await plan_rename(plan, from, to, options, change.kept_for, retry);
   if (planned.is(Code::stale)) co_return std::nullopt;
   CO_RETURN_IF_ERROR(std::move(planned));
