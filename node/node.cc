@@ -367,6 +367,15 @@ Task<Result<net::AccessKey>> Node::find_access_key(std::string id) {
 Task<Result<Inode>> Node::find_file(std::string path) {
   return parts_->files->service().names().stat(Caller::root(), std::move(path), FollowSymlinks::no, kLookupTimeout);
 }
+Task<Result<std::vector<std::string>>> Node::list_names(std::string path, std::string after) {
+  constexpr std::size_t kPage = 1000;
+  Namespace& names = parts_->files->service().names();
+  CO_ASSIGN_OR_RETURN(Listing listing,
+                      co_await names.list(Caller::root(), std::move(path), std::move(after), kPage, kLookupTimeout));
+  std::vector<std::string> found;
+  for (Listed& listed : listing.entries) found.push_back(std::move(listed.name));
+  co_return found;
+}
 const std::string& Node::waits_for() const { return parts_->membership->start_check().reason(); }
 
 }  // namespace vnetfs::node

@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "base/env.h"
 #include "net/credentials.h"
@@ -35,6 +36,8 @@ class Node {
   Task<Result<net::AccessKey>> find_access_key(std::string id);
   // A file or directory; symbolic links at the end are not followed. The caller decides who may see it.
   Task<Result<Inode>> find_file(std::string path);
+  // The next names in a directory, in their order; none at its end. The caller decides who may see them.
+  Task<Result<std::vector<std::string>>> list_names(std::string path, std::string after);
 
  private:
   struct Parts;
