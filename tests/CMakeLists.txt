@@ -129,7 +129,7 @@ if(NOT VORTEX_SANITIZE STREQUAL "thread")
   list(REMOVE_ITEM scenario_sources ${shared_sources})
   list(FILTER scenario_sources EXCLUDE REGEX "/wal_(model|workload)\\.cc$")
   add_executable(vortex-sim ${CMAKE_CURRENT_SOURCE_DIR}/sim/main.cc ${scenario_sources})
-  target_link_libraries(vortex-sim PRIVATE vortex_support vortex_wal_support vortex_node nlohmann_json::nlohmann_json)
+  target_link_libraries(vortex-sim PRIVATE vortex_support vortex_wal_support vortex_node vortex_tools_gateway nlohmann_json::nlohmann_json)
   vortex_unity_by_name(vortex-sim 6)
   vortex_use_jemalloc(vortex-sim)
   vortex_compile_O1(vortex-sim)
@@ -181,7 +181,7 @@ endif()
 
 # Clusters of real processes, used through the command line.
 if(NOT VORTEX_SANITIZE STREQUAL "thread")
-  set(smoke_tests funny_test wrong_input_test commands_test http_test)
+  set(smoke_tests funny_test wrong_input_test commands_test http_test s3_test)
   if(NOT VORTEX_SANITIZE)
     # They take long, and one has time limits.
     list(APPEND smoke_tests heal_test grow_test leader_test tour_test membership_test large_directory_test kill_points_test memory_test removal_test old_disk_test full_disk_test vanished_disk_test mount_test outage_test)

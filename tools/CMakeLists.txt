@@ -29,7 +29,7 @@ vortex_use_jemalloc(vortex)
 vortex_precompile(vortex)
 
 # S3 and plain HTTP, served by nodes. The parser of Boost.Beast is slow to compile.
-vortex_tool(gateway vortex_tools_remote OpenSSL::SSL OpenSSL::Crypto PkgConfig::PUGIXML)
+vortex_tool(gateway vortex_tools_remote OpenSSL::SSL OpenSSL::Crypto PkgConfig::PUGIXML PkgConfig::ISAL)
 set_source_files_properties(gateway/http_parser.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 vortex_compile_O1_inline(vortex_tools_gateway)
 

@@ -14,7 +14,12 @@ endforeach()
 
 # The tools are not built for fuzzing.
 foreach(name aws_chunks cors dates digest http_message http_parser if_header object_checksum object_metadata signature
-        tags uri xml xml_element)
+        signature_v2 tags uri xml xml_element)
   target_sources(http_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/gateway/${name}.cc)
 endforeach()
 target_link_libraries(http_fuzz PRIVATE PkgConfig::PUGIXML)
+foreach(name byte_ranges dates digest escaped_name form_parser form_policy http_message lifecycle_rules object_checksum
+        object_metadata object_parts object_path public_policy tags uri version_label xml xml_element)
+  target_sources(s3_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/gateway/${name}.cc)
+endforeach()
+target_link_libraries(s3_fuzz PRIVATE PkgConfig::PUGIXML nlohmann_json::nlohmann_json)

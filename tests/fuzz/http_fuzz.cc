@@ -8,6 +8,7 @@
 #include "tools/gateway/http_parser.h"
 #include "tools/gateway/if_header.h"
 #include "tools/gateway/signature.h"
+#include "tools/gateway/signature_v2.h"
 #include "tools/gateway/tags.h"
 #include "tools/gateway/uri.h"
 #include "tools/gateway/xml.h"
@@ -47,6 +48,8 @@ std::optional<std::string> parse_request(ByteView input, std::size_t step) {
   CHECK(uri_decode(uri_encode(request->path, Slashes::keep)) == request->path);
   if (auto signature = read_signature(*request); signature.ok())
     CHECK(!verify(*request, *signature, signing_key("secret", signature->scope), kNow).ok());
+  if (auto signature = read_signature_v2(*request); signature.ok())
+    CHECK(!verify_v2(*request, *signature, "secret", std::string(), kNow).ok());
   return request->method + request->target;
 }
 
@@ -81,7 +84,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   AwsChunks verified{ChunkSignatures()};
   auto decode = [&verified](ByteView bytes) { return verified.decode(bytes); };
   CHECK(!feed(input, size, decode, [&verified] { return verified.ended(); }));
-  if (auto list = read_delete_list(as_text(input)); list.ok()) CHECK(!list->keys.empty());
+  if (auto list = read_delete_list(as_text(input)); list.ok()) CHECK(!list->objects.empty());
   if (auto parts = read_part_list(as_text(input)); parts.ok()) CHECK(!parts->empty());
   read_documents(as_text(input));
   return 0;

@@ -105,7 +105,6 @@ node::AccessKeyText start_cluster(World& world, const ClusterPlan& plan) {
   return key;
 }
 
-namespace {
 node::SessionOptions session_options(const ClusterPlan& plan, const node::AccessKeyText& key) {
   node::SessionOptions options;
   for (std::size_t number : plan.contacts) options.addresses.push_back(options_of(plan, number).advertise);
@@ -115,7 +114,6 @@ node::SessionOptions session_options(const ClusterPlan& plan, const node::Access
   options.transport = plan.transport;
   return options;
 }
-}  // namespace
 
 FullClient::FullClient(Env& environment, const ClusterPlan& plan, node::AccessKeyText key)
     : env(environment),

@@ -69,6 +69,9 @@ void restart_node(World& world, const ClusterPlan& plan, std::size_t number);
 // Adds a machine with a copy of another one's disk, and starts the node on it under the same identity.
 Machine& start_copy(World& world, const ClusterPlan& plan, const Backup& drive);
 
+// How a client with this key reaches the cluster.
+node::SessionOptions session_options(const ClusterPlan& plan, const node::AccessKeyText& key);
+
 struct FullClient {
   FullClient(Env& environment, const ClusterPlan& plan, node::AccessKeyText key);
   Env& env;

@@ -58,7 +58,8 @@ def list_keys(s3, bucket, page=1000, **query):
 
 def objects(cluster, s3, other):
     expect_status(s3.ask("PUT", "/photos"), 200, "create a bucket")
-    expect_refusal(s3.ask("PUT", "/photos"), "BucketAlreadyOwnedByYou", "create it again")
+    expect_status(s3.ask("PUT", "/photos"), 200, "create it again")
+    expect_refusal(s3.ask("PUT", "/photos", headers={"x-amz-acl": "public-read"}), "BucketAlreadyExists", "but not as a public one")
     expect_refusal(s3.ask("PUT", "/missing/x", body=b"1"), "NoSuchBucket", "store without a bucket")
     for key in AWKWARD:
         content = key.encode() * 3
@@ -109,7 +110,6 @@ def directory_keys(s3):
     answer = expect_status(s3.ask("PUT", "/photos/folder/", headers=changed), 200, "replace them")
     expect(len(answer.texts("ETag")) == 1, "the result of a copy")
     expect(s3.ask("HEAD", "/photos/folder/").headers["x-amz-meta-mode"] == "2", "the new metadata")
-    expect_refusal(s3.ask("PUT", "/photos/folder/", body=b"1"), "InvalidRequest", "a directory has no content")
     expect_status(s3.ask("DELETE", "/photos/folder/"), 204, "delete it")
 
 
@@ -220,14 +220,14 @@ def tags_and_cors(s3, other):
         expect(("access-control-allow-origin" in answer.headers) == (status == 200), "its answer")
 
 
-def no_public_buckets(s3):
-    """Nothing can be read without credentials, and clients that want to change that are told so."""
-    policy = {"Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/*"}]}
-    public = {"x-amz-acl": "public-read"}
+def no_other_grants(s3):
+    """Clients that want to give others more than the right to read everything are told that this is not possible."""
+    policy = {"Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/a/*"}]}
+    public = {"x-amz-acl": "public-read-write"}
     expect_refusal(s3.ask("PUT", "/photos", {"policy": ""}, body=json.dumps(policy).encode()), "NotImplemented", "a policy")
     expect_refusal(s3.ask("PUT", "/photos", {"acl": ""}, headers=public), "NotImplemented", "an access control list")
     expect_refusal(s3.ask("PUT", "/open", headers=public), "NotImplemented", "a bucket with such a list")
-    expect_status(s3.ask("PUT", "/photos", {"acl": ""}, headers={"x-amz-acl": "private"}), 200, "the only list")
+    expect_status(s3.ask("PUT", "/photos", {"acl": ""}, headers={"x-amz-acl": "private"}), 200, "the default list")
     expect(s3.send("GET", "/photos/o", {}, {}, None).status == 401, "an object without credentials")
 
 
@@ -251,8 +251,6 @@ def refusals(cluster, s3):
     expect_refusal(s3.ask("GET", "/photos", now="20200101T000000Z"), "RequestTimeTooSkewed", "an old request")
     expect_refusal(S3(s3.address, s3.key, "wrong").ask("GET", "/photos"), "SignatureDoesNotMatch", "a wrong secret")
     expect_refusal(S3(s3.address, "0" * 32, "wrong").ask("GET", "/photos"), "InvalidAccessKeyId", "an unknown key")
-    for key in ("a//b", "a/../b", "y" * 256, "o/below"):
-        expect(s3.ask("PUT", "/photos/" + key, body=b"1").status == 400, f"{key} is not a possible path")
     expect_refusal(s3.ask("PUT", "/photos/o", {"retention": ""}, body=b"<Retention/>"), "NotImplemented", "an unknown operation")
     expect(s3.ask("GET", "/photos/o").body == b"two", "which does not store an object")
     expect(s3.ask("GET", "/photos/o", {"tagging": ""}).texts("TagSet") == [""], "the object has no tags")
@@ -447,7 +445,7 @@ def main(programs):
         completed_twice(s3)
         copies(s3)
         tags_and_cors(s3, other)
-        no_public_buckets(s3)
+        no_other_grants(s3)
         refusals(cluster, s3)
         plain_http(cluster, s3, other)
         for key in list_keys(s3, "photos")[0]:

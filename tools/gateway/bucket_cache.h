@@ -1,4 +1,5 @@
-// The CORS rules of buckets. They are read from the node, and kept for some seconds.
+// The settings of buckets. They are read with the rights of the node, and kept for a moment. A request that changes
+// them waits for longer than that before it responds, so that all nodes apply them to the requests that follow.
 #pragma once
 
 #include <map>
@@ -8,22 +9,38 @@
 #include "base/env.h"
 #include "base/semaphore.h"
 #include "tools/gateway/cors.h"
+#include "tools/gateway/lifecycle_rules.h"
 #include "tools/gateway/real_path.h"
+#include "tools/gateway/version_label.h"
 
 namespace vnetfs::gateway {
 
-class CorsCache {
- public:
-  using Rules = std::shared_ptr<const std::vector<CorsRule>>;
-  CorsCache(Env& env, FindFile find);
+// The defaults if there is no such bucket.
+struct BucketSettings {
+  node::Inode directory;
+  Versioning versioning = Versioning::off;
+  std::vector<CorsRule> cors;
+  std::vector<LifecycleRule> lifecycle;
 
-  // No rules for a bucket that does not exist, or cannot be read now.
-  Task<Rules> find(std::string bucket);
+  BucketSettings() {}
+};
+
+class BucketCache {
+ public:
+  using Settings = std::shared_ptr<const BucketSettings>;
+  BucketCache(Env& env, FindFile find);
+
+  Task<Result<Settings>> find(std::string bucket);
+  Task<Result<Versioning>> versioning(std::string bucket);
+  // Returns when no node uses settings any more that it has read before this call.
+  Task<Status> wait_for_all_nodes();
+  // Fails if this node cannot read the root directory now.
+  Task<Status> probe();
 
  private:
   struct Known {
-    Rules rules;
-    Instant found;
+    Settings settings;
+    Instant asked;
   };
 
   Env& env_;

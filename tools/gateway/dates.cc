@@ -37,6 +37,13 @@ std::string iso_date(std::int64_t ns) {
 
 std::optional<std::int64_t> parse_http_date(std::string_view text) { return parsed(text, "%a, %d %b %Y %H:%M:%S GMT"); }
 
+std::optional<std::int64_t> parse_iso_date(std::string_view text) {
+  std::string whole(text);
+  if (const std::size_t dot = whole.find('.'); dot != std::string::npos)
+    whole.erase(dot, whole.find_first_not_of("0123456789", dot + 1) - dot);
+  return parsed(whole, "%Y-%m-%dT%H:%M:%SZ");
+}
+
 std::optional<std::int64_t> parse_basic_date(std::string_view text) { return parsed(text, "%Y%m%dT%H%M%SZ"); }
 
 }  // namespace vnetfs::gateway

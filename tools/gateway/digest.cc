@@ -1,6 +1,7 @@
 #include "tools/gateway/digest.h"
 
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 
 #include <algorithm>
 #include <array>
@@ -128,6 +129,15 @@ ByteVector join_crcs(std::string_view header, ByteView first, ByteView second, s
     square = multiply(square, square, *crc);
   }
   return bytes_of(multiply(power, number_of(first), *crc) ^ number_of(second), crc->bytes);
+}
+
+ByteVector hmac_sha1(ByteView key, ByteView message) {
+  ByteVector digest(EVP_MAX_MD_SIZE);
+  unsigned size = 0;
+  CHECK(
+      HMAC(EVP_sha1(), key.data(), static_cast<int>(key.size()), message.data(), message.size(), digest.data(), &size));
+  digest.resize(size);
+  return digest;
 }
 
 std::string to_base64(ByteView bytes) {

@@ -26,6 +26,9 @@ std::unique_ptr<Digest> make_checksum(std::string_view header);
 // or a CRC has a wrong size.
 ByteVector join_crcs(std::string_view header, ByteView first, ByteView second, std::uint64_t second_size);
 
+// For forms with signatures of version 2.
+ByteVector hmac_sha1(ByteView key, ByteView message);
+
 std::string to_base64(ByteView bytes);
 // Nothing if the text is malformed.
 std::optional<ByteVector> from_base64(std::string_view text);

@@ -1,9 +1,9 @@
 #include "tools/gateway/download.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "node/transfer/fetcher.h"
+#include "tools/gateway/body_writer.h"
 #include "tools/gateway/dates.h"
 #include "tools/gateway/object_metadata.h"
 
@@ -12,27 +12,10 @@ namespace vnetfs::gateway {
 namespace {
 
 constexpr std::size_t kFetchWindow = 16 * kMiB;
-constexpr std::size_t kZeros = 64 * kKiB;
 // Larger files are read in chunks.
 constexpr std::uint64_t kSmallDownload = 1 * kMiB;
-
-class ResponseSink final : public node::ByteSink {
- public:
-  explicit ResponseSink(HttpConnection& http) : http_(http) {}
-  Task<Status> write(std::uint64_t, Buffer bytes) override { co_return co_await http_.write(bytes.view()); }
-  Task<Status> hole(std::uint64_t, std::uint64_t length) override {
-    const ByteVector zeros(static_cast<std::size_t>(std::min<std::uint64_t>(length, kZeros)));
-    while (length > 0) {
-      const std::size_t part = static_cast<std::size_t>(std::min<std::uint64_t>(length, zeros.size()));
-      CO_RETURN_IF_ERROR(co_await http_.write(ByteView(zeros).first(part)));
-      length -= part;
-    }
-    co_return Status();
-  }
-
- private:
-  HttpConnection& http_;
-};
+constexpr std::size_t kRangesMax = 32;
+constexpr std::uint64_t kCompressedMin = 1 * kKiB;
 
 std::int64_t modified_s(const node::Inode& file) { return file.attributes.modified / 1'000'000'000; }
 
@@ -40,21 +23,79 @@ bool range_is_wanted(const HttpRequest& request, const node::Inode& file) {
   const std::string_view condition = request.header("if-range");
   if (condition.empty()) return true;
   const auto date = parse_http_date(condition);
-  return date ? modified_s(file) <= *date : lists_etag(condition, etag_of(file));
+  // A weak ETag is that of compressed bytes.
+  return date ? modified_s(file) <= *date : !condition.starts_with("W/") && lists_etag(condition, etag_of(file));
 }
 
-std::optional<std::uint64_t> range_bound(std::string_view text) {
-  std::uint64_t number = 0;
-  auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (text.empty() || failure != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return number;
+// Null if the response has no such header.
+HttpField* response_header(HttpResponse& response, std::string_view name) {
+  const auto found =
+      std::ranges::find(response.headers, name, [](const HttpField& one) { return lower_case(one.name); });
+  return found == response.headers.end() ? nullptr : &*found;
+}
+
+bool is_compressible(HttpResponse& response, std::uint64_t size) {
+  const HttpField* type = response_header(response, "content-type");
+  if (!type || size < kCompressedMin || response_header(response, "content-encoding")) return false;
+  const std::string text = lower_case(type->value.substr(0, type->value.find(';')));
+  return text.starts_with("text/") || text.ends_with("json") || text.ends_with("xml") || text.ends_with("javascript");
+}
+
+std::string content_range(const ByteRange& range, std::uint64_t size) {
+  return "bytes " + std::to_string(range.first) + "-" + std::to_string(range.first + range.length - 1) + "/" +
+         std::to_string(size);
+}
+
+// What the body of a response consists of.
+struct BodyPlan {
+  std::vector<ByteRange> ranges;
+  std::vector<std::string> texts;  // before each range, and behind the last one; empty for a single range
+
+  std::uint64_t length() const {
+    std::uint64_t bytes = 0;
+    for (const ByteRange& range : ranges) bytes += range.length;
+    for (const std::string& text : texts) bytes += text.size();
+    return bytes;
+  }
+};
+
+// Makes the response one with these ranges.
+BodyPlan plan_ranges(Env& env, std::vector<ByteRange> ranges, std::uint64_t size, HttpResponse& response) {
+  BodyPlan plan;
+  plan.ranges = std::move(ranges);
+  response.status = 206;
+  if (plan.ranges.size() == 1) {
+    response.add("Content-Range", content_range(plan.ranges.front(), size));
+    return plan;
+  }
+  const std::string boundary = env.random().id().hex();
+  HttpField& type = *response_header(response, "content-type");
+  std::erase_if(type.value, [](char c) { return c == '\r' || c == '\n'; });
+  for (const ByteRange& range : plan.ranges)
+    plan.texts.push_back("\r\n--" + boundary + "\r\nContent-Type: " + type.value +
+                         "\r\nContent-Range: " + content_range(range, size) + "\r\n\r\n");
+  plan.texts.push_back("\r\n--" + boundary + "--\r\n");
+  type.value = "multipart/byteranges; boundary=" + boundary;
+  return plan;
+}
+
+Task<Status> send_body(BodyWriter& body, node::ClientParts& client, const node::OpenedFile& file,
+                       const BodyPlan& plan) {
+  node::Fetcher fetcher(client.env, client.files, client.holders);
+  for (std::size_t i = 0; i < plan.ranges.size(); ++i) {
+    if (!plan.texts.empty()) CO_RETURN_IF_ERROR(co_await body.add(as_bytes(plan.texts[i])));
+    node::FetchOptions options;
+    options.offset = plan.ranges[i].first;
+    options.length = plan.ranges[i].length;
+    options.window_bytes = kFetchWindow;
+    options.record_timeout = client.timeout;
+    CO_RETURN_IF_ERROR(co_await fetcher.fetch(file, body, std::move(options)));
+  }
+  if (!plan.texts.empty()) CO_RETURN_IF_ERROR(co_await body.add(as_bytes(plan.texts.back())));
+  co_return co_await body.finish();
 }
 
 }  // namespace
-
-bool lists_etag(std::string_view list, const std::string& etag) {
-  return list == "*" || list == etag || list.find("\"" + etag + "\"") != std::string_view::npos;
-}
 
 unsigned failed_condition(const HttpRequest& request, const node::Inode& file, const std::string& prefix) {
   const std::string etag = etag_of(file);
@@ -68,31 +109,12 @@ unsigned failed_condition(const HttpRequest& request, const node::Inode& file, c
   return modified && modified_s(file) <= *modified ? 304 : 0;
 }
 
-RangeKind read_range(std::string_view header, std::uint64_t size, ByteRange& into) {
-  constexpr std::string_view kUnit = "bytes=";
-  into.first = 0;
-  into.length = size;
-  const std::size_t hyphen = header.find('-');
-  if (!header.starts_with(kUnit) || hyphen == std::string_view::npos) return RangeKind::whole;
-  const std::string_view from = header.substr(kUnit.size(), hyphen - kUnit.size()), to = header.substr(hyphen + 1);
-  const auto first = range_bound(from), last = range_bound(to);
-  if ((!first && !from.empty()) || (!last && !to.empty()) || (!first && !last)) return RangeKind::whole;
-  if (!first) {
-    into.length = std::min(*last, size);
-    into.first = size - into.length;
-    return into.length > 0 ? RangeKind::part : RangeKind::unsatisfiable;
-  }
-  if (last && *last < *first) return RangeKind::whole;
-  if (*first >= size) return RangeKind::unsatisfiable;
-  into.first = *first;
-  into.length = std::min(last.value_or(size - 1), size - 1) - *first + 1;
-  return RangeKind::part;
-}
-
 Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, node::OpenedFile file,
-                      HttpResponse response) {
+                      HttpResponse response, DownloadOptions options) {
   const HttpRequest& request = http.request();
   const std::uint64_t size = file.inode.size;
+  const bool compressible = options.plain_http && is_compressible(response, size);
+  if (compressible) response.add("Vary", "Accept-Encoding");
   const unsigned failed = failed_condition(request, file.inode, std::string());
   if (failed == 412) co_return refuse(s3::kPreconditionFailed);
   if (failed != 0) {
@@ -102,40 +124,41 @@ Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferL
     std::erase_if(reply.head.headers, [](const HttpField& one) { return one.name.starts_with("x-amz-checksum-"); });
     co_return reply;
   }
-  ByteRange range;
-  RangeKind kind = RangeKind::whole;
-  if (range_is_wanted(request, file.inode)) kind = read_range(request.header("range"), size, range);
-  range.length = kind == RangeKind::whole ? size : range.length;
-  if (kind == RangeKind::unsatisfiable) {
+  std::optional<std::vector<ByteRange>> ranges;
+  if (range_is_wanted(request, file.inode))
+    ranges = read_ranges(request.header("range"), size, options.plain_http ? kRangesMax : 1);
+  if (ranges && ranges->empty()) {
     Reply reply = refuse(s3::kInvalidRange);
     reply.head.add("Content-Range", "bytes */" + std::to_string(size));
     co_return reply;
   }
-  if (kind == RangeKind::part) {
-    response.status = 206;
-    response.add("Content-Range", "bytes " + std::to_string(range.first) + "-" +
-                                      std::to_string(range.first + range.length - 1) + "/" + std::to_string(size));
-  }
+  BodyPlan plan;
+  plan.ranges.push_back(options.part.value_or(ByteRange{0, size}));
+  if (options.part && options.part->length > 0) ranges = plan.ranges;
+  if (ranges) plan = plan_ranges(client.env, *ranges, size, response);
   Permit permit;
   const bool whole_answer = request.method != "HEAD";
-  if (whole_answer && range.length > kSmallDownload) {
+  if (whole_answer && plan.length() > kSmallDownload) {
     auto acquired = co_await acquire_place(client.env, limits.downloads, 1);
     if (acquired.is(Code::cancelled)) co_return already_sent();
     if (!acquired.ok()) co_return explain(acquired.error(), s3::kNoSuchKey);
     permit = std::move(*acquired);
   }
-  Status begun = co_await http.begin_response(std::move(response), range.length);
-  if (!begun.ok() || !whole_answer) co_return already_sent();
-  ResponseSink sink(http);
-  node::FetchOptions options;
-  options.offset = range.first;
-  options.length = range.length;
-  options.window_bytes = kFetchWindow;
-  options.record_timeout = client.timeout;
-  node::Fetcher fetcher(client.env, client.files, client.holders);
-  Status fetched = co_await fetcher.fetch(std::move(file), sink, std::move(options));
+  std::optional<Permit> compression;
+  if (compressible && whole_answer && !ranges && accepts_gzip(request.header("accept-encoding")))
+    compression = limits.compressions.try_acquire(1);
+  std::optional<std::uint64_t> length = plan.length();
+  if (compression) {
+    length.reset();
+    response_header(response, "etag")->value.insert(0, "W/");
+    response.add("Content-Encoding", "gzip");
+  }
+  Status sent = co_await http.begin_response(std::move(response), length);
+  if (!sent.ok() || !whole_answer) co_return already_sent();
+  BodyWriter body(http, compression.has_value());
+  sent = co_await send_body(body, client, file, plan);
   // The client notices that bytes are missing.
-  if (!fetched.ok()) http.close();
+  if (!sent.ok()) http.close();
   co_return already_sent();
 }
 

@@ -3,6 +3,7 @@
 #include "tools/gateway/http_server.h"
 #include "tools/gateway/http_service.h"
 #include "tools/gateway/key_clients.h"
+#include "tools/gateway/lifecycle_manager.h"
 
 namespace vnetfs::gateway {
 
@@ -61,8 +62,15 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
     return ask_node<node::Inode>([this, path = std::move(path)] { return node_.find_file(path); });
   };
   KeyClients keys(env, find, std::move(cluster));
-  CorsCache cors(env, find_file);
-  HttpService service(env, env_.metrics(), keys, cors, find_file, options_.domain);
+  BucketCache buckets(env, find_file);
+  auto list_root = [this](std::string after) {
+    return ask_node<std::vector<std::string>>(
+        [this, after = std::move(after)] { return node_.list_names("/", after); });
+  };
+  LifecycleManager lifecycle(env, env_.metrics(), keys, buckets, list_root, options_.lifecycle_day);
+  TaskGroup background(env.loop());
+  background.spawn(lifecycle.run());
+  HttpService service(env, env_.metrics(), keys, buckets, find_file, options_.domain);
   auto serve = [&service](HttpConnection& http) { return service.serve(http); };
   HttpServer server(env, env_.metrics(), serve);
   server.use_certificate(std::move(certificate));
@@ -75,6 +83,7 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   while (serves && !stopping_) co_await stop.wait();
   stop_ = nullptr;
   server_ = nullptr;
+  co_await background.stop();
   co_await server.stop();
   co_await keys.stop();
   post_to_node([this] {

@@ -17,8 +17,9 @@ class TlsCertificate;
 
 struct GatewayOptions {
   Address listen;
-  std::string certificate, key;  // PEM files; empty: without TLS
-  std::string domain;            // its subdomains are buckets; may be empty
+  std::string certificate, key;                     // PEM files; empty: without TLS
+  std::string domain;                               // its subdomains are buckets; may be empty
+  Duration lifecycle_day = std::chrono::hours(24);  // shorter in tests
   // Where this node accepts clients: the gateway is one, with the access keys of its own clients.
   Address node;
   net::Transport transport = net::Transport::tls;

@@ -104,6 +104,7 @@ Task<Status> HttpConnection::fill(Pace& pace) {
 Task<Status> HttpConnection::receive() {
   parser_ = std::make_unique<HttpParser>();
   status_ = 0;
+  interface_ = "other";
   reading_ = writing_ = Pace();
   chunk_ = ByteView();
   request_ = HttpRequest();

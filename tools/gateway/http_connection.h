@@ -24,6 +24,9 @@ class HttpConnection {
   void add_request_headers(HttpFields headers);
   // Adds headers to the response to the current request.
   void add_response_headers(HttpFields headers) { added_ = std::move(headers); }
+  // For metrics: which interface answers the current request. `name` must be a literal.
+  void set_interface(const char* name) { interface_ = name; }
+  const char* interface() const { return interface_; }
   // True while no request has begun to arrive, since idle_since().
   bool idle() const { return idle_; }
   Instant idle_since() const { return idle_since_; }
@@ -87,6 +90,7 @@ class HttpConnection {
   bool keep_alive_ = true;
   bool chunked_response_ = false;
   unsigned status_ = 0;
+  const char* interface_ = "";
   Pace reading_, writing_;
   Instant deadline_ = Instant::max(), timer_at_ = Instant::max();
   TimerId timer_ = kNoTimer;

@@ -42,6 +42,8 @@ std::string_view reason_phrase(unsigned status) {
       return "Multi-Status";
     case 301:
       return "Moved Permanently";
+    case 303:
+      return "See Other";
     case 304:
       return "Not Modified";
     case 400:

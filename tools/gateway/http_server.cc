@@ -117,12 +117,14 @@ void HttpServer::record(const HttpConnection& connection, Instant begun) {
   // Any other text would be a new series.
   const bool known = method == "GET" || method == "HEAD" || method == "PUT" || method == "POST" || method == "DELETE";
   if (!known) method = "other";
-  Labels labels = {{"method", method}, {"status", status}};
+  Labels labels = {{"interface", connection.interface()}};
+  metrics_.counter("vortex_http_received_bytes_total", "bytes of bodies received over HTTP", labels)
+      .add(connection.bytes_in());
+  metrics_.counter("vortex_http_sent_bytes_total", "bytes sent over HTTP", labels).add(connection.bytes_out());
+  labels.emplace_back("method", method);
+  metrics_.histogram("vortex_http_request_seconds", "duration of HTTP requests", labels).record(env_.now() - begun);
+  labels.emplace_back("status", status);
   metrics_.counter("vortex_http_requests_total", "HTTP requests", std::move(labels)).add();
-  Labels by_method = {{"method", method}};
-  metrics_.histogram("vortex_http_request_seconds", "duration of HTTP requests", by_method).record(env_.now() - begun);
-  metrics_.counter("vortex_http_received_bytes_total", "bytes of bodies received over HTTP").add(connection.bytes_in());
-  metrics_.counter("vortex_http_sent_bytes_total", "bytes sent over HTTP").add(connection.bytes_out());
 }
 
 Task<void> HttpServer::stop() {

@@ -3,6 +3,7 @@
 #include "base/prometheus.h"
 #include "node/admin/limited_reports.h"
 #include "tools/gateway/signature.h"
+#include "tools/gateway/webdav.h"
 
 namespace vnetfs::gateway {
 
@@ -13,13 +14,13 @@ constexpr std::string_view kNodePages = "/_/";
 
 }  // namespace
 
-HttpService::HttpService(Env& env, Metrics& metrics, KeyClients& keys, CorsCache& cors, FindFile find,
+HttpService::HttpService(Env& env, Metrics& metrics, KeyClients& keys, BucketCache& buckets, FindFile find,
                          std::string domain)
     : metrics_(metrics),
-      cors_(cors),
+      buckets_(buckets),
       domain_(std::move(domain)),
       limits_(env.loop()),
-      s3_(env, keys, limits_, domain_),
+      s3_(env, keys, limits_, buckets, domain_),
       rest_(keys, limits_, std::move(find)) {}
 
 Task<void> HttpService::serve(HttpConnection& http) {
@@ -27,18 +28,27 @@ Task<void> HttpService::serve(HttpConnection& http) {
   const bool in_host = !bucket_of_host(request, domain_).empty();
   if (!in_host && request.path.starts_with(kNodePages)) co_return co_await serve_node_page(http);
   const ObjectName name = object_in(request, domain_);
-  const auto question = cors_question(request);
-  if (question && !name.bucket.empty()) {
-    const CorsCache::Rules rules = co_await cors_.find(name.bucket);
-    HttpFields permission = cors_answer(*rules, *question);
-    const bool anonymous = request.header("authorization").empty() && !is_signed(request);
-    const bool preflight = request.method == "OPTIONS" && anonymous;
-    if (preflight) co_return co_await answer_preflight(http, std::move(permission));
-    http.add_response_headers(std::move(permission));
-  }
+  const bool no_password = request.header("authorization").empty();
   // Clients of S3 expect its errors, and not to be asked for a password.
-  const bool of_s3 = is_signed(request) || in_host || !request.header("amz-sdk-invocation-id").empty();
-  if (of_s3) co_return co_await s3_.serve(http);
+  const bool of_s3 =
+      is_signed(request) || in_host || !request.header("amz-sdk-invocation-id").empty() || s3_.is_form(request);
+  http.set_interface(of_s3 ? "s3" : is_webdav(request.method) ? "webdav" : "rest");
+  const auto question = cors_question(request);
+  HttpFields permission;
+  if (question && !name.bucket.empty()) {
+    const auto settings = co_await buckets_.find(name.bucket);
+    if (settings.ok()) permission = cors_answer((*settings)->cors, *question);
+  }
+  // A browser also asks before it uses a presigned URL.
+  const bool preflight = request.method == "OPTIONS" && no_password && !name.bucket.empty() && (question || of_s3);
+  if (preflight) co_return co_await answer_preflight(http, std::move(permission));
+  http.add_response_headers(std::move(permission));
+  // A page of another origin cannot have its reader asked for a password.
+  if (of_s3 || (question && no_password && !name.bucket.empty())) co_return co_await s3_.serve(http);
+  if (no_password) {
+    const bool served = co_await s3_.serve_if_public(http);
+    if (served) co_return http.set_interface("s3");
+  }
   co_await rest_.serve(http);
 }
 
@@ -65,6 +75,10 @@ Task<void> HttpService::serve_node_page(HttpConnection& http) {
     body = "only GET is allowed here\n";
   } else if (page == "health") {
     body = "ok\n";
+  } else if (page == "ready") {
+    const Status ready = co_await buckets_.probe();
+    response.status = ready.ok() ? 200 : 503;
+    body = ready.ok() ? "ok\n" : "this node cannot read the metadata now\n";
   } else if (page == "metrics") {
     response.add("Content-Type", "text/plain; version=0.0.4");
     body = prometheus_text(metrics_);

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/metrics.h"
-#include "tools/gateway/cors_cache.h"
+#include "tools/gateway/bucket_cache.h"
 #include "tools/gateway/rest_service.h"
 #include "tools/gateway/s3_service.h"
 
@@ -11,7 +11,7 @@ namespace vnetfs::gateway {
 class HttpService {
  public:
   // The arguments must outlive it. `metrics`: of the node. `domain`: its subdomains are buckets; may be empty.
-  HttpService(Env& env, Metrics& metrics, KeyClients& keys, CorsCache& cors, FindFile find, std::string domain);
+  HttpService(Env& env, Metrics& metrics, KeyClients& keys, BucketCache& buckets, FindFile find, std::string domain);
   Task<void> serve(HttpConnection& http);
 
  private:
@@ -20,7 +20,7 @@ class HttpService {
   Task<void> answer_preflight(HttpConnection& http, HttpFields permission);
 
   Metrics& metrics_;
-  CorsCache& cors_;
+  BucketCache& buckets_;
   const std::string domain_;
   TransferLimits limits_;
   S3Service s3_;

@@ -1,6 +1,8 @@
 #include "tools/gateway/implied_directories.h"
 
-#include "node/protocol/wire.h"
+#include <algorithm>
+
+#include "tools/gateway/file_changes.h"
 #include "tools/gateway/object_metadata.h"
 #include "tools/gateway/object_path.h"
 
@@ -9,11 +11,79 @@ namespace vnetfs::gateway {
 namespace {
 
 constexpr std::uint32_t kRemovalPage = 1000;
+constexpr unsigned kDirectoryTries = 10;
 
-// Removes this directory and those above it in the bucket, as far as they are empty and were not created on purpose. A
-// directory that stays for another reason does no harm.
-Task<void> remove_implied(node::ClientParts& client, std::string bucket, std::string directory) {
-  while (directory.size() > bucket.size()) {
+std::string bucket_in(const std::string& path) { return path.substr(0, path.find('/', 1)); }
+
+// Frees the name for a directory, if an object has it.
+Task<Status> move_aside(node::ClientParts& client, std::string path) {
+  auto inode = co_await client.names.stat(path, false, client.timeout);
+  if (inode.is(Code::not_found) || (inode.ok() && inode->type == node::FileType::directory)) co_return Status();
+  if (!inode.ok()) co_return inode.error();
+  const std::string key = path.substr(bucket_in(path).size() + 1) + "/";
+  if (inode->type != node::FileType::regular || natural_directories(key) != key)
+    co_return Error(Code::invalid_path, path + " is neither a directory nor an object");
+  const std::string to = escaped_path_of(path);
+  CO_RETURN_IF_ERROR(co_await make_directories_above(client, to, 0));
+  const ObjectFile file(std::move(path), std::move(*inode));
+  Status moved = co_await move_unchanged(client, file, to, MoveKind::replace);
+  if (moved.is(Code::precondition_failed)) co_return Status();
+  co_return moved;
+}
+
+// Succeeds if the directory exists. `not_found` if another client has interfered.
+Task<Result<node::Inode>> make_one_directory(node::ClientParts& client, std::string path,
+                                             std::vector<node::Xattr> xattrs) {
+  node::Attributes attributes;
+  attributes.mode = 0755;
+  attributes.xattrs = std::move(xattrs);
+  auto made = co_await client.names.make_directory(path, true, attributes, client.timeout);
+  if (!made.is(Code::exists) && !made.is(Code::not_directory)) co_return made;
+  CO_RETURN_IF_ERROR(co_await move_aside(client, path));
+  made = co_await client.names.make_directory(path, true, attributes, client.timeout);
+  if (made.is(Code::exists) || made.is(Code::not_directory)) co_return Code::not_found;
+  co_return made;
+}
+
+// Gives a directory the attributes that S3 keeps, if it does not have them yet.
+Task<Result<node::Inode>> set_metadata(node::ClientParts& client, std::string path, node::Inode directory,
+                                       std::vector<node::Xattr> wanted) {
+  const std::vector<node::Xattr>& known = directory.attributes.xattrs;
+  node::AttributeChange change;
+  for (const node::Xattr& xattr : known) {
+    const bool kept = std::ranges::find(wanted, xattr.name, &node::Xattr::name) != wanted.end();
+    if (xattr.name.starts_with("user.s3.") && !kept) change.xattrs_gone.push_back(xattr.name);
+  }
+  for (node::Xattr& xattr : wanted)
+    if (std::ranges::find(known, xattr) == known.end()) change.xattrs.push_back(std::move(xattr));
+  if (change.xattrs.empty() && change.xattrs_gone.empty()) co_return directory;
+  co_return co_await client.names.set(std::move(path), true, std::move(change), client.timeout);
+}
+
+}  // namespace
+
+Task<Status> make_directories_above(node::ClientParts& client, std::string path, unsigned tries) {
+  if (tries >= kDirectoryTries) co_return Error(Code::busy, "other clients remove the directory; try again");
+  const std::string directory = parent_of(path), bucket = bucket_in(path);
+  auto there = co_await client.names.stat(bucket, true, client.timeout);
+  // A key may have rights for a part of the bucket only.
+  if (!there.ok() && !there.is(Code::permission_denied)) co_return there.error();
+  if (there.ok() && there->type != node::FileType::directory) co_return Code::not_found;
+  // One after another, since only the last directory of a path that is created as a whole gets the attributes.
+  for (std::size_t end = bucket.size(); end < directory.size();) {
+    end = std::min(directory.find('/', end + 1), directory.size());
+    auto made = co_await make_one_directory(client, directory.substr(0, end), implied_directory());
+    // One of them was removed again; so the operation will fail, and be repeated.
+    if (made.is(Code::not_found)) break;
+    const bool above_rights = made.is(Code::permission_denied) && end < directory.size();
+    if (!made.ok() && !above_rights) co_return made.error();
+  }
+  co_return Status();
+}
+
+Task<void> remove_implied(node::ClientParts& client, std::string directory) {
+  const std::size_t bucket = bucket_in(directory).size();
+  while (directory.size() > bucket) {
     auto content = co_await client.names.list(directory, std::string(), 1, client.timeout);
     if (!content.ok() || !content->entries.empty()) co_return;
     auto inode = co_await client.names.stat(directory, false, client.timeout);
@@ -24,7 +94,16 @@ Task<void> remove_implied(node::ClientParts& client, std::string bucket, std::st
   }
 }
 
-// The key of a directory disappears; the directory itself stays while there are objects in it.
+Task<Result<node::Inode>> make_directory_key(node::ClientParts& client, std::string path,
+                                             std::vector<node::Xattr> metadata) {
+  for (unsigned tries = 0;; ++tries) {
+    CO_RETURN_IF_ERROR(co_await make_directories_above(client, path, tries));
+    auto made = co_await make_one_directory(client, path, metadata);
+    if (made.ok()) made = co_await set_metadata(client, path, std::move(*made), metadata);
+    if (!made.is(Code::not_found)) co_return made;
+  }
+}
+
 Task<Status> remove_directory_key(node::ClientParts& client, std::string path) {
   auto inode = co_await client.names.stat(path, false, client.timeout);
   if (!inode.ok() || inode->type != node::FileType::directory || is_implied(*inode)) {
@@ -37,40 +116,6 @@ Task<Status> remove_directory_key(node::ClientParts& client, std::string path) {
   change.xattrs = implied_directory();
   auto set = co_await client.names.set(std::move(path), false, std::move(change), client.timeout);
   if (!set.ok()) co_return set.error();
-  co_return Status();
-}
-
-}  // namespace
-
-Task<Status> remove_file(node::ClientParts& client, std::string path, node::Precondition only_if) {
-  node::Change change = client.names.change(client.timeout);
-  change.only_if = std::move(only_if);
-  net::RemoveFileRequest request;
-  request.path = std::move(path);
-  request.conditions = node::terms_of(change);
-  auto removed = co_await client.files.call<net::RemoveFile>(std::move(request), true, client.timeout);
-  if (!removed.ok()) co_return removed.error();
-  co_return Status();
-}
-
-Task<Status> remove_object(node::ClientParts& client, std::string bucket, std::string key, node::Precondition only_if) {
-  auto path = path_of_object(bucket, key);
-  if (!path.ok()) co_return Status();  // such a key cannot exist
-  Status removed;
-  if (key.ends_with('/')) {
-    removed = co_await remove_directory_key(client, *path);
-  } else {
-    removed = co_await remove_file(client, *path, std::move(only_if));
-  }
-  const std::string top = "/" + bucket;
-  if (removed.is(Code::is_directory) || removed.is(Code::not_directory)) co_return Status();
-  if (removed.is(Code::not_found)) {
-    auto there = co_await client.names.stat(top, true, client.timeout);
-    if (there.is(Code::not_found)) co_return there.error();
-    co_return Status();
-  }
-  CO_RETURN_IF_ERROR(std::move(removed));
-  co_await remove_implied(client, top, parent_of(*path));
   co_return Status();
 }
 

@@ -1,29 +1,22 @@
-// Lists the files below a directory in the order of their whole keys, as S3 does: "a-b" comes before "a/b", although
-// the directory "a" comes before the file "a-b".
+// Lists the objects below a directory in the order of their whole keys, as S3 does: "a-b" comes before "a/b", although
+// the directory "a" comes before the file "a-b". Objects with escaped names are merged in.
 #pragma once
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "node/client/remote_namespace.h"
+#include "tools/gateway/escaped_walk.h"
 
 namespace vnetfs::gateway {
 
-// Reads the directories of a bucket. Paths are relative to it: "", "a/" or "a/b/".
-class BucketDirectories {
- public:
-  using Listing = node::RemoteNamespace::Listing;
-  virtual ~BucketDirectories() = default;
-  virtual Task<Result<Listing>> list(std::string directory, std::string after, std::uint32_t max) = 0;
-  virtual Task<Result<node::Inode>> find(std::string path) = 0;
-};
-
 struct WalkedKey {
-  std::string key;      // ends with a slash if it stands for a directory
-  bool prefix = false;  // for everything below the directory
-  node::Inode inode;
+  std::string key;
+  bool prefix = false;               // stands for everything below a directory
+  std::optional<node::Inode> inode;  // of the file or directory; nothing if the key has only noncurrent versions
+  bool has_versions = false;         // there is a directory for its noncurrent versions
 
   WalkedKey() {}
 };
@@ -33,7 +26,8 @@ class KeyWalk {
   struct Terms {
     std::string prefix;         // that all keys have
     std::string after;          // all keys are greater
-    bool group = false;         // return one prefix instead of all keys with another slash behind `prefix`
+    bool group = false;         // return one prefix for each directory behind `prefix`, instead of its keys
+    bool versions = false;      // look for noncurrent versions, too
     std::uint32_t page = 1000;  // entries to read at once
 
     Terms() {}
@@ -44,27 +38,35 @@ class KeyWalk {
 
  private:
   struct Level {
-    std::string prefix;  // of all keys in this directory
+    std::string prefix;               // of all keys in this directory
+    std::optional<node::Inode> self;  // if the directory has a key, which is still to come
     std::vector<node::RemoteNamespace::Named> page;
     std::size_t at = 0;  // in the page
     std::string after;   // where the next page begins
     bool more = true;
     std::map<std::string, node::Inode> directories;  // seen but not due yet, by their names with a slash
+    std::unique_ptr<EscapedWalk> escaped, versions;  // null if there is nothing (more) in them
+
+    // The least name or end of a key that has not been passed; nothing at the end.
+    std::optional<std::string> least() const;
   };
   Task<Status> begin();
-  Task<Status> enter(std::string prefix);
+  Task<Status> enter(std::string prefix, std::optional<node::Inode> self);
+  Task<Status> find_passed(Level& level, std::string name, bool resumes);
   Task<Status> read_page(Level& level);
+  Task<Status> fill(const Level& level, std::unique_ptr<EscapedWalk>& walk);
+  WalkedKey take(Level& level, const std::string& rest);
   Task<Result<std::optional<WalkedKey>>> visit_directory(std::string key, node::Inode inode);
 
   BucketDirectories& directories_;
   const Terms terms_;
   bool begun_ = false;
-  std::optional<WalkedKey> first_;  // the directory whose key is the prefix itself
   std::vector<Level> levels_;
 };
 
 // Removes prefixes without any key from a listing: a directory that was created only for objects can be left without
-// them, for example when they are removed in a mount.
-Task<void> remove_empty_prefixes(Loop& loop, BucketDirectories& directories, std::vector<WalkedKey>& keys);
+// them, for example when they are removed in a mount. `versions`: noncurrent versions count.
+Task<void> remove_empty_prefixes(Loop& loop, BucketDirectories& directories, std::vector<WalkedKey>& keys,
+                                 bool versions);
 
 }  // namespace vnetfs::gateway

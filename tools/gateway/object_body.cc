@@ -1,7 +1,8 @@
 #include "tools/gateway/object_body.h"
 
 #include <algorithm>
-#include <charconv>
+
+#include "tools/gateway/uri.h"
 
 namespace vnetfs::gateway {
 
@@ -10,13 +11,6 @@ namespace {
 constexpr std::size_t kDecodeBuffer = 256 * kKiB;
 constexpr std::string_view kChecksumPrefix = "x-amz-checksum-";
 constexpr std::size_t kSha256Digits = 64;
-
-std::optional<std::uint64_t> number_in(std::string_view text) {
-  std::uint64_t number = 0;
-  auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (text.empty() || failure != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return number;
-}
 
 }  // namespace
 
@@ -29,12 +23,13 @@ ObjectBody::ObjectBody(HttpConnection& connection, const ChunkSignatures& signat
     if (payload.starts_with("STREAMING-AWS4-HMAC-SHA256-PAYLOAD")) verified = signatures;
     chunks_.emplace(std::move(verified));
     buffer_.resize(kDecodeBuffer);
-    length_expected_ = number_in(request.header("x-amz-decoded-content-length"));
+    length_expected_ = parse_number(request.header("x-amz-decoded-content-length"));
   } else if (payload.size() == kSha256Digits) {
     sha256_expected_ = std::string(payload);
     sha256_.emplace();
   }
-  md5_expected_ = std::string(request.header("content-md5"));
+  if (std::ranges::count(request.headers, "content-md5", &HttpField::name) > 0)
+    md5_expected_ = request.header("content-md5");
   expect_checksum(request);
 }
 
@@ -55,8 +50,22 @@ Status ObjectBody::refuse(const S3Error& error) {
   return Error(Code::invalid_argument, error.message);
 }
 
+Task<bool> ObjectBody::is_empty() {
+  ByteVector first(1);
+  auto piece = co_await read(first);
+  if (!piece.ok()) ahead_.emplace(piece.error());
+  if (piece.ok() && piece->bytes > 0) ahead_.emplace(first.front());
+  co_return !ahead_;
+}
+
 Task<Result<node::Piece>> ObjectBody::read(MutableBytes room) {
   node::Piece piece;
+  if (ahead_) {
+    CO_ASSIGN_OR_RETURN(room.front(), *ahead_);
+    ahead_.reset();
+    piece.bytes = 1;
+    co_return piece;
+  }
   if (refused_) co_return Error(Code::invalid_argument, refused_->message);
   if (ended_) co_return piece;
   if (chunks_) {
@@ -112,8 +121,8 @@ Status ObjectBody::check_end() {
   labels_.etag = to_hex(md5);
   if (length_expected_ && *length_expected_ != length_) return refuse(s3::kIncompleteBody);
   if (sha256_ && to_hex(sha256_->finish().bytes) != sha256_expected_) return refuse(s3::kContentSha256Mismatch);
-  if (!md5_expected_.empty()) {
-    const auto expected = from_base64(md5_expected_);
+  if (md5_expected_) {
+    const auto expected = from_base64(*md5_expected_);
     if (!expected || expected->size() != md5.size()) return refuse(s3::kInvalidDigest);
     if (*expected != md5) return refuse(s3::kBadDigest);
   }

@@ -25,6 +25,8 @@ class ObjectBody final : public node::ByteSource {
   void ignore_checksums() { checksum_.reset(); }
   // Reads the whole body. `too_large` if it has more than `max` bytes.
   Task<Result<std::string>> read_text(std::size_t max);
+  // Reads the first byte ahead. False after an error, which the next read returns.
+  Task<bool> is_empty();
   // The size that the client has announced.
   std::optional<std::uint64_t> size() const;
   // Why the body was refused; null if it was not.
@@ -43,8 +45,10 @@ class ObjectBody final : public node::ByteSource {
   std::optional<AwsChunks> chunks_;
   ByteVector buffer_;  // bytes [begin_, end_) are not decoded yet
   std::size_t begin_ = 0, end_ = 0;
-  ByteView decoded_;  // in the buffer
-  std::string sha256_expected_, md5_expected_;
+  ByteView decoded_;                           // in the buffer
+  std::optional<Result<std::uint8_t>> ahead_;  // read by is_empty()
+  std::string sha256_expected_;
+  std::optional<std::string> md5_expected_;
   HttpField checksum_expected_;  // an empty value follows behind the body
   std::optional<std::uint64_t> length_expected_;
   std::optional<Sha256> sha256_;

@@ -15,6 +15,7 @@ constexpr std::string_view kPrefix = "user.s3.";
 constexpr std::string_view kUserMetadata = "x-amz-meta-";
 constexpr std::string_view kEtag = "user.s3.etag";
 constexpr std::string_view kChecksum = "user.s3.checksum";
+constexpr std::string_view kParts = "user.s3.parts";
 constexpr std::string_view kImplied = "user.s3.implied";
 constexpr std::size_t kMetadataMax = 8 * kKiB;
 constexpr std::array<std::string_view, 6> kKeptHeaders = {"cache-control",    "content-disposition", "content-encoding",
@@ -83,13 +84,15 @@ Result<std::vector<node::Xattr>> metadata_in(const HttpRequest& request) {
     ASSIGN_OR_RETURN(const HttpFields tags, tags_in_header(tagging));
     set_attribute(attributes, text_attribute(kTagsAttribute, tags_text(tags)));
   }
+  if (request.header("x-amz-acl") == kPublicRead) set_attribute(attributes, text_attribute(kAclAttribute, kPublicRead));
   return attributes;
 }
 
 void set_labels(std::vector<node::Xattr>& attributes, const chunker::Etag& content, const ContentLabels& labels) {
   const std::string valid_for = to_hex(content) + " ";
   set_attribute(attributes, text_attribute(kEtag, valid_for + labels.etag));
-  std::erase_if(attributes, [](const node::Xattr& one) { return one.name == kChecksum; });
+  std::erase_if(attributes, [](const node::Xattr& one) { return one.name == kChecksum || one.name == kParts; });
+  if (!labels.parts.empty()) set_attribute(attributes, text_attribute(kParts, valid_for + labels.parts));
   if (!labels.checksum) return;
   const std::string text = labels.checksum->algorithm + " " + labels.checksum->value;
   set_attribute(attributes, text_attribute(kChecksum, valid_for + text));
@@ -111,6 +114,18 @@ std::optional<ObjectChecksum> checksum_of(const node::Inode& file) {
   auto plain = [](char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'); };
   if (!std::ranges::all_of(checksum.algorithm, plain)) return std::nullopt;
   return checksum;
+}
+
+ContentLabels labels_of(const node::Inode& file) {
+  ContentLabels labels;
+  labels.etag = etag_of(file);
+  labels.checksum = checksum_of(file);
+  labels.parts = label_in(file, kParts).value_or("");
+  return labels;
+}
+
+bool lists_etag(std::string_view list, const std::string& etag) {
+  return list == "*" || list == etag || list.find("\"" + etag + "\"") != std::string_view::npos;
 }
 
 void describe(const node::Inode& file, HttpResponse& response) {

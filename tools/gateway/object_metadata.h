@@ -15,6 +15,8 @@ bool is_kept_header(std::string_view name);
 // The attributes for the headers of a request that are kept with an object, sorted by name. `too_large` if there are
 // too many, and `invalid_argument` if its tags are malformed.
 Result<std::vector<node::Xattr>> metadata_in(const HttpRequest& request);
+// Of an object that everyone may read if its bucket permits that: "public-read".
+inline constexpr std::string_view kAclAttribute = "user.s3.acl", kPublicRead = "public-read";
 // An attribute with a text, and the text of one; empty if there is no such attribute.
 node::Xattr text_attribute(std::string_view name, std::string_view text);
 std::string_view text_in(const std::vector<node::Xattr>& attributes, std::string_view name);
@@ -23,6 +25,7 @@ std::string_view text_in(const std::vector<node::Xattr>& attributes, std::string
 struct ContentLabels {
   std::string etag;  // without quotes
   std::optional<ObjectChecksum> checksum;
+  std::string parts;  // as parts_text() returns them; empty if it was stored in one piece
 
   ContentLabels() {}
 };
@@ -35,12 +38,9 @@ void set_attribute(std::vector<node::Xattr>& attributes, node::Xattr attribute);
 // ETag, with a hyphen, so that clients do not take it for an MD5.
 std::string etag_of(const node::Inode& file);
 std::optional<ObjectChecksum> checksum_of(const node::Inode& file);
-inline ContentLabels labels_of(const node::Inode& file) {
-  ContentLabels labels;
-  labels.etag = etag_of(file);
-  labels.checksum = checksum_of(file);
-  return labels;
-}
+ContentLabels labels_of(const node::Inode& file);
+// Whether the value of a condition, a list of ETags or "*", contains this one.
+bool lists_etag(std::string_view list, const std::string& etag);
 // The header fields of a response that describe the file, or only its content.
 void describe(const node::Inode& file, HttpResponse& response);
 void describe(const ContentLabels& labels, HttpResponse& response);

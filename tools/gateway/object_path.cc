@@ -4,6 +4,8 @@
 
 #include "base/limits.h"
 #include "node/schema/path.h"
+#include "node/schema/snapshot.h"
+#include "tools/gateway/escaped_name.h"
 
 namespace vnetfs::gateway {
 
@@ -11,40 +13,57 @@ namespace {
 
 constexpr std::size_t kBucketNameMin = 3, kBucketNameMax = 63;
 
-// The components of a key; an empty one at its end is left out.
-Status check_components(std::string_view key) {
-  while (!key.empty()) {
-    const std::size_t end = std::min(key.find('/'), key.size());
-    const std::string_view name = key.substr(0, end);
-    if (name.size() > kNameMax)
-      return Error(Code::too_large, "a part of the key between slashes has more than " + std::to_string(kNameMax) +
-                                        " bytes, which is not supported");
-    Status valid = node::check_name(name);
-    if (!valid.ok())
-      return Error(Code::invalid_path, "the key cannot be the path of a file, which is not supported: " +
-                                           std::string(valid.error().message()));
-    key.remove_prefix(std::min(end + 1, key.size()));
-  }
-  return Status();
+// The longest name of a version, with its slash.
+constexpr std::size_t kVersionNameRoom = 40;
+
+std::string path_in(const std::string& directory, std::string_view reserved, std::string_view rest) {
+  return directory + std::string(reserved) + "/" + escaped_path(rest);
 }
 
 }  // namespace
+
+bool is_natural(std::string_view name, bool top) {
+  const bool reserved = name == kEscapedDirectory || name == kVersionsDirectory || name == node::kSnapshotsName ||
+                        (top && name == kUploadsDirectory);
+  return !reserved && node::check_name(name).ok();
+}
+
+std::string natural_directories(std::string_view key) {
+  std::size_t begin = 0;
+  for (std::size_t end = key.find('/'); end != std::string_view::npos; end = key.find('/', begin)) {
+    if (!is_natural(key.substr(begin, end - begin), begin == 0)) break;
+    begin = end + 1;
+  }
+  return std::string(key.substr(0, begin));
+}
+
+std::string snapshots_prefix(std::string_view key) {
+  const std::string prefix = natural_directories(key).append(node::kSnapshotsName).append("/");
+  return key.starts_with(prefix) ? prefix : std::string();
+}
 
 Result<std::string> path_of_bucket(const std::string& bucket) {
   RETURN_IF_ERROR(node::check_name(bucket));
   return "/" + bucket;
 }
 
-Result<std::string> path_of_object(const std::string& bucket, const std::string& key) {
-  ASSIGN_OR_RETURN(std::string path, path_of_bucket(bucket));
-  RETURN_IF_ERROR(check_components(key));
-  const std::string_view first = std::string_view(key).substr(0, key.find('/'));
-  if (first == kUploadsDirectory)
-    return Error(Code::invalid_path, "keys that begin with " + std::string(kUploadsDirectory) + " are reserved");
-  path.append("/").append(key);
-  if (path.ends_with('/')) path.pop_back();
-  if (path.size() > kPathMax) return Error(Code::too_large, "the key is too long");
-  return path;
+Result<KeyPaths> paths_of(const std::string& bucket, const std::string& key) {
+  KeyPaths paths;
+  ASSIGN_OR_RETURN(paths.bucket, path_of_bucket(bucket));
+  if (key.empty()) return Error(Code::invalid_path, "a key must not be empty");
+  const std::string above = natural_directories(key), directory = paths.bucket + "/" + above;
+  const std::string rest = key.substr(above.size());
+  if (is_natural(rest, above.empty())) paths.natural = directory + rest;
+  if (rest.empty()) paths.directory = directory.substr(0, directory.size() - 1);
+  paths.escaped = path_in(directory, kEscapedDirectory, rest);
+  paths.versions = path_in(directory, kVersionsDirectory, rest);
+  if (paths.versions.size() + kVersionNameRoom > kPathMax) return Error(Code::too_large, "the key is too long");
+  return paths;
+}
+
+std::string escaped_path_of(const std::string& natural) {
+  const std::size_t name = natural.rfind('/') + 1;
+  return path_in(natural.substr(0, name), kEscapedDirectory, std::string_view(natural).substr(name));
 }
 
 bool is_bucket_name(std::string_view name) {
@@ -58,8 +77,6 @@ bool is_bucket_name(std::string_view name) {
       name.find_first_not_of("0123456789.") == std::string_view::npos && std::ranges::count(name, '.') == 3;
   return std::ranges::all_of(name, allowed) && plain(name.front()) && plain(name.back()) && !address;
 }
-
-bool names_directory(const std::string& key) { return key.ends_with('/') && check_components(key).ok(); }
 
 std::string parent_of(const std::string& path) { return path.substr(0, std::max<std::size_t>(path.rfind('/'), 1)); }
 

@@ -10,16 +10,39 @@ namespace vnetfs::gateway {
 
 // Holds the parts of unfinished uploads, in each bucket that has any.
 inline constexpr std::string_view kUploadsDirectory = ".vortex-uploads";
+// An attribute of the directory of an upload: the key of its object.
+inline constexpr std::string_view kUploadKeyAttribute = "user.s3.key";
+// In any directory: the objects that cannot have their natural path in it, and the noncurrent versions of its objects.
+inline constexpr std::string_view kEscapedDirectory = ".vortex-keys", kVersionsDirectory = ".vortex-versions";
+// Of a new key. Longer ones, which other interfaces can create, can be read and deleted.
+inline constexpr std::size_t kKeyMax = 1024;
 
-// The path of an object. `too_large` if a part of the key is too long for a name, `invalid_path` if the key cannot be a
-// path for another reason.
-Result<std::string> path_of_object(const std::string& bucket, const std::string& key);
+// Where an object can be.
+struct KeyPaths {
+  std::string bucket;
+  std::string natural;    // the key as a path; empty if it cannot be one
+  std::string escaped;    // used if there is no natural path, or a directory has it
+  std::string versions;   // the directory with its noncurrent versions
+  std::string directory;  // for a key like "a/b/": the directory that it can stand for; otherwise empty
+
+  KeyPaths() {}
+};
+// `too_large` if the key is too long for a path, `invalid_path` if there cannot be such a bucket.
+Result<KeyPaths> paths_of(const std::string& bucket, const std::string& key);
 // The same for a bucket that exists or may exist.
 Result<std::string> path_of_bucket(const std::string& bucket);
+inline std::string uploads_of(const std::string& bucket) { return "/" + bucket + "/" + std::string(kUploadsDirectory); }
+// The escaped path for the file that has this natural one.
+std::string escaped_path_of(const std::string& natural);
+
+// Whether a part of a key between slashes is its own name. `top`: it is the first one.
+bool is_natural(std::string_view name, bool top);
+// The beginning of a key that consists of natural names of directories, each with its slash.
+std::string natural_directories(std::string_view key);
+// The beginning of a key up to ".snapshots/", if that follows its natural directories; otherwise empty.
+std::string snapshots_prefix(std::string_view key);
 // Whether S3 allows to create a bucket with this name.
 bool is_bucket_name(std::string_view name);
-// True for keys such as "a/b/" that can stand for a directory.
-bool names_directory(const std::string& key);
 // The path without its last component.
 std::string parent_of(const std::string& path);
 

@@ -2,15 +2,12 @@
 
 #include <algorithm>
 
-#include "tools/gateway/object_path.h"
-
 namespace vnetfs::gateway {
 
 namespace {
 
 // With a smaller window, storing waits for the disks most of the time.
 constexpr std::size_t kStoreWindowMin = 8 * kMiB, kStoreWindowMax = 48 * kMiB, kStorePipeline = 16 * kMiB;
-constexpr unsigned kDirectoryTries = 5;
 // How often a store is repeated because other clients change the attributes of the file.
 constexpr unsigned kKeepTries = 20;
 
@@ -24,28 +21,6 @@ node::StoreOptions object_options(node::ClientParts& client, std::optional<std::
   options.window_bytes = std::clamp<std::uint64_t>(size.value_or(UINT64_MAX), kStoreWindowMin, kStoreWindowMax);
   options.pipeline_bytes = kStorePipeline;
   return options;
-}
-
-Task<Status> make_directories_above(node::ClientParts& client, std::string path, unsigned tries) {
-  if (tries >= kDirectoryTries) co_return Error(Code::busy, "other clients remove the directory; try again");
-  const std::string directory = parent_of(path);
-  const std::string bucket = path.substr(0, path.find('/', 1));
-  auto there = co_await client.names.stat(bucket, true, client.timeout);
-  // A key may have rights for a part of the bucket only.
-  if (!there.ok() && !there.is(Code::permission_denied)) co_return there.error();
-  if (directory == bucket) co_return Status();
-  node::Attributes attributes;
-  attributes.mode = 0755;
-  attributes.xattrs = implied_directory();
-  // One after another, since only the last directory of a path that is created as a whole gets the attributes.
-  for (std::size_t end = bucket.size(); end < directory.size();) {
-    end = std::min(directory.find('/', end + 1), directory.size());
-    auto made = co_await client.names.make_directory(directory.substr(0, end), true, attributes, client.timeout);
-    // One of them was removed again; so the operation will fail, and be repeated.
-    if (made.is(Code::not_found)) break;
-    if (!made.ok()) co_return made.error();
-  }
-  co_return Status();
 }
 
 Task<Result<node::Inode>> ObjectWriter::store(std::string path, node::ByteSource& content, node::StoreOptions options) {
@@ -65,10 +40,22 @@ Task<Result<node::OpenedFile>> ObjectWriter::open(std::string path, Duration tim
   return files_.open(std::move(path), timeout);
 }
 
+Task<Result<node::Inode>> ObjectWriter::commit_to_target(node::Change change, node::Attributes& attributes, Send send) {
+  while (true) {
+    CO_RETURN_IF_ERROR(co_await target_->prepare(change, attributes));
+    auto stored = co_await send(target_->path(), change);
+    if (stored.ok()) {
+      CO_RETURN_IF_ERROR(co_await target_->finish());
+      co_return stored;
+    }
+    CO_RETURN_IF_ERROR(co_await target_->recover(stored.error()));
+  }
+}
+
 Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Change change, node::Attributes& attributes,
                                                     Send send) {
+  if (target_) co_return co_await commit_to_target(std::move(change), attributes, std::move(send));
   const node::Precondition wanted = change.only_if;
-  unsigned missing = 0;
   for (unsigned tries = 0;; ++tries) {
     if (find_kept_) {
       CO_ASSIGN_OR_RETURN(const KeptAttributes kept, co_await find_kept_());
@@ -78,23 +65,21 @@ Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Chan
       change.only_if.absent = !kept.version;
       for (const node::Xattr& xattr : kept.xattrs) set_attribute(attributes.xattrs, xattr);
     }
-    auto stored = co_await send(change);
+    auto stored = co_await send(path, change);
     const bool changed = stored.is(Code::precondition_failed) || stored.is(Code::exists);
     if (changed && find_kept_ && tries < kKeepTries) continue;
     if (!stored.is(Code::not_found)) co_return stored;
     if (wanted.version) co_return Code::precondition_failed;
     // The file was removed.
-    if (change.only_if.version && tries < kKeepTries) continue;
-    if (missing_ == MissingDirectories::fail) co_return stored;
-    CO_RETURN_IF_ERROR(co_await make_directories_above(client_, path, missing++));
+    if (!change.only_if.version || tries >= kKeepTries) co_return stored;
   }
 }
 
 Task<Result<node::Inode>> ObjectWriter::store_small(std::string path, ByteVector content, node::Attributes attributes,
                                                     node::Change change) {
   set_labels(attributes.xattrs, chunker::etag_of_inline(content), labels_());
-  Send send = [this, &path, &content, &attributes](const node::Change& terms) {
-    return files_.store_small(path, content, attributes, terms);
+  Send send = [this, &content, &attributes](const std::string& to, const node::Change& terms) {
+    return files_.store_small(to, content, attributes, terms);
   };
   co_return co_await commit_with(path, std::move(change), attributes, std::move(send));
 }
@@ -103,16 +88,19 @@ Task<Result<node::OpenedUpload>> ObjectWriter::open_upload(std::string path, std
   if (!permit_) {
     CO_ASSIGN_OR_RETURN(permit_, co_await acquire_place(client_.env, memory_, needed_));
   }
-  for (unsigned tries = 0;; ++tries) {
+  while (true) {
+    if (target_) path = target_->path();
     auto opened = co_await files_.open_upload(path, replicas, timeout);
-    if (!opened.is(Code::not_found) || missing_ == MissingDirectories::fail) co_return opened;
-    CO_RETURN_IF_ERROR(co_await make_directories_above(client_, path, tries));
+    if (opened.ok() || !target_) co_return opened;
+    CO_RETURN_IF_ERROR(co_await target_->recover(opened.error()));
   }
 }
 
 Task<Result<node::Inode>> ObjectWriter::commit(std::string path, node::CommitOrder order, node::Change change) {
   set_labels(order.attributes.xattrs, order.manifest.etag, labels_());
-  Send send = [this, &path, &order](const node::Change& terms) { return files_.commit(path, order, terms); };
+  Send send = [this, &order](const std::string& to, const node::Change& terms) {
+    return files_.commit(to, order, terms);
+  };
   co_return co_await commit_with(path, std::move(change), order.attributes, std::move(send));
 }
 

@@ -1,5 +1,4 @@
-// Gives an object its content: creates the directories that its key names, and stores the object's attributes in the
-// same step as the content.
+// Gives a file its content, and its attributes in the same step.
 #pragma once
 
 #include <functional>
@@ -8,18 +7,13 @@
 #include "node/client/client_parts.h"
 #include "node/transfer/storer.h"
 #include "tools/gateway/object_metadata.h"
+#include "tools/gateway/object_target.h"
 #include "tools/gateway/transfer_limits.h"
 
 namespace vnetfs::gateway {
 
 // Options for storing a new object. `size`: of its content, if it is known; small ones need less memory.
 node::StoreOptions object_options(node::ClientParts& client, std::optional<std::uint64_t> size);
-// For an operation that failed with `not_found` because of a missing directory: creates the directories above the
-// object, so that the operation can be repeated. `tries`: how often it was repeated. `not_found` if the bucket does not
-// exist, and `busy` if other clients remove the directories again and again, with the last objects in them.
-Task<Status> make_directories_above(node::ClientParts& client, std::string path, unsigned tries);
-
-enum class MissingDirectories { create, fail };
 
 // What a file keeps when its content is replaced.
 struct KeptAttributes {
@@ -33,10 +27,12 @@ struct KeptAttributes {
 class ObjectWriter final : public node::MetadataClient {
  public:
   // `labels` is called when the content is complete. `memory`: bytes for objects that are stored in chunks.
-  ObjectWriter(node::ClientParts& client, Semaphore& memory, std::function<ContentLabels()> labels,
-               MissingDirectories missing = MissingDirectories::create)
-      : client_(client), files_(client.files), memory_(memory), labels_(std::move(labels)), missing_(missing) {}
+  ObjectWriter(node::ClientParts& client, Semaphore& memory, std::function<ContentLabels()> labels)
+      : client_(client), files_(client.files), memory_(memory), labels_(std::move(labels)) {}
 
+  // For an object of S3: the target replaces the path and the conditions of the store, and creates directories. It must
+  // outlive the writer.
+  void use_target(ObjectTarget& target) { target_ = &target; }
   // `find` is called before the content is committed, and again if the file has changed until then.
   using FindKept = std::function<Task<Result<KeptAttributes>>()>;
   void keep_attributes(FindKept find) { find_kept_ = std::move(find); }
@@ -59,9 +55,10 @@ class ObjectWriter final : public node::MetadataClient {
                                                                           Duration timeout) override;
 
  private:
-  // Repeats `send` until nothing is missing that the gateway can provide.
-  using Send = std::function<Task<Result<node::Inode>>(const node::Change&)>;
+  // These repeat `send` while other clients interfere.
+  using Send = std::function<Task<Result<node::Inode>>(const std::string& path, const node::Change&)>;
   Task<Result<node::Inode>> commit_with(std::string path, node::Change change, node::Attributes& attributes, Send send);
+  Task<Result<node::Inode>> commit_to_target(node::Change change, node::Attributes& attributes, Send send);
 
   node::ClientParts& client_;
   node::MetadataClient& files_;
@@ -69,7 +66,7 @@ class ObjectWriter final : public node::MetadataClient {
   std::size_t needed_ = 0;  // bytes of memory
   Permit permit_;
   const std::function<ContentLabels()> labels_;
-  const MissingDirectories missing_;
+  ObjectTarget* target_ = nullptr;
   FindKept find_kept_;
 };
 

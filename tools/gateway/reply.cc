@@ -62,10 +62,6 @@ Reply already_sent() {
 
 Reply explain(const Error& error, const S3Error& missing) {
   const S3Error& kind = s3_error_for(error.code(), missing);
-  if (error.is(Code::is_directory) || error.is(Code::not_directory))
-    return refuse(kind,
-                  "the key is also the beginning of another key before a slash, like \"a\" and \"a/b\", which is not "
-                  "supported");
   if (&kind == &missing) return refuse(kind);
   return refuse(kind, std::string(error.message()));
 }

@@ -9,7 +9,7 @@
 #include "node/schema/path.h"
 #include "tools/gateway/directory_page.h"
 #include "tools/gateway/download.h"
-#include "tools/gateway/implied_directories.h"
+#include "tools/gateway/file_changes.h"
 #include "tools/gateway/object_body.h"
 #include "tools/gateway/object_metadata.h"
 #include "tools/gateway/object_writer.h"
@@ -132,7 +132,9 @@ Task<Reply> RestService::get(HttpConnection& http, node::ClientParts& client, st
   HttpResponse response;
   describe(file->inode, response);
   guess_type(path, response);
-  co_return co_await send_file(http, client, limits_, std::move(*file), std::move(response));
+  DownloadOptions options;
+  options.plain_http = true;
+  co_return co_await send_file(http, client, limits_, std::move(*file), std::move(response), options);
 }
 
 Task<Reply> RestService::put(HttpConnection& http, node::ClientParts& client, DavGuard& guard, std::string path) {
@@ -147,7 +149,7 @@ Task<Reply> RestService::put(HttpConnection& http, node::ClientParts& client, Da
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
   options.attributes.xattrs = std::move(*metadata);
   auto labels = [&body] { return body.labels(); };
-  ObjectWriter writer(client, limits_.uploads, labels, MissingDirectories::fail);
+  ObjectWriter writer(client, limits_.uploads, labels);
   writer.keep_attributes(guard.kept_attributes(path));
   auto stored = co_await writer.store(std::move(path), body, std::move(options));
   if (body.refused()) co_return refuse(*body.refused());

@@ -3,13 +3,14 @@
 #include <charconv>
 #include <set>
 
-#include "base/join_or_cancel.h"
+#include "node/access/rights.h"
 #include "tools/gateway/dates.h"
 #include "tools/gateway/implied_directories.h"
 #include "tools/gateway/key_walk.h"
-#include "tools/gateway/object_body.h"
+#include "tools/gateway/noncurrent_versions.h"
+#include "tools/gateway/object_metadata.h"
 #include "tools/gateway/object_path.h"
-#include "tools/gateway/s3_listing.h"
+#include "tools/gateway/publication.h"
 #include "tools/gateway/s3_request.h"
 #include "tools/gateway/xml.h"
 
@@ -17,10 +18,8 @@ namespace vnetfs::gateway {
 
 namespace {
 
-constexpr std::uint32_t kBucketPage = 1000;
-constexpr std::size_t kDeleteListMax = 1000;
-constexpr std::size_t kDeleteBodyMax = 4 * kMiB;
-constexpr std::size_t kDeletesAtOnce = 16;
+constexpr std::uint32_t kBucketPage = 1000, kEmptinessPage = 16;
+constexpr S3Error kBucketAlreadyExists{"BucketAlreadyExists", 409, "The name is that of a file or of another bucket"};
 
 struct Bucket {
   std::string name;
@@ -56,17 +55,44 @@ Task<Result<std::vector<Bucket>>> find_buckets(S3Request& at) {
     if (!page->more || page->entries.empty()) co_return buckets;
     after = page->entries.back().name;
   }
-  for (const std::string& name : granted_buckets(at.rights.get())) {
+  for (const std::string& name : granted_buckets(at.access.rights.get())) {
     auto inode = co_await at.client.names.stat("/" + name, true, at.client.timeout);
     if (inode.ok()) add(name, *inode);
   }
   co_return buckets;
 }
 
-// One of several deletions.
-Task<void> delete_one(S3Request& at, std::string key, std::optional<Reply>& refused, Permit) {
-  Status removed = co_await remove_object(at.client, at.bucket, std::move(key), node::Precondition());
-  if (!removed.ok()) refused = explain(removed.error(), s3::kNoSuchBucket);
+// Fails with `not_empty` if the bucket has an object or a version.
+Task<Status> check_empty(S3Request& at, std::string path) {
+  BucketReader directories(at.client, std::move(path));
+  KeyWalk::Terms terms;
+  terms.versions = true;
+  terms.page = kEmptinessPage;
+  KeyWalk walk(directories, std::move(terms));
+  while (true) {
+    CO_ASSIGN_OR_RETURN(const auto found, co_await walk.next());
+    if (!found) co_return Status();
+    if (found->inode) co_return Code::not_empty;
+    CO_ASSIGN_OR_RETURN(const KeyPaths paths, paths_of(at.bucket, found->key));
+    const NoncurrentVersions versions(at.client, paths.versions);
+    CO_ASSIGN_OR_RETURN(const auto latest, co_await versions.latest(std::string()));
+    if (latest) co_return Code::not_empty;
+    co_await versions.remove_if_empty();
+  }
+}
+
+// Nothing of a removed bucket applies to the next one with its name.
+Task<void> forget_bucket(S3Request& at) {
+  const node::Inode& directory = at.settings->directory;
+  if (directory.attributes.xattrs.empty()) co_return;
+  node::Inode gone;
+  gone.id = directory.id;
+  // A key that stays because the client may not revoke it cannot be used for another bucket.
+  if (!published_key(directory, Publication::acl).empty())
+    (void)(co_await withdraw(at.client, at.bucket, gone, Publication::acl)).ok();
+  if (!published_key(directory, Publication::policy).empty())
+    (void)(co_await withdraw(at.client, at.bucket, gone, Publication::policy)).ok();
+  (void)(co_await at.buckets.wait_for_all_nodes()).ok();
 }
 
 }  // namespace
@@ -99,11 +125,20 @@ Task<Reply> create_bucket(S3Request& at) {
   node::Attributes attributes;
   attributes.mode = 0755;
   const std::string_view acl = at.request.header("x-amz-acl");
-  if (!acl.empty() && acl != "private") co_return refuse(s3::kNoAcls);
+  if (!acl.empty() && acl != "private" && acl != kPublicRead) co_return refuse(s3::kNoAcls);
+  if (acl == kPublicRead && !at.access.rights->administrator())
+    co_return refuse(s3::kAccessDenied, "only an administrator can make a bucket public");
   auto made = co_await at.client.names.make_directory("/" + at.bucket, false, std::move(attributes), at.client.timeout);
-  if (made.is(Code::exists)) co_return refuse(s3::kBucketAlreadyOwnedByYou);
+  // As in us-east-1 of AWS, the request can be repeated. But it must not seem to make a bucket public or private.
+  if (made.is(Code::exists)) {
+    made = co_await at.client.names.stat("/" + at.bucket, true, at.client.timeout);
+    const bool same = made.ok() && made->type == node::FileType::directory &&
+                      published_key(*made, Publication::acl).empty() == (acl != kPublicRead);
+    if (!same) co_return refuse(kBucketAlreadyExists);
+  }
   if (!made.ok()) co_return explain(made.error(), s3::kNoSuchBucket);
   Reply reply;
+  if (acl == kPublicRead) reply = co_await set_bucket_acl(at, std::move(*made), std::string(acl));
   reply.head.add("Location", "/" + at.bucket);
   co_return reply;
 }
@@ -122,57 +157,17 @@ Task<Reply> head_bucket(S3Request& at) {
 Task<Reply> delete_bucket(S3Request& at) {
   auto path = path_of_bucket(at.bucket);
   if (!path.ok()) co_return refuse(s3::kNoSuchBucket);
-  BucketReader directories(at.client, *path);
-  KeyWalk::Terms terms;
-  terms.page = 2;
-  KeyWalk walk(directories, std::move(terms));
-  auto first = co_await walk.next();
-  if (!first.ok()) co_return explain(first.error(), s3::kNoSuchBucket);
-  if (*first) co_return refuse(s3::kBucketNotEmpty);
-  const std::string uploads = *path + "/" + std::string(kUploadsDirectory);
-  auto abandoned = co_await at.client.names.remove_tree(uploads, at.client.timeout);
+  Status empty = co_await check_empty(at, *path);
+  if (empty.is(Code::not_empty)) co_return refuse(s3::kBucketNotEmpty);
+  if (!empty.ok()) co_return explain(empty.error(), s3::kNoSuchBucket);
+  auto abandoned = co_await at.client.names.remove_tree(uploads_of(at.bucket), at.client.timeout);
   const bool none = abandoned.is(Code::not_found) || abandoned.is(Code::not_directory);
   if (!abandoned.ok() && !none) co_return explain(abandoned.error(), s3::kNoSuchBucket);
   Status removed = co_await remove_empty_bucket(at.client, std::move(*path));
   if (removed.is(Code::not_empty)) co_return refuse(s3::kBucketNotEmpty);
   if (!removed.ok()) co_return explain(removed.error(), s3::kNoSuchBucket);
+  co_await forget_bucket(at);
   co_return Reply(204);
-}
-
-Task<Reply> delete_objects(S3Request& at) {
-  ObjectBody body(at.http, at.signatures);
-  const std::size_t size = std::min<std::uint64_t>(body.size().value_or(kDeleteBodyMax), kDeleteBodyMax);
-  auto memory = co_await acquire_place(at.client.env, at.limits.texts, size);
-  if (!memory.ok()) co_return explain(memory.error(), s3::kNoSuchBucket);
-  auto text = co_await body.read_text(kDeleteBodyMax);
-  if (body.refused()) co_return refuse(*body.refused());
-  if (!text.ok()) co_return already_sent();
-  auto list = read_delete_list(*text);
-  if (!list.ok() || list->keys.size() > kDeleteListMax) co_return refuse(s3::kMalformedXml);
-  std::vector<std::optional<Reply>> refused(list->keys.size());
-  Loop& loop = at.client.env.loop();
-  Semaphore window(loop, kDeletesAtOnce);
-  TaskGroup group(loop);
-  for (std::size_t i = 0; i < refused.size(); ++i) {
-    auto permit = co_await window.acquire(1);
-    if (!permit.ok()) break;
-    group.spawn(delete_one(at, list->keys[i], refused[i], std::move(*permit)));
-  }
-  co_await join_or_cancel(group);
-  XmlWriter xml("DeleteResult");
-  for (std::size_t i = 0; i < refused.size(); ++i) {
-    const std::string& key = list->keys[i];
-    if (refused[i]) {
-      xml.open("Error")
-          .add("Key", key)
-          .add("Code", refused[i]->error->code)
-          .add("Message", refused[i]->message)
-          .close();
-    } else if (!list->quiet) {
-      xml.open("Deleted").add("Key", key).close();
-    }
-  }
-  co_return xml_reply(xml.finish());
 }
 
 }  // namespace vnetfs::gateway

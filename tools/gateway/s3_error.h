@@ -18,6 +18,7 @@ inline constexpr S3Error kBucketAlreadyOwnedByYou{"BucketAlreadyOwnedByYou", 409
 inline constexpr S3Error kBucketNotEmpty{"BucketNotEmpty", 409, "The bucket is not empty"};
 inline constexpr S3Error kEntityTooLarge{"EntityTooLarge", 400, "The body is too large"};
 inline constexpr S3Error kEntityTooSmall{"EntityTooSmall", 400, "A part other than the last one is smaller than 5 MiB"};
+inline constexpr S3Error kFormFileTooSmall{"EntityTooSmall", 400, "The file is smaller than the policy demands"};
 inline constexpr S3Error kIncompleteBody{"IncompleteBody", 400, "The body is shorter than announced"};
 inline constexpr S3Error kInternalError{"InternalError", 500, "Internal error; see the log of the node"};
 inline constexpr S3Error kInvalidAccessKeyId{"InvalidAccessKeyId", 403, "There is no access key with this id"};
@@ -27,16 +28,19 @@ inline constexpr S3Error kInvalidBucketName{"InvalidBucketName", 400,
 inline constexpr S3Error kInvalidDigest{"InvalidDigest", 400, "The Content-MD5 that was sent is malformed"};
 inline constexpr S3Error kInvalidPart{"InvalidPart", 400, "A part was not uploaded, or has another ETag"};
 inline constexpr S3Error kInvalidPartOrder{"InvalidPartOrder", 400, "The parts must be listed in ascending order"};
+inline constexpr S3Error kInvalidPolicyDocument{"InvalidPolicyDocument", 400, "The policy is malformed"};
 inline constexpr S3Error kInvalidRange{"InvalidRange", 416, "The range begins behind the end of the object"};
 inline constexpr S3Error kInvalidRequest{"InvalidRequest", 400, "Invalid request"};
 inline constexpr S3Error kInvalidTag{"InvalidTag", 400, "A tag is malformed"};
 inline constexpr S3Error kKeyTooLong{"KeyTooLongError", 400, "The key is too long"};
 inline constexpr S3Error kLocked{"Locked", 423, "The resource is locked by another client"};
+inline constexpr S3Error kMalformedForm{"MalformedPOSTRequest", 400, "The form in the body is malformed"};
+inline constexpr S3Error kMalformedPolicy{"MalformedPolicy", 400, "The policy is malformed"};
 inline constexpr S3Error kMalformedXml{"MalformedXML", 400, "The XML in the body is malformed"};
 inline constexpr S3Error kMetadataTooLarge{"MetadataTooLarge", 400, "The metadata have more than 8 KiB"};
 inline constexpr S3Error kMethodNotAllowed{"MethodNotAllowed", 405, "The method is not allowed here"};
 inline constexpr S3Error kNoAcls{"NotImplemented", 501,
-                                 "The only access control list is \"private\"; use access keys or presigned URLs"};
+                                 "The only access control lists are \"private\" and \"public-read\"; use access keys"};
 inline constexpr S3Error kNoParent{"Conflict", 409, "The directory above does not exist"};
 inline constexpr S3Error kNoSuchBucket{"NoSuchBucket", 404, "The bucket does not exist"};
 inline constexpr S3Error kNoSuchKey{"NoSuchKey", 404, "The object does not exist"};

@@ -1,12 +1,13 @@
-// A request to S3 whose signature was verified.
+// A request to S3 whose signature was verified, or that a public bucket permits.
 #pragma once
 
 #include <memory>
 #include <string>
 
-#include "node/access/rights.h"
+#include "net/credentials.h"
 #include "node/client/client_parts.h"
 #include "tools/gateway/aws_chunks.h"
+#include "tools/gateway/bucket_cache.h"
 #include "tools/gateway/http_connection.h"
 #include "tools/gateway/reply.h"
 #include "tools/gateway/transfer_limits.h"
@@ -14,15 +15,21 @@
 namespace vnetfs::gateway {
 
 struct S3Request {
-  S3Request(HttpConnection& connection, node::ClientParts& parts, TransferLimits& transfers)
-      : http(connection), request(connection.request()), client(parts), limits(transfers) {}
+  S3Request(HttpConnection& connection, node::ClientParts& parts, TransferLimits& transfers, BucketCache& cache)
+      : http(connection), request(connection.request()), client(parts), limits(transfers), buckets(cache) {}
 
   HttpConnection& http;
   const HttpRequest& request;
   node::ClientParts& client;  // with the rights of the key that signed the request
   TransferLimits& limits;
-  std::shared_ptr<const net::AccessRights> rights;
-  std::string bucket, key;  // may be empty
+  BucketCache& buckets;
+  BucketCache::Settings
+      settings;        // of the bucket when the request began; the client need not have the right to see them
+  std::string signer;  // id of the access key
+  net::AccessKey access;
+  bool anonymous = false;            // the key is that of a public bucket
+  bool only_public_objects = false;  // it may fetch only the objects that are marked so
+  std::string bucket, key;           // may be empty
   ChunkSignatures signatures;
 };
 
@@ -37,10 +44,13 @@ Task<Reply> delete_objects(S3Request& at);
 // value.
 bool names_setting(const HttpRequest& request);
 Task<Reply> get_setting(S3Request& at);
+// Makes the bucket public or private, as this access control list says.
+Task<Reply> set_bucket_acl(S3Request& at, node::Inode directory, std::string acl);
 Task<Reply> put_setting(S3Request& at);
 Task<Reply> delete_setting(S3Request& at);
 // Operations on objects.
 Task<Reply> get_object(S3Request& at);  // also for HEAD
+Task<Reply> get_object_attributes(S3Request& at);
 Task<Reply> put_object(S3Request& at);
 Task<Reply> copy_object(S3Request& at);
 Task<Reply> delete_object(S3Request& at);
@@ -51,11 +61,5 @@ Task<Reply> complete_upload(S3Request& at);
 Task<Reply> abort_upload(S3Request& at);
 Task<Reply> list_parts(S3Request& at);
 Task<Reply> list_uploads(S3Request& at);
-
-// The object that x-amz-copy-source names.
-struct CopiedObject {
-  std::string bucket, key;
-};
-Result<CopiedObject> copied_object(const HttpRequest& request);
 
 }  // namespace vnetfs::gateway

@@ -10,24 +10,23 @@
 #include "node/transfer/joined_ranges.h"
 #include "tools/gateway/dates.h"
 #include "tools/gateway/download.h"
+#include "tools/gateway/hashed_source.h"
+#include "tools/gateway/implied_directories.h"
 #include "tools/gateway/object_body.h"
 #include "tools/gateway/object_metadata.h"
-#include "tools/gateway/object_path.h"
+#include "tools/gateway/object_parts.h"
 #include "tools/gateway/object_writer.h"
-#include "tools/gateway/s3_request.h"
-#include "tools/gateway/store_conditions.h"
+#include "tools/gateway/s3_objects.h"
 #include "tools/gateway/xml.h"
 
 namespace vnetfs::gateway {
 
 namespace {
 
-constexpr unsigned kPartsMax = 10'000;
 constexpr std::uint64_t kPartSizeMin = 5 * kMiB;
 constexpr std::size_t kPartListMax = 4 * kMiB;
 constexpr std::uint32_t kUploadPage = 1000;
 constexpr std::size_t kUploadIdBytes = 16;
-constexpr std::string_view kKeyAttribute = "user.s3.key";
 // The algorithm of the checksums that the client has announced, and the type of that of the object.
 constexpr std::string_view kAnnouncedAttribute = "user.s3.announced-checksum";
 constexpr std::string_view kWhole = "FULL_OBJECT", kComposite = "COMPOSITE";
@@ -42,8 +41,6 @@ std::string text_parameter(const HttpRequest& request, std::string_view name) {
   const std::string* value = request.parameter(name);
   return value ? *value : std::string();
 }
-
-std::string uploads_of(const std::string& bucket) { return "/" + bucket + "/" + std::string(kUploadsDirectory); }
 
 // The directory of the upload that the request names.
 Result<std::string> upload_directory(const S3Request& at) {
@@ -94,7 +91,7 @@ Task<Result<Upload>> find_upload(S3Request& at) {
   CO_ASSIGN_OR_RETURN(upload.directory, upload_directory(at));
   CO_ASSIGN_OR_RETURN(node::Inode inode, co_await at.client.names.stat(upload.directory, false, at.client.timeout));
   for (node::Xattr& xattr : inode.attributes.xattrs) {
-    if (xattr.name == kKeyAttribute) {
+    if (xattr.name == kUploadKeyAttribute) {
       upload.key = std::string(as_text(xattr.value));
     } else if (xattr.name == kAnnouncedAttribute) {
       const std::string_view text = as_text(xattr.value);
@@ -160,7 +157,6 @@ struct Completion {
   std::vector<PartClaim> claims;          // the client's list
   std::vector<node::SourceRange> ranges;  // of the parts
   ContentLabels labels;
-  node::Precondition only_if;
 
   Completion() {}
 };
@@ -168,17 +164,18 @@ struct Completion {
 // Derives the checksum of the object from those of its parts, and compares it with the one that the client has sent.
 Reply check_whole(const HttpRequest& request, const Parts& parts, Completion& object) {
   std::vector<PartChecksum> checksums;
+  bool all = true;
   for (const PartClaim& claim : object.claims) {
     const node::Inode& part = parts.at(claim.number);
     const auto checksum = checksum_of(part);
-    if (!checksum || checksum->algorithm != object.upload.algorithm) break;
     PartChecksum& one = checksums.emplace_back();
-    one.value = checksum->value;
     one.size = part.size;
+    if (checksum && checksum->algorithm == object.upload.algorithm) one.value = checksum->value;
+    all = all && !one.value.empty();
   }
+  object.labels.parts = parts_text(checksums);
   object.labels.checksum.reset();
-  if (checksums.size() == object.claims.size())
-    object.labels.checksum = join_checksums(object.upload.algorithm, object.upload.whole_checksum, checksums);
+  if (all) object.labels.checksum = join_checksums(object.upload.algorithm, object.upload.whole_checksum, checksums);
   for (const HttpField& field : request.headers) {
     if (!make_checksum(field.name)) continue;
     if (!object.labels.checksum || field.name != "x-amz-checksum-" + object.labels.checksum->algorithm)
@@ -202,12 +199,14 @@ std::string completed_xml(const S3Request& at, const ContentLabels& labels) {
 // The reply when an upload or its parts are missing. A client that did not get the first response repeats the request,
 // and gets the same result again.
 Task<Reply> find_completed(S3Request& at, std::string etag, Reply otherwise) {
-  auto path = path_of_object(at.bucket, at.key);
-  if (!path.ok()) co_return otherwise;
-  auto object = co_await at.client.names.stat(std::move(*path), true, at.client.timeout);
-  const bool done = object.ok() && etag_of(*object) == etag;
-  if (done) co_return xml_reply(completed_xml(at, labels_of(*object)));
-  co_return otherwise;
+  const auto paths = paths_of(at.bucket, at.key);
+  if (!paths.ok()) co_return otherwise;
+  auto place = co_await locate_object(at.client, *paths, SymbolicLinks::follow);
+  const bool done = place.ok() && place->file && etag_of(place->file->inode) == etag;
+  if (!done) co_return otherwise;
+  Reply reply = xml_reply(completed_xml(at, labels_of(place->file->inode)));
+  describe_version(at, place->file->inode, reply.head);
+  co_return reply;
 }
 
 // Finds the parts in the client's list. Without them, the reply says why.
@@ -254,9 +253,7 @@ void name_operation(const std::string& upload_id, const std::vector<PartClaim>& 
   change.again = true;
 }
 
-Task<Reply> join_parts(S3Request& at, Completion object) {
-  auto path = path_of_object(at.bucket, at.key);
-  if (!path.ok()) co_return explain(path.error(), s3::kNoSuchKey);
+Task<Reply> join_parts(S3Request& at, Completion object, ObjectTarget& target) {
   auto known = [&object] { return object.labels; };
   Result<node::Inode> stored(Code::stale);
   for (unsigned tries = 0; stored.is(Code::stale) && tries < kJoinTries; ++tries) {
@@ -267,23 +264,27 @@ Task<Reply> join_parts(S3Request& at, Completion object) {
     // Hardly any bytes are stored.
     node::StoreOptions options = object_options(at.client, 0);
     options.attributes.xattrs = object.upload.metadata;
-    options.change.only_if = object.only_if;
     name_operation(text_parameter(at.request, "uploadId"), object.claims, options.change);
     ObjectWriter writer(at.client, at.limits.uploads, known);
-    stored = co_await writer.join(*path, object.ranges, std::move(options));
+    writer.use_target(target);
+    stored = co_await writer.join(target.path(), object.ranges, std::move(options));
   }
   if (stored.is(Code::not_found)) co_return co_await find_completed(at, object.labels.etag, refuse(s3::kNoSuchUpload));
-  if (!stored.ok()) co_return explain(stored.error(), s3::kNoSuchUpload);
+  if (!stored.ok()) co_return explain_store(stored.error(), target);
   auto removed = co_await at.client.names.remove_tree(object.upload.directory, at.client.timeout);
   // The last upload removes the directory of all.
   if (removed.ok())
     (void)(co_await at.client.names.remove(uploads_of(at.bucket), net::RemoveWhat::directory, at.client.timeout)).ok();
-  co_return xml_reply(completed_xml(at, object.labels));
+  Reply reply = xml_reply(completed_xml(at, object.labels));
+  // Without attributes, this is the result of an earlier attempt, which may have had another id for its version.
+  if (stored->attributes.xattrs.empty()) co_return co_await find_completed(at, object.labels.etag, std::move(reply));
+  describe_stored(at, target, *stored, reply.head);
+  co_return reply;
 }
 
 // Sends the header of a successful response before the work begins, as AWS does, and white space until it is done. An
 // error follows in the body.
-Task<Reply> join_slowly(S3Request& at, Completion object) {
+Task<Reply> join_slowly(S3Request& at, Completion object, ObjectTarget& target) {
   HttpResponse response;
   response.add("Content-Type", "application/xml");
   Status begun = co_await at.http.begin_response(std::move(response), std::nullopt);
@@ -292,7 +293,7 @@ Task<Reply> join_slowly(S3Request& at, Completion object) {
   if (!begun.ok()) co_return already_sent();
   TaskGroup signs(at.client.env.loop());
   signs.spawn(show_signs_of_life(at.http, at.client.env));
-  Reply reply = co_await join_parts(at, std::move(object));
+  Reply reply = co_await join_parts(at, std::move(object), target);
   co_await signs.stop();
   if (reply.error) reply.body = error_xml(reply, at.request.path, std::string());
   const std::string_view body = std::string_view(reply.body).substr(declaration.size());
@@ -302,91 +303,60 @@ Task<Reply> join_slowly(S3Request& at, Completion object) {
   co_return already_sent();
 }
 
-// Ranges of the object that x-amz-copy-source names, for a part.
-Task<Result<node::SourceRange>> copied_range(S3Request& at) {
-  node::SourceRange range;
-  CO_ASSIGN_OR_RETURN(CopiedObject source, copied_object(at.request));
-  CO_ASSIGN_OR_RETURN(range.path, path_of_object(source.bucket, source.key));
-  CO_ASSIGN_OR_RETURN(node::Inode inode, co_await at.client.names.stat(range.path, true, at.client.timeout));
-  if (inode.type != node::FileType::regular) co_return Code::not_found;
-  if (failed_condition(at.request, inode, "x-amz-copy-source-") != 0) co_return Code::precondition_failed;
-  range.version = inode.version;
-  ByteRange bytes;
+// Finds the range of the object that x-amz-copy-source names, for a part. Without it, the reply says why.
+Task<Reply> find_copied_range(S3Request& at, node::SourceRange& into) {
+  auto name = copied_object(at.request);
+  if (!name.ok()) co_return refuse(s3::kInvalidArgument, std::string(name.error().message()));
+  ObjectFile source;
+  Reply refused = co_await find_object(at, std::move(*name), source);
+  if (refused.error) co_return refuse(*refused.error, refused.message);
+  if (source.inode.type != node::FileType::regular) co_return refuse(s3::kNoSuchKey);
+  if (failed_condition(at.request, source.inode, "x-amz-copy-source-") != 0) co_return refuse(s3::kPreconditionFailed);
+  into.path = source.path;
+  into.version = source.inode.version;
+  into.length = source.inode.size;
   const std::string_view wanted = at.request.header("x-amz-copy-source-range");
-  const RangeKind kind = read_range(wanted, inode.size, bytes);
-  const std::string exact =
-      "bytes=" + std::to_string(bytes.first) + "-" + std::to_string(bytes.first + bytes.length - 1);
-  if (!wanted.empty() && kind == RangeKind::whole)
-    co_return Error(Code::invalid_argument, "x-amz-copy-source-range must be like bytes=0-9");
+  if (wanted.empty()) co_return Reply();
+  const auto ranges = read_ranges(wanted, UINT64_MAX, 1);
+  if (!ranges || wanted.ends_with('-') || wanted.find("=-") != std::string_view::npos)
+    co_return refuse(s3::kInvalidArgument, "x-amz-copy-source-range must be like bytes=0-9");
   // A part must not be shorter than the client believes.
-  if (!wanted.empty() && wanted != exact)
-    co_return Error(Code::too_large, "the range ends behind the end of the object");
-  range.offset = bytes.first;
-  range.length = bytes.length;
-  co_return range;
+  if (ranges->empty() || ranges->front().first + ranges->front().length > source.inode.size)
+    co_return refuse(s3::kInvalidRange, "the range ends behind the end of the object");
+  into.offset = ranges->front().first;
+  into.length = ranges->front().length;
+  co_return Reply();
 }
 
-// Reads a source for an object and computes its MD5, and a checksum if one was announced.
-class HashedSource final : public node::ByteSource {
- public:
-  HashedSource(node::ByteSource& source, std::string algorithm)
-      : source_(source),
-        algorithm_(std::move(algorithm)),
-        md5_(make_md5()),
-        checksum_(make_checksum("x-amz-checksum-" + algorithm_)) {}
-  Task<Result<node::Piece>> read(MutableBytes room) override {
-    auto piece = co_await source_.read(room);
-    if (piece.ok()) md5_->update(room.first(piece->bytes));
-    if (piece.ok() && checksum_) checksum_->update(room.first(piece->bytes));
-    co_return piece;
-  }
-  const ContentLabels& finish() {
-    if (!labels_.etag.empty()) return labels_;
-    labels_.etag = to_hex(md5_->finish());
-    if (!checksum_) return labels_;
-    labels_.checksum.emplace();
-    labels_.checksum->algorithm = algorithm_;
-    labels_.checksum->value = to_base64(checksum_->finish());
-    return labels_;
-  }
-
- private:
-  node::ByteSource& source_;
-  const std::string algorithm_;
-  std::unique_ptr<Digest> md5_, checksum_;
-  ContentLabels labels_;
-};
-
 Task<Reply> copy_part(S3Request& at, std::string path, std::string algorithm) {
-  auto range = co_await copied_range(at);
-  if (range.is(Code::invalid_argument)) co_return refuse(s3::kInvalidArgument, std::string(range.error().message()));
-  if (range.is(Code::too_large)) co_return refuse(s3::kInvalidRange, std::string(range.error().message()));
-  if (!range.ok()) co_return explain(range.error(), s3::kNoSuchKey);
-  const std::uint64_t size = range->length;
-  std::vector<node::SourceRange> ranges(1, std::move(*range));
+  std::vector<node::SourceRange> ranges(1);
+  Reply refused = co_await find_copied_range(at, ranges.front());
+  if (refused.error) co_return refused;
+  const std::uint64_t size = ranges.front().length;
   node::ClientParts& client = at.client;
   node::JoinedRanges content(client.env, client.files, client.holders, std::move(ranges), client.timeout);
-  HashedSource hashed(content, std::move(algorithm));
-  auto labels = [&hashed] { return hashed.finish(); };
-  ObjectWriter writer(at.client, at.limits.uploads, labels, MissingDirectories::fail);
+  ObjectChecksum announced;
+  announced.algorithm = std::move(algorithm);
+  HashedSource hashed(content, std::move(announced));
+  ObjectWriter writer(at.client, at.limits.uploads, [&hashed] { return hashed.labels(); });
   auto stored = co_await writer.store(std::move(path), hashed, object_options(at.client, size));
   if (!stored.ok()) co_return explain(stored.error(), s3::kNoSuchUpload);
   XmlWriter xml("CopyPartResult");
-  xml.add("LastModified", iso_date(stored->attributes.modified)).add("ETag", "\"" + hashed.finish().etag + "\"");
-  if (const auto& checksum = hashed.finish().checksum) xml.add(checksum->element(), checksum->value);
+  xml.add("LastModified", iso_date(stored->attributes.modified)).add("ETag", "\"" + hashed.labels().etag + "\"");
+  if (const auto& checksum = hashed.labels().checksum) xml.add(checksum->element(), checksum->value);
   co_return xml_reply(xml.finish());
 }
 
 }  // namespace
 
 Task<Reply> create_upload(S3Request& at) {
-  auto path = path_of_object(at.bucket, at.key);
-  if (!path.ok()) co_return explain(path.error(), s3::kNoSuchKey);
+  const auto paths = paths_of_new(at);
+  if (!paths.ok()) co_return explain(paths.error(), s3::kNoSuchKey);
   auto metadata = metadata_in(at.request);
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
   auto checksum = announced_checksum(at.request);
   if (!checksum.ok()) co_return refuse(s3::kInvalidRequest, std::string(checksum.error().message()));
-  set_attribute(*metadata, text_attribute(kKeyAttribute, at.key));
+  set_attribute(*metadata, text_attribute(kUploadKeyAttribute, at.key));
   if (!checksum->empty()) set_attribute(*metadata, text_attribute(kAnnouncedAttribute, *checksum));
   std::array<std::uint8_t, kUploadIdBytes> bytes;
   at.client.env.random().fill(bytes);
@@ -421,7 +391,7 @@ Task<Reply> put_part(S3Request& at) {
     co_return co_await copy_part(at, std::move(path), std::move(upload->algorithm));
   ObjectBody body(at.http, at.signatures);
   auto labels = [&body] { return body.labels(); };
-  ObjectWriter writer(at.client, at.limits.uploads, labels, MissingDirectories::fail);
+  ObjectWriter writer(at.client, at.limits.uploads, labels);
   auto stored = co_await writer.store(std::move(path), body, object_options(at.client, body.size()));
   if (body.refused()) co_return refuse(*body.refused());
   if (!stored.ok()) co_return explain(stored.error(), s3::kNoSuchUpload);
@@ -452,16 +422,15 @@ Task<Reply> complete_upload(S3Request& at) {
   if (upload.is(Code::not_found)) co_return co_await find_completed(at, object.labels.etag, refuse(s3::kNoSuchUpload));
   if (!upload.ok()) co_return explain(upload.error(), s3::kNoSuchUpload);
   object.upload = std::move(*upload);
-  auto path = path_of_object(at.bucket, at.key);
-  if (!path.ok()) co_return explain(path.error(), s3::kNoSuchKey);
-  Reply refused = co_await read_store_conditions(at.request, at.client, std::move(*path), object.only_if);
-  if (refused.error) co_return refused;
+  auto paths = paths_of_new(at);
+  if (!paths.ok()) co_return explain(paths.error(), s3::kNoSuchKey);
+  ObjectTarget target = target_of(at, std::move(*paths), conditions_in(at.request));
   Reply found = co_await find_ranges(at, object);
   if (object.ranges.empty()) co_return found;
   std::uint64_t size = 0;
   for (const node::SourceRange& range : object.ranges) size += range.length;
-  if (size > kLongJoin) co_return co_await join_slowly(at, std::move(object));
-  co_return co_await join_parts(at, std::move(object));
+  if (size > kLongJoin) co_return co_await join_slowly(at, std::move(object), target);
+  co_return co_await join_parts(at, std::move(object), target);
 }
 
 Task<Reply> abort_upload(S3Request& at) {
@@ -514,7 +483,7 @@ Task<Reply> list_uploads(S3Request& at) {
   if (more) xml.add("NextKeyMarker", prefix).add("NextUploadIdMarker", uploads.back().name);
   for (const auto& named : uploads) {
     const auto& xattrs = named.inode.attributes.xattrs;
-    const auto key = std::ranges::find(xattrs, kKeyAttribute, &node::Xattr::name);
+    const auto key = std::ranges::find(xattrs, kUploadKeyAttribute, &node::Xattr::name);
     if (key == xattrs.end() || !as_text(key->value).starts_with(prefix)) continue;
     xml.open("Upload").add("Key", as_text(key->value)).add("UploadId", named.name);
     xml.add("Initiated", iso_date(named.inode.attributes.born)).close();

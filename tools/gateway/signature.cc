@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <utility>
 
 #include "base/hash.h"
@@ -27,13 +26,8 @@ Error bad_signature(const std::string& what) {
 }
 
 std::vector<std::string> split(std::string_view text, char separator) {
-  std::vector<std::string> parts;
-  while (true) {
-    const std::size_t end = std::min(text.find(separator), text.size());
-    parts.emplace_back(text.substr(0, end));
-    if (end == text.size()) return parts;
-    text.remove_prefix(end + 1);
-  }
+  const std::vector<std::string_view> pieces = split_at(text, separator);
+  return std::vector<std::string>(pieces.begin(), pieces.end());
 }
 
 // The value of "Name=value" in the Authorization header.
@@ -46,20 +40,6 @@ std::string part_of(std::string_view header, std::string_view name) {
       return std::string(one.substr(name.size() + 1));
   }
   return std::string();
-}
-
-// "KEY/20261222/us-east-1/s3/aws4_request"
-Status read_credential(const std::string& credential, Signature& into) {
-  const std::size_t end = credential.find('/');
-  if (end == std::string::npos) return bad_signature("the credential has no scope");
-  into.key = credential.substr(0, end);
-  into.scope = credential.substr(end + 1);
-  const bool complete = into.scope.ends_with(kScopeEnd) && std::ranges::count(into.scope, '/') == 3;
-  if (!complete || into.scope.find('/') != kDateLength)
-    return bad_signature("the scope is not that of a request to S3");
-  if (!into.time.starts_with(into.scope.substr(0, kDateLength)))
-    return bad_signature("the date of the credential is not that of the request");
-  return Status();
 }
 
 // A header as it is signed: all values, without superfluous spaces.
@@ -113,7 +93,29 @@ Status check_headers(const HttpRequest& request, const Signature& signature) {
   return Status();
 }
 
+// The header Date in the form of x-amz-date; empty if it is malformed.
+std::string time_in_date(std::string_view header) {
+  const auto time = parse_http_date(std::string(header.substr(0, header.rfind(' '))) + " GMT");
+  if (!time || *time < 0 || *time > INT64_MAX / 1'000'000'000) return std::string();
+  std::string text = iso_date(*time * 1'000'000'000);
+  std::erase_if(text, [](char c) { return c == '-' || c == ':'; });
+  return text.substr(0, text.find('.')) + "Z";
+}
+
 }  // namespace
+
+Status read_credential(const std::string& credential, Signature& into) {
+  const std::size_t end = credential.find('/');
+  if (end == std::string::npos) return bad_signature("the credential has no scope");
+  into.key = credential.substr(0, end);
+  into.scope = credential.substr(end + 1);
+  const bool complete = into.scope.ends_with(kScopeEnd) && std::ranges::count(into.scope, '/') == 3;
+  if (!complete || into.scope.find('/') != kDateLength)
+    return bad_signature("the scope is not that of a request to S3");
+  if (!into.time.starts_with(into.scope.substr(0, kDateLength)))
+    return bad_signature("the date of the credential is not that of the request");
+  return Status();
+}
 
 bool is_signed(const HttpRequest& request) {
   const std::string_view header = request.header("authorization");
@@ -134,18 +136,16 @@ Result<Signature> read_signature(const HttpRequest& request) {
     signature.time = parameter("X-Amz-Date");
     signature.headers = split(parameter("X-Amz-SignedHeaders"), ';');
     signature.value = parameter("X-Amz-Signature");
-    const std::string valid = parameter("X-Amz-Expires");
-    std::uint64_t seconds = 0;
-    auto [end, failure] = std::from_chars(valid.data(), valid.data() + valid.size(), seconds);
-    if (failure != std::errc() || end != valid.data() + valid.size() || seconds > kValidMax)
-      return bad_signature("X-Amz-Expires must be a number of seconds, at most " + std::to_string(kValidMax));
-    signature.valid_s = seconds;
+    signature.valid_s = parse_number(parameter("X-Amz-Expires"));
+    if (!signature.valid_s || *signature.valid_s > kValidMax)
+      return Error(Code::expired, "X-Amz-Expires must be a number of seconds, at most " + std::to_string(kValidMax));
     signature.payload = std::string(request.header("x-amz-content-sha256"));
     if (signature.payload.empty()) signature.payload = "UNSIGNED-PAYLOAD";
     RETURN_IF_ERROR(read_credential(parameter("X-Amz-Credential"), signature));
   } else {
     if (!header.starts_with(kAlgorithm)) return bad_signature("the only algorithm is " + std::string(kAlgorithm));
     signature.time = std::string(request.header("x-amz-date"));
+    if (signature.time.empty()) signature.time = time_in_date(request.header("date"));
     signature.headers = split(part_of(header, "SignedHeaders"), ';');
     signature.value = part_of(header, "Signature");
     signature.payload = std::string(request.header("x-amz-content-sha256"));
@@ -191,7 +191,7 @@ Status verify(const HttpRequest& request, const Signature& signature, const Id& 
   if (!time) return bad_signature("the time of the request is missing");
   if (now_s < *time - kClockDifferenceMax) return Error(Code::expired, "the request is from the future");
   const std::int64_t valid = signature.valid_s ? static_cast<std::int64_t>(*signature.valid_s) : kClockDifferenceMax;
-  if (now_s > *time + valid) return Error(Code::expired, "the request has expired");
+  if (now_s > *time + valid || valid == 0) return Error(Code::expired, "the request has expired");
   RETURN_IF_ERROR(check_headers(request, signature));
   if (equal_constant_time(as_bytes(sign(request, signature, key)), as_bytes(signature.value))) return Status();
   return Error(Code::unauthenticated, "the signature does not match: check the secret key and the method of signing");

@@ -29,7 +29,9 @@ struct Signature {
 
 // True if the request has a signature of any version, so that it is meant for S3.
 bool is_signed(const HttpRequest& request);
-// Fails with `invalid_argument` if the signature is malformed.
+// Reads "KEY/20261222/us-east-1/s3/aws4_request" for a signature that has its time. Fails with `invalid_argument`.
+Status read_credential(const std::string& credential, Signature& into);
+// Fails with `invalid_argument` if the signature is malformed, and with `expired` if a URL cannot be valid so long.
 Result<Signature> read_signature(const HttpRequest& request);
 // Headers that a presigned URL contains in its query, except those that belong to the signature. Valid if the signature
 // is.

@@ -1,6 +1,5 @@
 #include "tools/gateway/store_conditions.h"
 
-#include "tools/gateway/download.h"
 #include "tools/gateway/object_metadata.h"
 
 namespace vnetfs::gateway {

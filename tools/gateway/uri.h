@@ -1,9 +1,11 @@
 // Targets of requests, and percent-encoding as AWS defines it.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
 #include "tools/gateway/http_message.h"
@@ -20,5 +22,12 @@ std::optional<std::string> uri_decode(std::string_view text);
 Status parse_query(std::string_view text, HttpFields& into);
 // Sets the path and the query from the target. Fails with `bad_message`.
 Status parse_target(HttpRequest& request);
+
+// Nothing unless the text consists of decimal digits, and the number fits.
+std::optional<std::uint64_t> parse_number(std::string_view text);
+// The pieces between the separators; one for an empty text.
+std::vector<std::string_view> split_at(std::string_view text, char separator);
+// Without spaces and tabs at both ends.
+std::string_view trimmed(std::string_view text);
 
 }  // namespace vnetfs::gateway

@@ -11,6 +11,7 @@ namespace {
 
 // Of one request. What is larger does not fit into the attributes of a file.
 constexpr std::size_t kPropertiesMax = 100, kPropertyBytesMax = 32 * kKiB;
+constexpr unsigned kGroupDepthMax = 4;
 
 std::string_view local_name(const pugi::xml_node& node) {
   const std::string_view name = node.name();
@@ -25,6 +26,19 @@ Result<pugi::xml_node> parse_xml(pugi::xml_document& document, std::string_view 
   if (!parsed || local_name(first) != root)
     return Error(Code::bad_message, "the body is not an XML element " + std::string(root));
   return first;
+}
+
+void add_leaves(const pugi::xml_node& parent, const std::string& path, unsigned depth, HttpFields& into) {
+  auto is_element = [](const pugi::xml_node& node) { return node.type() == pugi::node_element; };
+  for (const pugi::xml_node& child : parent.children()) {
+    if (!is_element(child)) continue;
+    const std::string name = path + std::string(local_name(child).substr(0, kNameMax));
+    if (depth > 1 && child.find_child(is_element)) {
+      add_leaves(child, name + "/", depth - 1, into);
+    } else {
+      into.push_back(HttpField{name, child.child_value()});
+    }
+  }
 }
 
 Error too_many_properties() {
@@ -118,13 +132,14 @@ Result<DeleteList> read_delete_list(std::string_view xml) {
   list.quiet = std::string_view(root.child_value("Quiet")) == "true";
   for (const pugi::xml_node& object : root.children("Object")) {
     if (!object.child("Key")) return Error(Code::bad_message, "an object has no key");
-    const std::string_view version = object.child_value("VersionId");
-    if (!version.empty() && version != "null") return Error(Code::bad_message, "there are no versions");
-    if (object.child("ETag") || object.child("LastModifiedTime") || object.child("Size"))
-      return Error(Code::bad_message, "conditions on objects in a list are not supported");
-    list.keys.emplace_back(object.child_value("Key"));
+    DeleteOrder& order = list.objects.emplace_back();
+    order.key = object.child_value("Key");
+    if (*object.child_value("VersionId")) order.version = object.child_value("VersionId");
+    order.etag = object.child_value("ETag");
+    order.size = object.child_value("Size");
+    order.modified = object.child_value("LastModifiedTime");
   }
-  if (list.keys.empty()) return Error(Code::bad_message, "no objects are listed");
+  if (list.objects.empty()) return Error(Code::bad_message, "no objects are listed");
   return list;
 }
 
@@ -165,14 +180,15 @@ Result<std::vector<HttpFields>> read_groups(std::string_view xml, std::string_vi
   std::vector<HttpFields> groups;
   for (const pugi::xml_node& each : list.children()) {
     if (local_name(each) != group) continue;
-    HttpFields& fields = groups.emplace_back();
-    for (const pugi::xml_node& child : each.children()) {
-      HttpField& field = fields.emplace_back();
-      field.name = local_name(child);
-      field.value = child.child_value();
-    }
+    add_leaves(each, std::string(), kGroupDepthMax, groups.emplace_back());
   }
   return groups;
+}
+
+Result<std::string> read_value(std::string_view xml, std::string_view root, const char* name) {
+  pugi::xml_document document;
+  ASSIGN_OR_RETURN(const pugi::xml_node parent, parse_xml(document, xml, root));
+  return std::string(parent.child_value(name));
 }
 
 Result<LockInfo> read_lock_info(std::string_view xml) {

@@ -1,6 +1,7 @@
 // Writes the XML of S3's responses, and reads that of its requests.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -45,9 +46,17 @@ class XmlWriter {
   std::vector<std::string> open_;
 };
 
+// One object or version to delete, with the conditions as the client has written them; these may be empty.
+struct DeleteOrder {
+  std::string key;
+  std::optional<std::string> version;
+  std::string etag, size, modified;
+
+  DeleteOrder() {}
+};
 // What a request to delete several objects contains.
 struct DeleteList {
-  std::vector<std::string> keys;
+  std::vector<DeleteOrder> objects;
   bool quiet = false;
 
   DeleteList() {}
@@ -68,8 +77,11 @@ Result<std::vector<PartClaim>> read_part_list(std::string_view xml);
 // The tags in a document that sets them.
 Result<HttpFields> read_tag_set(std::string_view xml);
 // For documents that consist of groups of texts: the elements `group` in the element `root`, with the names and texts
-// of their children.
+// of the innermost elements in them. The names of nested elements are paths: "Filter/Prefix".
 Result<std::vector<HttpFields>> read_groups(std::string_view xml, std::string_view root, std::string_view group);
+
+// The text of one element in the root; empty if there is none.
+Result<std::string> read_value(std::string_view xml, std::string_view root, const char* name);
 
 // What a WebDAV client wants to lock.
 struct LockInfo {

@@ -102,6 +102,7 @@ std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const
   options.certificate = settings.http_certificate;
   options.key = settings.http_key;
   options.domain = settings.http_domain;
+  options.lifecycle_day = settings.http_lifecycle_day;
   options.node = settings.node.listen;
   if (is_wildcard(options.node.host)) options.node.host = options.node.host == "::" ? "::1" : "127.0.0.1";
   if (options.node.port == 0) options.node.port = node.address().port;

@@ -15,6 +15,7 @@ struct NodeSettings {
   Address http;  // where S3 and REST are served; empty: nowhere
   std::string http_certificate, http_key;
   std::string http_domain;  // its subdomains are buckets
+  Duration http_lifecycle_day = std::chrono::hours(24);
   std::string config;
   std::string log_file;  // empty: stderr
   LogLevel log_level = LogLevel::info;

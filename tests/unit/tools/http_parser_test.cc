@@ -120,7 +120,9 @@ TEST_CASE("XML is written with all characters escaped, and requests in XML are r
       "<Object><Key> </Key></Object></Delete>");
   REQUIRE(list.ok());
   EXPECT(list->quiet);
-  EXPECT((list->keys == std::vector<std::string>{"a <b>", " "}));
+  REQUIRE_EQ(list->objects.size(), 2);
+  EXPECT_EQ(list->objects[0].key, "a <b>");
+  EXPECT_EQ(list->objects[1].key, " ");
   auto parts = read_part_list(
       "<CompleteMultipartUpload><Part><ETag>\"e1\"</ETag><PartNumber>7</PartNumber></Part></CompleteMultipartUpload>");
   REQUIRE(parts.ok());

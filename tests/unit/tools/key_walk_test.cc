@@ -22,11 +22,17 @@ class MemoryDirectories final : public BucketDirectories {
       paths_.insert(key.substr(0, at + 1));
     paths_.insert(key);
   }
-  bool fits(const std::string& key) const {
-    for (std::size_t at = key.find('/'); at != std::string::npos; at = key.find('/', at + 1))
-      if (paths_.count(key.substr(0, at)) > 0) return false;
-    return paths_.count(key + "/") == 0;
+  // Gives each key the path that the gateway would give it.
+  void add_objects(const std::set<std::string>& keys) {
+    auto relative = [](const std::string& path) { return path.substr(std::string_view("/b/").size()); };
+    for (const std::string& key : keys) {
+      const KeyPaths paths = *paths_of("b", key);
+      const auto below = keys.lower_bound(key + "/");
+      const bool directory = below != keys.end() && below->starts_with(key + "/");
+      add(relative(paths.natural.empty() || directory ? paths.escaped : paths.natural));
+    }
   }
+  void add_versions(const std::string& key) { add(paths_of("b", key)->versions.substr(3) + "/version"); }
 
   Task<Result<Listing>> list(std::string directory, std::string after, std::uint32_t max) override {
     ++reads;
@@ -65,12 +71,18 @@ class MemoryDirectories final : public BucketDirectories {
   std::set<std::string> paths_;
 };
 
-Task<void> collect(KeyWalk& walk, std::vector<std::string>& into, std::size_t max) {
+Task<void> collect(KeyWalk& walk, const KeyWalk::Terms& terms, std::vector<std::string>& into, std::size_t max) {
   while (into.size() < max) {
     auto found = co_await walk.next();
     REQUIRE(found.ok());
     if (!*found) co_return;
-    into.push_back((*found)->key);
+    // Only directories are grouped by the walk.
+    std::string key = (*found)->key;
+    const std::size_t slash = terms.group ? key.find('/', terms.prefix.size()) : std::string::npos;
+    if (slash != std::string::npos) key.resize(slash + 1);
+    const bool repeated = slash != std::string::npos && !(*found)->prefix &&
+                          (terms.after.starts_with(key) || (!into.empty() && into.back() == key));
+    if (!repeated) into.push_back(key);
   }
 }
 
@@ -78,8 +90,8 @@ std::vector<std::string> walked(BucketDirectories& directories, KeyWalk::Terms t
   LoopWorld world;
   TaskGroup group(world.loop);
   std::vector<std::string> keys;
-  KeyWalk walk(directories, std::move(terms));
-  group.spawn(collect(walk, keys, max));
+  KeyWalk walk(directories, terms);
+  group.spawn(collect(walk, terms, keys, max));
   world.run();
   REQUIRE_EQ(group.size(), 0);
   return keys;
@@ -92,7 +104,8 @@ std::vector<std::string> expected_keys(const std::set<std::string>& keys, const 
     if (!key.starts_with(terms.prefix) || key <= terms.after) continue;
     const std::size_t slash = terms.group ? key.find('/', terms.prefix.size()) : std::string::npos;
     if (slash != std::string::npos) key.resize(slash + 1);
-    if (terms.after.starts_with(key) || (!listed.empty() && listed.back() == key)) continue;
+    if ((slash != std::string::npos && terms.after.starts_with(key)) || (!listed.empty() && listed.back() == key))
+      continue;
     listed.push_back(key);
   }
   return listed;
@@ -105,21 +118,24 @@ TEST_CASE("keys are listed in the order of their bytes, from any key, with any p
   for (int round = 0; round < 200; ++round) {
     MemoryDirectories directories;
     std::set<std::string> keys;
-    auto random_key = [&random] {
+    // Every other round has keys that cannot be paths.
+    std::vector<std::string> pieces = {"a", "b", "-", "/", "0"};
+    if (round % 2 == 1)
+      pieces.insert(pieces.end(),
+                    {"/", ".", "~", "+", std::string(1, '\0'), "\1", std::string(239, 'x'), ".vortex-keys"});
+    auto random_key = [&random, &pieces] {
       std::string key;
-      for (std::size_t length = 1 + random() % 6; length > 0; --length) key.push_back("ab-/0"[random() % 5]);
+      for (std::size_t length = 1 + random() % 6; length > 0; --length) key += pieces[random() % pieces.size()];
       return key;
     };
-    for (int i = 0; i < 30; ++i) {
-      const std::string key = random_key();
-      const bool valid = !key.ends_with('/') && path_of_object("b", key).ok();
-      if (!valid || !directories.fits(key)) continue;
-      directories.add(key);
-      keys.insert(key);
-    }
+    for (int i = 0; i < 30; ++i) keys.insert(random_key());
+    directories.add_objects(keys);
+    const bool versions = round % 4 > 1;
+    for (int i = 0; versions && i < 10; ++i) directories.add_versions(*keys.insert(random_key()).first);
     for (int i = 0; i < 20; ++i) {
       KeyWalk::Terms terms;
-      if (random() % 2 == 0) terms.prefix = random_key().substr(0, 3);
+      terms.versions = versions;
+      if (random() % 2 == 0) terms.prefix = random_key().substr(0, random() % 2 == 0 ? 3 : 300);
       if (random() % 2 == 0) terms.after = random_key();
       terms.group = random() % 2 == 0;
       terms.page = 1 + random() % 4;
@@ -142,12 +158,12 @@ TEST_CASE("a prefix without objects is not listed") {
     WalkedKey& key = keys.emplace_back();
     key.key = name;
     key.prefix = true;
-    key.inode.type = node::FileType::directory;
-    key.inode.attributes.xattrs = implied_directory();
+    key.inode.emplace().type = node::FileType::directory;
+    key.inode->attributes.xattrs = implied_directory();
   }
   LoopWorld world;
   TaskGroup group(world.loop);
-  group.spawn(remove_empty_prefixes(world.loop, directories, keys));
+  group.spawn(remove_empty_prefixes(world.loop, directories, keys, false));
   world.run();
   REQUIRE_EQ(group.size(), 0);
   REQUIRE_EQ(keys.size(), 2);
@@ -162,5 +178,18 @@ TEST_CASE("a page is read without reading the rest of the bucket") {
   terms.page = 10;
   terms.after = "d150/file";
   EXPECT_EQ(walked(directories, terms, 5).front(), "d151/file");
-  EXPECT_LE(directories.reads, 8);
+  EXPECT_LE(directories.reads, 10);
+}
+
+TEST_CASE("a page of escaped keys is read without reading the others") {
+  MemoryDirectories directories;
+  std::set<std::string> keys;
+  const std::string stem = "/" + std::string(600, 'x');
+  for (int i = 0; i < 200; ++i) keys.insert(stem + std::to_string(100 + i));
+  directories.add_objects(keys);
+  KeyWalk::Terms terms;
+  terms.page = 10;
+  terms.after = stem + "250";
+  EXPECT_EQ(walked(directories, terms, 5).front(), stem + "251");
+  EXPECT_LE(directories.reads, 2);
 }

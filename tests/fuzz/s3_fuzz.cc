@@ -1,0 +1,77 @@
+// The input as a key, as a form with its policy, as the lifecycle rules and the policy of a bucket, as attributes that
+// others can set, and as ranges.
+#include <algorithm>
+
+#include "base/check.h"
+#include "node/schema/path.h"
+#include "tools/gateway/byte_ranges.h"
+#include "tools/gateway/escaped_name.h"
+#include "tools/gateway/form_parser.h"
+#include "tools/gateway/form_policy.h"
+#include "tools/gateway/lifecycle_rules.h"
+#include "tools/gateway/object_parts.h"
+#include "tools/gateway/object_path.h"
+#include "tools/gateway/public_policy.h"
+#include "tools/gateway/version_label.h"
+
+using namespace vnetfs;
+using namespace vnetfs::gateway;
+
+namespace {
+
+// No key leads out of its bucket, and the order of keys is kept.
+void check_key(const std::string& key) {
+  CHECK(unescape_key(escape_key(key)) == key);
+  if (const auto text = unescape_key(key)) CHECK(escape_key(*text) == key);
+  const std::string first = key.substr(0, key.size() / 2), second = key.substr(key.size() / 2);
+  CHECK((first < second) == (escape_key(first) < escape_key(second)));
+  const auto paths = paths_of("bucket", key);
+  CHECK(paths.ok() || key.empty() || key.size() > kKeyMax);
+  if (!paths.ok()) return;
+  for (const std::string& text : {paths->natural, paths->escaped, paths->versions, paths->directory}) {
+    if (text.empty()) continue;
+    const auto path = node::Path::parse(text);
+    CHECK(path.ok() && path->to_string() == text && text.starts_with("/bucket/"));
+  }
+}
+
+// The content of the file; nothing if the form is malformed or incomplete.
+std::optional<std::string> read_form(ByteView input, std::size_t piece) {
+  FormParser parser("b");
+  std::string content;
+  for (std::size_t begin = 0, end = 0; !parser.ended();) {
+    const auto step = parser.parse(input.subspan(begin, end - begin));
+    if (!step.ok() || (step->used == 0 && end == input.size())) return std::nullopt;
+    CHECK(step->used <= end - begin);
+    begin += step->used;
+    content.append(as_text(step->data));
+    if (step->used == 0) end = std::min(end + piece, input.size());
+  }
+  return content;
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  const ByteView input(data, size);
+  const std::string text(as_text(input));
+  check_key(text);
+  CHECK(read_form(input, size) == read_form(input, 7));
+  if (const auto boundary = form_boundary(text)) CHECK(!boundary->empty());
+  const HttpFields fields = {{"bucket", "b"}, {"key", "k"}};
+  (void)check_form_policy(text, fields, 0).ok();
+  CHECK(!check_public_policy(text, "a").ok() || !check_public_policy(text, "b").ok());
+  if (const auto rules = read_lifecycle_rules(text); rules.ok()) {
+    CHECK(read_lifecycle_rules(lifecycle_xml(*rules)).ok());
+    node::Inode file;
+    file.attributes.modified = INT64_MAX;
+    if (const auto expiry = expiry_of(*rules, "key", file, kDay)) CHECK(expiry->at >= 0);
+  }
+  CHECK(text.ends_with(split_lifecycle(text).xml));
+  if (const auto label = parse_version_label(text)) CHECK(as_text(label->attribute().value) == text);
+  CHECK(parse_parts(text, 100).size() <= kPartsMax);
+  for (const ByteRange& range : read_ranges(text, 100, 8).value_or(std::vector<ByteRange>()))
+    CHECK(range.length > 0 && range.first < 100 && range.length <= 100 - range.first);
+  (void)accepts_gzip(text);
+  return 0;
+}

@@ -1,0 +1,82 @@
+#!/usr/bin/env python3
+"""Runs the tests of ceph/s3-tests that concern what the gateway is meant to do, and lists those that fail.
+
+usage: s3_conformance.py PROGRAMS SUITE [OPTION...]
+
+SUITE is a checkout of https://github.com/ceph/s3-tests. The Python that runs this needs its requirements, and
+pytest-xdist. Options are passed to pytest, such as `-k versioning`.
+"""
+
+import ast
+import os
+import re
+import subprocess
+import sys
+import xml.etree.ElementTree
+
+from cluster import Cluster
+
+BASE_PORT = 18250
+DAY_S = 8
+FILES = ("s3tests/functional/test_s3.py", "s3tests/functional/test_headers.py")
+# A test is left out if its text, or that of a function which it calls, has one of these.
+LEFT_OUT = {
+    "other users (IAM, STS)": r"get_(alt|tenant|iam|sts)\w*\(",
+    "policies": r"bucket_policy|public_access_block",
+    "grants of access control lists": r"public-read-write|authenticated-read|bucket-owner-|AccessControlPolicy|Grant[A-Z]|x-amz-grant|[Oo]wnership",
+    "encryption by the server": r"(?i)server.?side.?encryption|SSECustomer|mark\.(bucket_)?encryption|mark\.sse_s3",
+    "object lock": r"ObjectLock|object_lock",
+    "logs and notifications": r"bucket_logging|bucket_notification",
+}
+
+
+def select(suite):
+    """Returns the selected tests, and the number of the others by reason."""
+    selected, reasons = [], dict.fromkeys(LEFT_OUT, 0)
+    for path in FILES:
+        with open(os.path.join(suite, path), encoding="utf-8") as file:
+            texts = {node.name: ast.unparse(node) for node in ast.parse(file.read()).body if isinstance(node, ast.FunctionDef)}
+        for name in texts:
+            if not name.startswith("test_"):
+                continue
+            used = [name]
+            for function in used:
+                used += {called for called in re.findall(r"\w+", texts[function]) if called in texts and called not in used}
+            text = "\n".join(texts[function] for function in used)
+            reason = next((reason for reason, pattern in LEFT_OUT.items() if re.search(pattern, text)), None)
+            if reason:
+                reasons[reason] += 1
+            else:
+                selected.append(f"{path}::{name}")
+    # Those that wait for long begin first.
+    return sorted(selected, key=lambda test: "expiration" not in test), reasons
+
+
+def configuration(cluster):
+    host, port = cluster.json("dev", "status", "--data", cluster.data)["nodes"][0]["http"].rsplit(":", 1)
+    key = cluster.json("key", "create", "rwa:/")
+    user = (f"access_key = {key['s3_access_key_id']}\nsecret_key = {key['s3_secret_access_key']}\n"
+            f"display_name = vortex\nuser_id = vortex\nemail = none\ntenant = none\nlc_debug_interval = {DAY_S}\n")
+    sections = "".join(f"[{name}]\n" for name in ("fixtures", "s3 main", "s3 alt", "s3 tenant", "iam", "iam root", "iam alt root"))
+    return f"[DEFAULT]\nhost = {host}\nport = {port}\nis_secure = False\n{user}{sections}"
+
+
+def main(programs, suite, options):
+    selected, reasons = select(suite)
+    print("left out:", ", ".join(f"{count} for {reason}" for reason, count in reasons.items()), flush=True)
+    with Cluster(programs, 3, BASE_PORT, flags=("--http-lifecycle-day", f"{DAY_S}s")) as cluster:
+        with open(cluster.file("s3tests.conf"), "w", encoding="utf-8") as file:
+            file.write(configuration(cluster))
+        report = cluster.file("report.xml")
+        subprocess.run([sys.executable, "-m", "pytest", "-q", "-n", "8", "--maxschedchunk", "1", "--tb=no", "-r", "N", "--disable-warnings", "--junitxml", report,
+                        *options, *selected], cwd=suite, env={**os.environ, "S3TEST_CONF": cluster.file("s3tests.conf")}, check=False)
+        cases = list(xml.etree.ElementTree.parse(report).iter("testcase"))
+    ran = [case for case in cases if case.find("skipped") is None]
+    failed = {case.get("name"): problem.get("message") for case in ran for problem in case if problem.tag in ("failure", "error")}
+    for name, message in sorted(failed.items()):
+        print(f"{name}: {message.splitlines()[0][:200]}")
+    print(f"{len(ran) - len(failed)} of {len(ran)} tests pass; {len(cases) - len(ran)} more have skipped themselves")
+
+
+if __name__ == "__main__":
+    main(os.path.abspath(sys.argv[1]), os.path.abspath(sys.argv[2]), sys.argv[3:])

@@ -1,0 +1,344 @@
+#!/usr/bin/env python3
+"""Keys that are no paths, versions, lifecycle rules, forms and public buckets of S3, on a cluster of three nodes.
+
+usage: s3_test.py PROGRAMS   (the folder with vortex and vortex-node)
+"""
+
+import base64
+import concurrent.futures
+import email
+import gzip
+import hashlib
+import hmac
+import http.client
+import json
+import os
+import re
+import signal
+import sys
+import time
+
+from cluster import Cluster, until
+from http_test import connect, expect, expect_refusal, expect_status, list_keys
+from s3_client import NAMESPACE, S3
+
+BASE_PORT = 18200
+SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
+MONITORING = os.path.join(SOURCE, "scripts", "package.d", "monitoring")
+NO_PATHS = ["a", "a/b", "a/b/c", "a-", "d/e", "d", "/", "/lead", "x//y", "x/", ".", "..", "../up", "x/./y", "x/../../up", "y" * 256,
+            "é" * 512, "z" * 700 + "/below", ".snapshots/s/f", ".vortex-uploads/u", ".vortex-keys/=a", "x/.vortex-versions"]
+
+
+def with_key(cluster, s3, *rules):
+    made = cluster.json("key", "create", *rules)
+    return S3(s3.address, made["s3_access_key_id"], made["s3_secret_access_key"])
+
+
+def password(s3):
+    return {"Authorization": "Basic " + base64.b64encode(f"{s3.key}:{s3.secret}".encode()).decode()}
+
+
+def put(s3, path, body=b"", **headers):
+    """Returns the id of the version, if there is one."""
+    return expect_status(s3.ask("PUT", path, headers=headers, body=body), 200, f"store {path}").headers.get("x-amz-version-id")
+
+
+def set_versioning(s3, bucket, state):
+    body = f"<VersioningConfiguration><Status>{state}</Status></VersioningConfiguration>".encode()
+    expect_status(s3.ask("PUT", "/" + bucket, {"versioning": ""}, body=body), 200, f"versioning of {bucket}")
+
+
+def version_pages(s3, bucket, page=1000, **query):
+    """Yields lists of (key, id, is a delete marker, is the latest)."""
+    query = {"versions": "", "max-keys": str(page), **query}
+    while True:
+        answer = expect_status(s3.ask("GET", "/" + bucket, query), 200, "list versions")
+        yield [(one.findtext(NAMESPACE + "Key"), one.findtext(NAMESPACE + "VersionId"), one.tag.endswith("DeleteMarker"),
+                one.findtext(NAMESPACE + "IsLatest") == "true")
+               for one in answer.xml() if one.tag in (NAMESPACE + "Version", NAMESPACE + "DeleteMarker")]
+        if answer.texts("IsTruncated") == ["false"]:
+            return
+        query["key-marker"], query["version-id-marker"] = answer.texts("NextKeyMarker")[0], answer.texts("NextVersionIdMarker")[0]
+
+
+def versions(s3, bucket, page=1000, **query):
+    return sum(version_pages(s3, bucket, page, **query), [])
+
+
+def remove_bucket(cluster, s3, bucket):
+    """Deletes each page of versions before it asks for the next one."""
+    for page in version_pages(s3, bucket, 2):
+        for key, version, _, _ in page:
+            expect_status(s3.ask("DELETE", f"/{bucket}/{key}", {"versionId": version}), 204, f"delete {key} {version}")
+    left = cluster.json("ls", "/" + bucket)["entries"]
+    expect(left == [], f"nothing is left of the objects: {left}")
+    expect_status(s3.ask("DELETE", "/" + bucket), 204, f"delete {bucket}")
+
+
+def keys_that_are_no_paths(cluster, s3, other):
+    put(s3, "/keys")
+    for key in NO_PATHS:
+        put(s3, "/keys/" + key, key.encode())
+    for key in NO_PATHS:
+        expect(other.ask("GET", "/keys/" + key).body == key.encode(), f"fetch {key}")
+        expect_refusal(other.ask("PUT", "/keys/" + key, headers={"if-none-match": "*"}, body=b"1"), "PreconditionFailed", f"{key} exists")
+    ordered = sorted(NO_PATHS, key=str.encode)
+    for page in (1, 1000):
+        expect(list_keys(other, "keys", page)[0] == ordered, f"all keys in their order: {list_keys(other, 'keys', page)[0]}")
+    expect(list_keys(s3, "keys", 1, delimiter="/", prefix="x/") == (["x/", "x/.vortex-versions"], ["x/../", "x/./", "x//"]), "a delimiter")
+    expect(cluster.run("cat", "/keys/.vortex-keys/=a") == b"a", "a file has made room for a directory")
+    expect(cluster.run("cat", "/keys/x/.vortex-keys/=.~y") == b"x//y", "an escaped name")
+    expect_refusal(s3.ask("PUT", "/keys/" + "k" * 1025, body=b"1"), "KeyTooLongError", "a key that S3 does not allow")
+    limited = with_key(cluster, s3, "rw:/keys/x/deep")
+    put(limited, "/keys/x/deep/er//mine", b"1")
+    expect_refusal(limited.ask("GET", "/keys/x/deep/../../a-"), "NoSuchKey", "dots do not lead upwards")
+    expect_refusal(limited.ask("GET", "/keys/x//y"), "AccessDenied", "an escaped key has the rights of its directory")
+    large = os.urandom(100_000)
+    put(s3, "/keys/a/b", large)
+    put(s3, "/keys/d", **{"x-amz-copy-source": "/keys/a/b"})
+    expect(other.ask("GET", "/keys/d").body == large, "chunks and copies under escaped names")
+    cluster.run("snapshot", "create", "/keys/d", "then")
+    expect(list_keys(s3, "keys", prefix="d/.snapshots/then/")[0] == ["d/.snapshots/then/e"], "a snapshot is listed")
+    expect(s3.ask("GET", "/keys/d/.snapshots/then/e").body == b"d/e", "and read")
+    cluster.run("snapshot", "delete", "/keys/d", "then")
+    remove_bucket(cluster, s3, "keys")
+
+
+def versions_of_one_key(cluster, s3, other):
+    path, large = "/history/dir/o", os.urandom(200_000)
+    put(s3, "/history")
+    expect(put(s3, path, b"before") is None, "no version without versioning")
+    set_versioning(s3, "history", "Enabled")
+    first, second = put(other, path, large, **{"x-amz-meta-n": "1"}), put(s3, path, b"two")
+    expect(cluster.run("cat", path) == b"two", "the current version is the file")
+    old = other.ask("GET", path, {"versionId": first})
+    expect((old.body, old.headers["x-amz-meta-n"]) == (large, "1"), "a noncurrent version")
+    marker = s3.ask("DELETE", path).headers["x-amz-version-id"]
+    expect(other.ask("GET", path).headers["x-amz-delete-marker"] == "true" and list_keys(s3, "history")[0] == [], "a deleted object")
+    wanted = [("dir/o", marker, True, True), *(("dir/o", one, False, False) for one in (second, first, "null"))]
+    expect(versions(other, "history") == wanted == versions(s3, "history", 1), f"all versions: {versions(s3, 'history', 1)}")
+    expect_refusal(s3.ask("DELETE", "/history"), "BucketNotEmpty", "versions keep their bucket")
+    for rule in ("w:/history", "r:/history/other"):
+        expect_refusal(with_key(cluster, s3, rule).ask("GET", path, {"versionId": first}), "AccessDenied", f"a version for {rule}")
+    for removed, content in ((marker, b"two"), (second, large)):
+        expect_status(other.ask("DELETE", path, {"versionId": removed}), 204, "remove the latest version")
+        expect(cluster.run("cat", path) == content, "the one before it is current")
+    expect(s3.ask("HEAD", path).headers["last-modified"] == old.headers["last-modified"], "with its time")
+    set_versioning(other, "history", "Suspended")
+    for content in (b"3", b"4"):
+        expect(put(s3, path, content) is None, "no id while versioning is suspended")
+    expect([one[1] for one in versions(s3, "history")] == ["null", first], "the null version is replaced")
+    cluster.run("mkdir", "/history/linked")
+    cluster.run("ln", "-s", "../dir", "/history/linked/.vortex-versions")
+    set_versioning(s3, "history", "Enabled")
+    put(s3, "/history/linked/o", b"secret")
+    expect_refusal(s3.ask("PUT", "/history/linked/o"), "InvalidRequest", "versions do not go where a symbolic link leads")
+    cluster.run("rm", "/history/linked/.vortex-versions")
+    cluster.run("rm", "-r", "/history/linked")
+
+
+def racing_versions(cluster, clients):
+    with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
+        stored = pool.map(lambda s3: [(put(s3, "/history/race", f"{s3.address} {i}".encode()), f"{s3.address} {i}") for i in range(4)], clients)
+        contents = dict(sum(stored, []))
+    listed = [one[1] for one in versions(clients[0], "history", prefix="race")]
+    expect(sorted(listed) == sorted(contents), "each of the writers has made a version")
+    for version, content in contents.items():
+        expect(clients[1].ask("GET", "/history/race", {"versionId": version}).body == content.encode(), "with its content")
+    remove_bucket(cluster, clients[0], "history")
+
+
+def lifecycle(cluster, s3):
+    put(s3, "/aging")
+    set_versioning(s3, "aging", "Enabled")
+    for key in ("logs/1", "logs/1", "logs//2", "kept", "kept", "kept", "other", "other"):
+        put(s3, "/aging/" + key, b"1")
+    for key in ("logs/upload", "other"):
+        s3.ask("POST", "/aging/" + key, {"uploads": ""})
+    noncurrent = "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays>{}</NoncurrentVersionExpiration>"
+    rules = f"""<LifecycleConfiguration>
+      <Rule><ID>logs</ID><Status>Enabled</Status><Filter><Prefix>logs/</Prefix></Filter><Expiration><Days>1</Days></Expiration>
+        {noncurrent.format("")}<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload></Rule>
+      <Rule><Status>Enabled</Status><Prefix>kept</Prefix>{noncurrent.format("<NewerNoncurrentVersions>1</NewerNoncurrentVersions>")}</Rule>
+      <Rule><Status>Disabled</Status><Prefix></Prefix><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>"""
+    owner = with_key(cluster, s3, "rw:/aging")
+    expect_status(owner.ask("PUT", "/aging", {"lifecycle": ""}, body=rules.encode()), 200, "set lifecycle rules")
+    expect(s3.ask("GET", "/aging", {"lifecycle": ""}).texts("Days") == ["1", "1"], "read them")
+    expect('rule-id="logs"' in s3.ask("PUT", "/aging/logs/3").headers["x-amz-expiration"], "when an object expires")
+    until("objects, versions and markers expire", lambda: [one[0] for one in versions(s3, "aging")] == ["kept", "kept", "other", "other"])
+    until("an upload expires", lambda: s3.ask("GET", "/aging", {"uploads": ""}).texts("Key") == ["other"])
+    # A client that can set attributes cannot have the key delete in another bucket.
+    put(s3, "/forged")
+    put(s3, "/forged/logs/1")
+    cluster.run("xattr", "set", "/forged", "user.s3.lifecycle", cluster.json("xattr", "list", "/aging")["xattrs"]["user.s3.lifecycle"])
+    until("forged rules are refused", lambda: "not set over S3" in cluster.end_of_log("node-1.log", 1000))
+    expect(list_keys(s3, "forged")[0] == ["logs/1"], "and not applied")
+    cluster.run("rm", "-r", "/forged")
+
+
+def form(s3, fields, content, conditions, secret=None):
+    now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+    signed = {"x-amz-algorithm": "AWS4-HMAC-SHA256", "x-amz-date": now, "x-amz-credential": f"{s3.key}/{now[:8]}/us-east-1/s3/aws4_request"}
+    policy = base64.b64encode(json.dumps({"expiration": "2200-01-01T00:00:00Z", "conditions": [signed, *conditions]}).encode())
+    signature = hmac.new(secret or s3.signing_key(now[:8]), policy, hashlib.sha256).hexdigest()
+    fields = {**fields, **signed, "policy": policy.decode(), "x-amz-signature": signature}
+    body = "".join(f'--limit\r\nContent-Disposition: form-data; name="{name}"\r\n\r\n{value}\r\n' for name, value in fields.items()).encode()
+    body += b'--limit\r\nContent-Disposition: form-data; name="file"; filename="moon.jpg"\r\n\r\n' + content + b"\r\n--limit--\r\n"
+    return s3.send("POST", "/site", {}, {"Content-Type": "multipart/form-data; boundary=limit"}, body)
+
+
+def forms_and_parts(s3):
+    put(s3, "/site")
+    content = os.urandom(300_000)
+    allowed = [{"bucket": "site"}, ["starts-with", "$key", "up/"], ["content-length-range", 1, len(content)]]
+    name = {"key": "up/${filename}"}
+    expect_refusal(form(s3, name, content, allowed, secret=b"wrong"), "SignatureDoesNotMatch", "a form with a wrong signature")
+    expect_refusal(form(s3, {"key": "down/1"}, content, allowed), "AccessDenied", "another key")
+    expect_refusal(form(s3, {**name, "acl": "public-read"}, content, allowed), "AccessDenied", "another field")
+    expect_refusal(form(s3, name, content + b"1", allowed), "EntityTooLarge", "a larger file")
+    expect(list_keys(s3, "site")[0] == [], "nothing of that is stored")
+    expect_status(form(s3, name, content, allowed), 204, "upload with a form")
+    expect(s3.ask("GET", "/site/up/moon.jpg").body == content, "its file")
+    upload = {"uploadId": s3.ask("POST", "/site/parts", {"uploads": ""}).texts("UploadId")[0]}
+    listed = ""
+    for number, part in ((2, bytes(5 << 20)), (7, b"end")):
+        etag = s3.ask("PUT", "/site/parts", {"partNumber": str(number), **upload}, body=part).headers["etag"]
+        listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"
+    expect_status(s3.ask("POST", "/site/parts", upload, body=f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode()), 200, "complete")
+    answer = s3.ask("GET", "/site/parts", {"partNumber": "2"})
+    expect((answer.status, answer.body, answer.headers["x-amz-mp-parts-count"]) == (206, b"end", "2"), "a part of an object")
+    expect(s3.ask("GET", "/site/parts", {"attributes": ""}).texts("Size") == [str(5 << 20), "3"], "the sizes of its parts")
+
+
+def public_buckets(cluster, s3, other):
+    def status(path, method="GET", **query):
+        return other.send(method, path, query, {}, None).status
+
+    put(s3, "/private")
+    put(s3, "/private/secret", b"secret")
+    cluster.run("ln", "-s", "/private/secret", "/site/link")
+    set_versioning(s3, "site", "Enabled")
+    old = put(s3, "/site/page", b"old")
+    put(s3, "/site/page", b"new")
+    put(s3, "/site/marked", b"marked", **{"x-amz-acl": "public-read"})
+    expect(status("/site/marked") == 401, "an object of a private bucket is private")
+    cluster.run("xattr", "set", "/private", "user.s3.public-policy", with_key(cluster, s3, "r:/private").key)
+    statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::site/*"}
+    policy = json.dumps({"Statement": [statement]}).encode()
+    writer = with_key(cluster, s3, "rw:/site")
+    expect_refusal(writer.ask("PUT", "/site", {"policy": ""}, body=policy), "AccessDenied", "only administrators publish")
+    expect_status(s3.ask("PUT", "/site", {"policy": ""}, body=policy), 204, "publish the objects")
+    expect(other.send("GET", "/site/page", {}, {}, None).body == b"new", "everyone can fetch them")
+    refused = [status("/site/link"), status("/site"), status("/site/page", versionId=old), status("/site/page", tagging=""),
+               status("/site/page", "PUT"), status("/site/page", "DELETE"), status("/private/secret")]
+    expect(set(refused) == {401}, f"and nothing else: {refused}")
+    expect(status("/site/.vortex-versions/=page/" + old) == 404, "noncurrent versions have no key")
+    cluster.run("snapshot", "create", "/site", "then")
+    expect(status("/site/.snapshots/then/page") == 404, "snapshots are not public")
+    expect_status(s3.ask("DELETE", "/site", {"policy": ""}), 204, "withdraw the policy")
+    expect(status("/site/page") == 401, "the objects are private at once")
+    expect(not [key for key in cluster.json("key", "list")["keys"] if "public" in key["label"]], "the key of the bucket is revoked")
+    expect_status(s3.ask("PUT", "/site", {"acl": ""}, headers={"x-amz-acl": "public-read"}), 200, "publish with a list")
+    expect([status("/site"), status("/site/marked"), status("/site/page"), status("/site", versions="")] == [200, 200, 401, 401],
+           "the list and the marked objects are public")
+
+
+def ranges_and_gzip(s3):
+    ask, text = connect(s3.address), b"".join(b"line %d\n" % i for i in range(50_000))
+    expect(ask("PUT", "/private/log.txt", text, **password(s3))[0] == 201, "store a text")
+    _, body, response = ask("GET", "/private/log.txt", **{"Accept-Encoding": "gzip"}, **password(s3))
+    expect(gzip.decompress(body) == text and len(body) < len(text) / 2 and response.headers["ETag"].startswith("W/"), "gzip")
+    expect(s3.ask("GET", "/private/log.txt", headers={"accept-encoding": "gzip"}).body == text, "not for S3")
+    status, body, response = ask("GET", "/private/log.txt", Range="bytes=0-3,300000-300009,-2", **password(s3))
+    parts = email.message_from_bytes(f"Content-Type: {response.headers['Content-Type']}\r\n\r\n".encode() + body).get_payload()
+    expect(status == 206 and [part.get_payload(decode=True) for part in parts] == [text[:4], text[300_000:300_010], text[-2:]], "ranges")
+
+
+def signatures_v2(s3):
+    def url(expires, signed_path="/private/secret"):
+        signature = hmac.new(s3.secret.encode(), f"GET\n\n\n{expires}\n{signed_path}".encode(), hashlib.sha1).digest()
+        return {"AWSAccessKeyId": s3.key, "Expires": str(expires), "Signature": base64.b64encode(signature).decode()}
+
+    later = int(time.time()) + 3600
+    expect(s3.send("GET", "/private/secret", url(later), {}, None).body == b"secret", "a URL with a signature of version 2")
+    expect_refusal(s3.send("GET", "/private/secret", url(1), {}, None), "AccessDenied", "an expired one")
+    for query in (url(later, "/private/other"), {**url(later), "x-amz-copy-source": "/site/page"}, {**url(later), "acl": ""}):
+        expect_refusal(s3.send("GET", "/private/secret", query, {}, None), "SignatureDoesNotMatch", "one for something else")
+
+
+def monitoring(s3):
+    """The dashboard and the alerts of the package use only metrics and labels that exist."""
+    ask = connect(s3.address)
+    expect(ask("GET", "/_/ready")[0] == 200, "the node is ready")
+    metrics = ask("GET", "/_/metrics", **password(s3))[1].decode()
+    # This one appears with the first damage.
+    with open(os.path.join(SOURCE, "wal", "value_store", "core.cc"), encoding="utf-8") as file:
+        metrics += "".join(f"{name} 0\n" for name in re.findall(r'"(vortex_value_store_damaged\w+)"', file.read()))
+    for interface in ("s3", "rest"):
+        expect(re.search(f'vortex_http_requests_total{{.*interface="{interface}"', metrics), f"requests of {interface}")
+    with open(os.path.join(MONITORING, "grafana-dashboard.json"), encoding="utf-8") as file:
+        queries = [target["expr"] for panel in json.load(file)["panels"] for target in panel["targets"]]
+    with open(os.path.join(MONITORING, "prometheus-alerts.yml"), encoding="utf-8") as file:
+        alerts = re.findall(r"expr: (?:>-\n)?(.*?)\n +(?:for|labels):", file.read(), re.DOTALL)
+    expect(queries and alerts, "there are queries")
+    for query in queries + alerts:
+        series = ""
+        for name in re.findall(r"vortex_\w+", query):
+            found = re.findall(f"^{name}[{{ ].*", metrics, re.MULTILINE)
+            expect(found, f"the metric {name} exists")
+            series += " ".join(found)
+        labels = re.findall(r'(\w+)(?:=~?|!=)"', query) + re.findall(r"\w+", " ".join(re.findall(r"by \((.*?)\)", query)))
+        for label in set(labels) - {"instance", "job"}:
+            expect(f'{label}="' in series, f"the label {label} of {query} exists")
+
+
+def exclusive_creation(nodes, s3):
+    """50 clients race through three nodes, one of which is killed."""
+    def create(number):
+        uncertain = False
+        for attempt in range(1000):
+            client = S3(nodes[(number + attempt) % len(nodes)]["http"], s3.key, s3.secret)
+            try:
+                status = client.ask("PUT", "/private/lock", headers={"if-none-match": "*"}, body=b"%d" % number).status
+            except (OSError, http.client.HTTPException):
+                status = 503
+            if status != 503:
+                return status, uncertain
+            uncertain = True
+        raise AssertionError("no answer")
+
+    with concurrent.futures.ThreadPoolExecutor(50) as pool:
+        results = pool.map(create, range(50))
+        os.kill(nodes[2]["pid"], signal.SIGKILL)
+        results = list(results)
+    stored = int(s3.ask("GET", "/private/lock").body)
+    expect(results[stored][0] == 200 or results[stored][1], f"the client that won was refused: {results}")
+    expect(all(status == 412 for number, (status, _) in enumerate(results) if number != stored), f"the others are refused: {results}")
+
+
+def main(programs):
+    with Cluster(programs, 3, BASE_PORT, flags=("--http-lifecycle-day", "1s")) as cluster:
+        nodes = cluster.json("dev", "status", "--data", cluster.data)["nodes"]
+        made = cluster.json("key", "create", "rwa:/")
+        clients = [S3(node["http"], made["s3_access_key_id"], made["s3_secret_access_key"]) for node in nodes]
+
+        def fresh(number):
+            """Nodes close connections that are not used for a minute."""
+            clients[number].connection.close()
+            return clients[number]
+
+        keys_that_are_no_paths(cluster, fresh(0), fresh(1))
+        versions_of_one_key(cluster, fresh(0), fresh(1))
+        racing_versions(cluster, [fresh(number) for number in range(3)])
+        lifecycle(cluster, fresh(0))
+        forms_and_parts(fresh(0))
+        public_buckets(cluster, fresh(0), fresh(1))
+        ranges_and_gzip(fresh(0))
+        signatures_v2(fresh(0))
+        monitoring(fresh(0))
+        exclusive_creation(nodes, fresh(0))
+    print("keys, versions, lifecycle rules, forms and public buckets work")
+
+
+if __name__ == "__main__":
+    main(os.path.abspath(sys.argv[1]))
