@@ -52,4 +52,5 @@ install(DIRECTORY ${CMAKE_SOURCE_DIR}/tools/examples DESTINATION ${CMAKE_INSTALL
 install(FILES ${CMAKE_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright)
 install(FILES ${CMAKE_SOURCE_DIR}/scripts/package.d/vortex-node.service DESTINATION lib/systemd/system)
 install(FILES ${CMAKE_SOURCE_DIR}/scripts/package.d/node.json DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(DIRECTORY ${CMAKE_SOURCE_DIR}/scripts/package.d/monitoring DESTINATION ${CMAKE_INSTALL_DATADIR}/vortex)
 include(package)
