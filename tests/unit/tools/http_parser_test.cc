@@ -1,7 +1,7 @@
 #include "tools/gateway/http_parser.h"
 
 #include "tests/unit/test.h"
-#include "tools/gateway/download.h"
+#include "tools/gateway/byte_ranges.h"
 #include "tools/gateway/uri.h"
 #include "tools/gateway/xml.h"
 
@@ -96,19 +96,18 @@ TEST_CASE("the size of a header is limited, however it is divided") {
 }
 
 TEST_CASE("ranges are read as the standard says") {
-  ByteRange range;
-  auto reads = [&range](std::string_view header, std::uint64_t first, std::uint64_t length) {
-    return read_range(header, 10, range) == RangeKind::part && range.first == first && range.length == length;
+  auto reads = [](std::string_view header, std::uint64_t first, std::uint64_t length) {
+    const auto ranges = read_ranges(header, 10, 1);
+    return ranges && ranges->size() == 1 && ranges->front().first == first && ranges->front().length == length;
   };
   EXPECT(reads("bytes=0-0", 0, 1));
   EXPECT(reads("bytes=3-", 3, 7));
   EXPECT(reads("bytes=-3", 7, 3));
   EXPECT(reads("bytes=-30", 0, 10));
   EXPECT(reads("bytes=9-99", 9, 1));
-  for (const char* unsatisfiable : {"bytes=10-", "bytes=-0"})
-    EXPECT((read_range(unsatisfiable, 10, range) == RangeKind::unsatisfiable));
+  for (const char* unsatisfiable : {"bytes=10-", "bytes=-0"}) EXPECT(read_ranges(unsatisfiable, 10, 1).value().empty());
   for (const char* ignored : {"", "bytes=2-1", "bytes=a-b", "bytes=0-1,3-4", "lines=0-1", "bytes=-"})
-    EXPECT((read_range(ignored, 10, range) == RangeKind::whole));
+    EXPECT(!read_ranges(ignored, 10, 1));
 }
 
 TEST_CASE("XML is written with all characters escaped, and requests in XML are read") {

@@ -28,7 +28,7 @@ class MemoryDirectories final : public BucketDirectories {
     for (const std::string& key : keys) {
       const KeyPaths paths = *paths_of("b", key);
       const auto below = keys.lower_bound(key + "/");
-      const bool directory = below != keys.end() && below->starts_with(key + "/");
+      const bool directory = paths_.count(key + "/") > 0 || (below != keys.end() && below->starts_with(key + "/"));
       add(relative(paths.natural.empty() || directory ? paths.escaped : paths.natural));
     }
   }
@@ -129,9 +129,10 @@ TEST_CASE("keys are listed in the order of their bytes, from any key, with any p
       return key;
     };
     for (int i = 0; i < 30; ++i) keys.insert(random_key());
-    directories.add_objects(keys);
+    const std::set<std::string> current = keys;
     const bool versions = round % 4 > 1;
     for (int i = 0; versions && i < 10; ++i) directories.add_versions(*keys.insert(random_key()).first);
+    directories.add_objects(current);
     for (int i = 0; i < 20; ++i) {
       KeyWalk::Terms terms;
       terms.versions = versions;
@@ -142,6 +143,7 @@ TEST_CASE("keys are listed in the order of their bytes, from any key, with any p
       // Where a page ended.
       const std::vector<std::string> all = expected_keys(keys, terms);
       if (!all.empty() && random() % 2 == 0) terms.after = all[random() % all.size()];
+      CAPTURE(round);
       CAPTURE(terms.prefix);
       CAPTURE(terms.after);
       CAPTURE(terms.group);
