@@ -11,6 +11,10 @@ namespace {
 // Whether the step failed only because of another client.
 bool interfered(const Status& step) { return step.is(Code::precondition_failed); }
 
+std::uint64_t sequence_now(Env& env) {
+  return static_cast<std::uint64_t>(env.clock().wall_now().time_since_epoch().count());
+}
+
 std::uint64_t sequence_of(const ObjectFile& file) {
   const auto label = label_of(file.inode);
   return label ? label->sequence : UINT64_MAX;
@@ -66,9 +70,8 @@ Task<Result<std::uint64_t>> ObjectVersions::keep_current(const std::optional<Obj
 Task<Result<VersionLabel>> ObjectVersions::prepare_replacement(const std::optional<ObjectFile>& current,
                                                                Versioning versioning) {
   CO_ASSIGN_OR_RETURN(const std::uint64_t greatest, co_await keep_current(current, versioning));
-  const auto now = static_cast<std::uint64_t>(client_.env.clock().wall_now().time_since_epoch().count());
   // One number is left for the marker of a deletion that has removed the file and not added its marker yet.
-  co_return new_label(std::max(now, greatest + 2), versioning == Versioning::suspended);
+  co_return new_label(std::max(sequence_now(client_.env), greatest + 2), versioning == Versioning::suspended);
 }
 
 Task<Result<Deletion>> ObjectVersions::remove_unversioned(ObjectConditions conditions) {
@@ -102,7 +105,14 @@ Task<Result<Deletion>> ObjectVersions::add_marker(Versioning versioning, ObjectC
     if (removed.ok() && place.file) removed = co_await remove_object_file(client_, paths_, *place.file);
     if (interfered(removed)) continue;
     CO_RETURN_IF_ERROR(std::move(removed));
-    VersionLabel label = new_label(*greatest + 1, versioning == Versioning::suspended);
+    std::uint64_t sequence = *greatest + 1;
+    if (!place.file) {
+      // The latest version was in neither place if it became current between the two reads.
+      CO_ASSIGN_OR_RETURN(const ObjectPlace now, co_await locate_object(client_, paths_, SymbolicLinks::refuse));
+      if (now.file) continue;
+      sequence = std::max(sequence, sequence_now(client_.env));
+    }
+    VersionLabel label = new_label(sequence, versioning == Versioning::suspended);
     label.marker = true;
     CO_RETURN_IF_ERROR(co_await noncurrent_.add_marker(label));
     if (label.null) CO_RETURN_IF_ERROR(co_await noncurrent_.remove_nulls_before(label));
