@@ -8,12 +8,17 @@ namespace vnetfs::gateway {
 namespace {
 
 constexpr std::size_t kUploadMemory = 1 * kGiB, kLargeDownloadsMax = 64, kTextMemory = 64 * kMiB;
+// Each one needs half a MiB.
+constexpr std::size_t kCompressionsMax = 64;
 constexpr Duration kPlacePatience = seconds(10);
 
 }  // namespace
 
 TransferLimits::TransferLimits(Loop& loop)
-    : uploads(loop, kUploadMemory), downloads(loop, kLargeDownloadsMax), texts(loop, kTextMemory) {}
+    : uploads(loop, kUploadMemory),
+      downloads(loop, kLargeDownloadsMax),
+      compressions(loop, kCompressionsMax),
+      texts(loop, kTextMemory) {}
 
 Task<Result<std::unique_ptr<KeyPermit>>> TransferLimits::acquire(node::ClientParts& client, Semaphore& places,
                                                                  std::size_t units) {

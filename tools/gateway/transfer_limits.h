@@ -22,9 +22,10 @@ struct KeyPermit {
 
 struct TransferLimits {
   explicit TransferLimits(Loop& loop);
-  Semaphore uploads;    // bytes, for large objects, which are stored in chunks
-  Semaphore downloads;  // large objects
-  Semaphore texts;      // bytes, for bodies that are read as a whole
+  Semaphore uploads;       // bytes, for large objects, which are stored in chunks
+  Semaphore downloads;     // large objects
+  Semaphore compressions;  // responses; others are sent as they are
+  Semaphore texts;         // bytes, for bodies that are read as a whole
 
   // Like acquire_place(), for one of the limits above. An access key gets half of it, so that a client that stalls its
   // transfers does not keep those of other keys waiting.
