@@ -3,87 +3,24 @@
 #include <algorithm>
 
 #include "base/hash.h"
+#include "dht/cluster/decision_records.h"
 #include "net/hello.h"
 
 namespace vnetfs::dht {
 
 namespace {
 
-constexpr std::uint8_t kDecisionFormat = 1;
+using namespace decision_records;
+
 // Concurrent changes are rare, and in each round one of them succeeds.
 constexpr int kDecideTries = 50;
-
-// Record names: one letter, for members followed by the id.
-ByteVector latest_name() { return ByteVector{'l'}; }
-ByteVector settings_name() { return ByteVector{'s'}; }
-ByteVector keys_name() { return ByteVector{'k'}; }
-ByteVector member_name(const NodeId& id) {
-  ByteVector name(1 + id.bytes.size(), 'm');
-  std::copy(id.bytes.begin(), id.bytes.end(), name.begin() + 1);
-  return name;
-}
-
-Key key_of(ByteVector name) {
-  Key key;
-  key.partition_key = DecisionStore::partition_key();
-  key.name = std::move(name);
-  return key;
-}
-
-// Every value begins with its format version.
-template <class T>
-ByteVector sealed(const T& value) {
-  ByteVector bytes;
-  Encoder encoder(bytes);
-  encoder(kDecisionFormat, value);
-  return bytes;
-}
-
-template <class T>
-Result<T> unsealed(ByteView bytes) {
-  Decoder decoder(bytes);
-  std::uint8_t format = 0;
-  T value{};
-  decoder(format);
-  if (format != kDecisionFormat)
-    return Error(Code::unsupported_version, "membership decision with unknown format " + std::to_string(format));
-  decoder.get(value);
-  if (!decoder.finished()) return Error(Code::damaged, "damaged membership decision");
-  return value;
-}
-
-void expect_version(Batch& batch, ByteVector name, Version version) {
-  Condition& unchanged = batch.conditions.emplace_back();
-  unchanged.key = key_of(std::move(name));
-  unchanged.version = version;
-}
-
-template <class T>
-void put(Batch& batch, ByteVector name, const T& value) {
-  Write& write = batch.writes.emplace_back();
-  write.key = key_of(std::move(name));
-  write.value = sealed(value);
-}
 
 // Member directories reject longer names, so such a decision must not be recorded.
 Error zone_too_long() { return Error(Code::invalid_argument, "the zone name is too long"); }
 
-// Every decision changes this record, so that a single read detects new decisions.
-void note_change(Batch& batch) {
-  Write& write = batch.writes.emplace_back();
-  write.key = key_of(latest_name());
-  write.value = ByteVector{kDecisionFormat};
-}
-
 }  // namespace
 
-struct DecisionStore::Keys {
-  std::vector<net::ClusterKeyCopy> keys;  // newest first
-  std::uint32_t wanted = 0;               // epoch that the newest key should have
-
-  bool due() const { return !keys.empty() && wanted > keys.front().epoch; }
-  VORTEX_FIELDS(keys, wanted)
-};
+struct DecisionStore::Keys : Secrets {};
 
 MembershipDecision decision_of(const Member& member) {
   MembershipDecision decision;
@@ -112,17 +49,11 @@ Task<Result<std::pair<Version, std::optional<T>>>> DecisionStore::read(ByteVecto
 
 Task<Status> DecisionStore::initialize(NodeId maker, MembershipDecision about, net::ClusterSettings settings,
                                        std::vector<net::ClusterKey> keys, Duration timeout) {
-  Keys first;
-  for (const net::ClusterKey& key : keys) {
-    net::ClusterKeyCopy& copy = first.keys.emplace_back();
-    copy.epoch = key.epoch;
-    copy.secret = key.secret;
-  }
   Batch batch;
   expect_version(batch, settings_name(), 0);
   put(batch, member_name(maker), about);
   put(batch, settings_name(), settings);
-  put(batch, keys_name(), first);
+  put(batch, keys_name(), secrets_of(keys));
   note_change(batch);
   CO_ASSIGN_OR_RETURN(Commit commit, co_await records_.commit(std::move(batch), timeout));
   (void)commit;  // a failed condition means that the records exist already
