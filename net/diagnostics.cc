@@ -3,6 +3,7 @@
 #include "net/messages/admin.h"
 #include "net/messages/basic.h"
 #include "net/messages/metrics.h"
+#include "net/messages/recovery.h"
 #include "net/messages/repair.h"
 #include "net/messages/replication.h"
 #include "net/messages/space.h"
@@ -21,6 +22,9 @@ bool is_diagnostic(std::uint16_t method) {
     case ReportMaintenance::kInfo.number:
     case ListEvents::kInfo.number:
     case ReportDisks::kInfo.number:
+    // These require an administration key.
+    case ReportRecovery::kInfo.number:
+    case RecoverPartitions::kInfo.number:
       return true;
     default:
       return false;

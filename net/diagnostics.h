@@ -1,5 +1,5 @@
-// The methods that help to find out why a cluster does not work. They use no records, and they are served to clients
-// whose access key cannot be looked up because a majority of the nodes is missing.
+// The methods that help to find out why a cluster does not work, and to recover it. They use no records, and they are
+// served to clients whose access key cannot be looked up because a majority of the nodes is missing.
 #pragma once
 
 #include <cstdint>

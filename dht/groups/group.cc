@@ -21,6 +21,8 @@ constexpr std::size_t kStateShareWhenQuiet = 4;
 // more.
 constexpr std::size_t kLogBytesWhenQuietAndShort = 256;
 constexpr std::size_t kStateShareWhenShort = 64;
+// A fenced replica has no timeouts.
+constexpr Duration kFencedPeriod = std::chrono::hours(1);
 
 raft::Options raft_options(const GroupContext& shared, GroupId id, const Base& base, Instant votes_from) {
   raft::Options options;
@@ -70,6 +72,8 @@ GroupView Group::view() const {
   view.group = id_;
   view.group_epoch = base_.group_epoch;
   view.self = base_.self;
+  view.damaged = fenced_;
+  if (fenced_) return view;
   view.role = raft_.role();
   view.term = raft_.term();
   if (auto leader = raft_.leader()) view.leader = leader->node;
@@ -92,7 +96,7 @@ Index Group::lag() const {
 
 void Group::work(Instant now) {
   writes_.finish();
-  if (now >= due_) raft_.tick(now);
+  if (now >= due_ && !fenced_) raft_.tick(now);
   take_output();
   if (raft_.commit() > raft_.applied_index() || raft_.commit() == raft_.log().last_index()) disk_.progressed(now);
   apply(now);
@@ -108,7 +112,14 @@ void Group::work(Instant now) {
   schedule_next(now);
 }
 
+void Group::fence() {
+  fenced_ = true;
+  raft_.step_down(context_.env.now());
+  context_.schedule(*this);
+}
+
 void Group::step(const raft::Message& message, Instant now) {
+  if (fenced_) return;
   if (message.kind != raft::MessageKind::append_reply) dismiss_removed(message.from);
   raft_.step(message, now);
 }
@@ -261,7 +272,7 @@ void Group::abandon() {
 }
 
 void Group::schedule_next(Instant now) {
-  due_ = raft_.next_tick(now);
+  due_ = fenced_ ? now + kFencedPeriod : raft_.next_tick(now);
   if (!callers_.empty()) due_ = std::min(due_, now + kWaitersPeriod);
   if (auto retry = writes_.retry_at()) due_ = std::min(due_, std::max(*retry, now + kTimerStep));
 }
@@ -270,6 +281,7 @@ void Group::note_leadership(Instant now) {
   const bool leads = raft_.is_leader(), led = last_role_ == raft::Role::leader;
   if (raft_.role() == raft::Role::pre_candidate && last_role_ == raft::Role::follower) context_.metrics.elections.add();
   last_role_ = raft_.role();
+  if (raft_.leader() && !fenced_) last_led_ = now;
   if (leads == led) return;
   (leads ? context_.metrics.led : context_.metrics.lost).add();
   if (leads) return;

@@ -36,6 +36,12 @@ class Group final : public std::enable_shared_from_this<Group> {
   // Informs a replica that the group has removed it, if that is committed.
   void dismiss_removed(const raft::Replica& replica);
 
+  // A later epoch of the group exists: the replica steps down, and ignores messages and timeouts from now on.
+  void fence();
+  bool fenced() const { return fenced_; }
+  // When it last knew a leader; none if not since it was loaded.
+  std::optional<Instant> last_led() const { return last_led_; }
+
   // --- waiting callers ---
   // The result is stored in the proposal, unless it is withdrawn before.
   Result<Index> propose(ByteVector command, WaitingCallers::Proposal& proposal);
@@ -101,6 +107,8 @@ class Group final : public std::enable_shared_from_this<Group> {
   std::shared_ptr<Instance> instance_;
   raft::Raft raft_;
   raft::Role last_role_ = raft::Role::follower;
+  std::optional<Instant> last_led_;
+  bool fenced_ = false;
   Instant due_{};
   FullDisk disk_;
   WriteQueue writes_;

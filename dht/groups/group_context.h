@@ -10,6 +10,7 @@
 #include "dht/groups/host.h"
 #include "dht/groups/limits.h"
 #include "dht/groups/raft_transport.h"
+#include "dht/groups/recoveries.h"
 #include "dht/groups/starts.h"
 #include "dht/groups/write_activity.h"
 #include "wal/log.h"
@@ -58,7 +59,13 @@ struct Instance {
 class GroupContext {
  public:
   GroupContext(Env& e, const HostOptions& o, StateMachineFactory& m, const raft::NodeLiveness& h)
-      : env(e), options(o), machines(m), liveness(h), metrics(e.metrics()), starts(e, o.directory) {}
+      : env(e),
+        options(o),
+        machines(m),
+        liveness(h),
+        metrics(e.metrics()),
+        starts(e, o.directory),
+        recoveries(e, o.directory) {}
   virtual ~GroupContext() = default;
 
   // The intact replica on this node, if there is one.
@@ -84,6 +91,7 @@ class GroupContext {
   GroupMetrics metrics;
   std::unique_ptr<wal::Log> log;
   Starts starts;
+  Recoveries recoveries;
   GroupListener* listener = nullptr;
   // Memory that a group may use for applied entries.
   std::size_t log_tail_bytes = 64 * kKiB;

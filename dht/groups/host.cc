@@ -8,6 +8,7 @@
 #include "base/yield.h"
 #include "dht/groups/base_writer.h"
 #include "dht/groups/checkpointer.h"
+#include "dht/groups/group_recovery.h"
 #include "dht/groups/leaderships.h"
 #include "dht/groups/log_space.h"
 #include "dht/groups/member_changes.h"
@@ -29,6 +30,8 @@ constexpr Duration kHousePeriod = milliseconds(500);
 constexpr Duration kReliefPeriod = milliseconds(50);
 // Interval for saving the log positions of other nodes. A restored disk is usually much older.
 constexpr Duration kMarksPeriod = seconds(5);
+constexpr const char* kOutOfContact = "the leader was out of contact with the cluster, and is catching up";
+constexpr std::uint32_t kOutOfContactRetryMs = 20;
 }  // namespace
 
 // Composes the parts, and runs the loop in which the groups work.
@@ -76,6 +79,7 @@ class Host::Impl final : public GroupContext {
   Leaderships leaderships;
   TermExchange terms;
   OldDiskRecovery old_disk;
+  GroupRecovery recovery;
 
  private:
   Task<void> run();
@@ -112,14 +116,18 @@ Host::Impl::Impl(Env& e, HostOptions o, StateMachineFactory& m, const raft::Node
       leaderships(*this, replicas),
       terms(*this, replicas),
       old_disk(*this, scheduler, replicas),
+      recovery(*this, instances, replicas, damaged, replica_requests),
       tasks_(e.loop()) {}
 
 Task<Status> Host::Impl::open() {
   CO_RETURN_IF_ERROR(co_await instances.open());
   CO_ASSIGN_OR_RETURN(log, co_await wal::Log::open(env, options.directory + "/wal", options.wal));
   CO_RETURN_IF_ERROR(co_await starts.begin(options.boot_epoch, log->recovery().end));
+  CO_RETURN_IF_ERROR(co_await recoveries.load());
   ReplicaLoader loader(*this, instances, replicas, damaged);
-  co_return co_await loader.load();
+  CO_RETURN_IF_ERROR(co_await loader.load());
+  recovery.loaded();
+  co_return Status();
 }
 
 void Host::Impl::start(GroupListener* to) {
@@ -138,6 +146,7 @@ Task<void> Host::Impl::stop() {
   for (const auto& [id, group] : replicas.all()) group->callers().fail(Error(Code::cancelled));
   co_await transport.stop();
   co_await tasks_.stop();
+  co_await recovery.stop();
   co_await checkpointer.stop();
   co_await snapshot_receiver.stop();
   co_await removal_notices.stop();
@@ -216,6 +225,8 @@ Task<Result<ByteVector>> Host::Impl::propose(GroupId id, ByteVector command, Ins
   proposal.begun = env.now();
   proposal.deadline = deadline;
   if (proposal.begun >= deadline) co_return Code::timed_out;
+  if (group->raft().is_leader() && !recovery.may_serve(*group))
+    co_return Error(Code::busy, kOutOfContact).with_retry_after(kOutOfContactRetryMs);
   CO_ASSIGN_OR_RETURN(Index index, group->propose(std::move(command), proposal));
   if (!proposal.result) {
     bool woken = co_await proposal.wait_point.wait();
@@ -224,12 +235,15 @@ Task<Result<ByteVector>> Host::Impl::propose(GroupId id, ByteVector command, Ins
       co_return Code::cancelled;
     }
   }
+  // The group may have been recovered while this node was suspended.
+  if (proposal.result->ok() && !recovery.may_serve(*group)) co_return Error(Code::outcome_unknown, kOutOfContact);
   co_return std::move(*proposal.result);
 }
 
 bool Host::Impl::may_read_now(GroupId id) {
   auto at = replicas.all().find(id);
-  if (at == replicas.all().end() || !at->second->may_read_now(env.now())) return false;
+  if (at == replicas.all().end() || !at->second->may_read_now(env.now()) || !recovery.may_serve(*at->second))
+    return false;
   metrics.lease_reads.add();
   return true;
 }
@@ -239,6 +253,7 @@ Task<Status> Host::Impl::read_barrier(GroupId id, Instant deadline) {
   auto group = find(id);
   if (!group) co_return Error(Code::not_found, "this node has no replica of the group");
   if (!group->raft().is_leader()) co_return Code::not_leader;
+  if (!recovery.may_serve(*group)) co_return Error(Code::busy, kOutOfContact).with_retry_after(kOutOfContactRetryMs);
   WaitingCallers::Reader reader(env.loop());
   reader.since = env.now();
   reader.deadline = deadline;
@@ -250,6 +265,8 @@ Task<Status> Host::Impl::read_barrier(GroupId id, Instant deadline) {
     group->callers().withdraw(reader);
     co_return Code::cancelled;
   }
+  if (reader.result->ok() && !recovery.may_serve(*group))
+    co_return Error(Code::busy, kOutOfContact).with_retry_after(kOutOfContactRetryMs);
   co_return std::move(*reader.result);
 }
 
@@ -341,6 +358,7 @@ Task<Result<std::unique_ptr<Host>>> Host::open(Env& env, HostOptions options, St
 }
 
 OldDiskRecovery& Host::old_disk() { return impl_->old_disk; }
+GroupRecovery& Host::recovery() { return impl_->recovery; }
 TermExchange& Host::terms() { return impl_->terms; }
 
 void Host::start(GroupListener* listener) { impl_->start(listener); }

@@ -53,7 +53,7 @@ struct GroupView {
   std::uint32_t group_epoch = 0;
   raft::Replica self;
   raft::Role role = raft::Role::follower;
-  bool damaged = false;  // its data on disk is damaged or outdated: it is inactive until the group replaces it
+  bool damaged = false;  // its data on disk is damaged, outdated or fenced: inactive until the group replaces it
   raft::Term term = 0;
   std::optional<NodeId> leader;
   raft::Configuration configuration;  // the latest, committed or not
@@ -64,6 +64,7 @@ struct GroupView {
   std::size_t state_bytes = 0;
 };
 
+class GroupRecovery;
 class OldDiskRecovery;
 class TermExchange;
 
@@ -82,6 +83,8 @@ class Host {
 
   // To be used before start().
   OldDiskRecovery& old_disk();
+  // For groups that have lost their majority; can be used at any time.
+  GroupRecovery& recovery();
   // For the failure detector.
   TermExchange& terms();
 
@@ -120,7 +123,7 @@ class Host {
   Task<Result<ByteVector>> propose(GroupId group, ByteVector command, Instant deadline);
 
   // On return the state machine on this node includes everything that was committed before the call. With a lease this
-  // needs no wait, otherwise the replies of a majority. not_found, not_leader, timed_out.
+  // needs no wait, otherwise the replies of a majority. not_found, not_leader, busy, timed_out.
   Task<Status> read_barrier(GroupId group, Instant deadline);
   // Can the state machine be read right now, under a lease?
   bool may_read_now(GroupId group) const;

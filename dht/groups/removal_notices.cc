@@ -56,7 +56,7 @@ bool RemovalNotices::answer(const raft::Message& message) {
   if (message.to.generation != 0 || message.kind != raft::MessageKind::still_leading) return false;
   auto group = context_.find(message.group);
   const bool unnamed = message.from.generation == 0;
-  if (group && (unnamed || group->base().group_epoch == message.group_epoch)) group->dismiss_removed(message.from);
+  if (group && (unnamed || group->base().group_epoch >= message.group_epoch)) group->dismiss_removed(message.from);
   return true;
 }
 

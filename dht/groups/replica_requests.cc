@@ -11,10 +11,12 @@ Task<Result<net::CreateReplicaResponse>> ReplicaRequests::create(net::CreateRepl
   auto configuration = decode<raft::Configuration>(request.configuration);
   if (!configuration.ok() || !configuration->validate().ok())
     co_return Error(Code::invalid_argument, "invalid configuration");
-  if (!scheduler_.started() || !creating_.insert(request.group).second)
+  if (request.group_epoch < context_.recoveries.epoch_of(request.group))
+    co_return Error(Code::stale, "the group has been recovered without this leader");
+  if (!scheduler_.started() || !reserve(request.group))
     co_return Error(Code::busy, "another replica is being created").with_retry_after(net::kBusyRetryMs);
   auto generation = co_await find_or_create(request, *configuration);
-  creating_.erase(request.group);
+  release(request.group);
   if (!generation.ok()) co_return std::move(generation).error();
   net::CreateReplicaResponse response;
   response.generation = *generation;
@@ -41,6 +43,7 @@ Task<Status> ReplicaRequests::remove_previous(const net::CreateReplicaRequest& r
   if (!group || configuration.contains(group->base().self)) co_return Status();
   const raft::Raft& raft = group->raft();
   bool empty = raft.configuration().voters.empty() && raft.log().last_index() == 0;
+  // The indices of a later epoch are higher.
   if (!empty && request.index <= raft.configuration_index())
     co_return Error(Code::stale, "the replica on this node has a newer configuration");
   group.reset();
@@ -52,7 +55,8 @@ Task<Result<net::RemoveReplicaResponse>> ReplicaRequests::remove(net::RemoveRepl
   auto configuration = decode<raft::Configuration>(request.configuration);
   if (!configuration.ok() || !configuration->validate().ok())
     co_return Error(Code::invalid_argument, "invalid configuration");
-  if (!scheduler_.started()) co_return net::RemoveReplicaResponse();
+  if (!scheduler_.started() || request.group_epoch < context_.recoveries.epoch_of(id))
+    co_return net::RemoveReplicaResponse();
   if (creating_.contains(id)) co_return Error(Code::busy);
   if (const DamagedReplica* damaged = damaged_.find(id)) {
     if (is_unneeded(*damaged, request, *configuration)) CO_RETURN_IF_ERROR(co_await damaged_.remove(id));
@@ -60,7 +64,7 @@ Task<Result<net::RemoveReplicaResponse>> ReplicaRequests::remove(net::RemoveRepl
   }
   auto group = replicas_.find(id);
   if (!group || group->base().self.generation != request.replica.generation ||
-      group->base().group_epoch != request.group_epoch)
+      group->base().group_epoch > request.group_epoch)
     co_return net::RemoveReplicaResponse();
   const raft::Raft& raft = group->raft();
   bool counted_on = raft.configuration().contains(group->base().self);
@@ -80,7 +84,7 @@ bool ReplicaRequests::is_unneeded(const DamagedReplica& damaged, const net::Remo
                                   const raft::Configuration& configuration) const {
   const bool unnamed = damaged.self.generation == 0;
   if (damaged.self.generation != request.replica.generation) return false;
-  if (!unnamed && damaged.group_epoch != request.group_epoch) return false;
+  if (!unnamed && damaged.group_epoch > request.group_epoch) return false;
   if (configuration.contains(damaged.self)) return false;
   if (!unnamed) return true;
   // If the damaged replica's generation is unknown, the group must not have any replica on this node.

@@ -11,7 +11,7 @@ namespace vnetfs::dht::groups {
 
 // A replica is created only by its own node, under a random generation. So a node that lost its log is not mistaken for
 // its previous replica, and messages to or from that replica are ignored. A replica is only deleted for a configuration
-// without it that is newer than the one it knows.
+// without it that is newer than the one it knows, or belongs to a later epoch.
 class ReplicaRequests {
  public:
   ReplicaRequests(GroupContext& context, const GroupScheduler& scheduler, Replicas& replicas, DamagedReplicas& damaged)
@@ -19,6 +19,10 @@ class ReplicaRequests {
 
   Task<Result<net::CreateReplicaResponse>> create(net::CreateReplicaRequest request);
   Task<Result<net::RemoveReplicaResponse>> remove(net::RemoveReplicaRequest request);
+
+  // Keeps both kinds of requests for a group from being executed. False if a replica is being created already.
+  bool reserve(GroupId id) { return creating_.insert(id).second; }
+  void release(GroupId id) { creating_.erase(id); }
 
  private:
   Task<Result<std::uint64_t>> find_or_create(const net::CreateReplicaRequest& request,

@@ -30,7 +30,16 @@ void Replicas::add(GroupId id, ReplicaImage image, std::shared_ptr<Instance> ins
   CHECK(!groups_.contains(id) && !damaged_.find(id));
   auto group = std::make_shared<Group>(context_, id, std::move(image), std::move(instance), votes_from);
   groups_[id] = group;
+  if (group->base().group_epoch < context_.recoveries.epoch_of(id)) group->fence();
   context_.schedule(*group);
+}
+
+void Replicas::replace(GroupId id, ReplicaImage image, std::shared_ptr<Instance> instance) {
+  if (auto old = find(id)) {
+    detach(*old);
+    tasks_.spawn(delete_files(old->instance(), instances_.directory_of(id, old->base().instance)));
+  }
+  add(id, std::move(image), std::move(instance), context_.env.now());
 }
 
 Base Replicas::new_base(const Instance& instance) const {

@@ -31,6 +31,10 @@ class Replicas {
   Task<Status> create(std::vector<GroupId> ids);
   // Creates an empty replica, which the group will add as a learner. Returns its generation. Durable on return.
   Task<Result<std::uint64_t>> create_empty(GroupId id, std::uint32_t group_epoch);
+  // The first base record of a new replica.
+  Base new_base(const Instance& instance) const;
+  // The log has a new replica in place of the present one, if there is any: deletes that one's files, and adds it.
+  void replace(GroupId id, ReplicaImage image, std::shared_ptr<Instance> instance);
 
   // Deletes the replica, which the group has removed.
   Task<Status> remove(GroupId id);
@@ -44,8 +48,6 @@ class Replicas {
   Task<void> close();
 
  private:
-  // The first base record of a new replica.
-  Base new_base(const Instance& instance) const;
   void detach(Group& group);
   Task<void> delete_files(std::shared_ptr<Instance> instance, std::string other_directory);
   Task<void> record_diverged(GroupId id, std::shared_ptr<Instance> instance);

@@ -12,7 +12,7 @@ constexpr Duration kFetchPause = milliseconds(100);
 
 Result<net::OfferSnapshotResponse> SnapshotReceiver::on_offer(const NodeId& from, net::OfferSnapshotRequest request) {
   auto group = context_.find(request.to.group);
-  if (!group || group->base().self.generation != request.to.generation ||
+  if (!group || group->fenced() || group->base().self.generation != request.to.generation ||
       group->base().group_epoch != request.group_epoch)
     return Error(Code::not_found, "this node has no such replica");
   auto configuration = decode<raft::Configuration>(request.configuration);

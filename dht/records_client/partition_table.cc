@@ -11,9 +11,17 @@ bool PartitionTable::set_partitions(std::uint32_t partitions) {
   return partitions_ == partitions;
 }
 
+void PartitionTable::require_epoch(PartitionNumber partition, std::uint32_t epoch) {
+  least_epochs_[partition] = epoch;
+  const net::PartitionLocation* known = find(partition);
+  if (known && known->group_epoch < epoch) forget(partition);
+}
+
 bool PartitionTable::learn(const net::PartitionLocation& location) {
   if (location.partition >= partitions_ || location.members.empty() || location.members.size() > kMembersMax)
     return false;
+  auto least = least_epochs_.find(location.partition);
+  if (least != least_epochs_.end() && location.group_epoch < least->second) return false;
   auto [at, added] = locations_.try_emplace(location.partition);
   net::PartitionLocation& known = at->second.location;
   if (added) {

@@ -29,6 +29,8 @@ class PartitionTable {
   // The number of a cluster never changes. False if it is invalid or differs from the known one.
   bool set_partitions(std::uint32_t partitions);
 
+  // The partition was recovered: locations of earlier epochs are forgotten, and ignored from now on.
+  void require_epoch(PartitionNumber partition, std::uint32_t epoch);
   // True if it was new.
   bool learn(const net::PartitionLocation& location);
   const net::PartitionLocation* find(PartitionNumber partition) const;
@@ -50,6 +52,7 @@ class PartitionTable {
     std::optional<NodeId> doubted;
   };
   std::map<PartitionNumber, Known> locations_;
+  std::map<PartitionNumber, std::uint32_t> least_epochs_;
 };
 
 }  // namespace vnetfs::dht

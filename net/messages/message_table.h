@@ -20,6 +20,7 @@
 #include "net/messages/raft.h"
 #include "net/messages/read_records.h"
 #include "net/messages/records.h"
+#include "net/messages/recovery.h"
 #include "net/messages/references.h"
 #include "net/messages/removal.h"
 #include "net/messages/repair.h"
@@ -53,6 +54,7 @@
   VORTEX_KEY_SECRETS_MESSAGES(X)  \
   VORTEX_REPAIR_MESSAGES(X)       \
   VORTEX_REMOVAL_MESSAGES(X)      \
-  VORTEX_SPACE_MESSAGES(X)
+  VORTEX_SPACE_MESSAGES(X)        \
+  VORTEX_RECOVERY_MESSAGES(X)
 
 #define VORTEX_RETIRED_MESSAGES(X) X(69) X(141) X(144) X(147)

@@ -1,6 +1,7 @@
-// Bytes from anywhere as the files in which a node keeps its starts and what it knows of others' logs.
+// Bytes from anywhere as the files in which a node keeps its starts, what it knows of others' logs, and recoveries.
 #include "base/check.h"
 #include "base/hash.h"
+#include "dht/groups/recoveries.h"
 #include "dht/groups/starts.h"
 
 using namespace vnetfs;
@@ -11,6 +12,8 @@ namespace {
 void try_files(ByteView file) {
   if (auto block = decode_starts(file); block.ok()) CHECK(*decode_starts(encode_starts(*block)) == *block);
   if (auto marks = decode_marks(file); marks.ok()) CHECK(*decode_marks(encode_marks(*marks)) == *marks);
+  if (auto all = decode_recoveries(file); all.ok())
+    CHECK(encode(*decode_recoveries(encode_recoveries(*all))) == encode(*all));
 }
 
 }  // namespace
