@@ -13,6 +13,7 @@
 #include "node/leases/client_leases.h"
 #include "node/maintenance/managers.h"
 #include "node/metadata/metadata.h"
+#include "node/recovery/recovery.h"
 #include "node/service/files_stack.h"
 
 namespace vnetfs::node {
@@ -40,14 +41,15 @@ constexpr const char* kLock = "LOCK";
 constexpr const char* kMetaLock = "meta.lock";  // in the metadata directory, which may be a separate one
 constexpr const char* kFounding = "founding";   // exists until a new cluster has its first records
 constexpr const char* kRootKey = "root.key";
+constexpr const char* kRecoveryKey = "recovery.key";
 constexpr const char* kFirstToken = "join.token";
 
-// The access keys of the connections to a server.
+// The access keys of the connections to a server, except for the node's recovery key, which has no record.
 class ServerKeys final : public ConnectedKeys {
  public:
-  explicit ServerKeys(net::Server& server) : server_(server) {}
-  std::set<std::string> all() const override { return server_.keys(); }
-  std::set<std::string> unconfirmed() const override { return server_.unconfirmed_keys(); }
+  ServerKeys(net::Server& server, const AccessRegistryAdapter& book) : server_(server), book_(book) {}
+  std::set<std::string> all() const override { return recorded(server_.keys()); }
+  std::set<std::string> unconfirmed() const override { return recorded(server_.unconfirmed_keys()); }
   void confirm(const std::string& key, std::shared_ptr<const net::AccessRights> rights) override {
     server_.confirm_key(key, std::move(rights));
   }
@@ -56,7 +58,13 @@ class ServerKeys final : public ConnectedKeys {
   }
 
  private:
+  std::set<std::string> recorded(std::set<std::string> keys) const {
+    keys.erase(book_.recovery_key_id());
+    return keys;
+  }
+
   net::Server& server_;
+  const AccessRegistryAdapter& book_;
 };
 
 }  // namespace
@@ -69,6 +77,7 @@ struct Node::Parts {
   Task<Status> create();
   Task<Status> found();
   Task<Status> create_root_key();
+  Task<Status> provide_recovery_key();
   Task<Result<net::JoinToken>> token();
   Task<Result<std::uint64_t>> capacity();
   Task<Status> open_chunks();
@@ -94,6 +103,7 @@ struct Node::Parts {
   std::unique_ptr<SessionService> sessions;
   std::unique_ptr<ClientLeases> client_leases;
   std::unique_ptr<Managers> managers;
+  std::unique_ptr<Recovery> recovery;
   std::unique_ptr<AdminService> views;
   std::unique_ptr<ServerKeys> connected_keys;
   std::unique_ptr<RevokedKeyMonitor> revoked_key_monitor;
@@ -147,11 +157,14 @@ Task<Status> Node::Parts::open() {
   managers =
       std::make_unique<Managers>(env, dispatcher, *membership, *metadata, *chunks, *files, *sessions, about_managers);
   metadata->on_old_disk = [this](const std::string& replicas) { managers->restored(replicas); };
+  auto note = [this](std::string text) { managers->events().add("recovery", std::move(text)); };
+  recovery = std::make_unique<Recovery>(env, dispatcher, *membership, *metadata, *book, *files, managers->placement(),
+                                        managers->copies(), note);
   views = std::make_unique<AdminService>(env, *membership, *metadata, *chunks, *book, options.version);
   views->serve(dispatcher);
   decisions = std::make_unique<dht::DecisionStore>(env, metadata->records());
   membership->use(*book, *decisions);
-  connected_keys = std::make_unique<ServerKeys>(membership->server());
+  connected_keys = std::make_unique<ServerKeys>(membership->server(), *book);
   revoked_key_monitor = std::make_unique<RevokedKeyMonitor>(env, book->access(), book->known_keys(), *connected_keys);
   membership->set_decision_duty([this] { return metadata->duty(); });
   watch_disks();
@@ -218,11 +231,16 @@ Task<Status> Node::Parts::begin() {
     CO_RETURN_IF_ERROR(co_await membership->join(std::move(join_token), kJoinPatience));
     metadata->start();
   }
+  membership->when_taking_part([this] { recovery->start(); });
   // Also completes the creation of a cluster that was interrupted by a crash.
   CO_ASSIGN_OR_RETURN(bool unfinished, co_await is_there(kFounding));
   if (unfinished) CO_RETURN_IF_ERROR(co_await found());
   membership->when_taking_part([this] { managers->start(); });
   revoked_key_monitor->start();
+  // A node must be able to start on a full disk.
+  Status provided = co_await provide_recovery_key();
+  if (provided.is(Code::cancelled)) co_return provided;
+  if (!provided.ok()) env.log().warn("node", "cannot write the recovery key", Field("error", provided.error()));
   if (!options.new_root_key || unfinished) co_return Status();
   Status created = co_await create_root_key();
   if (!created.ok())
@@ -284,6 +302,22 @@ Task<Status> Node::Parts::create_root_key() {
   co_return co_await write_file(kRootKey, root.to_text() + "\n");
 }
 
+// An administrator of this machine can use `vortex recover` through this node, even if all access keys are lost.
+Task<Status> Node::Parts::provide_recovery_key() {
+  auto text = co_await read_file(env.disk(), path(kRecoveryKey), kTokenFileMax);
+  Result<AccessKeyText> key = Code::not_found;
+  if (text.ok()) key = AccessKeyText::parse(as_text(*text));
+  if (!key.ok() || key->cluster != membership->cluster()) {
+    AccessKeyText fresh;
+    fresh.cluster = membership->cluster();
+    fresh.secret = net::Secret::random(env.random());
+    CO_RETURN_IF_ERROR(co_await write_file(kRecoveryKey, fresh.to_text() + "\n"));
+    key = fresh;
+  }
+  book->set_recovery_key(key->secret);
+  co_return Status();
+}
+
 // The configured capacity, or else the size of the disk.
 Task<Result<std::uint64_t>> Node::Parts::capacity() {
   if (options.capacity > 0) co_return options.capacity;
@@ -330,10 +364,12 @@ Task<void> Node::Parts::stop() {
   if (membership) membership->when_taking_part(nullptr);
   if (revoked_key_monitor) co_await revoked_key_monitor->stop();
   if (client_leases) client_leases->stop();
+  if (recovery) co_await recovery->retire();
   if (managers) co_await managers->stop();
   if (files) co_await files->stop();
   if (membership) membership->set_decision_duty(nullptr);
   if (metadata) co_await metadata->retire(kHandOverPatience);
+  if (recovery) co_await recovery->stop();
   if (membership) co_await membership->stop();
   if (metadata) co_await metadata->stop();
   if (!chunks) co_return;
@@ -362,7 +398,8 @@ NodeId Node::id() const { return parts_->membership->id(); }
 ClusterId Node::cluster() const { return parts_->membership->cluster(); }
 Address Node::address() const { return parts_->membership->address(); }
 Task<Result<net::AccessKey>> Node::find_access_key(std::string id) {
-  return parts_->book->find_access_key(std::move(id));
+  if (id == parts_->book->recovery_key_id()) co_return Code::not_found;
+  co_return co_await parts_->book->find_access_key(std::move(id));
 }
 Task<Result<Inode>> Node::find_file(std::string path) {
   return parts_->files->service().names().stat(Caller::root(), std::move(path), FollowSymlinks::no, kLookupTimeout);

@@ -227,6 +227,21 @@ Result<net::AccessKey> AccessRegistry::find_key_locally(const std::string& id, c
   return key;
 }
 
+dht::Write AccessRegistry::restoring(const net::AccessKey& key) const {
+  const auto& rights = dynamic_cast<const Rights&>(*key.rights);
+  KeyRecord record;
+  record.secret = key.secret;
+  record.label = rights.label();
+  record.rules = rights.rules();
+  record.created_ns = wall_now();
+  dht::Write write;
+  write.key = access_key_key(AccessKeyText::id_of(key.secret));
+  write.value = encode(record);
+  return write;
+}
+
+Id AccessRegistry::keys_partition_key() { return access_key_key("").partition_key; }
+
 Task<Result<JoinTokenInfo>> AccessRegistry::add_token(net::Secret secret, TokenTerms terms, Duration timeout) {
   CO_RETURN_IF_ERROR(check_terms(terms));
   TokenRecord record;

@@ -60,6 +60,10 @@ class AccessRegistry {
   using ReadLocally = std::function<Result<std::optional<ByteVector>>(const dht::Key&)>;
   // Reads a key in this way, and returns it as unconfirmed.
   static Result<net::AccessKey> find_key_locally(const std::string& id, const ReadLocally& read);
+  // The write that stores a key again after its record was lost.
+  dht::Write restoring(const net::AccessKey& key) const;
+  // The partition key of all access keys.
+  static Id keys_partition_key();
 
   // `exists` when there is a token with this secret.
   Task<Result<JoinTokenInfo>> add_token(net::Secret secret, TokenTerms terms, Duration timeout);

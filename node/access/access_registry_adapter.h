@@ -16,6 +16,11 @@ class AccessRegistryAdapter final : public dht::CredentialStore {
       : book_(env, records), read_locally_(std::move(read_locally)) {}
   AccessRegistry& access() { return book_; }
   KnownKeys& known_keys() { return known_; }
+  // Sets the key that only this node accepts. It has all rights but stays unconfirmed, so it can be used for nothing
+  // but diagnostics and recovery.
+  void set_recovery_key(const net::Secret& secret);
+  // Empty if there is none.
+  const std::string& recovery_key_id() const { return recovery_key_id_; }
 
   Task<Result<dht::TokenView>> add_token(net::Secret secret, dht::TokenTerms terms, Duration timeout) override;
   Task<Result<std::vector<dht::TokenView>>> tokens() override;
@@ -31,6 +36,8 @@ class AccessRegistryAdapter final : public dht::CredentialStore {
   AccessRegistry book_;
   const AccessRegistry::ReadLocally read_locally_;
   KnownKeys known_;
+  std::string recovery_key_id_;
+  net::AccessKey recovery_key_;
 };
 
 }  // namespace vnetfs::node

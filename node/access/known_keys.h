@@ -1,5 +1,5 @@
 // The access keys that this node has read, for the time in which it cannot read any: their owners may then still use
-// diagnostics. Kept in memory only.
+// diagnostics, and administrators `vortex recover`. Kept in memory only.
 #pragma once
 
 #include <map>
@@ -19,6 +19,7 @@ class KnownKeys {
   void remember(const std::string& id, const net::AccessKey& key) {
     if (keys_.size() < kKnownKeysMax) keys_[id] = key;
   }
+  const std::map<std::string, net::AccessKey>& all() const { return keys_; }
   void forget(const std::string& id) { keys_.erase(id); }
   // The key is returned as unconfirmed.
   std::optional<net::AccessKey> find(const std::string& id) const {

@@ -125,6 +125,7 @@ Task<Status> InventoryServer::process_orphan(NodeId holder, HeldCopy copy) {
     }
     if (proven < need.wanted) co_return Status();
   }
+  if (keeps_orphans && keeps_orphans()) co_return Status();
   co_return co_await chunks_.drop_orphan(copy.chunk, std::move(known), holder, copy.copy, kRecordPatience);
 }
 

@@ -28,6 +28,8 @@ class InventoryServer {
   void serve(net::Dispatcher& dispatcher);
   // Called when a node has lost a copy.
   std::function<void(const NodeId&, const ChunkId&)> on_gone;
+  // While this returns true, orphaned copies are not dropped. May be empty.
+  std::function<bool()> keeps_orphans;
 
   Task<Result<net::CompareInventoryResponse>> compare(NodeId holder, net::CompareInventoryRequest request);
   Task<Result<net::ReconcileCopiesResponse>> process(NodeId holder, net::ReconcileCopiesRequest request);

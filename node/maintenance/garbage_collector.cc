@@ -102,6 +102,7 @@ Task<Status> GarbageCollector::collect(Garbage garbage) {
     auto of_property = [](const SessionProperty& property) { return what(property.key); };
     CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.session_properties), clean_up_, of_property));
   }
+  if (suspended && suspended()) co_return Status();
   // In the order of dependencies: uploads decide about references, and removed references leave unreferenced chunks.
   auto upload = [this](StaleUpload stale) { return resolve_upload(stale); };
   auto of_upload = [](const StaleUpload& stale) { return what(stale.name.partition_key, stale.name.id); };

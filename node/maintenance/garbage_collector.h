@@ -31,6 +31,8 @@ class GarbageCollector {
   // Releases open files and locks of client sessions that have ended.
   using CleanUp = std::function<Task<Status>(SessionProperty)>;
   void on_session_property(CleanUp clean_up) { clean_up_ = std::move(clean_up); }
+  // While this returns true, nothing else is collected. May be empty.
+  std::function<bool()> suspended;
 
   // Processes what it can now; the next scan finds the rest. Work that takes long, such as releasing the chunks of a
   // very large file, continues after the call. Fails only with `cancelled`.

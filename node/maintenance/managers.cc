@@ -1,5 +1,6 @@
 #include "node/maintenance/managers.h"
 
+#include "dht/groups/group_recovery.h"
 #include "wal/value_store/unreadable.h"
 
 namespace vnetfs::node {
@@ -81,6 +82,10 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
       tasks_(env.loop()) {
   garbage_collector_.on_session_property(
       [&sessions](SessionProperty property) { return sessions.clean_up(std::move(property)); });
+  // After a recovery, files may need chunks whose records or references were lost.
+  auto unchecked = [&metadata] { return metadata.host().recovery().known().unchecked(); };
+  garbage_collector_.suspended = unchecked;
+  inventory_server_.keeps_orphans = unchecked;
   scanner_.on_scan([this](const std::vector<dht::PartitionNumber>& led) {
     repair_.keep_only(led);
     bool complete = false;

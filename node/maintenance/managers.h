@@ -60,6 +60,8 @@ class Managers {
   RepairManager& repair() { return repair_; }
   GarbageCollector& garbage_collector() { return garbage_collector_; }
   Inventory& inventory() { return inventory_; }
+  Placement& placement() { return placement_; }
+  RepairPort& copies() { return repair_client_; }
   EventLog& events() { return events_; }
   DiskReporter& disk_reporter() { return disk_reporter_; }
 

@@ -1,0 +1,202 @@
+#include "node/recovery/recovery_check.h"
+
+#include <algorithm>
+
+#include "base/join_or_cancel.h"
+#include "base/log.h"
+#include "dht/cluster/restore_decisions.h"
+#include "dht/groups/group_recovery.h"
+#include "node/recovery/call_member.h"
+#include "node/scan/led_records.h"
+#include "node/scan/partition_scan.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kCheckPeriod = seconds(1);
+constexpr Duration kCheckTimeout = seconds(10);
+// One request covers all chunks of its files, however large they are.
+constexpr Duration kRestoreWithin = std::chrono::hours(1);
+// Files and directories in one request, which are processed concurrently.
+constexpr std::size_t kKeysRestoredAtOnce = 32;
+constexpr int kRestoreTries = 8;
+// What a pass restores can lead the next one to more, and a file that is renamed can escape one pass.
+constexpr int kPassesMin = 2, kPassesMax = 32;
+constexpr unsigned kFailuresUntilLogged = 30;
+
+// Whether the record may depend on records in other partitions.
+bool depends_on_others(const dht::PackedRecord& record) {
+  const dht::KeyView key = record.key();
+  if (name_in(key.name, RecordKind::fork)) return true;
+  if (name_in(key.name, RecordKind::header))
+    return record.in_file() || !chunk_record_in(key.partition_key, record.value());
+  if (!name_in(key.name, RecordKind::entry)) return false;
+  if (record.in_file()) return true;
+  auto entry = decode_entry(record.value());
+  return entry.ok() && (!entry->inode || entry->inode->manifest);
+}
+
+void add_counts(net::RestoredRecords& to, const net::RestoredRecords& more) {
+  to.references += more.references;
+  to.lost_chunks += more.lost_chunks;
+  to.directories += more.directories;
+  to.names += more.names;
+  to.lost_files += more.lost_files;
+}
+
+std::string describe_counts(const net::RestoredRecords& counts) {
+  return "the check after the recovery is complete. Restored: " + std::to_string(counts.references) +
+         " references to chunks, " + std::to_string(counts.names) +
+         " names of directories. Lost: " + std::to_string(counts.directories) + " directories (created again), " +
+         std::to_string(counts.lost_files) + " files with several names (removed), " +
+         std::to_string(counts.lost_chunks) + " chunks";
+}
+
+}  // namespace
+
+Task<void> RecoveryCheck::run() {
+  while (true) {
+    Status slept = co_await sleep_for(env_, kCheckPeriod);
+    if (!slept.ok()) co_return;
+    if (!is_due()) continue;
+    Status checked = co_await check();
+    if (!checked.ok()) env_.log().debug("recovery", "the check begins anew", Field("why", checked.error()));
+  }
+}
+
+bool RecoveryCheck::is_due() {
+  const dht::groups::Recoveries& known = metadata_.host().recovery().known();
+  auto fenced = [](const auto& entry) { return entry.second.stage == net::RecoveryStage::fenced; };
+  if (!known.unchecked() || std::ranges::any_of(known.all(), fenced)) return false;
+  const std::vector<dht::Member> members = current_members(membership_);
+  const auto first = std::ranges::find(members, dht::Health::alive, &dht::Member::health);
+  return first != members.end() && first->id == membership_.id();
+}
+
+FilePolicy RecoveryCheck::default_policy() const {
+  FilePolicy policy;
+  policy.replicas = static_cast<std::uint8_t>(membership_.settings().replicas);
+  policy.replicas_min = std::min(policy.replicas_min, policy.replicas);
+  return policy;
+}
+
+Task<Status> RecoveryCheck::restore_cluster_records(net::RestoredRecords& counts) {
+  dht::KnownDecisions known;
+  known.members = membership_.directory().all();
+  known.settings = membership_.settings();
+  known.keys = membership_.keys();
+  CO_RETURN_IF_ERROR(co_await dht::restore_decisions(env_, metadata_.records(), std::move(known), kCheckTimeout));
+  DirectoryRestorer directories(env_, metadata_.records(), default_policy(), counts);
+  co_return co_await directories.restore_root();
+}
+
+Task<Status> RecoveryCheck::check() {
+  dht::groups::GroupRecovery& groups = metadata_.host().recovery();
+  const std::uint64_t digest = groups.known().digest();
+  std::vector<net::Recovery> checked;
+  for (const auto& [partition, recovery] : groups.known().all())
+    checked.emplace_back(recovery).stage = net::RecoveryStage::checked;
+  net::RestoredRecords counts;
+  CO_RETURN_IF_ERROR(co_await restore_cluster_records(counts));
+  for (int pass = 1; pass <= kPassesMax; ++pass) {
+    const ByteVector before = encode(counts);
+    net::RestoreRecordsRequest request;
+    // By then, lost directories that still have a name exist again.
+    request.orphans = pass > 1;
+    for (; request.partition < membership_.settings().partitions; ++request.partition)
+      CO_RETURN_IF_ERROR(co_await restore_partition(request, digest, counts));
+    if (pass >= kPassesMin && encode(counts) == before) break;
+  }
+  note_(describe_counts(counts));
+  co_return co_await groups.learn(std::move(checked));
+}
+
+Task<Status> RecoveryCheck::restore_partition(net::RestoreRecordsRequest request, std::uint64_t digest,
+                                              net::RestoredRecords& counts) {
+  unsigned failures = 0;
+  while (metadata_.host().recovery().known().digest() == digest) {
+    auto restored = co_await ask_leader(request);
+    if (!restored.ok()) {
+      if (++failures % kFailuresUntilLogged == 0)
+        env_.log().warn("recovery", "the check after a recovery cannot continue", Field("partition", request.partition),
+                        Field("why", restored.error()));
+      CO_RETURN_IF_ERROR(co_await sleep_for(env_, kCheckPeriod));
+      continue;
+    }
+    add_counts(counts, restored->restored);
+    if (!restored->more) co_return Status();
+    request.partition_key = restored->next_partition_key;
+    request.name = std::move(restored->next_name);
+  }
+  co_return Code::stale;
+}
+
+Task<Result<net::RestoreRecordsResponse>> RecoveryCheck::ask_leader(net::RestoreRecordsRequest request) {
+  // Any read finds the leader.
+  dht::TransactionId none;
+  none.home = request.partition;
+  auto reached = co_await metadata_.partitions().state_of(none, env_.now() + kCheckTimeout);
+  if (!reached.ok()) co_return reached.error();
+  const std::optional<net::PartitionLocation> location = metadata_.server().location_of(request.partition);
+  if (!location || !location->leader) co_return Code::not_leader;
+  if (location->leader == membership_.id()) co_return co_await restore(std::move(request));
+  co_return co_await call_member<net::RestoreRecords>(env_, membership_, *location->leader, request, kRestoreWithin);
+}
+
+Task<Result<net::RestoreRecordsResponse>> RecoveryCheck::restore(net::RestoreRecordsRequest request) {
+  CO_RETURN_IF_ERROR(co_await metadata_.host().read_barrier(request.partition, env_.now() + kCheckTimeout));
+  net::RestoreRecordsResponse response;
+  std::vector<dht::Key> keys;
+  VisitRecord gather = [&keys, &response](const dht::PackedRecord& record) {
+    if (!depends_on_others(record)) return true;
+    response.more = keys.size() == kKeysRestoredAtOnce;
+    if (!response.more) keys.push_back(record.key().copy());
+    response.next_partition_key = record.key().partition_key;
+    response.next_name = to_vector(record.key().name);
+    return !response.more;
+  };
+  const HostRecords led(metadata_.host());
+  dht::Key from;
+  from.partition_key = request.partition_key;
+  from.name = std::move(request.name);
+  CO_RETURN_IF_ERROR(co_await walk_records(env_, led, request.partition, std::move(from), gather));
+  Status status;
+  TaskGroup work(env_.loop());
+  for (dht::Key& key : keys) work.spawn(restore_key(std::move(key), request.orphans, response.restored, status));
+  co_await join_or_cancel(work);
+  CO_RETURN_IF_ERROR(std::move(status));
+  co_return response;
+}
+
+Task<void> RecoveryCheck::restore_key(dht::Key key, bool orphans, net::RestoredRecords& counts, Status& status) {
+  Status done = Code::stale;
+  for (int tries = 0; tries < kRestoreTries && done.is(Code::stale); ++tries) {
+    auto record = co_await metadata_.records().get(key, kCheckTimeout);
+    done = record.ok() ? Status() : Status(record.error());
+    if (record.ok() && *record) done = co_await restore_record(std::move(**record), orphans, counts);
+  }
+  if (status.ok()) status = std::move(done);
+}
+
+Task<Status> RecoveryCheck::restore_record(dht::Record record, bool orphans, net::RestoredRecords& counts) {
+  DirectoryRestorer directories(env_, metadata_.records(), default_policy(), counts);
+  if (name_in(record.key, RecordKind::entry)) {
+    const auto entry = decode_entry(record.value);
+    if (entry.ok() && entry->inode) co_return co_await references_.restore(record, *entry->inode, counts);
+    if (entry.ok()) co_return co_await directories.restore_target(record, *entry);
+  } else if (name_in(record.key, RecordKind::fork)) {
+    const auto fork = decode_record<PartFork>(record.value);
+    if (fork.ok()) co_return co_await directories.restore_halves(record, *fork);
+  } else {
+    const auto header = decode_record<DirectoryHeader>(record.value);
+    if (header.ok() && header->id == record.key.partition_key)
+      co_return co_await directories.restore_name(record, *header, orphans);
+    const auto inode = decode_record<Inode>(record.value);
+    if (inode.ok() && inode->id == record.key.partition_key)
+      co_return co_await references_.restore(record, *inode, counts);
+  }
+  co_return Status();
+}
+
+}  // namespace vnetfs::node

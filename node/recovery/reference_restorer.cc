@@ -1,0 +1,122 @@
+#include "node/recovery/reference_restorer.h"
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "node/recovery/call_member.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kReferenceTimeout = seconds(10);
+
+// A manifest node that cannot be read is skipped. Its own record is restored, so that the next pass may find it.
+class ReadableNodes final : public chunker::NodeSource {
+ public:
+  explicit ReadableNodes(chunker::NodeSource& nodes) : nodes_(nodes) {}
+  Task<Result<ByteVector>> load(ChunkId node) override {
+    auto bytes = co_await nodes_.load(node);
+    if (bytes.ok() || bytes.is(Code::cancelled) || bytes.is(Code::busy)) co_return bytes;
+    co_return Code::not_found;
+  }
+
+ private:
+  chunker::NodeSource& nodes_;
+};
+
+bool is_confirmed(const dht::Record& reference) {
+  auto decoded = decode_record<Reference>(reference.value);
+  return decoded.ok() && decoded->confirmed;
+}
+
+}  // namespace
+
+Task<Status> ReferenceRestorer::restore(const dht::Record& record, const Inode& inode, net::RestoredRecords& counts) {
+  if (!inode.manifest || inode.uploads.empty()) co_return Status();
+  auto visit = [this, &record, &inode, &counts](ChunkId chunk) {
+    return restore_chunk(&record, &inode, chunk, &counts);
+  };
+  ReadableNodes nodes(nodes_);
+  ManifestWalk walk(env_, nodes, visit);
+  Status walked = co_await walk.run(*inode.manifest);
+  // One invalid manifest must not keep the garbage collector suspended forever.
+  if (!walked.is(Code::damaged) && !walked.is(Code::bad_message) && walk.missing() == 0) co_return walked;
+  env_.log().warn("recovery", "the list of chunks of a file cannot be read completely", Field("inode", inode.id));
+  if (walked.is(Code::damaged) || walked.is(Code::bad_message)) co_return Status();
+  co_return walked;
+}
+
+Task<Result<std::optional<dht::Record>>> ReferenceRestorer::find_reference(const Inode& inode, ChunkId chunk) {
+  std::optional<dht::Record> pending;
+  for (const Id& upload : inode.uploads) {
+    CO_ASSIGN_OR_RETURN(auto found, co_await records_.get(reference_key(chunk, upload), kReferenceTimeout));
+    if (found && is_confirmed(*found)) co_return found;
+    if (found) pending = std::move(found);
+  }
+  co_return pending;
+}
+
+Task<Status> ReferenceRestorer::find_copy(ChunkId chunk, ChunkRecord& record) {
+  std::vector<NodeId> nodes = placement_.owners(chunk, record.replicas);
+  for (const dht::Member& member : current_members(membership_))
+    if (std::ranges::count(nodes, member.id) == 0) nodes.push_back(member.id);
+  Status trouble;
+  for (const NodeId& node : nodes) {
+    if (placement_.health(node) != HolderState::available) continue;
+    std::vector<NodeId> no_sources;
+    auto made = co_await copies_.copy(node, chunk, record.stored_size, std::move(no_sources), true);
+    if (made.ok() && add_copy(record, made->receipt)) {
+      record.stored_size = made->receipt.length;
+      record.form = made->receipt.form;
+      record.checked = true;
+      co_return Status();
+    }
+    // A node without a copy would have to fetch one.
+    if (!made.ok() && !made.is(Code::too_few_nodes) && !made.is(Code::no_space)) trouble = made.error();
+  }
+  co_return trouble;
+}
+
+Task<Status> ReferenceRestorer::restore_chunk(const dht::Record* file, const Inode* inode, ChunkId chunk,
+                                              net::RestoredRecords* counts) {
+  CO_ASSIGN_OR_RETURN(const auto stored, co_await records_.get(chunk_key(chunk), kReferenceTimeout));
+  CO_ASSIGN_OR_RETURN(const auto found, co_await find_reference(*inode, chunk));
+  ChunkRecord record;
+  record.replicas = static_cast<std::uint8_t>(membership_.settings().replicas);
+  record.checked = true;
+  if (stored) {
+    CO_ASSIGN_OR_RETURN(record, decode_record<ChunkRecord>(stored->value));
+  }
+  const bool in_use = stored && record.unreferenced_since == 0;
+  if (in_use && found && is_confirmed(*found)) co_return Status();
+
+  Reference reference;
+  reference.upload.partition_key = file->key.partition_key;
+  reference.upload.id = inode->uploads.back();
+  reference.replicas = std::max(record.replicas, static_cast<std::uint8_t>(membership_.settings().replicas));
+  if (found) {
+    CO_ASSIGN_OR_RETURN(reference, decode_record<Reference>(found->value));
+  }
+  reference.confirmed = true;
+  reference.inode = inode->id;
+  record.replicas = std::max(record.replicas, reference.replicas);
+  record.unreferenced_since = 0;
+  // Without a copy the record is written all the same: then the copies of nodes that return are used, not erased.
+  if (record.holders.empty()) CO_RETURN_IF_ERROR(co_await find_copy(chunk, record));
+  const dht::Key key = reference_key(chunk, reference.upload.id);
+  BatchPlan plan;
+  plan.require_version(file->key, file->version);
+  plan.require_version(chunk_key(chunk), stored ? stored->version : 0);
+  plan.require_version(key, found ? found->version : 0);
+  plan.write(chunk_key(chunk), encode_record(record));
+  plan.write(key, encode_record(reference));
+  CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await records_.commit(plan.take(), kReferenceTimeout));
+  if (!commit.done) co_return Code::stale;
+  // The references of a file that was stored a moment ago are pending, too.
+  if (!in_use || !found) ++counts->references;
+  if (!in_use && record.holders.empty()) ++counts->lost_chunks;
+  co_return Status();
+}
+
+}  // namespace vnetfs::node
