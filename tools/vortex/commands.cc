@@ -17,6 +17,7 @@ std::vector<cli::Command> commands() {
   for (auto one : {where_command, mounts_command, top_command, metrics_command, doctor_command, bench_command,
                    chunk_command, wal_inspect_command, chunks_inspect_command, completion_command, version_command})
     all.push_back(one());
+  all.push_back(recover_command());
   add_deep_check(all);
   return all;
 }

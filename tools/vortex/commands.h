@@ -25,6 +25,7 @@ cli::Command metrics_command();
 std::vector<cli::Command> mount_commands();
 cli::Command mounts_command();
 std::vector<cli::Command> nodes_commands();
+cli::Command recover_command();
 std::vector<cli::Command> removal_commands();
 std::vector<cli::Command> repair_commands();
 std::vector<cli::Command> policy_commands();

@@ -278,7 +278,7 @@ class Doctor {
       find(Severity::critical,
            counted(state_.without_leader, "partition has", "partitions have") +
                " no leader: some files cannot be read or changed",
-           any_dead() ? "restart the dead nodes"
+           any_dead() ? "restart the dead nodes; if their disks are lost, see what can be rebuilt: vortex recover"
                       : "wait some seconds until new leaders are elected; if it lasts, check the network");
     if (state_.leaderless.counts.lost > 0)
       find(Severity::critical, counted(state_.leaderless.counts.lost, "chunk", "chunks") +
