@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""run_records.py BUILD [NAME…]: introduces the bugs of records/, disks/, removal/ and access/, one at a time, into a
+"""run_records.py BUILD [NAME…]: introduces the bugs of the folders beside it, one at a time, into a
 separate copy of the simulator, and prints the first seed and scenario that detect each. Exits with 1 if one is not
 detected. BUILD contains vortex-sim, built by ninja."""
 
@@ -15,7 +15,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 # By folder. Cheap seeds first: the number of seeds of each scenario per round.
 SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old-disks", 4)],
-             "removal": [("evictions", 20), ("administrators", 4)], "access": [("chunk-access", 1)]}
+             "removal": [("evictions", 20), ("administrators", 4)], "access": [("chunk-access", 1)],
+             "recovery": [("recovery", 10)]}
 ROUNDS = int(os.environ.get("VORTEX_MUTANT_ROUNDS", "50"))
 
 

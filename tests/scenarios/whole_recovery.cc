@@ -1,0 +1,491 @@
+// Two or three of five nodes fail, so that partitions lose their majority or all replicas. Two administrators recover
+// them at the same time, while another node restarts. The result must be what was forecast, and everything else must be
+// untouched. The failed nodes are evicted, or return together: they must not serve old data, nor accept changes that
+// are lost.
+#include <algorithm>
+#include <set>
+
+#include "dht/partition/key_space.h"
+#include "net/messages/read_records.h"
+#include "net/messages/recovery.h"
+#include "node/access/access_registry.h"
+#include "tests/scenarios/deep_check.h"
+#include "tests/scenarios/killed_at_end.h"
+#include "tests/sim/fabric.h"
+#include "tests/sim/scenario.h"
+
+namespace vnetfs::sim {
+
+namespace {
+namespace disaster {
+
+constexpr std::size_t kNodes = 5, kDirectories = 5, kReplicas = 3;
+constexpr std::uint32_t kPartitions = 8;
+// More than can fail, so that no chunk is lost.
+constexpr std::uint8_t kChunkCopies = 4;
+constexpr Duration kRequest = seconds(10), kStep = seconds(90), kPause = milliseconds(400);
+
+enum class Fate { destroyed, restarted, suspended };
+
+struct StoredFile {
+  std::string content;
+  std::set<std::uint32_t> partitions;  // of its directories
+  bool late = false;                   // stored while one of the survivors was cut off
+};
+
+// Lives outside the world.
+struct State {
+  ClusterPlan plan;  // its contacts are the nodes that clients use
+  node::AccessKeyText key, reader;
+  std::map<NodeId, std::size_t> machines;
+  std::map<std::uint32_t, std::set<std::size_t>> replicas;  // machines by partition, before the failure
+  std::map<std::string, std::uint32_t> directories;         // with their partitions
+  std::map<std::string, StoredFile> files;
+  std::set<std::size_t> failed;
+  net::ReportRecoveryResponse forecast;
+  std::set<std::uint32_t> recovered, emptied;
+  bool lossless = false;         // every recovered partition has a survivor that is up to date
+  std::size_t clients_done = 0;  // in the background
+  std::string trouble;           // of a client in the background
+};
+
+using Body = Task<Status> (*)(FullClient&, State&);
+
+// Errors with this code are violations of safety, and not worth another attempt.
+Error wrong(std::string what) { return Error(Code::internal, std::move(what)); }
+
+// Repeats the body, each time with a new connection, until it succeeds.
+Task<Status> as_client(Env& env, State* state, node::AccessKeyText key, std::set<std::size_t> contacts, Body body) {
+  ClusterPlan plan = state->plan;
+  plan.contacts = std::move(contacts);
+  const Instant until = env.now() + kStep;
+  while (true) {
+    FullClient client(env, plan, key);
+    Status done = co_await client.session.connect(kRequest);
+    if (done.ok()) done = co_await body(client, *state);
+    co_await client.session.stop();
+    if (done.ok() || done.is(Code::internal) || env.now() >= until) co_return done;
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, kPause));
+  }
+}
+
+Task<Status> store_file(FullClient& at, std::string path, std::string content) {
+  node::MemorySource source(as_bytes(content));
+  node::StoreOptions options;
+  options.change = at.names.change(kRequest);
+  options.record_timeout = kRequest;
+  auto stored = co_await at.storer.store(path, source, options);
+  if (!stored.ok()) co_return std::move(stored).error().with_context("cannot store " + path);
+  co_return Status();
+}
+
+Task<Status> expect_file(FullClient& at, std::string path, std::string content) {
+  node::MemorySink sink;
+  node::FetchOptions options;
+  options.record_timeout = kRequest;
+  auto fetched = co_await at.fetcher.fetch(path, sink, options);
+  if (fetched.is(Code::not_found)) co_return wrong(path + " is missing");
+  if (!fetched.ok()) co_return std::move(fetched).error().with_context("cannot fetch " + path);
+  const ByteVector bytes = sink.take();
+  if (as_text(bytes) != content) co_return wrong(path + " has other content: " + std::string(as_text(bytes)));
+  co_return Status();
+}
+
+// Every partition has its voters on the nodes nearest to it, and no other members.
+Task<Status> await_placement(FullClient& at, State& state) {
+  for (const net::Member& member : at.session.members().members)
+    state.machines[member.id] = std::stoul(member.address.host.substr(1));
+  net::ReportPartitionsRequest request;
+  request.everywhere = true;
+  CO_ASSIGN_OR_RETURN(const auto report, co_await at.session.ask<net::ReportPartitions>(request, kRequest));
+  if (state.machines.size() < kNodes || report.partitions.size() < kPartitions) co_return Code::busy;
+  for (const net::PartitionReport& partition : report.partitions) {
+    std::vector<NodeId> nodes;
+    for (const auto& [id, machine] : state.machines) nodes.push_back(id);
+    const Id target = dht::partition_id(partition.id, kPartitions);
+    std::ranges::sort(nodes, [&target](const NodeId& a, const NodeId& b) { return closer(target, a, b); });
+    nodes.resize(kReplicas);
+    auto placed = [&nodes](const auto& member) { return member.voter && std::ranges::count(nodes, member.node) == 1; };
+    if (partition.members.size() != kReplicas || !std::ranges::all_of(partition.members, placed))
+      co_return Error(Code::busy, "partition " + std::to_string(partition.id) + " does not have all its replicas");
+    for (const NodeId& node : nodes) state.replicas[partition.id].insert(state.machines.at(node));
+  }
+  co_return Status();
+}
+
+// Stores a small file in each directory, and one in a chunk in its subdirectory.
+Task<Status> store_round(FullClient& at, State& state, std::string name, bool late) {
+  for (const auto& [directory, partition] : state.directories) {
+    StoredFile file;
+    const std::string path = directory + "/" + name;
+    file.content = "the first content of " + path;
+    file.partitions = {partition, state.directories.at(directory.substr(0, 3))};
+    file.late = late;
+    CO_RETURN_IF_ERROR(co_await store_file(at, path, file.content));
+    state.files[path] = std::move(file);
+  }
+  co_return Status();
+}
+
+Task<Status> fill(FullClient& at, State& state) {
+  node::AttributeChange chunked;
+  node::FilePolicy& policy = chunked.policy.emplace();
+  policy.replicas = policy.replicas_min = kChunkCopies;
+  policy.chunks.cut = chunker::CutPolicy::fixed(64 * kKiB);
+  const node::Attributes attributes;
+  for (std::size_t i = 0; i < 2 * kDirectories; ++i) {
+    const std::string path = "/d" + std::to_string(i / 2) + (i % 2 == 0 ? "" : "/chunks");
+    CO_ASSIGN_OR_RETURN(const node::Inode made, co_await at.names.make_directory(path, true, attributes, kRequest));
+    state.directories[path] = dht::partition_of(made.id, kPartitions);
+    if (i % 2 == 0) continue;
+    auto set = co_await at.names.set(path, true, chunked, kRequest);
+    if (!set.ok()) co_return set.error();
+  }
+  net::CreateKeyRequest request;
+  request.rules.emplace_back("rw:/");
+  CO_ASSIGN_OR_RETURN(const auto created, co_await at.session.ask<net::CreateKey>(request, kRequest));
+  CO_ASSIGN_OR_RETURN(state.reader, node::AccessKeyText::parse(created.key));
+  co_return co_await store_round(at, state, "early", false);
+}
+
+Task<Status> store_late(FullClient& at, State& state) { return store_round(at, state, "late", true); }
+
+net::RecoverPartitionsRequest request_for(const std::set<std::uint32_t>& partitions) {
+  net::RecoverPartitionsRequest request;
+  for (std::uint32_t partition : partitions) request.partitions.emplace_back().partition = partition;
+  return request;
+}
+
+Task<Status> expect_refusal(FullClient& at, std::set<std::uint32_t> partitions, Code code, std::string why) {
+  auto done = co_await at.session.ask<net::RecoverPartitions>(request_for(partitions), kStep);
+  if (done.ok()) co_return wrong("partitions were recovered although " + why);
+  co_return done.is(code) ? Status() : Status(done.error());
+}
+
+Task<Status> recover_running(FullClient& at, State&) {
+  return expect_refusal(at, {0}, Code::precondition_failed, "they have a majority");
+}
+
+Task<Status> recover_without_rights(FullClient& at, State& state) {
+  return expect_refusal(at, state.recovered, Code::permission_denied, "the key does not permit it");
+}
+
+Task<Status> recover_too_early(FullClient& at, State& state) {
+  return expect_refusal(at, state.recovered, Code::precondition_failed, "the nodes have failed a moment ago");
+}
+
+Task<Status> read_forecast(FullClient& at, State& state) {
+  const net::ReportRecoveryRequest request;
+  CO_ASSIGN_OR_RETURN(state.forecast, co_await at.session.ask<net::ReportRecovery>(request, kStep));
+  for (const net::AbsentNode& absent : state.forecast.absent)
+    if (!absent.responds && (!absent.why.empty() || !state.failed.contains(state.machines.at(absent.node))))
+      co_return Error(Code::busy, "a node may be running: " + absent.why);
+  std::set<std::uint32_t> shown, empty;
+  for (const net::PartitionForecast& partition : state.forecast.partitions) {
+    shown.insert(partition.partition);
+    if (partition.empty) empty.insert(partition.partition);
+  }
+  if (shown != state.recovered || empty != state.emptied) co_return wrong("the forecast names the wrong partitions");
+  co_return Status();
+}
+
+Task<Status> recover_all(FullClient& at, State& state) {
+  net::RecoverPartitionsRequest request = request_for(state.recovered);
+  for (std::size_t i = 0; i < request.partitions.size(); ++i) {
+    const net::PartitionForecast& forecast = state.forecast.partitions[i];
+    if (forecast.empty) continue;
+    request.partitions[i].log_term = forecast.replicas.front().log_term;
+    request.partitions[i].log_index = forecast.replicas.front().log_index;
+  }
+  auto done = co_await at.session.ask<net::RecoverPartitions>(std::move(request), kStep);
+  co_return done.ok() ? Status() : Status(done.error());
+}
+
+Task<Status> recover_again(FullClient& at, State& state) {
+  CO_ASSIGN_OR_RETURN(const auto done,
+                      co_await at.session.ask<net::RecoverPartitions>(request_for(state.recovered), kStep));
+  if (!done.rebuilt.empty()) co_return wrong("partitions were rebuilt twice");
+  co_return Status();
+}
+
+Task<Result<std::uint64_t>> count_files(FullClient& at, std::uint32_t partition) {
+  net::ReadRecordsRequest request;
+  request.partition = partition;
+  for (const net::Member& member : std::vector<net::Member>(at.session.members().members)) {
+    if (member.health != net::Health::alive) continue;
+    const net::CallOptions options(kRequest);
+    auto page = co_await at.session.peers().call<net::ReadRecords>(at.session.target(member.id), request, options);
+    if (!page.ok()) continue;
+    auto is_file = [](const net::ReadRecord& record) {
+      return node::name_in(record.name, node::RecordKind::entry) && node::decode_entry(record.value)->inode;
+    };
+    co_return static_cast<std::uint64_t>(std::ranges::count_if(page->response.records, is_file));
+  }
+  co_return Code::not_leader;
+}
+
+Task<Status> compare_with_forecast(FullClient& at, State& state) {
+  const net::ReportRecoveryRequest request;
+  CO_ASSIGN_OR_RETURN(const auto report, co_await at.session.ask<net::ReportRecovery>(request, kStep));
+  if (!report.partitions.empty()) co_return Error(Code::busy, "partitions have no majority");
+  if (report.recoveries.size() != state.recovered.size()) co_return wrong("other partitions were recovered");
+  for (std::size_t i = 0; i < report.recoveries.size(); ++i) {
+    const net::Recovery& recovery = report.recoveries[i];
+    const net::PartitionForecast& forecast = state.forecast.partitions[i];
+    if (recovery.stage != net::RecoveryStage::checked) co_return Error(Code::busy, "the check is not complete");
+    CO_ASSIGN_OR_RETURN(const std::uint64_t files, co_await count_files(at, recovery.partition));
+    if (recovery.partition != forecast.partition ||
+        files != (forecast.empty ? 0 : forecast.replicas.front().content.value().files))
+      co_return wrong("partition " + std::to_string(forecast.partition) + " differs from the forecast");
+  }
+  co_return Status();
+}
+
+Task<Status> read_files(FullClient& at, State& state) {
+  for (const auto& [path, file] : state.files) CO_RETURN_IF_ERROR(co_await expect_file(at, path, file.content));
+  co_return Status();
+}
+
+// Every directory can be used, also where it was lost. The old replicas do not have these changes.
+Task<Status> change_files(FullClient& at, State& state) {
+  const node::Attributes attributes;
+  for (std::size_t i = 0; i < kDirectories; ++i) {
+    const std::string directory = "/d" + std::to_string(i), path = directory + "/early";
+    auto made = co_await at.names.make_directory(directory, true, attributes, kRequest);
+    if (!made.ok()) co_return made.error();
+    state.files[path].content = "the second content of " + path;
+    CO_RETURN_IF_ERROR(co_await store_file(at, path, state.files[path].content));
+  }
+  co_return Status();
+}
+
+Task<Status> use_directory(FullClient& at, State& state) {
+  const std::string directory = "/d" + std::to_string(at.env.random().below(kDirectories));
+  CO_RETURN_IF_ERROR(co_await expect_file(at, directory + "/early", state.files.at(directory + "/early").content));
+  const std::string path = directory + "/returned" + std::to_string(at.env.random().next());
+  CO_RETURN_IF_ERROR(co_await store_file(at, path, path));
+  state.files[path].content = path;
+  co_return Status();
+}
+
+Task<Status> evict_failed(FullClient& at, State& state) {
+  for (const auto& [id, machine] : state.machines) {
+    if (!state.failed.contains(machine)) continue;
+    net::SetMembershipStateRequest request;
+    request.id = id;
+    request.state = net::MembershipState::evicted;
+    request.force = true;
+    CO_ASSIGN_OR_RETURN(const auto decided, co_await at.session.ask<net::SetMembershipState>(request, kRequest));
+    if (decided.member.state != net::MembershipState::evicted) co_return wrong("an eviction has no effect");
+  }
+  co_return Status();
+}
+
+// Files that are lost leave references behind. Any other defect could make the garbage collector erase needed chunks.
+Task<Status> check_metadata(FullClient& at, State& state) {
+  CO_ASSIGN_OR_RETURN(const node::AuditReport report, co_await deep_check(at.env, state.plan, state.key));
+  for (const std::string& finding : report.findings)
+    if (state.lossless || !finding.ends_with("by a removed file")) co_return Error(Code::damaged, finding);
+  co_return Status();
+}
+
+Task<void> administrator(Env& env, State* state, node::AccessKeyText key, std::set<std::size_t> contacts) {
+  Status done = co_await as_client(env, state, key, std::move(contacts), recover_all);
+  if (!done.ok()) state->trouble = "cannot recover: " + done.error().to_string();
+  ++state->clients_done;
+}
+
+// Attempts begin at short intervals, so that some of them meet the node before it knows of the recovery.
+Task<void> client_of_returned(Env& env, State* state, std::size_t machine, Duration delay) {
+  (void)(co_await sleep_for(env, delay)).ok();
+  std::set<std::size_t> contacts;
+  contacts.insert(machine);
+  Status done = co_await as_client(env, state, state->key, std::move(contacts), use_directory);
+  if (!done.ok()) state->trouble = "through a node that has returned: " + done.error().to_string();
+  ++state->clients_done;
+}
+
+class Story {
+ public:
+  Story(Run& run, State& state) : run_(run), world_(run.world()), dice_(world_.dice("recovery")), state_(state) {}
+
+  void tell() {
+    const auto fate = static_cast<Fate>(dice_.below(3));
+    if (!prepare() || !fail(fate) || !recover()) return;
+    if (!step("files after the recovery", read_files) || !step("changing files", change_files)) return;
+    if (dice_.one_in(3)) restart_survivors();
+    if (fate == Fate::destroyed ? !step("evicting", evict_failed) : !bring_back(fate)) return;
+    if (step("files at the end", read_files)) (void)step("the metadata", check_metadata);
+  }
+
+ private:
+  bool step(const std::string& what, Body body) { return step(what, body, state_.key, state_.plan.contacts); }
+  bool step(const std::string& what, Body body, const node::AccessKeyText& key, const std::set<std::size_t>& contacts) {
+    const Status done = world_.run(*client_, as_client, &state_, key, contacts, body);
+    const FailureKind kind =
+        done.is(Code::internal) || done.is(Code::damaged) ? FailureKind::safety : FailureKind::liveness;
+    return run_.expect(done.ok(), kind, what + ": " + (done.ok() ? "" : done.error().to_string()));
+  }
+  std::size_t any_of(const std::set<std::size_t>& machines) {
+    return *std::next(machines.begin(), static_cast<std::ptrdiff_t>(dice_.below(machines.size())));
+  }
+  std::vector<Machine*> machines(const std::set<std::size_t>& numbers) {
+    std::vector<Machine*> list;
+    for (std::size_t number : numbers) list.push_back(&world_.machine(number));
+    return list;
+  }
+  bool await_clients(std::size_t count, FailureKind otherwise) {
+    world_.run_until([&] { return state_.clients_done == count || !state_.trouble.empty(); }, 4 * kStep);
+    const bool done = std::exchange(state_.clients_done, 0) == count;
+    return run_.expect(done && state_.trouble.empty(), otherwise,
+                       done || !state_.trouble.empty() ? state_.trouble : "no end");
+  }
+
+  bool prepare() {
+    state_.plan.nodes = kNodes;
+    state_.plan.partitions = kPartitions;
+    state_.plan.topology = dice_.one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
+    state_.key = start_cluster(world_, state_.plan);
+    if (world_.failure() != FailureKind::none) return false;
+    client_ = &world_.add_machine();
+    for (std::size_t number = 1; number <= kNodes; ++number) state_.plan.contacts.insert(number);
+    return step("placing partitions", await_placement) && step("storing files", fill) &&
+           step("recovering without need", recover_running);
+  }
+
+  // The failed nodes are members of one partition, whose last member may have been cut off before.
+  bool fail(Fate fate) {
+    std::set<std::size_t>& survivors = state_.plan.contacts;
+    state_.failed = state_.replicas.at(static_cast<std::uint32_t>(dice_.below(kPartitions)));
+    std::optional<std::size_t> lagging;
+    if (!dice_.one_in(3)) lagging = state_.failed.extract(any_of(state_.failed)).value();
+    if (dice_.one_in(2)) lagging.reset();
+    world_.run_for(seconds(1));
+    if (lagging) {
+      survivors.erase(*lagging);
+      world_.network().partition(machines({*lagging}), machines(survivors));
+      world_.network().partition(machines({*lagging}), {client_});
+      world_.run_for(seconds(3));
+      if (!step("storing more files", store_late)) return false;
+      world_.run_for(seconds(1));
+      survivors.insert(*lagging);
+    }
+    for (std::size_t number : state_.failed) survivors.erase(number);
+    predict(lagging);
+    // So that a survivor knows the key.
+    const std::set<std::size_t> asked = {any_of(survivors)};
+    if (!lagging && !step("recovering without rights", recover_without_rights, state_.reader, asked)) return false;
+    for (Machine* machine : machines(state_.failed)) {
+      machine->keep_running(std::chrono::hours(10));
+      if (fate == Fate::suspended) machine->pause();
+      if (fate != Fate::suspended) machine->power_cut();
+    }
+    world_.network().heal_all();
+    if (fate == Fate::suspended) world_.network().partition(machines(state_.failed), machines(survivors));
+    if (!step("recovering too early", recover_too_early, recovery_key(*asked.begin()), asked)) return false;
+    return lagging || step("recovering without rights and a majority", recover_without_rights, state_.reader, asked);
+  }
+
+  // Which partitions must be recovered, and which files must survive.
+  void predict(std::optional<std::size_t> lagging) {
+    std::set<std::uint32_t> behind;
+    for (const auto& [partition, replicas] : state_.replicas) {
+      const auto failed = std::ranges::count_if(replicas, [this](std::size_t m) { return state_.failed.contains(m); });
+      if (failed >= 2) state_.recovered.insert(partition);
+      if (failed == 3) state_.emptied.insert(partition);
+      if (failed == 2 && lagging && replicas.contains(*lagging)) behind.insert(partition);
+    }
+    const std::size_t lost = std::erase_if(state_.files, [&](const auto& file) {
+      auto loses = [&](std::uint32_t in) {
+        return state_.emptied.contains(in) || (file.second.late && behind.contains(in));
+      };
+      return std::ranges::any_of(file.second.partitions, loses);
+    });
+    state_.lossless = state_.emptied.empty() && behind.empty();
+    run_.measure("partitions recovered", state_.recovered.size());
+    run_.measure("partitions emptied", state_.emptied.size());
+    run_.measure("files lost", lost);
+    run_.measure("files kept", state_.files.size());
+  }
+
+  node::AccessKeyText recovery_key(std::size_t machine) {
+    auto read = [](Env& env) { return read_file(env.disk(), "data/recovery.key", 4 * kKiB); };
+    return node::AccessKeyText::parse(as_text(world_.run(world_.machine(machine), read).value())).value();
+  }
+
+  void restart_survivors() {
+    for (std::size_t number : state_.plan.contacts) restart_node(world_, state_.plan, number);
+    for (std::size_t number : state_.plan.contacts) world_.run_until([&] { return is_ready(world_, number); }, kStep);
+  }
+
+  bool recover() {
+    const std::set<std::size_t>& survivors = state_.plan.contacts;
+    // Nodes that restart forget the keys that they knew. If their partition is lost too, it takes --new-root-key.
+    const bool keys_lost =
+        state_.emptied.contains(dht::partition_of(node::AccessRegistry::keys_partition_key(), kPartitions));
+    const bool restarted = dice_.one_in(4) && !keys_lost, interrupted = dice_.one_in(2) && !keys_lost;
+    if (restarted) restart_survivors();
+    const std::size_t first = any_of(survivors), second = any_of(survivors);
+    const node::AccessKeyText first_key = recovery_key(first), second_key = recovery_key(second);
+    if (!step("the forecast", read_forecast, restarted ? first_key : state_.key, {first})) return false;
+    world_.add_machine().start(program(administrator, &state_, first_key, std::set<std::size_t>{first}));
+    world_.run_for(dice_.one_in(2) ? Duration(0) : milliseconds(dice_.below(2500)));
+    world_.add_machine().start(program(administrator, &state_, second_key, std::set<std::size_t>{second}));
+    if (interrupted) interrupt(any_of(survivors));
+    return await_clients(2, FailureKind::liveness) && step("the outcome", compare_with_forecast) &&
+           step("recovering again", recover_again);
+  }
+
+  // Cuts the power of a node soon after the old replicas were fenced on it.
+  void interrupt(std::size_t number) {
+    Machine& machine = world_.machine(number);
+    auto look = [](Env& env) { return read_file(env.disk(), "data/meta/recoveries", kMiB); };
+    for (int i = 0; i < 4000 && !world_.run(machine, look).ok(); ++i) world_.run_for(milliseconds(5));
+    // The second survey waits for the nodes that do not respond.
+    world_.run_for(dice_.one_in(3) ? microseconds(dice_.below(3000)) : milliseconds(3950 + dice_.below(150)));
+    machine.power_cut();
+    restart_node(world_, state_.plan, number);
+    run_.measure("interruptions", 1);
+  }
+
+  // They reach each other a little earlier than the survivors.
+  bool bring_back(Fate fate) {
+    Fabric& network = world_.network();
+    network.heal_all();
+    for (Machine* old : machines(state_.failed))
+      for (Machine* survivor : machines(state_.plan.contacts)) network.clog(*survivor, *old);
+    world_.after(milliseconds(dice_.below(1200)), [&network] { network.heal_all(); });
+    constexpr std::size_t kClients = 6;
+    for (std::size_t i = 0; i < kClients; ++i) {
+      const Duration delay = milliseconds(i * i * 150);
+      world_.add_machine().start(program(client_of_returned, &state_, any_of(state_.failed), delay));
+    }
+    for (std::size_t number : state_.failed) {
+      if (fate == Fate::suspended) world_.machine(number).resume();
+      if (fate == Fate::restarted) restart_node(world_, state_.plan, number);
+    }
+    return await_clients(kClients, FailureKind::safety) && step("replacing the old replicas", await_placement);
+  }
+
+  Run& run_;
+  World& world_;
+  Dice dice_;
+  State& state_;
+  Machine* client_ = nullptr;
+};
+
+void lost_majority(Run& run) {
+  World& world = run.make_world(WorldOptions());
+  State state;
+  KilledAtEnd killed(world);
+  Story(run, state).tell();
+}
+
+const Registration registration(
+    "recovery", "partitions lose their majority and are recovered; the old members return or are evicted",
+    lost_majority);
+
+}  // namespace disaster
+}  // namespace
+
+}  // namespace vnetfs::sim
