@@ -21,6 +21,7 @@
 #include "net/messages/raft.h"
 #include "net/messages/read_records.h"
 #include "net/messages/records.h"
+#include "net/messages/recovery.h"
 #include "net/messages/references.h"
 #include "net/messages/removal.h"
 #include "net/messages/repair.h"
@@ -56,6 +57,7 @@
   VORTEX_REPAIR_MESSAGES(X)       \
   VORTEX_REMOVAL_MESSAGES(X)      \
   VORTEX_SPACE_MESSAGES(X)        \
+  VORTEX_RECOVERY_MESSAGES(X)     \
   VORTEX_HISTORY_MESSAGES(X)      \
   VORTEX_TRASH_MESSAGES(X)
 

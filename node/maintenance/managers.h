@@ -61,6 +61,8 @@ class Managers {
   GarbageCollector& garbage_collector() { return garbage_collector_; }
   Inventory& inventory() { return inventory_; }
   const FreeSpace& free_space() const { return free_space_; }
+  Placement& placement() { return placement_; }
+  RepairPort& copies() { return repair_client_; }
   EventLog& events() { return events_; }
   DiskReporter& disk_reporter() { return disk_reporter_; }
 

@@ -21,6 +21,7 @@ std::vector<cli::Command> list_commands();
 cli::Command metrics_command();
 std::vector<cli::Command> mount_commands();
 cli::Command mounts_command();
+cli::Command recover_command();
 std::vector<cli::Command> snapshot_commands();
 cli::Command top_command();
 std::vector<cli::Command> transfer_commands();
