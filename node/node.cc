@@ -13,6 +13,8 @@
 #include "node/leases/client_leases.h"
 #include "node/maintenance/managers.h"
 #include "node/metadata/metadata.h"
+#include "node/quotas/known_leaders.h"
+#include "node/quotas/quota_service.h"
 #include "node/service/files_stack.h"
 
 namespace vnetfs::node {
@@ -73,6 +75,7 @@ struct Node::Parts {
   Task<Result<std::uint64_t>> capacity();
   Task<Status> open_chunks();
   Task<Status> open_metadata();
+  Quotas* open_quotas();
   void watch_disks();
   std::string path(const std::string& name) const { return options.data + "/" + name; }
   Task<Status> write_file(std::string name, std::string text);
@@ -90,7 +93,10 @@ struct Node::Parts {
   std::unique_ptr<Metadata> metadata;
   std::unique_ptr<AccessRegistryAdapter> book;
   std::unique_ptr<dht::DecisionStore> decisions;
+  std::unique_ptr<KnownLeaders> leaders;
+  std::unique_ptr<Quotas> quotas;
   std::unique_ptr<FilesStack> files;
+  std::unique_ptr<QuotaService> quota_service;
   std::unique_ptr<SessionService> sessions;
   std::unique_ptr<ClientLeases> client_leases;
   std::unique_ptr<Managers> managers;
@@ -124,9 +130,12 @@ Task<Status> Node::Parts::open() {
   TreeOptions tree;
   tree.partitions_near = [this](const Id& partition_key) { return metadata->partitions_near(partition_key); };
   tree.paths = &metadata->paths();
+  tree.quotas = open_quotas();
   auto durable_at = [this](const Id& partition_key) { return metadata->durable_at(partition_key); };
   files = std::make_unique<FilesStack>(env, dispatcher, *membership, metadata->records(), *chunks, std::move(tree),
                                        durable_at, metadata->partitions(), metadata->moments());
+  quota_service = std::make_unique<QuotaService>(*quotas, files->service(), *membership);
+  quota_service->serve(dispatcher);
   sessions = std::make_unique<SessionService>(files->service(), metadata->records());
   sessions->serve(dispatcher);
   client_leases = std::make_unique<ClientLeases>(files->service(), metadata->leases());
@@ -191,6 +200,13 @@ Task<Status> Node::Parts::open_metadata() {
                       co_await Metadata::open(env, dispatcher, *membership, meta, disk, options.metadata_memory));
   disk.needed = [this] { return metadata->host().checkpoint_needs(); };
   co_return Status();
+}
+
+Quotas* Node::Parts::open_quotas() {
+  leaders = std::make_unique<KnownLeaders>(*membership, metadata->table());
+  auto nodes = [this] { return membership->directory().member_count(); };
+  quotas = std::make_unique<Quotas>(env, metadata->records(), leaders.get(), nodes);
+  return quotas.get();
 }
 
 void Node::Parts::watch_disks() {
@@ -332,6 +348,7 @@ Task<void> Node::Parts::stop() {
   if (client_leases) client_leases->stop();
   if (managers) co_await managers->stop();
   if (files) co_await files->stop();
+  if (quotas) co_await quotas->stop();
   if (membership) membership->set_decision_duty(nullptr);
   if (metadata) co_await metadata->retire(kHandOverPatience);
   if (membership) co_await membership->stop();

@@ -17,6 +17,7 @@
 #include "net/messages/mounts.h"
 #include "net/messages/names.h"
 #include "net/messages/old_disks.h"
+#include "net/messages/quotas.h"
 #include "net/messages/raft.h"
 #include "net/messages/read_records.h"
 #include "net/messages/records.h"
@@ -53,6 +54,7 @@
   VORTEX_KEY_SECRETS_MESSAGES(X)  \
   VORTEX_REPAIR_MESSAGES(X)       \
   VORTEX_REMOVAL_MESSAGES(X)      \
-  VORTEX_SPACE_MESSAGES(X)
+  VORTEX_SPACE_MESSAGES(X)        \
+  VORTEX_QUOTAS_MESSAGES(X)
 
 #define VORTEX_RETIRED_MESSAGES(X) X(69) X(141) X(144) X(147)

@@ -2,6 +2,7 @@
 #include <functional>
 
 #include "dht/partition/key_space.h"
+#include "node/namespace/quota_checks.h"
 #include "node/namespace/run_with_retries.h"
 #include "node/schema/patches.h"
 #include "node/schema/path.h"
@@ -80,6 +81,7 @@ Task<Tree::Attempt> Tree::try_make(NamespacePlan plan, EntryLocation location, E
                                    const Change& change, RetryState& retry) {
   FileTime now = wall_now();
   plan.adds_data();
+  if (!plan.growth) plan.growth = Growth::of(location.directory, inode.size, 1);
   plan.in_part(location);
   std::size_t free = plan.name_free(location);
   plan.write(location.key(), encode_record(entry));
@@ -166,6 +168,7 @@ Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryStat
   NamespacePlan plan;
   // Changes that free space are possible on a full disk.
   if (content.upload || (content.size > 0 && content.size >= loaded->inode.size)) plan.adds_data();
+  plan.growth = growth_by_content(slot, loaded->inode, inode);
   plan.unchanged(slot);
   if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(plan, *content.copied, retry));
   if (loaded->key != slot.location.key()) plan.require_version(loaded->key, loaded->version);

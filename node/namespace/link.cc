@@ -1,4 +1,5 @@
 // Hard links. With a file's second name, its inode moves from the entry to a record of its own.
+#include "node/namespace/quota_checks.h"
 #include "node/namespace/run_with_retries.h"
 #include "node/schema/path.h"
 
@@ -28,6 +29,7 @@ Task<Tree::Attempt> Tree::try_link(const FoundDirectory& directory, std::string 
   inode.attributes.changed = now;
   inode.version = next_version(inode.version, now);
   NamespacePlan plan;
+  plan.growth = growth_by_link(from, to, inode);
   plan.in_part(from.location);
   plan.require_version(from.location.key(), from.version);
   Entry entry = entry_of(EntryKind::linked, inode.id, inode.type);

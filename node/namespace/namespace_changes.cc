@@ -2,6 +2,7 @@
 #include <functional>
 
 #include "node/namespace/hide_content.h"
+#include "node/namespace/quota_checks.h"
 #include "node/namespace/repeat_if_moved.h"
 
 namespace vnetfs::node {
@@ -148,6 +149,7 @@ Task<Status> Namespace::unlink(Caller caller, std::string path, Change change) {
 Task<Status> Namespace::try_rmdir(const Caller& caller, std::string path, const Change& change) {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, std::move(path), change.timeout));
   if (at.root()) co_return Error(Code::in_use, "the root directory cannot be removed");
+  CO_RETURN_IF_ERROR(co_await check_quota_stays(tree_, caller, at, change.timeout));
   co_return co_await tree_.rmdir(at.directory, at.name, change);
 }
 
@@ -162,6 +164,7 @@ Task<Status> Namespace::try_rename(const Caller& caller, std::string path, const
   if (from.root() || at.root()) co_return Error(Code::in_use, "the root directory cannot be moved");
   CO_RETURN_IF_ERROR(caller.check_directory(at.path));
   CO_RETURN_IF_ERROR(caller.check_exposure(from.path, at.path));
+  CO_RETURN_IF_ERROR(co_await check_quota_stays(tree_, caller, from, change.timeout));
   // Handles of a directory keep the permissions of the path where it was looked up. What others store in it after a
   // move must not become readable through them.
   const Status exposed = caller.check_exposure(at.path, from.path);

@@ -7,12 +7,16 @@
 
 #include "node/namespace/entry_location.h"
 #include "node/namespace/new_content.h"
+#include "node/namespace/quota_guard.h"
 #include "node/schema/batch_plan.h"
 
 namespace vnetfs::node {
 
 class NamespacePlan : public BatchPlan {
  public:
+  // What the change adds, for quotas.
+  std::optional<Growth> growth;
+
   // Requires that the part exists, and that the directory is still where a path led to it.
   void in_part(const EntryLocation& location);
   // Requires that the name is still in its place, and refers to what was found there.

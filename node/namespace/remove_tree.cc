@@ -4,6 +4,7 @@
 #include "base/join_or_cancel.h"
 #include "base/semaphore.h"
 #include "node/namespace/namespace.h"
+#include "node/namespace/quota_checks.h"
 
 namespace vnetfs::node {
 
@@ -79,6 +80,7 @@ Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, 
   CO_ASSIGN_OR_RETURN(Resolved at,
                       co_await resolve(caller, std::move(path), Permission::write, FollowSymlinks::no, timeout));
   if (at.root()) co_return Error(Code::in_use, "the root directory cannot be removed");
+  CO_RETURN_IF_ERROR(co_await check_quota_stays(tree_, caller, at, timeout));
   if (change.again && removed.entries == 0) {
     CO_ASSIGN_OR_RETURN(removed.done, co_await tree_.was_executed(at.directory.id, at.name, change));
     if (removed.done) co_return Status();

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "dht/partition/limits.h"
+#include "node/namespace/quota_checks.h"
 #include "node/namespace/run_with_retries.h"
 #include "node/schema/path.h"
 
@@ -176,6 +177,7 @@ Task<Tree::Attempt> Tree::commit_rename(Slot from, Slot to, const MovePaths& pat
   for (const std::vector<Ancestor>* path : {&paths.from, &paths.to})
     for (const Ancestor& directory : *path)
       plan.require_version(key_of(directory.id, RecordKind::header), directory.version);
+  plan.growth = growth_by_rename(from, to, options.exchange);
   plan.modified(from.location, now);
   plan.modified(to.location, now);
   plan.operation(from.location, change, from.entry.id, 0, now);

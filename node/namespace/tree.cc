@@ -4,6 +4,7 @@
 #include <functional>
 #include <iterator>
 
+#include "node/namespace/quota_checks.h"
 #include "node/namespace/run_with_retries.h"
 
 namespace vnetfs::node {
@@ -100,7 +101,11 @@ Task<Result<CommitOutcome>> Tree::commit(NamespacePlan plan, const Change& chang
   if (!same_partition_key(batch)) before = co_await write_modified_before(records_, batch, retry.deadline, env_);
   Result<dht::Commit> committed =
       before.ok() ? Result<dht::Commit>(dht::Commit()) : Result<dht::Commit>(before.error());
-  if (before.ok()) committed = co_await records_.commit(std::move(batch), time_left(retry));
+  if (before.ok() && plan.growth && quotas() != nullptr) {
+    committed = co_await commit_within_quotas(*this, *quotas(), *plan.growth, std::move(batch), retry.deadline);
+  } else if (before.ok()) {
+    committed = co_await records_.commit(std::move(batch), time_left(retry));
+  }
   if (!committed.ok()) {
     if (!committed.is(Code::outcome_unknown)) {
       if (retry.unknown) co_return Code::outcome_unknown;

@@ -30,6 +30,8 @@ struct TreeOptions {
   std::function<std::uint32_t(const Id& partition_key)> partitions_near;
   // If set, it is asked before the steps of a path are read one by one. Must outlive the tree.
   PathSource* paths = nullptr;
+  // If set, changes observe its quotas. Must outlive the tree.
+  QuotaGuard* quotas = nullptr;
   TreeOptions() {}
 };
 
@@ -106,6 +108,10 @@ class Tree {
   void on_release(std::function<void(const dht::Key&)> observer) { on_release_ = std::move(observer); }
 
   DirectoryParts& parts() { return parts_; }
+  // Null if there are no quotas.
+  QuotaGuard* quotas() const {
+    return options_.quotas && options_.quotas->may_have_quotas() ? options_.quotas : nullptr;
+  }
   Env& env() { return env_; }
   dht::Records& records() { return records_; }
 

@@ -228,7 +228,8 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
   }
   kill_point(env_, kill_points::kCommitting);
   auto stored = co_await tree_.put(directory_, name_, *content, std::move(attributes), std::move(now));
-  if (stored.is(Code::stale) && !steps_.empty()) {
+  // A quota may have room for this change, but not for the others.
+  if ((stored.is(Code::stale) || stored.is(Code::no_space)) && !steps_.empty()) {
     alone_ = true;
     co_return std::nullopt;
   }

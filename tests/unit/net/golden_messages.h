@@ -30,6 +30,7 @@ inline constexpr const char* kGoldenMessages =
 #include "tests/unit/net/golden_messages/repair.inc"
 #include "tests/unit/net/golden_messages/removal.inc"
 #include "tests/unit/net/golden_messages/space.inc"
+#include "tests/unit/net/golden_messages/quotas.inc"
     ;
 // clang-format on
 
