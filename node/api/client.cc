@@ -73,6 +73,11 @@ Make<void> to_rename(std::string path, std::string to, bool no_replace) {
     return parts.names.rename(path, to, no_replace, parts.timeout);
   };
 }
+Make<void> to_exchange(std::string path, std::string to) {
+  return [path = std::move(path), to = std::move(to)](ClientParts& parts) {
+    return parts.names.exchange(path, to, parts.timeout);
+  };
+}
 Make<void> to_remove(std::string path, net::RemoveWhat what) {
   return [path = std::move(path), what](ClientParts& parts) { return parts.names.remove(path, what, parts.timeout); };
 }
@@ -217,6 +222,12 @@ Status Client::rename(std::string path, std::string to, bool no_replace) {
 }
 void Client::rename_async(std::string path, std::string to, bool no_replace, Done<void> done) {
   core_->engine->start<void>(to_rename(std::move(path), std::move(to), no_replace), done_with_status(std::move(done)));
+}
+Status Client::exchange(std::string path, std::string to) {
+  return status_of(core_->engine->run<void>(to_exchange(std::move(path), std::move(to))));
+}
+void Client::exchange_async(std::string path, std::string to, Done<void> done) {
+  core_->engine->start<void>(to_exchange(std::move(path), std::move(to)), done_with_status(std::move(done)));
 }
 Status Client::remove(std::string path) {
   return status_of(core_->engine->run<void>(to_remove(std::move(path), net::RemoveWhat::file)));

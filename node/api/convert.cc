@@ -1,5 +1,7 @@
 #include "node/api/convert.h"
 
+#include "node/schema/quota.h"
+
 namespace vortex {
 
 #define X(name, number, exit_status, retry, text)        \
@@ -15,6 +17,7 @@ Error to_public(const vnetfs::Error& error) {
   out.name = info.name;
   out.message = std::string(error.message());
   out.retry_may_help = info.retry_may_help;
+  out.quota_exceeded = node::is_quota_exceeded(error);
   return out;
 }
 

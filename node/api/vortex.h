@@ -67,6 +67,7 @@ struct Error {
   std::string name;             // name of the code, such as "not_found"
   std::string message;          // a description for users
   bool retry_may_help = false;  // the same call may succeed later
+  bool quota_exceeded = false;  // `no_space` because of a quota, not because the cluster is full
 };
 
 // Prints the error's message and aborts the program.
@@ -181,6 +182,21 @@ struct AttributeChange {
   std::vector<std::string> remove_xattrs = {};
 };
 
+enum class Seek { data, hole };
+
+// Of all that is below a directory: the sum of the sizes of the files, and the number of names of all types.
+struct QuotaUsage {
+  std::uint64_t bytes = 0, files = 0;
+};
+struct QuotaLimits {
+  std::optional<std::uint64_t> bytes = {}, files = {};  // not set: no limit
+};
+struct Quota {
+  std::string path;  // of the directory
+  QuotaLimits limits;
+  std::optional<QuotaUsage> usage;  // if the access key may read the directory
+};
+
 class Reader;
 class Writer;
 
@@ -206,6 +222,15 @@ class Client {
   // Appends to a file; creates it if it does not exist.
   Result<Version> append(std::string path, std::span<const std::byte> bytes);
   void append_async(std::string path, Bytes bytes, Done<Version> done);
+  // Truncates a file, or extends it with a hole. `only_extend`: a longer file keeps its size.
+  Result<Version> resize(std::string path, std::uint64_t size, bool only_extend = false);
+  void resize_async(std::string path, std::uint64_t size, bool only_extend, Done<Version> done);
+  // The range is read as zeros afterwards. The size stays the same.
+  Result<Version> punch_hole(std::string path, std::uint64_t offset, std::uint64_t length);
+  void punch_hole_async(std::string path, std::uint64_t offset, std::uint64_t length, Done<Version> done);
+  // The next byte of data, or of a hole, from `offset` on, if there is one. The end of the file counts as a hole.
+  Result<std::optional<std::uint64_t>> seek(std::string path, std::uint64_t offset, Seek what);
+  void seek_async(std::string path, std::uint64_t offset, Seek what, Done<std::optional<std::uint64_t>> done);
 
   Result<FileInfo> stat(std::string path, bool follow = true);
   void stat_async(std::string path, bool follow, Done<FileInfo> done);
@@ -227,6 +252,9 @@ class Client {
   void copy_async(std::string path, std::string to, Done<Version> done);
   Status rename(std::string path, std::string to, bool no_replace = false);
   void rename_async(std::string path, std::string to, bool no_replace, Done<void> done);
+  // Exchanges two existing names atomically, whatever the types of their files.
+  Status exchange(std::string path, std::string to);
+  void exchange_async(std::string path, std::string to, Done<void> done);
   Status remove(std::string path);
   void remove_async(std::string path, Done<void> done);
   Status remove_directory(std::string path);
@@ -234,6 +262,16 @@ class Client {
   // Removes a directory with its contents. Returns the number of removed entries.
   Result<std::uint64_t> remove_tree(std::string path);
   void remove_tree_async(std::string path, Done<std::uint64_t> done);
+
+  // Replaces the quota of a directory; without limits it is removed. Requires an administration key.
+  Status set_quota(std::string path, QuotaLimits limits);
+  void set_quota_async(std::string path, QuotaLimits limits, Done<void> done);
+  // The quotas that apply to a path, the nearest first.
+  Result<std::vector<Quota>> get_quotas(std::string path);
+  void get_quotas_async(std::string path, Done<std::vector<Quota>> done);
+  // The quotas of all directories that the access key may read, by path.
+  Result<std::vector<Quota>> list_quotas();
+  void list_quotas_async(Done<std::vector<Quota>> done);
 
   // Streams, for files that do not fit in memory.
   Result<Reader> open_reader(std::string path, FetchOptions options = {});

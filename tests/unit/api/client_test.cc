@@ -322,3 +322,41 @@ TEST_CASE("failures to connect or to start a node are explained") {
   options.listen = "0.0.0.0:0";
   EXPECT(Node::start(options).error().message.find("advertise") != std::string::npos);
 }
+
+TEST_CASE("a program changes sizes, punches and finds holes, and exchanges names") {
+  SingleNodeCluster home;
+  Client client = home.connect();
+  REQUIRE(client.store("/large", random_bytes(300'000, 1)).ok());
+  EXPECT(client.resize("/large", 200'000).ok());
+  EXPECT(client.resize("/large", 100, true).ok());
+  EXPECT_EQ(client.stat("/large")->size, 200'000);
+  EXPECT(client.punch_hole("/large", 1000, 99'000).ok());
+  EXPECT_EQ(*client.fetch("/large", {.offset = 1000, .length = 99'000}), Bytes(99'000));
+  EXPECT_EQ(client.seek("/large", 0, vortex::Seek::hole)->value_or(0), 1000);
+  EXPECT_EQ(client.seek("/large", 1000, vortex::Seek::data)->value_or(0), 100'000);
+  EXPECT(!client.seek("/large", 200'000, vortex::Seek::data)->has_value());
+  EXPECT(client.seek("/missing", 0, vortex::Seek::data).is(Code::not_found));
+  EXPECT(client.resize("/missing", 1).is(Code::not_found));
+  REQUIRE(client.make_directory("/directory").ok());
+  EXPECT(client.exchange("/large", "/directory").ok());
+  EXPECT_EQ(client.stat("/directory")->size, 200'000);
+}
+
+TEST_CASE("a program sets and reads quotas, and can tell them from a full cluster") {
+  SingleNodeCluster home;
+  Client client = home.connect();
+  REQUIRE(client.make_directory("/home/ada", true).ok());
+  REQUIRE(client.set_quota("/home", {.bytes = 10}).ok());
+  REQUIRE(client.set_quota("/home/ada", {.files = 5}).ok());
+  EXPECT(client.store("/home/ada/short", "1234567").ok());
+  auto refused = client.append("/home/ada/short", bytes_of("89ab"));
+  REQUIRE(refused.is(Code::no_space));
+  EXPECT(refused.error().quota_exceeded);
+  auto quotas = client.get_quotas("/home/ada/short");
+  REQUIRE((quotas.ok() && quotas->size() == 2 && quotas->back().usage));
+  EXPECT((quotas->front().path == "/home/ada" && !quotas->front().limits.bytes && quotas->front().limits.files == 5));
+  EXPECT((quotas->back().usage->bytes == 7 && quotas->back().usage->files == 2));
+  REQUIRE(client.set_quota("/home", {}).ok());
+  EXPECT(client.append("/home/ada/short", bytes_of("89ab")).ok());
+  EXPECT_EQ(client.list_quotas()->size(), 1);
+}

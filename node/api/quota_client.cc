@@ -1,0 +1,63 @@
+// The calls of the public API for quotas.
+#include "node/api/core.h"
+#include "node/client/remote_quotas.h"
+
+namespace vortex {
+
+namespace {
+
+using QuotaReports = std::vector<net::QuotaReport>;
+
+node::Engine::Make<net::SetQuotaResponse> to_set_quota(std::string path, QuotaLimits limits) {
+  return [path = std::move(path), limits](node::ClientParts& parts) {
+    return node::set_quota(parts.files, path, limits.bytes.value_or(node::kUnlimited),
+                           limits.files.value_or(node::kUnlimited), parts.timeout);
+  };
+}
+node::Engine::Make<QuotaReports> to_get_quotas(std::string path) {
+  return [path = std::move(path)](node::ClientParts& parts) {
+    return node::get_quotas(parts.files, path, false, parts.timeout);
+  };
+}
+Task<vnetfs::Result<QuotaReports>> to_list_quotas(node::ClientParts& parts) {
+  return node::list_quotas(parts.files, parts.timeout);
+}
+
+std::vector<Quota> quotas_of(QuotaReports reports) {
+  std::vector<Quota> quotas;
+  for (net::QuotaReport& report : reports) {
+    Quota& quota = quotas.emplace_back();
+    quota.path = std::move(report.path);
+    if (report.bytes_max != node::kUnlimited) quota.limits.bytes = report.bytes_max;
+    if (report.files_max != node::kUnlimited) quota.limits.files = report.files_max;
+    if (report.counted) quota.usage = QuotaUsage{report.bytes, report.files};
+  }
+  return quotas;
+}
+Status without_response(const net::SetQuotaResponse&) { return Status(); }
+
+}  // namespace
+
+Status Client::set_quota(std::string path, QuotaLimits limits) {
+  return core_->run<void>(to_set_quota(std::move(path), limits), without_response);
+}
+void Client::set_quota_async(std::string path, QuotaLimits limits, Done<void> done) {
+  core_->engine->start<net::SetQuotaResponse>(
+      to_set_quota(std::move(path), limits), answer_to<void, net::SetQuotaResponse>(std::move(done), without_response));
+}
+Result<std::vector<Quota>> Client::get_quotas(std::string path) {
+  return core_->run<std::vector<Quota>>(to_get_quotas(std::move(path)), quotas_of);
+}
+void Client::get_quotas_async(std::string path, Done<std::vector<Quota>> done) {
+  core_->engine->start<QuotaReports>(to_get_quotas(std::move(path)),
+                                     answer_to<std::vector<Quota>, QuotaReports>(std::move(done), quotas_of));
+}
+Result<std::vector<Quota>> Client::list_quotas() {
+  return core_->run<std::vector<Quota>, QuotaReports>(to_list_quotas, quotas_of);
+}
+void Client::list_quotas_async(Done<std::vector<Quota>> done) {
+  core_->engine->start<QuotaReports>(to_list_quotas,
+                                     answer_to<std::vector<Quota>, QuotaReports>(std::move(done), quotas_of));
+}
+
+}  // namespace vortex
