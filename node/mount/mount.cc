@@ -55,13 +55,18 @@ Task<Status> Mount::stop() {
   co_return stored;
 }
 
+void Mount::note_xattrs(MountedInode& inode, const Inode& found) {
+  // An older response may arrive after a change that this mount has made.
+  const bool plain = found.attributes.xattrs.empty() && found.version >= inode.shown;
+  inode.plain_until = plain ? env_.now() + options_.files.valid : Instant();
+}
+
 Mount::Entry Mount::tell(MountedInode& directory, const std::string& name, const Inode& inode) {
   Entry entry;
   entry.inode = &table_.add(directory, name, inode);
   ++entry.inode->known;
+  note_xattrs(*entry.inode, inode);
   entry.inode->shown = inode.version;
-  const bool plain = inode.attributes.xattrs.empty();
-  entry.inode->plain_until = plain ? env_.now() + options_.files.valid : Instant();
   directories_.note_told(*entry.inode, options_.files.valid);
   entry.status = status_of(inode);
   return entry;
@@ -125,6 +130,7 @@ Attributes Mount::attributes_of(const MountedInode& directory, const NewInode& m
   attributes.mode = made.mode & kModeMask;
   attributes.uid = made.uid;
   attributes.gid = made.gid;
+  attributes.xattrs = made.xattrs;
   if ((directory.mode & kSetGroup) != 0) {
     attributes.gid = directory.gid;
     if (made.type == FileType::directory) attributes.mode |= kSetGroup;
@@ -282,6 +288,7 @@ Task<Result<FileStatus>> Mount::status(MountedInode& inode) {
   const Inode& known = kept != nullptr ? *kept : found.inode;
   inode.mode = known.attributes.mode;
   inode.gid = known.attributes.gid;
+  note_xattrs(inode, known);
   inode.shown = known.version;
   FileStatus status = status_of(known);
   if (kept != nullptr) status.leased_until = directories_.tell(inode);
@@ -333,6 +340,7 @@ Task<Result<std::vector<Xattr>>> Mount::xattrs(MountedInode& inode) {
   // `ls -l` asks for each file that it has listed.
   if (env_.now() < inode.plain_until) co_return std::vector<Xattr>();
   CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, false));
+  note_xattrs(inode, found.inode);
   co_return std::move(found.inode.attributes.xattrs);
 }
 

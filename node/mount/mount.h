@@ -9,6 +9,7 @@
 
 #include "node/mount/directory_stream.h"
 #include "node/mount/open_files.h"
+#include "node/mount/quota_reader.h"
 
 namespace vnetfs::node {
 
@@ -24,8 +25,9 @@ struct MountOptions {
 struct NewInode {
   FileType type = FileType::regular;
   std::uint32_t mode = 0, uid = 0, gid = 0;
-  std::uint64_t device = 0;  // of a device file
-  std::string target;        // of a symbolic link
+  std::uint64_t device = 0;   // of a device file
+  std::string target;         // of a symbolic link
+  std::vector<Xattr> xattrs;  // sorted by name
 };
 
 // What happens if the new name of a file exists.
@@ -77,6 +79,7 @@ class Mount {
 
   MountedInode& root() { return table_.root(); }
   OpenFiles& files() { return files_; }
+  QuotaReader& quotas() { return quotas_; }
   std::unique_ptr<DirectoryStream> open_directory(MountedInode& directory) {
     return std::make_unique<DirectoryStream>(table_, client_, directories_, directory);
   }
@@ -87,6 +90,8 @@ class Mount {
 
  private:
   Attributes attributes_of(const MountedInode& directory, const NewInode& made) const;
+  // Remembers for a short time that the inode has no extended attributes, if so.
+  void note_xattrs(MountedInode& inode, const Inode& found);
   Entry tell(MountedInode& directory, const std::string& name, const Inode& inode);
   // What is kept about the name under leases. `unsupported` if a request is necessary.
   Result<Entry> look_up_kept(MountedInode& directory, const std::string& name);
@@ -103,6 +108,7 @@ class Mount {
   const MountOptions options_;
   InodeTable table_;
   MountClient client_;
+  QuotaReader quotas_{env_, table_, client_};
   DirectoryCache directories_;
   ClientSession& session_;
   OpenFiles files_;

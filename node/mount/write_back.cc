@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "node/mount/content_edit.h"
 #include "node/mount/open_files.h"
+#include "node/schema/quota.h"
 
 namespace vnetfs::node {
 
@@ -81,7 +82,8 @@ Task<void> OpenFiles::store_changes(MountedInode& inode) {
     file.failure = stored.error();
     file.failing = file.repeated = true;
     const bool closed = file.uses == 1;
-    const bool given_up = hopeless || (closed && !may_succeed(stored.error()));
+    // What a quota refuses would keep the file from being truncated, and take the buffers that other files need.
+    const bool given_up = hopeless || is_quota_exceeded(stored.error()) || (closed && !may_succeed(stored.error()));
     env_.log().warn("mount", given_up ? "changes of a file are lost" : "cannot store changes yet",
                     Field("inode", inode.id), Field("why", stored.error()));
     if (given_up) give_up(inode, stored.error());

@@ -1,10 +1,13 @@
-// The input as every record of the file system, as a change of a file, as a path, and as the target of a symbolic link.
+// The input as every record of the file system, as a change of a file, as a path, as the target of a symbolic link,
+// and as an access control list.
 #include "base/check.h"
+#include "node/mount/posix_acl.h"
 #include "node/protocol/edit_order.h"
 #include "node/schema/chunk_record.h"
 #include "node/schema/keys.h"
 #include "node/schema/patches.h"
 #include "node/schema/path.h"
+#include "node/schema/quota.h"
 #include "node/schema/session.h"
 #include "node/schema/snapshot.h"
 
@@ -57,6 +60,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   try_record<OpenFileRecord>(input);
   try_record<FileLocks>(input);
   try_record<LockHold>(input);
+  try_record<QuotaRecord>(input);
   try_record<SnapshotRecord>(input);
   try_chunk(input);
   if (auto entry = decode_entry(input); entry.ok()) check_encoding(*entry, input);
@@ -69,6 +73,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (auto path = Path::parse(as_text(input)); path.ok()) {
     auto again = Path::parse(path->to_string());
     CHECK(again.ok() && again->names == path->names);
+  }
+  if (auto acl = PosixAcl::parse(input); acl.ok()) {
+    acl->set_permission_bits(acl->permission_bits());
+    CHECK(equal(acl->encode(), input));
   }
   (void)LinkTarget::parse(as_text(input)).ok();
   return 0;

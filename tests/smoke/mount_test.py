@@ -98,9 +98,6 @@ def attributes(here):
     fails(errno.EEXIST, os.setxattr, path, "user.note", b"", os.XATTR_CREATE)
     os.removexattr(path, "user.note")
     fails(errno.ENODATA, os.getxattr, path, "user.note")
-    entries = ((1, 6, 2**32 - 1), (2, 7, 1000), (4, 4, 2**32 - 1), (16, 7, 2**32 - 1), (32, 0, 2**32 - 1))  # with user 1000
-    access = struct.pack("<I", 2) + b"".join(struct.pack("<HHI", *entry) for entry in entries)
-    fails(errno.EOPNOTSUPP, os.setxattr, path, "system.posix_acl_access", access)
     if os.geteuid() == 0:
         os.chown(path, 12, 34)
         about = os.stat(path)

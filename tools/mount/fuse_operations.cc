@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "node/mount/mount_acls.h"
 #include "tools/mount/fuse_requests.h"
 
 namespace vnetfs::mount {
@@ -91,6 +92,8 @@ void on_forget_multi(fuse_req_t request, std::size_t count, fuse_forget_data* fo
 }
 
 Task<void> make(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name, node::NewInode made) {
+  Status inherited = co_await node::inherit_acls(server.files(), parent, made, fuse_req_ctx(request)->umask);
+  if (!inherited.ok()) co_return fail(request, inherited.error());
   reply_entry(request, co_await server.files().make(parent, std::move(name), std::move(made)));
 }
 void start_make(fuse_req_t request, fuse_ino_t parent, const char* name, node::NewInode made) {
@@ -188,23 +191,6 @@ void on_setattr(fuse_req_t request, fuse_ino_t number, struct stat* wanted, int 
   server.start(request, set_attributes(server, request, server.inode(number), std::move(change)));
 }
 
-void reply_bytes(fuse_req_t request, ByteView bytes, std::size_t room) {
-  if (room == 0) {
-    fuse_reply_xattr(request, bytes.size());
-  } else if (bytes.size() > room) {
-    fuse_reply_err(request, ERANGE);
-  } else {
-    fuse_reply_buf(request, reinterpret_cast<const char*>(bytes.data()), bytes.size());
-  }
-}
-
-// Access control lists would be stored, but not applied, so they are refused.
-bool refuse_acl(fuse_req_t request, std::string_view name) {
-  if (!name.starts_with("system.posix_acl_")) return false;
-  fuse_reply_err(request, EOPNOTSUPP);
-  return true;
-}
-
 Task<void> get_xattr(FuseServer& server, fuse_req_t request, MountedInode& inode, std::string name, std::size_t room) {
   auto xattrs = co_await server.files().xattrs(inode);
   if (!xattrs.ok()) co_return fail(request, xattrs.error());
@@ -213,7 +199,7 @@ Task<void> get_xattr(FuseServer& server, fuse_req_t request, MountedInode& inode
   fuse_reply_err(request, ENODATA);
 }
 void on_getxattr(fuse_req_t request, fuse_ino_t number, const char* name, std::size_t room) {
-  if (refuse_acl(request, name)) return;
+  if (start_get_acl(request, number, name, room)) return;
   FuseServer& server = server_of(request);
   server.start(request, get_xattr(server, request, server.inode(number), name, room));
 }
@@ -242,7 +228,7 @@ Task<void> change_xattr(FuseServer& server, fuse_req_t request, MountedInode& in
 }
 void on_setxattr(fuse_req_t request, fuse_ino_t number, const char* name, const char* value, std::size_t size,
                  int flags) {
-  if (refuse_acl(request, name)) return;
+  if (start_set_acl(request, number, name, std::string_view(value, size))) return;
   FuseServer& server = server_of(request);
   node::AttributeChange change;
   node::Xattr& xattr = change.xattrs.emplace_back();
@@ -253,6 +239,7 @@ void on_setxattr(fuse_req_t request, fuse_ino_t number, const char* name, const 
   server.start(request, change_xattr(server, request, server.inode(number), std::move(change)));
 }
 void on_removexattr(fuse_req_t request, fuse_ino_t number, const char* name) {
+  if (start_set_acl(request, number, name, std::string_view())) return;
   FuseServer& server = server_of(request);
   node::AttributeChange change;
   change.xattrs_gone.emplace_back(name);
@@ -280,6 +267,8 @@ void on_open(fuse_req_t request, fuse_ino_t number, fuse_file_info* info) {
 Task<void> create(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name, node::NewInode made,
                   fuse_file_info info) {
   const bool exclusive = (info.flags & O_EXCL) != 0;
+  Status inherited = co_await node::inherit_acls(server.files(), parent, made, fuse_req_ctx(request)->umask);
+  if (!inherited.ok()) co_return fail(request, inherited.error());
   auto created = co_await server.files().create(parent, std::move(name), std::move(made), exclusive);
   if (!created.ok()) co_return fail(request, created.error());
   info.fh = reinterpret_cast<std::uint64_t>(created->descriptor.get());
@@ -489,19 +478,31 @@ void on_readdirplus(fuse_req_t request, fuse_ino_t, std::size_t room, off_t offs
 
 // The file system.
 
-Task<void> read_space(FuseServer& server, fuse_req_t request) {
+Task<void> read_space(FuseServer& server, fuse_req_t request, MountedInode& inode) {
   auto space = co_await server.options().space();
   if (!space.ok()) co_return fail(request, space.error());
+  auto quotas = co_await server.files().quotas().room_at(inode);
+  const node::QuotaRoom room = quotas.ok() ? *quotas : node::QuotaRoom();
+  const std::uint64_t left = space->capacity - std::min(space->capacity, space->used);
   struct statvfs out {};
   out.f_bsize = out.f_frsize = 4 * kKiB;
   out.f_blocks = space->capacity / out.f_frsize;
-  out.f_bfree = out.f_bavail = (space->capacity - std::min(space->capacity, space->used)) / out.f_frsize;
+  out.f_bfree = out.f_bavail = left / out.f_frsize;
+  if (room.limit.bytes != node::kUnlimited) {
+    out.f_blocks = room.limit.bytes / out.f_frsize;
+    out.f_bfree = room.left.bytes / out.f_frsize;
+    out.f_bavail = std::min(out.f_bavail, out.f_bfree);
+  }
+  if (room.limit.files != node::kUnlimited) {
+    out.f_files = room.limit.files;
+    out.f_ffree = out.f_favail = room.left.files;
+  }
   out.f_namemax = kNameMax;
   fuse_reply_statfs(request, &out);
 }
-void on_statfs(fuse_req_t request, fuse_ino_t) {
+void on_statfs(fuse_req_t request, fuse_ino_t number) {
   FuseServer& server = server_of(request);
-  server.start(request, read_space(server, request));
+  server.start(request, read_space(server, request, server.inode(number)));
 }
 
 void on_init(void* server, fuse_conn_info* connection) {
@@ -510,6 +511,8 @@ void on_init(void* server, fuse_conn_info* connection) {
   connection->want &= ~static_cast<unsigned>(FUSE_CAP_SPLICE_READ | FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE |
                                              FUSE_CAP_HANDLE_KILLPRIV | FUSE_CAP_AUTO_INVAL_DATA);
   connection->want |= connection->capable & (FUSE_CAP_EXPLICIT_INVAL_DATA | FUSE_CAP_CACHE_SYMLINKS);
+  // The umask does not apply in a directory with a default access control list.
+  connection->want |= connection->capable & (FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK);
   connection->max_background = kBackgroundRequests;
   connection->congestion_threshold = kBackgroundRequests;
   static_cast<FuseServer*>(server)->initialized();

@@ -1,6 +1,8 @@
 // What the operations of FUSE share.
 #pragma once
 
+#include <cerrno>
+
 #include "tools/mount/fuse_server.h"
 #include "tools/mount/fuse_text.h"
 
@@ -17,6 +19,20 @@ inline node::OpenFiles::Use& use_of(const fuse_file_info& info) {
   return *reinterpret_cast<node::OpenFiles::Use*>(info.fh);
 }
 
+// Replies with the bytes, or with their number if the kernel has offered no room.
+inline void reply_bytes(fuse_req_t request, ByteView bytes, std::size_t room) {
+  if (room == 0) {
+    fuse_reply_xattr(request, bytes.size());
+  } else if (bytes.size() > room) {
+    fuse_reply_err(request, ERANGE);
+  } else {
+    fuse_reply_buf(request, reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  }
+}
+
 void add_lock_operations(fuse_lowlevel_ops& operations);
+// They return false if the name is not that of an access control list. An empty value removes the list.
+bool start_get_acl(fuse_req_t request, fuse_ino_t number, const char* name, std::size_t room);
+bool start_set_acl(fuse_req_t request, fuse_ino_t number, const char* name, std::string_view value);
 
 }  // namespace vnetfs::mount

@@ -2,6 +2,7 @@
 
 #include <cerrno>
 
+#include "node/schema/quota.h"
 #include "tools/mount/fuse_server.h"
 
 namespace vnetfs::mount {
@@ -54,7 +55,7 @@ int errno_of(const Error& error) {
       return ENOTDIR;
     case Code::no_space:
     case Code::metadata_full:
-      return ENOSPC;
+      return node::is_quota_exceeded(error) ? EDQUOT : ENOSPC;
     case Code::in_use:
     case Code::precondition_failed:  // a directory that has snapshots
       return EBUSY;
