@@ -51,5 +51,6 @@ install(FILES ${pages_dir}/_vortex DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vend
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/tools/examples DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES ${CMAKE_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright)
 install(FILES ${CMAKE_SOURCE_DIR}/scripts/package.d/vortex-node.service DESTINATION lib/systemd/system)
+install(FILES ${CMAKE_SOURCE_DIR}/scripts/package.d/mnt-vortex.mount DESTINATION lib/systemd/system)
 install(FILES ${CMAKE_SOURCE_DIR}/scripts/package.d/node.json DESTINATION ${CMAKE_INSTALL_DOCDIR})
 include(package)

@@ -23,6 +23,7 @@ test "$(stat -c '%U %a' /var/lib/vortex)" = "vortex 700"
 test -s /usr/share/bash-completion/completions/vortex
 gzip -cd /usr/share/man/man1/vortex.1.gz 2>/dev/null | grep -q VORTEX || grep -q VORTEX /usr/share/man/man1/vortex.1
 if command -v systemd-analyze >/dev/null; then systemd-analyze verify --man=no /lib/systemd/system/vortex-node.service; fi
+grep -q Type=vortex /lib/systemd/system/mnt-vortex.mount
 
 cat >/etc/vortex/node.json <<JSON
 {"data": "/var/lib/vortex", "listen": "127.0.0.1:17690", "partitions": 4, "log-file": "/var/lib/vortex/log"}
