@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "node/schema/quota.h"
 #include "tools/gateway/xml.h"
 
 namespace vnetfs::gateway {
@@ -61,6 +62,7 @@ Reply already_sent() {
 }
 
 Reply explain(const Error& error, const S3Error& missing) {
+  if (node::is_quota_exceeded(error)) return refuse(s3::kQuotaExceeded, std::string(error.message()));
   const S3Error& kind = s3_error_for(error.code(), missing);
   if (error.is(Code::is_directory) || error.is(Code::not_directory))
     return refuse(kind,

@@ -1,6 +1,7 @@
 #include "tools/remote/failure.h"
 
 #include "node/schema/path.h"
+#include "node/schema/quota.h"
 #include "tools/remote/file_text.h"
 
 namespace vnetfs::remote {
@@ -55,6 +56,8 @@ std::string hint_for(Attempt attempt, const std::string& path, const Error& erro
     case Code::permission_denied:
       return "use an access key with this right; see 'vortex help key create'";
     case Code::no_space:
+      if (node::is_quota_exceeded(error))
+        return "remove files there, or have an administrator raise the quota; 'vortex quota get' shows the usage";
       return reads ? "" : "remove files or add a node; 'vortex df' shows the free space";
     case Code::metadata_full:
       return "remove files, add a node, or start the nodes with a larger --metadata-memory";

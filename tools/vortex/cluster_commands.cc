@@ -11,6 +11,7 @@
 #include "tools/remote/remote.h"
 #include "tools/vortex/commands.h"
 #include "tools/vortex/doctor.h"
+#include "tools/vortex/quota_commands.h"
 #include "tools/vortex/work_view.h"
 
 namespace vnetfs {
@@ -186,7 +187,11 @@ Task<Status> wait_healthy(Remote& from, const cli::Invocation&, cli::Output& out
   }
 }
 
-Task<Status> df(Remote& from, const cli::Invocation&, cli::Output& out) {
+Task<Status> df(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
+  if (!invocation.arguments.empty()) {
+    CO_ASSIGN_OR_RETURN(const bool limited, co_await show_space_under_quota(from, invocation.arguments[0], out));
+    if (limited) co_return Status();
+  }
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
   if (state.totals_hidden)
     co_return Error(Code::permission_denied,
@@ -227,9 +232,13 @@ std::vector<cli::Command> cluster_commands() {
       "under-replicated or misplaced. Copies that are missing only because there are too few nodes do not count. Fails "
       "if that takes longer than --timeout.";
   cli::Command space = monitoring_command("df", "show used and free space", remote::with_cluster(df));
+  space.arguments = "[PATH]";
+  space.arguments_max = 1;
   space.details =
       "All copies of the data are counted. RECLAIMABLE is the size of deleted data that still takes up space: it is\n"
-      "erased after a grace period (reclaim-grace), which becomes shorter when less than a fifth of a disk is free.";
+      "erased after a grace period (reclaim-grace), which becomes shorter when less than a fifth of a disk is free.\n"
+      "\n"
+      "For a path whose bytes are limited by a quota, the space under that quota is shown instead.";
   return {overview, waiting,
           monitoring_command("partitions", "list metadata partitions", remote::with_cluster(partitions)), space};
 }

@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "tools/vortex/doctor_deep.h"
+#include "tools/vortex/quota_commands.h"
 
 namespace vnetfs {
 
@@ -11,8 +12,8 @@ namespace vnetfs {
 std::vector<cli::Command> commands() {
   std::vector<cli::Command> all;
   for (auto family : {transfer_commands, list_commands, file_commands, attribute_commands, mount_commands,
-                      cluster_commands, nodes_commands, repair_commands, policy_commands, removal_commands,
-                      access_commands, snapshot_commands, dev_commands})
+                      cluster_commands, nodes_commands, repair_commands, policy_commands, quota_commands,
+                      removal_commands, access_commands, snapshot_commands, dev_commands})
     std::ranges::move(family(), std::back_inserter(all));
   for (auto one : {where_command, mounts_command, top_command, metrics_command, doctor_command, bench_command,
                    chunk_command, wal_inspect_command, chunks_inspect_command, completion_command, version_command})

@@ -1,0 +1,151 @@
+#include "tools/vortex/quota_commands.h"
+
+#include <nlohmann/json.hpp>
+
+#include "base/units.h"
+#include "node/client/remote_quotas.h"
+#include "tools/cli/output.h"
+#include "tools/cli/text_table.h"
+#include "tools/remote/file_text.h"
+
+namespace vnetfs {
+
+namespace {
+
+using node::kUnlimited;
+using remote::Attempt;
+using remote::Remote;
+using QuotaReports = std::vector<net::QuotaReport>;
+
+nlohmann::json number_if(bool known, std::uint64_t number) { return known ? nlohmann::json(number) : nlohmann::json(); }
+
+void print_quotas(const QuotaReports& quotas, cli::Output& out) {
+  nlohmann::json all = nlohmann::json::array();
+  TextTable table;
+  for (const char* title : {"USED", "LIMIT", "FILES", "FILE LIMIT"}) table.column(title, TextTable::Align::right);
+  table.column("DIRECTORY");
+  for (const net::QuotaReport& quota : quotas) {
+    const bool bytes = quota.bytes_max != kUnlimited, files = quota.files_max != kUnlimited;
+    all.push_back({{"path", quota.path},
+                   {"bytes", number_if(quota.counted, quota.bytes)},
+                   {"bytes_max", number_if(bytes, quota.bytes_max)},
+                   {"files", number_if(quota.counted, quota.files)},
+                   {"files_max", number_if(files, quota.files_max)}});
+    table.row({quota.counted ? human_size(quota.bytes) : "?", bytes ? human_size(quota.bytes_max) : "none",
+               quota.counted ? std::to_string(quota.files) : "?", files ? std::to_string(quota.files_max) : "none",
+               remote::printable(quota.path)});
+  }
+  out.text(table.to_text());
+  out.put("quotas", all);
+}
+
+Task<Result<QuotaReports>> read_quotas(Remote& from, std::string path) {
+  auto quotas = co_await node::get_quotas(from.files, path, false, from.timeout);
+  if (!quotas.ok()) co_return from.failed(Attempt::read, path, quotas.error());
+  co_return quotas;
+}
+
+Result<std::optional<std::uint64_t>> limit_given(const cli::Invocation& invocation, const std::string& flag) {
+  const std::optional<std::string> text = invocation.text(flag);
+  if (!text) return std::optional<std::uint64_t>();
+  if (*text == "none") return std::optional<std::uint64_t>(kUnlimited);
+  if (flag == "--files") return invocation.whole_number(flag);
+  auto size = parse_size(*text);
+  if (size.ok()) return std::optional<std::uint64_t>(*size);
+  return Error(Code::invalid_argument,
+               "invalid value '" + *text + "' for " + flag + ": expected a size such as 500GiB, or none");
+}
+
+Error not_changed(Remote& at, const std::string& path, const Error& error) {
+  if (error.is(Code::permission_denied)) return at.with_hint(error, remote::administration_hint(error));
+  if (!error.is(Code::not_directory)) return at.failed(Attempt::change, path, error);
+  return Error(error.code(), remote::printable(path) + " is not a directory; only directories have quotas");
+}
+
+Task<Status> quota_set(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+  const std::string& path = invocation.arguments[0];
+  CO_ASSIGN_OR_RETURN(const auto bytes, limit_given(invocation, "--bytes"));
+  CO_ASSIGN_OR_RETURN(const auto files, limit_given(invocation, "--files"));
+  if (!bytes && !files) co_return Error(Code::invalid_argument, "no limit is given: use --bytes or --files");
+  auto set = co_await node::set_quota(at.files, path, bytes, files, at.timeout);
+  if (!set.ok()) co_return not_changed(at, path, set.error());
+  auto quotas = co_await node::get_quotas(at.files, path, false, at.timeout);
+  if (!quotas.ok()) {
+    out.warn("the quota is set, but its usage is not known yet: " + std::string(quotas.error().message()));
+    co_return Status();
+  }
+  print_quotas(*quotas, out);
+  const bool limited = !quotas->empty() && (set->bytes_max != kUnlimited || set->files_max != kUnlimited);
+  if (limited && (quotas->front().bytes > set->bytes_max || quotas->front().files > set->files_max))
+    out.warn(remote::printable(path) + " exceeds the quota already; its files are kept");
+  co_return Status();
+}
+
+Task<Status> quota_get(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
+  const std::string& path = invocation.arguments[0];
+  CO_ASSIGN_OR_RETURN(const QuotaReports quotas, co_await read_quotas(from, path));
+  print_quotas(quotas, out);
+  if (quotas.empty()) out.text("no quota applies to " + remote::printable(path) + "\n");
+  co_return Status();
+}
+
+Task<Status> quota_list(Remote& from, const cli::Invocation&, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(const QuotaReports quotas, co_await node::list_quotas(from.files, from.timeout));
+  print_quotas(quotas, out);
+  co_return Status();
+}
+
+Task<Status> quota_remove(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+  const std::string& path = invocation.arguments[0];
+  auto set = co_await node::set_quota(at.files, path, kUnlimited, kUnlimited, at.timeout);
+  if (!set.ok()) co_return not_changed(at, path, set.error());
+  if (!set->existed) out.warn(remote::printable(path) + " has no quota of its own");
+  out.put("removed", set->existed);
+  co_return Status();
+}
+
+cli::Command quota_command(std::string name, std::string arguments, std::string summary, remote::Body body) {
+  cli::Command command;
+  command.name = std::move(name);
+  command.group = "Administration";
+  command.arguments_min = command.arguments_max = arguments.empty() ? 0 : 1;
+  command.arguments = std::move(arguments);
+  command.summary = std::move(summary);
+  command.run = remote::with_cluster(std::move(body), remote::Subject::files);
+  return command;
+}
+
+}  // namespace
+
+Task<Result<bool>> show_space_under_quota(Remote& from, std::string path, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(const QuotaReports quotas, co_await read_quotas(from, std::move(path)));
+  print_quotas(quotas, out);
+  const node::QuotaRoom room = node::room_under(quotas);
+  if (room.limit.bytes == kUnlimited) co_return false;
+  out.text(human_size(room.left.bytes) + " can be added\n");
+  out.put("bytes_capacity", room.limit.bytes);
+  out.put("bytes_stored", room.limit.bytes - room.left.bytes);
+  out.put("bytes_left", room.left.bytes);
+  co_return true;
+}
+
+std::vector<cli::Command> quota_commands() {
+  std::vector<cli::Command> all = {
+      quota_command("quota set", "PATH", "limit the bytes and files below a directory", quota_set),
+      quota_command("quota get", "PATH", "show the quotas that apply to a path, and their usage", quota_get),
+      quota_command("quota list", "", "list all quotas, and their usage", quota_list),
+      quota_command("quota remove", "PATH", "remove the quota of a directory", quota_remove)};
+  all[0].flags = {{"--bytes", "SIZE", "limit the sum of the sizes of all files, such as 500GiB, or none"},
+                  {"--files", "N", "limit the number of files, directories and links, or none"}};
+  all[0].details =
+      "What would exceed the quota is refused with exit status 10; removing and shrinking files always works. Copies\n"
+      "on several nodes count once, and snapshots do not count. A limit that is not given stays as it is. Quotas of\n"
+      "directories above apply as well. The quota follows the directory when it is renamed, and is removed with it.\n"
+      "\n"
+      "This needs an administration key (rwa:/).";
+  all[1].details = "The usage of a directory is shown if the access key may read it.";
+  all[3].details = "This needs an administration key (rwa:/).";
+  return all;
+}
+
+}  // namespace vnetfs
