@@ -1,0 +1,257 @@
+// Quotas on several nodes that share records in memory, and access control lists.
+#include "node/quotas/quotas.h"
+
+#include <list>
+
+#include "node/mount/posix_acl.h"
+#include "tests/unit/node/tree_rig.h"
+
+using namespace vnetfs;
+using namespace vnetfs::node;
+
+namespace {
+
+class ReadCountingRecords final : public dht::Records {
+ public:
+  explicit ReadCountingRecords(dht::Records& inner) : inner_(inner) {}
+  Task<Result<std::optional<dht::Record>>> get(dht::Key key, Duration timeout) override {
+    ++reads;
+    return inner_.get(std::move(key), timeout);
+  }
+  Task<Result<dht::Page>> scan(Id key, ByteVector from, ByteVector end, dht::ScanLimits limits,
+                               Duration timeout) override {
+    ++reads;
+    return inner_.scan(key, std::move(from), std::move(end), limits, timeout);
+  }
+  Task<Result<dht::Commit>> commit(dht::Batch batch, Duration timeout) override {
+    return inner_.commit(std::move(batch), timeout);
+  }
+  std::size_t reads = 0;
+
+ private:
+  dht::Records& inner_;
+};
+
+TreeOptions observing(Quotas& quotas) {
+  TreeOptions options;
+  options.quotas = &quotas;
+  return options;
+}
+
+struct QuotaNode {
+  explicit QuotaNode(TreeRig& rig)
+      : records(rig.records),
+        quotas(rig.machine.env(), records, nullptr, [] { return std::size_t(3); }),
+        tree(rig.machine.env(), rig.records, observing(quotas)),
+        names(tree) {}
+  ReadCountingRecords records;
+  Quotas quotas;
+  Tree tree;
+  Namespace names;
+};
+
+// Changes through `base` do not observe quotas; the others go to three nodes in turn.
+struct QuotaRig {
+  explicit QuotaRig(TreeOptions options = TreeOptions()) : base(options) {
+    for (int i = 0; i < 3; ++i) nodes.emplace_back(base);
+    for (const char* path : {"/q", "/q/in", "/free"}) REQUIRE(base.mkdir(path).ok());
+  }
+  ~QuotaRig() {
+    for (QuotaNode& node : nodes) EXPECT(base.run([&](Env&) { return stop(node); }).ok());
+  }
+  static Task<Status> stop(QuotaNode& node) {
+    co_await node.tree.stop();
+    co_await node.quotas.stop();
+    co_return Status();
+  }
+  QuotaNode& next() {
+    nodes.splice(nodes.end(), nodes, nodes.begin());
+    return nodes.back();
+  }
+  void limit(const std::string& path, std::uint64_t bytes, std::uint64_t files, bool announce = true) {
+    const Id id = base.stat(path)->id;
+    REQUIRE(base.run([&](Env&) { return next().quotas.table().change(id, bytes, files, seconds(1)); }).ok());
+    for (QuotaNode& node : nodes)
+      if (announce) REQUIRE(base.run([&](Env&) { return node.quotas.table().refresh(seconds(1)); }).ok());
+  }
+  TreeUsage usage(const std::string& path) {
+    const Id id = base.stat(path)->id;
+    return *base.run([&](Env& env) { return next().quotas.usage(id, false, env.now() + seconds(10)); });
+  }
+  Result<Inode> put(const std::string& path, std::size_t size) {
+    const NewContent content = NewContent::of(ByteVector(size));
+    return base.run([&](Env&) { return next().names.put(caller, path, content, Attributes(), Change()); });
+  }
+  Result<Inode> mkdir(const std::string& path) {
+    return base.run([&](Env&) { return next().names.mkdir(caller, path, Attributes(), Change()); });
+  }
+  Result<Inode> link(const std::string& from, const std::string& to) {
+    return base.run([&](Env&) { return next().names.link(caller, from, to, Change()); });
+  }
+  Status rename(const std::string& from, const std::string& to, bool exchange = false) {
+    RenameOptions options;
+    options.exchange = exchange;
+    return base.run([&](Env&) { return next().names.rename(caller, from, to, options, Change()); });
+  }
+  Status rmdir(const std::string& path) {
+    return base.run([&](Env&) { return next().names.rmdir(caller, path, Change()); });
+  }
+
+  TreeRig base;
+  std::list<QuotaNode> nodes;
+  Caller caller = Caller::root();
+};
+
+template <class T>
+std::string quota_error(const Result<T>& result) {
+  if (result.ok()) return "none";
+  return is_quota_exceeded(result.error()) ? std::string(result.error().message()) : result.error().to_string();
+}
+
+}  // namespace
+
+TEST_CASE("a quota refuses what exceeds it, but not shrinking, and removed files make room at once") {
+  QuotaRig rig;
+  rig.limit("/q", 1024, kUnlimited);
+  EXPECT(rig.put("/q/a", 600).ok());
+  EXPECT(rig.put("/q/in/b", 424).ok());
+  const std::string full = "quota exceeded: /q is limited to 1KiB";
+  EXPECT_EQ(quota_error(rig.put("/q/c", 100)), full);
+  EXPECT_EQ(quota_error(rig.put("/q/a", 700)), full);
+  EXPECT(rig.put("/free/c", 5000).ok());
+  rig.limit("/q", 100, kUnlimited);
+  EXPECT(rig.put("/q/a", 600).ok());
+  EXPECT(rig.put("/q/a", 500).ok());
+  EXPECT(rig.rename("/q/a", "/q/in/a").ok());
+  EXPECT(rig.mkdir("/q/in").is(Code::exists));
+  EXPECT(rig.mkdir("/q/new").is(Code::no_space));
+  rig.limit("/q", 1024, kUnlimited);
+  REQUIRE(rig.base.unlink("/q/in/a").ok());
+  EXPECT(rig.put("/q/c", 600).ok());
+}
+
+TEST_CASE("nested quotas all apply, and follow their directories") {
+  QuotaRig rig;
+  rig.limit("/q", 1000, kUnlimited);
+  rig.limit("/q/in", kUnlimited, 1);
+  EXPECT_EQ(quota_error(rig.put("/q/in/a", 1001)), "quota exceeded: /q is limited to 1000B");
+  EXPECT(rig.put("/q/in/a", 10).ok());
+  EXPECT(rig.rename("/q", "/free/r").ok());
+  EXPECT_EQ(quota_error(rig.mkdir("/free/r/in/b")), "quota exceeded: /free/r/in is limited to 1 file");
+  // Every node has cached the old parent.
+  for (int i = 0; i < 3; ++i) EXPECT(rig.put("/free/r/in/a", 2000).is(Code::no_space));
+  EXPECT(rig.rename("/free/r/in", "/out").ok());
+  EXPECT(rig.put("/out/a", 2000).ok());
+}
+
+TEST_CASE("what is moved, exchanged or linked under a quota must fit") {
+  QuotaRig rig;
+  rig.limit("/q", 1000, kUnlimited);
+  for (const char* path : {"/free/tree", "/free/tree/below"}) REQUIRE(rig.mkdir(path).ok());
+  for (const char* path : {"/free/tree/a", "/free/tree/below/b", "/q/old"}) REQUIRE(rig.put(path, 400).ok());
+  REQUIRE(rig.put("/free/large", 900).ok());
+  EXPECT(rig.rename("/free/tree", "/q/tree").is(Code::no_space));
+  EXPECT(rig.rename("/free/large", "/q/large").is(Code::no_space));
+  EXPECT(rig.link("/free/large", "/q/large").is(Code::no_space));
+  EXPECT(rig.rename("/free/large", "/q/in", true).is(Code::no_space));
+  EXPECT(rig.rename("/q/in", "/free/large", true).is(Code::no_space));
+  EXPECT(rig.rename("/q/old", "/free/tree", true).ok());
+  EXPECT(rig.link("/q/old/a", "/q/again").ok());
+  EXPECT(rig.link("/q/old/a", "/q/in/again").ok());
+  EXPECT(rig.usage("/q") == TreeUsage{800, 7});
+  REQUIRE(rig.put("/free/larger", 600).ok());
+  EXPECT(rig.rename("/free/larger", "/q/old/below/b").ok());
+  EXPECT(rig.usage("/q") == TreeUsage{1000, 7});
+}
+
+TEST_CASE("nodes together exceed a quota by at most five percent, with few counts") {
+  QuotaRig rig;
+  rig.limit("/q", 60'000, kUnlimited);
+  std::size_t stored = 0;
+  for (int i = 0; i < 700; ++i) stored += rig.put("/q/" + std::to_string(i), 100).ok() ? 100 : 0;
+  EXPECT((stored >= 60'000 && stored <= 63'000));
+  EXPECT_EQ(rig.usage("/q").bytes, stored);
+  rig.limit("/q", 100 * kMiB, kUnlimited);
+  for (QuotaNode& node : rig.nodes) node.records.reads = 0;
+  for (int i = 0; i < 300; ++i) EXPECT(rig.put("/q/more" + std::to_string(i), 100).ok());
+  for (QuotaNode& node : rig.nodes) EXPECT(node.records.reads < 10);
+}
+
+TEST_CASE("the usage under a quota includes split directories, and takes several steps") {
+  TreeOptions options;
+  options.parts.entries_max = 1500;
+  options.parts.count_one_in = 100;
+  QuotaRig rig(options);
+  for (int i = 0; i < 4500; ++i) REQUIRE(rig.base.put("/q/in/" + std::to_string(i), "abc").ok());
+  rig.base.world.run_for(seconds(10));
+  REQUIRE(rig.base.tree.parts().is_split(rig.base.stat("/q/in")->id));
+  rig.limit("/q", kMiB, kUnlimited);
+  EXPECT(rig.usage("/q") == TreeUsage{13'500, 4501});
+}
+
+TEST_CASE("without quotas changes read nothing for them; a new quota is noticed, and removed with its directory") {
+  QuotaRig rig;
+  for (int i = 0; i < 30; ++i) REQUIRE(rig.put("/q/" + std::to_string(i), 1).ok());
+  for (QuotaNode& node : rig.nodes) EXPECT_EQ(node.records.reads, 1);
+  rig.limit("/q/in", 0, 0, false);
+  rig.base.world.run_for(QuotaTable::kReadEvery + seconds(1));
+  for (int i = 0; i < 3; ++i) EXPECT(rig.mkdir("/q/in/a").is(Code::no_space));
+  // A key for this directory alone could create it again without the quota.
+  rig.caller.rights =
+      std::make_shared<const Rights>(std::vector{*parse_access_rule("rw:/q/in"), *parse_access_rule("rw:/free")});
+  EXPECT(rig.rmdir("/q/in").is(Code::permission_denied));
+  EXPECT(rig.rename("/q/in", "/free/in").is(Code::permission_denied));
+  rig.caller = Caller::root();
+  EXPECT(rig.rmdir("/q/in").ok());
+  rig.base.world.run_for(3 * QuotaTable::kReadEvery);
+  for (QuotaNode& node : rig.nodes) EXPECT(!node.quotas.may_have_quotas());
+}
+
+TEST_CASE("a quota's account does not rely on one count, and makes no change wait for that of a large tree") {
+  using Verdict = QuotaAccount::Verdict;
+  QuotaAccount account;
+  QuotaAccount::Request request{{10, 1}, {6000, kUnlimited}, 3, 0};
+  const Instant now{};
+  auto after_count = [&](std::uint64_t bytes, std::uint64_t work) {
+    request.arrived = account.counts_begun();
+    account.begin_count();
+    account.end_count({{bytes, 1}, work}, now);
+    request.arrived += work > 1 ? 1 : 0;
+    return account.judge(request, now);
+  };
+  EXPECT(after_count(3000, 1) == Verdict::allow);
+  EXPECT(after_count(6000, 1) == Verdict::wait_for_count);
+  EXPECT(after_count(6000, 1) == Verdict::refuse);
+  EXPECT(after_count(3000, 1) == Verdict::wait_for_count);
+  EXPECT(after_count(3000, 1'000'000) == Verdict::allow);
+  const Instant later = now + std::chrono::hours(1);
+  EXPECT((account.judge(request, later) == Verdict::allow && account.count_is_due(request, later)));
+  account.begin_change({95, 1});
+  EXPECT(account.judge(request, later) == Verdict::wait_for_count);
+}
+
+TEST_CASE("the records of quotas have their original bytes") {
+  QuotaRecord record;
+  record.limit = {0x0102, kUnlimited};
+  EXPECT_EQ(to_hex(encode_record(record)), "010201000000000000ffffffffffffffff");
+  EXPECT_EQ(to_hex(quota_key(kRootDirectory).name), "70" + to_hex(kRootDirectory.bytes));
+  EXPECT_EQ(to_hex(quotas_changed_key().name), "71");
+}
+
+TEST_CASE("an access control list follows the mode, and invalid ones are refused") {
+  auto list_of = [](std::vector<std::uint16_t> tags) {
+    ByteVector bytes = {2, 0, 0, 0};
+    Encoder encoder(bytes);
+    for (const std::uint16_t tag : tags) encoder(tag, std::uint16_t(5), std::uint32_t(1000));
+    return PosixAcl::parse(bytes);
+  };
+  auto acl = list_of({1, 2, 2, 4, 16, 32});
+  REQUIRE((acl.ok() && !acl->is_minimal() && list_of({1, 4, 32})->is_minimal()));
+  acl->set_permission_bits(04610);
+  EXPECT_EQ(acl->permission_bits(), 0610);
+  EXPECT_EQ(acl->encode()[4 + 3 * 8 + 2], 5);  // the group's own entry
+  const std::vector<std::vector<std::uint16_t>> invalid = {
+      {}, {1, 4}, {1, 2, 4, 32}, {4, 1, 32}, {1, 4, 4, 32}, {1, 3, 4, 16, 32}, {1, 4, 32, 64}};
+  for (const auto& tags : invalid) EXPECT(list_of(tags).is(Code::invalid_argument));
+  EXPECT(!PosixAcl::parse(ByteView()).ok());
+}
