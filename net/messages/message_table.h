@@ -18,6 +18,7 @@
 #include "net/messages/mounts.h"
 #include "net/messages/names.h"
 #include "net/messages/old_disks.h"
+#include "net/messages/quotas.h"
 #include "net/messages/raft.h"
 #include "net/messages/read_records.h"
 #include "net/messages/records.h"
@@ -59,6 +60,7 @@
   VORTEX_SPACE_MESSAGES(X)        \
   VORTEX_RECOVERY_MESSAGES(X)     \
   VORTEX_HISTORY_MESSAGES(X)      \
-  VORTEX_TRASH_MESSAGES(X)
+  VORTEX_TRASH_MESSAGES(X)        \
+  VORTEX_QUOTAS_MESSAGES(X)
 
 #define VORTEX_RETIRED_MESSAGES(X) X(69) X(141) X(144) X(147)

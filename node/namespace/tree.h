@@ -32,6 +32,8 @@ struct TreeOptions {
   // If set, it is asked before the steps of a path are read one by one. Must outlive the tree.
   PathSource* paths = nullptr;
   TrashOptions trash;
+  // If set, changes observe its quotas. Must outlive the tree.
+  QuotaGuard* quotas = nullptr;
   TreeOptions() {}
 };
 
@@ -115,6 +117,10 @@ class Tree {
 
   DirectoryParts& parts() { return parts_; }
   TrashPolicies& trash() { return trash_; }
+  // Null if there are no quotas.
+  QuotaGuard* quotas() const {
+    return options_.quotas && options_.quotas->may_have_quotas() ? options_.quotas : nullptr;
+  }
   Env& env() { return env_; }
   dht::Records& records() { return records_; }
 

@@ -8,6 +8,7 @@
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/doctor.h"
+#include "tools/commands/quota_commands.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/commands/state_json.h"
 #include "tools/commands/work_view.h"
@@ -199,7 +200,11 @@ Task<Status> show_trash_totals(Remote& from, cli::Output& out) {
   co_return Status();
 }
 
-Task<Status> df(Remote& from, const cli::Invocation&, cli::Output& out) {
+Task<Status> df(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
+  if (!invocation.arguments.empty()) {
+    CO_ASSIGN_OR_RETURN(const bool limited, co_await show_space_under_quota(from, invocation.arguments[0], out));
+    if (limited) co_return Status();
+  }
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
   if (state.totals_hidden)
     co_return Error(Code::permission_denied,
@@ -247,10 +252,14 @@ std::vector<cli::Command> cluster_commands() {
       "under-replicated or misplaced. Copies that are missing only because there are too few nodes do not count. Fails "
       "if that takes longer than --timeout.";
   cli::Command space = monitoring_command("df", "show used and free space", remote::with_cluster(df));
+  space.arguments = "[PATH]";
+  space.arguments_max = 1;
   space.details =
       "All copies of the data are counted. RECLAIMABLE is the size of deleted data that still takes up space: it is\n"
       "erased after a grace period (reclaim-grace), which becomes shorter when less than a fifth of a disk is free.\n"
-      "Files in the trash are a part of USED; their size is shown without copies.";
+      "Files in the trash are a part of USED; their size is shown without copies.\n"
+      "\n"
+      "For a path whose bytes are limited by a quota, the space under that quota is shown instead.";
   return {overview, waiting,
           monitoring_command("partitions", "list metadata partitions", remote::with_cluster(partitions)), space};
 }

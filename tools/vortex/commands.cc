@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "tools/backup/backup_commands.h"
+#include "tools/commands/quota_commands.h"
 #include "tools/salvage/salvage_command.h"
 #include "tools/vortex/doctor_deep.h"
 
@@ -13,8 +14,8 @@ namespace vnetfs {
 std::vector<cli::Command> commands() {
   std::vector<cli::Command> all;
   for (auto family : {transfer_commands, list_commands, file_commands, attribute_commands, mount_commands,
-                      cluster_commands, nodes_commands, repair_commands, policy_commands, removal_commands,
-                      access_commands, snapshot_commands, trash_commands, dev_commands})
+                      cluster_commands, nodes_commands, repair_commands, policy_commands, quota_commands,
+                      removal_commands, access_commands, snapshot_commands, trash_commands, dev_commands})
     std::ranges::move(family(), std::back_inserter(all));
   std::ranges::move(backup::backup_commands(), std::back_inserter(all));
   all.push_back(salvage::salvage_command());

@@ -33,6 +33,7 @@ inline constexpr const char* kGoldenMessages =
 #include "tests/unit/net/golden_messages/recovery.inc"
 #include "tests/unit/net/golden_messages/history.inc"
 #include "tests/unit/net/golden_messages/trash.inc"
+#include "tests/unit/net/golden_messages/quotas.inc"
     ;
 // clang-format on
 
