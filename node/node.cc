@@ -24,10 +24,10 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr Duration kJoinPatience = seconds(30);
+constexpr Duration kJoinTimeout = seconds(30);
 // Timeout for each of the first records of a new cluster.
-constexpr Duration kFoundingPatience = seconds(30);
-constexpr Duration kHandOverPatience = seconds(3);
+constexpr Duration kFoundingTimeout = seconds(30);
+constexpr Duration kHandOverTimeout = seconds(3);
 constexpr std::size_t kTokenFileMax = 16 * kKiB;
 // The least grace period for unfinished uploads: writers renew them every 10 s, the renewal may take half a minute to
 // arrive, and sent chunks are recorded within a minute.
@@ -51,7 +51,7 @@ constexpr const char* kFirstToken = "join.token";
 // The access keys of the connections to a server, except for the node's recovery key, which has no record.
 class ServerKeys final : public ConnectedKeys {
  public:
-  ServerKeys(net::Server& server, const AccessRegistryAdapter& book) : server_(server), book_(book) {}
+  ServerKeys(net::Server& server, const AccessRegistryAdapter& registry) : server_(server), book_(registry) {}
   std::set<std::string> all() const override { return recorded(server_.keys()); }
   std::set<std::string> unconfirmed() const override { return recorded(server_.unconfirmed_keys()); }
   void confirm(const std::string& key, std::shared_ptr<const net::AccessRights> rights) override {
@@ -103,7 +103,7 @@ struct Node::Parts {
   std::unique_ptr<dht::Membership> membership;
   std::unique_ptr<ChunkStore> chunks;
   std::unique_ptr<Metadata> metadata;
-  std::unique_ptr<AccessRegistryAdapter> book;
+  std::unique_ptr<AccessRegistryAdapter> registry;
   std::unique_ptr<dht::DecisionStore> decisions;
   std::unique_ptr<KnownLeaders> leaders;
   std::unique_ptr<Quotas> quotas;
@@ -114,7 +114,7 @@ struct Node::Parts {
   std::unique_ptr<Managers> managers;
   std::unique_ptr<Retention> retention;
   std::unique_ptr<Recovery> recovery;
-  std::unique_ptr<AdminService> views;
+  std::unique_ptr<AdminService> admin;
   std::unique_ptr<HistoryService> history;
   std::unique_ptr<ServerKeys> connected_keys;
   std::unique_ptr<RevokedKeyMonitor> revoked_key_monitor;
@@ -141,7 +141,7 @@ Task<Status> Node::Parts::open() {
   CO_RETURN_IF_ERROR(co_await open_chunks());
   CO_RETURN_IF_ERROR(co_await open_metadata());
   auto read_locally = [this](const dht::Key& key) { return metadata->read_locally(key); };
-  book = std::make_unique<AccessRegistryAdapter>(env, metadata->records(), read_locally);
+  registry = std::make_unique<AccessRegistryAdapter>(env, metadata->records(), read_locally);
   TreeOptions tree;
   tree.partitions_near = [this](const Id& partition_key) { return metadata->partitions_near(partition_key); };
   tree.paths = &metadata->paths();
@@ -176,15 +176,16 @@ Task<Status> Node::Parts::open() {
       std::make_unique<Retention>(env, dispatcher, *membership, *metadata, *files, *managers, options.metadata_memory);
   metadata->on_old_disk = [this](const std::string& replicas) { managers->restored(replicas); };
   auto note = [this](std::string text) { managers->events().add("recovery", std::move(text)); };
-  recovery = std::make_unique<Recovery>(env, dispatcher, *membership, *metadata, *book, *files, managers->placement(),
-                                        managers->copies(), note);
-  views = std::make_unique<AdminService>(env, *membership, *metadata, *chunks, *book, options.version);
-  views->serve(dispatcher);
+  recovery = std::make_unique<Recovery>(env, dispatcher, *membership, *metadata, *registry, *files,
+                                        managers->placement(), managers->copies(), note);
+  admin = std::make_unique<AdminService>(env, *membership, *metadata, *chunks, *registry, options.version);
+  admin->serve(dispatcher);
   record_history();
   decisions = std::make_unique<dht::DecisionStore>(env, metadata->records());
-  membership->use(*book, *decisions);
-  connected_keys = std::make_unique<ServerKeys>(membership->server(), *book);
-  revoked_key_monitor = std::make_unique<RevokedKeyMonitor>(env, book->access(), book->known_keys(), *connected_keys);
+  membership->use(*registry, *decisions);
+  connected_keys = std::make_unique<ServerKeys>(membership->server(), *registry);
+  revoked_key_monitor =
+      std::make_unique<RevokedKeyMonitor>(env, registry->access(), registry->known_keys(), *connected_keys);
   membership->set_decision_duty([this] { return metadata->duty(); });
   watch_disks();
   co_return Status();
@@ -254,7 +255,7 @@ Task<Status> Node::Parts::begin() {
     CO_RETURN_IF_ERROR(co_await create());
   } else {
     CO_ASSIGN_OR_RETURN(net::JoinToken join_token, co_await token());
-    CO_RETURN_IF_ERROR(co_await membership->join(std::move(join_token), kJoinPatience));
+    CO_RETURN_IF_ERROR(co_await membership->join(std::move(join_token), kJoinTimeout));
     metadata->start();
   }
   membership->when_taking_part([this] { recovery->start(); });
@@ -311,13 +312,13 @@ Task<Status> Node::Parts::found() {
   policy.replicas = static_cast<std::uint8_t>(options.replicas);
   policy.replicas_min = static_cast<std::uint8_t>(options.min_replicas);
   policy.inline_max = static_cast<std::uint32_t>(options.inline_max);
-  CO_RETURN_IF_ERROR(co_await files->tree().create_root(attributes, policy, kFoundingPatience));
-  CO_RETURN_IF_ERROR(co_await membership->initialize(kFoundingPatience));
+  CO_RETURN_IF_ERROR(co_await files->tree().create_root(attributes, policy, kFoundingTimeout));
+  CO_RETURN_IF_ERROR(co_await membership->initialize(kFoundingTimeout));
   CO_RETURN_IF_ERROR(co_await create_root_key());
   dht::TokenTerms terms;
   terms.uses = kFirstTokenUses;
   terms.lifetime = kFirstTokenLife;
-  CO_ASSIGN_OR_RETURN(net::JoinToken first, co_await membership->create_token(terms, kFoundingPatience));
+  CO_ASSIGN_OR_RETURN(net::JoinToken first, co_await membership->create_token(terms, kFoundingTimeout));
   CO_RETURN_IF_ERROR(co_await write_file(kFirstToken, first.to_text() + "\n"));
   CO_RETURN_IF_ERROR(co_await env.disk().remove(path(kFounding)));
   co_return co_await env.disk().sync_directory(options.data);
@@ -328,7 +329,7 @@ Task<Status> Node::Parts::create_root_key() {
   AccessKeyText root;
   root.cluster = membership->cluster();
   CO_ASSIGN_OR_RETURN(root.secret,
-                      co_await book->access().create_key(Rights::everything().rules(), "root", kFoundingPatience));
+                      co_await registry->access().create_key(Rights::everything().rules(), "root", kFoundingTimeout));
   co_return co_await write_file(kRootKey, root.to_text() + "\n");
 }
 
@@ -344,7 +345,7 @@ Task<Status> Node::Parts::provide_recovery_key() {
     CO_RETURN_IF_ERROR(co_await write_file(kRecoveryKey, fresh.to_text() + "\n"));
     key = fresh;
   }
-  book->set_recovery_key(key->secret);
+  registry->set_recovery_key(key->secret);
   co_return Status();
 }
 
@@ -389,7 +390,7 @@ Task<Result<bool>> Node::Parts::is_there(std::string name) {
 
 void Node::Parts::record_history() {
   HistoryService::Sources sources;
-  sources.node = [this] { return views->report(); };
+  sources.node = [this] { return admin->report(); };
   sources.chunks_under = [this] {
     bool complete = false;
     return managers->scanner().counts(complete).under;
@@ -411,7 +412,7 @@ Task<void> Node::Parts::stop() {
   if (files) co_await files->stop();
   if (quotas) co_await quotas->stop();
   if (membership) membership->set_decision_duty(nullptr);
-  if (metadata) co_await metadata->retire(kHandOverPatience);
+  if (metadata) co_await metadata->retire(kHandOverTimeout);
   if (recovery) co_await recovery->stop();
   if (membership) co_await membership->stop();
   if (metadata) co_await metadata->stop();
@@ -441,8 +442,8 @@ NodeId Node::id() const { return parts_->membership->id(); }
 ClusterId Node::cluster() const { return parts_->membership->cluster(); }
 Address Node::address() const { return parts_->membership->address(); }
 Task<Result<net::AccessKey>> Node::find_access_key(std::string id) {
-  if (id == parts_->book->recovery_key_id()) co_return Code::not_found;
-  co_return co_await parts_->book->find_access_key(std::move(id));
+  if (id == parts_->registry->recovery_key_id()) co_return Code::not_found;
+  co_return co_await parts_->registry->find_access_key(std::move(id));
 }
 Task<Result<Inode>> Node::find_file(std::string path) {
   return parts_->files->service().names().stat(Caller::root(), std::move(path), FollowSymlinks::no, kLookupTimeout);

@@ -147,7 +147,7 @@ void Group::take_output() {
 void Group::take(raft::Ready ready) {
   for (raft::Message& message : ready.send_now) context_.post(std::move(message));
   for (const raft::Replica& to : ready.snapshots_wanted) context_.want_snapshot(*this, to);
-  for (const raft::Replica& replica : ready.forgetful) {
+  for (const raft::Replica& replica : ready.lost_entries) {
     context_.env.log().error("raft", "a replica lost entries that it had acknowledged; it will be replaced",
                              Field("group", id_), Field("node", replica.node));
     note_lost(replica);
@@ -238,7 +238,7 @@ void Group::trim_log() {
 }
 
 Index Group::spared_by(const raft::Replica& member) const {
-  const bool living = context_.env.now() < context_.liveness.heard(member.node) + kSnapshotPatience;
+  const bool living = context_.env.now() < context_.liveness.heard(member.node) + kSnapshotTimeout;
   const std::size_t late = context_.log_for_late_bytes;
   if (raft_.log().bytes() >= (living ? log_for_living(late) : late)) return raft_.log().last_index();
   return std::max(raft_.match_of(member).value_or(0), context_.sending(*this, member));

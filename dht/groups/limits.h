@@ -49,8 +49,8 @@ static_assert(log_for_living(kLogForLateBytes) <= 3 * kUncommittedBytes,
 inline constexpr std::size_t kSnapshotsOutMax = 2;
 inline constexpr std::size_t kSnapshotsInMax = 2;
 // Both sides give up a snapshot without progress after this time.
-inline constexpr Duration kSnapshotPatience = seconds(4);
-inline constexpr Duration kPiecePatience = seconds(3);
+inline constexpr Duration kSnapshotTimeout = seconds(4);
+inline constexpr Duration kPieceTimeout = seconds(3);
 inline constexpr std::size_t kCheckpointsAtOnce = 2;
 // A period is quiet if there are fewer commands than this, and fewer bytes of commands.
 inline constexpr Duration kQuietPeriod = seconds(10);
@@ -68,14 +68,14 @@ inline constexpr Duration kStatePollPeriod = milliseconds(20);
 inline constexpr Duration kWaitersPeriod = milliseconds(20);
 // After a loss of leadership, pending proposals may still be committed. After this time their outcome is reported as
 // unknown.
-inline constexpr Duration kLostLeaderPatience = seconds(2);
+inline constexpr Duration kLostLeaderTimeout = seconds(2);
 
 // Size of one batch in the log.
 inline constexpr std::size_t kWriteBytes = 1 * kMiB;
 inline constexpr Duration kNoSpaceRetry = milliseconds(500);
 // If a command proposed at least kProofAfter after the disk was full is committed, the leader concludes that other
-// replicas have space. Without progress for kRoomPatience it returns `no_space` instead of `busy`.
-inline constexpr Duration kProofAfter = milliseconds(200), kRoomPatience = seconds(1);
+// replicas have space. Without progress for kRoomTimeout it returns `no_space` instead of `busy`.
+inline constexpr Duration kProofAfter = milliseconds(200), kRoomTimeout = seconds(1);
 // Reported by a node with a full or nearly full disk instead of the number of groups that it leads, so that no
 // leadership is transferred to it.
 inline constexpr std::uint32_t kLeadsNoMore = std::numeric_limits<std::uint32_t>::max();

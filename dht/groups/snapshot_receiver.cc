@@ -70,11 +70,11 @@ Task<Status> SnapshotReceiver::fetch(std::shared_ptr<Group> group, NodeId from, 
     if (group->gone || group->raft().term() != offer.term || group->raft().commit() >= offer.index)
       co_return Code::stale;
     CO_ASSIGN_OR_RETURN(auto target, transport_.target(from));
-    auto reply = co_await peers_.call<net::FetchSnapshotPiece>(target, request, net::CallOptions(kPiecePatience));
+    auto reply = co_await peers_.call<net::FetchSnapshotPiece>(target, request, net::CallOptions(kPieceTimeout));
     if (reply.is(Code::cancelled)) co_return Code::cancelled;
     if (!reply.ok()) {
       if (reply.is(Code::not_found) || reply.is(Code::invalid_argument)) co_return std::move(reply).error();
-      if (context_.env.now() >= last + kSnapshotPatience) co_return std::move(reply).error();
+      if (context_.env.now() >= last + kSnapshotTimeout) co_return std::move(reply).error();
       CO_RETURN_IF_ERROR(co_await sleep_for(context_.env, kFetchPause));
       continue;
     }

@@ -8,7 +8,7 @@
 namespace vnetfs::dht::groups {
 
 namespace {
-constexpr Duration kOfferPatience = seconds(2);
+constexpr Duration kOfferTimeout = seconds(2);
 // Between a rejected offer and the next one.
 constexpr Duration kOfferPause = milliseconds(300);
 }  // namespace
@@ -67,7 +67,7 @@ Task<void> SnapshotSender::offer(std::shared_ptr<Transfer> transfer) {
 
 Task<Result<bool>> SnapshotSender::ask_whether_wanted(std::shared_ptr<Transfer> transfer) {
   CO_ASSIGN_OR_RETURN(auto target, transport_.target(transfer->to.node));
-  auto reply = co_await peers_.call<net::OfferSnapshot>(target, transfer->offer, net::CallOptions(kOfferPatience));
+  auto reply = co_await peers_.call<net::OfferSnapshot>(target, transfer->offer, net::CallOptions(kOfferTimeout));
   if (reply.is(Code::not_found)) context_.replica_missing(transfer->to.node, transfer->group, transfer->to.generation);
   if (!reply.ok()) co_return std::move(reply).error();
   co_return reply->response.wanted;
@@ -102,7 +102,7 @@ void SnapshotSender::check(Instant now) {
     auto group = context_.find(transfer->group);
     bool leads = group && group->raft().is_leader() && group->raft().term() == transfer->term;
     bool there = leads && group->raft().match_of(transfer->to).value_or(0) >= transfer->index;
-    bool silent = now >= transfer->touched + kSnapshotPatience;
+    bool silent = now >= transfer->touched + kSnapshotTimeout;
     if (!leads || there) over.push_back(transfer);
     if (!leads || there || !silent) continue;
     transfer->busy = true;

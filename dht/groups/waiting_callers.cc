@@ -48,7 +48,7 @@ void WaitingCallers::check(Instant now) {
 void WaitingCallers::check_proposals(Instant now) {
   if (proposals_.empty() || now < check_at_) return;
   check_at_ = now + kWaitersPeriod;
-  bool abandoned = !raft_.is_leader() && now >= lost_at_ + kLostLeaderPatience;
+  bool abandoned = !raft_.is_leader() && now >= lost_at_ + kLostLeaderTimeout;
   for (auto at = proposals_.begin(); at != proposals_.end();) {
     Proposal& proposal = *at->second;
     if (!abandoned && now < proposal.deadline) {

@@ -136,7 +136,7 @@ Message Raft::message_to(const Replica& to, MessageKind kind) const {
 
 bool Raft::has_ready() const {
   if (hard_changed_ || truncate_from_ != 0 || unsaved_ <= log_.last_index() || !send_now_.empty() ||
-      !send_when_durable_.empty() || !snapshots_wanted_.empty() || !forgetful_.empty())
+      !send_when_durable_.empty() || !snapshots_wanted_.empty() || !lost_entries_.empty())
     return true;
   if (role_ != Role::leader || durable_term_ < hard_.term) return false;
   return std::any_of(progress_.begin(), progress_.end(), [this](const auto& member) {
@@ -157,7 +157,7 @@ Ready Raft::take_ready() {
   ready.send_now = std::exchange(send_now_, {});
   ready.send_when_durable = std::exchange(send_when_durable_, {});
   ready.snapshots_wanted = std::exchange(snapshots_wanted_, {});
-  ready.forgetful = std::exchange(forgetful_, {});
+  ready.lost_entries = std::exchange(lost_entries_, {});
   // Without writes of its own, this Ready depends on the previous writes.
   if (ready.must_be_durable()) pending_.push_back(Pending{next_ticket_++, log_.last_index(), hard_.term});
   ready.ticket = next_ticket_ - 1;

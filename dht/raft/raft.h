@@ -217,7 +217,7 @@ class Raft {
   std::vector<Message> send_now_;
   std::vector<Message> send_when_durable_;
   std::vector<Replica> snapshots_wanted_;
-  std::vector<Replica> forgetful_;
+  std::vector<Replica> lost_entries_;
 };
 
 }  // namespace vnetfs::dht::raft

@@ -23,12 +23,12 @@ struct Ready {
   // Replicas that need a snapshot; call snapshot_sent() or snapshot_failed() at the end.
   std::vector<Replica> snapshots_wanted;
   // Replicas that lost entries they had acknowledged in this term; they must be replaced.
-  std::vector<Replica> forgetful;
+  std::vector<Replica> lost_entries;
 
   bool must_be_durable() const { return hard_state || truncate_from != 0 || first != 0; }
   bool empty() const {
     return !must_be_durable() && send_now.empty() && send_when_durable.empty() && snapshots_wanted.empty() &&
-           forgetful.empty();
+           lost_entries.empty();
   }
 };
 

@@ -106,7 +106,7 @@ void Raft::retry_appends(Instant now) {
       // acknowledged, and are sent again, so that the group can continue until the replica is replaced.
       if (progress.denials >= kDenialsMax && progress.match > *progress.denied) {
         progress.match = *progress.denied;
-        forgetful_.push_back(member);
+        lost_entries_.push_back(member);
       }
       // If the member has not replied in this term, its last index is unknown: continue from `next`, and learn it from
       // the rejection.

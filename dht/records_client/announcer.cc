@@ -7,7 +7,7 @@
 namespace vnetfs::dht {
 
 namespace {
-constexpr Duration kAnnouncePatience = seconds(2);
+constexpr Duration kAnnounceTimeout = seconds(2);
 }  // namespace
 
 Announcer::Announcer(Env& env, net::Peers& peers, const PartitionTable& table, ChooseRecipients audience)
@@ -63,7 +63,7 @@ void Announcer::announce_round() {
 Task<void> Announcer::announce_to(net::Target target, std::vector<net::PartitionLocation> locations) {
   net::AnnouncePartitionsRequest request;
   request.locations = std::move(locations);
-  const net::CallOptions options(kAnnouncePatience);
+  const net::CallOptions options(kAnnounceTimeout);
   auto told = co_await peers_.call<net::AnnouncePartitions>(std::move(target), std::move(request), options);
   (void)told.ok();  // other members pass it on, or the recipient asks
 }

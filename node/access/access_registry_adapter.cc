@@ -7,7 +7,7 @@ namespace {
 // Handshakes wait for these lookups and have a timeout of their own.
 constexpr Duration kPatience = seconds(5);
 // After this time, the client is admitted for diagnostics if its key is known here.
-constexpr Duration kKeyPatience = seconds(1);
+constexpr Duration kKeyTimeout = seconds(1);
 
 dht::TokenView view_of(const JoinTokenInfo& info) {
   dht::TokenView view;
@@ -66,12 +66,12 @@ void AccessRegistryAdapter::set_recovery_key(const net::Secret& secret) {
 
 Task<Result<net::AccessKey>> AccessRegistryAdapter::find_access_key(std::string id) {
   if (!id.empty() && id == recovery_key_id_) co_return recovery_key_;
-  auto found = co_await registry_.find_key(id, kKeyPatience);
+  auto found = co_await registry_.find_key(id, kKeyTimeout);
   const bool unreadable = !found.ok() && !found.is(Code::not_found) && !found.is(Code::cancelled);
   if (unreadable) {
     auto recalled = recall(id);
     if (recalled.ok()) co_return recalled;
-    found = co_await registry_.find_key(id, kPatience - kKeyPatience);
+    found = co_await registry_.find_key(id, kPatience - kKeyTimeout);
   }
   if (found.ok()) known_.remember(id, *found);
   if (found.is(Code::not_found)) known_.forget(id);

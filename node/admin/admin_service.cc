@@ -19,12 +19,12 @@ bool votes(const dht::raft::Configuration& decided, const dht::raft::Replica& re
 }  // namespace
 
 AdminService::AdminService(Env& env, dht::Membership& membership, Metadata& metadata, ChunkStore& chunks,
-                           AccessRegistryAdapter& book, std::string version)
+                           AccessRegistryAdapter& registry, std::string version)
     : env_(env),
       membership_(membership),
       metadata_(metadata),
       chunks_(chunks),
-      book_(book),
+      registry_(registry),
       decisions_(env, metadata.records()),
       version_(std::move(version)),
       started_(env.now()) {

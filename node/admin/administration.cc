@@ -56,7 +56,7 @@ Task<Result<net::CreateTokenResponse>> AdminService::create_token(net::CreateTok
 }
 
 Task<Result<net::ListTokensResponse>> AdminService::list_tokens(Duration timeout) {
-  CO_ASSIGN_OR_RETURN(std::vector<JoinTokenInfo> tokens, co_await book_.access().tokens(timeout));
+  CO_ASSIGN_OR_RETURN(std::vector<JoinTokenInfo> tokens, co_await registry_.access().tokens(timeout));
   net::ListTokensResponse response;
   for (const JoinTokenInfo& info : tokens) {
     net::TokenReport& report = response.tokens.emplace_back();
@@ -77,7 +77,7 @@ Task<Result<net::CreateKeyResponse>> AdminService::create_key(net::CreateKeyRequ
   }
   AccessKeyText key;
   key.cluster = membership_.cluster();
-  CO_ASSIGN_OR_RETURN(key.secret, co_await book_.access().create_key(std::move(rules), request.label, timeout));
+  CO_ASSIGN_OR_RETURN(key.secret, co_await registry_.access().create_key(std::move(rules), request.label, timeout));
   net::CreateKeyResponse response;
   response.key = key.to_text();
   response.id = key.id();
@@ -85,7 +85,7 @@ Task<Result<net::CreateKeyResponse>> AdminService::create_key(net::CreateKeyRequ
 }
 
 Task<Result<net::ListKeysResponse>> AdminService::list_keys(Duration timeout) {
-  CO_ASSIGN_OR_RETURN(std::vector<AccessKeyInfo> keys, co_await book_.access().keys(timeout));
+  CO_ASSIGN_OR_RETURN(std::vector<AccessKeyInfo> keys, co_await registry_.access().keys(timeout));
   net::ListKeysResponse response;
   for (const AccessKeyInfo& info : keys) {
     net::KeyReport& report = response.keys.emplace_back();
@@ -100,8 +100,8 @@ Task<Result<net::ListKeysResponse>> AdminService::list_keys(Duration timeout) {
 // A key that could administer the cluster could also let nodes join, which then knew the cluster secret.
 Task<Result<net::RevokeKeyResponse>> AdminService::revoke_key(std::string id, Duration timeout) {
   Instant deadline = env_.now() + timeout;
-  CO_ASSIGN_OR_RETURN(net::AccessKey key, co_await book_.access().find_key(id, timeout));
-  CO_RETURN_IF_ERROR(co_await book_.access().revoke_key(std::move(id), deadline - env_.now()));
+  CO_ASSIGN_OR_RETURN(net::AccessKey key, co_await registry_.access().find_key(id, timeout));
+  CO_RETURN_IF_ERROR(co_await registry_.access().revoke_key(std::move(id), deadline - env_.now()));
   const auto* rights = dynamic_cast<const Rights*>(key.rights.get());
   if (!rights || !rights->administer()) co_return net::RevokeKeyResponse();
   Status requested = co_await decisions_.request_secret(deadline - env_.now());
@@ -128,7 +128,7 @@ void AdminService::serve_administration(net::Dispatcher& dispatcher) {
       net::RevokeToken(),
       +[](AdminService* self, net::RevokeTokenRequest request,
           Duration left) -> Task<Result<net::RevokeTokenResponse>> {
-        CO_RETURN_IF_ERROR(co_await self->book_.access().revoke_token(std::move(request.id), left));
+        CO_RETURN_IF_ERROR(co_await self->registry_.access().revoke_token(std::move(request.id), left));
         co_return net::RevokeTokenResponse();
       });
   on(
@@ -139,7 +139,7 @@ void AdminService::serve_administration(net::Dispatcher& dispatcher) {
       net::ListKeys(), +[](AdminService* self, net::ListKeysRequest, Duration left) { return self->list_keys(left); });
   on(
       net::ShowKey(), +[](AdminService* self, net::ShowKeyRequest request, Duration left) {
-        return show_key(self->book_.access(), std::move(request.id), left);
+        return show_key(self->registry_.access(), std::move(request.id), left);
       });
   on(
       net::RevokeKey(), +[](AdminService* self, net::RevokeKeyRequest request, Duration left) {

@@ -9,7 +9,7 @@ namespace vnetfs::node {
 
 namespace {
 // Nodes that respond at all do so within this time.
-constexpr Duration kFirstPatience = seconds(3);
+constexpr Duration kFirstTimeout = seconds(3);
 // Pause before all addresses are tried again.
 constexpr Duration kConnectAgain = milliseconds(200);
 // A search asks the next node when the previous one has not responded for this long.
@@ -110,7 +110,7 @@ Task<Status> Session::search(std::vector<net::Target> nodes, Duration timeout) {
   std::size_t next = 0;
   bool cancelled = false;
   while (!search.members && !search.refused && !cancelled && (search.running > 0 || next < nodes.size())) {
-    const Duration patience = std::min(kFirstPatience, deadline - env_.now());
+    const Duration patience = std::min(kFirstTimeout, deadline - env_.now());
     if (patience <= Duration(0) && search.running == 0) break;
     TimerId timer = kNoTimer;
     if (next < nodes.size() && patience > Duration(0)) {
@@ -163,7 +163,7 @@ Task<void> Session::watch() {
     std::stable_partition(nodes.begin(), nodes.end(), [&silent](const net::Target& node) {
       return std::ranges::none_of(silent, [&](const auto& peer) { return peer.target.address == node.address; });
     });
-    Status searched = co_await search(std::move(nodes), kFirstPatience);
+    Status searched = co_await search(std::move(nodes), kFirstTimeout);
     if (searched.is(Code::cancelled)) co_return;
     if (!searched.ok()) continue;
     for (const net::Peers::SilentPeer& peer : silent) {

@@ -9,8 +9,8 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr Duration kRecordPatience = seconds(20);
-constexpr Duration kComparePatience = seconds(30);
+constexpr Duration kRecordTimeout = seconds(20);
+constexpr Duration kCompareTimeout = seconds(30);
 constexpr Duration kInventoryReportTimeout = seconds(60);
 constexpr std::size_t kCopiesPerReport = 4096;
 // Copies for which a node was busy are retried before the next inventory.
@@ -47,7 +47,7 @@ Task<Result<InventoryDifference>> InventoryClient::compare(NodeId leader, Invent
     CO_ASSIGN_OR_RETURN(response, co_await own_.compare(self_, std::move(request)));
   } else {
     CO_ASSIGN_OR_RETURN(auto reply, co_await peers_.call<net::CompareInventory>(
-                                        view_.target(leader), std::move(request), net::CallOptions(kComparePatience)));
+                                        view_.target(leader), std::move(request), net::CallOptions(kCompareTimeout)));
     response = std::move(reply.response);
   }
   InventoryDifference difference;
@@ -104,7 +104,7 @@ Task<Result<net::CompareInventoryResponse>> InventoryServer::compare(NodeId hold
 }
 
 Task<Status> InventoryServer::process_orphan(NodeId holder, HeldCopy copy) {
-  CO_ASSIGN_OR_RETURN(ChunkRecords::Versioned known, co_await chunks_.read(copy.chunk, kRecordPatience));
+  CO_ASSIGN_OR_RETURN(ChunkRecords::Versioned known, co_await chunks_.read(copy.chunk, kRecordTimeout));
   if (known.record && known.record->unreferenced_since == 0) {
     ReplicationAssessment need = assess_replication(copy.chunk, *known.record, placement_);
     if (need.good.empty()) {
@@ -112,7 +112,7 @@ Task<Status> InventoryServer::process_orphan(NodeId holder, HeldCopy copy) {
       std::vector<NodeId> no_sources;
       CO_ASSIGN_OR_RETURN(RepairPort::Made made, co_await port_.copy(holder, copy.chunk, known.record->stored_size,
                                                                      std::move(no_sources), true));
-      co_return co_await chunks_.add_copy(std::move(made.receipt), kRecordPatience);
+      co_return co_await chunks_.add_copy(std::move(made.receipt), kRecordTimeout);
     }
     // Keep it while copies are missing. A copy on an owner is recorded by repair.
     bool wanted = std::ranges::find(need.add, holder) != need.add.end();
@@ -127,12 +127,12 @@ Task<Status> InventoryServer::process_orphan(NodeId holder, HeldCopy copy) {
     if (proven < need.wanted) co_return Status();
   }
   if (keeps_orphans && keeps_orphans()) co_return Status();
-  co_return co_await chunks_.drop_orphan(copy.chunk, std::move(known), holder, copy.copy, kRecordPatience);
+  co_return co_await chunks_.drop_orphan(copy.chunk, std::move(known), holder, copy.copy, kRecordTimeout);
 }
 
 Task<Status> InventoryServer::process_one(NodeId holder, ReportedCopy told) {
   if (!told.gone) co_return co_await process_orphan(holder, told.copy);
-  CO_RETURN_IF_ERROR(co_await chunks_.remove_copy(told.copy.chunk, holder, told.copy.copy, kRecordPatience));
+  CO_RETURN_IF_ERROR(co_await chunks_.remove_copy(told.copy.chunk, holder, told.copy.copy, kRecordTimeout));
   if (on_gone) on_gone(holder, told.copy.chunk);
   co_return Status();
 }

@@ -13,7 +13,7 @@ namespace {
 
 constexpr Duration kAnnounceEvery = seconds(10);
 static_assert(2 * kAnnounceEvery < FreeSpace::kValid, "one lost announcement does not matter");
-constexpr Duration kAnnouncePatience = seconds(4);
+constexpr Duration kAnnounceTimeout = seconds(4);
 constexpr std::size_t kFailuresKept = 256, kFailureTextMax = 1000;
 
 }  // namespace
@@ -61,7 +61,7 @@ Task<void> DiskReporter::announce() {
     net::AnnounceFreeSpaceRequest request;
     request.free_permille = free;
     auto take = [](net::AnnounceFreeSpaceResponse) {};
-    co_await ask_members<net::AnnounceFreeSpace>(env_, membership_, request, env_.now() + kAnnouncePatience, take);
+    co_await ask_members<net::AnnounceFreeSpace>(env_, membership_, request, env_.now() + kAnnounceTimeout, take);
   }
 }
 
@@ -69,7 +69,7 @@ Task<void> DiskReporter::announce_failure(std::string why) {
   net::AnnounceDiskFailureRequest request;
   request.why = std::move(why);
   auto take = [](net::AnnounceDiskFailureResponse) {};
-  co_await ask_members<net::AnnounceDiskFailure>(env_, membership_, request, env_.now() + kAnnouncePatience, take);
+  co_await ask_members<net::AnnounceDiskFailure>(env_, membership_, request, env_.now() + kAnnounceTimeout, take);
 }
 
 net::DiskReport DiskReporter::report() const {

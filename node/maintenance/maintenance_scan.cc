@@ -71,7 +71,7 @@ void MaintenanceScanner::follow_leaderships() {
 }
 
 bool MaintenanceScanner::current(const Watched& watched) const {
-  return watched.counts && watched.places_at == placement_.changes();
+  return watched.counts && watched.placement_changes_at == placement_.changes();
 }
 
 std::vector<dht::PartitionNumber> MaintenanceScanner::due(bool urgent) const {
@@ -94,7 +94,7 @@ std::vector<dht::PartitionNumber> MaintenanceScanner::due(bool urgent) const {
 Task<Status> MaintenanceScanner::scan_one(dht::PartitionNumber partition, dht::Version version) {
   auto watched = watched_.find(partition);
   if (watched == watched_.end()) co_return Status();
-  const std::uint64_t places_at = placement_.changes();
+  const std::uint64_t placement_changes_at = placement_.changes();
   watched->second.looked = env_.now();
   watched->second.prioritize = false;
   // The scan uses entries of these maps, which are removed only between scans.
@@ -102,7 +102,7 @@ Task<Status> MaintenanceScanner::scan_one(dht::PartitionNumber partition, dht::V
   if (found.is(Code::not_leader)) co_return Status();
   if (!found.ok()) co_return found.error();
   watched->second.counts = found->counts;
-  watched->second.places_at = places_at;
+  watched->second.placement_changes_at = placement_changes_at;
   watched->second.version = version;
   if (on_needs_) on_needs_(partition, std::move(found->needs));
   garbage_[partition] = std::move(found->garbage);

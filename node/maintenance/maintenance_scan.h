@@ -59,7 +59,7 @@ class MaintenanceScanner {
   // A partition that this node leads.
   struct Watched {
     std::optional<ReplicationCounts> counts;  // of the last scan; none before the first one as leader
-    std::uint64_t places_at = 0;              // Placement::changes() at the last scan
+    std::uint64_t placement_changes_at = 0;   // Placement::changes() at the last scan
     dht::Version version = 0;                 // the latest one in the partition at the last scan
     std::optional<Instant> looked;
     bool prioritize = false;

@@ -6,13 +6,13 @@
 namespace vnetfs::node {
 
 namespace {
-constexpr Duration kFindPatience = seconds(2);
+constexpr Duration kFindTimeout = seconds(2);
 constexpr Duration kOrdersEvery = seconds(3);
-constexpr Duration kOrdersPatience = seconds(10);
+constexpr Duration kOrdersTimeout = seconds(10);
 constexpr Duration kWatchDiskEvery = seconds(2);
 constexpr Duration kWatchLeadersEvery = seconds(2);
 // All members scan their records to answer.
-constexpr Duration kDecidePatience = seconds(120);
+constexpr Duration kDecideTimeout = seconds(120);
 
 // Returns a key that belongs to this partition.
 dht::Key key_in(dht::PartitionNumber partition, std::uint32_t partitions) {
@@ -42,7 +42,7 @@ std::optional<NodeId> MetadataLeaders::leader(dht::PartitionNumber partition) {
 // Reading any record of a partition finds its leader.
 Task<Status> MetadataLeaders::find_leader(dht::PartitionNumber partition) {
   dht::Key key = key_in(partition, partitions());
-  auto found = co_await metadata_.records().get(std::move(key), kFindPatience);
+  auto found = co_await metadata_.records().get(std::move(key), kFindTimeout);
   if (!found.ok()) co_return found.error();
   co_return Status();
 }
@@ -197,7 +197,7 @@ Task<void> Managers::watch_disk() {
     bool needed = placement_.size() <= membership_.settings().replicas;
     if (!needed) {
       auto draining =
-          removal_.set_membership_state(membership_.id(), dht::MembershipState::draining, false, kDecidePatience);
+          removal_.set_membership_state(membership_.id(), dht::MembershipState::draining, false, kDecideTimeout);
       auto decided = co_await std::move(draining);
       needed = decided.is(Code::precondition_failed);
       if (!needed && !decided.ok()) continue;
@@ -216,7 +216,7 @@ Task<void> Managers::watch_disk() {
 // Applies the managers' settings, which one record has for the whole cluster.
 Task<void> Managers::follow_settings() {
   while (true) {
-    auto orders = co_await read_settings(metadata_.records(), kOrdersPatience);
+    auto orders = co_await read_settings(metadata_.records(), kOrdersTimeout);
     if (orders.ok()) {
       RepairSettings now = settings_at(*orders, env_.clock().wall_now().time_since_epoch().count());
       bool news = !(now == repair_.settings());

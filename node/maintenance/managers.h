@@ -72,13 +72,13 @@ class Managers {
   Task<Result<net::ReportMaintenanceResponse>> reports(bool everywhere, Instant deadline);
   Task<Result<net::ReportReplicationResponse>> replication(bool everywhere, Instant deadline);
   Task<Result<net::ListEventsResponse>> list_events(net::ListEventsRequest request, Instant deadline);
-  Task<Result<net::ControlManagersResponse>> steer(net::ControlManagersRequest request, Instant deadline);
+  Task<Result<net::ControlManagersResponse>> control(net::ControlManagersRequest request, Instant deadline);
   Task<void> follow_settings();
   Task<void> watch_leaders();
   // Drains the node when its disk is failing.
   Task<void> watch_disk();
   // Why repair or rebalancing is waiting or slow; empty if it is neither.
-  std::string hindrance(const std::string& waits, bool busy) const;
+  std::string delay_reason(const std::string& waits, bool busy) const;
   void member_changed(const dht::Member& now, const dht::MemberChange& change);
 
   Env& env_;

@@ -30,7 +30,7 @@ net::WorkReport report_of(const RepairProgress& work, bool paused) {
 
 }  // namespace
 
-std::string Managers::hindrance(const std::string& waits, bool busy) const {
+std::string Managers::delay_reason(const std::string& waits, bool busy) const {
   if (busy && !waits.empty()) return waits;
   std::string full;
   for (const NodeId& node : placement_.all_full()) full += (full.empty() ? "" : ", ") + node.short_hex();
@@ -51,12 +51,12 @@ net::MaintenanceReport Managers::report() const {
   report.under_peak = std::max(under_peak_, totals.under);
   const RepairSettings& orders = repair_.settings();
   report.repair = report_of(repair_.repair(), orders.repair_paused);
-  report.repair.waits = hindrance(repair_.blocked_reason(), report.repair.left > 0);
+  report.repair.waits = delay_reason(repair_.blocked_reason(), report.repair.left > 0);
   std::string behind = repair_.blocked_reason();
   if (behind.empty() && orders.rebalance_paused) behind = "paused";
   if (behind.empty() && report.repair.left > 0) behind = "waiting for repair";
   report.rebalance = report_of(repair_.rebalance(), orders.rebalance_paused);
-  report.rebalance.waits = hindrance(behind, report.rebalance.left > 0);
+  report.rebalance.waits = delay_reason(behind, report.rebalance.left > 0);
   const ScrubState& scrubbed = scrub_.state();
   report.scrub.active = scrubbed.active;
   report.scrub.passes = scrubbed.passes;
@@ -119,7 +119,7 @@ Task<Result<net::ListEventsResponse>> Managers::list_events(net::ListEventsReque
   co_return all;
 }
 
-Task<Result<net::ControlManagersResponse>> Managers::steer(net::ControlManagersRequest request, Instant deadline) {
+Task<Result<net::ControlManagersResponse>> Managers::control(net::ControlManagersRequest request, Instant deadline) {
   net::ControlManagersResponse response;
   response.nodes = 1;
   if (request.what == net::ManagerCommand::start_scrub) {
@@ -158,7 +158,7 @@ void Managers::serve(net::Dispatcher& dispatcher) {
   auto guarded = [](Managers* self, net::RequestContext context,
                     net::ControlManagersRequest request) -> Task<Result<net::ControlManagersResponse>> {
     CO_RETURN_IF_ERROR(may_administer(context));
-    co_return co_await self->steer(request, context.deadline);
+    co_return co_await self->control(request, context.deadline);
   };
   dispatcher.on<net::ControlManagers>(
       [this, guarded](net::RequestContext context, net::ControlManagersRequest request) {

@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::size_t kPathStepsMax = 64;
 // Without an answer in this time, the steps are read one by one, which also finds a new leader.
-constexpr Duration kPathPatience = seconds(1);
+constexpr Duration kPathTimeout = seconds(1);
 
 // The record, if it is in memory and no transaction may have changed it already.
 const dht::PackedRecord* certain(const dht::ReadResult& read) {
@@ -74,7 +74,7 @@ Task<std::vector<PathStep>> PathReader::read_path(Id directory, std::vector<std:
   } else {
     auto leader = table_.next_target(partition, std::vector<NodeId>(), address_of_);
     if (!leader) co_return steps;
-    const net::CallOptions options(std::min(timeout, kPathPatience));
+    const net::CallOptions options(std::min(timeout, kPathTimeout));
     auto reply = co_await peers_.call<net::ReadPath>(std::move(*leader), std::move(request), options);
     if (!reply.ok()) co_return steps;
     response = std::move(reply->response);

@@ -261,7 +261,7 @@ void OpenFiles::note_change(MountedInode& inode) {
   ++file.changes;
 }
 
-void OpenFiles::buffer(Use& use, Place place, ByteView bytes, Permit room) {
+void OpenFiles::buffer(Use& use, WritePosition place, ByteView bytes, Permit room) {
   OpenFile& file = *use;
   const std::uint64_t end = file.size();
   file.fresh_appends = place.append && (file.fresh.empty() || file.fresh_appends);
@@ -274,14 +274,14 @@ void OpenFiles::buffer(Use& use, Place place, ByteView bytes, Permit room) {
   if (file.fresh.bytes() >= options_.store_from) begin_storing(use.inode());
 }
 
-bool OpenFiles::try_write(Use& use, Place place, ByteView bytes) {
+bool OpenFiles::try_write(Use& use, WritePosition place, ByteView bytes) {
   if (use->failing || use->fresh.pieces().size() >= kPiecesMax) return false;
   std::optional<Permit> room = room_.try_acquire(bytes.size());
   if (room) buffer(use, place, bytes, std::move(*room));
   return room.has_value();
 }
 
-Task<Status> OpenFiles::write(Use& use, Place place, ByteVector bytes) {
+Task<Status> OpenFiles::write(Use& use, WritePosition place, ByteVector bytes) {
   // An error such as a full cluster is reported early, and not when all buffers are full.
   if (use->failing || use->fresh.pieces().size() >= kPiecesMax) CO_RETURN_IF_ERROR(co_await store_all(use.inode()));
   make_room();

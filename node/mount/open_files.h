@@ -74,14 +74,14 @@ class OpenFiles {
 
   Task<Result<std::vector<Buffer>>> read(Use& use, std::uint64_t offset, std::uint64_t length);
   // `append`: at the end of the file, where the kernel assumes `offset`.
-  struct Place {
+  struct WritePosition {
     std::uint64_t offset = 0;
     bool append = false;
   };
   // Returns false if the write has to wait: call write() then.
-  bool try_write(Use& use, Place place, ByteView bytes);
+  bool try_write(Use& use, WritePosition place, ByteView bytes);
   // `no_space` and other errors may concern earlier writes.
-  Task<Status> write(Use& use, Place place, ByteVector bytes);
+  Task<Status> write(Use& use, WritePosition place, ByteVector bytes);
   // Returns when all changes made before are stored.
   Task<Status> store(MountedInode& inode);
   // For fsync() and close(): also fails if changes were given up since the file was opened, or since this has said so.
@@ -145,7 +145,7 @@ class OpenFiles {
   // `asked`: when the request began.
   bool learn(MountedInode& inode, LookedUp found, Instant asked);
   void note_change(MountedInode& inode);
-  void buffer(Use& use, Place place, ByteView bytes, Permit room);
+  void buffer(Use& use, WritePosition place, ByteView bytes, Permit room);
   void drop_if_unused(MountedInode& inode);
 
   Task<void> keep_open_files();

@@ -26,8 +26,8 @@ dht::Version DirectoryParts::version_at(const Id& partition_key, const FoundDire
   return there ? known->second.header : 0;
 }
 
-void DirectoryParts::note_place(const Id& partition_key, const FoundDirectory& place, dht::Version header) {
-  if (!places_.contains(partition_key) && places_.size() >= options_.places_max) places_.erase(places_.begin());
+void DirectoryParts::note_parent(const Id& partition_key, const FoundDirectory& place, dht::Version header) {
+  if (!places_.contains(partition_key) && places_.size() >= options_.parents_max) places_.erase(places_.begin());
   Place& known = places_[partition_key];
   if (header < known.header) return;  // results may arrive out of order
   known.header = header;

@@ -25,7 +25,7 @@ struct PartOptions {
   // Directories whose splits are cached.
   std::size_t hints_max = 1024;
   // Parts for which the place of their directory is cached.
-  std::size_t places_max = 16'384;
+  std::size_t parents_max = 16'384;
 
   PartOptions() {}
 };
@@ -56,8 +56,8 @@ class DirectoryParts {
   // The version of the part's header with which the directory has this place, as far as known. Commits detect an
   // outdated one.
   dht::Version version_at(const Id& partition_key, const FoundDirectory& place) const;
-  void note_place(const Id& partition_key, const FoundDirectory& place, dht::Version header);
-  void forget_place(const Id& partition_key) { places_.erase(partition_key); }
+  void note_parent(const Id& partition_key, const FoundDirectory& place, dht::Version header);
+  void forget_parent(const Id& partition_key) { places_.erase(partition_key); }
   // Fills `state` from the records that a scan from RecordKind::part on has found.
   static Status read_markers(const std::vector<dht::Record>& records, PartState& state);
 

@@ -18,7 +18,7 @@ constexpr std::uint32_t kMovePage = 1000;
 constexpr std::size_t kMovesAtOnce = 4;
 constexpr std::uint32_t kCountPage = 1000;
 // A split moves the first entries first. If the first entry does not change for this time, the split was abandoned.
-constexpr Duration kMovePatience = seconds(3);
+constexpr Duration kMoveTimeout = seconds(3);
 // Pause after a page of which no entry could be moved, and the number of such pages after which the split is left for
 // later.
 constexpr Duration kMovePause = milliseconds(100);
@@ -236,7 +236,7 @@ Task<Status> DirectoryParts::maintain(Id directory, std::string name, Duration t
   location = locate(directory, name);
   if (location.old_partition_key) {
     CO_ASSIGN_OR_RETURN(ByteVector before, co_await first_entry(records_, *location.old_partition_key, timeout));
-    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kMovePatience));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kMoveTimeout));
     CO_ASSIGN_OR_RETURN(ByteVector after, co_await first_entry(records_, *location.old_partition_key, timeout));
     if (before != after) co_return Status();
   }

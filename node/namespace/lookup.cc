@@ -37,7 +37,7 @@ Error Tree::removed(const FoundDirectory& directory, RetryState& retry) {
   return Error(Code::not_found, "the directory has been removed");
 }
 
-Task<Status> Tree::require_place(EntryLocation& location, const FoundDirectory& directory, RetryState& retry) {
+Task<Status> Tree::require_parent(EntryLocation& location, const FoundDirectory& directory, RetryState& retry) {
   if (!directory.parent) co_return Status();
   location.part_version = parts_.version_at(location.partition_key, directory);
   if (location.part_version != 0) co_return Status();
@@ -61,7 +61,7 @@ Task<Status> Tree::require_place(EntryLocation& location, const FoundDirectory& 
   if (!here) co_return Error(Code::stale, "the directory was renamed meanwhile");
   // Without a header the part was split, which the commit detects.
   location.part_version = part.header;
-  if (location.part_version != 0) parts_.note_place(location.partition_key, directory, location.part_version);
+  if (location.part_version != 0) parts_.note_parent(location.partition_key, directory, location.part_version);
   co_return Status();
 }
 
@@ -69,7 +69,7 @@ Task<Result<EntryLocation>> Tree::location_to_change(const FoundDirectory& direc
                                                      RetryState& retry) {
   EntryLocation location = parts_.locate(directory.id, name);
   if (location.old_partition_key) CO_RETURN_IF_ERROR(co_await parts_.move_name(location, time_left(retry)));
-  CO_RETURN_IF_ERROR(co_await require_place(location, directory, retry));
+  CO_RETURN_IF_ERROR(co_await require_parent(location, directory, retry));
   co_return location;
 }
 
@@ -80,7 +80,7 @@ Task<Result<Slot>> Tree::find_to_change(const FoundDirectory& directory, std::st
     if (!slot.ok()) co_return slot;
     EntryLocation here = parts_.locate(directory.id, name);
     if (!slot->exists() || slot->location.partition_key == here.partition_key) {
-      CO_RETURN_IF_ERROR(co_await require_place(slot->location, directory, retry));
+      CO_RETURN_IF_ERROR(co_await require_parent(slot->location, directory, retry));
       co_return slot;
     }
     CO_RETURN_IF_ERROR(co_await parts_.move_name(here, time_left(retry)));
@@ -128,7 +128,7 @@ Task<Result<LoadedHeader>> Tree::load_header(Id id, RetryState& retry) {
   CO_RETURN_IF_ERROR(DirectoryParts::read_markers(page.records, loaded.root));
   if (loaded.root.header != 0 && !loaded.header.name.empty()) {
     const FoundDirectory place(id, loaded.header.parent, loaded.header.name);
-    parts_.note_place(id, place, loaded.root.header);
+    parts_.note_parent(id, place, loaded.root.header);
   }
   co_return loaded;
 }
@@ -187,7 +187,7 @@ Task<Result<std::vector<Slot>>> Tree::slots(Id directory, std::vector<std::strin
       slot.entry = std::move(steps[i].entry);
       const Id next = slot.entry.id;
       if (steps[i].part_version != 0)
-        parts_.note_place(next, FoundDirectory(next, at, names[i]), steps[i].part_version);
+        parts_.note_parent(next, FoundDirectory(next, at, names[i]), steps[i].part_version);
       at = next;
     }
   }

@@ -199,8 +199,8 @@ Task<Tree::Attempt> Tree::commit_rename(Slot from, Slot to, const MovePaths& pat
     if (source && target) co_return Code::not_empty;
   }
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
-  if (is_directory(from)) parts_.forget_place(from.entry.id);
-  if (is_directory(to)) parts_.forget_place(to.entry.id);
+  if (is_directory(from)) parts_.forget_parent(from.entry.id);
+  if (is_directory(to)) parts_.forget_parent(to.entry.id);
   trash_.forget(from.entry.id);
   trash_.forget(to.entry.id);
   entry_made(to.location);

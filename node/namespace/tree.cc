@@ -144,7 +144,7 @@ Task<Result<CommitOutcome>> Tree::commit(NamespacePlan plan, const Change& chang
     outcome.kind = CommitOutcome::Kind::already_executed;
   } else if (const EntryLocation* missing = plan.part_missing(outcome.failed)) {
     // A header with another version: the directory was renamed. The next attempt finds out where it is.
-    parts_.forget_place(missing->partition_key);
+    parts_.forget_parent(missing->partition_key);
     if (outcome.found) co_return outcome;
     Status there = co_await parts_.refresh(missing->directory, missing->part, time_left(retry));
     retry.removed = there.is(Code::not_found);

@@ -187,7 +187,7 @@ class Tree {
   Task<Result<EntryLocation>> location_to_change(const FoundDirectory& directory, std::string name, RetryState& retry);
   // Sets the version of the part's header that proves that the directory is still where a path led. `stale` if it is
   // not.
-  Task<Status> require_place(EntryLocation& location, const FoundDirectory& directory, RetryState& retry);
+  Task<Status> require_parent(EntryLocation& location, const FoundDirectory& directory, RetryState& retry);
   static Error removed(const FoundDirectory& directory, RetryState& retry);
   // The current version of a record; 0 if it does not exist.
   Task<Result<dht::Version>> version_of(dht::Key key, RetryState& retry);

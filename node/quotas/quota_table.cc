@@ -10,7 +10,7 @@ namespace vnetfs::node {
 
 namespace {
 // Longer than an election takes.
-constexpr Duration kTablePatience = seconds(5);
+constexpr Duration kTableTimeout = seconds(5);
 }  // namespace
 
 Task<Status> QuotaTable::open(Duration timeout) {
@@ -50,7 +50,7 @@ Task<void> QuotaTable::poll() {
   while (true) {
     Status slept = co_await sleep_for(env_, kReadEvery);
     if (!slept.ok()) co_return;
-    Status read = co_await refresh(kTablePatience);
+    Status read = co_await refresh(kTableTimeout);
     if (read.ok() && !limits_.empty()) (void)(co_await sweep()).ok();
   }
 }
@@ -59,10 +59,10 @@ Task<Status> QuotaTable::sweep() {
   auto next = limits_.upper_bound(swept_);
   swept_ = (next == limits_.end() ? limits_.begin() : next)->first;
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> header,
-                      co_await records_.get(key_of(swept_, RecordKind::header), kTablePatience));
+                      co_await records_.get(key_of(swept_, RecordKind::header), kTableTimeout));
   if (header) co_return Status();
   // The ids of directories are never used again.
-  auto removed = co_await change(swept_, kUnlimited, kUnlimited, kTablePatience);
+  auto removed = co_await change(swept_, kUnlimited, kUnlimited, kTableTimeout);
   if (!removed.ok()) co_return removed.error();
   co_return Status();
 }

@@ -9,7 +9,7 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr Duration kCountPatience = std::chrono::hours(1);
+constexpr Duration kCountTimeout = std::chrono::hours(1);
 constexpr Duration kPauseAfterFailure = milliseconds(200);
 
 bool has(const std::vector<Id>& directories, const Id& id) {
@@ -194,7 +194,7 @@ Task<void> Quotas::count(std::shared_ptr<Account> account) {
   auto permit = co_await counts_.acquire(1);
   if (permit.ok() && !group_.cancelled()) {
     account->state.begin_count();
-    auto counted = co_await counter_.count(account->directory, env_.now() + kCountPatience);
+    auto counted = co_await counter_.count(account->directory, env_.now() + kCountTimeout);
     permit->release();
     if (counted.ok()) account->state.end_count(*counted, env_.now());
     if (!counted.ok()) (void)(co_await sleep_for(env_, kPauseAfterFailure)).ok();

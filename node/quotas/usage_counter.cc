@@ -16,7 +16,7 @@ namespace {
 constexpr std::uint64_t kReadWork = 8;
 constexpr std::size_t kSourcesAtOnce = 512;
 // Longer than an election takes. A leader that has not responded after a part of it is replaced by this node.
-constexpr Duration kStepPatience = seconds(10), kLeaderPatience = seconds(1);
+constexpr Duration kStepPatience = seconds(10), kLeaderTimeout = seconds(1);
 
 net::UsageSource source_at(const Id& partition_key, ByteVector from = ByteVector()) {
   net::UsageSource source;
@@ -86,7 +86,7 @@ Task<Result<net::CountUsageResponse>> UsageCounter::step(net::CountUsageRequest 
 Task<void> UsageCounter::step_at(std::optional<NodeId> leader, net::CountUsageRequest request, Duration timeout,
                                  Result<net::CountUsageResponse>& out) {
   if (leader && !leaders_->is_self(*leader)) {
-    out = co_await leaders_->ask(*leader, request, std::min(timeout / 2, kLeaderPatience));
+    out = co_await leaders_->ask(*leader, request, std::min(timeout / 2, kLeaderTimeout));
     if (out.ok() || out.is(Code::cancelled)) co_return;
   }
   out = co_await step(std::move(request), timeout);

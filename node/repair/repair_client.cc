@@ -6,9 +6,9 @@ namespace vnetfs::node {
 
 namespace {
 // Copies wait at the target for memory, for the rate and for clients.
-constexpr Duration kCopyPatience = std::chrono::minutes(2);
-constexpr Duration kProofPatience = seconds(30);
-constexpr Duration kErasePatience = seconds(10);
+constexpr Duration kCopyTimeout = std::chrono::minutes(2);
+constexpr Duration kProofTimeout = seconds(30);
+constexpr Duration kEraseTimeout = seconds(10);
 }  // namespace
 
 Task<Result<RepairPort::Made>> RepairClient::copy(NodeId target, ChunkId chunk, std::uint32_t size,
@@ -29,7 +29,7 @@ Task<Result<RepairPort::Made>> RepairClient::copy(NodeId target, ChunkId chunk, 
   request.sources = std::move(sources);
   request.urgent = urgent;
   CO_ASSIGN_OR_RETURN(auto reply, co_await peers_.call<net::CopyChunk>(view_.target(target), std::move(request),
-                                                                       net::CallOptions(kCopyPatience)));
+                                                                       net::CallOptions(kCopyTimeout)));
   CO_ASSIGN_OR_RETURN(made.receipt, decode<Receipt>(reply.response.receipt));
   bool fits = made.receipt.node == target && made.receipt.chunk == chunk && made.receipt.durable;
   if (!fits || !sealer_.sealed(made.receipt)) co_return Error(Code::failed, "the receipt is for another chunk");
@@ -53,13 +53,13 @@ Task<Result<bool>> RepairClient::prove(NodeId node, ChunkId chunk, CopyNumber at
   copy.sequence = at_least.sequence;
   copy.fingerprint = known;
   CO_ASSIGN_OR_RETURN(auto reply, co_await peers_.call<net::VerifyChunks>(view_.target(node), std::move(request),
-                                                                          net::CallOptions(kProofPatience)));
+                                                                          net::CallOptions(kProofTimeout)));
   if (reply.response.sound.size() != 1) co_return Error(Code::failed, "the response does not match the request");
   co_return reply.response.sound[0] == 1;
 }
 
 Task<Status> RepairClient::erase(NodeId node, ChunkId chunk, CopyNumber up_to) {
-  return holders_.erase(node, chunk, up_to, kErasePatience);
+  return holders_.erase(node, chunk, up_to, kEraseTimeout);
 }
 
 }  // namespace vnetfs::node

@@ -21,7 +21,7 @@ constexpr int kSealTries = 20;
 constexpr Duration kSealPause = milliseconds(200);
 // Every member knows of an eviction after this time.
 constexpr Duration kKnownWithin = seconds(10);
-constexpr Duration kLookAgain = milliseconds(20);
+constexpr Duration kFilePollPeriod = milliseconds(20);
 constexpr Duration kRepeatPause = milliseconds(1);
 constexpr std::size_t kEditedNodesMax = 16 * kMiB;
 
@@ -299,7 +299,7 @@ Task<Status> FileService::refuse_copies_on(NodeId node, Instant decided_by, Dura
   const std::uint64_t last = last_adding_;
   while (!adding_.empty() && *adding_.begin() <= last) {
     if (env_.now() >= deadline) co_return Error(Code::busy, "clients are still storing files there");
-    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kLookAgain));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kFilePollPeriod));
   }
   co_return Status();
 }

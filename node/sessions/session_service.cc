@@ -8,11 +8,11 @@
 namespace vnetfs::node {
 
 namespace {
-constexpr Duration kCleanUpPatience = seconds(20);
+constexpr Duration kCleanUpTimeout = seconds(20);
 
 // The partitions notice by themselves that the moment is not needed any more.
 Task<Status> delete_temporary_snapshot(dht::Records& records, dht::Key key) {
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records.get(key, kCleanUpPatience));
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records.get(key, kCleanUpTimeout));
   if (!record) co_return Status();
   CO_ASSIGN_OR_RETURN(SnapshotRecord snapshot, decode_record<SnapshotRecord>(record->value));
   BatchPlan plan;
@@ -20,7 +20,7 @@ Task<Status> delete_temporary_snapshot(dht::Records& records, dht::Key key) {
   plan.erase(key);
   dht::Batch batch = plan.take();
   dht::MomentKeeper::release(batch, snapshot.moment);
-  CO_RETURN_IF_ERROR(co_await records.commit(std::move(batch), kCleanUpPatience));
+  CO_RETURN_IF_ERROR(co_await records.commit(std::move(batch), kCleanUpTimeout));
   co_return Status();
 }
 }  // namespace
@@ -54,17 +54,17 @@ Task<Status> SessionService::clean_up(SessionProperty property) {
   const Id file = property.key.partition_key;
   if (property.sessions.empty()) {
     // The record is large, so the scan has not read it.
-    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(property.key, kCleanUpPatience));
+    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(property.key, kCleanUpTimeout));
     if (!record) co_return Status();
     CO_ASSIGN_OR_RETURN(property.sessions, sessions_named(property.key.name, record->value));
   }
-  CO_ASSIGN_OR_RETURN(std::vector<Id> ended, co_await registry_.ended(std::move(property.sessions), kCleanUpPatience));
+  CO_ASSIGN_OR_RETURN(std::vector<Id> ended, co_await registry_.ended(std::move(property.sessions), kCleanUpTimeout));
   if (ended.empty()) co_return Status();
   if (name_in(property.key, RecordKind::snapshot))
     co_return co_await delete_temporary_snapshot(records_, std::move(property.key));
   if (name_in(property.key, RecordKind::locks))
-    co_return co_await locks_.release_sessions(file, std::move(ended), kCleanUpPatience);
-  co_return co_await files_.names().tree().release_open(file, std::move(ended), kCleanUpPatience);
+    co_return co_await locks_.release_sessions(file, std::move(ended), kCleanUpTimeout);
+  co_return co_await files_.names().tree().release_open(file, std::move(ended), kCleanUpTimeout);
 }
 
 }  // namespace vnetfs::node

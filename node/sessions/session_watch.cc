@@ -9,7 +9,7 @@ namespace vnetfs::node {
 
 namespace {
 constexpr Duration kSessionCheckPeriod = milliseconds(500);
-constexpr Duration kEndPatience = seconds(5);
+constexpr Duration kEndTimeout = seconds(5);
 }  // namespace
 
 SessionWatch::SessionWatch(Env& env, const LedRecords& records, std::function<std::uint32_t()> partitions,
@@ -53,11 +53,11 @@ Task<void> SessionWatch::run() {
       if (entry.unchanged >= kSessionSilent) silent.emplace_back(id, entry.version);
     for (const auto& [id, version] : silent) {
       // While the partition has no majority, clients cannot renew their sessions: then the time begins again.
-      auto there = co_await sessions_.exists(id, kEndPatience);
+      auto there = co_await sessions_.exists(id, kEndTimeout);
       if (there.is(Code::cancelled)) co_return;
       if (!there.ok()) seen_[id].unchanged = Duration(0);
       if (!there.ok() || !*there) continue;
-      auto ended = co_await sessions_.end_silent(id, version, kEndPatience);
+      auto ended = co_await sessions_.end_silent(id, version, kEndTimeout);
       if (ended.is(Code::cancelled)) co_return;
       const bool done = ended.ok() && *ended;
       if (done) env_.log().info("sessions", "ended a client session that was not renewed", Field("session", id));

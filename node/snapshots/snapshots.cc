@@ -12,40 +12,40 @@ static_assert(kNamedWithin < dht::MomentKeeper::kConfirmedWithin);
 // The first conditions of a batch that creates a snapshot.
 constexpr std::size_t kDirectoryExists = 0, kNameIsFree = 1;
 
-void require_free(BatchPlan& plan, const Snapshots::Place& place) {
+void require_free(BatchPlan& plan, const Snapshots::Location& place) {
   CHECK(plan.require_exists(key_of(place.directory.id, RecordKind::header)) == kDirectoryExists);
   CHECK(plan.require_absent(snapshot_key(place.directory.id, place.name)) == kNameIsFree);
 }
 
-Error missing(const Snapshots::Place& place) {
+Error missing(const Snapshots::Location& place) {
   return Error(Code::not_found, "the directory has no snapshot named " + place.name);
 }
 
 }  // namespace
 
-Task<Result<std::optional<Snapshots::Place>>> Snapshots::find(Caller caller, std::string path, Permission right,
-                                                              Duration timeout) {
+Task<Result<std::optional<Snapshots::Location>>> Snapshots::find(Caller caller, std::string path, Permission right,
+                                                                 Duration timeout) {
   const std::size_t handle = FileHandles::begins(path) ? FileHandles::size_of(path) : 0;
   std::optional<SnapshotPath> parts = snapshot_path_in(path, handle);
-  if (!parts) co_return std::optional<Place>();
+  if (!parts) co_return std::optional<Location>();
   // The caller may have access to a part of the directory only. What is read there is checked again.
   CO_ASSIGN_OR_RETURN(Path below, Path::parse(parts->rest));
-  Place place;
+  Location place;
   CO_ASSIGN_OR_RETURN(place.directory, co_await names_.find_directory(std::move(caller), std::move(parts->directory),
                                                                       std::move(below), right, timeout));
   CO_ASSIGN_OR_RETURN(std::optional<Entry> stored,
                       co_await names_.tree().entry(place.directory.id, std::string(kSnapshotsName), timeout));
-  if (stored) co_return std::optional<Place>();
+  if (stored) co_return std::optional<Location>();
   place.name = std::move(parts->name);
   place.rest = std::move(parts->rest);
-  co_return std::optional<Place>(std::move(place));
+  co_return std::optional<Location>(std::move(place));
 }
 
-Task<Result<std::optional<dht::Record>>> Snapshots::read(const Place& place, Duration timeout) {
+Task<Result<std::optional<dht::Record>>> Snapshots::read(const Location& place, Duration timeout) {
   return names_.tree().records().get(snapshot_key(place.directory.id, place.name), timeout);
 }
 
-Task<Result<std::optional<SnapshotRecord>>> Snapshots::created_before(const Place& place, const Change& change) {
+Task<Result<std::optional<SnapshotRecord>>> Snapshots::created_before(const Location& place, const Change& change) {
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> there, co_await read(place, change.timeout));
   if (!there) co_return std::optional<SnapshotRecord>();
   CO_ASSIGN_OR_RETURN(SnapshotRecord existing, decode_record<SnapshotRecord>(there->value));
@@ -53,18 +53,19 @@ Task<Result<std::optional<SnapshotRecord>>> Snapshots::created_before(const Plac
   co_return Error(Code::exists, "the directory has a snapshot named " + place.name + " already");
 }
 
-Task<Result<SnapshotRecord>> Snapshots::create(Place place, Change change) {
+Task<Result<SnapshotRecord>> Snapshots::create(Location place, Change change) {
   auto created = std::make_shared<PendingResult<SnapshotRecord>>(env_.loop());
   tasks_.spawn(create_for(std::move(place), std::move(change), created));
   co_return co_await created->wait();
 }
 
-Task<void> Snapshots::create_for(Place place, Change change, std::shared_ptr<PendingResult<SnapshotRecord>> waiting) {
+Task<void> Snapshots::create_for(Location place, Change change,
+                                 std::shared_ptr<PendingResult<SnapshotRecord>> waiting) {
   auto created = co_await keep_and_name(std::move(place), std::move(change));
   waiting->set(std::move(created));
 }
 
-Task<Result<SnapshotRecord>> Snapshots::keep_and_name(Place place, Change change) {
+Task<Result<SnapshotRecord>> Snapshots::keep_and_name(Location place, Change change) {
   CO_RETURN_IF_ERROR(check_name(place.name));
   CO_ASSIGN_OR_RETURN(std::optional<SnapshotRecord> earlier, co_await created_before(place, change));
   if (earlier) co_return std::move(*earlier);
@@ -86,7 +87,7 @@ Task<Result<SnapshotRecord>> Snapshots::keep_and_name(Place place, Change change
 }
 
 // The snapshot exists from this commit on. If that fails, the moment is given up.
-Task<Result<SnapshotRecord>> Snapshots::name(const Place& place, SnapshotRecord snapshot) {
+Task<Result<SnapshotRecord>> Snapshots::name(const Location& place, SnapshotRecord snapshot) {
   BatchPlan plan;
   require_free(plan, place);
   plan.write(snapshot_key(place.directory.id, place.name), encode_record(snapshot));
@@ -104,14 +105,14 @@ Task<Result<SnapshotRecord>> Snapshots::name(const Place& place, SnapshotRecord 
 }
 
 // Successful if this operation has deleted it before.
-Task<Status> Snapshots::removed_before(const Place& place, Change change) {
+Task<Status> Snapshots::removed_before(const Location& place, Change change) {
   CO_ASSIGN_OR_RETURN(bool executed,
                       co_await names_.tree().was_executed(place.directory.id, place.name, std::move(change)));
   if (executed) co_return Status();
   co_return missing(place);
 }
 
-Task<Status> Snapshots::remove(Place place, Change change) {
+Task<Status> Snapshots::remove(Location place, Change change) {
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> there, co_await read(place, change.timeout));
   if (!there) co_return co_await removed_before(place, std::move(change));
   CO_ASSIGN_OR_RETURN(SnapshotRecord snapshot, decode_record<SnapshotRecord>(there->value));
@@ -150,7 +151,7 @@ Task<Result<std::vector<Snapshots::Named>>> Snapshots::list(Id directory, Durati
   co_return all;
 }
 
-Task<Result<std::unique_ptr<SnapshotView>>> Snapshots::open(Place place, Duration timeout) {
+Task<Result<std::unique_ptr<SnapshotView>>> Snapshots::open(Location place, Duration timeout) {
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> there, co_await read(place, timeout));
   if (!there) co_return missing(place);
   CO_ASSIGN_OR_RETURN(SnapshotRecord snapshot, decode_record<SnapshotRecord>(there->value));

@@ -36,33 +36,33 @@ class Snapshots {
   Task<void> stop() { return tasks_.stop(); }
 
   // What a path refers to if it contains `.snapshots`.
-  struct Place {
+  struct Location {
     Namespace::Base directory;
     std::string name;  // of the snapshot; empty for the list of all
     std::string rest;
   };
   // Nothing for the path of an ordinary file, also if it was stored under this name before it was reserved.
-  Task<Result<std::optional<Place>>> find(Caller caller, std::string path, Permission right, Duration timeout);
+  Task<Result<std::optional<Location>>> find(Caller caller, std::string path, Permission right, Duration timeout);
 
   // Continues when the caller is cancelled, so that no moment is left half kept.
-  Task<Result<SnapshotRecord>> create(Place place, Change change);
-  Task<Status> remove(Place place, Change change);
+  Task<Result<SnapshotRecord>> create(Location place, Change change);
+  Task<Status> remove(Location place, Change change);
   struct Named {
     std::string name;
     SnapshotRecord snapshot;
   };
   Task<Result<std::vector<Named>>> list(Id directory, Duration timeout);
   // `not_found` if there is no such snapshot.
-  Task<Result<std::unique_ptr<SnapshotView>>> open(Place place, Duration timeout);
+  Task<Result<std::unique_ptr<SnapshotView>>> open(Location place, Duration timeout);
 
  private:
-  Task<Result<std::optional<dht::Record>>> read(const Place& place, Duration timeout);
+  Task<Result<std::optional<dht::Record>>> read(const Location& place, Duration timeout);
   // The snapshot with this name if the same operation has created it, nothing if there is none, otherwise `exists`.
-  Task<Result<std::optional<SnapshotRecord>>> created_before(const Place& place, const Change& change);
-  Task<Status> removed_before(const Place& place, Change change);
-  Task<void> create_for(Place place, Change change, std::shared_ptr<PendingResult<SnapshotRecord>> waiting);
-  Task<Result<SnapshotRecord>> keep_and_name(Place place, Change change);
-  Task<Result<SnapshotRecord>> name(const Place& place, SnapshotRecord snapshot);
+  Task<Result<std::optional<SnapshotRecord>>> created_before(const Location& place, const Change& change);
+  Task<Status> removed_before(const Location& place, Change change);
+  Task<void> create_for(Location place, Change change, std::shared_ptr<PendingResult<SnapshotRecord>> waiting);
+  Task<Result<SnapshotRecord>> keep_and_name(Location place, Change change);
+  Task<Result<SnapshotRecord>> name(const Location& place, SnapshotRecord snapshot);
 
   Env& env_;
   Namespace& names_;

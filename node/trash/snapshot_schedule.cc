@@ -93,7 +93,7 @@ Task<Status> SnapshotSchedule::follow(Id directory) {
 Task<Status> SnapshotSchedule::follow_rule(Id directory, SnapshotRule rule) {
   Change change;
   change.timeout = kScheduleTimeout;
-  Snapshots::Place place;
+  Snapshots::Location place;
   place.directory.id = directory;
   CO_ASSIGN_OR_RETURN(std::vector<Snapshots::Named> taken, co_await snapshots_.list(directory, kScheduleTimeout));
   const std::string prefix = scheduled_prefix(rule);
@@ -113,7 +113,7 @@ Task<Status> SnapshotSchedule::follow_rule(Id directory, SnapshotRule rule) {
   if (!created.ok() && !created.is(Code::exists)) co_return created.error();
   if (!created.ok() || taken.size() < rule.kept) co_return Status();
   // At once, so that the schedules together need only one more moment than they keep.
-  Snapshots::Place oldest;
+  Snapshots::Location oldest;
   oldest.directory.id = directory;
   oldest.name = taken[taken.size() - rule.kept].name;
   Status removed = co_await snapshots_.remove(std::move(oldest), change);

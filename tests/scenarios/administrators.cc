@@ -22,7 +22,7 @@ constexpr int kSeconds = 60;  // duration of the faults
 // A disk is restored about this often, after the cluster was complete for kIntactFor.
 constexpr int kRestoreEvery = 15, kIntactFor = 2;
 constexpr std::size_t kBackupsPerNode = 3;
-constexpr Duration kAdminPatience = seconds(10), kEvictPatience = seconds(40), kRecoveryTimeout = seconds(240);
+constexpr Duration kAdminTimeout = seconds(10), kEvictTimeout = seconds(40), kRecoveryTimeout = seconds(240);
 
 // What the administrators have done, and which machines the scenario must still add or switch off. Lives outside the
 // world.
@@ -57,7 +57,7 @@ Task<Status> decide_about(FullClient& at, const net::Member& node, net::Membersh
   net::SetMembershipStateRequest request;
   request.id = node.id;
   request.state = state;
-  auto decided = co_await at.session.ask<net::SetMembershipState>(request, kAdminPatience);
+  auto decided = co_await at.session.ask<net::SetMembershipState>(request, kAdminTimeout);
   if (decided.ok()) co_return Status();
   note_refusal(admin, decided.error());
   co_return decided.error();
@@ -67,7 +67,7 @@ Task<Status> decide_about(FullClient& at, const net::Member& node, net::Membersh
 Task<Status> evict_node(FullClient& at, net::Member node, AdminState& admin) {
   if (node.health != net::Health::dead && node.state == net::MembershipState::active)
     CO_RETURN_IF_ERROR(co_await decide_about(at, node, net::MembershipState::draining, admin));
-  const Instant until = at.env.now() + kEvictPatience;
+  const Instant until = at.env.now() + kEvictTimeout;
   Status evicted;
   do {
     evicted = co_await decide_about(at, node, net::MembershipState::evicted, admin);
@@ -89,7 +89,7 @@ Task<Status> change_copies(FullClient& at, AdminState& admin) {
   policy.inline_max = 1 * kKiB;
   policy.chunks.cut = chunker::CutPolicy::fixed(64 * kKiB);
   const std::string directory = admin.directories[at.env.random().below(admin.directories.size())];
-  auto changed = co_await at.names.set(directory, true, std::move(change), kAdminPatience);
+  auto changed = co_await at.names.set(directory, true, std::move(change), kAdminTimeout);
   if (!changed.ok()) co_return changed.error();
   ++admin.policies;
   co_return Status();
@@ -98,7 +98,7 @@ Task<Status> change_copies(FullClient& at, AdminState& admin) {
 Task<Status> ask_for_node(FullClient& at, AdminState& admin) {
   net::CreateTokenRequest request;
   request.life_s = 3600;
-  auto made = co_await at.session.ask<net::CreateToken>(request, kAdminPatience);
+  auto made = co_await at.session.ask<net::CreateToken>(request, kAdminTimeout);
   if (!made.ok()) co_return made.error();
   admin.tokens.push_back(made->token);
   co_return Status();
@@ -139,7 +139,7 @@ Task<void> random_administrator(Env& env, AdminState* admin) {
   Status done;
   while (!done.is(Code::cancelled)) {
     FullClient end(env, admin->plan, admin->key);
-    if (!admin->waits) done = co_await end.session.connect(kAdminPatience);
+    if (!admin->waits) done = co_await end.session.connect(kAdminTimeout);
     if (done.ok() && !admin->waits) done = co_await administer_at_random(end, *admin);
     co_await end.session.stop();
     if (!done.is(Code::cancelled)) done = co_await sleep_for(env, milliseconds(env.random().below(2000)));
@@ -147,11 +147,11 @@ Task<void> random_administrator(Env& env, AdminState* admin) {
 }
 
 Task<Status> make_archives(FullClient& at, AdminState& admin) {
-  CO_RETURN_IF_ERROR(co_await at.session.connect(kAdminPatience));
+  CO_RETURN_IF_ERROR(co_await at.session.connect(kAdminTimeout));
   for (const std::string& directory : admin.directories) {
     node::Attributes attributes;
     attributes.mode = 0755;
-    auto made = co_await at.names.make_directory(directory, false, attributes, kAdminPatience);
+    auto made = co_await at.names.make_directory(directory, false, attributes, kAdminTimeout);
     if (!made.ok()) co_return made.error();
   }
   for (std::size_t i = 0; i < 2 * admin.directories.size(); ++i) CO_RETURN_IF_ERROR(co_await change_copies(at, admin));
@@ -160,7 +160,7 @@ Task<Status> make_archives(FullClient& at, AdminState& admin) {
 
 // The first deviation from a completely repaired cluster; empty if there is none.
 Task<Result<std::string>> first_deviation(FullClient& at) {
-  CO_RETURN_IF_ERROR(co_await at.session.connect(kAdminPatience));
+  CO_RETURN_IF_ERROR(co_await at.session.connect(kAdminTimeout));
   std::size_t dead = 0, takes_data = 0;
   for (const net::Member& member : at.session.members().members) {
     dead += member.health == net::Health::dead ? 1 : 0;
@@ -169,11 +169,11 @@ Task<Result<std::string>> first_deviation(FullClient& at) {
   net::ReportPartitionsRequest partitions;
   partitions.everywhere = true;
   CO_ASSIGN_OR_RETURN(net::ReportPartitionsResponse groups,
-                      co_await at.session.ask<net::ReportPartitions>(partitions, kAdminPatience));
+                      co_await at.session.ask<net::ReportPartitions>(partitions, kAdminTimeout));
   net::ReportMaintenanceRequest maintenance;
   maintenance.everywhere = true;
   CO_ASSIGN_OR_RETURN(net::ReportMaintenanceResponse reports,
-                      co_await at.session.ask<net::ReportMaintenance>(maintenance, kAdminPatience));
+                      co_await at.session.ask<net::ReportMaintenance>(maintenance, kAdminTimeout));
   const std::size_t all = groups.partitions_total;
   // Two nodes cannot have three voters.
   const std::ptrdiff_t votes = takes_data < 3 ? 1 : 3;
@@ -351,7 +351,7 @@ void administrators(Run& run) {
   world.run_for(seconds(5));
   if (!run.expect(run_task(world, create_directories, admin), FailureKind::liveness, admin.problem)) return;
   Machine& client = world.add_machine();
-  client.start(program(archivist, &world, admin.plan, admin.key, &archive));
+  client.start(program(archive_client, &world, admin.plan, admin.key, &archive));
   std::vector<Machine*> admin_machines;
   for (std::size_t i = 0; i < kAdministrators; ++i) {
     admin_machines.push_back(&world.add_machine());

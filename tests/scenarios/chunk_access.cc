@@ -17,7 +17,7 @@ namespace vnetfs::sim {
 
 namespace {
 
-constexpr Duration kAccessPatience = seconds(20);
+constexpr Duration kAccessTimeout = seconds(20);
 constexpr const char *kHidden = "/hidden/file", *kLarge = "/open/large", *kSingle = "/open/single/file";
 
 struct Attacks {
@@ -47,7 +47,7 @@ struct LimitedClient {
 
   template <class Method>
   Task<Result<typename Method::Response>> ask(NodeId node, typename Method::Request request, Buffer payload) {
-    net::CallOptions options(kAccessPatience, std::move(payload));
+    net::CallOptions options(kAccessTimeout, std::move(payload));
     auto reply = co_await end.session.peers().call<Method>(end.session.target(node), request, std::move(options));
     if (!reply.ok()) co_return reply.error();
     co_return std::move(reply->response);
@@ -81,17 +81,17 @@ Task<Status> set_copies(FullClient& root, std::string directory, std::uint8_t co
   policy.inline_max = 1 * kKiB;
   policy.chunks.cut = chunker::CutPolicy::fixed(16 * kKiB);
   policy.chunks.compression = chunker::Compression::none;
-  auto changed = co_await root.names.set(std::move(directory), true, std::move(change), kAccessPatience);
+  auto changed = co_await root.names.set(std::move(directory), true, std::move(change), kAccessTimeout);
   if (!changed.ok()) co_return changed.error();
   co_return Status();
 }
 
 Task<Status> prepare(FullClient& root, const Attacks& attacks) {
-  CO_RETURN_IF_ERROR(co_await root.session.connect(kAccessPatience));
+  CO_RETURN_IF_ERROR(co_await root.session.connect(kAccessTimeout));
   CO_RETURN_IF_ERROR(co_await set_copies(root, "/", 3));
   for (const char* directory : {"/hidden", "/open", "/open/single", "/drop"}) {
     node::Attributes attributes;
-    auto made = co_await root.names.make_directory(directory, false, std::move(attributes), kAccessPatience);
+    auto made = co_await root.names.make_directory(directory, false, std::move(attributes), kAccessTimeout);
     if (!made.ok()) co_return made.error();
   }
   CO_RETURN_IF_ERROR(co_await set_copies(root, "/open/single", 1));
@@ -103,7 +103,7 @@ Task<Status> prepare(FullClient& root, const Attacks& attacks) {
 // A client that may read /open asks for the chunk of a hidden file.
 Task<Status> read_by_id(FullClient& root, LimitedClient& reader, chunker::Manifest hidden, Attacks& attacks) {
   const ChunkId chunk = chunker::decode_extent(hidden.records.front())->chunk;
-  CO_ASSIGN_OR_RETURN(node::OpenedFile open, co_await reader.end.files.open(kLarge, kAccessPatience));
+  CO_ASSIGN_OR_RETURN(node::OpenedFile open, co_await reader.end.files.open(kLarge, kAccessTimeout));
   const ChunkId node = chunker::decode_reference(open.inode.manifest->records.front())->node;
   const std::optional<net::ChunkToken> own = reader.end.session.tokens()->find(node);
   const std::optional<net::ChunkToken> of_root = root.session.tokens()->find(chunk);
@@ -113,7 +113,7 @@ Task<Status> read_by_id(FullClient& root, LimitedClient& reader, chunker::Manife
   ++longer.expires;
   data.level = 0;
   std::vector<ChunkId> wanted(1, chunk);
-  auto found = co_await reader.end.files.find_chunks(wanted, kAccessPatience);
+  auto found = co_await reader.end.files.find_chunks(wanted, kAccessTimeout);
   attacks.expect(found.is(Code::permission_denied), "a chunk's record was read by its id");
   struct Attempt {
     ChunkId chunk;
@@ -126,7 +126,7 @@ Task<Status> read_by_id(FullClient& root, LimitedClient& reader, chunker::Manife
                                          {node, longer, "a token was prolonged"},
                                          {node, data, "a token was changed"}};
   for (const NodeId& holder : reader.end.holders.owners(chunk, 3)) {
-    auto plain = co_await reader.end.holders.get(holder, chunk, 0, kChunkStoredMax, kAccessPatience);
+    auto plain = co_await reader.end.holders.get(holder, chunk, 0, kChunkStoredMax, kAccessTimeout);
     attacks.expect(plain.is(Code::permission_denied), "a chunk was read by its id");
     for (const Attempt& attempt : attempts) {
       const Refusal refused = co_await reader.read(holder, attempt.chunk, attempt.token);
@@ -176,15 +176,15 @@ Task<ByteVector> totals(LimitedClient& client) {
   Encoder encoder(told);
   net::ReportPartitionsRequest partitions;
   partitions.everywhere = true;
-  auto counted = co_await client.end.session.ask<net::ReportPartitions>(partitions, kAccessPatience);
+  auto counted = co_await client.end.session.ask<net::ReportPartitions>(partitions, kAccessTimeout);
   if (counted.ok())
     for (const net::PartitionReport& partition : counted->partitions)
       encoder(partition.id, partition.applied, partition.records, partition.bytes);
   net::ReportNodesRequest nodes;
-  auto node = co_await client.end.session.ask<net::ReportNodes>(nodes, kAccessPatience);
+  auto node = co_await client.end.session.ask<net::ReportNodes>(nodes, kAccessTimeout);
   if (node.ok()) encoder(node->nodes.front().chunks, node->nodes.front().used, node->nodes.front().disk_available);
   net::ReportMaintenanceRequest maintenance;
-  auto chunks = co_await client.end.session.ask<net::ReportMaintenance>(maintenance, kAccessPatience);
+  auto chunks = co_await client.end.session.ask<net::ReportMaintenance>(maintenance, kAccessTimeout);
   if (chunks.ok()) encoder(chunks->nodes.front().counts.chunks, chunks->nodes.front().counts.bytes);
   co_return told;
 }
@@ -219,11 +219,11 @@ Task<Status> probe_for_content(LimitedClient& writer, Attacks& attacks) {
   if (!stored.ok()) co_return stored.error();
   attacks.expect(writer.end.storer.stats().copies_sent == 0, "a key does not find its own chunks");
   // Changes of a file do not tell what it contains.
-  auto linked = co_await writer.end.names.link("/drop/first", "/drop/second", kAccessPatience);
+  auto linked = co_await writer.end.names.link("/drop/first", "/drop/second", kAccessTimeout);
   if (!linked.ok()) co_return linked.error();
   node::AttributeChange change;
   change.mode = 0600;
-  auto changed = co_await writer.end.names.set("/drop/first", true, std::move(change), kAccessPatience);
+  auto changed = co_await writer.end.names.set("/drop/first", true, std::move(change), kAccessTimeout);
   if (!changed.ok()) co_return changed.error();
   const chunker::Etag none{};
   for (const node::Inode& inode : std::array<node::Inode, 2>{*linked, *changed})
@@ -239,11 +239,11 @@ Task<Status> probe_for_content(LimitedClient& writer, Attacks& attacks) {
 Task<Status> smuggle(LimitedClient& editor, chunker::Manifest hidden, Attacks& attacks) {
   for (const bool again : {false, true}) {
     CO_ASSIGN_OR_RETURN(node::OpenedUpload upload,
-                        co_await editor.end.files.open_upload("/open/new", 0, kAccessPatience));
+                        co_await editor.end.files.open_upload("/open/new", 0, kAccessTimeout));
     node::CommitOrder order;
     order.upload = upload.upload;
     order.manifest = hidden;
-    node::Change change = editor.end.names.change(kAccessPatience);
+    node::Change change = editor.end.names.change(kAccessTimeout);
     change.again = again;
     auto committed = co_await editor.end.files.commit("/open/new", order, std::move(change));
     attacks.expect(committed.is(Code::permission_denied), "a file was committed with the chunk of another one");
@@ -253,7 +253,7 @@ Task<Status> smuggle(LimitedClient& editor, chunker::Manifest hidden, Attacks& a
     edit.create.emplace();
     edit.ranges.emplace_back();
     edit.ranges.front().length = hidden.size;
-    change = editor.end.names.change(kAccessPatience);
+    change = editor.end.names.change(kAccessTimeout);
     auto edited = co_await editor.end.files.edit("/open/new", std::move(edit), std::move(change));
     attacks.expect(edited.is(Code::permission_denied), "the chunk of another file was written into a file");
     net::ReferToChunksRequest refer;
@@ -262,13 +262,13 @@ Task<Status> smuggle(LimitedClient& editor, chunker::Manifest hidden, Attacks& a
     refer.chunks.push_back(chunker::decode_extent(hidden.records.front())->chunk);
     for (const bool token : {false, true}) {
       if (token) refer.tokens.emplace_back();
-      auto referred = co_await editor.end.files.call<net::ReferToChunks>(refer, true, kAccessPatience);
+      auto referred = co_await editor.end.files.call<net::ReferToChunks>(refer, true, kAccessTimeout);
       const Code expected = token ? Code::expired : Code::permission_denied;
       attacks.expect(referred.is(expected), "a file may use the chunk of another one");
     }
   }
   // What the client may read can be used again.
-  CO_ASSIGN_OR_RETURN(node::OpenedFile known, co_await editor.end.files.open(kLarge, kAccessPatience));
+  CO_ASSIGN_OR_RETURN(node::OpenedFile known, co_await editor.end.files.open(kLarge, kAccessTimeout));
   node::SourceRange range;
   range.path = kLarge;
   range.version = known.inode.version;
@@ -284,7 +284,7 @@ Task<Status> smuggle(LimitedClient& editor, chunker::Manifest hidden, Attacks& a
 // An administrator needs no tokens, and so can read a file that was replaced since it was opened.
 Task<Status> administrate(FullClient& root, Attacks& attacks) {
   CO_RETURN_IF_ERROR(co_await store(root, "/open/replaced", attacks.large));
-  CO_ASSIGN_OR_RETURN(node::OpenedFile file, co_await root.files.open("/open/replaced", kAccessPatience));
+  CO_ASSIGN_OR_RETURN(node::OpenedFile file, co_await root.files.open("/open/replaced", kAccessTimeout));
   node::FileReader reader(root.env, root.files, root.holders, std::move(file));
   CO_RETURN_IF_ERROR(co_await store(root, "/open/replaced", attacks.hidden));
   *root.session.tokens() = node::TokenCache();
@@ -296,14 +296,14 @@ Task<Status> administrate(FullClient& root, Attacks& attacks) {
 // The client opens a file, and reads it when its tokens are not valid any more.
 Task<Status> outlive_secrets(FullClient& root, LimitedClient& editor, Attacks& attacks) {
   CO_RETURN_IF_ERROR(co_await store(editor.end, "/open/own", attacks.large));
-  CO_ASSIGN_OR_RETURN(node::OpenedFile file, co_await editor.end.files.open("/open/own", kAccessPatience));
+  CO_ASSIGN_OR_RETURN(node::OpenedFile file, co_await editor.end.files.open("/open/own", kAccessTimeout));
   node::FileReader reader(editor.end.env, editor.end.files, editor.end.holders, std::move(file));
   for (int round = 0; round < 3; ++round) {
     const std::uint64_t size = attacks.large.size();
     CO_ASSIGN_OR_RETURN(Buffer read, co_await reader.read(0, size));
     attacks.expect(equal(read.view(), attacks.large), "a limited key reads other content than it has stored");
     net::ReplaceSecretRequest request;
-    auto replaced = co_await root.session.ask<net::ReplaceSecret>(request, kAccessPatience);
+    auto replaced = co_await root.session.ask<net::ReplaceSecret>(request, kAccessTimeout);
     if (!replaced.ok()) co_return replaced.error();
     CO_RETURN_IF_ERROR(co_await sleep_for(root.env, seconds(20)));
   }
@@ -317,12 +317,12 @@ Task<Status> attack(Env& env, Attacks* attacks) {
   attacks->reader = reader_key;
   CO_ASSIGN_OR_RETURN(node::AccessKeyText writer_key, co_await make_key(root, "w:/drop"));
   CO_ASSIGN_OR_RETURN(node::AccessKeyText editor_key, co_await make_key(root, "rw:/open"));
-  CO_ASSIGN_OR_RETURN(node::OpenedFile hidden, co_await root.files.open(kHidden, kAccessPatience));
+  CO_ASSIGN_OR_RETURN(node::OpenedFile hidden, co_await root.files.open(kHidden, kAccessTimeout));
   LimitedClient reader(env, *attacks, reader_key), writer(env, *attacks, writer_key), editor(env, *attacks, editor_key);
   const std::array<LimitedClient*, 3> clients = {&reader, &writer, &editor};
   Status done;
   for (LimitedClient* client : clients)
-    if (done.ok()) done = co_await client->end.session.connect(kAccessPatience);
+    if (done.ok()) done = co_await client->end.session.connect(kAccessTimeout);
   if (done.ok()) done = co_await read_by_id(root, reader, *hidden.inode.manifest, *attacks);
   if (done.ok()) done = co_await probe_for_content(writer, *attacks);
   if (done.ok()) done = co_await smuggle(editor, *hidden.inode.manifest, *attacks);
@@ -346,17 +346,17 @@ Task<Status> renew_while_busy(FullClient& reader, Attacks& attacks) {
   for (std::size_t i = 0; i < kInFlight; ++i) (void)reader.session.next();
   std::size_t renewed = 0;
   for (std::size_t number = 0; number < attacks.plan.nodes * attacks.plan.nodes; ++number) {
-    CO_ASSIGN_OR_RETURN(node::OpenedFile file, co_await reader.files.open(kSingle, kAccessPatience));
+    CO_ASSIGN_OR_RETURN(node::OpenedFile file, co_await reader.files.open(kSingle, kAccessTimeout));
     const chunker::Manifest& manifest = *file.inode.manifest;
     const chunker::Record& first = manifest.records.front();
     const ChunkId chunk =
         manifest.level > 0 ? chunker::decode_reference(first)->node : chunker::decode_extent(first)->chunk;
     const NodeId holder = reader.holders.owners(chunk, attacks.plan.nodes).at(number / attacks.plan.nodes);
-    auto read = co_await reader.holders.get(holder, chunk, 0, kChunkStoredMax, kAccessPatience);
+    auto read = co_await reader.holders.get(holder, chunk, 0, kChunkStoredMax, kAccessTimeout);
     if (!read.is(Code::expired)) continue;
     ++renewed;
-    CO_ASSIGN_OR_RETURN(file, co_await reader.files.open_again(kSingle, chunk, kAccessPatience));
-    read = co_await reader.holders.get(holder, chunk, 0, kChunkStoredMax, kAccessPatience);
+    CO_ASSIGN_OR_RETURN(file, co_await reader.files.open_again(kSingle, chunk, kAccessTimeout));
+    read = co_await reader.holders.get(holder, chunk, 0, kChunkStoredMax, kAccessTimeout);
     attacks.expect(!read.is(Code::expired), "tokens were not renewed by the member that had refused them");
   }
   attacks.expect(renewed > 0, "no member considers the tokens of others expired");
@@ -366,7 +366,7 @@ Task<Status> renew_while_busy(FullClient& reader, Attacks& attacks) {
 // Each chunk has a single holder, which may consider the tokens expired that the first member issues.
 Task<Status> read_on_other_days(Env& env, Attacks* attacks) {
   FullClient reader(env, attacks->plan, attacks->reader);
-  CO_RETURN_IF_ERROR(co_await reader.session.connect(kAccessPatience));
+  CO_RETURN_IF_ERROR(co_await reader.session.connect(kAccessTimeout));
   const Address gateway = gateway_of(reader);
   node::MemorySink sink;
   node::FetchOptions options;

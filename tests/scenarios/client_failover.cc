@@ -12,7 +12,7 @@ namespace {
 constexpr Duration kPauseMax = seconds(5);
 // After an interruption of the whole network, a pending attempt to connect may have to fail first.
 constexpr Duration kReturnMax = seconds(8);
-constexpr Duration kFailoverPatience = seconds(30);
+constexpr Duration kFailoverTimeout = seconds(30);
 
 // Lives outside the world.
 struct Work {
@@ -25,16 +25,16 @@ Task<Status> one_round(FullClient& client, std::uint64_t number) {
   const std::string name = "/file-" + std::to_string(number);
   const ByteVector content = to_vector(as_bytes(name));
   node::Attributes attributes;
-  auto stored = co_await client.files.store_small(name, content, attributes, client.names.change(kFailoverPatience));
+  auto stored = co_await client.files.store_small(name, content, attributes, client.names.change(kFailoverTimeout));
   if (!stored.ok()) co_return stored.error();
-  auto found = co_await client.names.stat(name, true, kFailoverPatience);
+  auto found = co_await client.names.stat(name, true, kFailoverTimeout);
   if (!found.ok()) co_return found.error();
-  co_return co_await client.names.rename(name, name + "-moved", false, kFailoverPatience);
+  co_return co_await client.names.rename(name, name + "-moved", false, kFailoverTimeout);
 }
 
 Task<void> worker(Env& env, World* world, ClusterPlan plan, node::AccessKeyText key, Work* work) {
   FullClient client(env, plan, key);
-  Status connected = co_await client.session.connect(kFailoverPatience);
+  Status connected = co_await client.session.connect(kFailoverTimeout);
   while (connected.ok()) {
     const Instant begun = env.now();
     Status done = co_await one_round(client, work->done);

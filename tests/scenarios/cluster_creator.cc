@@ -12,7 +12,7 @@ namespace vnetfs::sim {
 
 namespace {
 
-constexpr Duration kDecisionPatience = seconds(20);
+constexpr Duration kDecisionTimeout = seconds(20);
 constexpr int kTries = 20;
 
 // The result of one administrative action.
@@ -34,7 +34,7 @@ Task<Status> set_membership_state(FullClient& at, std::string host, net::Members
     request.id = member.id;
     request.state = state;
     request.force = force;
-    auto answer = co_await at.session.ask<net::SetMembershipState>(request, kDecisionPatience);
+    auto answer = co_await at.session.ask<net::SetMembershipState>(request, kDecisionTimeout);
     co_return answer.ok() ? Status() : Status(answer.error());
   }
   // An earlier attempt may have evicted the node although it returned an error.
@@ -43,14 +43,14 @@ Task<Status> set_membership_state(FullClient& at, std::string host, net::Members
 }
 
 Task<Status> administer(FullClient& at, AdminAction action, Administration& result) {
-  CO_RETURN_IF_ERROR(co_await at.session.connect(kDecisionPatience));
+  CO_RETURN_IF_ERROR(co_await at.session.connect(kDecisionTimeout));
   switch (action) {
     case AdminAction::make_token: {
       net::CreateTokenRequest request;
       request.uses = 1;
       request.life_s = 3600;
       CO_ASSIGN_OR_RETURN(net::CreateTokenResponse made,
-                          co_await at.session.ask<net::CreateToken>(request, kDecisionPatience));
+                          co_await at.session.ask<net::CreateToken>(request, kDecisionTimeout));
       result.token = made.token;
       break;
     }
@@ -61,7 +61,7 @@ Task<Status> administer(FullClient& at, AdminAction action, Administration& resu
       net::ChangeSettingsRequest request;
       request.topology = net::Topology::ring;
       request.heartbeat_ms = 250;
-      auto changed = co_await at.session.ask<net::ChangeSettings>(request, kDecisionPatience);
+      auto changed = co_await at.session.ask<net::ChangeSettings>(request, kDecisionTimeout);
       if (!changed.ok()) co_return changed.error();
       break;
     }
@@ -75,14 +75,14 @@ Task<Status> administer(FullClient& at, AdminAction action, Administration& resu
     case AdminAction::list_members: {
       net::ReportPartitionsRequest request;
       request.everywhere = true;
-      auto reports = co_await at.session.ask<net::ReportPartitions>(request, kDecisionPatience);
+      auto reports = co_await at.session.ask<net::ReportPartitions>(request, kDecisionTimeout);
       if (!reports.ok()) co_return reports.error();
       for (const net::PartitionReport& report : reports->partitions)
         if (std::ranges::count_if(report.members, &net::PartitionReplica::voter) >= 3) ++result.complete;
       break;
     }
   }
-  CO_RETURN_IF_ERROR(co_await at.session.refresh(kDecisionPatience));
+  CO_RETURN_IF_ERROR(co_await at.session.refresh(kDecisionTimeout));
   result.settings = at.session.members().settings;
   for (const net::Member& member : at.session.members().members) result.states[member.id] = member.state;
   co_return Status();

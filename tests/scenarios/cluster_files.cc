@@ -24,7 +24,7 @@ void cluster_files(Run& run) {
   Archive archive;
   std::optional<std::string> first_error;
   KilledAtEnd killed(world);
-  world.add_machine("client").start(program(archivist, &world, plan, key, &archive));
+  world.add_machine("client").start(program(archive_client, &world, plan, key, &archive));
   world.run_for(seconds(3));
   FaultInjectorOptions fault_options;
   for (std::size_t number = 1; number <= plan.nodes; ++number)

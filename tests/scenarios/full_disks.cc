@@ -9,7 +9,7 @@ namespace vnetfs::sim {
 
 namespace {
 
-constexpr Duration kFillPatience = seconds(10), kDeletePatience = seconds(60);
+constexpr Duration kFillTimeout = seconds(10), kDeleteTimeout = seconds(60);
 // Refusals in a row after which the cluster counts as full.
 constexpr int kRefusalsMax = 8;
 
@@ -31,8 +31,8 @@ Task<Status> store_next(Env& env, FullClient& client, Filling& filling) {
   env.random().fill(content);
   node::MemorySource source(content);
   node::StoreOptions options;
-  options.change = client.names.change(kFillPatience);
-  options.record_timeout = kFillPatience;
+  options.change = client.names.change(kFillTimeout);
+  options.record_timeout = kFillTimeout;
   auto stored = co_await client.storer.store(name, source, options);
   if (!stored.ok()) co_return stored.error();
   Archived& kept = filling.archive.files[name];
@@ -59,10 +59,10 @@ Task<void> filler(Env& env, Filling* filling) {
 }
 
 Task<Status> remove_file(Env& env, FullClient& client, std::string name) {
-  const Instant patience = env.now() + kDeletePatience;
+  const Instant patience = env.now() + kDeleteTimeout;
   Status removed;
   do {
-    removed = co_await client.names.remove(name, net::RemoveWhat::file, kFillPatience);
+    removed = co_await client.names.remove(name, net::RemoveWhat::file, kFillTimeout);
     // An earlier attempt may have succeeded.
     if (removed.ok() || removed.is(Code::not_found)) co_return Status();
     CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(200)));

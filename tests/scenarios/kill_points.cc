@@ -13,7 +13,7 @@ namespace vnetfs::sim {
 
 namespace {
 
-constexpr Duration kVictimPatience = seconds(20);
+constexpr Duration kVictimTimeout = seconds(20);
 // Each run covers one in this many of the kill points, so that this many seeds cover all.
 constexpr std::size_t kShares = 4;
 // The time to reclaim an abandoned upload, the chunk that it protected, and copies that no record mentions.
@@ -87,8 +87,8 @@ bool is_helpful(const Error& error) {
 Task<Status> put(FullClient& client, std::string name, ByteView content) {
   node::MemorySource source(content);
   node::StoreOptions options;
-  options.change = client.names.change(kVictimPatience);
-  options.record_timeout = kVictimPatience;
+  options.change = client.names.change(kVictimTimeout);
+  options.record_timeout = kVictimTimeout;
   auto stored = co_await client.storer.store(std::move(name), source, std::move(options));
   if (!stored.ok()) co_return stored.error();
   co_return Status();
@@ -97,14 +97,14 @@ Task<Status> put(FullClient& client, std::string name, ByteView content) {
 Task<Result<ByteVector>> get(FullClient& client, std::string name) {
   node::MemorySink sink;
   node::FetchOptions options;
-  options.record_timeout = kVictimPatience;
+  options.record_timeout = kVictimTimeout;
   auto fetched = co_await client.fetcher.fetch(std::move(name), sink, std::move(options));
   if (!fetched.ok()) co_return fetched.error();
   co_return sink.take();
 }
 
 Task<void> work(FullClient& client, Attempt& attempt) {
-  Status connected = co_await client.session.connect(kVictimPatience);
+  Status connected = co_await client.session.connect(kVictimTimeout);
   Status large = connected;
   if (large.ok()) large = co_await put(client, attempt.name + "-large", attempt.large);
   attempt.large_stored = large.ok();
@@ -194,13 +194,13 @@ void end_at(Run& run, World& world, Dice& dice, const ClusterPlan& plan, const n
 
 Task<Status> remove_all(Env& env, ClusterPlan plan, node::AccessKeyText key) {
   FullClient client(env, plan, key);
-  Status status = co_await client.session.connect(kVictimPatience);
+  Status status = co_await client.session.connect(kVictimTimeout);
   while (status.ok()) {
-    auto listed = co_await client.names.list("/", "", 100, kVictimPatience);
+    auto listed = co_await client.names.list("/", "", 100, kVictimTimeout);
     if (!listed.ok()) status = listed.error();
     if (!listed.ok() || listed->entries.empty()) break;
     for (const node::RemoteNamespace::Named& file : listed->entries)
-      if (status.ok()) status = co_await client.names.remove("/" + file.name, net::RemoveWhat::file, kVictimPatience);
+      if (status.ok()) status = co_await client.names.remove("/" + file.name, net::RemoveWhat::file, kVictimTimeout);
   }
   co_await client.session.stop();
   co_return status;
@@ -210,11 +210,11 @@ Task<Status> remove_all(Env& env, ClusterPlan plan, node::AccessKeyText key) {
 Task<Result<std::uint64_t>> count_copies(Env& env, ClusterPlan plan, node::AccessKeyText key) {
   FullClient client(env, plan, key);
   Result<std::uint64_t> copies = std::uint64_t(0);
-  Status status = co_await client.session.connect(kVictimPatience);
+  Status status = co_await client.session.connect(kVictimTimeout);
   net::ReportNodesRequest everywhere;
   everywhere.everywhere = true;
   if (status.ok()) {
-    auto reports = co_await client.session.ask<net::ReportNodes>(everywhere, kVictimPatience);
+    auto reports = co_await client.session.ask<net::ReportNodes>(everywhere, kVictimTimeout);
     if (!reports.ok()) status = reports.error();
     if (reports.ok() && reports->nodes.size() < plan.nodes) status = Error(Code::too_few_nodes);
     if (reports.ok())

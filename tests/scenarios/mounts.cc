@@ -64,7 +64,8 @@ Task<Result<node::OpenFiles::Descriptor>> open_or_create(node::Mount& mount, std
   co_return std::move(opened.descriptor);
 }
 
-Task<Status> write(node::Mount& mount, node::OpenFiles::Use& file, node::OpenFiles::Place place, std::string text) {
+Task<Status> write(node::Mount& mount, node::OpenFiles::Use& file, node::OpenFiles::WritePosition place,
+                   std::string text) {
   if (mount.files().try_write(file, place, as_bytes(text))) co_return Status();
   co_return co_await mount.files().write(file, place, to_vector(as_bytes(text)));
 }
@@ -72,7 +73,7 @@ Task<Status> write(node::Mount& mount, node::OpenFiles::Use& file, node::OpenFil
 // Opens or creates the file, appends the line, and closes it.
 Task<Status> append_line(node::Mount& mount, std::string name, std::string line) {
   CO_ASSIGN_OR_RETURN(node::OpenFiles::Descriptor file, co_await open_or_create(mount, std::move(name)));
-  node::OpenFiles::Place place;
+  node::OpenFiles::WritePosition place;
   place.append = true;
   CO_RETURN_IF_ERROR(co_await write(mount, *file, place, std::move(line)));
   co_return co_await mount.files().sync(*file);
@@ -95,7 +96,7 @@ Task<Status> count_up(node::Mount& mount, MountedLogs* logs) {
     std::from_chars(text.data(), text.data() + text.size(), number);
     std::string next = std::to_string(++number);
     next.resize(kLine, ' ');
-    const node::OpenFiles::Place begin;
+    const node::OpenFiles::WritePosition begin;
     counted = co_await write(mount, *file, begin, std::move(next));
   }
   // This stores the number.

@@ -11,7 +11,7 @@ namespace vnetfs::sim {
 namespace {
 
 constexpr std::size_t kClients = 4, kOperationsInRound = 14;
-constexpr Duration kRound = seconds(4), kNamePatience = seconds(3);
+constexpr Duration kRound = seconds(4), kNameTimeout = seconds(3);
 
 // Each round uses a directory of its own, so that histories stay short enough to be checked.
 struct Rounds {
@@ -26,7 +26,7 @@ struct Rounds {
 template <class Method>
 Task<Status> send(FullClient& client, typename Method::Request request) {
   client.env.random().fill(request.conditions.operation.emplace());
-  auto response = co_await client.files.call<Method>(std::move(request), false, kNamePatience);
+  auto response = co_await client.files.call<Method>(std::move(request), false, kNameTimeout);
   if (!response.ok()) co_return response.error();
   co_return Status();
 }
@@ -48,7 +48,7 @@ ByteVector attributes_with(std::uint64_t mode) {
 Task<Status> read_name(FullClient& client, std::string path, TreeOperation& operation) {
   node::MemorySink sink;
   node::FetchOptions options;
-  options.record_timeout = kNamePatience;
+  options.record_timeout = kNameTimeout;
   auto fetched = co_await client.fetcher.fetch(std::move(path), sink, options);
   if (!fetched.ok()) co_return fetched.error();
   const ByteVector bytes = sink.take();
@@ -57,7 +57,7 @@ Task<Status> read_name(FullClient& client, std::string path, TreeOperation& oper
 }
 
 Task<Status> stat_name(FullClient& client, std::string path, TreeOperation& operation) {
-  auto inode = co_await client.names.stat(std::move(path), false, kNamePatience);
+  auto inode = co_await client.names.stat(std::move(path), false, kNameTimeout);
   if (!inode.ok()) co_return inode.error();
   operation.value = inode->attributes.mode;
   operation.links = inode->links;

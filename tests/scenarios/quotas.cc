@@ -14,7 +14,7 @@ namespace {
 
 using node::TreeUsage;
 
-constexpr Duration kQuotaPatience = seconds(8);
+constexpr Duration kQuotaTimeout = seconds(8);
 constexpr std::size_t kFillers = 3, kChurners = 2, kChurnedFiles = 3, kChurnedMax = kChurners * kChurnedFiles;
 // The most that one change adds.
 constexpr TreeUsage kAddedMax{3000, 2};
@@ -40,8 +40,8 @@ Task<Status> write_sized(FullClient& client, std::string path, std::size_t size,
   const ByteVector content(size, static_cast<std::uint8_t>(size));
   node::MemorySource source(content);
   node::StoreOptions options;
-  options.change = client.names.change(kQuotaPatience);
-  options.record_timeout = kQuotaPatience;
+  options.change = client.names.change(kQuotaTimeout);
+  options.record_timeout = kQuotaTimeout;
   if (!append) co_return co_await without_inode(client.storer.store(std::move(path), source, options));
   node::FileEditor editor(client.env, client.files, client.holders);
   co_return co_await without_inode(editor.write(std::move(path), node::FileEditor::kAtEnd, source, options));
@@ -49,20 +49,20 @@ Task<Status> write_sized(FullClient& client, std::string path, std::size_t size,
 
 Task<Status> make_place(FullClient& client, std::string path) {
   const node::Attributes attributes;
-  co_return co_await without_inode(client.names.make_directory(std::move(path), false, attributes, kQuotaPatience));
+  co_return co_await without_inode(client.names.make_directory(std::move(path), false, attributes, kQuotaTimeout));
 }
 
 Task<Status> set_up_quotas(FullClient& client, QuotaRun*) {
   // Larger files are in chunks.
   node::AttributeChange change;
   change.policy.emplace().inline_max = 2 * kKiB;
-  CO_RETURN_IF_ERROR(co_await without_inode(client.names.set("/", true, change, kQuotaPatience)));
+  CO_RETURN_IF_ERROR(co_await without_inode(client.names.set("/", true, change, kQuotaTimeout)));
   CO_RETURN_IF_ERROR(co_await make_place(client, "/outside"));
   const std::map<std::string, TreeUsage> limits = {
       {"/even", kOuterLimit}, {"/even/inner", kInnerLimit}, {"/churn", kChurnLimit}};
   for (const auto& [path, limit] : limits) {
     CO_RETURN_IF_ERROR(co_await make_place(client, path));
-    auto set = co_await node::set_quota(client.files, path, limit.bytes, limit.files, kQuotaPatience);
+    auto set = co_await node::set_quota(client.files, path, limit.bytes, limit.files, kQuotaTimeout);
     if (!set.ok()) co_return set.error();
   }
   co_return Status();
@@ -80,9 +80,9 @@ Task<Status> add_something(FullClient& client, QuotaRun* run) {
   if (way == 3) CO_RETURN_IF_ERROR(co_await make_place(client, outside));
   const std::string file = way == 3 ? outside + "/file" : outside;
   CO_RETURN_IF_ERROR(co_await write_sized(client, file, size, false));
-  if (way <= 4) co_return co_await client.names.rename(outside, path, true, kQuotaPatience);
-  if (way == 5) co_return co_await without_inode(client.names.copy(outside, path, kQuotaPatience));
-  co_return co_await without_inode(client.names.link(outside, path, kQuotaPatience));
+  if (way <= 4) co_return co_await client.names.rename(outside, path, true, kQuotaTimeout);
+  if (way == 5) co_return co_await without_inode(client.names.copy(outside, path, kQuotaTimeout));
+  co_return co_await without_inode(client.names.link(outside, path, kQuotaTimeout));
 }
 
 Task<Status> fill_quota(FullClient& client, QuotaRun* run) {
@@ -101,7 +101,7 @@ Task<Status> churn_files(FullClient& client, QuotaRun* run) {
     const std::string path = own + std::to_string(random.below(kChurnedFiles));
     Status done;
     if (random.chance(0.3)) {
-      done = co_await client.names.remove(path, net::RemoveWhat::file, kQuotaPatience);
+      done = co_await client.names.remove(path, net::RemoveWhat::file, kQuotaTimeout);
     } else {
       done = co_await write_sized(client, path, kAddedMax.bytes - random.below(2) * random.below(2000), false);
     }
@@ -116,13 +116,13 @@ Task<Status> rename_quota(FullClient& client, QuotaRun* run) {
   while (true) {
     CO_RETURN_IF_ERROR(co_await sleep_for(client.env, seconds(3)));
     const std::string to = run->filled == "/even" ? "/odd" : "/even";
-    Status renamed = co_await client.names.rename(run->filled, to, true, kQuotaPatience);
+    Status renamed = co_await client.names.rename(run->filled, to, true, kQuotaTimeout);
     if (renamed.ok() || renamed.is(Code::not_found)) run->filled = to;
   }
 }
 
 Task<Result<TreeUsage>> listed_usage(FullClient& client, std::string path) {
-  CO_ASSIGN_OR_RETURN(auto listing, co_await client.names.list(path, std::string(), 1000, kQuotaPatience));
+  CO_ASSIGN_OR_RETURN(auto listing, co_await client.names.list(path, std::string(), 1000, kQuotaTimeout));
   TreeUsage sum;
   for (const auto& entry : listing.entries) {
     sum = sum + TreeUsage{entry.inode.size, 1};
@@ -135,7 +135,7 @@ Task<Result<TreeUsage>> listed_usage(FullClient& client, std::string path) {
 
 // Nothing was removed from the tree, so its usage has never been higher.
 Task<Status> check_quotas(FullClient& client, QuotaRun* run) {
-  CO_ASSIGN_OR_RETURN(const auto quotas, co_await node::list_quotas(client.files, kQuotaPatience));
+  CO_ASSIGN_OR_RETURN(const auto quotas, co_await node::list_quotas(client.files, kQuotaTimeout));
   if (quotas.size() != 3) co_return Error(Code::failed, "a quota is lost");
   for (const net::QuotaReport& quota : quotas) {
     CO_ASSIGN_OR_RETURN(const TreeUsage usage, co_await listed_usage(client, quota.path));
@@ -155,9 +155,9 @@ Task<Status> check_quotas(FullClient& client, QuotaRun* run) {
   CO_RETURN_IF_ERROR(co_await sleep_for(client.env, seconds(10)));
   Status beyond = co_await write_sized(client, outer + "/beyond", 1, false);
   if (!beyond.is(Code::no_space)) run->world->violation(FailureKind::safety, "a full quota does not refuse a byte");
-  CO_ASSIGN_OR_RETURN(const auto listing, co_await client.names.list(outer, std::string(), 1000, kQuotaPatience));
+  CO_ASSIGN_OR_RETURN(const auto listing, co_await client.names.list(outer, std::string(), 1000, kQuotaTimeout));
   for (const auto& entry : listing.entries) {
-    auto removed = co_await client.names.remove_tree(outer + "/" + entry.name, kQuotaPatience);
+    auto removed = co_await client.names.remove_tree(outer + "/" + entry.name, kQuotaTimeout);
     if (!removed.ok()) co_return removed.error();
   }
   co_return co_await write_sized(client, outer + "/all", kOuterLimit.bytes, false);
@@ -215,7 +215,7 @@ void quotas(Run& run) {
   run.measure("refused", state.refused);
   run.measure("churned", state.churned);
   if (world.failure() != FailureKind::none) return;
-  world.run_for(kQuotaPatience);
+  world.run_for(kQuotaTimeout);
   done = world.run(world.add_machine("checker"), as_quota_client, &check_quotas, &state);
   run.expect(done.ok(), FailureKind::liveness, done.ok() ? "" : "checking: " + done.error().to_string());
 }

@@ -16,7 +16,7 @@ namespace vnetfs::sim {
 
 namespace {
 constexpr std::uint16_t kRaftPort = 7400;
-constexpr Duration kProposalPatience = seconds(4);
+constexpr Duration kProposalTimeout = seconds(4);
 
 net::Secret secret_of(const World& world) {
   Dice dice(world.seed(), "cluster secret");
@@ -189,7 +189,7 @@ Task<Status> GroupNode::propose_one(GroupModel& model, dht::groups::GroupId grou
   ByteVector bytes(8 + env_.random().below(shared_.padding + 1));
   store_le(bytes.data(), command);
   std::uint64_t before = model.last_acknowledged();
-  auto answer = co_await host_->propose(group, std::move(bytes), env_.now() + kProposalPatience);
+  auto answer = co_await host_->propose(group, std::move(bytes), env_.now() + kProposalTimeout);
   if (!answer.ok()) co_return answer.error();
   model.acknowledged(load_le<std::uint64_t>(answer->data()), command, before);
   co_return Status();
@@ -197,7 +197,7 @@ Task<Status> GroupNode::propose_one(GroupModel& model, dht::groups::GroupId grou
 
 Task<Status> GroupNode::read_one(GroupModel& model, dht::groups::GroupId group) {
   std::uint64_t seen = model.last_acknowledged();
-  Status barrier = co_await host_->read_barrier(group, env_.now() + kProposalPatience);
+  Status barrier = co_await host_->read_barrier(group, env_.now() + kProposalTimeout);
   if (!barrier.ok()) co_return barrier;
   if (HistoryMachine* machine = tally(group)) model.read(machine->last_index(), seen);
   co_return Status();

@@ -13,7 +13,7 @@ namespace vnetfs::sim {
 
 namespace {
 
-constexpr Duration kRemovalPatience = seconds(10);
+constexpr Duration kRemovalTimeout = seconds(10);
 constexpr Duration kBetweenLosses = seconds(12);
 
 struct ClusterShape {
@@ -73,7 +73,7 @@ Task<Status> remove_stored(Env& env, ClientEndpoint& client, ClientFiles& expect
   net::RemoveFileRequest request;
   request.path = std::move(name);
   env.random().fill(request.conditions.operation.emplace());
-  auto removed = co_await client.files.call<net::RemoveFile>(std::move(request), true, kRemovalPatience);
+  auto removed = co_await client.files.call<net::RemoveFile>(std::move(request), true, kRemovalTimeout);
   if (!removed.ok()) co_return removed.error();
   ++expected.removed;
   co_return Status();

@@ -17,13 +17,13 @@ namespace {
 using gateway::Versioning;
 
 constexpr std::size_t kS3Nodes = 3, kRacingGateways = 5, kRacersInGateway = 10, kRaces = 6, kVersionGateways = 3;
-constexpr Duration kS3Patience = seconds(10), kBetweenRaces = seconds(2);
+constexpr Duration kS3Timeout = seconds(10), kBetweenRaces = seconds(2);
 // The first one has its escaped path, since "a" is a directory.
 const std::array<std::string, 2> kVersionedKeys = {"a", "a/b"};
 
 struct S3Gateway {
   S3Gateway(Env& env, const ClusterPlan& plan, const node::AccessKeyText& key)
-      : client(env, session_options(plan, key), kS3Patience), memory(env.loop(), kGiB) {}
+      : client(env, session_options(plan, key), kS3Timeout), memory(env.loop(), kGiB) {}
 
   static Task<Result<Versioning>> always(Versioning state) { co_return state; }
   static gateway::KeyPaths paths(const std::string& key) { return *gateway::paths_of("bucket", key); }
@@ -208,7 +208,7 @@ Task<void> change_versions(S3Gateway& gateway, Dice& dice, std::string key, Vers
 Task<void> use_versions(Env& env, World* world, ClusterPlan plan, node::AccessKeyText key, VersionLedgers* ledgers) {
   S3Gateway gateway(env, plan, key);
   Dice dice = world->dice("gateway", env.random().next());
-  Status status = co_await gateway.client.session.connect(kS3Patience);
+  Status status = co_await gateway.client.session.connect(kS3Timeout);
   while (!ledgers->over && !status.is(Code::cancelled)) {
     const std::size_t number = dice.one_in(4) ? 1 : 0;
     co_await change_versions(gateway, dice, kVersionedKeys[number], ledgers->keys[number]);

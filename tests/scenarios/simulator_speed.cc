@@ -17,7 +17,7 @@ constexpr std::uint32_t kPeersEach = 3;
 constexpr std::uint16_t kRawPort = 7;
 constexpr std::size_t kMessage = 64;
 constexpr std::uint64_t kMessages = 1'000'000;
-constexpr Duration kCrowdPatience = seconds(60);
+constexpr Duration kCrowdTimeout = seconds(60);
 constexpr Duration kAllConnectWithin = milliseconds(500);
 
 Address address_of(World& world, std::uint64_t number) { return world.machine(number).address(kRpcPort); }
@@ -89,7 +89,7 @@ Task<void> call_rpc(RpcNode& node, Address to, std::uint64_t* messages) {
   // The first call connects; the load starts when all machines have connected.
   Instant begin = node.env.now() + kAllConnectWithin;
   while (true) {
-    net::CallOptions options(kCrowdPatience);
+    net::CallOptions options(kCrowdTimeout);
     auto result = co_await node.peers.call<net::Echo>(net::Target(to), echo_request(kMessage), options);
     if (!result.ok()) co_return;
     *messages += 2;
@@ -129,7 +129,7 @@ void crowd(Run& run, Node node, std::uint32_t calls) {
   world.run_for(milliseconds(2));
   double began = processor_seconds();
   std::uint64_t before = messages;
-  world.run_until([&] { return messages - before >= kMessages; }, kCrowdPatience);
+  world.run_until([&] { return messages - before >= kMessages; }, kCrowdTimeout);
   double seconds = processor_seconds() - began;
   run.measure("messages_per_second", static_cast<std::uint64_t>(static_cast<double>(messages - before) / seconds));
   run.expect(messages - before >= kMessages, FailureKind::liveness, "too few messages were delivered");

@@ -16,7 +16,7 @@ namespace vnetfs::sim {
 namespace {
 
 constexpr std::size_t kTokens = 8, kSnapshotsOpen = 3;
-constexpr Duration kFilePatience = seconds(8), kSnapshotPatience = seconds(20);
+constexpr Duration kFileTimeout = seconds(8), kSnapshotTimeout = seconds(20);
 const std::vector<std::string> kPlaces = {"/a", "/b", "/a/below", "/c"};
 
 // Most files are in chunks of 64 KiB; the number in front determines the whole content.
@@ -49,8 +49,8 @@ struct Album {
 Task<Status> write_file(FullClient& client, std::string path, ByteVector content) {
   node::MemorySource source(content);
   node::StoreOptions options;
-  options.change = client.names.change(kFilePatience);
-  options.record_timeout = kFilePatience;
+  options.change = client.names.change(kFileTimeout);
+  options.record_timeout = kFileTimeout;
   auto stored = co_await client.storer.store(std::move(path), source, options);
   if (!stored.ok()) co_return stored.error();
   co_return Status();
@@ -59,7 +59,7 @@ Task<Status> write_file(FullClient& client, std::string path, ByteVector content
 Task<Result<ByteVector>> read_file_at(FullClient& client, std::string path) {
   node::MemorySink sink;
   node::FetchOptions options;
-  options.record_timeout = kFilePatience;
+  options.record_timeout = kFileTimeout;
   auto fetched = co_await client.fetcher.fetch(std::move(path), sink, options);
   if (!fetched.ok()) co_return fetched.error();
   co_return sink.take();
@@ -74,7 +74,7 @@ ByteVector pair_content(std::uint64_t number) {
 Task<Status> found_album(FullClient& client) {
   CO_RETURN_IF_ERROR(co_await client.session.connect(seconds(30)));
   for (const std::string& place : kPlaces) {
-    auto made = co_await client.names.make_directory(place, true, node::Attributes(), kFilePatience);
+    auto made = co_await client.names.make_directory(place, true, node::Attributes(), kFileTimeout);
     if (!made.ok()) co_return made.error();
   }
   node::AttributeChange change;
@@ -82,7 +82,7 @@ Task<Status> found_album(FullClient& client) {
   policy.inline_max = 1 * kKiB;
   policy.chunks.cut = chunker::CutPolicy::fixed(64 * kKiB);
   for (const std::string& place : kPlaces) {
-    auto set = co_await client.names.set(place, true, change, kFilePatience);
+    auto set = co_await client.names.set(place, true, change, kFileTimeout);
     if (!set.ok()) co_return set.error();
   }
   for (std::uint64_t token = 0; token < kTokens; ++token) {
@@ -114,19 +114,19 @@ Task<void> move_tokens(Env& env, Album* album) {
     const std::string from = kPlaces[env.random().below(kPlaces.size())] + name;
     const std::string to = kPlaces[env.random().below(kPlaces.size())] + name;
     if (env.random().chance(0.7)) {
-      status = co_await client.names.rename(from, to, true, kFilePatience);
+      status = co_await client.names.rename(from, to, true, kFileTimeout);
       album->moved += status.ok() ? 1 : 0;
     } else {
       // Only an existing file: its version must still be the same.
-      auto inode = co_await client.names.stat(from, false, kFilePatience);
+      auto inode = co_await client.names.stat(from, false, kFileTimeout);
       status = inode.ok() ? Status() : Status(inode.error());
       if (inode.ok()) {
         const ByteVector content = token_content(token, ++generation);
         node::MemorySource source(content);
         node::StoreOptions options;
-        options.change = client.names.change(kFilePatience);
+        options.change = client.names.change(kFileTimeout);
         options.change.only_if.version = inode->version;
-        options.record_timeout = kFilePatience;
+        options.record_timeout = kFileTimeout;
         auto stored = co_await client.storer.store(from, source, options);
         album->replaced += stored.ok() ? 1 : 0;
         if (!stored.ok()) status = stored.error();
@@ -156,7 +156,7 @@ Task<Result<std::string>> look_at_snapshot(FullClient& client, TakenSnapshot tak
   const std::string root = "/.snapshots/" + taken.name;
   std::map<std::string, std::string> places;  // by token
   for (const std::string& place : kPlaces) {
-    auto listing = co_await client.names.list(root + place, std::string(), 1000, kFilePatience);
+    auto listing = co_await client.names.list(root + place, std::string(), 1000, kFileTimeout);
     if (listing.is(Code::not_found) || listing.is(Code::expired)) co_return place + " is missing";
     if (!listing.ok()) co_return listing.error();
     for (const auto& entry : listing->entries)
@@ -200,7 +200,7 @@ Task<void> take_snapshots(Env& env, World* world, Album* album) {
     TakenSnapshot taken;
     taken.name = "s" + std::to_string(album->next_name++);
     taken.written_before = album->written;
-    auto made = co_await client.names.create_snapshot("/", taken.name, kSnapshotPatience);
+    auto made = co_await client.names.create_snapshot("/", taken.name, kSnapshotTimeout);
     taken.begun_after = album->begun;
     if (made.ok()) album->open.push_back(taken);
     (made.ok() ? album->taken : album->failed) += 1;
@@ -210,7 +210,7 @@ Task<void> take_snapshots(Env& env, World* world, Album* album) {
       const std::size_t which = env.random().below(album->open.size());
       const std::string old = album->open[which].name;
       album->open.erase(album->open.begin() + static_cast<std::ptrdiff_t>(which));
-      status = co_await client.names.delete_snapshot("/", old, kFilePatience);
+      status = co_await client.names.delete_snapshot("/", old, kFileTimeout);
     }
     if (!status.is(Code::cancelled)) status = co_await sleep_for(env, milliseconds(env.random().below(3000)));
   }
@@ -227,10 +227,10 @@ Task<Status> clear_album(FullClient& client, World* world, Album* album) {
   // Longer than the grace period for chunks without references.
   CO_RETURN_IF_ERROR(co_await sleep_for(client.env, seconds(100)));
   CO_RETURN_IF_ERROR(co_await check_snapshots(client, world, album));
-  auto left = co_await client.names.list("/.snapshots", std::string(), 1000, kFilePatience);
+  auto left = co_await client.names.list("/.snapshots", std::string(), 1000, kFileTimeout);
   if (!left.ok()) co_return left.error();
   for (const auto& entry : left->entries)
-    CO_RETURN_IF_ERROR(co_await client.names.delete_snapshot("/", entry.name, kFilePatience));
+    CO_RETURN_IF_ERROR(co_await client.names.delete_snapshot("/", entry.name, kFileTimeout));
   co_return Status();
 }
 

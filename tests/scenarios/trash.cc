@@ -15,7 +15,7 @@ namespace vnetfs::sim {
 
 namespace {
 
-constexpr Duration kTrashPatience = seconds(8), kShortTrash = seconds(3), kShortGrace = seconds(1);
+constexpr Duration kTrashTimeout = seconds(8), kShortTrash = seconds(3), kShortGrace = seconds(1);
 const std::vector<std::string> kTrashedNames = {"/small", "/large", "/in/linked", "/in/second"};
 
 // Lives outside the world.
@@ -31,7 +31,7 @@ struct Dump {
 
 struct TrashClient : FullClient {
   TrashClient(Env& environment, const Dump& dump)
-      : FullClient(environment, dump.plan, dump.key), trash(environment, files, names, kTrashPatience) {}
+      : FullClient(environment, dump.plan, dump.key), trash(environment, files, names, kTrashTimeout) {}
   node::RemoteTrash trash;
 };
 
@@ -44,18 +44,18 @@ ByteVector trashed_content(std::uint64_t tree, const std::string& name) {
 }
 
 Task<Status> plant_tree(TrashClient& client, std::string path, std::uint64_t tree) {
-  auto made = co_await client.names.make_directory(path + "/in", true, node::Attributes(), kTrashPatience);
+  auto made = co_await client.names.make_directory(path + "/in", true, node::Attributes(), kTrashTimeout);
   for (const std::string& name : kTrashedNames) {
     if (!made.ok()) break;
     if (name == "/in/second") {
-      made = co_await client.names.link(path + "/in/linked", path + name, kTrashPatience);
+      made = co_await client.names.link(path + "/in/linked", path + name, kTrashTimeout);
       continue;
     }
     const ByteVector content = trashed_content(tree, name);
     node::MemorySource source(content);
     node::StoreOptions options;
-    options.change = client.names.change(kTrashPatience);
-    options.record_timeout = kTrashPatience;
+    options.change = client.names.change(kTrashTimeout);
+    options.record_timeout = kTrashTimeout;
     made = co_await client.storer.store(path + name, source, options);
   }
   if (!made.ok()) co_return made.error();
@@ -66,12 +66,12 @@ Task<Status> plant_tree(TrashClient& client, std::string path, std::uint64_t tre
 Task<Result<std::size_t>> read_tree(TrashClient& client, World* world, std::string path, std::uint64_t tree) {
   std::size_t found = 0;
   for (const std::string& name : kTrashedNames) {
-    auto inode = co_await client.names.stat(path + name, false, kTrashPatience);
+    auto inode = co_await client.names.stat(path + name, false, kTrashTimeout);
     if (inode.is(Code::not_found)) continue;
     if (!inode.ok()) co_return inode.error();
     node::MemorySink sink;
     node::FetchOptions options;
-    options.record_timeout = kTrashPatience;
+    options.record_timeout = kTrashTimeout;
     auto fetched = co_await client.fetcher.fetch(path + name, sink, options);
     const bool gone = fetched.is(Code::not_found) || fetched.is(Code::damaged);
     if (!fetched.ok() && !gone) co_return fetched.error();
@@ -93,7 +93,7 @@ Task<Status> remove_and_restore(TrashClient& client, World* world, Dump* dump) {
   const bool lasting = env.random().chance(0.2);
   const std::string path = (lasting ? "/long/" : "/short/") + std::to_string(tree);
   CO_RETURN_IF_ERROR(co_await plant_tree(client, path, tree));
-  auto removed = co_await client.names.remove_tree(path, kTrashPatience);
+  auto removed = co_await client.names.remove_tree(path, kTrashTimeout);
   if (!removed.ok()) co_return removed.error();
   if (lasting) dump->kept.push_back(tree);
   if (lasting) co_return Status();
@@ -137,11 +137,11 @@ Task<void> empty_trash(Env& env, Dump* dump) {
 Task<Status> prepare_dump(TrashClient& client, World*, Dump*) {
   for (const char* place : {"/short", "/long"}) {
     CO_ASSIGN_OR_RETURN(node::Inode made,
-                        co_await client.names.make_directory(place, true, node::Attributes(), kTrashPatience));
+                        co_await client.names.make_directory(place, true, node::Attributes(), kTrashTimeout));
     node::AttributeChange change;
     change.policy = made.policy;
     change.policy->inline_max = 1 * kKiB;
-    CO_ASSIGN_OR_RETURN(made, co_await client.names.set(place, true, change, kTrashPatience));
+    CO_ASSIGN_OR_RETURN(made, co_await client.names.set(place, true, change, kTrashTimeout));
   }
   node::RetentionPolicy policy;
   policy.trash_s = 300 * 24 * 3600;  // longer than wall clocks jump
@@ -274,7 +274,7 @@ Task<void> watch_schedule(Env& env, World* world, Dump* dump) {
   std::map<std::string, node::FileTime> seen;
   Status status = co_await client.session.connect(seconds(30));
   while (!status.is(Code::cancelled)) {
-    auto listing = co_await client.names.list("/.snapshots", std::string(), 100, kTrashPatience);
+    auto listing = co_await client.names.list("/.snapshots", std::string(), 100, kTrashTimeout);
     if (listing.ok()) {
       if (listing->entries.empty() || listing->entries.back().name != "manual") {
         world->violation(FailureKind::safety, "the schedule has deleted a snapshot that was taken by hand");

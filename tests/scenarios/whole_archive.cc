@@ -8,7 +8,7 @@ namespace vnetfs::sim {
 
 namespace {
 
-constexpr Duration kArchivePatience = seconds(15);
+constexpr Duration kArchiveTimeout = seconds(15);
 
 ByteVector archive_content(Random& random) {
   std::uint64_t limit = random.chance(0.3) ? 400'000 : 5'000;
@@ -23,8 +23,8 @@ Task<Status> archive_one(Env& env, FullClient& client, Archive& archive) {
   ByteVector content = archive_content(env.random());
   node::MemorySource source(content);
   node::StoreOptions options;
-  options.change = client.names.change(kArchivePatience);
-  options.record_timeout = kArchivePatience;
+  options.change = client.names.change(kArchiveTimeout);
+  options.record_timeout = kArchiveTimeout;
   auto stored = co_await client.storer.store(name, source, options);
   if (stored.ok()) {
     ++archive.stored;
@@ -40,7 +40,7 @@ Task<Status> archive_one(Env& env, FullClient& client, Archive& archive) {
 Task<Status> fetch_archived(World* world, FullClient& client, Archive& archive, std::string name, Archived kept) {
   node::MemorySink sink;
   node::FetchOptions options;
-  options.record_timeout = kArchivePatience;
+  options.record_timeout = kArchiveTimeout;
   auto fetched = co_await client.fetcher.fetch(name, sink, options);
   if (!fetched.ok()) {
     ++archive.fetches_failed;
@@ -61,21 +61,21 @@ Task<Status> move_archived(Env& env, FullClient& client, Archive& archive, std::
   archive.files.erase(name);
   if (env.random().chance(0.5)) {
     std::string to = archive.directories.front() + "/r" + std::to_string(archive.next_name++);
-    Status moved = co_await client.names.rename(name, to, true, kArchivePatience);
+    Status moved = co_await client.names.rename(name, to, true, kArchiveTimeout);
     if (moved.ok()) {
       archive.files[to] = kept;
       ++archive.renamed;
     }
     co_return moved;
   }
-  Status removed = co_await client.names.remove(name, net::RemoveWhat::file, kArchivePatience);
+  Status removed = co_await client.names.remove(name, net::RemoveWhat::file, kArchiveTimeout);
   if (removed.ok()) ++archive.removed;
   co_return removed;
 }
 
 }  // namespace
 
-Task<void> archivist(Env& env, World* world, ClusterPlan plan, node::AccessKeyText key, Archive* archive) {
+Task<void> archive_client(Env& env, World* world, ClusterPlan plan, node::AccessKeyText key, Archive* archive) {
   FullClient end(env, plan, key);
   Status status = co_await end.session.connect(seconds(30));
   while (!status.is(Code::cancelled)) {

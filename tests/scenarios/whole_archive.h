@@ -25,7 +25,7 @@ struct Archive {
 };
 
 // Runs until it is cancelled.
-Task<void> archivist(Env& env, World* world, ClusterPlan plan, node::AccessKeyText key, Archive* archive);
+Task<void> archive_client(Env& env, World* world, ClusterPlan plan, node::AccessKeyText key, Archive* archive);
 // Fetches every file. `first_error`: the first one that cannot be fetched within a minute; empty if there is none.
 Task<void> fetch_archive(Env& env, World* world, ClusterPlan plan, node::AccessKeyText key, Archive* archive,
                          std::optional<std::string>* first_error);

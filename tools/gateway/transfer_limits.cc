@@ -10,7 +10,7 @@ namespace {
 constexpr std::size_t kUploadMemory = 1 * kGiB, kLargeDownloadsMax = 64, kTextMemory = 64 * kMiB;
 // Each one needs half a MiB.
 constexpr std::size_t kCompressionsMax = 64;
-constexpr Duration kPlacePatience = seconds(10);
+constexpr Duration kPlaceTimeout = seconds(10);
 
 }  // namespace
 
@@ -35,7 +35,7 @@ Task<Result<std::unique_ptr<KeyPermit>>> TransferLimits::acquire(node::ClientPar
 
 Task<Result<Permit>> acquire_place(Env& env, Semaphore& places, std::size_t units) {
   if (auto permit = places.try_acquire(units)) co_return Result<Permit>(std::move(*permit));
-  auto permit = co_await with_timeout<Permit>(env, kPlacePatience, places.acquire(units));
+  auto permit = co_await with_timeout<Permit>(env, kPlaceTimeout, places.acquire(units));
   if (permit.is(Code::timed_out)) co_return Error(Code::busy, "too many transfers are in progress; try again");
   if (!permit.ok()) co_return permit.error();
   co_return Result<Permit>(std::move(*permit));

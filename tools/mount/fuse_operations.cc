@@ -318,7 +318,7 @@ void on_read(fuse_req_t request, fuse_ino_t, std::size_t size, off_t offset, fus
   server.start(request, read(server, request, use_of(*info), static_cast<std::uint64_t>(offset), size));
 }
 
-Task<void> write(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, OpenFiles::Place place,
+Task<void> write(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, OpenFiles::WritePosition place,
                  ByteVector bytes) {
   const std::size_t size = bytes.size();
   Status written = co_await server.files().files().write(use, place, std::move(bytes));
@@ -328,7 +328,7 @@ Task<void> write(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, Op
 void on_write(fuse_req_t request, fuse_ino_t, const char* data, std::size_t size, off_t offset, fuse_file_info* info) {
   FuseServer& server = server_of(request);
   const ByteView bytes = as_bytes(std::string_view(data, size));
-  OpenFiles::Place place;
+  OpenFiles::WritePosition place;
   place.offset = static_cast<std::uint64_t>(offset);
   place.append = (info->flags & O_APPEND) != 0 && info->writepage == 0;
   if (server.files().files().try_write(use_of(*info), place, bytes)) {

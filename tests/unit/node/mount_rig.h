@@ -64,7 +64,7 @@ struct FakeKernel final : KernelCache {
     co_return std::move(created.descriptor);
   }
   Task<Status> write(OpenFiles::Use& use, std::uint64_t offset, std::string text, bool append = false) {
-    OpenFiles::Place place;
+    OpenFiles::WritePosition place;
     place.offset = offset;
     place.append = append;
     if (mount.files().try_write(use, place, as_bytes(text))) co_return Status();

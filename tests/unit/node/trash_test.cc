@@ -178,13 +178,13 @@ TEST_CASE("the trash has its specified keys, and scheduled snapshots their speci
 
 namespace {
 
-constexpr Duration kTrashTestPatience = seconds(20);
+constexpr Duration kTrashTestTimeout = seconds(20);
 
 Task<Status> store_in_cluster(sim::FullClient& client, std::string path, std::size_t size) {
   const ByteVector content = random_bytes(size, client.env.random().next());
   MemorySource source(content);
   StoreOptions options;
-  options.change = client.names.change(kTrashTestPatience);
+  options.change = client.names.change(kTrashTestTimeout);
   auto stored = co_await client.storer.store(std::move(path), source, options);
   if (!stored.ok()) co_return stored.error();
   co_return Status();
@@ -194,7 +194,7 @@ Task<Status> store_in_cluster(sim::FullClient& client, std::string path, std::si
 using TrashBody = Task<Status> (*)(sim::FullClient&, RemoteTrash&, const sim::ClusterPlan&);
 Task<Status> with_trash_client(Env& env, sim::ClusterPlan plan, AccessKeyText key, TrashBody body) {
   sim::FullClient client(env, plan, key);
-  RemoteTrash trash(env, client.files, client.names, kTrashTestPatience);
+  RemoteTrash trash(env, client.files, client.names, kTrashTestTimeout);
   Status status = co_await client.session.connect(seconds(30));
   if (status.ok()) status = co_await body(client, trash, plan);
   co_await client.session.stop();
@@ -215,15 +215,15 @@ Task<Status> respects_rights(sim::FullClient& root, RemoteTrash& trash, const si
   for (int i = 0; i < 4; ++i) deep += "/" + std::string(250, 'x');
   const std::string mine = deep + "/mine", other = deep + "/other";
   for (const std::string& directory : {mine, other}) {
-    EXPECT((co_await root.names.make_directory(directory, true, Attributes(), kTrashTestPatience)).ok());
+    EXPECT((co_await root.names.make_directory(directory, true, Attributes(), kTrashTestTimeout)).ok());
     CO_RETURN_IF_ERROR(co_await store_in_cluster(root, directory + "/f", 10));
-    CO_RETURN_IF_ERROR(co_await root.names.remove(directory + "/f", net::RemoveWhat::file, kTrashTestPatience));
+    CO_RETURN_IF_ERROR(co_await root.names.remove(directory + "/f", net::RemoveWhat::file, kTrashTestTimeout));
   }
   const TrashFilter all;
   CO_ASSIGN_OR_RETURN(std::vector<net::TrashItem> secret, co_await trash.list(other, all));
   CO_ASSIGN_OR_RETURN(AccessKeyText key, co_await sim::make_key(root, "rw:" + mine));
   sim::FullClient client(root.env, plan, key);
-  RemoteTrash own(root.env, client.files, client.names, kTrashTestPatience);
+  RemoteTrash own(root.env, client.files, client.names, kTrashTestTimeout);
   EXPECT((co_await client.session.connect(seconds(30))).ok());
   auto listed = co_await own.list(mine, all);
   EXPECT((listed.ok() && listed->size() == 1 && listed->front().path == mine + "/f"));
@@ -253,7 +253,7 @@ Task<Status> outgrow_trash(sim::FullClient& client, RemoteTrash& trash, std::siz
       stored = co_await store_in_cluster(client, path, size);
     }
     CO_RETURN_IF_ERROR(std::move(stored));
-    CO_RETURN_IF_ERROR(co_await client.names.remove(path, net::RemoveWhat::file, kTrashTestPatience));
+    CO_RETURN_IF_ERROR(co_await client.names.remove(path, net::RemoveWhat::file, kTrashTestTimeout));
     CO_RETURN_IF_ERROR(co_await sleep_for(client.env, pause));
     CO_ASSIGN_OR_RETURN(net::ReportTrashResponse totals, co_await trash.totals());
     most = std::max(most, totals.items);
@@ -278,7 +278,7 @@ Task<Status> read_snapshot_in_mount(Env&, FakeKernel& kernel) {
   std::set<std::uint64_t> numbers;
   numbers.insert(inode_number((*co_await kernel.find("a"))->id));
   for (const char* name : {"one", "two"}) {
-    EXPECT((co_await kernel.client.names.create_snapshot("/", name, kTrashTestPatience)).ok());
+    EXPECT((co_await kernel.client.names.create_snapshot("/", name, kTrashTestTimeout)).ok());
   }
   CO_RETURN_IF_ERROR(co_await store_in_cluster(kernel.client, "/a", 10));
   // Also when the directory is kept, and has no such entry.
