@@ -349,8 +349,10 @@ class Story {
     if (world_.failure() != FailureKind::none) return false;
     client_ = &world_.add_machine();
     for (std::size_t number = 1; number <= kNodes; ++number) state_.plan.contacts.insert(number);
-    return step("placing partitions", await_placement) && step("storing files", fill) &&
-           step("recovering without need", recover_running);
+    if (!step("placing partitions", await_placement)) return false;
+    // Replicas that were removed may not know it yet, and would count as survivors.
+    world_.run_for(seconds(15));
+    return step("storing files", fill) && step("recovering without need", recover_running);
   }
 
   // The failed nodes are members of one partition, whose last member may have been cut off before.
