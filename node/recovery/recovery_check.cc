@@ -9,6 +9,7 @@
 #include "node/recovery/call_member.h"
 #include "node/scan/led_records.h"
 #include "node/scan/partition_scan.h"
+#include "node/schema/trash.h"
 
 namespace vnetfs::node {
 
@@ -25,12 +26,23 @@ constexpr int kRestoreTries = 8;
 constexpr int kPassesMin = 2, kPassesMax = 32;
 constexpr unsigned kFailuresUntilLogged = 30;
 
+// The inode in a TrashRecord, if it has chunks. An inode with a record of its own is found there.
+std::optional<Inode> chunked_file_in_trash(ByteView value) {
+  auto trashed = decode_record<TrashRecord>(value);
+  if (!trashed.ok()) return std::nullopt;
+  auto entry = decode_entry(trashed->entry);
+  if (!entry.ok() || !entry->inode || !entry->inode->manifest) return std::nullopt;
+  return std::move(entry->inode);
+}
+
 // Whether the record may depend on records in other partitions.
 bool depends_on_others(const dht::PackedRecord& record) {
   const dht::KeyView key = record.key();
   if (name_in(key.name, RecordKind::fork)) return true;
   if (name_in(key.name, RecordKind::header))
     return record.in_file() || !chunk_record_in(key.partition_key, record.value());
+  if (name_in(key.name, RecordKind::trash))
+    return record.in_file() || chunked_file_in_trash(record.value()).has_value();
   if (!name_in(key.name, RecordKind::entry)) return false;
   if (record.in_file()) return true;
   auto entry = decode_entry(record.value());
@@ -185,6 +197,9 @@ Task<Status> RecoveryCheck::restore_record(dht::Record record, bool orphans, net
     const auto entry = decode_entry(record.value);
     if (entry.ok() && entry->inode) co_return co_await references_.restore(record, *entry->inode, counts);
     if (entry.ok()) co_return co_await directories.restore_target(record, *entry);
+  } else if (name_in(record.key, RecordKind::trash)) {
+    const std::optional<Inode> trashed = chunked_file_in_trash(record.value);
+    if (trashed) co_return co_await references_.restore(record, *trashed, counts);
   } else if (name_in(record.key, RecordKind::fork)) {
     const auto fork = decode_record<PartFork>(record.value);
     if (fork.ok()) co_return co_await directories.restore_halves(record, *fork);

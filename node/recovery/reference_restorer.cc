@@ -10,19 +10,37 @@ namespace vnetfs::node {
 namespace {
 
 constexpr Duration kReferenceTimeout = seconds(10);
+constexpr int kManifestNodeTries = 10;
+constexpr Duration kManifestNodePause = seconds(1);
 
-// A manifest node that cannot be read is skipped. Its own record is restored, so that the next pass may find it.
+// A manifest node that cannot be read is skipped. Its own record is restored, so that the next pass may find it. The
+// chunks below it are erased otherwise, so a single failure of a holder that is running does not decide that.
 class ReadableNodes final : public chunker::NodeSource {
  public:
-  explicit ReadableNodes(chunker::NodeSource& nodes) : nodes_(nodes) {}
+  ReadableNodes(Env& env, chunker::NodeSource& nodes, dht::Records& records, Placement& placement)
+      : env_(env), nodes_(nodes), records_(records), placement_(placement) {}
   Task<Result<ByteVector>> load(ChunkId node) override {
-    auto bytes = co_await nodes_.load(node);
-    if (bytes.ok() || bytes.is(Code::cancelled) || bytes.is(Code::busy)) co_return bytes;
+    for (int tries = 0; tries < kManifestNodeTries; ++tries) {
+      if (tries > 0) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kManifestNodePause));
+      auto bytes = co_await nodes_.load(node);
+      if (bytes.ok() || bytes.is(Code::cancelled) || bytes.is(Code::busy)) co_return bytes;
+      CO_ASSIGN_OR_RETURN(const auto stored, co_await records_.get(chunk_key(node), kReferenceTimeout));
+      if (!stored || !has_available_holder(*stored)) break;
+    }
     co_return Code::not_found;
   }
 
  private:
+  bool has_available_holder(const dht::Record& stored) {
+    const auto record = decode_record<ChunkRecord>(stored.value);
+    auto available = [this](const Holder& holder) { return placement_.health(holder.node) == HolderState::available; };
+    return record.ok() && std::ranges::any_of(record->holders, available);
+  }
+
+  Env& env_;
   chunker::NodeSource& nodes_;
+  dht::Records& records_;
+  Placement& placement_;
 };
 
 bool is_confirmed(const dht::Record& reference) {
@@ -37,7 +55,7 @@ Task<Status> ReferenceRestorer::restore(const dht::Record& record, const Inode& 
   auto visit = [this, &record, &inode, &counts](ChunkId chunk) {
     return restore_chunk(&record, &inode, chunk, &counts);
   };
-  ReadableNodes nodes(nodes_);
+  ReadableNodes nodes(env_, nodes_, records_, placement_);
   ManifestWalk walk(env_, nodes, visit);
   Status walked = co_await walk.run(*inode.manifest);
   // One invalid manifest must not keep the garbage collector suspended forever.
