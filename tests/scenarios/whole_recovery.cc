@@ -140,6 +140,10 @@ Task<Status> fill(FullClient& at, State& state) {
     if (i % 2 == 0) continue;
     auto set = co_await at.names.set(path, true, chunked, kRequest);
     if (!set.ok()) co_return set.error();
+    // It stays in the trash, where check_metadata() finds out whether its chunk has a record and a reference.
+    const std::string removed = path + "/removed";
+    CO_RETURN_IF_ERROR(co_await store_file(at, removed, removed));
+    CO_RETURN_IF_ERROR(co_await at.names.remove(removed, net::RemoveWhat::file, kRequest));
   }
   net::CreateKeyRequest request;
   request.rules.emplace_back("rw:/");
@@ -344,6 +348,7 @@ class Story {
   bool prepare() {
     state_.plan.nodes = kNodes;
     state_.plan.partitions = kPartitions;
+    state_.plan.trash = std::chrono::hours(24);
     state_.plan.topology = dice_.one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
     state_.key = start_cluster(world_, state_.plan);
     if (world_.failure() != FailureKind::none) return false;
