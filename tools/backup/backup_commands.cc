@@ -400,7 +400,8 @@ std::vector<cli::Command> backup_commands() {
            {"--overwrite", "", "replace files that exist"}},
           "PATH becomes what the directory of the backup was, or SOURCE: with owners, modes, times, links, holes,\n"
           "extended attributes and policies. Without --resume or --overwrite it must be missing or an empty\n"
-          "directory. Files that are not in the backup are never removed.")};
+          "directory. Files that are not in the backup are never removed. Quotas and the policies trash= and\n"
+          "snapshots= are not restored.")};
 }
 
 }  // namespace vnetfs::backup

@@ -154,6 +154,10 @@ Task<Status> FileSaver::copy_chunk(node::ChunkReader& reader, chunker::FileExten
     }
   }
   CO_ASSIGN_OR_RETURN(const ByteVector whole, co_await reader.load(extent.chunk));
+  // Holders do not hash all that they are sent. An object with a wrong name would also be taken for the right chunk.
+  auto hash_whole = [&whole] { return sha256(whole); };
+  const Id found = co_await from_.env.pool().run(hash_whole);
+  if (found != extent.chunk) co_return Error(Code::damaged, "one of its chunks does not match its id");
   CO_RETURN_IF_ERROR(co_await objects_.add(key, whole));
   co_return co_await count_read(whole.size());
 }

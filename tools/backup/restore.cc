@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/schema/snapshot.h"
 #include "tools/backup/entry_reader.h"
 #include "tools/backup/file_restorer.h"
 #include "tools/remote/file_text.h"
@@ -174,6 +175,9 @@ Task<Status> TreeRestorer::add(std::string path, Entry entry) {
 
 // An existing link to a directory is not accepted: nothing is written outside the target.
 Task<Status> TreeRestorer::make_directory(Directory& directory, const node::Inode& inode) {
+  // Creating a directory in this one would take a snapshot.
+  if (!open_.empty() && directory.path.ends_with("/" + std::string(node::kSnapshotsName)))
+    co_return Error(Code::invalid_path, "its name is reserved; restore it under another one with --only");
   Result<node::Inode> made = Code::not_found;
   if (open_.empty() || open_.back().existed) made = co_await to_.names.stat(directory.path, false, to_.timeout);
   directory.existed = made.ok();
