@@ -32,6 +32,18 @@ bool describes_files(const dht::KeyView& key, ByteView value, bool in_file) {
          kind == RecordKind::entry || kind == RecordKind::content;
 }
 
+// Such as a replica that is waiting for its first copy, or of which only the record of its loss is left.
+bool has_no_data(const ReplicaLog& replica) {
+  return replica.entries.empty() && (!replica.base || replica.base->index == 0);
+}
+
+std::uint32_t latest_group_epoch(const std::vector<ReplicaLog>& replicas) {
+  std::uint32_t epoch = 0;
+  for (const ReplicaLog& replica : replicas)
+    if (replica.base) epoch = std::max(epoch, replica.base->group_epoch);
+  return epoch;
+}
+
 // The checkpoint includes at least the entries up to this one.
 Index highest_version(const dht::Partition& state) {
   Index highest = 0;
@@ -74,7 +86,7 @@ void Metadata::find_checkpoints(const std::string& directory, const Logs& logs) 
     std::uint32_t epoch = 0;
     if (const auto replicas = logs.replicas.find(number); replicas != logs.replicas.end()) {
       for (const ReplicaLog& replica : replicas->second) {
-        if (replica.base) epoch = std::max(epoch, replica.base->group_epoch);
+        if (replica.base && !has_no_data(replica)) epoch = std::max(epoch, replica.base->group_epoch);
         if (replica.base && replica.directory == directory) base = &*replica.base;
       }
     }
@@ -91,6 +103,10 @@ void Metadata::find_checkpoints(const std::string& directory, const Logs& logs) 
 
 Status Metadata::rebuild(dht::PartitionNumber number, std::vector<ReplicaLog> replicas) {
   Origin& origin = origins_[number];
+  // An empty replica does not show that the partition is empty, and must not displace those from before a recovery.
+  const std::uint32_t epoch = latest_group_epoch(replicas);
+  std::erase_if(replicas, has_no_data);
+  const bool outdated = latest_group_epoch(replicas) < epoch;
   keep_latest_epoch(replicas);
   MergedLog log = merge_logs(replicas);
   origin.log = std::move(log.entries);
@@ -101,7 +117,7 @@ Status Metadata::rebuild(dht::PartitionNumber number, std::vector<ReplicaLog> re
   if (!complete && !origin.checkpoints.empty() && !origin.checkpoints.back().index) {
     ASSIGN_OR_RETURN(replayed, replay(number, true));
   }
-  if (!complete) incomplete_.push_back(number);
+  if (!complete || outdated) incomplete_.push_back(number);
   keep(replayed.state());
   return Status();
 }

@@ -35,8 +35,11 @@ Result<std::string> prepare_output(const std::string& given, const std::vector<s
       return Error(Code::invalid_argument, given + " is in " + source + ", to which nothing is written");
   if (::mkdir(top.c_str(), 0700) == 0) return top;
   if (errno != EEXIST) return remote::local_error(errno, "create", "local directory " + given);
-  if (fs::is_directory(top, error) && fs::is_empty(top, error)) return top;
-  return Error(Code::not_empty, given + " exists and is not an empty directory");
+  if (!fs::is_directory(top, error) || !fs::is_empty(top, error))
+    return Error(Code::not_empty, given + " exists and is not an empty directory");
+  // Other users must not reach device files and set-user-ID programs. Some file systems have no modes.
+  fs::permissions(top, fs::perms::owner_all, error);
+  return top;
 }
 
 // The report gets its name when everything is durable.

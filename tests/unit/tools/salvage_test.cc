@@ -102,7 +102,7 @@ TEST_CASE("salvage combines checkpoints that are damaged in different blocks") {
   EXPECT_EQ(damage.listed().size(), 2);
 }
 
-// The commands of each partition, after the one that opens the session.
+// The commands of each partition, after the one that opens the session. Without any, the replica has just been created.
 using Commands = std::map<dht::PartitionNumber, std::vector<dht::Command>>;
 
 Task<Status> write_commands(Env& env, std::string directory, const Commands& commands) {
@@ -115,6 +115,10 @@ Task<Status> write_commands(Env& env, std::string directory, const Commands& com
     std::vector<dht::Command> all(1);
     all[0].kind = dht::CommandKind::open_session;
     all.insert(all.end(), partition.second.begin(), partition.second.end());
+    if (partition.second.empty()) {
+      all.clear();
+      batch.add(dht::groups::Base());
+    }
     for (std::size_t i = 0; i < all.size(); ++i)
       batch.add(dht::raft::Entry{1, i + 1, dht::raft::EntryKind::command, dht::encode_command(all[i])});
     const std::vector<wal::Record> records = batch.records();
@@ -125,10 +129,21 @@ Task<Status> write_commands(Env& env, std::string directory, const Commands& com
 
 using Paths = std::set<std::string>;
 
-Paths whole_after(const Commands& commands) {
+CommandResult listed_after(const Commands& commands) {
   TestDirectory directory;
   REQUIRE(cli::run_in_event_loop([&](Env& env) { return write_commands(env, directory / "wal", commands); }).ok());
-  const CommandResult result = run_json(salvage_command(), {"salvage", "--list", "--from", directory.path()});
+  return run_json(salvage_command(), {"salvage", "--list", "--from", directory.path()});
+}
+
+TEST_CASE("salvage does not take a replica without data for an empty partition") {
+  Commands commands;
+  commands[0] = std::vector<dht::Command>();
+  const CommandResult result = listed_after(commands);
+  EXPECT_EQ(result.json.at("partitions_incomplete").size(), 1);
+}
+
+Paths whole_after(const Commands& commands) {
+  const CommandResult result = listed_after(commands);
   Paths paths;
   for (const nlohmann::json& entry : result.json.at("entries"))
     if (entry.at("state") == "whole") paths.insert(entry.at("path").get<std::string>());
