@@ -173,6 +173,16 @@ def lifecycle(cluster, s3):
     cluster.run("xattr", "set", "/forged", "user.s3.lifecycle", cluster.json("xattr", "list", "/aging")["xattrs"]["user.s3.lifecycle"])
     until("forged rules are refused", lambda: "not set over S3" in cluster.end_of_log("node-1.log", 1000))
     expect(list_keys(s3, "forged")[0] == ["logs/1"], "and not applied")
+    # Nor with a symbolic link.
+    put(s3, "/linking")
+    cluster.run("ln", "-s", "/forged/logs", "/linking/logs")
+    rules = b"""<LifecycleConfiguration><Rule><Status>Enabled</Status><Prefix>logs/</Prefix>
+      <Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>"""
+    expect_status(s3.ask("PUT", "/linking", {"lifecycle": ""}, body=rules), 200, "set rules for a link")
+    logs = [f"node-{number}.log" for number in (1, 2, 3)]
+    until("the link is refused", lambda: any("behind a symbolic link" in cluster.end_of_log(log, 1000) for log in logs))
+    expect(list_keys(s3, "forged")[0] == ["logs/1"], "and not followed")
+    cluster.run("rm", "-r", "/linking")
     cluster.run("rm", "-r", "/forged")
 
 

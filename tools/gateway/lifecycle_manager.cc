@@ -76,10 +76,11 @@ Task<Status> LifecycleManager::visit(std::string bucket) {
   const auto now = static_cast<std::uint64_t>(env_.clock().wall_now().time_since_epoch().count());
   // The first pass waits as long as any other, which leaves time to correct the rules.
   const auto changed = static_cast<std::uint64_t>(directory.attributes.changed);
-  const std::uint64_t last = parse_number(text_in(directory.attributes.xattrs, kPassAttribute)).value_or(changed);
+  const auto recorded = parse_number(text_in(directory.attributes.xattrs, kPassAttribute));
+  const std::uint64_t last = recorded.value_or(changed);
   // A time in the future comes from a wrong clock.
   const bool due = std::max(now, last) - std::min(now, last) >= static_cast<std::uint64_t>(period_.count());
-  if (visit.settings->lifecycle.empty() || !due) co_return Status();
+  if (visit.settings->lifecycle.empty() || (recorded && !due)) co_return Status();
   const LifecycleText text = split_lifecycle(lifecycle_in(directory));
   const std::string id(text.key);
   auto key = co_await keys_.find(id, "lifecycle of " + visit.bucket);
@@ -91,6 +92,8 @@ Task<Status> LifecycleManager::visit(std::string bucket) {
     co_return Error(Code::unauthenticated, "they were not set over S3 for this bucket; set them again");
   CO_ASSIGN_OR_RETURN(visit.client, co_await keys_.client(id, key->secret));
   CO_RETURN_IF_ERROR(co_await record_pass(visit, directory));
+  // The wait begins now: the time of change of a busy bucket never gets old.
+  if (!due) co_return Status();
   auto confirmed = [this, &visit] { return confirm(visit); };
   LifecyclePass pass(visit.client->parts, visit.bucket, visit.settings->lifecycle, day_, confirmed);
   Status passed = co_await pass.run();

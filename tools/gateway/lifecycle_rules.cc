@@ -4,8 +4,10 @@
 
 #include "base/hash.h"
 #include "tools/gateway/dates.h"
+#include "tools/gateway/object_metadata.h"
 #include "tools/gateway/tags.h"
 #include "tools/gateway/uri.h"
+#include "tools/gateway/version_label.h"
 #include "tools/gateway/xml.h"
 
 namespace vnetfs::gateway {
@@ -165,7 +167,12 @@ node::FileTime days_after(node::FileTime since, std::uint64_t days, Duration day
   return day == kDay ? (end + length - 1) / length * length : end;
 }
 
-node::FileTime stored_at(const node::Inode& file) { return std::max(file.attributes.modified, file.attributes.born); }
+node::FileTime stored_at(const node::Inode& file) {
+  const node::FileTime stored = std::max(file.attributes.modified, file.attributes.born);
+  // Other clients give old files new content with an old time of modification. Versions are kept when they expire.
+  const bool of_s3 = label_of(file) || etag_of(file) != to_hex(file.etag) + "-1";
+  return of_s3 ? stored : std::max(stored, file.attributes.changed);
+}
 
 std::optional<Expiry> expiry_of(const std::vector<LifecycleRule>& rules, const std::string& key,
                                 const node::Inode& file, Duration day) {

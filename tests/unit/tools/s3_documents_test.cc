@@ -75,6 +75,8 @@ TEST_CASE("a lifecycle rule that is not understood completely is refused") {
   file.attributes.born = 1;
   EXPECT_EQ(expiry_of(*rules, "p1", file, kDay)->at, 3 * kDay.count());
   EXPECT(!expiry_of(*rules, "q1", file, kDay));
+  file.attributes.changed = kDay.count() + 1;
+  EXPECT_EQ(expiry_of(*rules, "p1", file, kDay)->at, 4 * kDay.count());
   file.size = 9;
   EXPECT(!expiry_of(*rules, "p1", file, kDay));
   for (const std::string& wrong :
