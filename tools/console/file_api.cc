@@ -148,7 +148,8 @@ Task<Reply> send_content(ApiRequest& at, gateway::TransferLimits& limits) {
   response.add("ETag", "\"" + gateway::etag_of(file->inode) + "\"");
   response.add("Accept-Ranges", "bytes");
   response.add("Cache-Control", "no-store");
-  Reply reply = co_await gateway::send_file(at.http, at.client, limits, std::move(*file), std::move(response));
+  const gateway::DownloadOptions options;
+  Reply reply = co_await gateway::send_file(at.http, at.client, limits, std::move(*file), std::move(response), options);
   co_return with_json_error(std::move(reply));
 }
 
