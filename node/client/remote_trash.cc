@@ -110,7 +110,9 @@ Task<Status> RemoteTrash::restore_below(net::TrashItem item, std::string to, Res
     co_return Status();
   }
   const bool taken = restored.is(Code::exists) || restored.is(Code::not_directory) || restored.is(Code::invalid_path);
-  if (!taken && !restored.is(Code::expired)) co_return restored.error();
+  // A file whose inode was lost with its partition must not keep the rest of the tree in the trash.
+  const bool gone = restored.is(Code::expired) || restored.is(Code::damaged);
+  if (!taken && !gone) co_return restored.error();
   if (tree.skipped++ < RestoredTree::kSkippedNamed)
     tree.first_skipped.push_back(RestoredTree::Skipped{std::move(to), restored.error()});
   co_return Status();
