@@ -97,7 +97,10 @@ Task<Status> SnapshotSchedule::follow_rule(Id directory, SnapshotRule rule) {
   place.directory.id = directory;
   CO_ASSIGN_OR_RETURN(std::vector<Snapshots::Named> taken, co_await snapshots_.list(directory, kScheduleTimeout));
   const std::string prefix = scheduled_prefix(rule);
-  std::erase_if(taken, [&prefix](const Snapshots::Named& each) { return !each.name.starts_with(prefix); });
+  // What a client has created has the id of its operation, and stays whatever its name is.
+  std::erase_if(taken, [&prefix](const Snapshots::Named& each) {
+    return each.snapshot.operation.has_value() || !each.name.starts_with(prefix);
+  });
   std::ranges::sort(taken, {}, [](const Snapshots::Named& each) { return each.snapshot.moment; });
   for (std::size_t i = 0; i + rule.kept < taken.size(); ++i) {
     place.name = taken[i].name;

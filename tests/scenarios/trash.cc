@@ -256,12 +256,14 @@ const Registration trash_registration("trash", "what is restored from the trash 
 // --- snapshots on a schedule ---
 
 constexpr std::uint32_t kScheduledEvery = 10, kScheduledKept = 3;
+// It begins like the names of the schedule, and is listed after them.
+constexpr const char* kManualSnapshot = "auto-10s-manual";
 
 Task<Status> schedule_snapshots(TrashClient& client, World*, Dump*) {
   node::RetentionPolicy policy;
   policy.snapshots.emplace_back().every_s = kScheduledEvery;
   policy.snapshots.back().kept = kScheduledKept;
-  auto manual = co_await client.names.create_snapshot("/", "manual", seconds(30));
+  auto manual = co_await client.names.create_snapshot("/", kManualSnapshot, seconds(30));
   if (!manual.ok()) co_return manual.error();
   auto set = co_await client.trash.set_policy("/", policy, false, true);
   if (!set.ok()) co_return set.error();
@@ -276,7 +278,7 @@ Task<void> watch_schedule(Env& env, World* world, Dump* dump) {
   while (!status.is(Code::cancelled)) {
     auto listing = co_await client.names.list("/.snapshots", std::string(), 100, kTrashTimeout);
     if (listing.ok()) {
-      if (listing->entries.empty() || listing->entries.back().name != "manual") {
+      if (listing->entries.empty() || listing->entries.back().name != kManualSnapshot) {
         world->violation(FailureKind::safety, "the schedule has deleted a snapshot that was taken by hand");
         break;
       }
