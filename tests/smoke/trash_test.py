@@ -102,7 +102,10 @@ def schedule(cluster):
     cluster.run("store", "-", "/album/small", stdin=b"changed")
     cluster.run("cp", "-r", snapshot, "/copy")
     expect(described(cluster, "/copy") == before, "a copy of the snapshot is as the directory was")
+    for path in ("/album", "/album/small"):  # a list that was added since the snapshot is removed
+        cluster.run("xattr", "set", path, "system.posix_acl_access", "later")
     cluster.run("cp", "-r", snapshot + "/.", "/album")
+    expect(not cluster.json("xattr", "list", "/album")["xattrs"], "the directory has no access control list")
     expect(described(cluster, "/album") == before, "the snapshot is restored in place")
     refused(cluster, 2, "cp", "-r", "/copy", "/copy/in")
     return snapshot

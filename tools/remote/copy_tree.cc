@@ -1,6 +1,9 @@
 #include "tools/remote/copy_tree.h"
 
+#include <algorithm>
+
 #include "net/messages/mounts.h"
+#include "node/mount/posix_acl.h"
 #include "node/protocol/wire.h"
 #include "node/schema/path.h"
 #include "node/schema/snapshot.h"
@@ -14,6 +17,15 @@ namespace {
 
 constexpr std::uint32_t kCopiedPage = 1000;
 
+// Access control lists that the target had before must not grant more than the source does.
+std::vector<std::string> acls_to_remove(const node::Attributes& target, const node::Attributes& source) {
+  std::vector<std::string> names;
+  for (const node::Xattr& xattr : target.xattrs)
+    if (node::is_acl_name(xattr.name) && std::ranges::count(source.xattrs, xattr.name, &node::Xattr::name) == 0)
+      names.push_back(xattr.name);
+  return names;
+}
+
 class TreeCopy {
  public:
   // `in_snapshot`: the source cannot contain the target, although it may contain a directory with its id.
@@ -24,6 +36,7 @@ class TreeCopy {
   struct Directory {
     std::string path;
     node::Attributes attributes;
+    std::vector<std::string> xattrs_gone;
   };
   // `fresh`: the directory of the target was created by this copy.
   Task<Status> copy(std::string from, std::string to, node::Inode inode, bool fresh);
@@ -32,7 +45,7 @@ class TreeCopy {
   Task<Result<node::Inode>> make(std::string from, std::string to, const node::Inode& inode);
   // Removes what is at the path, unless it is a regular file and may stay.
   Task<Status> make_room(std::string to, bool regular_stays);
-  Task<Status> set_attributes(std::string path, node::Attributes attributes);
+  Task<Status> set_attributes(std::string path, node::Attributes attributes, std::vector<std::string> xattrs_gone);
   Task<Status> finish();
 
   Remote& at_;
@@ -44,7 +57,8 @@ class TreeCopy {
   ParallelTransfers files_;
 };
 
-Task<Status> TreeCopy::set_attributes(std::string path, node::Attributes attributes) {
+Task<Status> TreeCopy::set_attributes(std::string path, node::Attributes attributes,
+                                      std::vector<std::string> xattrs_gone) {
   node::AttributeChange change;
   change.mode = attributes.mode;
   change.uid = attributes.uid;
@@ -52,6 +66,7 @@ Task<Status> TreeCopy::set_attributes(std::string path, node::Attributes attribu
   change.accessed = attributes.accessed;
   change.modified = attributes.modified;
   change.xattrs = std::move(attributes.xattrs);
+  change.xattrs_gone = std::move(xattrs_gone);
   auto set = co_await at_.names.set(path, false, std::move(change), at_.timeout);
   if (!set.ok()) co_return at_.failed(Attempt::change, path, set.error());
   co_return Status();
@@ -88,8 +103,9 @@ Task<Status> TreeCopy::copy_file(std::string from, std::string to, node::Inode i
   if (!fresh) CO_RETURN_IF_ERROR(co_await make_room(to, regular));
   auto made = co_await make(from, to, inode);
   if (!made.ok()) co_return at_.failed(Attempt::copy, from + " to " + to, made.error());
-  if (regular) CO_RETURN_IF_ERROR(co_await set_attributes(std::move(to), std::move(inode.attributes)));
-  co_return Status();
+  if (!regular) co_return Status();
+  std::vector<std::string> gone = acls_to_remove(made->attributes, inode.attributes);
+  co_return co_await set_attributes(std::move(to), std::move(inode.attributes), std::move(gone));
 }
 
 Task<Status> TreeCopy::copy_directory(std::string from, std::string to, node::Inode inode) {
@@ -117,7 +133,8 @@ Task<Status> TreeCopy::copy_directory(std::string from, std::string to, node::In
       CO_RETURN_IF_ERROR(co_await copy(below(from, after), below(to, after), std::move(entry.inode), fresh));
     }
   }
-  directories_.push_back(Directory{below(to, "."), std::move(inode.attributes)});
+  std::vector<std::string> gone = acls_to_remove(made->attributes, inode.attributes);
+  directories_.push_back(Directory{below(to, "."), std::move(inode.attributes), std::move(gone)});
   co_return Status();
 }
 
@@ -142,7 +159,8 @@ Task<Status> TreeCopy::finish() {
     if (!linked.ok()) co_return at_.failed(Attempt::link, link.existing + " to " + link.path, linked.error());
   }
   for (Directory& directory : directories_)
-    CO_RETURN_IF_ERROR(co_await set_attributes(std::move(directory.path), std::move(directory.attributes)));
+    CO_RETURN_IF_ERROR(co_await set_attributes(std::move(directory.path), std::move(directory.attributes),
+                                               std::move(directory.xattrs_gone)));
   co_return Status();
 }
 
