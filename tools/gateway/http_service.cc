@@ -12,6 +12,13 @@ namespace {
 // No bucket can have this name.
 constexpr std::string_view kNodePages = "/_/";
 
+Task<void> redirect_to_console(HttpConnection& http) {
+  HttpResponse response(301);
+  response.add("Location", std::string(kNodePages));
+  Status sent = co_await http.respond(std::move(response), std::string());
+  if (!sent.ok()) http.close();
+}
+
 }  // namespace
 
 HttpService::HttpService(Env& env, Metrics& metrics, KeyClients& keys, BucketCache& buckets, FindFile find,
@@ -27,6 +34,8 @@ Task<void> HttpService::serve(HttpConnection& http) {
   const HttpRequest& request = http.request();
   const bool in_host = !bucket_of_host(request, domain_).empty();
   if (!in_host && request.path.starts_with(kNodePages)) co_return co_await serve_node_page(http);
+  if (!in_host && pages_ && request.path == "/_" && (request.method == "GET" || request.method == "HEAD"))
+    co_return co_await redirect_to_console(http);
   const ObjectName name = object_in(request, domain_);
   const bool no_password = request.header("authorization").empty();
   // Clients of S3 expect its errors, and not to be asked for a password.
@@ -68,7 +77,8 @@ Task<void> HttpService::answer_preflight(HttpConnection& http, HttpFields permis
 Task<void> HttpService::serve_node_page(HttpConnection& http) {
   const HttpRequest& request = http.request();
   const std::string_view page = std::string_view(request.path).substr(kNodePages.size());
-  if (pages_ && page != "health" && page != "metrics") co_return co_await pages_->serve(http, std::string(page));
+  if (pages_ && page != "health" && page != "ready" && page != "metrics")
+    co_return co_await pages_->serve(http, std::string(page));
   HttpResponse response;
   std::string body;
   if (request.method != "GET" && request.method != "HEAD") {
