@@ -89,6 +89,8 @@ def check_page(node):
     expect("default-src 'none'" in policy and "unsafe" not in policy, f"the policy {policy}")
     expect(node.status("GET", "/_/", {"If-None-Match": page.getheader("ETag")}) == 304, "the page is cached")
     expect(node.status("GET", "/_/missing.js") == 404, "a missing page")
+    expect(node.ask("GET", "/_").getheader("Location") == "/_/", "the address without its slash")
+    expect(node.status("GET", "/_/ready") == 200, "the console leaves the other pages of the node alone")
 
 
 def check_commands(cluster, admin):
@@ -151,6 +153,19 @@ def check_files(node, admin):
     until("the link expires", lambda: node.status("GET", brief) == 403)
 
 
+def check_trash(admin):
+    admin.json("POST", "rm", arg="/docs/deep", recursive="true")
+    listed = admin.json("GET", "trash/list", arg="/docs")
+    paths = sorted(item["path"] for item in listed["items"])
+    expect(paths == ["/docs/deep", "/docs/deep/A.js"] and listed["total"] == 2, f"the trash has {listed}")
+    expect(admin.status("GET", "trash/list", arg=".") == 400, "no local paths")
+    admin.json("POST", "trash/restore", arg="/docs/deep")
+    expect(admin.status("GET", "content", path="/docs/deep/A.js") == 200, "the file is restored")
+    admin.json("POST", "rm", arg="/docs/deep/A.js")
+    admin.json("POST", "trash/empty", arg="/docs")
+    expect(admin.status("POST", "trash/restore", OWN, arg="/docs/deep/A.js") == 404, "the trash is empty")
+
+
 def check_limited_key(cluster, node, admin):
     guest = node.sign_in(cluster.json("key", "create", "rw:/docs")["key"])
     until("the chunk is counted", lambda: admin.json("GET", "overview")["status"]["chunks"] > 0)
@@ -164,6 +179,7 @@ def check_limited_key(cluster, node, admin):
                                      ("GET", "content", {"path": "/secret"}), ("GET", "where", {"arg": "/secret"}),
                                      ("GET", "search", {"path": "/", "name": "s"}), ("PUT", "content", {"path": "/x"}),
                                      ("POST", "share", {"path": "/secret"}), ("POST", "rm", {"arg": "/secret"}),
+                                     ("GET", "trash/list", {}), ("POST", "trash/empty", {"arg": "/"}),
                                      ("POST", "repair/pause", {}), ("POST", "key/create", {"arg": "r:/"})]:
         expect(guest.status(method, name, OWN, **parameters) == 403, f"{name} with a limited key")
 
@@ -192,6 +208,7 @@ def main(programs):
         check_page(node)
         check_commands(cluster, admin)
         check_files(node, admin)
+        check_trash(admin)
         check_sessions(cluster, node, root, admin)
         check_limited_key(cluster, node, admin)
         check_streams(cluster, node, admin)

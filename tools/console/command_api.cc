@@ -6,6 +6,7 @@
 #include "base/deadline.h"
 #include "tools/cli/output.h"
 #include "tools/commands/shared_commands.h"
+#include "tools/commands/trash_commands.h"
 #include "tools/gateway/transfer_limits.h"
 #include "tools/remote/remote.h"
 
@@ -20,6 +21,8 @@ constexpr std::size_t kCommandsAtOnce = 32;
 constexpr Duration kCommandTime = seconds(30), kFileCommandTime = std::chrono::minutes(10);
 // Of `where`: the result is collected in the memory of the node.
 constexpr const char* kChunksShown = "1000";
+// So are the items of the trash.
+constexpr std::size_t kTrashListedMax = 1000, kTrashRestoredMax = 20'000;
 
 struct Offered {
   const char* name;
@@ -44,10 +47,13 @@ std::vector<Offered> offered_commands() {
           {"key list", Effect::none},
           {"key show", Effect::none},
           {"token list", Effect::none},
+          {"trash list", Effect::none, {"--since"}},
           {"mkdir", Effect::files, {"--parents"}},
           {"mv", Effect::files, {"--no-clobber"}},
           {"rm", Effect::files, {"--recursive"}},
           {"policy set", Effect::files},
+          {"trash restore", Effect::files, {"--since", "--id", "--to"}},
+          {"trash empty", Effect::files},
           {"drain", Effect::cluster, {"--force"}},
           {"undrain", Effect::cluster},
           {"evict", Effect::cluster, {"--force"}},
@@ -68,6 +74,10 @@ std::vector<cli::Command> declared_commands() {
   for (auto family : {access_commands, cluster_commands, file_commands, nodes_commands, policy_commands,
                       removal_commands, repair_commands})
     std::ranges::move(family(), std::back_inserter(all));
+  TrashCommandOptions trash;
+  trash.listed_max = kTrashListedMax;
+  trash.restored_max = kTrashRestoredMax;
+  std::ranges::move(trash_commands_with(trash), std::back_inserter(all));
   return all;
 }
 

@@ -1,4 +1,6 @@
-// Commands for the trash: what was removed, and can still be restored.
+#include "tools/commands/trash_commands.h"
+
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cinttypes>
@@ -9,10 +11,7 @@
 #include "node/client/remote_trash.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
-#include "tools/mount/mounted_path.h"
 #include "tools/remote/file_text.h"
-#include "tools/remote/remote.h"
-#include "tools/vortex/commands.h"
 
 namespace vnetfs {
 
@@ -21,17 +20,14 @@ namespace {
 using remote::Attempt;
 using remote::Remote;
 
-// The path in the cluster for an argument, which may be a local path inside a mount.
-Result<std::string> trash_path_of(Remote& at, const std::string& argument) {
+// The path in the cluster for an argument.
+Result<std::string> trash_path_of(const TrashCommandOptions& options, Remote& at, std::string argument) {
   if (argument.empty()) return Error(Code::invalid_path, "a path must not be empty");
-  const std::optional<mount::MountedPath> mounted = mount::mounted_path(argument);
-  if (mounted && mounted->cluster != at.session.members().cluster.hex())
-    return Error(Code::wrong_cluster, remote::printable(argument) + " is in a mount of another cluster");
-  // Otherwise "." would be the root of the cluster.
-  if (!mounted && !argument.starts_with('/'))
-    return Error(Code::invalid_path,
-                 remote::printable(argument) + " is not inside a mount; a path in the cluster must begin with /");
-  ASSIGN_OR_RETURN(node::Path path, node::Path::parse(mounted ? mounted->path : argument));
+  if (options.translate) {
+    ASSIGN_OR_RETURN(argument, options.translate(at, argument));
+  }
+  if (!argument.starts_with('/')) return Error(Code::invalid_path, "a path in the cluster must begin with /");
+  ASSIGN_OR_RETURN(node::Path path, node::Path::parse(argument));
   return path.to_string();
 }
 
@@ -59,12 +55,37 @@ Result<node::TrashFilter> trash_filter_of(Env& env, const cli::Invocation& invoc
   return filter;
 }
 
-Task<Status> list_trash(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+// The `count` latest removals, the latest first, without holding the others. `total` counts all of them.
+Task<Result<std::vector<net::TrashItem>>> latest_removals(Remote& at, std::string path, node::TrashFilter filter,
+                                                          std::size_t count, std::size_t& total) {
+  std::vector<net::TrashItem> items;
+  net::ListTrashRequest request;
+  request.path = std::move(path);
+  request.below = filter.below;
+  while (true) {
+    CO_ASSIGN_OR_RETURN(net::ListTrashResponse page, co_await at.files.call<net::ListTrash>(request, true, at.timeout));
+    for (net::TrashItem& item : page.items) {
+      if (item.type > static_cast<std::uint8_t>(max_enum_value(node::FileType()))) co_return Code::bad_message;
+      if (item.removed < filter.since || filter.id.value_or(item.id) != item.id) continue;
+      ++total;
+      items.push_back(std::move(item));
+    }
+    std::ranges::sort(items, std::ranges::greater(), &net::TrashItem::removed);
+    items.resize(std::min(items.size(), count));
+    if (!page.next) co_return items;
+    request.after = std::move(*page.next);
+  }
+}
+
+Task<Status> list_trash(TrashCommandOptions options, Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(std::string path,
-                      trash_path_of(at, invocation.arguments.empty() ? "/" : invocation.arguments[0]));
+                      trash_path_of(options, at, invocation.arguments.empty() ? "/" : invocation.arguments[0]));
   CO_ASSIGN_OR_RETURN(node::TrashFilter filter, trash_filter_of(at.env, invocation));
   node::RemoteTrash trash(at.env, at.files, at.names, at.timeout);
-  auto items = co_await trash.list(path, filter);
+  std::size_t total = 0;
+  auto listing =
+      options.listed_max > 0 ? latest_removals(at, path, filter, options.listed_max, total) : trash.list(path, filter);
+  auto items = co_await std::move(listing);
   if (!items.ok()) co_return at.failed(Attempt::list, "the trash of " + path, items.error());
   nlohmann::json all = nlohmann::json::array();
   TextTable table;
@@ -89,15 +110,25 @@ Task<Status> list_trash(Remote& at, const cli::Invocation& invocation, cli::Outp
   }
   out.text(table.to_text());
   out.put("items", all);
+  if (options.listed_max > 0) out.put("total", total);
   co_return Status();
 }
 
-Task<Status> restore_from_trash(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
-  CO_ASSIGN_OR_RETURN(std::string path, trash_path_of(at, invocation.arguments[0]));
+Task<Status> restore_from_trash(TrashCommandOptions options, Remote& at, const cli::Invocation& invocation,
+                                cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(std::string path, trash_path_of(options, at, invocation.arguments[0]));
   CO_ASSIGN_OR_RETURN(node::TrashFilter filter, trash_filter_of(at.env, invocation));
   std::string to;
   if (invocation.has("--to")) {
-    CO_ASSIGN_OR_RETURN(to, trash_path_of(at, *invocation.text("--to")));
+    CO_ASSIGN_OR_RETURN(to, trash_path_of(options, at, *invocation.text("--to")));
+  }
+  if (options.restored_max > 0) {
+    std::size_t total = 0;
+    auto none = co_await latest_removals(at, path, filter, 0, total);
+    if (!none.ok()) co_return at.failed(Attempt::restore, path, none.error());
+    if (total > options.restored_max)
+      co_return at.with_hint(Error(Code::too_large, "the trash has too many entries at " + remote::printable(path)),
+                             "restore them with 'vortex trash restore'");
   }
   node::RemoteTrash trash(at.env, at.files, at.names, at.timeout);
   auto tree = co_await trash.restore(path, filter, to);
@@ -119,8 +150,8 @@ Task<Status> restore_from_trash(Remote& at, const cli::Invocation& invocation, c
                          "existing files are never replaced; use --to for another place");
 }
 
-Task<Status> empty_trash(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
-  CO_ASSIGN_OR_RETURN(std::string path, trash_path_of(at, invocation.arguments[0]));
+Task<Status> empty_trash(TrashCommandOptions options, Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(std::string path, trash_path_of(options, at, invocation.arguments[0]));
   node::RemoteTrash trash(at.env, at.files, at.names, at.timeout);
   auto purged = co_await trash.empty(path);
   if (!purged.ok()) co_return at.failed(Attempt::remove, "the trash of " + path, purged.error());
@@ -129,7 +160,12 @@ Task<Status> empty_trash(Remote& at, const cli::Invocation& invocation, cli::Out
   co_return Status();
 }
 
-cli::Command trash_command(std::string name, std::string summary, remote::Body body) {
+using TrashBody = Task<Status> (*)(TrashCommandOptions, Remote&, const cli::Invocation&, cli::Output&);
+
+cli::Command trash_command(std::string name, std::string summary, TrashBody run, TrashCommandOptions options) {
+  remote::Body body = [run, options](Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+    return run(options, at, invocation, out);
+  };
   cli::Command command;
   command.name = std::move(name);
   command.group = "Disaster";
@@ -142,11 +178,11 @@ cli::Command trash_command(std::string name, std::string summary, remote::Body b
 
 }  // namespace
 
-std::vector<cli::Command> trash_commands() {
+std::vector<cli::Command> trash_commands_with(TrashCommandOptions options) {
   std::vector<cli::Command> all = {
-      trash_command("trash list", "list removed files that can be restored", list_trash),
-      trash_command("trash restore", "restore a removed file or directory tree", restore_from_trash),
-      trash_command("trash empty", "delete removed files permanently", empty_trash)};
+      trash_command("trash list", "list removed files that can be restored", list_trash, options),
+      trash_command("trash restore", "restore a removed file or directory tree", restore_from_trash, options),
+      trash_command("trash empty", "delete removed files permanently", empty_trash, options)};
   const cli::Flag since = {"--since", "TIME", "only what was removed within this time, such as 10m"};
   all[0].arguments = "[PATH]";
   all[0].arguments_min = 0;
