@@ -140,6 +140,25 @@ const STEPS = {
     assert.deepEqual(names('/photos'), ['large.bin', 'old']);
   },
 
+  async 'a directory is restored from the trash, and a file whose name is in use under another one'() {
+    await button('Delete old').click();
+    await shows('It can be restored from the trash for 1 day');
+    await confirm('Delete');
+    await open('Trash', 'Trash');
+    await button('Restore photos/old').waitFor();
+    assert.equal(await button('Restore photos/old/luna.png').count(), 0);
+    await button('Restore photos/old').click();
+    await button('Restore photos/old').waitFor({state: 'hidden'});
+    assert.deepEqual(names('/photos/old'), ['luna.png']);
+    run(['store', '-', `/photos/${MARKUP}`], 'new');
+    await button(`Restore photos/${MARKUP}`).click();
+    await page.getByLabel('New path').fill('/photos/page.html');
+    await confirm('Restore');
+    await shows('The trash has nothing here.');
+    assert.equal(run(['cat', '/photos/page.html']).toString(), SCRIPT);
+    assert.equal(run(['cat', `/photos/${MARKUP}`]).toString(), 'new');
+  },
+
   async 'rclone works with the pasted settings of a new key'() {
     await open('Access', 'Access');
     await button('New key').click();

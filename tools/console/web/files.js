@@ -4,15 +4,13 @@ import {deleteWithUndo, finishDeletions, isDeleted} from './deletion.js';
 import {directoryView, fileView, inspect, kindOf} from './inspector.js';
 import {html, nothing} from './lib/lit-html.js';
 import {focusOn, may, parseRule, state, update} from './state.js';
-import {below, counted, date, lastName, parent, size} from './text.js';
+import {address, below, counted, date, lastName, parent, period, size} from './text.js';
 import {droppedFiles, enqueue, whenStored} from './uploads.js';
-import {complain, dialog, explain, icon, iconButton} from './widgets.js';
+import {breadcrumbs, complain, dialog, explain, icon, iconButton} from './widgets.js';
 
 // Replaced as a whole for another directory or search, so that late responses change nothing that is shown.
 let listing = {path: '/', query: '', entries: null};
-let selection = null, dragging = false;
-
-const address = path => `#/files${path.split('/').map(encodeURIComponent).join('/')}`;
+let selection = null, dragging = false, order = {by: 'path', descending: false};
 
 // Where a key may not list a directory, the paths of its rules lead on.
 function entrances(path) {
@@ -75,22 +73,30 @@ const move = ({path}) => ask(
   {title: `Move ${lastName(path)}`, label: 'Into the directory', action: 'Move', value: parent(path), pattern: '\\/.*'},
   to => change('mv', {arg: [path, to.replace(/\/*$/, '/')], 'no-clobber': true}));
 
-function remove(entry) {
+function afterDeletion(policy) {
+  if (!policy) return 'It may not be possible to restore it.';
+  if (!policy.trash_s) return 'The trash is turned off here, so it cannot be restored.';
+  return `It can be restored from the trash for ${period(policy.trash_s)}, unless space is scarce or a subdirectory ` +
+    'has another policy.';
+}
+
+async function remove(entry) {
   const run = () => {
     if (selection?.entry.path === entry.path) selection = null;
     deleteWithUndo(entry, reload);
     focusOn('h1');
   };
   if (entry.type !== 'directory') return run();
+  const policy = await get('policy/get', {arg: entry.path}).catch(() => null);
   dialog({title: `Delete ${lastName(entry.path)}?`, action: 'Delete', danger: true, submit: run,
-    body: () => html`<p>The directory is deleted with everything in it.</p>`});
+    body: () => html`<p>The directory is deleted with everything in it. ${afterDeletion(policy)}</p>`});
 }
 
 const store = (into, files) =>
   enqueue(into.path, files, path => !isDeleted(path) && Boolean(into.entries?.some(entry => entry.path === path)));
 
 function picked({target}) {
-  store(listing, [...target.files].map(file => ({name: file.name, file})));
+  store(listing, [...target.files].map(file => ({name: file.webkitRelativePath || file.name, file})));
   target.value = '';
 }
 
@@ -109,11 +115,18 @@ function search(event) {
   openDirectory(listing.path, event.target.elements.query.value);
 }
 
-function breadcrumbs(path) {
-  const names = path.split('/').filter(Boolean);
-  return html`<h1 class="path" tabindex="-1"><a href="#/files/">Files</a>${names.map((name, index) => html`
-    <span aria-hidden="true">/</span>
-      <a href=${address(`/${names.slice(0, index + 1).join('/')}`)}>${name}</a>`)}</h1>`;
+// Directories come first. Names are in the order of the cluster.
+function sorted(entries) {
+  const {by, descending} = order, ordered = by === 'path' ? entries : entries.sort((a, b) => a[by] - b[by]);
+  if (descending) ordered.reverse();
+  return ordered.sort((a, b) => (b.type === 'directory') - (a.type === 'directory'));
+}
+
+function column(title, by, style = '') {
+  const chosen = order.by === by, direction = order.descending ? 'descending' : 'ascending';
+  const sort = () => update(void (order = {by, descending: chosen ? !order.descending : by !== 'path'}));
+  return html`<th class=${style} aria-sort=${chosen ? direction : nothing}>
+    <button class="sort" @click=${sort}>${title}</button></th>`;
 }
 
 function row(entry) {
@@ -125,7 +138,7 @@ function row(entry) {
     document.querySelector('.inspector').scrollIntoView({block: 'nearest'});
   };
   return html`<tr class="${kind} ${selected ? 'selected' : ''}">
-    <th scope="row">${kind === 'directory' ? html`<a class="name" href=${address(entry.path)}>${label}</a>`
+    <th scope="row">${kind === 'directory' ? html`<a class="name" href=${address('files', entry.path)}>${label}</a>`
       : entry.type === 'file' ? html`<button class="name" aria-pressed=${selected} @click=${pick}>${label}</button>`
       : html`<span class="name">${label}
         <small>${entry.target ? `→ ${entry.target}` : entry.type}</small></span>`}</th>
@@ -141,13 +154,12 @@ function table() {
   const {path, query, entries, more, problem} = listing;
   if (problem) return html`<p class="problem" role="alert">${problem}</p>`;
   if (!entries) return html`<p class="empty">${query ? 'Searching…' : 'Loading…'}</p>`;
-  const shown = entries.filter(entry => !isDeleted(entry.path))
-    .sort((a, b) => (b.type === 'directory') - (a.type === 'directory'));
+  const shown = sorted(entries.filter(entry => !isDeleted(entry.path)));
   const none = query ? `No name contains “${query}”.`
     : may('r', path) ? 'This directory is empty.' : 'Your key may not read this directory.';
   const drop = may('w', path) && !query ? ' Drop files or directories here to upload them.' : '';
   return html`${shown.length ? html`<table class="listing">
-      <thead><tr><th>Name</th><th class="number">Size</th><th class="wide">Modified</th>
+      <thead><tr>${column('Name', 'path')}${column('Size', 'size', 'number')}${column('Modified', 'mtime', 'wide')}
         <th class="tools"><span class="unseen">Actions</span></th></tr></thead>
       <tbody>${shown.map(row)}</tbody></table>` : nothing}
     <p class="empty">
@@ -160,11 +172,14 @@ function table() {
 export function filesView() {
   const {path, query, policy} = listing;
   return html`<div class="stack" @dragover=${drag} @dragleave=${drag} @drop=${drag}>
-    <header class="toolbar">${breadcrumbs(path)}
+    <header class="toolbar">${breadcrumbs('Files', path)}
       ${may('r', path) ? html`<form role="search" @submit=${search}>
         <input name="query" type="search" aria-label="Search by name" placeholder="Search by name" .value=${query}
                @input=${event => query && !event.target.value && openDirectory(path)}></form>` : nothing}
       ${may('w', path) ? html`<button @click=${() => makeDirectory(listing)}>${icon('plus')}New directory</button>
+        <button class="wide" @click=${() => document.getElementById('tree-picker').click()}>
+          ${icon('directory')}Upload a directory</button>
+        <input id="tree-picker" type="file" webkitdirectory hidden @change=${picked}>
         <button class="primary" @click=${() => document.getElementById('picker').click()}>
           ${icon('upload')}Upload</button>
         <input id="picker" type="file" multiple hidden @change=${picked}>` : nothing}

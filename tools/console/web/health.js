@@ -1,6 +1,6 @@
 // The health of the cluster in one sentence, and the doctor's findings.
 import {html, nothing} from './lib/lit-html.js';
-import {evict, steer} from './nodes.js';
+import {evict, planNode, steer} from './nodes.js';
 import {isFull} from './ring.js';
 import {may, state} from './state.js';
 import {capital, counted} from './text.js';
@@ -55,7 +55,8 @@ function remedy(command) {
 function finding({severity, message, fix}) {
   // Fixes have commands in quotes, or at their end.
   const [, inside, last] = fix.match(/'(vortex [^']+)'|(?:^|: )(vortex [\w -]+)$/) ?? [];
-  const command = inside ?? last, offer = command && may('a') && remedy(command);
+  const command = inside ?? last, grows = /\badd (a node|nodes)\b/i.test(fix) && may('r');
+  const offer = (command && may('a') && remedy(command)) || (grows && {label: 'Preview a node…', run: planNode});
   return html`<li class=${severity}>${icon(severity)}
     <div><strong><span class="unseen">${severity}: </span>${capital(message)}</strong>
       <span class="muted">${capital(last ? fix.slice(0, -last.length) : fix)}</span></div>

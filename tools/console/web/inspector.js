@@ -2,14 +2,20 @@
 import {get, post, url} from './api.js';
 import {html, nothing} from './lib/lit-html.js';
 import {ringView} from './ring.js';
-import {may, state, update} from './state.js';
-import {counted, date, lastName, parent, parseTime, size} from './text.js';
+import {inSnapshot, may, state, update} from './state.js';
+import {address, below, counted, date, lastName, parent, parseTime, period, size} from './text.js';
 import {LIFETIMES, dialog, explain, facts, icon, iconButton, select, snippet} from './widgets.js';
 
 const TEXT_BYTES = 65536;
 const KINDS = {image: /\.(avif|gif|jpe?g|png|svg|webp)$/i, video: /\.(mov|mp4|webm)$/i, audio: /\.(flac|mp3|ogg|wav)$/i,
   pdf: /\.pdf$/i, text: /\.(txt|md|csv|json|log|html?|xml|ya?ml)$/i};
 const COMPRESSIONS = [['none', 'none'], ['lz4', 'lz4 (fast)'], ['lz4-high', 'lz4-high (smaller)']];
+const TRASH_TIMES = [['0', 'no time'], ['1h', '1 hour'], ['1d', '1 day'], ['7d', '7 days'], ['30d', '30 days'],
+  ['inherit', 'as in the directory above']];
+
+// Links are those of S3, which has other keys for these files, or none.
+const canShare = path => parent(path) !== '/' && !/\/\.vortex-(keys|versions|uploads)\//.test(path);
+const trashTime = policy => (policy.trash_s ? period(policy.trash_s) : 'no time');
 
 export const kindOf = ({path, type}) =>
   (type === 'directory' ? type : Object.keys(KINDS).find(kind => KINDS[kind].test(path)) ?? 'file');
@@ -71,7 +77,7 @@ export function fileView(selection, close) {
       : text ? html`<pre class="viewer" tabindex="0" aria-label="Preview">${text}</pre>` : nothing}
     <div class="row">
       <a class="button" href=${url('content', {path, download: true})} download>${icon('download')}Download</a>
-      ${parent(path) === '/' ? nothing : html`<button @click=${() => share(entry)}>${icon('link')}Share…</button>`}
+      ${canShare(path) ? html`<button @click=${() => share(entry)}>${icon('link')}Share…</button>` : nothing}
     </div>
     ${problem ? html`<p class="problem">${problem}</p>` : placement(selection)}`;
 }
@@ -86,8 +92,13 @@ const changePolicy = (policy, changed) => dialog({
       <label>Durable before success
         <input name="min-replicas" type="number" min="1" value=${policy.min_replicas} required></label>
       <label>Compression${select('compression', COMPRESSIONS, setting(policy, 'compression'))}</label>
-    </div>`,
-  submit: data => post('policy/set', {arg: [policy.path, ...[...data].map(pair => pair.join('='))]}).then(changed),
+    </div>
+    <label>Keep deleted files in the trash for
+      ${select('trash', [['', `${trashTime(policy)} (unchanged)`], ...TRASH_TIMES], '')}</label>`,
+  submit(data) {
+    const settings = [...data].filter(([, value]) => value).map(pair => pair.join('='));
+    return post('policy/set', {arg: [policy.path, ...settings]}).then(changed);
+  },
 });
 
 export const directoryView = (policy, changed) => html`
@@ -96,6 +107,11 @@ export const directoryView = (policy, changed) => html`
         ? html`<button class="small" @click=${() => changePolicy(policy, changed)}>Change…</button>` : nothing}
     </header>
     ${facts([['Copies', policy.replicas], ['Durable before success', policy.min_replicas],
-      ['Compression', setting(policy, 'compression')], ['Chunk size', setting(policy, 'chunk')]])}` : nothing}
+      ['Compression', setting(policy, 'compression')], ['Chunk size', setting(policy, 'chunk')],
+      ['Kept in the trash for', trashTime(policy)]])}
+    ${inSnapshot(policy.path) ? nothing : html`<div class="row">
+      <a class="button" href=${address('trash', policy.path)}>${icon('trash')}Deleted here</a>
+      <a class="button" href=${address('files', below(policy.path, '.snapshots'))}>${icon('copy')}Snapshots</a>
+    </div>`}` : nothing}
   ${state.overview
     ? ringView({description: 'The ring', centre: html`<span>Select a file<br>to see its chunks</span>`}) : nothing}`;

@@ -9,12 +9,14 @@ import {follow} from './live.js';
 import {overviewView} from './overview.js';
 import {drawWith, focusOn, may, state, update} from './state.js';
 import {shortId} from './text.js';
+import {openTrash, trashView} from './trash.js';
 import {cancelUploads, uploadsView} from './uploads.js';
 import {LIFETIMES, closeDialog, complain, explain, iconButton, select, toasts} from './widgets.js';
 
 const VIEWS = [
   {name: '', title: 'Overview', draw: overviewView},
   {name: 'files', title: 'Files', draw: filesView, open: openDirectory},
+  {name: 'trash', title: 'Trash', draw: trashView, open: openTrash},
   {name: 'access', title: 'Access', draw: accessView, open: loadAccess, right: 'a'},
 ];
 const offered = () => VIEWS.filter(one => !one.right || may(one.right));

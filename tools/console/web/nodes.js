@@ -54,7 +54,7 @@ async function showPreview(parameters, about) {
   focusOn('#preview');
 }
 
-const planNode = () => dialog({
+export const planNode = () => dialog({
   title: 'Preview a new node', action: 'Preview',
   body: () => html`<p>Shows how much data would move to it. Nothing is changed.</p>
     <div class="row"><label>Capacity<input name="amount" type="number" min="1" value="2" required></label>

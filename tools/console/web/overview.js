@@ -5,9 +5,9 @@ import {healthView} from './health.js';
 import {html, nothing} from './lib/lit-html.js';
 import {nodesPanel, selectNode, steer} from './nodes.js';
 import {ringView} from './ring.js';
-import {may, state} from './state.js';
+import {may, state, update} from './state.js';
 import {capital, counted, date, duration, number, parseTime, percent, rate, second, shortId, size} from './text.js';
-import {complain, dialog, meter, toast} from './widgets.js';
+import {choice, complain, dialog, meter, toast} from './widgets.js';
 
 const SAME_EVENT_MS = 10000;
 const WORK_EVENTS = ['repair', 'rebalance', 'scrub'];  // each node has its own
@@ -29,15 +29,22 @@ function centre() {
     growth ? 'good' : '');
 }
 
+// Each copy needs another node, so the room of a node that has much more than the others cannot all be used.
+function roomForData(free, copies) {
+  const rest = [...free].sort((a, b) => b - a), sum = values => values.reduce((all, one) => all + one, 0);
+  return Math.min(...Array.from({length: copies}, (_, left) => sum(rest.slice(left)) / (copies - left)));
+}
+
 function totals() {
   const {status, nodes, replicas} = state.overview;
   const room = node => Math.max(0, Math.min(node.capacity - node.used, node.disk_available ?? 0));
   const total = (value, name) => html`<div><b>${value}</b><small>${name}</small></div>`;
   if (!status.repair) return nothing;
+  const free = nodes.filter(node => node.responds && node.state !== 'draining').map(room);
   return html`<div class="totals">${total(size(status.bytes_logical), 'data, counted once')}
     ${total(number(status.chunks), 'chunks')}
     ${total(`${replicas}×`, 'copies by default')}
-    ${total(size(nodes.reduce((sum, node) => sum + room(node), 0)), 'free')}</div>`;
+    ${total(size(roomForData(free, Math.min(replicas, free.length || 1))), 'room for more data')}</div>`;
 }
 
 const pause = (command, consequence) => dialog({
@@ -103,9 +110,12 @@ function distinctEvents() {
   return shown.reverse();
 }
 
+const levelOf = ({kind, text}) => (/is dead$/.test(text) || ['damage', 'missing', 'disk'].includes(kind) ? 'critical'
+  : /is suspect$|is scarce/.test(text) || kind === 'full' ? 'warning'
+  : /(is alive|joined)$/.test(text) ? 'good' : 'busy');
+
 function eventRow({time, kind, text, node, nodes}) {
-  const level = /is dead$/.test(text) || ['damage', 'missing', 'disk'].includes(kind) ? 'critical'
-    : /is suspect$/.test(text) || kind === 'full' ? 'warning' : /(is alive|joined)$/.test(text) ? 'good' : 'busy';
+  const level = levelOf({kind, text});
   const readable = text.replace(/(\d+) bytes/, (_, bytes) => size(Number(bytes))).replace(/^1 chunks/, '1 chunk');
   const today = time.toDateString() === new Date().toDateString();
   return html`<li class=${level}><time>${today ? second(time) : date(time)}</time>
@@ -113,9 +123,16 @@ function eventRow({time, kind, text, node, nodes}) {
     <small>${nodes.size > 1 ? `seen by ${nodes.size}` : shortId(node)}</small></li>`;
 }
 
-const eventsView = () => html`<section class="card" aria-label="Events"><header><h2>Events</h2></header>
-  ${state.events.length ? html`<ol class="timeline" tabindex="0">${distinctEvents().map(eventRow)}</ol>`
-    : html`<p class="empty">Nothing has happened since the nodes were started.</p>`}</section>`;
+function eventsView() {
+  const shown = distinctEvents().filter(event => !state.problemsOnly || /critical|warning/.test(levelOf(event)));
+  const none = state.events.length ? 'None of the recent events is a failure.'
+    : 'Nothing has happened since the nodes were started.';
+  return html`<section class="card" aria-label="Events"><header><h2>Events</h2>
+      ${choice('Show', [[false, 'All'], [true, 'Failures']], state.problemsOnly,
+        problemsOnly => update({problemsOnly}))}</header>
+    ${shown.length ? html`<ol class="timeline" tabindex="0">${shown.map(eventRow)}</ol>`
+      : html`<p class="empty">${none}</p>`}</section>`;
+}
 
 function clusterView() {
   const {status} = state.overview;

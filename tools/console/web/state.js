@@ -9,6 +9,7 @@ export const state = {
   events: [],
   history: null,
   day: false,  // the range of the graphs
+  problemsOnly: false,  // of the events
   node: null,  // the id of the selected one
   preview: null,  // of a change of the ring
   toasts: [],
@@ -33,8 +34,11 @@ export const focusOn = selector => queueMicrotask(() => document.querySelector(s
 // "rw:/photos" as {rights: "rw", path: "/photos"}.
 export const parseRule = rule => ({rights: rule.slice(0, rule.indexOf(':')), path: rule.slice(rule.indexOf(':') + 1)});
 
+export const inSnapshot = path => path.split('/').includes('.snapshots');
+
 // Only decides what is offered: the nodes check every request. `right` is r, w or a.
 export function may(right, path = '/') {
+  if (right === 'w' && inSnapshot(path)) return false;
   const covers = prefix => prefix === '/' || path === prefix || path.startsWith(`${prefix}/`);
   return state.session.rules.map(parseRule).some(rule => rule.rights.includes(right) && covers(rule.path));
 }

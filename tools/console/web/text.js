@@ -23,6 +23,13 @@ export function duration(seconds) {
   return seconds < 172800 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86400)} days`;
 }
 
+// Exactly, as for a policy.
+export function period(seconds) {
+  const [length, unit] = [[86400, 'day'], [3600, 'hour'], [60, 'minute'], [1, 'second']]
+    .find(([one]) => seconds % one === 0);
+  return counted(seconds / length, unit);
+}
+
 // The API has times like "2026-11-20 10:26:37", in UTC.
 export const parseTime = text => new Date(`${text.replace(' ', 'T')}Z`);
 const format = options => new Intl.DateTimeFormat(undefined, options).format;
@@ -33,4 +40,5 @@ export const date = format({dateStyle: 'medium', timeStyle: 'short', hourCycle: 
 export const lastName = path => path.slice(path.lastIndexOf('/') + 1);
 export const parent = path => path.slice(0, path.lastIndexOf('/')) || '/';
 export const below = (directory, name) => (directory === '/' ? `/${name}` : `${directory}/${name}`);
+export const address = (view, path) => `#/${view}${path.split('/').map(encodeURIComponent).join('/')}`;
 export const quoted = word => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);

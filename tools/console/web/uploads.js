@@ -12,7 +12,7 @@ let stored = {files: 0, bytes: 0};
 let onStored = () => {};
 export const whenStored = callback => { onStored = callback; };
 
-const EXISTS = 'A file with this name exists.';
+const EXISTS = 'A file with this name exists. The trash does not keep what is replaced.';
 const active = () => queue.filter(one => !one.problem);
 
 async function send(one) {

@@ -1,7 +1,7 @@
 // Icons, messages, dialogs and other parts that all views use.
 import {html, nothing, render} from './lib/lit-html.js';
 import {state, update} from './state.js';
-import {capital} from './text.js';
+import {address, capital} from './text.js';
 
 const PAGE = 'M14 3H7a2 2 0 0 0-2 2v14a2 2 0 0 0 2 2h10a2 2 0 0 0 2-2V8zM14 3v5h5';
 const FRAME = 'M5 4h14a2 2 0 0 1 2 2v12a2 2 0 0 1-2 2H5a2 2 0 0 1-2-2V6a2 2 0 0 1 2-2z';
@@ -42,6 +42,14 @@ export const iconButton = (name, label, click) =>
 // The policy of the page forbids style attributes, but not the property.
 export const meter = (share, level = '') =>
   html`<span class="meter ${level}" aria-hidden="true"><i .style=${`width:${Math.min(share, 1) * 100}%`}></i></span>`;
+
+export function breadcrumbs(title, path) {
+  const names = path.split('/').filter(Boolean);
+  const link = (text, count) =>
+    html`<a href=${address(title.toLowerCase(), `/${names.slice(0, count).join('/')}`)}>${text}</a>`;
+  return html`<h1 class="path" tabindex="-1">${link(title, 0)}${names.map((name, index) => html`
+    <span aria-hidden="true">/</span> ${link(name, index + 1)}`)}</h1>`;
+}
 
 export const facts = rows => html`
   <dl class="facts">${rows.filter(Boolean).map(([name, value]) => html`<dt>${name}</dt><dd>${value}</dd>`)}</dl>`;
