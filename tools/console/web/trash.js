@@ -86,7 +86,7 @@ function row(item) {
   return html`<tr class=${kind}>
     <th scope="row">${kind === 'directory' && !own
       ? html`<a class="name" href=${address('trash', item.path)}>${label}</a>`
-      : html`<span class="name">${label}</span>`}</th>
+      : html`<span class="name">${label}${own ? html`<small>itself</small>` : nothing}</span>`}</th>
     <td class="number">${item.type === 'file' && item.size ? size(item.size) : ''}</td>
     <td class="wide">${date(parseTime(item.removed))}</td><td class="wide">${date(parseTime(item.expires))}</td>
     <td class="restore">${may('w', item.path) ? html`<button class="small" aria-label="Restore ${name}"
@@ -100,7 +100,7 @@ function table({rows, listed, total, problem}) {
       <th class="wide">Kept until</th><th class="restore"><span class="unseen">Actions</span></th></tr></thead>
       <tbody>${rows.map(row)}</tbody></table>
     <p class="empty">${total > listed ? `The latest ${number(listed)} of ` : ''}${counted(total, 'entry', 'entries')},
-      with those inside directories. They are kept for less time when space is scarce.</p>`;
+      including those inside directories. They are kept for less time when space is scarce.</p>`;
 }
 
 export const trashView = () => html`<header class="toolbar">${breadcrumbs('Trash', trash.path)}
