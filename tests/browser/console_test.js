@@ -180,7 +180,7 @@ const STEPS = {
     for (const [view, part] of [['Overview', '.node'], ['Files', '.listing'], ['Access', '.access']]) {
       await open(view, view === 'Overview' ? '' : view);
       await page.locator(part).first().waitFor();
-      assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 360, view);
+      await until(`${view} fits`, () => page.evaluate(() => document.documentElement.scrollWidth === 360));
     }
     await page.setViewportSize({width: 1280, height: 720});
   },

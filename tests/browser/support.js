@@ -20,7 +20,8 @@ async function until(what, holds) {
 // Calls `body` with a page that shows the console. Fails if a script of the page fails, violates its policy, or asks
 // another host.
 async function withConsole(body) {
-  const browser = await chromium.launch({executablePath: process.env.CHROMIUM, args: ['--disable-gpu']});
+  const browser =
+    await chromium.launch({executablePath: process.env.CHROMIUM, args: ['--disable-gpu'], timeout: PATIENCE_MS});
   const context = await browser.newContext({reducedMotion: 'reduce'});
   context.setDefaultTimeout(PATIENCE_MS);
   const page = await context.newPage(), faults = [];

@@ -66,7 +66,9 @@ def random_steps(count):
 def shell(directory, user, command):
     done = subprocess.run(command, shell=True, cwd=directory, user=user[0], group=user[1], extra_groups=user[2], check=False,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env={**os.environ, "LC_ALL": "C"})
-    return f"{done.stdout}status {done.returncode}"
+    # The messages of `rm -r` have the order of the entries, which differs between file systems.
+    lines = done.stdout.splitlines(keepends=True)
+    return f"{''.join(sorted(lines) if 'rm -r' in command else lines)}status {done.returncode}"
 
 
 def compare(local, one, two, count):

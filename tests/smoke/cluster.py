@@ -1,5 +1,6 @@
 """A local cluster of real processes for tests, started with `vortex dev` and used through the command line."""
 
+import contextlib
 import json
 import os
 import shutil
@@ -19,6 +20,14 @@ def until(what, holds, patience=PATIENCE):
             raise AssertionError(f"{what} (waited for {patience} s)")
         time.sleep(0.2)
     return time.monotonic() - began
+
+
+def has_ended(pid):
+    """A killed process is a zombie before its last thread has released the locks and ports."""
+    try:
+        return len(os.listdir(f"/proc/{pid}/task")) <= 1
+    except (FileNotFoundError, ProcessLookupError):
+        return True
 
 
 class CommandFailed(Exception):
@@ -84,6 +93,7 @@ class Cluster:
 
     def run(self, *words, node=None, stdin=None):
         """Returns the standard output; raises CommandFailed on failure."""
+        killed = self.pids_of(words[2:]) if words[:2] == ("dev", "kill") else []
         process = self.start(*words, node=node, stdin=subprocess.PIPE if stdin is not None else subprocess.DEVNULL)
         try:
             output, errors = process.communicate(stdin)
@@ -92,10 +102,28 @@ class Cluster:
             raise
         if process.returncode != 0:
             raise CommandFailed(words, process.returncode, errors.decode(errors="replace"))
+        until("a killed node does not end", lambda: all(map(has_ended, killed)))
         return output
+
+    def pids_of(self, indexes):
+        nodes = self.json("dev", "status", "--data", self.data)["nodes"]
+        return [node["pid"] for node in nodes if node["alive"] and str(node["index"]) in indexes]
 
     def json(self, *words, node=None):
         return json.loads(self.run("--json", *words, node=node))
+
+    def check_deeply(self):
+        """The report of `doctor --deep`. It is repeated, since cleanups during the check can look like defects."""
+        for _ in range(10):
+            with contextlib.suppress(CommandFailed):
+                return self.json("doctor", "--deep")
+            time.sleep(1)
+        return self.json("doctor", "--deep")
+
+    def wait_replicas_equal(self):
+        """Waits until all replicas have all entries. Nodes that do not answer at once leave out their partitions."""
+        total = self.json("status")["partitions"]
+        until("replicas lag", lambda: [each["lag"] for each in self.json("partitions")["partitions"]] == [0] * total)
 
     def wait_healthy(self, node=None):
         self.run("wait", "healthy", "--timeout", str(PATIENCE), node=node)

@@ -458,6 +458,8 @@ def truth(cluster):
     cluster.run("repair", "resume")
     before = cluster.json("df")["bytes_reclaimable"]
     cluster.run("rm", "-r", "/five", "/thirty")
+    for path in ("/five", "/thirty"):
+        cluster.run("trash", "empty", path)
     until("df does not show deleted data as reclaimable",
           lambda: cluster.json("df")["bytes_reclaimable"] >= before + 30_000_000)
 

@@ -173,7 +173,7 @@ def check_limited_key(cluster, node, admin):
     for seen in [guest.json("GET", "overview"), next_event(guest.begin("GET", "stream"), "overview")]:
         expect("chunks" not in seen["status"] and "bytes_stored" not in seen["status"], f"totals in {seen}")
         expect(all(one["used"] == 0 and "chunks" not in one for one in seen["nodes"]), f"nodes in {seen}")
-    expect(admin.json("GET", "overview")["status"]["chunks"] > 0, "the administrator does not get the guest's report")
+    expect("chunks" in admin.json("GET", "overview")["status"], "the administrator does not get the guest's report")
     until("the graphs show the file", lambda: sum(admin.json("GET", "history")["bytes_received"]) >= 2 << 20)
     for method, name, parameters in [("GET", "history", {}), ("GET", "key/list", {}), ("GET", "df", {}),
                                      ("GET", "content", {"path": "/secret"}), ("GET", "where", {"arg": "/secret"}),

@@ -92,7 +92,9 @@ def run(cluster):
 
 
 def main(programs):
-    cluster = Cluster(programs, NODES, BASE_PORT, transport="plain", flags=("--partitions", "16", "--reclaim-grace", "5s"))
+    # A node that has not noticed the full disks yet would put files into the trash, and keep them once there is space.
+    flags = ("--partitions", "16", "--reclaim-grace", "5s", "--trash", "0")
+    cluster = Cluster(programs, NODES, BASE_PORT, transport="plain", flags=flags)
     try:
         if os.geteuid() != 0 or not mount_disks(cluster):
             print("full disks: skipped, file systems cannot be mounted")

@@ -19,7 +19,7 @@ import xml.etree.ElementTree
 import zlib
 
 from cluster import Cluster, until
-from s3_client import S3
+from s3_client import S3, Connection
 
 BASE_PORT = 18150
 AWKWARD = ["a b+c%20&=?#.txt", "ümläut/日本 語", "quote'\"<>&", "x" * 255, "a-b", "a/b", "a0", "a/b c/d", ".hidden", "tab\tnew"]
@@ -392,7 +392,7 @@ def encrypted(programs):
 
 
 def connect(address):
-    connection = http.client.HTTPConnection(address, timeout=300)
+    connection = Connection(address)
 
     def ask(method, target, body=None, **headers):
         connection.request(method, target, body=body, headers=headers)

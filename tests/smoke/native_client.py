@@ -10,11 +10,12 @@ import os
 import socket
 import struct
 
-from cluster import PATIENCE
+from cluster import PATIENCE, until
 
 REQUEST, RESPONSE, ERROR, CANCEL, PING, PONG, GOODBYE = range(1, 8)
 # From base/error.h.
 OK, PERMISSION_DENIED, EXPIRED = 0, 16, 17
+TIMED_OUT, BUSY, NOT_LEADER = 3, 4, 32
 
 XXH3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits
 XXH3.argtypes, XXH3.restype = (ctypes.c_char_p, ctypes.c_size_t), ctypes.c_uint64
@@ -119,10 +120,18 @@ class NativeClient:
         return requests
 
     def call_all(self, method, bodies):
-        """Returns the answers in the order of the requests."""
-        requests = self.send_all(method, bodies)
-        answers = dict(self.receive() for _ in requests)
-        return [answers[request] for request in requests]
+        """Returns the answers in the order of the requests, which are repeated while the node is busy: for example until
+        it has confirmed a key that it could not look up at once."""
+        answers = []
+
+        def answered():
+            requests = self.send_all(method, bodies)
+            received = dict(self.receive() for _ in requests)
+            answers[:] = [received[request] for request in requests]
+            return not any(answer.code in (TIMED_OUT, BUSY, NOT_LEADER) for answer in answers)
+
+        until(f"message {method} is not answered", answered)
+        return answers
 
     def call(self, method, body=b""):
         return self.call_all(method, [body])[0]

@@ -7,6 +7,7 @@ usage: quota_test.py PROGRAMS   (the folder with vortex and vortex-node)
 import errno
 import os
 import sys
+import time
 
 from cluster import Cluster, CommandFailed, until
 from mount_test import expect, fails, read, write
@@ -14,6 +15,7 @@ from s3_client import S3
 
 BASE_PORT = 18600
 KIB = 1024
+PARENTS_CACHED_S = 2
 NOT_FOUND, WRONG_USAGE, DENIED, NO_SPACE = 3, 2, 6, 10
 
 
@@ -30,6 +32,12 @@ def usage(cluster, path, *options):
     return [(q["path"], q["bytes"], q["files"]) for q in cluster.json(*options, "quota", "get", path)["quotas"]]
 
 
+def spread(cluster):
+    """A node that is slow when limits are announced reads them later, or when it is asked for them."""
+    for node in (1, 2, 3):
+        cluster.run("quota", "list", node=node)
+
+
 def command_line(cluster):
     for path in ("/team/ada", "/free/tree"):
         cluster.run("mkdir", "-p", path)
@@ -43,6 +51,7 @@ def command_line(cluster):
     cluster.run("quota", "set", "/team", "--bytes", "1MiB")
     cluster.run("quota", "set", "/team", "--files", "100")
     cluster.run("quota", "set", "/team/ada", "--files", "1")
+    spread(cluster)
     expect(cluster.json("quota", "list")["quotas"] == [
         {"path": "/team", "bytes": 600 * KIB, "bytes_max": 1024 * KIB, "files": 2, "files_max": 100},
         {"path": "/team/ada", "bytes": 600 * KIB, "bytes_max": None, "files": 1, "files_max": 1}], "the list of quotas")
@@ -58,6 +67,8 @@ def command_line(cluster):
     refused(cluster, NO_SPACE, many, "ln", "-s", "first", "/team/ada/link")
     cluster.run("store", "-", "/team/ada/first", stdin=b"shorter")
     cluster.run("mv", "/free/tree", "/team/tree")
+    # Until then, nodes may take the tree for one outside the quota.
+    time.sleep(PARENTS_CACHED_S)
     expect(usage(cluster, "/team") == [("/team", 500 * KIB + 7, 4)], "the usage after a tree was moved in")
 
 
@@ -125,6 +136,7 @@ def nodes_die(cluster):
     cluster.run("quota", "set", "/free/group", "--bytes", "1KiB")
     full = "quota exceeded: /free/group is limited to 1KiB"
     cluster.wait_healthy()
+    spread(cluster)
     # The node that has created the cluster, and then one that knows nothing.
     cluster.run("dev", "kill", "1", "--data", cluster.data)
     refused(cluster, NO_SPACE, full, "store", "-", "/free/group/more", stdin=bytes(KIB), node=2)
@@ -133,6 +145,7 @@ def nodes_die(cluster):
     cluster.run("rm", "-r", "/free/group/tree")
     cluster.run("store", "-", "/free/group/more", stdin=bytes(1000))
     cluster.run("quota", "remove", "/free/group")
+    spread(cluster)
     cluster.run("rm", "-r", "/free/group/ada")
     expect(cluster.json("quota", "list")["quotas"] == [], "no quota is left")
 

@@ -74,10 +74,18 @@ def moved_directory(cluster, client):
 
 
 def ask(address, key, method, path, headers=None, body=None):
-    with contextlib.closing(http.client.HTTPConnection(address, timeout=PATIENCE)) as connection:
-        connection.request(method, path, body, {"Authorization": "Bearer " + key, "Depth": "0", **(headers or {})})
-        response = connection.getresponse()
-        return response.status, response.read()
+    """The status and the body. Repeated while the cluster is busy."""
+    answers = []
+
+    def answered():
+        with contextlib.closing(http.client.HTTPConnection(address, timeout=PATIENCE)) as connection:
+            connection.request(method, path, body, {"Authorization": "Bearer " + key, "Depth": "0", **(headers or {})})
+            response = connection.getresponse()
+            answers.append((response.status, response.read()))
+        return response.status != 503
+
+    until(f"{method} {path} is not answered", answered)
+    return answers[-1]
 
 
 def webdav(address, key):

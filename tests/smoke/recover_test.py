@@ -41,7 +41,7 @@ def lose_majority(cluster):
     with open(os.open(writer, os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
         file.write(cluster.json("key", "create", "rw:/")["key"])
     cluster.run("--key", writer, "ls", "/", node=3)
-    until("node 3 does not catch up", lambda: all(each["lag"] == 0 for each in cluster.json("partitions")["partitions"]))
+    cluster.wait_replicas_equal()
     hanging = cluster.json("dev", "status", "--data", cluster.data)["nodes"][1]["pid"]
     cluster.run("dev", "kill", "1")
     os.kill(hanging, signal.SIGSTOP)
@@ -62,6 +62,7 @@ def recover(cluster, files):
     expect(len(forecast) == PARTITIONS and not any(each["empty"] for each in forecast), f"forecast: {forecast}")
     expect(sum(each["survivors"][0]["files"] for each in forecast) == len(files), f"files in the forecast: {forecast}")
     fails(cluster, USAGE, "--yes-lose-data", *own, "recover", "0")
+    until("the other nodes are not taken for dead", lambda: "considered it dead" not in outcome(cluster, *own, "recover")[1])
     first = cluster.json(*own, "recover", "0", "--yes-lose-data", node=3)["rebuilt"]
     expect([each["id"] for each in first] == [0], f"only the named partition is rebuilt: {first}")
     cluster.run(*own, "recover", "--all", "--yes-lose-data", node=3)
@@ -87,6 +88,7 @@ def main(programs):
         cluster.run("mkdir", "/photos")
         for path, content in files.items():
             cluster.run("store", "-", path, stdin=content)
+        until("a chunk lacks a copy", lambda: len(cluster.json("where", "/photos/large")["extents"][0]["holders"]) == 3)
         cluster.wait_healthy()
         fails(cluster, REFUSED, "has a majority", "recover", "0", "--yes-lose-data")
         fails(cluster, USAGE, "is not a partition", "recover", str(PARTITIONS), "--yes-lose-data")
@@ -106,7 +108,7 @@ def main(programs):
             expect(names == ["/pictures"], f"node {node} shows {names}")
             expect_files(cluster, files, node)
         cluster.wait_healthy()
-        cluster.run("doctor", "--deep")
+        cluster.check_deeply()
         cluster.run("verify", "/")
 
 

@@ -18,6 +18,20 @@ def encoded(text, safe="-._~"):
     return urllib.parse.quote(text, safe=safe)
 
 
+class Connection(http.client.HTTPConnection):
+    """Connects again after a pause, since nodes close connections that are not used for a minute."""
+
+    def __init__(self, address):
+        super().__init__(address, timeout=300)
+        self.used = time.monotonic()
+
+    def putrequest(self, *arguments, **options):
+        if time.monotonic() - self.used > 30:
+            self.close()
+        self.used = time.monotonic()
+        super().putrequest(*arguments, **options)
+
+
 class Answer:
     def __init__(self, response):
         self.status = response.status
@@ -40,7 +54,7 @@ class S3:
 
     def __init__(self, address, key, secret):
         self.address, self.key, self.secret = address, key, secret
-        self.connection = http.client.HTTPConnection(address, timeout=300)
+        self.connection = Connection(address)
 
     def signing_key(self, date):
         key = ("AWS4" + self.secret).encode()

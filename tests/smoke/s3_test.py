@@ -184,6 +184,8 @@ def lifecycle(cluster, s3):
     expect(list_keys(s3, "forged")[0] == ["logs/1"], "and not followed")
     cluster.run("rm", "-r", "/linking")
     cluster.run("rm", "-r", "/forged")
+    # Otherwise six passes in a second keep slow nodes busy.
+    expect_status(owner.ask("DELETE", "/aging", {"lifecycle": ""}), 204, "remove the rules")
 
 
 def form(s3, fields, content, conditions, secret=None):
@@ -279,7 +281,7 @@ def signatures_v2(s3):
 def monitoring(s3):
     """The dashboard and the alerts of the package use only metrics and labels that exist."""
     ask = connect(s3.address)
-    expect(ask("GET", "/_/ready")[0] == 200, "the node is ready")
+    until("the node is not ready", lambda: ask("GET", "/_/ready")[0] == 200)
     metrics = ask("GET", "/_/metrics", **password(s3))[1].decode()
     # This one appears with the first damage.
     with open(os.path.join(SOURCE, "wal", "value_store", "core.cc"), encoding="utf-8") as file:
@@ -331,22 +333,17 @@ def main(programs):
         nodes = cluster.json("dev", "status", "--data", cluster.data)["nodes"]
         made = cluster.json("key", "create", "rwa:/")
         clients = [S3(node["http"], made["s3_access_key_id"], made["s3_secret_access_key"]) for node in nodes]
-
-        def fresh(number):
-            """Nodes close connections that are not used for a minute."""
-            clients[number].connection.close()
-            return clients[number]
-
-        keys_that_are_no_paths(cluster, fresh(0), fresh(1))
-        versions_of_one_key(cluster, fresh(0), fresh(1))
-        racing_versions(cluster, [fresh(number) for number in range(3)])
-        lifecycle(cluster, fresh(0))
-        forms_and_parts(fresh(0))
-        public_buckets(cluster, fresh(0), fresh(1))
-        ranges_and_gzip(fresh(0))
-        signatures_v2(fresh(0))
-        monitoring(fresh(0))
-        exclusive_creation(nodes, fresh(0))
+        s3, other = clients[:2]
+        keys_that_are_no_paths(cluster, s3, other)
+        versions_of_one_key(cluster, s3, other)
+        racing_versions(cluster, clients)
+        lifecycle(cluster, s3)
+        forms_and_parts(s3)
+        public_buckets(cluster, s3, other)
+        ranges_and_gzip(s3)
+        signatures_v2(s3)
+        monitoring(s3)
+        exclusive_creation(nodes, s3)
     print("keys, versions, lifecycle rules, forms and public buckets work")
 
 

@@ -48,11 +48,6 @@ def kill_all(cluster):
     until("nodes survive", lambda: all(unlocked(node["data"] + name) for node in nodes for name in ("/LOCK", "/meta/meta.lock")))
 
 
-def wait_until_all_disks_have_everything(cluster):
-    cluster.wait_healthy()
-    until("replicas lag", lambda: all(one["lag"] == 0 for one in cluster.json("partitions")["partitions"]))
-
-
 def fill(cluster, disks):
     """So much that a checkpoint has many blocks and values in files, and the logs have only the later changes."""
     draw = random.Random(2)
@@ -197,7 +192,8 @@ def main(programs):
         fill(cluster, disks)
         wanted, large = fetched(cluster, "/"), cluster.run("cat", "/data/large")
         expect(salvage(cluster, 1, disks)[0]["error"]["code"] == "in_use", "the disks of running nodes are refused")
-        wait_until_all_disks_have_everything(cluster)
+        cluster.wait_healthy()
+        cluster.wait_replicas_equal()
         kill_all(cluster)
         intact(cluster, disks, wanted)
         damage_on_each_disk(cluster, disks, wanted, large)

@@ -56,7 +56,7 @@ def trees(cluster):
     cluster.run("rm", "-r", "/work")
     expect(len(trashed(cluster, "/work")) == 8 and trashed(cluster, "/wor") == [], "all removed names are listed")
     until("df does not show the trash", lambda: cluster.json("df")["bytes_trash"] >= len(LARGE))
-    report = cluster.json("doctor", "--deep")
+    report = cluster.check_deeply()
     expect(report["trash"] == 8 and report["files"] == 0, f"the deep check knows the trash: {report}")
     cluster.run("trash", "restore", "/work/tree/in/large", node=2)
     expect(cluster.json("stat", "/work/tree/in")["uid"] == 7, "the directories above a file are restored with it")
