@@ -173,6 +173,8 @@ def lifecycle(cluster, s3):
     cluster.run("xattr", "set", "/forged", "user.s3.lifecycle", cluster.json("xattr", "list", "/aging")["xattrs"]["user.s3.lifecycle"])
     until("forged rules are refused", lambda: "not set over S3" in cluster.end_of_log("node-1.log", 1000))
     expect(list_keys(s3, "forged")[0] == ["logs/1"], "and not applied")
+    # Nodes log only some of many similar warnings, so these would hide the next one.
+    cluster.run("xattr", "remove", "/forged", "user.s3.lifecycle")
     # Nor with a symbolic link.
     put(s3, "/linking")
     cluster.run("ln", "-s", "/forged/logs", "/linking/logs")
