@@ -38,11 +38,12 @@ std::vector<std::string> stat_fields(int pid) {
   return fields;
 }
 
-// 0 if there is no such process, or only a zombie.
+// 0 if there is no such process, or only a zombie. Until its last thread has ended, a zombie has its locks and ports.
 std::uint64_t start_of(int pid) {
   std::vector<std::string> fields = stat_fields(pid);
-  constexpr std::size_t kState = 0, kStart = 19;  // fields 3 and 22 of proc(5)
-  if (fields.size() <= kStart || fields[kState] == "Z" || fields[kState] == "X") return 0;
+  constexpr std::size_t kState = 0, kThreads = 17, kStart = 19;  // fields 3, 20 and 22 of proc(5)
+  if (fields.size() <= kStart) return 0;
+  if ((fields[kState] == "Z" || fields[kState] == "X") && std::stoul(fields[kThreads]) <= 1) return 0;
   return std::stoull(fields[kStart]);
 }
 
