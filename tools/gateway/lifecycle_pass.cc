@@ -25,9 +25,9 @@ std::optional<std::string> common_prefix(const std::vector<LifecycleRule>& rules
   return common;
 }
 
-// The version of what has this path in a bucket; 0 if nothing has. Fails at a symbolic link, with which whoever may
-// write to the bucket could have the key of the rules remove files elsewhere. Each name is looked up through the handle
-// of its directory, so a link cannot be put in between two steps.
+// The version of what has this path in a bucket; 0 if nothing has. Fails at a symbolic link, with which a client that
+// may write to the bucket could have the key of the rules remove files elsewhere. Each name is looked up through the
+// handle of its directory, so a link cannot be put in between two steps.
 Task<Result<std::uint64_t>> version_in_bucket(node::ClientParts& client, std::string text) {
   CO_ASSIGN_OR_RETURN(const node::Path path, node::Path::parse(text));
   std::string directory;
