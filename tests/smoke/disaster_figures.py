@@ -8,7 +8,8 @@ usage: disaster_figures.py PROGRAMS PART... [--folder DIR] [--rounds N] [--mib N
                files of 4 KiB (default: 1,000,000)
   salvage      the speed with these large and small files, beside that of reading the disks; then with 0.01% of the blocks of
                each disk damaged
-  restart      five nodes with N small files are killed at once: the time until files are read and stored again
+  restart      five nodes with N small files: the time of a snapshot, and how long a client waits meanwhile; then all are killed
+               at once: the time until files are read and stored again
 
 The clusters are in DIR (default: /dev/shm). Without root, the page cache is not dropped before a measurement.
 """
@@ -214,9 +215,31 @@ def salvage(options):
             shutil.rmtree(out)
 
 
+def snapshot(cluster, files):
+    done, waits = threading.Event(), []
+
+    def write_meanwhile():
+        while not done.is_set():
+            began = time.monotonic()
+            cluster.run("store", "-", "/small/meanwhile", stdin=b"changed")
+            waits.append(time.monotonic() - began)
+
+    writer = threading.Thread(target=write_meanwhile)
+    writer.start()
+    try:
+        took_s = timed(cluster, "snapshot", "create", "/small", "all")[1]
+    finally:
+        done.set()
+        writer.join()
+    cluster.run("cat", "/small/.snapshots/all/0/0/0")
+    cluster.run("snapshot", "delete", "/small", "all")
+    print(f"snapshot: {files} files in {took_s:.2f} s; the slowest of {len(waits)} stores meanwhile took {max(waits):.2f} s")
+
+
 def restart(options):
     with Cluster(options.programs, 5, BASE_PORT, folder=options.folder) as cluster:
         store_small(cluster, options.files, 100)
+        snapshot(cluster, options.files)
         kill_all(cluster)
         drop_caches(options)
         began = time.monotonic()
