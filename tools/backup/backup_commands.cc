@@ -149,8 +149,8 @@ Task<Status> save_tree(Remote& at, const Repository& repository, TemporarySnapsh
   remote::Progress progress(at.env.clock(), !out.json());
   Status done = co_await create_backup(at, repository, std::move(options), progress, created);
   if (done.is(Code::stale))
-    done = Error(Code::failed, "the snapshot was deleted, by a command or since the cluster was not reached for 15 s");
-  if (!done.ok() && !at.explained) out.hint("the same command continues; it does not read again what was saved");
+    done = Error(Code::failed, "the temporary snapshot was deleted, or expired after 15 s without a connection");
+  if (!done.ok() && !at.explained) out.hint("run the same command again to continue; saved data is not read again");
   co_return done;
 }
 
@@ -160,6 +160,9 @@ Task<Status> run_create(Remote& at, const cli::Invocation& invocation, cli::Outp
   CO_ASSIGN_OR_RETURN(options.rate, parse_size(invocation.text("--rate").value_or("0")));
   auto top = co_await at.names.stat(path, true, at.timeout);
   if (top.ok() && top->type != node::FileType::directory) top = Error(Code::not_directory);
+  if (top.is(Code::not_found))
+    co_return at.with_hint(Error(Code::not_found, "cannot back up " + printable(path) + ": not found in the cluster"),
+                           "give the path in the cluster first, then the local backup directory");
   if (!top.ok()) co_return at.failed(remote::Attempt::list, path, top.error());
   CO_ASSIGN_OR_RETURN(const auto repository, open_repository(at.env, invocation, invocation.arguments[1], Use::add));
   Created created;
@@ -245,7 +248,7 @@ Result<Retention> retention_of(const cli::Invocation& invocation) {
     *count = given.value_or(0);
   }
   if ((retention.last | retention.daily | retention.weekly | retention.monthly) != 0) return retention;
-  return Error(Code::invalid_argument, "say which backups to keep, for example with --keep-last 10");
+  return Error(Code::invalid_argument, "specify which backups to keep, for example with --keep-last 10");
 }
 
 Task<Status> run_prune(Env& env, const cli::Invocation& invocation, cli::Output& out) {
@@ -321,7 +324,8 @@ Task<Status> run_restore(Remote& at, const cli::Invocation& invocation, cli::Out
   const Status done = co_await restore_backup(at, *repository, *summary, std::move(options), progress, restored);
   progress.end();
   show_problems(restored.problems, "problems", out);
-  if (!done.ok() && !done.is(Code::damaged) && restored.files > 0) out.hint("the same command with --resume continues");
+  if (!done.ok() && !done.is(Code::damaged) && restored.files > 0)
+    out.hint("correct the cause, then run the command again with --resume");
   CO_RETURN_IF_ERROR(done);
   out.put("backup", summary->number);
   out.put("time", remote::time_text(summary->time));
@@ -398,10 +402,12 @@ std::vector<cli::Command> backup_commands() {
            {"--only", "SOURCE", "restore only this file or directory, by the path that it had in the cluster"},
            {"--resume", "", "keep files that exist, and add the missing ones"},
            {"--overwrite", "", "replace files that exist"}},
-          "PATH becomes what the directory of the backup was, or SOURCE: with owners, modes, times, links, holes,\n"
-          "extended attributes and policies. Without --resume or --overwrite it must be missing or an empty\n"
-          "directory. Files that are not in the backup are never removed. Quotas and the policies trash= and\n"
-          "snapshots= are not restored.")};
+          "Restores a backup from the local directory DIR to PATH, with owners, modes, times, links, holes, extended\n"
+          "attributes and policies. With --only, PATH is the new path of SOURCE, not the directory to put it in.\n"
+          "Without --resume or --overwrite, PATH must be missing or an empty directory. Files that are not in the\n"
+          "backup are never removed. Quotas and the policies trash= and snapshots= are not restored.\n"
+          "\n"
+          "For files that were removed recently, see 'vortex help trash restore'.")};
 }
 
 }  // namespace vnetfs::backup

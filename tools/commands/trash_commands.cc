@@ -135,7 +135,7 @@ Task<Status> restore_from_trash(TrashCommandOptions options, Remote& at, const c
   if (!tree.ok()) co_return at.failed(Attempt::restore, path, tree.error());
   if (tree->found == 0)
     co_return at.with_hint(Error(Code::not_found, "the trash has nothing to restore at " + remote::printable(path)),
-                           "'vortex trash list' shows what it has");
+                           "'vortex trash list' shows what can be restored");
   out.put("restored", tree->restored);
   out.put("skipped", tree->skipped);
   out.text("restored " + counted(tree->restored, "entry", "entries") + "\n");
@@ -199,7 +199,9 @@ std::vector<cli::Command> trash_commands_with(TrashCommandOptions options) {
   all[1].details =
       "Restores the latest removal of PATH and of each path below it, with owners, modes and other attributes, and\n"
       "missing directories above it. Existing files are never replaced. An interrupted command can be repeated.";
-  all[2].details = "Deletes what was removed at PATH and below it. The space is released after --reclaim-grace.";
+  all[2].details =
+      "Deletes what was removed at PATH and below it. The nodes release the space after their grace period\n"
+      "(vortex-node --reclaim-grace, default: 1h), unless a snapshot contains the files.";
   return all;
 }
 
