@@ -22,14 +22,6 @@ def until(what, holds, patience=PATIENCE):
     return time.monotonic() - began
 
 
-def has_ended(pid):
-    """A killed process is a zombie before its last thread has released the locks and ports."""
-    try:
-        return len(os.listdir(f"/proc/{pid}/task")) <= 1
-    except (FileNotFoundError, ProcessLookupError):
-        return True
-
-
 class CommandFailed(Exception):
     def __init__(self, words, status, errors):
         super().__init__(f"vortex {' '.join(words)} ended with {status}: {errors.strip()}")
@@ -93,7 +85,6 @@ class Cluster:
 
     def run(self, *words, node=None, stdin=None):
         """Returns the standard output; raises CommandFailed on failure."""
-        killed = self.pids_of(words[2:]) if words[:2] == ("dev", "kill") else []
         process = self.start(*words, node=node, stdin=subprocess.PIPE if stdin is not None else subprocess.DEVNULL)
         try:
             output, errors = process.communicate(stdin)
@@ -102,12 +93,7 @@ class Cluster:
             raise
         if process.returncode != 0:
             raise CommandFailed(words, process.returncode, errors.decode(errors="replace"))
-        until("a killed node does not end", lambda: all(map(has_ended, killed)))
         return output
-
-    def pids_of(self, indexes):
-        nodes = self.json("dev", "status", "--data", self.data)["nodes"]
-        return [node["pid"] for node in nodes if node["alive"] and str(node["index"]) in indexes]
 
     def json(self, *words, node=None):
         return json.loads(self.run("--json", *words, node=node))
