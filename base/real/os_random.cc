@@ -2,6 +2,7 @@
 
 #include <sys/random.h>
 
+#include <algorithm>
 #include <bit>
 #include <cerrno>
 #include <cstring>
@@ -37,7 +38,7 @@ void OsRandom::fill(MutableBytes out) {
     left_ = drawn_.size();
   }
   std::uint8_t* from = drawn_.data() + drawn_.size() - left_;
-  std::memcpy(out.data(), from, out.size());
+  std::copy_n(from, out.size(), out.data());
   std::memset(from, 0, out.size());
   left_ -= out.size();
 }
