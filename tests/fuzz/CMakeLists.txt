@@ -1,11 +1,21 @@
 # Each NAME_fuzz.cc is one program; the folder NAME beside it, where there is one, holds its seeds.
 set(VORTEX_FUZZ_SECONDS 10 CACHE STRING "how long ctest runs each fuzz target")
 
+# Of node/, only the parts that parse something: the rest would take longer to compile than everything else.
+set_target_properties(vortex_node PROPERTIES EXCLUDE_FROM_ALL ON)
+file(GLOB format_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/node/schema/*.cc)
+foreach(name chunks/receipt mount/posix_acl protocol/edit_order transfer/stream)
+  list(APPEND format_sources ${CMAKE_SOURCE_DIR}/node/${name}.cc)
+endforeach()
+add_library(vortex_node_formats STATIC ${format_sources})
+target_link_libraries(vortex_node_formats PUBLIC vortex_dht vortex_chunker)
+vortex_precompile(vortex_node_formats)
+
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*_fuzz.cc)
 foreach(source ${sources})
   get_filename_component(name ${source} NAME_WE)
   add_executable(${name} ${source})
-  target_link_libraries(${name} PRIVATE vortex_node vortex_simulation)
+  target_link_libraries(${name} PRIVATE vortex_node_formats vortex_simulation)
   target_link_options(${name} PRIVATE -fsanitize=fuzzer)
   vortex_precompile(${name})
   add_test(NAME ${prefix}${name} COMMAND ${CMAKE_SOURCE_DIR}/scripts/fuzz --no-build ${VORTEX_FUZZ_SECONDS} ${name})
