@@ -36,7 +36,8 @@ class LedByNodes final : public node::RecordSource {
   Task<Result<net::ReadRecordsResponse>> read() {
     const Instant deadline = client_.env.now() + seconds(30);
     while (client_.env.now() < deadline) {
-      for (const net::Member& member : client_.session.members().members) {
+      const std::vector<net::Member> members = client_.session.members().members;  // the list may be refreshed
+      for (const net::Member& member : members) {
         net::ReadRecordsRequest request;
         request.partition = next_;
         request.partition_key = from_.partition_key;
