@@ -34,6 +34,7 @@ struct AdminState {
   std::vector<std::string> tokens;
   // Restored disks: of nodes that also store the only copies of chunks, only the metadata may be restored.
   bool restores_chunks = false;
+  bool chunks_restored = false;  // only once: a second disk might have the only other copies of what the first lost
   std::map<std::size_t, std::deque<Backup>> backups;     // by machine, the oldest first
   bool waits = false;                                    // for a complete cluster, to restore a disk
   int intact_for = 0, next_restore = kRestoreEvery / 2;  // seconds
@@ -263,7 +264,8 @@ void restore_disk(World& world, AdminState& admin, Dice& dice) {
   std::advance(chosen, static_cast<std::ptrdiff_t>(dice.below(admin.backups.size())));
   Machine& machine = world.machine(chosen->first);
   const Backup& old = chosen->second[dice.below(chosen->second.size())];
-  const bool all = admin.restores_chunks && dice.one_in(2);
+  const bool all = admin.restores_chunks && dice.one_in(2) && !admin.chunks_restored;
+  admin.chunks_restored = admin.chunks_restored || all;
   auto is_restored = [all](const std::string& path) { return all || path.starts_with("data/meta/"); };
   machine.power_cut();
   Backup drive = machine.drive().back_up();
