@@ -1,6 +1,6 @@
 #include "wal/format.h"
 
-#include <algorithm>
+#include <cstring>
 
 #include "base/endian.h"
 #include "base/hash.h"
@@ -100,7 +100,8 @@ std::optional<RecordHeader> decode_record_header(ByteView in, std::uint64_t log_
 }
 
 bool all_zero(ByteView bytes) {
-  return std::all_of(bytes.begin(), bytes.end(), [](std::uint8_t byte) { return byte == 0; });
+  // If the first byte is zero and each byte equals the next, all are. memcmp() compares many bytes at a time.
+  return bytes.empty() || (bytes[0] == 0 && std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0);
 }
 
 std::uint64_t payload_checksum(ByteView payload) { return xxh3(payload); }
