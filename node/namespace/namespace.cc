@@ -51,9 +51,13 @@ Task<Result<Namespace::Found>> Namespace::look_up(Caller caller, std::string pat
 }
 
 Task<Result<Id>> Namespace::file_id(Caller caller, std::string path, Permission right, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(Resolved at,
-                      co_await resolve(std::move(caller), std::move(path), right, FollowSymlinks::yes, timeout));
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve(caller, path, right, FollowSymlinks::yes, timeout));
   if (at.root()) co_return at.directory.id;
+  // A handle does not tell whether the file was moved away. A reader must not lock what it can no longer read.
+  if (at.file && !caller.may(Permission::write, at.path)) {
+    CO_ASSIGN_OR_RETURN(Inode inode, co_await stat(std::move(caller), std::move(path), FollowSymlinks::yes, timeout));
+    co_return inode.id;
+  }
   if (at.file) co_return *at.file;
   CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree_.entry(at.directory.id, at.name, timeout));
   if (!entry) co_return Code::not_found;
@@ -188,6 +192,9 @@ Task<Result<Inode>> Namespace::mkdir_all(Caller caller, std::string path, Attrib
   CO_ASSIGN_OR_RETURN(Path parsed, Path::parse(path));
   caller.own(attributes);
   if (parsed.root()) co_return co_await stat(std::move(caller), "/", FollowSymlinks::yes, change.timeout);
+  // Then it may not create any of the directories above either.
+  if (!caller.may(Permission::write, parsed))
+    co_return co_await mkdir_last(std::move(caller), std::move(path), std::move(attributes), std::move(change), false);
   Path upper;
   bool unmade = false;  // a missing parent that the caller may not create
   // The directory `upper`. Nothing once a symbolic link leads there: then each step resolves the whole path.
@@ -195,8 +202,6 @@ Task<Result<Inode>> Namespace::mkdir_all(Caller caller, std::string path, Attrib
   for (std::size_t i = 0; i + 1 < parsed.names.size(); ++i) {
     upper.names.push_back(parsed.names[i]);
     if (!caller.may(Permission::write, upper)) {
-      if (!caller.rights || !caller.rights->allow_traversal(upper.to_string()))
-        co_return caller.denied("create", upper);
       unmade = true;
       co_await enter(directory, parsed.names[i], change.timeout);
       continue;
