@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/access/rights.h"
 #include "node/access/s3_secret.h"
 #include "tools/gateway/s3_objects.h"
 #include "tools/gateway/signature.h"
@@ -86,6 +87,17 @@ bool is_public_operation(const HttpRequest& request, Operation operation) {
          !request.parameter("version-id-marker");
 }
 
+// Whether the key may write to the bucket, or to a part of it.
+bool may_change_bucket(const net::AccessKey& key, const std::string& bucket) {
+  const auto* rights = dynamic_cast<const node::Rights*>(key.rights.get());
+  if (!rights) return false;
+  const std::string path = "/" + bucket;
+  auto writes_inside = [rights, &path](const node::AccessRule& rule) {
+    return rule.prefix.starts_with(path + "/") && rights->allow(node::Permission::write, rule.prefix);
+  };
+  return rights->allow(node::Permission::write, path) || std::ranges::any_of(rights->rules(), writes_inside);
+}
+
 Task<Reply> perform_anonymously(S3Request& at, Operation operation, Publication kind) {
   at.anonymous = true;
   at.only_public_objects = kind == Publication::acl;
@@ -118,9 +130,13 @@ S3Service::DerivedKey S3Service::derive(const std::string& id, const net::Secret
 }
 
 Task<Reply> S3Service::perform(HttpConnection& http, Caller caller, TransferLimits& limits, Handler handler) {
+  ObjectName name = object_in(http.request(), domain_);
+  // The nodes would refuse, too, but possibly after many steps, which depend on the settings of the bucket.
+  const bool changes = http.request().method != "GET" && http.request().method != "HEAD";
+  if (changes && !name.bucket.empty() && !may_change_bucket(caller.key, name.bucket))
+    co_return refuse(s3::kAccessDenied, "the access key does not permit to change this bucket");
   auto client = co_await keys_.client(caller.id, caller.key.secret);
   if (!client.ok()) co_return explain(client.error(), s3::kInvalidAccessKeyId);
-  ObjectName name = object_in(http.request(), domain_);
   auto settings = co_await buckets_.find(name.bucket);
   if (!settings.ok()) co_return explain(settings.error(), s3::kNoSuchBucket);
   S3Request at(http, (*client)->parts, limits, buckets_);
