@@ -1,9 +1,15 @@
 // Channel: received frames.
 #include "base/log.h"
+#include "base/yield.h"
 #include "net/channel.h"
 #include "net/diagnostics.h"
 
 namespace vnetfs::net {
+
+namespace {
+// After this time, the other frames of a client wait for their next turn. One read can bring thousands of requests.
+constexpr Duration kClientTurn = milliseconds(2);
+}  // namespace
 
 Task<void> Channel::read_loop() {
   while (open()) {
@@ -15,6 +21,7 @@ Task<void> Channel::read_loop() {
     if (more_frames_) {
       Status taken = handle_frames();
       if (!taken.ok()) close_malformed(std::move(taken).error());
+      if (more_frames_ && !unread_.must_stop_reading()) co_await yield(env_.loop());
       continue;
     }
     MutableBytes room = parser_.room();
@@ -49,8 +56,10 @@ Status Channel::handle_frames() {
   Status status;
   handling_ = true;
   more_frames_ = false;
+  const bool in_turns = peer_.role != Role::member;
+  const Instant turn_ends = env_.now() + kClientTurn;
   while (open()) {
-    if (unread_.must_stop_reading()) {
+    if (unread_.must_stop_reading() || (in_turns && count > 0 && env_.now() >= turn_ends)) {
       more_frames_ = true;
       break;
     }
