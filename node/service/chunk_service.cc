@@ -8,7 +8,7 @@
 #include "net/channel.h"
 #include "net/messages/access.h"
 #include "net/messages/chunk.h"
-#include "node/access/rights.h"
+#include "node/access/may_write.h"
 #include "node/schema/chunk_record.h"
 #include "node/service/response_memory.h"
 
@@ -23,17 +23,6 @@ constexpr Duration kAskOwnMax = milliseconds(500);
 // as checked when the copy is durable, since a checked one tells clients that the chunk existed.
 constexpr std::uint16_t kFormVerified = 0x8000;
 static_assert((kFormVerified & (kFormCompressed | kFormSealed)) == 0);
-
-// No path is known here: it is checked when the upload is opened and committed.
-Status check_may_write(const net::RequestContext& context) {
-  if (context.peer->role == net::Role::member) return Status();
-  const auto* rights = dynamic_cast<const Rights*>(context.peer->rights.get());
-  auto permits = [](const AccessRule& rule) {
-    return (rule.permissions & static_cast<std::uint8_t>(Permission::write)) != 0;
-  };
-  if (!rights || std::ranges::none_of(rights->rules(), permits)) return Code::permission_denied;
-  return Status();
-}
 
 Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestContext context,
                                         net::PutChunkRequest request) {

@@ -5,6 +5,7 @@
 #include "net/messages/access.h"
 #include "net/messages/references.h"
 #include "net/messages/writes.h"
+#include "node/access/may_write.h"
 #include "node/protocol/wire.h"
 #include "node/service/file_service.h"
 
@@ -32,6 +33,7 @@ Task<Result<net::OpenUploadResponse>> serve(FileService& service, net::RequestCo
 
 Task<Result<net::RenewUploadResponse>> serve(FileService& service, net::RequestContext context,
                                              net::RenewUploadRequest request) {
+  CO_RETURN_IF_ERROR(check_may_write(context));
   CO_RETURN_IF_ERROR(
       co_await service.chunks().renew_upload(upload_name(request.upload), time_left(service.env(), context)));
   co_return net::RenewUploadResponse();
@@ -39,6 +41,7 @@ Task<Result<net::RenewUploadResponse>> serve(FileService& service, net::RequestC
 
 Task<Result<net::AddCopiesResponse>> serve(FileService& service, net::RequestContext context,
                                            net::AddCopiesRequest request) {
+  CO_RETURN_IF_ERROR(check_may_write(context));
   if (request.copies.size() > kAddChunksMax) co_return Code::too_large;
   std::vector<StoredCopies> copies;
   for (const ByteVector& bytes : request.copies) {
@@ -81,6 +84,7 @@ Task<Result<net::FileResponse>> serve(FileService& service, net::RequestContext 
 
 Task<Result<net::AbortUploadResponse>> serve(FileService& service, net::RequestContext context,
                                              net::AbortUploadRequest request) {
+  CO_RETURN_IF_ERROR(check_may_write(context));
   CO_RETURN_IF_ERROR(
       co_await service.chunks().abort_upload(upload_name(request.upload), time_left(service.env(), context)));
   co_return net::AbortUploadResponse();
@@ -121,6 +125,7 @@ Task<Result<net::FindChunksResponse>> serve(FileService& service, net::RequestCo
 
 Task<Result<net::ReferToChunksResponse>> serve(FileService& service, net::RequestContext context,
                                                net::ReferToChunksRequest request) {
+  CO_RETURN_IF_ERROR(check_may_write(context));
   if (request.chunks.size() > kReferredAtOnce) co_return Code::too_large;
   CO_RETURN_IF_ERROR(check_tokens(service, *context.peer, request.chunks, request.tokens));
   const Duration timeout = time_left(service.env(), context);
