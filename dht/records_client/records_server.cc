@@ -301,8 +301,12 @@ void RecordsServer::serve_records(net::Dispatcher& dispatcher) {
   dispatcher.on<net::GetTransactionState>([this](net::RequestContext context, net::GetTransactionStateRequest request) {
     return serve(std::move(request), context.deadline);
   });
-  dispatcher.on<net::FindPartitions>([this](net::RequestContext&, net::FindPartitionsRequest& request) {
-    return Result<net::FindPartitionsResponse>(find(request));
+  dispatcher.on<net::FindPartitions>([this](net::RequestContext& context, net::FindPartitionsRequest& request) {
+    net::FindPartitionsResponse response = find(request);
+    // It would tell a client when and where others change something.
+    if (context.peer->role != net::Role::member)
+      for (net::PartitionLocation& location : response.locations) location.commit = 0;
+    return Result<net::FindPartitionsResponse>(std::move(response));
   });
   dispatcher.on<net::AnnouncePartitions>([this](net::RequestContext&, net::AnnouncePartitionsRequest& request) {
     for (const net::PartitionLocation& location : request.locations)

@@ -9,10 +9,9 @@ namespace vnetfs::node {
 namespace {
 
 constexpr std::array<std::string_view, 5> kNodeEvents = {"disk", "health", "membership", "member", "restored"};
-// Whether disks are full is not among them.
-constexpr std::array<std::string_view, 12> kNodeMetrics = {"vortex_dht_",
+// Whether disks are full is not among them, nor are the counters of HTTP, which reveal the sizes of files.
+constexpr std::array<std::string_view, 11> kNodeMetrics = {"vortex_dht_",
                                                            "vortex_heartbeats_",
-                                                           "vortex_http_",
                                                            "vortex_members_",
                                                            "vortex_net_conn",
                                                            "vortex_node_info",

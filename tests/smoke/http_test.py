@@ -422,7 +422,7 @@ def plain_http(cluster, s3, other):
     locks(cluster, ask, connect(other.address), own)
     locked_directory(cluster, ask, connect(other.address), own)
     simultaneous_locks(ask, connect(other.address), own)
-    expect(ask("GET", "/_/health")[0] == 200 and b"vortex_http_requests_total" in ask("GET", "/_/metrics")[1], "node pages")
+    expect(ask("GET", "/_/health")[0] == 200 and b"vortex_node_info" in ask("GET", "/_/metrics")[1], "node pages")
     detail = b"vortex_records_commands_total"
     expect(detail in ask("GET", "/_/metrics", **own)[1], "all metrics for a key that may read everything")
     expect(detail not in ask("GET", "/_/metrics")[1], "metrics that depend on files need credentials")
