@@ -5,20 +5,23 @@ leaves room for other keys.
 usage: read_only_key_test.py PROGRAMS   (the folder with vortex and vortex-node)
 """
 
+import collections
 import contextlib
 import http.client
 import os
+import re
 import socket
 import struct
 import sys
 
 from cluster import PATIENCE, Cluster, until
 from http_test import LOCK_INFO, expect
-from native_client import EXPIRED, OK, PERMISSION_DENIED, Fields, NativeClient, sized
+from native_client import EXPIRED, NOT_FOUND, OK, PERMISSION_DENIED, Fields, NativeClient, sized
 from s3_client import S3
 
 BASE_PORT = 18700
-LOOK_UP_FILE = 163
+FIND_PARTITIONS, MAKE_DIRECTORY, OPEN_UPLOAD, RENEW_UPLOAD, ADD_COPIES, ABORT_UPLOAD = 116, 132, 138, 139, 140, 143
+RENEW_SESSION, LOCK_FILE, LOOK_UP_FILE, REFER_TO_CHUNKS, REPORT_METRICS = 149, 154, 163, 164, 187
 NO_CONDITIONS = bytes(9)
 ATTRIBUTES = sized(struct.pack("<I44x", 0o644))
 # Paths outside /pub, each beside one that does not exist.
@@ -31,19 +34,19 @@ READS = {128: lambda path: sized(path) + b"\1\1",
          146: sized,
          LOOK_UP_FILE: lambda path: sized(path) + b"\1\1\1"}
 CHANGES = {130: lambda path: sized(path) + sized("new") + ATTRIBUTES + NO_CONDITIONS,
-           132: lambda path: sized(path) + b"\0" + ATTRIBUTES + NO_CONDITIONS,
+           MAKE_DIRECTORY: lambda path: sized(path) + b"\0" + ATTRIBUTES + NO_CONDITIONS,
            133: lambda path: sized(path) + sized("/pub/new") + NO_CONDITIONS,
            134: lambda path: sized("target") + sized(path) + ATTRIBUTES + NO_CONDITIONS,
            135: lambda path: sized(path) + sized("/pub/new") + b"\0" + NO_CONDITIONS,
            136: lambda path: sized(path) + struct.pack("<BQ", 2, 100) + NO_CONDITIONS,
-           138: lambda path: sized(path) + b"\0",
+           OPEN_UPLOAD: lambda path: sized(path) + b"\0",
            145: lambda path: sized(path) + sized("/pub/new") + NO_CONDITIONS,
            168: lambda path: sized(path) + sized("/pub/f") + NO_CONDITIONS}
 
 
 def prepare(cluster):
     cluster.run("mkdir", "-p", "/pub/drafts", "/secret", "/pubx")
-    for path in ("/pub/f", "/pub/drafts/f", "/secret/f"):
+    for path in ("/pub/f", "/pub/moved", "/pub/drafts/f", "/secret/f"):
         cluster.run("store", "-", path, stdin=b"text")
     for target, path in (("../secret", "/pub/out"), ("loop", "/secret/loop"), ("/pub/f", "/secret/back")):
         cluster.run("ln", "-s", target, path)
@@ -60,14 +63,60 @@ def messages(client):
         expect(answer.code == PERMISSION_DENIED, f"message {method} for a file that may be read: {answer}")
 
 
+def handle_of(client, path):
+    fields = Fields(client.call(LOOK_UP_FILE, sized(path) + b"\1\0\1").body)
+    fields.sized()  # the inode
+    expect(fields.number(1) == 0, "no content was asked for")
+    return fields.sized()
+
+
+def deep_directory(client):
+    """Going through the directories above, one by one, kept a node from doing anything else."""
+    answer = client.call(MAKE_DIRECTORY, sized("/secret/a/b") + b"\1" + ATTRIBUTES + NO_CONDITIONS)
+    expect(answer.code == PERMISSION_DENIED and answer.body.endswith(b" /secret/a/b"), f"the path is refused as a whole: {answer}")
+
+
+def burst_of_requests(monitor):
+    """The node does other work in between. It counts the frames of a connection whenever their turn ends."""
+    answers = monitor.call_all(REPORT_METRICS, [b""] * 300)
+    turns = collections.Counter(re.search(rb"\nvortex_net_frames_received_total (\d+)", answer.body)[1] for answer in answers)
+    expect(max(turns.values()) < 60, f"requests in each turn: {list(turns.values())}")
+
+
+def foreign_upload(client, writer):
+    upload = writer.call(OPEN_UPLOAD, CHANGES[OPEN_UPLOAD]("/secret/new")).body[:64]
+    for method, lists in ((RENEW_UPLOAD, 0), (ADD_COPIES, 1), (REFER_TO_CHUNKS, 2), (ABORT_UPLOAD, 0)):
+        answer = client.call(method, upload + bytes(4 * lists))
+        expect(answer.code == PERMISSION_DENIED, f"message {method} for the upload of another key: {answer}")
+    expect(writer.call(ABORT_UPLOAD, upload).code == OK, "its owner aborts it")
+
+
+def commit_index(client):
+    fields = Fields(client.call(FIND_PARTITIONS, struct.pack("<II", 1, 0)).body)
+    expect(fields.number(4) == 4 and fields.number(4) == 1, "the location of a partition")
+    fields.take(16)  # its number, epoch and term
+    expect(fields.number(8) == 0, "the changes of a partition are not counted for clients")
+
+
+def moved_file(cluster, client):
+    shared_lock = sized(struct.pack("<BB32xQQQ36x", 0, False, 1, 0, 100))
+    handle = sized(handle_of(client, "/pub/moved"))
+
+    def lock():
+        session = os.urandom(32)
+        client.call(RENEW_SESSION, session + bytes(8 + 3 * 4 + 8 + 8))
+        return client.call(LOCK_FILE, session + handle + shared_lock + bytes(1 + 8 + 4)).code
+
+    until("a reader cannot lock a file", lambda: lock() == OK)
+    cluster.run("mv", "/pub/moved", "/secret/moved")
+    expect(lock() == NOT_FOUND, "a file that was moved away cannot be locked")
+
+
 def moved_directory(cluster, client):
     def look_up(path):
         return client.call(LOOK_UP_FILE, READS[LOOK_UP_FILE](path))
 
-    fields = Fields(look_up("/pub/drafts").body)
-    fields.sized()  # the inode
-    expect(fields.number(1) == 0, "a directory has no content")
-    handle = fields.sized()
+    handle = handle_of(client, "/pub/drafts")
     expect(look_up(handle + b"/f").code == OK, "a file through the handle of its directory")
     cluster.run("mv", "/pub/drafts", "/secret/drafts")
     until("the handle of a directory that was moved away expires", lambda: look_up(handle + b"/f").code == EXPIRED)
@@ -103,6 +152,22 @@ def webdav(address, key):
         expect(one == other and all(status >= 400 for status, _ in one), f"{there}: {one}, but {missing}: {other}")
 
 
+def changes_over_s3(address, credentials, owner):
+    """They are refused before the gateway does any work for them, and whatever the settings of the bucket are."""
+    enabled = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+    until("versioning is not set", lambda: S3(address, *owner).ask("PUT", "/pubx", {"versioning": ""}, body=enabled).status == 200)
+    requests = [("DELETE", "/pubx/f"), ("DELETE", "/puby/f"), ("PUT", "/pub/drafts/"), ("DELETE", "/pub/f", {"tagging": ""}),
+                ("POST", "/pub", {"delete": ""}, None, b"<Delete><Object><Key>a/a/a</Key></Object></Delete>")]
+    answers = [S3(address, *credentials).ask(*request) for request in requests]
+    refusals = {(answer.status, *answer.texts("Message")) if answer.body else answer.status for answer in answers}
+    expect(len(refusals) == 1 and answers[0].status == 403, f"all changes get the same refusal: {refusals}")
+
+
+def metrics(address, key):
+    status, text = ask(address, key, "GET", "/_/metrics")
+    expect(status == 200 and b"vortex_http_" not in text, "the metrics do not count what others transfer")
+
+
 class StalledS3(S3):
     """Announces the largest body of a request in XML, and sends nothing of it."""
 
@@ -131,20 +196,35 @@ def stalled_connections(address, key):
         expect(ask(address, key, "GET", "/secret/f") == (200, b"text"), "connections without a key make room")
 
 
+def create_key(cluster, *rules):
+    """The key, and its credentials for S3."""
+    made = cluster.json("key", "create", *rules)
+    return made["key"], (made["s3_access_key_id"], made["s3_secret_access_key"])
+
+
 def main(programs):
     with Cluster(programs, 3, BASE_PORT, transport="plain", flags=("--partitions", "4")) as cluster:
         prepare(cluster)
-        key = cluster.run("key", "create", "--label", "reader", "r:/pub").decode().strip()
-        other_key = cluster.run("key", "create", "r:/secret").decode().strip()
-        key_id = next(each["id"] for each in cluster.json("key", "list")["keys"] if each["label"] == "reader")
-        credentials = key_id, cluster.json("key", "show", key_id)["s3_secret_access_key"]
+        key, credentials = create_key(cluster, "r:/pub")
+        other_key, _ = create_key(cluster, "r:/secret")
+        writer_key, writer_credentials = create_key(cluster, "rw:/pub", "rw:/pubx", "rw:/secret")
         addresses = [node["http"] for node in cluster.json("dev", "status", "--data", cluster.data)["nodes"]]
         webdav(addresses[0], key)
-        stalled_requests(addresses[0], credentials, other_key)
+        metrics(addresses[0], key)
+        changes_over_s3(addresses[0], credentials, writer_credentials)
+        # Only a key that may write is asked for such bodies.
+        stalled_requests(addresses[0], writer_credentials, other_key)
         stalled_connections(addresses[1], other_key)
         with contextlib.closing(NativeClient(cluster.address(1), key)) as client:
             messages(client)
+            deep_directory(client)
+            commit_index(client)
+            with contextlib.closing(NativeClient(cluster.address(1), writer_key)) as writer:
+                foreign_upload(client, writer)
+            moved_file(cluster, client)
             moved_directory(cluster, client)
+        with contextlib.closing(NativeClient(cluster.address(1), create_key(cluster, "r:/")[0])) as monitor:
+            burst_of_requests(monitor)
     print("a key that may only read stays within its rights")
 
 
