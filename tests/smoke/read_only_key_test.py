@@ -163,6 +163,14 @@ def changes_over_s3(address, credentials, owner):
     expect(len(refusals) == 1 and answers[0].status == 403, f"all changes get the same refusal: {refusals}")
 
 
+def lock_by_another_name(cluster, address, key, writer_key):
+    cluster.run("store", "-", "/secret/name", stdin=b"text")
+    cluster.run("ln", "/secret/name", "/pub/linked")
+    expect(ask(address, writer_key, "LOCK", "/secret/name", body=LOCK_INFO)[0] in (200, 423), "a file is locked")
+    shown = ask(address, key, "PROPFIND", "/pub/linked")[1] + cluster.run("xattr", "list", "/pub/linked")
+    expect(b"activelock" in shown and b"/secret" not in shown, f"its lock does not reveal the other name: {shown}")
+
+
 def metrics(address, key):
     status, text = ask(address, key, "GET", "/_/metrics")
     expect(status == 200 and b"vortex_http_" not in text, "the metrics do not count what others transfer")
@@ -210,6 +218,7 @@ def main(programs):
         writer_key, writer_credentials = create_key(cluster, "rw:/pub", "rw:/pubx", "rw:/secret")
         addresses = [node["http"] for node in cluster.json("dev", "status", "--data", cluster.data)["nodes"]]
         webdav(addresses[0], key)
+        lock_by_another_name(cluster, addresses[0], key, writer_key)
         metrics(addresses[0], key)
         changes_over_s3(addresses[0], credentials, writer_credentials)
         # Only a key that may write is asked for such bodies.

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <limits>
 
+#include "base/hash.h"
 #include "node/access/rights.h"
 #include "node/protocol/wire.h"
 #include "tools/gateway/object_body.h"
@@ -28,11 +29,13 @@ constexpr std::size_t kLookedThroughMax = 100'000;
 Error may_not_change() { return Error(Code::permission_denied, "the access key does not permit to change this file"); }
 Task<Result<node::Inode>> refuse_lookup() { co_return may_not_change(); }
 
-// A line for each lock, with encoded texts: token, path, scope, depth, time and owner.
+std::string lock_path_hash(const std::string& path) { return sha256(as_bytes(path)).hex(); }
+
+// A line for each lock, with encoded texts: token, hash of the path, scope, depth, time and owner.
 std::string locks_text(const std::vector<DavLock>& locks) {
   std::string text;
   for (const DavLock& lock : locks) {
-    text.append(uri_encode(lock.token, Slashes::encode)).append(" ").append(uri_encode(lock.path, Slashes::keep));
+    text.append(uri_encode(lock.token, Slashes::encode)).append(" ").append(uri_encode(lock.path_hash, Slashes::keep));
     text.append(lock.exclusive ? " exclusive" : " shared").append(lock.infinite ? " infinity " : " 0 ");
     text.append(std::to_string(lock.expires_s)).append(" ").append(uri_encode(lock.owner, Slashes::keep)).append("\n");
   }
@@ -50,7 +53,7 @@ std::optional<DavLock> read_lock(std::string_view line) {
   }
   DavLock lock;
   lock.token = fields[0];
-  lock.path = fields[1];
+  lock.path_hash = fields[1];
   lock.exclusive = fields[2] == "exclusive";
   lock.infinite = fields[3] == "infinity";
   auto [end, failure] = std::from_chars(fields[4].data(), fields[4].data() + fields[4].size(), lock.expires_s);
@@ -230,8 +233,9 @@ std::vector<DavLock> locks_of(const node::Inode& file, const std::string& path, 
     const std::size_t end = std::min(text.find('\n'), text.size());
     auto lock = read_lock(text.substr(0, end));
     text.remove_prefix(std::min(end + 1, text.size()));
-    const bool same = several || (lock && lock->path == path);
-    if (lock && same && lock->expires_s > now_s) locks.push_back(std::move(*lock));
+    if (!lock || lock->expires_s <= now_s || (!several && lock->path_hash != lock_path_hash(path))) continue;
+    lock->path = path;
+    locks.push_back(std::move(*lock));
   }
   return locks;
 }
@@ -375,6 +379,7 @@ Task<Reply> lock_resource(HttpConnection& http, node::ClientParts& client, DavGu
   if (!known || wanted->owner.size() > kOwnerMax) co_return refuse(s3::kInvalidRequest);
   DavLock lock;
   lock.token = new_token(client.env);
+  lock.path_hash = lock_path_hash(path);
   lock.path = std::move(path);
   lock.exclusive = wanted->exclusive;
   lock.infinite = depth != "0";
