@@ -70,7 +70,8 @@ Task<Result<net::GetQuotasResponse>> QuotaService::answer(net::RequestContext co
   net::GetQuotasResponse response;
   for (const Id& id : above) {
     CO_ASSIGN_OR_RETURN(auto quota, co_await report(caller, id, request.recent, deadline));
-    if (quota) response.quotas.push_back(std::move(*quota));
+    // After a move, what is cached can be a directory elsewhere, whose path the caller must not learn.
+    if (quota && caller.rights->allow_traversal(quota->path)) response.quotas.push_back(std::move(*quota));
   }
   co_return response;
 }

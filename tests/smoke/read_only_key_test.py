@@ -21,7 +21,7 @@ from s3_client import S3
 
 BASE_PORT = 18700
 FIND_PARTITIONS, MAKE_DIRECTORY, OPEN_UPLOAD, RENEW_UPLOAD, ADD_COPIES, ABORT_UPLOAD = 116, 132, 138, 139, 140, 143
-RENEW_SESSION, LOCK_FILE, LOOK_UP_FILE, REFER_TO_CHUNKS, REPORT_METRICS = 149, 154, 163, 164, 187
+RENEW_SESSION, LOCK_FILE, LOOK_UP_FILE, REFER_TO_CHUNKS, REPORT_METRICS, GET_QUOTAS = 149, 154, 163, 164, 187, 231
 NO_CONDITIONS = bytes(9)
 ATTRIBUTES = sized(struct.pack("<I44x", 0o644))
 # Paths outside /pub, each beside one that does not exist.
@@ -117,8 +117,11 @@ def moved_directory(cluster, client):
         return client.call(LOOK_UP_FILE, READS[LOOK_UP_FILE](path))
 
     handle = handle_of(client, "/pub/drafts")
+    cluster.run("quota", "set", "/secret", "--files", "1000")
     expect(look_up(handle + b"/f").code == OK, "a file through the handle of its directory")
-    cluster.run("mv", "/pub/drafts", "/secret/drafts")
+    cluster.run("mv", "/pub/drafts", "/secret/drafts", node=2)
+    quotas = client.call(GET_QUOTAS, sized(handle) + b"\0")
+    expect(b"/secret" not in quotas.body, f"quotas do not tell where it is now: {quotas}")
     until("the handle of a directory that was moved away expires", lambda: look_up(handle + b"/f").code == EXPIRED)
 
 
