@@ -18,6 +18,7 @@
 #include "node/quotas/quota_service.h"
 #include "node/recovery/recovery.h"
 #include "node/service/files_stack.h"
+#include "node/sessions/write_lease_service.h"
 #include "node/trash/retention.h"
 
 namespace vnetfs::node {
@@ -87,6 +88,7 @@ struct Node::Parts {
   Task<Status> open_chunks();
   Task<Status> open_metadata();
   Quotas* open_quotas();
+  void serve_sessions();
   void watch_disks();
   void record_history();
   std::string path(const std::string& name) const { return options.data + "/" + name; }
@@ -107,6 +109,7 @@ struct Node::Parts {
   std::unique_ptr<dht::DecisionStore> decisions;
   std::unique_ptr<KnownLeaders> leaders;
   std::unique_ptr<Quotas> quotas;
+  std::unique_ptr<WriteLeaseService> write_leases;
   std::unique_ptr<FilesStack> files;
   std::unique_ptr<QuotaService> quota_service;
   std::unique_ptr<SessionService> sessions;
@@ -148,15 +151,14 @@ Task<Status> Node::Parts::open() {
   tree.trash.partitions = [this] { return metadata->table().partitions(); };
   tree.trash.kept = options.trash;
   tree.quotas = open_quotas();
+  write_leases = std::make_unique<WriteLeaseService>(env, metadata->records(), *membership);
+  tree.leases = &write_leases->guard();
   auto durable_at = [this](const Id& partition_key) { return metadata->durable_at(partition_key); };
   files = std::make_unique<FilesStack>(env, dispatcher, *membership, metadata->records(), *chunks, std::move(tree),
                                        durable_at, metadata->partitions(), metadata->moments());
   quota_service = std::make_unique<QuotaService>(*quotas, files->service(), *membership);
   quota_service->serve(dispatcher);
-  sessions = std::make_unique<SessionService>(files->service(), metadata->records());
-  sessions->serve(dispatcher);
-  client_leases = std::make_unique<ClientLeases>(files->service(), metadata->leases());
-  client_leases->serve(dispatcher);
+  serve_sessions();
   ManagersOptions about_managers;
   about_managers.directory = options.data;
   about_managers.disks.data = data_disk.get();
@@ -224,6 +226,14 @@ Task<Status> Node::Parts::open_metadata() {
                       co_await Metadata::open(env, dispatcher, *membership, meta, disk, options.metadata_memory));
   disk.needed = [this] { return metadata->host().checkpoint_needs(); };
   co_return Status();
+}
+
+void Node::Parts::serve_sessions() {
+  sessions = std::make_unique<SessionService>(files->service(), metadata->records());
+  sessions->serve(dispatcher);
+  client_leases = std::make_unique<ClientLeases>(files->service(), metadata->leases());
+  client_leases->serve(dispatcher);
+  write_leases->serve(dispatcher, files->service());
 }
 
 Quotas* Node::Parts::open_quotas() {
@@ -410,6 +420,7 @@ Task<void> Node::Parts::stop() {
   if (recovery) co_await recovery->retire();
   if (managers) co_await managers->stop();
   if (files) co_await files->stop();
+  if (write_leases) co_await write_leases->stop();
   if (quotas) co_await quotas->stop();
   if (membership) membership->set_decision_duty(nullptr);
   if (metadata) co_await metadata->retire(kHandOverTimeout);

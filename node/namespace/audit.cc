@@ -292,7 +292,11 @@ void Audit::check_sessions() {
                       std::ranges::any_of(locks.waiting, ended, [](const auto& each) { return each.lock.session; });
     if (left) ++report_.unsettled;
   }
-  if (held != lock_holds_) report_.defect("the recorded holds of locks differ from the locks");
+  for (const auto& [id, lease] : write_leases_) {
+    held.emplace(id, lease.hold);
+    if (ended(lease.session)) ++report_.unsettled;
+  }
+  if (held != lock_holds_) report_.defect("the recorded holds differ from the locks and write leases");
 }
 
 Task<Result<AuditReport>> Audit::run(RecordSource& source) {
@@ -302,6 +306,8 @@ Task<Result<AuditReport>> Audit::run(RecordSource& source) {
     for (const dht::Record& record : records) {
       take(record);
       take_trash(record);
+      WriteLease lease;
+      if (name_in(record.key, kWriteLeaseKind) && read(record, lease)) write_leases_[record.key.partition_key] = lease;
       SnapshotRecord snapshot;
       if (!name_in(record.key, RecordKind::snapshot) || !read(record, snapshot)) continue;
       ++report_.snapshots;

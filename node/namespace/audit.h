@@ -14,6 +14,7 @@
 #include "node/schema/keys.h"
 #include "node/schema/manifest_walk.h"
 #include "node/schema/session.h"
+#include "node/schema/write_lease.h"
 
 namespace vnetfs::node {
 
@@ -97,6 +98,7 @@ class Audit {
   std::map<Id, std::vector<Id>> open_files_;            // client sessions by inode id
   std::map<Id, FileLocks> locks_;                       // by inode id
   std::set<std::pair<Id, Id>> lock_holds_;              // inode id, hold id
+  std::map<Id, WriteLease> write_leases_;               // by inode id
   std::set<Id> with_snapshots_;                         // directories
   std::vector<Named> trash_;                            // with paths as names
   std::map<Id, std::uint64_t> trashed_names_;           // by inode id

@@ -153,6 +153,7 @@ Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryStat
   auto loaded = co_await load_inode(slot, retry);
   if (loaded.is(Code::stale)) co_return std::nullopt;
   if (!loaded.ok()) co_return loaded.error();
+  if (!content.same) CO_RETURN_IF_ERROR(check_lease(options_.leases, *loaded, change.only_if));
   CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
   FileTime now = wall_now();
   Inode inode = loaded->inode;

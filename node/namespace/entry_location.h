@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/namespace/lease_guard.h"
 #include "node/protocol/change.h"
 #include "node/schema/keys.h"
 #include "node/schema/upload.h"
@@ -63,6 +64,7 @@ struct LoadedInode {
   dht::Key key;  // of the entry, or of the inode's own record if the file has or had several names
   dht::Version version = 0;
   Inode inode;
+  std::optional<WriteLease> lease;
 };
 
 // A directory's header with its version, and the state of its root part at the same moment.
@@ -88,10 +90,11 @@ struct MovePaths {
 struct RetryState {
   Instant deadline;
   unsigned attempts = 0;
-  bool unknown = false;       // an earlier attempt may have been executed
-  bool removed = false;       // the directory was removed, and its records of operations with it
-  std::optional<Part> asked;  // this part and its parents have no record of the operation
-  std::optional<Slot> seen;   // the existing entry that made the last attempt fail
+  bool unknown = false;               // an earlier attempt may have been executed
+  bool removed = false;               // the directory was removed, and its records of operations with it
+  std::optional<Part> asked;          // this part and its parents have no record of the operation
+  std::optional<Slot> seen;           // the existing entry that made the last attempt fail
+  std::optional<LeaseReader> reader;  // loading an inode waits for its write lease
 };
 
 // The outcome of a commit that did not fail with an error.

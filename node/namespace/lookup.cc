@@ -106,12 +106,14 @@ Task<Result<LoadedInode>> Tree::load_inode(Slot slot, RetryState& retry) {
     loaded.inode = std::move(*slot.entry.inode);
     co_return loaded;
   }
-  loaded.key = key_of(slot.entry.id, RecordKind::header);
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(loaded.key, time_left(retry)));
-  if (!record) co_return Error(Code::stale, "the file was removed meanwhile");
-  loaded.version = record->version;
-  CO_ASSIGN_OR_RETURN(loaded.inode, decode_record<Inode>(record->value));
-  co_return loaded;
+  CO_ASSIGN_OR_RETURN(loaded, co_await load_own_inode(records_, slot.entry.id, time_left(retry)));
+  const std::optional<LeaseReader>& reader = retry.reader;
+  if (!loaded.lease || !reader || options_.leases == nullptr || loaded.lease->hold == reader->hold) co_return loaded;
+  const Instant until = std::min(retry.deadline, reader->gives_up.value_or(retry.deadline));
+  Status ended = co_await options_.leases->await_end(slot.entry.id, *loaded.lease, until);
+  if (!reader->gives_up || !ended.is(Code::busy)) CO_RETURN_IF_ERROR(std::move(ended));
+  // What is changed under a later lease was changed after this read began.
+  co_return co_await load_own_inode(records_, slot.entry.id, time_left(retry));
 }
 
 Task<Result<LoadedHeader>> Tree::load_header(Id id, RetryState& retry) {
@@ -211,8 +213,9 @@ Task<Result<Slot>> Tree::known_or_found(std::optional<Slot>& known, const Id& di
 }
 
 Task<Result<Inode>> Tree::lookup(Id directory, std::string name, Duration timeout, std::optional<Slot> known,
-                                 std::optional<Id> file) {
+                                 std::optional<Id> file, std::optional<LeaseReader> reader) {
   RetryState retry = begin(timeout);
+  retry.reader = reader;
   while (true) {
     CO_ASSIGN_OR_RETURN(Slot slot, co_await known_or_found(known, directory, name, file, retry));
     if (!slot.exists()) co_return Code::not_found;
@@ -251,8 +254,9 @@ Task<Result<ByteVector>> Tree::content_of(Id partition_key, Inode inode, RetrySt
 }
 
 Task<Result<SmallFile>> Tree::read_small(Id directory, std::string name, Duration timeout, std::optional<Slot> known,
-                                         std::optional<Id> file) {
+                                         std::optional<Id> file, std::optional<LeaseReader> reader) {
   RetryState retry = begin(timeout);
+  retry.reader = reader;
   while (true) {
     CO_ASSIGN_OR_RETURN(Slot slot, co_await known_or_found(known, directory, name, file, retry));
     if (!slot.exists()) co_return Code::not_found;

@@ -9,10 +9,12 @@ namespace vnetfs::node {
 namespace {
 
 constexpr std::size_t kDetailsAtOnce = 32;
+// A listing waits no longer for buffered changes, so that a client that has died does not block a whole directory.
+constexpr Duration kListingWaits = seconds(1);
 
 Task<void> complete(Tree& tree, Id directory, Listed listed, std::optional<Result<Inode>>& out, Permit,
-                    Duration timeout) {
-  auto inode = co_await tree.lookup(directory, std::move(listed.name), timeout);
+                    LeaseReader reader, Duration timeout) {
+  auto inode = co_await tree.lookup(directory, std::move(listed.name), timeout, std::nullopt, std::nullopt, reader);
   out.emplace(std::move(inode));
 }
 
@@ -22,8 +24,8 @@ Task<Result<Inode>> Namespace::stat(Caller caller, std::string path, FollowSymli
   CO_ASSIGN_OR_RETURN(Resolved at,
                       co_await resolve(std::move(caller), std::move(path), Permission::read, follow, timeout));
   if (at.root()) co_return co_await tree_.directory(at.directory.id, timeout);
-  CO_ASSIGN_OR_RETURN(Inode inode,
-                      co_await tree_.lookup(at.directory.id, at.name, timeout, std::move(at.slot), at.file));
+  CO_ASSIGN_OR_RETURN(Inode inode, co_await tree_.lookup(at.directory.id, at.name, timeout, std::move(at.slot), at.file,
+                                                         LeaseReader(at.lock_hold)));
   CO_RETURN_IF_ERROR(check_found(at, inode));
   co_return inode;
 }
@@ -40,8 +42,8 @@ Task<Result<Namespace::Found>> Namespace::look_up(Caller caller, std::string pat
   if (at.root()) {
     CO_ASSIGN_OR_RETURN(found.inode, co_await tree_.directory(at.directory.id, timeout));
   } else {
-    CO_ASSIGN_OR_RETURN(found.inode,
-                        co_await tree_.lookup(at.directory.id, at.name, timeout, std::move(at.slot), at.file));
+    CO_ASSIGN_OR_RETURN(found.inode, co_await tree_.lookup(at.directory.id, at.name, timeout, std::move(at.slot),
+                                                           at.file, LeaseReader(at.lock_hold)));
     CO_RETURN_IF_ERROR(check_found(at, found.inode));
   }
   handle.id = found.inode.id;
@@ -96,8 +98,8 @@ Task<Result<SmallFile>> Namespace::read_small(Caller caller, std::string path, D
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve(std::move(caller), std::move(path), Permission::read,
                                                     FollowSymlinks::yes, timeout));
   if (at.root()) co_return Code::is_directory;
-  CO_ASSIGN_OR_RETURN(SmallFile file,
-                      co_await tree_.read_small(at.directory.id, at.name, timeout, std::move(at.slot), at.file));
+  CO_ASSIGN_OR_RETURN(SmallFile file, co_await tree_.read_small(at.directory.id, at.name, timeout, std::move(at.slot),
+                                                                at.file, LeaseReader(at.lock_hold)));
   CO_RETURN_IF_ERROR(check_found(at, file.inode));
   co_return file;
 }
@@ -115,6 +117,8 @@ Task<Result<DetailedListing>> Namespace::list_details(Caller caller, std::string
   const Id directory = at.id;
   CO_ASSIGN_OR_RETURN(Listing listing, co_await tree_.list(directory, std::move(after), max, timeout));
   std::vector<std::optional<Result<Inode>>> inodes(listing.entries.size());
+  LeaseReader reader;
+  reader.gives_up = tree_.env().now() + std::min(kListingWaits, timeout / 2);
   Loop& loop = tree_.env().loop();
   Semaphore window(loop, kDetailsAtOnce);
   TaskGroup group(loop);
@@ -126,7 +130,7 @@ Task<Result<DetailedListing>> Namespace::list_details(Caller caller, std::string
     }
     auto permit = co_await window.acquire(1);
     if (!permit.ok()) break;
-    group.spawn(complete(tree_, directory, listed, inodes[i], std::move(*permit), timeout));
+    group.spawn(complete(tree_, directory, listed, inodes[i], std::move(*permit), reader, timeout));
   }
   co_await join_or_cancel(group);
   DetailedListing out;

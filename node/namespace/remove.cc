@@ -23,6 +23,7 @@ Task<Status> Tree::plan_removal(NamespacePlan& plan, Slot slot, const Preconditi
     co_return co_await trashing.keep_directory(slot.location, std::move(loaded.header), trash);
   }
   CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await load_inode(slot, retry));
+  if (only_if.version || only_if.etag) CO_RETURN_IF_ERROR(check_lease(options_.leases, loaded, only_if));
   CO_RETURN_IF_ERROR(check(only_if, loaded.inode));
   Inode& inode = loaded.inode;
   const bool linked = slot.entry.kind == EntryKind::linked;

@@ -177,6 +177,7 @@ Task<Tree::Attempt> Tree::commit_rename(Slot from, Slot to, const MovePaths& pat
     auto loaded = co_await load_inode(from, retry);
     if (loaded.is(Code::stale)) co_return std::nullopt;
     if (!loaded.ok()) co_return loaded.error();
+    CO_RETURN_IF_ERROR(check_lease(options_.leases, *loaded, change.only_if));
     CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
     if (from.entry.kind == EntryKind::linked) plan.require_version(loaded->key, loaded->version);
   }

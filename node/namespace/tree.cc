@@ -133,7 +133,7 @@ Task<Result<CommitOutcome>> Tree::commit(NamespacePlan plan, const Change& chang
   outcome.failed = committed->failed;
   outcome.found = std::move(committed->found);
   if (plan.lock_lost(outcome.failed))
-    co_return Error(Code::expired, "the lock on the file was lost, because the client was not responding");
+    co_return Error(Code::expired, "the lock or lease on the file was lost, because the client was not responding");
   if (plan.has_snapshots(outcome.failed))
     co_return Error(Code::precondition_failed,
                     "the directory has snapshots; delete them first ('vortex snapshot list' shows them)");

@@ -4,11 +4,9 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <optional>
 #include <set>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "base/env.h"
@@ -34,6 +32,7 @@ struct TreeOptions {
   TrashOptions trash;
   // If set, changes observe its quotas. Must outlive the tree.
   QuotaGuard* quotas = nullptr;
+  LeaseGuard* leases = nullptr;  // the same for write leases
   TreeOptions() {}
 };
 
@@ -58,12 +57,13 @@ class Tree {
   // The inode of the name. `known`: its slot, if the caller has just read it. `file`: the file that had this name; if
   // it has lost it, but has an inode record of its own, that one is returned.
   Task<Result<Inode>> lookup(Id directory, std::string name, Duration timeout, std::optional<Slot> known = std::nullopt,
-                             std::optional<Id> file = std::nullopt);
+                             std::optional<Id> file = std::nullopt, std::optional<LeaseReader> reader = std::nullopt);
   Task<Result<Inode>> directory(Id id, Duration timeout);
   Task<Result<Id>> parent(Id directory, Duration timeout);
   // A small file, or the patches of a file in chunks. `stale` for a file without a content record.
   Task<Result<SmallFile>> read_small(Id directory, std::string name, Duration timeout,
-                                     std::optional<Slot> known = std::nullopt, std::optional<Id> file = std::nullopt);
+                                     std::optional<Slot> known = std::nullopt, std::optional<Id> file = std::nullopt,
+                                     std::optional<LeaseReader> reader = std::nullopt);
   // Entries with names greater than `after`, in order. An entry that exists during the whole listing is returned
   // exactly once.
   Task<Result<Listing>> list(Id directory, std::string after, std::size_t max, Duration timeout);

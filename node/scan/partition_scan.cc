@@ -4,6 +4,7 @@
 
 #include "node/schema/session.h"
 #include "node/schema/temporary_snapshot.h"
+#include "node/schema/write_lease.h"
 
 namespace vnetfs::node {
 
@@ -67,6 +68,7 @@ class PartitionScanner {
         reference(record);
         break;
       default:
+        if (name_in(key.name, kWriteLeaseKind)) session_property(record);
         break;
     }
   }

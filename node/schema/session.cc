@@ -4,6 +4,7 @@
 #include <array>
 
 #include "base/hash.h"
+#include "node/schema/write_lease.h"
 
 namespace vnetfs::node {
 
@@ -46,6 +47,9 @@ Result<std::vector<Id>> sessions_named(ByteView key_name, ByteView value) {
   if (name_in(key_name, RecordKind::open_file)) {
     ASSIGN_OR_RETURN(OpenFileRecord open, decode_record<OpenFileRecord>(value));
     sessions = std::move(open.sessions);
+  } else if (name_in(key_name, kWriteLeaseKind)) {
+    ASSIGN_OR_RETURN(const WriteLease lease, decode_record<WriteLease>(value));
+    sessions.push_back(lease.session);
   } else {
     ASSIGN_OR_RETURN(FileLocks locks, decode_record<FileLocks>(value));
     for (const AdvisoryLock& held : locks.held) sessions.push_back(held.session);

@@ -3,6 +3,7 @@
 #include "dht/records_client/moment_keeper.h"
 #include "node/schema/batch_plan.h"
 #include "node/schema/snapshot.h"
+#include "node/sessions/lease_recalls.h"
 #include "node/sessions/lock_rules.h"
 
 namespace vnetfs::node {
@@ -62,6 +63,8 @@ Task<Status> SessionService::clean_up(SessionProperty property) {
   if (ended.empty()) co_return Status();
   if (name_in(property.key, RecordKind::snapshot))
     co_return co_await delete_temporary_snapshot(records_, std::move(property.key));
+  if (name_in(property.key, kWriteLeaseKind))
+    co_return co_await end_write_lease(records_, file, ended.front(), std::nullopt, kCleanUpTimeout);
   if (name_in(property.key, RecordKind::locks))
     co_return co_await locks_.release_sessions(file, std::move(ended), kCleanUpTimeout);
   co_return co_await files_.names().tree().release_open(file, std::move(ended), kCleanUpTimeout);

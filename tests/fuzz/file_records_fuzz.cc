@@ -11,6 +11,7 @@
 #include "node/schema/session.h"
 #include "node/schema/snapshot.h"
 #include "node/schema/trash.h"
+#include "node/schema/write_lease.h"
 
 using namespace vnetfs;
 using namespace vnetfs::node;
@@ -72,6 +73,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   try_record<OpenFileRecord>(input);
   try_record<FileLocks>(input);
   try_record<LockHold>(input);
+  try_record<WriteLease>(input);
   try_record<QuotaRecord>(input);
   try_record<SnapshotRecord>(input);
   try_record<TrashRecord>(input);

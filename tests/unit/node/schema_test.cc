@@ -6,6 +6,7 @@
 #include "node/schema/session.h"
 #include "node/schema/snapshot.h"
 #include "node/schema/trash.h"
+#include "node/schema/write_lease.h"
 #include "tests/unit/node/golden_schema.h"
 #include "tests/unit/test.h"
 
@@ -127,6 +128,7 @@ TEST_CASE("all file system records have their specified bytes") {
   expect_golden<OpenFileRecord>("OpenFileRecord");
   expect_golden<FileLocks>("FileLocks");
   expect_golden<LockHold>("LockHold");
+  expect_golden<WriteLease>("WriteLease");
   expect_golden<SnapshotRecord>("SnapshotRecord");
   expect_golden<TrashRecord>("TrashRecord");
   expect_golden<TrashedNames>("TrashedNames");

@@ -1,0 +1,30 @@
+#include "node/namespace/lease_guard.h"
+
+#include "node/namespace/entry_location.h"
+
+namespace vnetfs::node {
+
+Error file_is_leased() { return Error(Code::busy, "another client has not stored its changes of the file yet"); }
+
+Task<Result<LoadedInode>> load_own_inode(dht::Records& records, Id file, Duration timeout) {
+  LoadedInode loaded;
+  loaded.key = key_of(file, RecordKind::header);
+  CO_ASSIGN_OR_RETURN(dht::Page page, co_await records.scan(file, begin_of(kWriteLeaseKind), end_of(RecordKind::header),
+                                                            dht::ScanLimits(), timeout));
+  if (page.records.empty() || page.records.back().key != loaded.key)
+    co_return Error(Code::stale, "the file was removed meanwhile");
+  loaded.version = page.records.back().version;
+  CO_ASSIGN_OR_RETURN(loaded.inode, decode_record<Inode>(page.records.back().value));
+  if (page.records.size() > 1) {
+    CO_ASSIGN_OR_RETURN(loaded.lease, decode_record<WriteLease>(page.records.front().value));
+  }
+  co_return loaded;
+}
+
+Status check_lease(LeaseGuard* guard, const LoadedInode& loaded, const Precondition& only_if) {
+  if (guard == nullptr || !loaded.lease || loaded.lease->hold == only_if.lock_hold) return Status();
+  guard->recall(loaded.inode.id, *loaded.lease);
+  return file_is_leased();
+}
+
+}  // namespace vnetfs::node
