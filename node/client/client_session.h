@@ -37,6 +37,8 @@ class ClientSession {
   bool valid() const;
   // Opens or renews the session if it is not valid.
   Task<Status> secure(Duration timeout);
+  // The same; returns its secret.
+  Task<Result<Id>> session(Duration timeout);
 
   // -- open files --
   // Removes a name of a file that this client has open. The file can be used by its handle until release_open().
@@ -74,8 +76,6 @@ class ClientSession {
   Task<Status> renew(Duration timeout);
   Task<void> keep_renewed();
   void lose();
-  // The secret of a valid session.
-  Task<Result<Id>> session(Duration timeout);
   Task<Status> remove_open(std::string path, std::optional<std::string> replacement, Duration timeout);
   Task<Status> keep(net::KeepOpenFileRequest request, Duration timeout);
   Task<Result<LockAnswer>> ask(NodeSelector& member, net::LockFileRequest request, Duration timeout);

@@ -31,12 +31,17 @@ Task<Status> OpenFiles::keep_open(MountedInode& inode) {
   Use use(*this, inode);
   use->looked = env_.now();  // if this fails, it is repeated later
   CO_RETURN_IF_ERROR(co_await wait_for_release(inode.id));
-  if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await refresh(inode));
+  if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await refresh(inode, DropPages::later));
   std::string handle = use->handle;
   const std::uint64_t session = sessions_lost_;
   use->may_be_kept = true;
   CO_RETURN_IF_ERROR(co_await session_.keep_open(std::move(handle), client_.timeout()));
   if (session == sessions_lost_) use->kept = true;
+  co_return Status();
+}
+
+Task<Status> OpenFiles::keep(Use& use) {
+  while (!use->kept) CO_RETURN_IF_ERROR(co_await keep_open(use.inode()));
   co_return Status();
 }
 
@@ -94,6 +99,7 @@ Task<void> OpenFiles::release_kept(Id file) {
 void OpenFiles::session_lost() {
   ++sessions_lost_;
   for (MountedInode* inode : open_) inode->file->kept = false;
+  leases_.recall_all();
 }
 
 }  // namespace vnetfs::node

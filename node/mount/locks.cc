@@ -64,10 +64,12 @@ Task<Result<net::LockOutcome>> OpenFiles::lock(Use& use, AdvisoryLock wanted, Cl
   const std::uint64_t number = wanted.owner = number_owner(use, wanted);
   const bool wrote = use->lock_owners[number].writes();
   if (lost_locks(use->lock_owners[number])) co_return locks_lost();
+  // A change has one handle: that of a lock, or that of a lease.
+  CO_RETURN_IF_ERROR(co_await await_no_lease(use));
   // A program that gives up its exclusive lock for a shared one lets others read.
   if (!wanted.exclusive && wrote) CO_RETURN_IF_ERROR(co_await store(use.inode()));
   // The handle for changes under the lock must stay valid when the file is renamed.
-  while (wanted.exclusive && !use->kept) CO_RETURN_IF_ERROR(co_await keep_open(use.inode()));
+  if (wanted.exclusive) CO_RETURN_IF_ERROR(co_await keep(use));
   if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await refresh(use.inode()));
   std::string handle = use->handle;
   CO_ASSIGN_OR_RETURN(LockAnswer answer, co_await session_.lock(use.inode().id, std::move(handle), wanted, ticket));

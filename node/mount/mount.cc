@@ -325,7 +325,10 @@ Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange
                     !change.xattrs.empty() || !change.xattrs_gone.empty();
   if (size && !more) co_return co_await status(inode);
   const bool xattrs = !change.xattrs.empty() || !change.xattrs_gone.empty();
-  if (!xattrs && files_.set_later(inode, change)) co_return co_await status(inode);
+  if (!xattrs && files_.set_later(inode, change)) {
+    CO_RETURN_IF_ERROR(co_await files_.publish(inode));
+    co_return co_await status(inode);
+  }
   MountClient::Request<Inode> request = [&](std::string path) {
     return client_.names().set(std::move(path), false, change, options_.timeout);
   };

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -53,6 +54,9 @@ class Mount {
     bool kept = false;
   };
   Task<Result<Entry>> look_up(MountedInode& directory, std::string name);
+  // The inode at a path below the root, if leases cover all of it; valid until the caller waits for anything. Otherwise
+  // `unsupported`: then the directories are kept after some more calls. Follows no symbolic links.
+  Result<const Inode*> find_kept(const std::vector<std::string>& names);
   void forget(MountedInode& inode, std::uint64_t count) { table_.forget(inode, count); }
   // The kernel is told about an entry of a listing. Without an inode if the name is kept: then the kernel looks it up
   // when it needs the attributes, and gets the current ones.
@@ -107,6 +111,7 @@ class Mount {
   Env& env_;
   const MountOptions options_;
   InodeTable table_;
+  std::map<Id, InodePin> passed_;  // directories on the paths of find_kept()
   MountClient client_;
   QuotaReader quotas_{env_, table_, client_};
   DirectoryCache directories_;

@@ -1,6 +1,7 @@
 #include "node/mount/mount_client.h"
 
 #include "net/messages/mounts.h"
+#include "net/messages/write_leases.h"
 #include "node/mount/open_file.h"
 #include "node/mount/snapshot_inodes.h"
 #include "node/protocol/wire.h"
@@ -10,6 +11,7 @@ namespace vnetfs::node {
 
 namespace {
 bool is_kept(const MountedInode& inode) { return inode.file && inode.file->kept && !inode.file->handle.empty(); }
+bool is_leased(const MountedInode* inode) { return inode && inode->file && !inode->file->lease.handle.empty(); }
 }  // namespace
 
 Task<Result<LookedUp>> MountClient::ask(std::string path, bool content) {
@@ -32,6 +34,22 @@ MountClient::Request<LookedUp> MountClient::asking(bool content) {
   return [this, content](std::string path) { return ask(std::move(path), content); };
 }
 
+Task<Result<LookedUp>> MountClient::ask_open(MountedInode& inode, bool content) {
+  std::string plain = inode.file->handle;
+  if (!is_leased(&inode)) co_return co_await ask(std::move(plain), content);
+  std::string leased = inode.file->lease.handle;
+  CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(std::move(leased), content));
+  found.handle = std::move(plain);
+  co_return found;
+}
+
+Task<Result<Id>> MountClient::identify(std::string path) {
+  net::IdentifyFileRequest request;
+  request.path = std::move(path);
+  CO_ASSIGN_OR_RETURN(const auto response, co_await files_.call<net::IdentifyFile>(std::move(request), true, timeout_));
+  co_return response.file;
+}
+
 Task<Status> MountClient::find_root() {
   MountedInode& root = table_.root();
   CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(root_, false));
@@ -52,6 +70,12 @@ Task<Status> MountClient::find_root() {
 }
 
 Task<Result<LookedUp>> MountClient::look_up(MountedInode& directory, std::string name, bool content) {
+  if (is_leased(table_.find(directory, name))) {
+    Request<Id> request = [this](std::string path) { return identify(std::move(path)); };
+    CO_ASSIGN_OR_RETURN(const Id file, co_await in(directory, name, std::move(request)));
+    MountedInode* inode = table_.find(file);
+    if (is_leased(inode) && is_kept(*inode)) co_return co_await ask_open(*inode, content);
+  }
   auto found = co_await in(directory, name, asking(content));
   if (found.ok()) found->inode.id = mounted_id(directory, name, found->inode.id);
   co_return found;
@@ -60,8 +84,7 @@ Task<Result<LookedUp>> MountClient::look_up(MountedInode& directory, std::string
 Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
   if (&inode == &table_.root()) co_return co_await at(inode, asking(content));
   if (is_kept(inode)) {
-    std::string handle = inode.file->handle;
-    auto found = co_await ask(std::move(handle), content);
+    auto found = co_await ask_open(inode, content);
     if (!found.is(Code::expired)) co_return found;
   }
   while (inode.names != nullptr) {

@@ -60,6 +60,9 @@ class MountClient {
  private:
   Task<Result<LookedUp>> ask(std::string path, bool content);
   Request<LookedUp> asking(bool content);
+  // By the handle of a file that is open, without recalling this mount's own write lease.
+  Task<Result<LookedUp>> ask_open(MountedInode& inode, bool content);
+  Task<Result<Id>> identify(std::string path);
   Task<Status> refresh_handle(MountedInode& directory);
 
   Env& env_;

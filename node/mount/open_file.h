@@ -29,6 +29,20 @@ struct LockOwner {
   std::string handle;         // changes through it fail once the locks are lost; empty without exclusive locks
 };
 
+// The write lease on a file, under which its changes are buffered.
+struct FileLease {
+  enum class State : std::uint8_t { none, acquiring, held, returning };
+  State state = State::none;
+  bool recalled = false;  // further changes must not count on it
+  std::string handle;     // for all requests, from the grant until it is returned or lost
+  Instant granted{}, used{};
+  Instant not_before{};  // of the next one
+  // It has ended before its changes were stored. They may only be applied to the content with this ETag.
+  bool lost = false;
+  chunker::Etag etag{};
+  std::uint64_t losses = 0;  // how often that has happened
+};
+
 struct OpenFile {
   explicit OpenFile(Loop& loop) : changed(loop) {}
 
@@ -78,12 +92,15 @@ struct OpenFile {
   bool removed = false;      // has no name any more: its changes are stored only to free memory
   std::size_t uses = 0, descriptors = 0;
   std::list<MountedInode*>::iterator place;  // among the open files, if there are descriptors
+  Instant opened{};                          // since when there are descriptors
   Instant looked{};                          // when it was opened, or when keeping it was last tried
 
   std::map<std::uint64_t, LockOwner> lock_owners;       // by the numbers that the cluster knows
   std::map<std::uint64_t, std::uint64_t> range_owners;  // these numbers, by those of the kernel
   // For changes while there are exclusive locks; otherwise empty.
   std::string locked_handle() const;
+
+  FileLease lease;
 
   std::size_t dropping = 0;  // the kernel is being told to drop pages
   Event changed;

@@ -27,6 +27,7 @@ OpenFiles::OpenFiles(Env& env, InodeTable& table, MountClient& client, Directory
       options_(options),
       room_(env.loop(), options.write_bytes),
       released_(env.loop()),
+      leases_(env, session, client.files(), [this](const Id& file) { lease_recalled(file); }),
       group_(env.loop()) {
   session_.on_lost([this] { session_lost(); });
   group_.spawn(store_old_changes());
@@ -43,13 +44,16 @@ OpenFiles::Use::Use(OpenFiles& files, MountedInode& inode, By by) : files_(files
   ++file.uses;
   if (by_ != By::descriptor || file.descriptors++ > 0) return;
   file.place = files.open_.insert(files.open_.end(), &inode);
-  file.looked = files.env_.now();
+  file.opened = file.looked = files.env_.now();
 }
 
 OpenFiles::Use::~Use() {
   OpenFile& file = *inode_.file;
+  if (by_ == By::descriptor && decrease(file.descriptors) == 0) {
+    files_.open_.erase(file.place);
+    files_.end_lease(inode_);
+  }
   decrease(file.uses);
-  if (by_ == By::descriptor && decrease(file.descriptors) == 0) files_.open_.erase(file.place);
   files_.drop_if_unused(inode_);
 }
 
@@ -84,6 +88,7 @@ bool OpenFiles::is_recent(MountedInode& inode) {
   const OpenFile& file = *inode.file;
   // A name was just looked up, and the inode was newer.
   if (!file.known() || file.inode.version < inode.shown) return false;
+  if (has_lease(file)) return true;
   if (const Inode* now = directories_.inode(inode)) return now->version == file.inode.version;
   return env_.now() < file.known_at + options_.valid && file.known_at > directories_.lost();
 }
@@ -169,6 +174,7 @@ Task<Result<OpenFiles::Opened>> OpenFiles::open(MountedInode& inode, bool trunca
     file.fresh.resize(0);
     file.fresh_appends = false;
     note_change(inode);
+    CO_RETURN_IF_ERROR(co_await publish(inode));
   }
   opened.descriptor = std::move(use);
   co_return opened;
@@ -253,6 +259,7 @@ Task<Result<std::vector<Buffer>>> OpenFiles::read(Use& use, std::uint64_t offset
 void OpenFiles::note_change(MountedInode& inode) {
   OpenFile& file = *inode.file;
   file.written = env_.clock().wall_now().time_since_epoch().count();
+  file.lease.used = env_.now();
   if (file.attributes) file.attributes->modified.reset();
   if (file.changes == file.stored) {
     file.dirty_since = env_.now();
@@ -275,7 +282,7 @@ void OpenFiles::buffer(Use& use, WritePosition place, ByteView bytes, Permit roo
 }
 
 bool OpenFiles::try_write(Use& use, WritePosition place, ByteView bytes) {
-  if (use->failing || use->fresh.pieces().size() >= kPiecesMax) return false;
+  if (use->failing || use->fresh.pieces().size() >= kPiecesMax || !may_buffer(*use)) return false;
   std::optional<Permit> room = room_.try_acquire(bytes.size());
   if (room) buffer(use, place, bytes, std::move(*room));
   return room.has_value();
@@ -284,12 +291,16 @@ bool OpenFiles::try_write(Use& use, WritePosition place, ByteView bytes) {
 Task<Status> OpenFiles::write(Use& use, WritePosition place, ByteVector bytes) {
   // An error such as a full cluster is reported early, and not when all buffers are full.
   if (use->failing || use->fresh.pieces().size() >= kPiecesMax) CO_RETURN_IF_ERROR(co_await store_all(use.inode()));
-  make_room();
-  auto room = co_await with_timeout<Permit>(env_, client_.timeout(), room_.acquire(bytes.size()));
-  if (room.is(Code::timed_out) && use->failing) co_return use->failure;
-  if (!room.ok()) co_return room.error();
+  std::optional<Permit> room = room_.try_acquire(bytes.size());
+  if (!room) {
+    make_room();
+    auto freed = co_await with_timeout<Permit>(env_, client_.timeout(), room_.acquire(bytes.size()));
+    if (freed.is(Code::timed_out) && use->failing) co_return use->failure;
+    if (!freed.ok()) co_return freed.error();
+    room.emplace(std::move(*freed));
+  }
   buffer(use, place, bytes, std::move(*room));
-  co_return Status();
+  co_return co_await publish(use.inode());
 }
 
 Task<Status> OpenFiles::resize(MountedInode& inode, std::uint64_t size) {
@@ -298,7 +309,7 @@ Task<Status> OpenFiles::resize(MountedInode& inode, std::uint64_t size) {
   use->fresh.resize(size);
   use->fresh_appends = false;
   note_change(inode);
-  if (use->descriptors > 0) co_return Status();
+  if (use->descriptors > 0) co_return co_await publish(inode);
   co_return co_await store(inode);
 }
 

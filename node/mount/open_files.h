@@ -9,13 +9,14 @@
 #include <set>
 
 #include "base/task_group.h"
-#include "node/client/client_session.h"
+#include "node/client/held_leases.h"
 #include "node/mount/closed_files.h"
 #include "node/mount/directory_cache.h"
 #include "node/mount/kernel_cache.h"
 #include "node/mount/mount_client.h"
 #include "node/mount/open_file.h"
 #include "node/protocol/chunk_holders.h"
+#include "node/schema/write_lease.h"
 #include "node/transfer/storer.h"
 
 namespace vnetfs::node {
@@ -29,6 +30,8 @@ struct OpenFilesOptions {
   std::size_t store_from = 32 * kMiB;
   // A file that is open for this long stays accessible when another client removes or renames it.
   Duration keep_after = seconds(2);
+  // Other clients see at once the changes of a file that is open for this long.
+  Duration lease_after = seconds(1);
 
   OpenFilesOptions() {}
 };
@@ -82,6 +85,9 @@ class OpenFiles {
   bool try_write(Use& use, WritePosition place, ByteView bytes);
   // `no_space` and other errors may concern earlier writes.
   Task<Status> write(Use& use, WritePosition place, ByteVector bytes);
+  // Returns when other clients cannot miss the changes made before: they are under a write lease, or stored. Does
+  // nothing for files that were just opened, or on which programs use locks. Follows punch(), extend() and set_later().
+  Task<Status> publish(MountedInode& inode);
   // Returns when all changes made before are stored.
   Task<Status> store(MountedInode& inode);
   // For fsync() and close(): also fails if changes were given up since the file was opened, or since this has said so.
@@ -116,6 +122,8 @@ class OpenFiles {
   // Changes the attributes together with the content if that is to be stored anyway. Returns false if not.
   bool set_later(MountedInode& inode, const AttributeChange& change);
 
+  // From now on, the file stays accessible whatever happens to its names.
+  Task<Status> keep(Use& use);
   // Keeps changes from being stored while the file's name changes. `cancelled` if the task is cancelled.
   Task<Status> hold(MountedInode& inode);
   void release(MountedInode& inode);
@@ -169,6 +177,20 @@ class OpenFiles {
   // After a change through this handle of a lock was refused. Fails if locks were lost.
   Task<Status> check_locks(OpenFile& file, std::string refused);
 
+  bool has_lease(const OpenFile& file) const;
+  // False if a change must be followed by publish().
+  bool may_buffer(const OpenFile& file) const;
+  Task<void> acquire_lease(MountedInode& inode);
+  Task<Status> request_lease(Use& use);
+  void lease_recalled(const Id& file);
+  // Begins to store the changes and to return the lease, if there is one.
+  void end_lease(MountedInode& inode);
+  void end_idle_leases();
+  Task<Status> await_no_lease(Use& use);
+  Task<void> return_lease(MountedInode& inode);
+  // The lease ends although its changes are not stored.
+  void lose_lease(MountedInode& inode);
+
   void begin_storing(MountedInode& inode);
   Task<void> store_changes(MountedInode& inode);
   static void end_sending(OpenFile& file);
@@ -208,6 +230,8 @@ class OpenFiles {
   Event released_;
   std::uint64_t sessions_lost_ = 0;
   std::uint64_t last_lock_owner_ = 0;
+  HeldLeases leases_;
+  std::map<Id, MountedInode*> leased_;  // files whose lease has another state than `none`
   TaskGroup group_;
 };
 

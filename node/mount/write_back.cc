@@ -38,6 +38,10 @@ bool is_permanent(const Error& error) {
   return error.is(Code::stale) || error.is(Code::not_found) || error.is(Code::expired);
 }
 
+Error changed_after_lease() {
+  return Error(Code::expired, "the write lease on the file was lost, and another client has changed the file since");
+}
+
 Duration time_to_write(const FileEdit& edit) {
   return seconds(static_cast<std::int64_t>((edit.ranges.size() + edit.holes.size()) / kPiecesInSecond));
 }
@@ -89,7 +93,10 @@ Task<void> OpenFiles::store_changes(MountedInode& inode) {
     if (given_up) give_up(inode, stored.error());
   }
   file.dirty_since = env_.now();
-  if (file.stored == file.changes) std::erase(changed_, &inode);
+  if (file.stored == file.changes) {
+    std::erase(changed_, &inode);
+    file.lease.lost = false;
+  }
   file.busy = false;
   file.changed.notify_all();
   if (stored.ok() && file.fresh.bytes() >= options_.store_from) begin_storing(inode);
@@ -108,9 +115,14 @@ Task<Status> OpenFiles::send(MountedInode& inode) {
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     const std::string locked = file.locked_handle();
     if (lost_locks(file)) co_return locks_lost();
-    if (!file.sending.empty()) stored = co_await send_content(inode, tries > 0);
+    // Changes under a lease that was lost must not undo later ones of other clients. Appends cannot.
+    const bool late = file.lease.lost && !file.sending_appends;
+    if (late && file.inode.etag != file.lease.etag) co_return changed_after_lease();
+    const bool leased = !file.lease.handle.empty();
+    if (!file.sending.empty()) stored = co_await send_content(inode, tries > 0 && !late);
     if (stored.ok() && file.attributes) stored = co_await send_attributes(inode);
     if (stored.ok() || !is_outdated(stored.error())) co_return stored;
+    if (stored.is(Code::expired) && leased) lose_lease(inode);
     if (stored.is(Code::expired) && !locked.empty()) CO_RETURN_IF_ERROR(co_await check_locks(file, locked));
     CO_RETURN_IF_ERROR(co_await refresh(inode, DropPages::later));
     stored = Status();
@@ -149,7 +161,8 @@ Task<Status> OpenFiles::send_content(MountedInode& inode, bool conflict) {
   options.change.operation = file.operation;
   options.change.again = file.repeated;
   options.attributes.modified = file.written;
-  std::string path = file.locked_handle();
+  const bool leased = !file.lease.handle.empty();
+  std::string path = leased ? file.lease.handle : file.locked_handle();
   if (path.empty()) path = file.handle;
   if (path.empty()) {
     CO_ASSIGN_OR_RETURN(path, co_await client_.path_of(inode));
@@ -182,6 +195,7 @@ Task<Status> OpenFiles::send_content(MountedInode& inode, bool conflict) {
   if (!stored->ok()) co_return stored->error();
   Inode& now = **stored;
   if (!small) file.content.reset();
+  if (leased || (!conflict && file.inode.etag == file.lease.etag)) file.lease.etag = now.etag;
   if (conflict) {
     // The content also has changes of other clients, which the kernel does not know.
     inode.cached = now.etag;
@@ -213,7 +227,7 @@ Task<Status> OpenFiles::send_attributes(MountedInode& inode) {
   if (!file.fresh.empty()) change.modified.reset();
   if (!any(change)) co_return Status();
   const std::uint64_t number = file.attribute_changes;
-  std::string path = file.handle;
+  std::string path = file.lease.handle.empty() ? file.handle : file.lease.handle;
   if (path.empty()) {
     CO_ASSIGN_OR_RETURN(path, co_await client_.path_of(inode));
   }
@@ -259,6 +273,7 @@ Task<void> OpenFiles::store_old_changes() {
     Status slept = co_await sleep_for(env_, options_.store_after / kStoreChecksPerPeriod);
     if (!slept.ok()) co_return;
     store_named(env_.now() - options_.store_after);
+    end_idle_leases();
   }
 }
 
@@ -280,6 +295,7 @@ void OpenFiles::discard(MountedInode& inode) {
   file.room.clear();
   file.attributes.reset();
   file.stored = file.changes;
+  file.lease.lost = false;
   std::erase(changed_, &inode);
 }
 
@@ -317,6 +333,8 @@ Task<Status> OpenFiles::stop() {
   }
   session_.on_lost({});
   co_await group_.stop();
+  leased_.clear();
+  co_await leases_.stop();
   while (!changed_.empty()) discard(*changed_.front());
   co_return last;
 }

@@ -355,8 +355,12 @@ void on_fsync(fuse_req_t request, fuse_ino_t, int, fuse_file_info* info) {
   server.start(request, sync(server, request, use_of(*info)));
 }
 
+Task<void> publish(FuseServer& server, fuse_req_t request, MountedInode& inode) {
+  reply_status(request, co_await server.files().files().publish(inode));
+}
 void on_fallocate(fuse_req_t request, fuse_ino_t, int mode, off_t offset, off_t length, fuse_file_info* info) {
-  OpenFiles& files = server_of(request).files().files();
+  FuseServer& server = server_of(request);
+  OpenFiles& files = server.files().files();
   OpenFiles::Use& use = use_of(*info);
   const auto from = static_cast<std::uint64_t>(offset), count = static_cast<std::uint64_t>(length);
   const bool zero = (mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) != 0;
@@ -366,7 +370,7 @@ void on_fallocate(fuse_req_t request, fuse_ino_t, int mode, off_t offset, off_t 
   }
   if (zero) files.punch(use, from, count);
   if ((mode & FALLOC_FL_KEEP_SIZE) == 0) files.extend(use, from + count);
-  fuse_reply_err(request, 0);
+  server.start(request, publish(server, request, use.inode()));
 }
 
 Task<void> seek(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, std::uint64_t offset, bool hole) {
