@@ -10,15 +10,6 @@ using node::Inode;
 template <class T>
 using Make = node::Engine::Make<T>;
 
-node::StoreTerms terms_of(const StoreOptions& options) {
-  node::StoreTerms terms;
-  terms.only_if.absent = options.if_absent;
-  terms.only_if.version = options.if_version;
-  terms.mode = options.mode;
-  if (options.modified) terms.modified = file_time(*options.modified);
-  return terms;
-}
-
 Make<Inode> to_store(std::string path, ByteView bytes, StoreOptions options) {
   return [path = std::move(path), bytes, terms = terms_of(options)](ClientParts& parts) {
     return node::store_bytes(parts, path, bytes, terms);
@@ -56,6 +47,15 @@ Make<Inode> to_make_directory(std::string path, bool parents) {
 Make<Inode> to_make_symlink(std::string target, std::string path) {
   return [target = std::move(target), path = std::move(path)](ClientParts& parts) {
     return node::make_symlink(parts, target, path);
+  };
+}
+Make<Inode> to_make_special(std::string path, SpecialFile file) {
+  node::StoreTerms terms;
+  terms.mode = file.mode;
+  terms.uid = file.uid;
+  terms.gid = file.gid;
+  return [path = std::move(path), file, terms](ClientParts& parts) {
+    return node::make_special(parts, path, static_cast<node::FileType>(file.type), file.device, terms);
   };
 }
 Make<Inode> to_link(std::string path, std::string to) {
@@ -203,6 +203,12 @@ Status Client::make_symlink(std::string target, std::string path) {
 }
 void Client::make_symlink_async(std::string target, std::string path, Done<void> done) {
   core_->engine->start<Inode>(to_make_symlink(std::move(target), std::move(path)), done_without_value(std::move(done)));
+}
+Status Client::make_special(std::string path, SpecialFile file) {
+  return status_of(core_->engine->run<Inode>(to_make_special(std::move(path), file)));
+}
+void Client::make_special_async(std::string path, SpecialFile file, Done<void> done) {
+  core_->engine->start<Inode>(to_make_special(std::move(path), file), done_without_value(std::move(done)));
 }
 Status Client::link(std::string path, std::string to) {
   return status_of(core_->engine->run<Inode>(to_link(std::move(path), std::move(to))));

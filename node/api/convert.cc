@@ -41,6 +41,7 @@ FileInfo info_of(const node::Inode& inode) {
   info.links = inode.links;
   info.modified = Time(std::chrono::nanoseconds(inode.attributes.modified));
   info.target = inode.target;
+  info.device = inode.device.value_or(0);
   for (const node::Xattr& xattr : inode.attributes.xattrs) {
     auto bytes = std::as_bytes(std::span(xattr.value));
     info.xattrs[xattr.name] = Bytes(bytes.begin(), bytes.end());
@@ -49,6 +50,17 @@ FileInfo info_of(const node::Inode& inode) {
 }
 
 node::FileTime file_time(Time time) { return time.time_since_epoch().count(); }
+
+node::StoreTerms terms_of(const StoreOptions& options) {
+  node::StoreTerms terms;
+  terms.only_if.absent = options.if_absent;
+  terms.only_if.version = options.if_version;
+  terms.mode = options.mode;
+  terms.uid = options.uid;
+  terms.gid = options.gid;
+  if (options.modified) terms.modified = file_time(*options.modified);
+  return terms;
+}
 
 node::AttributeChange change_of(AttributeChange change) {
   node::AttributeChange out;

@@ -34,6 +34,7 @@ class Engine {
   std::future<Result<T>> begin(Make<T> make);
   // Runs `work` on the loop thread, unless the engine has stopped.
   void on_loop(UniqueFunction<void()> work) { (void)post(std::move(work)); }
+  bool in_callback() const { return state_->thread.is_current_thread(); }
   Loop& loop() { return state_->thread.env().loop(); }
   // Cancels all calls. Returns when they have ended, except on the loop thread.
   void stop();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/mount/mount_client.h"
 #include "node/transfer/file_editor.h"
 
 namespace vnetfs::node {
@@ -41,6 +42,8 @@ Attributes attributes_now(Env& env, std::uint32_t mode) {
 StoreOptions store_options(ClientParts& parts, const StoreTerms& terms) {
   StoreOptions options;
   options.attributes = attributes_now(parts.env, terms.mode & kModeMask);
+  options.attributes.uid = terms.uid;
+  options.attributes.gid = terms.gid;
   if (terms.modified) options.attributes.modified = *terms.modified;
   options.change = parts.names.change(parts.timeout);
   options.change.only_if = terms.only_if;
@@ -90,6 +93,13 @@ Task<Result<Inode>> make_directory(ClientParts& parts, std::string path, bool pa
 Task<Result<Inode>> make_symlink(ClientParts& parts, std::string target, std::string path) {
   Attributes attributes = attributes_now(parts.env, 0777);
   co_return co_await parts.names.make_symlink(std::move(target), std::move(path), std::move(attributes), parts.timeout);
+}
+
+Task<Result<Inode>> make_special(ClientParts& parts, std::string path, FileType type, std::uint64_t device,
+                                 StoreTerms terms) {
+  InodeTable none;
+  MountClient client(parts.env, none, parts.files, parts.names, "/", parts.timeout);
+  co_return co_await client.make_special(std::move(path), type, device, store_options(parts, terms).attributes);
 }
 
 }  // namespace vnetfs::node

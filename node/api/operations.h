@@ -11,7 +11,7 @@ namespace vnetfs::node {
 
 struct StoreTerms {
   Precondition only_if;
-  std::uint32_t mode = 0644;
+  std::uint32_t mode = 0644, uid = 0, gid = 0;
   std::optional<FileTime> modified;
 
   StoreTerms() {}
@@ -28,5 +28,7 @@ Task<Result<std::vector<std::byte>>> fetch_bytes(ClientParts& parts, std::string
                                                  std::uint64_t length);
 Task<Result<Inode>> make_directory(ClientParts& parts, std::string path, bool parents);
 Task<Result<Inode>> make_symlink(ClientParts& parts, std::string target, std::string path);
+Task<Result<Inode>> make_special(ClientParts& parts, std::string path, FileType type, std::uint64_t device,
+                                 StoreTerms terms);
 
 }  // namespace vnetfs::node

@@ -1,4 +1,5 @@
-// The calls of the public API for quotas.
+// The calls of the public API for quotas and space.
+#include "net/messages/admin.h"
 #include "node/api/core.h"
 #include "node/client/remote_quotas.h"
 
@@ -34,6 +35,30 @@ std::vector<Quota> quotas_of(QuotaReports reports) {
   }
   return quotas;
 }
+
+Task<vnetfs::Result<Space>> space_in(node::ClientParts& parts, std::string path) {
+  CO_ASSIGN_OR_RETURN(const QuotaReports quotas, co_await node::get_quotas(parts.files, path, false, parts.timeout));
+  net::ReportNodesRequest request;
+  request.everywhere = true;
+  CO_ASSIGN_OR_RETURN(const auto report, co_await parts.session.ask<net::ReportNodes>(request, parts.timeout));
+  Space space;
+  for (const net::NodeReport& member : report.nodes) {
+    space.total += member.capacity;
+    space.available += member.capacity - std::min(member.capacity, member.used);
+  }
+  const node::QuotaRoom room = node::room_under(quotas);
+  if (room.limit.bytes != node::kUnlimited) {
+    space.available = std::min(space.available, room.left.bytes);
+    space.total = room.limit.bytes;
+  }
+  if (room.limit.files != node::kUnlimited) space.files_available = room.left.files;
+  co_return space;
+}
+node::Engine::Make<Space> to_space(std::string path) {
+  return [path = std::move(path)](node::ClientParts& parts) { return space_in(parts, path); };
+}
+Space same_space(Space space) { return space; }
+
 Status without_response(const net::SetQuotaResponse&) { return Status(); }
 
 }  // namespace
@@ -58,6 +83,10 @@ Result<std::vector<Quota>> Client::list_quotas() {
 void Client::list_quotas_async(Done<std::vector<Quota>> done) {
   core_->engine->start<QuotaReports>(to_list_quotas,
                                      answer_to<std::vector<Quota>, QuotaReports>(std::move(done), quotas_of));
+}
+Result<Space> Client::space(std::string path) { return core_->run<Space>(to_space(std::move(path)), same_space); }
+void Client::space_async(std::string path, Done<Space> done) {
+  core_->engine->start<Space>(to_space(std::move(path)), answer_to<Space, Space>(std::move(done), same_space));
 }
 
 }  // namespace vortex

@@ -21,7 +21,7 @@ Task<vnetfs::Result<node::OpenedFile>> open_file(ClientParts& parts, std::string
   co_return file;
 }
 
-Task<vnetfs::Result<bool>> fetch_ahead(ClientParts& parts, std::shared_ptr<node::ReadAhead> ahead,
+Task<vnetfs::Result<bool>> fetch_ahead(ClientParts& parts, std::shared_ptr<node::FetchAhead> ahead,
                                        node::OpenedFile file, FetchOptions range) {
   node::FetchOptions options;
   options.offset = range.offset;
@@ -45,7 +45,7 @@ Task<vnetfs::Result<bool>> store_written(ClientParts& parts, std::shared_ptr<nod
 
 struct Reader::State {
   std::shared_ptr<node::Engine> engine;
-  std::shared_ptr<node::ReadAhead> ahead;
+  std::shared_ptr<node::FetchAhead> ahead;
   FileInfo info;
   std::vector<node::StreamSegment> ready;
   std::size_t next = 0;    // in `ready`
@@ -59,7 +59,7 @@ Result<Reader> Client::open_reader(std::string path, FetchOptions options) {
   auto state = std::make_shared<Reader::State>();
   state->engine = core_->engine;
   state->info = info_of(file->inode);
-  state->ahead = std::make_shared<node::ReadAhead>(core_->engine->loop());
+  state->ahead = std::make_shared<node::FetchAhead>(core_->engine->loop());
   auto ahead = state->ahead;
   core_->engine->start<bool>([ahead, options, opened = std::move(*file)](
                                  ClientParts& parts) { return fetch_ahead(parts, ahead, opened, options); },
@@ -141,11 +141,7 @@ Result<Writer> Client::open_writer(std::string path, StoreOptions options) {
   auto state = std::make_shared<Writer::State>();
   state->engine = core_->engine;
   state->behind = std::make_shared<node::WriteBehind>(core_->engine->loop());
-  node::StoreTerms terms;
-  terms.only_if.absent = options.if_absent;
-  terms.only_if.version = options.if_version;
-  terms.mode = options.mode;
-  if (options.modified) terms.modified = file_time(*options.modified);
+  const node::StoreTerms terms = terms_of(options);
   auto behind = state->behind;
   core_->engine->start<bool>(
       [behind, path, terms](ClientParts& parts) { return store_written(parts, behind, path, terms); },

@@ -13,19 +13,19 @@ constexpr std::size_t kSegmentsMax = 1024;
 constexpr std::size_t kBehindMax = 16 * kMiB;
 }  // namespace
 
-Task<Status> ReadAhead::write(std::uint64_t, Buffer bytes) {
+Task<Status> FetchAhead::write(std::uint64_t, Buffer bytes) {
   StreamSegment segment;
   segment.bytes = std::move(bytes);
   co_return co_await push(std::move(segment));
 }
 
-Task<Status> ReadAhead::hole(std::uint64_t, std::uint64_t length) {
+Task<Status> FetchAhead::hole(std::uint64_t, std::uint64_t length) {
   StreamSegment segment;
   segment.hole = length;
   co_return co_await push(std::move(segment));
 }
 
-Task<Status> ReadAhead::push(StreamSegment segment) {
+Task<Status> FetchAhead::push(StreamSegment segment) {
   while ((bytes_ >= kAheadMax || ready_.size() >= kSegmentsMax) && !abandoned_) {
     bool woken = co_await changed_.wait();
     if (!woken) co_return Code::cancelled;
@@ -37,17 +37,17 @@ Task<Status> ReadAhead::push(StreamSegment segment) {
   co_return Status();
 }
 
-void ReadAhead::end(Status status) {
+void FetchAhead::end(Status status) {
   ended_ = std::move(status);
   changed_.notify_all();
 }
 
-void ReadAhead::abandon() {
+void FetchAhead::abandon() {
   abandoned_ = true;
   changed_.notify_all();
 }
 
-Task<Result<std::vector<StreamSegment>>> ReadAhead::take() {
+Task<Result<std::vector<StreamSegment>>> FetchAhead::take() {
   while (ready_.empty() && !ended_) {
     bool woken = co_await changed_.wait();
     if (!woken) co_return Code::cancelled;

@@ -18,9 +18,9 @@ struct StreamSegment {
 };
 
 // Buffers data that is fetched ahead of the reader, up to a limit.
-class ReadAhead final : public ByteSink {
+class FetchAhead final : public ByteSink {
  public:
-  explicit ReadAhead(Loop& loop) : changed_(loop) {}
+  explicit FetchAhead(Loop& loop) : changed_(loop) {}
 
   Task<Status> write(std::uint64_t offset, Buffer bytes) override;
   Task<Status> hole(std::uint64_t offset, std::uint64_t length) override;

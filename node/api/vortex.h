@@ -140,7 +140,8 @@ struct FileInfo {
   Version version;
   std::uint32_t mode = 0, uid = 0, gid = 0, links = 1;
   Time modified;
-  std::string target;  // of a symbolic link
+  std::string target;        // of a symbolic link
+  std::uint64_t device = 0;  // number of a device file
   std::map<std::string, Bytes> xattrs;
 };
 
@@ -167,6 +168,7 @@ struct StoreOptions {
   std::optional<std::uint64_t> if_version = {};
   std::uint32_t mode = 0644;          // mode of a new file
   std::optional<Time> modified = {};  // default: now
+  std::uint32_t uid = 0, gid = 0;     // owner of a new file
 };
 
 struct FetchOptions {
@@ -182,7 +184,30 @@ struct AttributeChange {
   std::vector<std::string> remove_xattrs = {};
 };
 
+// A fifo, socket or device file. It has no content, and a meaning only in mounts.
+struct SpecialFile {
+  FileType type = FileType::fifo;
+  std::uint64_t device = 0;
+  std::uint32_t mode = 0644, uid = 0, gid = 0;
+};
+
 enum class Seek { data, hole };
+enum class LockMode { shared, exclusive };
+struct Range {
+  std::uint64_t offset = 0, length = UINT64_MAX;
+};
+
+struct SessionOptions {
+  std::string directory = "/";     // contains all paths of the session; the access key must be allowed to read it
+  std::string name = "libvortex";  // shown by `vortex mounts`
+};
+
+struct OpenOptions {
+  bool create = false;     // create the file if it does not exist
+  bool if_absent = false;  // create it, and fail with `exists` if it does
+  bool truncate = false;
+  std::uint32_t mode = 0644, uid = 0, gid = 0;  // of a new file
+};
 
 // Of all that is below a directory: the sum of the sizes of the files, and the number of names of all types.
 struct QuotaUsage {
@@ -197,7 +222,15 @@ struct Quota {
   std::optional<QuotaUsage> usage;  // if the access key may read the directory
 };
 
+// In bytes, as `df` shows it: that of the tightest quota, or else that of the disks, where each copy counts.
+struct Space {
+  std::uint64_t total = 0, available = 0;
+  std::optional<std::uint64_t> files_available;  // if a quota limits them
+};
+
+class File;
 class Reader;
+class Session;
 class Writer;
 
 // A connection to a cluster. Paths are absolute. A moved-from Client may only be destroyed or assigned to.
@@ -245,6 +278,8 @@ class Client {
   void make_directory_async(std::string path, bool parents, Done<void> done);
   Status make_symlink(std::string target, std::string path);
   void make_symlink_async(std::string target, std::string path, Done<void> done);
+  Status make_special(std::string path, SpecialFile file);
+  void make_special_async(std::string path, SpecialFile file, Done<void> done);
   Status link(std::string path, std::string to);
   void link_async(std::string path, std::string to, Done<void> done);
   // Copies by reference, without transferring data.
@@ -272,6 +307,12 @@ class Client {
   // The quotas of all directories that the access key may read, by path.
   Result<std::vector<Quota>> list_quotas();
   void list_quotas_async(Done<std::vector<Quota>> done);
+  // The space for files in a directory. Keys that may not read everything are told that the disks are empty.
+  Result<Space> space(std::string path);
+  void space_async(std::string path, Done<Space> done);
+
+  // For open files, locks and cached attributes.
+  Result<Session> open_session(SessionOptions options = {});
 
   // Streams, for files that do not fit in memory.
   Result<Reader> open_reader(std::string path, FetchOptions options = {});
@@ -283,6 +324,77 @@ class Client {
   friend class Writer;
   explicit Client(std::shared_ptr<Core> core);
   std::shared_ptr<Core> core_;
+};
+
+// A client session: open files, locks and leases belong to it. If the program dies, or reaches no node for 15 s, they
+// are released. May be used by several threads at once. Close it before its Client is destroyed: otherwise buffered
+// changes are lost. A moved-from Session may only be destroyed.
+class Session {
+ public:
+  Session(Session&&) noexcept = default;
+  Session& operator=(Session&&) = delete;
+  ~Session();  // calls close()
+
+  // As current as Client::stat(), but costs no request once the directories of the path have been used several times:
+  // they are kept under read leases. Files that have had several names, or were opened, cost one.
+  Result<FileInfo> stat(std::string path);
+  // Opens a regular file. It stays usable until it is closed, whichever client renames or removes it.
+  Result<File> open(std::string path, OpenOptions options = {});
+  // Stores all changes and releases everything. Calls that wait end with `cancelled`, and later ones with `closed`.
+  Status close();
+
+ private:
+  friend class Client;
+  friend class File;
+  class Link;
+  explicit Session(std::shared_ptr<Link> link);
+  std::shared_ptr<Link> link_;
+};
+
+// An open file. May be used by one thread at a time.
+//
+// Changes are buffered under a write lease, and cost no request. Other clients see them at once all the same: their
+// access makes this one store them. They are durable after sync() or close(), and otherwise after about a second. If
+// the lease is lost and another client changes the file, they are dropped, and sync() fails with `expired`. After any
+// other error a change may still be stored later.
+class File {
+ public:
+  File(File&&) noexcept = default;
+  File& operator=(File&&) = delete;
+  ~File();  // calls close()
+
+  // Size and time include buffered changes; the version does not.
+  Result<FileInfo> stat();
+  // Returns the number of bytes, which is less than `room` has only at the end of the file.
+  Result<std::size_t> read_at(std::uint64_t offset, std::span<std::byte> room);
+  Status write_at(std::uint64_t offset, std::span<const std::byte> bytes);
+  // Up to 8 MiB stay in one piece when other clients append, too.
+  Status append(std::span<const std::byte> bytes);
+  Status resize(std::uint64_t size);
+  // Extends a shorter file with a hole. No space is reserved.
+  Status allocate(std::uint64_t size);
+  Status punch_hole(Range range);
+  // Like Client::seek().
+  Result<std::optional<std::uint64_t>> seek(std::uint64_t offset, Seek what);
+  Status sync();
+  // Also releases its locks.
+  Status close();
+
+  // Advisory locks like those of fcntl() in a mount, which they exclude. They belong to this File. Once a session uses
+  // locks on a file, it takes no write lease: others see its changes when it unlocks, or after a second. Changes under
+  // an exclusive lock that was lost are dropped. `in_use` if waiting would cause a deadlock.
+  Status lock(LockMode mode, Range range = {});
+  // False if another lock blocks it.
+  Result<bool> try_lock(LockMode mode, Range range = {});
+  Status unlock(Range range = {});
+
+ private:
+  friend class Session;
+  File(std::shared_ptr<Session::Link> link, std::uint64_t number);
+  template <class T, class Function, class... Args>
+  Result<T> call(Function function, Args... args);
+  std::shared_ptr<Session::Link> link_;
+  std::uint64_t number_;
 };
 
 // Reads one version of a file sequentially, with read-ahead. May be used by one thread at a time. When the Client is

@@ -92,6 +92,9 @@ def use_examples(prefix, scratch):
         said = run(f"{scratch}/hello", *where).decode()
         expect(said.startswith("moon of version") and "not_found" in said, "the two lines of hello")
         expect(cluster.run("cat", "/hello.txt") == b"Hello, moon!", "the file stored by hello")
+        for text in ("one", "two"):
+            run(f"{scratch}/journal", *where, text)
+        expect(cluster.run("cat", "/journal.txt") == b"1 one\n2 two\n", "the lines added by journal")
         content = os.urandom(5_000_000)
         run(f"{scratch}/pipe", *where, "put", "/piped", stdin=content)
         expect(cluster.run("cat", "/piped", node=3) == content, "the file stored by pipe")
@@ -112,7 +115,7 @@ def main(build, source):
         run("cmake", "--install", build, "--prefix", prefix, "--strip")
         headers = [name for _, _, files in os.walk(f"{prefix}/include") for name in files]
         expect(headers == ["vortex.h"], f"one header, not {headers}")
-        build_with_pkg_config(source, prefix, scratch, ("hello", "pipe", "embedded"))
+        build_with_pkg_config(source, prefix, scratch, ("hello", "pipe", "journal", "embedded"))
         configure_with_cmake(source, prefix, scratch)
         check_completion(prefix)
         check_pages(prefix)

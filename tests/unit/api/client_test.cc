@@ -33,6 +33,12 @@ Bytes bytes_of(std::string_view text) {
   return Bytes(view.begin(), view.end());
 }
 
+std::string text_of(vortex::File& file) {
+  Bytes room(100);
+  room.resize(*file.read_at(0, room));
+  return std::string(vortex::as_text(room));
+}
+
 // A cluster of one node.
 struct SingleNodeCluster {
   SingleNodeCluster() {
@@ -359,4 +365,137 @@ TEST_CASE("a program sets and reads quotas, and can tell them from a full cluste
   REQUIRE(client.set_quota("/home", {}).ok());
   EXPECT(client.append("/home/ada/short", bytes_of("89ab")).ok());
   EXPECT_EQ(client.list_quotas()->size(), 1);
+}
+
+TEST_CASE("special files, owners and the space of a directory are available through the public API") {
+  SingleNodeCluster home;
+  Client client = home.connect();
+  REQUIRE(client.make_directory("/d").ok());
+  REQUIRE(client.make_special("/d/null", {.type = vortex::FileType::character_device, .device = 259, .uid = 7}).ok());
+  const vortex::FileInfo device = *client.stat("/d/null");
+  EXPECT((device.type == vortex::FileType::character_device && device.device == 259 && device.uid == 7));
+  EXPECT(client.make_special("/d/null", {}).is(Code::exists));
+  EXPECT(client.make_special("/d/other", {.type = vortex::FileType::regular}).is(Code::invalid_argument));
+  REQUIRE(client.store("/d/mine", "12345", {.uid = 1000, .gid = 100}).ok());
+  EXPECT_EQ(client.stat("/d/mine")->uid, 1000);
+  EXPECT_EQ(client.stat("/d/mine")->gid, 100);
+
+  EXPECT((client.space("/d")->available > 0 && !client.space("/d")->files_available));
+  REQUIRE(client.set_quota("/d", {.bytes = 1000, .files = 10}).ok());
+  const vortex::Space space = *client.space("/d");
+  EXPECT_EQ(space.total, 1000);
+  EXPECT_EQ(space.available, 995);
+  EXPECT_EQ(space.files_available.value_or(0), 8);
+}
+
+namespace {
+
+// Other clients see what an open file has buffered, and it sees their changes.
+void buffer_changes(const SingleNodeCluster& home) {
+  Client client = home.connect(), other = home.connect();
+  vortex::Session session = *client.open_session();
+  EXPECT(session.open("/f").is(Code::not_found));
+  vortex::File file = *session.open("/f", {.if_absent = true, .uid = 7});
+  EXPECT(session.open("/f", {.if_absent = true}).is(Code::exists));
+
+  REQUIRE(file.append(vortex::as_bytes("one")).ok());
+  EXPECT_EQ(vortex::as_text(*other.fetch("/f")), "one");
+  REQUIRE(file.append(vortex::as_bytes(" two")).ok());
+  EXPECT_EQ(other.stat("/f")->size, 7);
+  REQUIRE(file.write_at(0, vortex::as_bytes("ONE")).ok());
+  REQUIRE(other.append("/f", vortex::as_bytes(" three")).ok());
+  EXPECT_EQ(text_of(file), "ONE two three");
+  REQUIRE(file.resize(3).ok());
+  REQUIRE(other.copy("/f", "/copy").ok());
+  EXPECT_EQ(vortex::as_text(*other.fetch("/copy")), "ONE");
+
+  REQUIRE(file.write_at(0, random_bytes(1 << 20, 1)).ok());
+  REQUIRE(file.allocate(3 << 20).ok());
+  REQUIRE(file.punch_hole({.length = 4096}).ok());
+  EXPECT_EQ(session.stat("/f")->size, 3 << 20);
+  EXPECT_EQ(file.seek(0, vortex::Seek::data)->value_or(0), 4096);
+  EXPECT_EQ(file.seek(4096, vortex::Seek::hole)->value_or(0), 1 << 20);
+  EXPECT_EQ(file.stat()->uid, 7);
+  EXPECT(file.write_at(UINT64_MAX, vortex::as_bytes("x")).is(Code::too_large));
+  EXPECT(file.close().ok());
+  EXPECT(file.sync().is(Code::closed));
+}
+
+// An open file outlives its name, and a session stores it when it is closed.
+void outlive_name(const SingleNodeCluster& home) {
+  Client client = home.connect(), other = home.connect();
+  REQUIRE(other.make_directory("/d/e", true).ok());
+  REQUIRE(other.store("/d/f", "still here").ok());
+  REQUIRE(other.make_symlink("../f", "/d/e/up").ok());
+  REQUIRE(other.make_symlink("/d/e/up", "/d/absolute").ok());
+  REQUIRE(other.make_symlink("../out", "/d/out").ok());
+  vortex::Session session = *client.open_session({.directory = "/d"});
+  EXPECT(session.open("/elsewhere").is(Code::invalid_path));
+  EXPECT(session.open("/d/out", {.create = true}).is(Code::invalid_path));
+  EXPECT(session.open("/d/e").is(Code::is_directory));
+
+  vortex::File removed = *session.open("/d/absolute");
+  REQUIRE(other.remove("/d/f").ok());
+  REQUIRE(removed.append(vortex::as_bytes("!")).ok());
+  EXPECT_EQ(text_of(removed), "still here!");
+  EXPECT_EQ(removed.stat()->links, 0);
+
+  vortex::File file = *session.open("/d/new", {.create = true});
+  REQUIRE(file.append(vortex::as_bytes("buffered")).ok());
+  EXPECT(session.close().ok());
+  EXPECT_EQ(vortex::as_text(*other.fetch("/d/new")), "buffered");
+  EXPECT(file.stat().is(Code::closed));
+  EXPECT(session.stat("/d/new").is(Code::closed));
+}
+
+// Locks of open files exclude each other, and end with their session.
+void lock_ranges(const SingleNodeCluster& home) {
+  using vortex::LockMode;
+  Client client = home.connect(), other = home.connect();
+  vortex::Session one = *client.open_session(), two = *other.open_session();
+  vortex::File mine = *one.open("/f", {.create = true}), theirs = *two.open("/f");
+  REQUIRE(mine.write_at(0, vortex::as_bytes("under a lease")).ok());
+  REQUIRE(mine.lock(LockMode::exclusive, {.offset = 0, .length = 10}).ok());
+  EXPECT(!*theirs.try_lock(LockMode::shared, {.offset = 9, .length = 1}));
+  EXPECT(*theirs.try_lock(LockMode::exclusive, {.offset = 10}));
+  EXPECT(!*one.open("/f")->try_lock(LockMode::shared, {.length = 1}));
+
+  auto waiting = std::async(std::launch::async, [&] { return theirs.lock(LockMode::exclusive).ok(); });
+  REQUIRE(mine.write_at(8, vortex::as_bytes("lock ")).ok());
+  REQUIRE(mine.unlock().ok());
+  REQUIRE(waiting.get());
+  EXPECT_EQ(text_of(theirs), "under a lock ");
+  EXPECT(two.close().ok());
+  EXPECT(*mine.try_lock(LockMode::exclusive));
+}
+
+// The cached attributes of a session are current.
+void cache_attributes(const SingleNodeCluster& home) {
+  Client client = home.connect(), other = home.connect();
+  REQUIRE(other.make_directory("/d").ok());
+  vortex::Session session = *client.open_session();
+  for (std::size_t size = 1; size <= 2; ++size) {
+    REQUIRE(other.store("/d/f", std::string(size, 'x')).ok());
+    // Often enough for the directories to be kept.
+    for (int i = 0; i < 2000; ++i) {
+      REQUIRE_EQ(session.stat("/d/f")->size, size);
+      REQUIRE(session.stat("/d/none").is(Code::not_found));
+    }
+  }
+  // A session may outlive its client.
+  vortex::File file = *session.open("/d/f");
+  client = home.connect();
+  EXPECT(file.stat().is(Code::closed));
+}
+
+}  // namespace
+
+TEST_CASE("sessions have open files, locks, write leases and cached attributes") {
+  SingleNodeCluster home;
+  Client client = home.connect();
+  for (auto part : {buffer_changes, outlive_name, lock_ranges, cache_attributes}) {
+    part(home);
+    const vortex::Listing left = *client.list("/");
+    for (const vortex::DirectoryEntry& entry : left.entries) REQUIRE(client.remove_tree("/" + entry.name).ok());
+  }
 }

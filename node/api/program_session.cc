@@ -1,0 +1,173 @@
+#include "node/api/program_session.h"
+
+#include <algorithm>
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr unsigned kOpenTries = 8, kLinksFollowed = 40;
+
+MountOptions mount_options(const Path& directory, Duration timeout) {
+  MountOptions options;
+  options.path = directory.to_string();
+  options.timeout = timeout;
+  // Nothing is used without a lease.
+  options.files.valid = options.files.lease_after = Duration(0);
+  return options;
+}
+
+}  // namespace
+
+// Resolves a path as the kernel does for a mount. Its inodes stay known as long as it exists.
+class ProgramSession::Walk {
+ public:
+  explicit Walk(ProgramSession& session) : session_(session), mount_(session.mount_), directories_(1, &mount_.root()) {}
+  ~Walk() {
+    for (MountedInode* inode : known_) mount_.forget(*inode, 1);
+  }
+  Walk(const Walk&) = delete;
+  Walk& operator=(const Walk&) = delete;
+
+  // Null if only the last name is missing.
+  Task<Result<MountedInode*>> find(std::vector<std::string> names) {
+    todo_.assign(names.rbegin(), names.rend());
+    while (!todo_.empty()) {
+      name_ = std::move(todo_.back());
+      todo_.pop_back();
+      if (name_ == "..") {
+        if (directories_.size() == 1 && !session_.directory_.root()) co_return outside();
+        if (directories_.size() > 1) directories_.pop_back();
+        continue;
+      }
+      auto entry = co_await mount_.look_up(directory(), name_);
+      if (entry.is(Code::not_found) && todo_.empty()) co_return static_cast<MountedInode*>(nullptr);
+      if (!entry.ok()) co_return entry.error();
+      MountedInode* inode = known_.emplace_back(entry->inode);
+      if (inode->type == FileType::symlink) {
+        CO_RETURN_IF_ERROR(co_await follow(*inode));
+        continue;
+      }
+      if (todo_.empty()) co_return inode;
+      if (!inode->directory()) co_return Code::not_directory;
+      directories_.push_back(inode);
+    }
+    co_return &directory();
+  }
+  // Creates the missing name.
+  Task<Result<OpenFiles::Descriptor>> create(const Opening& how) {
+    CO_ASSIGN_OR_RETURN(Mount::Created created, co_await mount_.create(directory(), name_, how.made, how.exclusive));
+    known_.push_back(created.entry.inode);
+    co_return std::move(created.descriptor);
+  }
+  static Error outside() { return Error(Code::invalid_path, "the path leads out of the directory of the session"); }
+
+ private:
+  MountedInode& directory() { return *directories_.back(); }
+  Task<Status> follow(MountedInode& link) {
+    if (++links_ > kLinksFollowed) co_return Error(Code::invalid_path, "too many levels of symbolic links");
+    CO_ASSIGN_OR_RETURN(const std::string text, co_await mount_.read_link(link));
+    CO_ASSIGN_OR_RETURN(LinkTarget target, LinkTarget::parse(text));
+    if (target.absolute) {
+      CO_RETURN_IF_ERROR(session_.enter(target.names));
+      directories_.resize(1);
+    }
+    todo_.insert(todo_.end(), target.names.rbegin(), target.names.rend());
+    co_return Status();
+  }
+
+  ProgramSession& session_;
+  Mount& mount_;
+  std::vector<MountedInode*> directories_, known_;
+  std::vector<std::string> todo_;  // in reverse order
+  std::string name_;
+  unsigned links_ = 0;
+};
+
+ProgramSession::ProgramSession(ClientParts& parts, Path directory, ClientDescription program)
+    : parts_(parts),
+      directory_(std::move(directory)),
+      session_(parts.env, parts.session, parts.files, std::move(program)),
+      mount_(parts.env, parts.files, parts.names, session_, parts.holders, *this,
+             mount_options(directory_, parts.timeout)),
+      calls_(parts.env.loop()) {}
+
+Task<Status> ProgramSession::start() {
+  CO_RETURN_IF_ERROR(co_await mount_.start());
+  co_return co_await session_.secure(parts_.timeout);
+}
+
+Task<Status> ProgramSession::stop() {
+  co_await calls_.stop();
+  Status last;
+  for (auto& open : files_) {
+    Status stored = co_await files().sync(*open.second);
+    if (!stored.ok()) last = std::move(stored);
+  }
+  files_.clear();
+  Status stopped = co_await mount_.stop();
+  co_await session_.stop();
+  co_return last.ok() ? stopped : last;
+}
+
+Status ProgramSession::enter(std::vector<std::string>& names) const {
+  const auto ends = std::ranges::mismatch(directory_.names, names);
+  if (ends.in1 != directory_.names.end()) return Walk::outside();
+  names.erase(names.begin(), ends.in2);
+  return Status();
+}
+
+Task<Result<Inode>> ProgramSession::stat(std::string path) {
+  CO_ASSIGN_OR_RETURN(Path parsed, Path::parse(path));
+  CO_RETURN_IF_ERROR(enter(parsed.names));
+  auto kept = mount_.find_kept(parsed.names);
+  if (kept.is(Code::not_found)) co_return kept.error();
+  if (kept.ok() && (*kept)->type != FileType::symlink && !parsed.directory) co_return **kept;
+  CO_ASSIGN_OR_RETURN(Inode inode, co_await parts_.names.stat(std::move(path), true, parts_.timeout));
+  co_return inode;
+}
+
+Task<Result<OpenFiles::Descriptor>> ProgramSession::try_open(std::vector<std::string> names, const Opening& how) {
+  Walk walk(*this);
+  CO_ASSIGN_OR_RETURN(MountedInode * inode, co_await walk.find(std::move(names)));
+  OpenFiles::Descriptor file;
+  if (inode == nullptr) {
+    if (!how.create) co_return Code::not_found;
+    CO_ASSIGN_OR_RETURN(file, co_await walk.create(how));
+  } else {
+    if (how.exclusive) co_return Code::exists;
+    if (inode->directory()) co_return Code::is_directory;
+    if (inode->type != FileType::regular) co_return Error(Code::invalid_argument, "not a regular file");
+    CO_ASSIGN_OR_RETURN(OpenFiles::Opened opened, co_await files().open(*inode, how.truncate));
+    file = std::move(opened.descriptor);
+  }
+  // Files in snapshots stay anyway.
+  if (file->inode().snapshot) co_return file;
+  Status kept = co_await files().keep(*file);
+  if (kept.is(Code::not_found)) co_return Code::stale;
+  if (!kept.ok()) co_return kept.error();
+  co_return file;
+}
+
+Task<Result<ProgramSession::FileNumber>> ProgramSession::open(std::string path, Opening how) {
+  CO_ASSIGN_OR_RETURN(Path parsed, Path::parse(path));
+  if (parsed.directory) co_return Code::is_directory;
+  CO_RETURN_IF_ERROR(enter(parsed.names));
+  for (unsigned tries = 0; tries < kOpenTries; ++tries) {
+    auto file = co_await try_open(parsed.names, how);
+    if (file.is(Code::stale)) continue;
+    if (!file.ok()) co_return file.error();
+    files_.emplace(++last_file_, std::move(*file));
+    co_return last_file_;
+  }
+  co_return Error(Code::busy, "other clients keep replacing the file");
+}
+
+Task<Status> ProgramSession::close(FileNumber number) {
+  const OpenFiles::Descriptor closed = std::move(files_.extract(number).mapped());
+  Status stored = co_await files().sync(*closed);
+  Status unlocked = co_await files().unlock_all(*closed);
+  co_return stored.ok() ? unlocked : stored;
+}
+
+}  // namespace vnetfs::node
