@@ -218,7 +218,7 @@ if(VORTEX_SANITIZE STREQUAL "thread")
   target_link_libraries(test_api PRIVATE vortex_test_main vortex_node)
 
   set(released ${CMAKE_SOURCE_DIR}/build/release)
-  foreach(source client connect convert engine operations quota_client sparse_client stream_client streams)
+  foreach(source client connect convert engine file_client operations program_session quota_client session_client sparse_client stream_client streams)
     list(APPEND client_sources ${CMAKE_SOURCE_DIR}/node/api/${source}.cc)
   endforeach()
   set(client_libraries)
@@ -242,6 +242,10 @@ if(NOT VORTEX_SANITIZE OR (VORTEX_SANITIZE STREQUAL "thread" AND EXISTS ${releas
 elseif(VORTEX_SANITIZE STREQUAL "thread")
   message(WARNING "The test of the public API is skipped, since there is no release build: scripts/build tsan builds both")
 endif()
+
+# For tests/smoke/lease_figures.py, which is run by hand.
+add_executable(lease_clients EXCLUDE_FROM_ALL ${CMAKE_CURRENT_SOURCE_DIR}/smoke/lease_clients.cc)
+target_link_libraries(lease_clients PRIVATE vortex_node)
 
 # Tests of the installed files.
 if(NOT VORTEX_SANITIZE)

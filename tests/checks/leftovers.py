@@ -30,6 +30,8 @@ HOPE = re.compile(r"\bstd::this_thread::sleep_(?:for|until)\b|(?<![\w.>:])(?:usl
 
 # These may print: failed CHECKs, the log's sink, programs and tests.
 PRINTS = ("base/check.cc", "base/real/", "node/api/abort.cc", "tools/", "tests/")
+# Benchmarks whose pauses are a part of the load.
+PACED = ("tests/smoke/lease_clients.cc",)
 
 
 def check_comments(text):
@@ -71,6 +73,7 @@ def check(path, text):
     if path.startswith("tests/"):
         yield from search(EMPTY_TEST, "a test that cannot fail")
         yield from search(SKIPPED, "a test that is skipped or may fail")
+    if path.startswith("tests/") and path not in PACED:
         yield from search(HOPE, "a sleep; wait for an event or state instead")
 
 

@@ -166,6 +166,25 @@ def opened_again(here, there):
         expect(read(there + "/growing").count(b"\n") == turn, f"{turn} lines")
 
 
+def still_open(cluster, here, there):
+    """Others see what is written to a file that stays open, and it sees what they do."""
+    file = os.open(here + "/open", os.O_CREAT | os.O_RDWR | os.O_APPEND)
+    try:
+        time.sleep(1.1)  # the promise begins after a second
+        for turn in range(1, 6):
+            os.write(file, b"line\n")
+            expect(read(there + "/open") == b"line\n" * turn, f"{turn} lines in the other mount")
+        os.write(file, b"more")
+        expect(cluster.run("cat", "/open").endswith(b"more"), "the last bytes on the command line")
+        os.posix_fallocate(file, 0, 100)
+        expect(len(read(there + "/open")) == 100, "the allocated size")
+        os.write(file, b"before")
+        os.truncate(there + "/open", 4)
+    finally:
+        os.close(file)
+    expect(read(here + "/open") == b"line", "a truncation after the buffered bytes")
+
+
 def mounted_inside(here, there, scratch):
     """What is mounted inside a mount stays there while another machine changes the directories around it."""
     if os.geteuid() != 0:
@@ -346,6 +365,7 @@ def main():
                                ("tree", lambda: tree(one, two, cluster.file("tree"))),
                                ("two mounts", lambda: two_mounts(one, two)),
                                ("files opened again", lambda: opened_again(one, two)),
+                               ("files that stay open", lambda: still_open(cluster, one, two)),
                                ("a mount inside", lambda: mounted_inside(one, two, cluster.file("inside"))),
                                ("locks", lambda: locks(one, two)),
                                ("appends", lambda: appends(one, two)),
