@@ -7,6 +7,7 @@
 #include "net/messages/admin.h"
 #include "net/messages/basic.h"
 #include "net/messages/chunk.h"
+#include "net/messages/file_records.h"
 #include "net/messages/files.h"
 #include "net/messages/history.h"
 #include "net/messages/kademlia.h"
@@ -18,6 +19,7 @@
 #include "net/messages/mounts.h"
 #include "net/messages/names.h"
 #include "net/messages/old_disks.h"
+#include "net/messages/policies.h"
 #include "net/messages/quotas.h"
 #include "net/messages/raft.h"
 #include "net/messages/read_records.h"
@@ -61,6 +63,8 @@
   VORTEX_RECOVERY_MESSAGES(X)     \
   VORTEX_HISTORY_MESSAGES(X)      \
   VORTEX_TRASH_MESSAGES(X)        \
-  VORTEX_QUOTAS_MESSAGES(X)
+  VORTEX_QUOTAS_MESSAGES(X)       \
+  VORTEX_FILE_RECORDS_MESSAGES(X) \
+  VORTEX_POLICIES_MESSAGES(X)
 
 #define VORTEX_RETIRED_MESSAGES(X) X(69) X(141) X(144) X(147)

@@ -34,6 +34,8 @@ inline constexpr const char* kGoldenMessages =
 #include "tests/unit/net/golden_messages/history.inc"
 #include "tests/unit/net/golden_messages/trash.inc"
 #include "tests/unit/net/golden_messages/quotas.inc"
+#include "tests/unit/net/golden_messages/file_records.inc"
+#include "tests/unit/net/golden_messages/policies.inc"
     ;
 // clang-format on
 
