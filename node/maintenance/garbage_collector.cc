@@ -4,6 +4,8 @@
 
 #include "base/hash.h"
 #include "base/join_or_cancel.h"
+#include "node/schema/snapshot.h"
+#include "node/schema/snapshot_reference.h"
 
 namespace vnetfs::node {
 
@@ -30,6 +32,20 @@ std::uint64_t what(const dht::Key& key) { return xxh3(key.partition_key.bytes) ^
 Task<void> keep_status(Task<Status> task, Status& status) { status = co_await std::move(task); }
 
 std::uint64_t what(const Id& partition_key, const Id& id) { return xxh3(partition_key.bytes) + 31 * xxh3(id.bytes); }
+
+Task<Result<bool>> has_snapshot_at(dht::Records& records, Id directory, dht::MomentId moment) {
+  const dht::ScanLimits limits;
+  for (ByteVector from = begin_of(RecordKind::snapshot); !from.empty();) {
+    CO_ASSIGN_OR_RETURN(dht::Page page, co_await records.scan(directory, std::move(from), end_of(RecordKind::snapshot),
+                                                              limits, kStepPatience));
+    for (const dht::Record& record : page.records) {
+      CO_ASSIGN_OR_RETURN(const SnapshotRecord snapshot, decode_record<SnapshotRecord>(record.value));
+      if (snapshot.moment == moment) co_return true;
+    }
+    from = std::move(page.next);
+  }
+  co_return false;
+}
 
 }  // namespace
 
@@ -148,6 +164,10 @@ Task<Status> GarbageCollector::process_release(dht::Key release) {
 }
 
 Task<Status> GarbageCollector::resolve_references(UploadKey upload, std::vector<ChunkId> chunks) {
+  if (const std::optional<dht::MomentId> moment = moment_of_upload(upload)) {
+    CO_ASSIGN_OR_RETURN(const bool needed, co_await has_snapshot_at(records_, upload.partition_key, *moment));
+    if (needed) co_return Status();
+  }
   // References of an open upload stay.
   auto open = co_await chunks_.open_upload_record(upload, kStepPatience);
   if (open.ok()) co_return Status();

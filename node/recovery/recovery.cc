@@ -61,7 +61,9 @@ void Recovery::serve(net::Dispatcher& dispatcher) {
     return empty_response<net::RebuildPartitionResponse>(groups_.rebuild(std::move(request)));
   });
   dispatcher.on<net::RestoreRecords>(
-      [this](net::RequestContext, net::RestoreRecordsRequest request) { return check_.restore(std::move(request)); });
+      [this](net::RequestContext, net::RestoreRecordsRequest request) { return check_.answer(std::move(request)); });
+  dispatcher.on<net::ListFileRecords>(
+      [this](net::RequestContext, net::ListFileRecordsRequest request) { return check_.answer(std::move(request)); });
   dispatcher.on<net::ReportRecovery>([this](net::RequestContext context, net::ReportRecoveryRequest request) {
     return if_permitted(may_administer(context), coordinator_.report(request.first));
   });

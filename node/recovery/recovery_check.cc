@@ -7,8 +7,11 @@
 #include "dht/cluster/restore_decisions.h"
 #include "dht/groups/group_recovery.h"
 #include "node/recovery/call_member.h"
+#include "node/recovery/file_census.h"
+#include "node/recovery/snapshot_restorer.h"
 #include "node/scan/led_records.h"
 #include "node/scan/partition_scan.h"
+#include "node/schema/snapshot.h"
 #include "node/schema/trash.h"
 
 namespace vnetfs::node {
@@ -38,7 +41,8 @@ std::optional<Inode> chunked_file_in_trash(ByteView value) {
 // Whether the record may depend on records in other partitions.
 bool depends_on_others(const dht::PackedRecord& record) {
   const dht::KeyView key = record.key();
-  if (name_in(key.name, RecordKind::fork)) return true;
+  for (const RecordKind kind : {RecordKind::fork, RecordKind::snapshot, RecordKind::release})
+    if (name_in(key.name, kind)) return true;
   if (name_in(key.name, RecordKind::header))
     return record.in_file() || !chunk_record_in(key.partition_key, record.value());
   if (name_in(key.name, RecordKind::trash))
@@ -57,12 +61,12 @@ void add_counts(net::RestoredRecords& to, const net::RestoredRecords& more) {
   to.lost_files += more.lost_files;
 }
 
-std::string describe_counts(const net::RestoredRecords& counts) {
+std::string describe_counts(const net::RestoredRecords& counts, std::uint64_t files) {
   return "the check after the recovery is complete. Restored: " + std::to_string(counts.references) +
-         " references to chunks, " + std::to_string(counts.names) +
-         " names of directories. Lost: " + std::to_string(counts.directories) + " directories (created again), " +
-         std::to_string(counts.lost_files) + " files with several names (removed), " +
-         std::to_string(counts.lost_chunks) + " chunks";
+         " references to chunks, " + std::to_string(counts.names) + " names of directories, " + std::to_string(files) +
+         " files that were moved or linked. Lost: " + std::to_string(counts.directories) +
+         " directories (created again), " + std::to_string(counts.lost_files) +
+         " files with several names (removed), " + std::to_string(counts.lost_chunks) + " chunks";
 }
 
 }  // namespace
@@ -111,40 +115,53 @@ Task<Status> RecoveryCheck::check() {
     checked.emplace_back(recovery).stage = net::RecoveryStage::checked;
   net::RestoredRecords counts;
   CO_RETURN_IF_ERROR(co_await restore_cluster_records(counts));
+  FileCensus::List list = [this, digest](net::ListFileRecordsRequest request) {
+    return ask_until_done<net::ListFileRecords>(std::move(request), digest);
+  };
+  FileCensus census(env_, metadata_, membership_.settings().partitions, std::move(list));
+  std::uint64_t files = 0;
   for (int pass = 1; pass <= kPassesMax; ++pass) {
     const ByteVector before = encode(counts);
+    const std::uint64_t files_before = files;
+    CO_RETURN_IF_ERROR(co_await census.run(files));
     net::RestoreRecordsRequest request;
     // By then, lost directories that still have a name exist again.
     request.orphans = pass > 1;
     for (; request.partition < membership_.settings().partitions; ++request.partition)
       CO_RETURN_IF_ERROR(co_await restore_partition(request, digest, counts));
-    if (pass >= kPassesMin && encode(counts) == before) break;
+    if (pass >= kPassesMin && encode(counts) == before && files == files_before) break;
   }
-  note_(describe_counts(counts));
+  note_(describe_counts(counts, files));
   co_return co_await groups.learn(std::move(checked));
 }
 
 Task<Status> RecoveryCheck::restore_partition(net::RestoreRecordsRequest request, std::uint64_t digest,
                                               net::RestoredRecords& counts) {
-  unsigned failures = 0;
-  while (metadata_.host().recovery().known().digest() == digest) {
-    auto restored = co_await ask_leader(request);
-    if (!restored.ok()) {
-      if (++failures % kFailuresUntilLogged == 0)
-        env_.log().warn("recovery", "the check after a recovery cannot continue", Field("partition", request.partition),
-                        Field("why", restored.error()));
-      CO_RETURN_IF_ERROR(co_await sleep_for(env_, kCheckPeriod));
-      continue;
-    }
-    add_counts(counts, restored->restored);
-    if (!restored->more) co_return Status();
-    request.partition_key = restored->next_partition_key;
-    request.name = std::move(restored->next_name);
+  while (true) {
+    CO_ASSIGN_OR_RETURN(auto restored, co_await ask_until_done<net::RestoreRecords>(request, digest));
+    add_counts(counts, restored.restored);
+    if (!restored.more) co_return Status();
+    request.partition_key = restored.next_partition_key;
+    request.name = std::move(restored.next_name);
+  }
+}
+
+template <class Method>
+Task<Result<typename Method::Response>> RecoveryCheck::ask_until_done(typename Method::Request request,
+                                                                      std::uint64_t digest) {
+  for (unsigned failures = 1; metadata_.host().recovery().known().digest() == digest; ++failures) {
+    auto response = co_await ask_leader<Method>(request);
+    if (response.ok()) co_return response;
+    if (failures % kFailuresUntilLogged == 0)
+      env_.log().warn("recovery", "the check after a recovery cannot continue", Field("partition", request.partition),
+                      Field("why", response.error()));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kCheckPeriod));
   }
   co_return Code::stale;
 }
 
-Task<Result<net::RestoreRecordsResponse>> RecoveryCheck::ask_leader(net::RestoreRecordsRequest request) {
+template <class Method>
+Task<Result<typename Method::Response>> RecoveryCheck::ask_leader(typename Method::Request request) {
   // Any read finds the leader.
   dht::TransactionId none;
   none.home = request.partition;
@@ -152,11 +169,15 @@ Task<Result<net::RestoreRecordsResponse>> RecoveryCheck::ask_leader(net::Restore
   if (!reached.ok()) co_return reached.error();
   const std::optional<net::PartitionLocation> location = metadata_.server().location_of(request.partition);
   if (!location || !location->leader) co_return Code::not_leader;
-  if (location->leader == membership_.id()) co_return co_await restore(std::move(request));
-  co_return co_await call_member<net::RestoreRecords>(env_, membership_, *location->leader, request, kRestoreWithin);
+  if (location->leader == membership_.id()) co_return co_await answer(std::move(request));
+  co_return co_await call_member<Method>(env_, membership_, *location->leader, request, kRestoreWithin);
 }
 
-Task<Result<net::RestoreRecordsResponse>> RecoveryCheck::restore(net::RestoreRecordsRequest request) {
+Task<Result<net::ListFileRecordsResponse>> RecoveryCheck::answer(net::ListFileRecordsRequest request) {
+  return list_file_records(env_, metadata_, std::move(request));
+}
+
+Task<Result<net::RestoreRecordsResponse>> RecoveryCheck::answer(net::RestoreRecordsRequest request) {
   CO_RETURN_IF_ERROR(co_await metadata_.host().read_barrier(request.partition, env_.now() + kCheckTimeout));
   net::RestoreRecordsResponse response;
   std::vector<dht::Key> keys;
@@ -200,6 +221,14 @@ Task<Status> RecoveryCheck::restore_record(dht::Record record, bool orphans, net
   } else if (name_in(record.key, RecordKind::trash)) {
     const std::optional<Inode> trashed = chunked_file_in_trash(record.value);
     if (trashed) co_return co_await references_.restore(record, *trashed, counts);
+  } else if (name_in(record.key, RecordKind::release)) {
+    co_await references_.release(std::move(record.key));
+  } else if (name_in(record.key, RecordKind::snapshot)) {
+    const auto snapshot = decode_record<SnapshotRecord>(record.value);
+    if (!snapshot.ok()) co_return Status();
+    SnapshotRestorer files(env_, metadata_, references_, membership_.settings().partitions, record.key.partition_key,
+                           snapshot->moment);
+    co_return co_await files.run(counts);
   } else if (name_in(record.key, RecordKind::fork)) {
     const auto fork = decode_record<PartFork>(record.value);
     if (fork.ok()) co_return co_await directories.restore_halves(record, *fork);

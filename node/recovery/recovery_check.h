@@ -3,6 +3,7 @@
 // Each step can be repeated, and several nodes may do it at once.
 #pragma once
 
+#include "net/messages/file_records.h"
 #include "node/recovery/coordinator.h"
 #include "node/recovery/directory_restorer.h"
 #include "node/recovery/reference_restorer.h"
@@ -24,17 +25,21 @@ class RecoveryCheck {
   Task<void> stop() { return tasks_.stop(); }
 
   // The leader's part. `not_leader`.
-  Task<Result<net::RestoreRecordsResponse>> restore(net::RestoreRecordsRequest request);
+  Task<Result<net::RestoreRecordsResponse>> answer(net::RestoreRecordsRequest request);
+  Task<Result<net::ListFileRecordsResponse>> answer(net::ListFileRecordsRequest request);
 
  private:
   Task<void> run();
   bool is_due();
   Task<Status> check();
   Task<Status> restore_cluster_records(net::RestoredRecords& counts);
-  // Tries until it succeeds. `stale` if the recoveries have no longer this digest.
   Task<Status> restore_partition(net::RestoreRecordsRequest request, std::uint64_t digest,
                                  net::RestoredRecords& counts);
-  Task<Result<net::RestoreRecordsResponse>> ask_leader(net::RestoreRecordsRequest request);
+  // Tries until it succeeds. `stale` if the recoveries have no longer this digest.
+  template <class Method>
+  Task<Result<typename Method::Response>> ask_until_done(typename Method::Request request, std::uint64_t digest);
+  template <class Method>
+  Task<Result<typename Method::Response>> ask_leader(typename Method::Request request);
 
   Task<void> restore_key(dht::Key key, bool orphans, net::RestoredRecords& counts, Status& status);
   Task<Status> restore_record(dht::Record record, bool orphans, net::RestoredRecords& counts);

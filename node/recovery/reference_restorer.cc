@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "dht/partition/key_space.h"
 #include "node/recovery/call_member.h"
 
 namespace vnetfs::node {
@@ -10,7 +11,7 @@ namespace vnetfs::node {
 namespace {
 
 constexpr Duration kReferenceTimeout = seconds(10);
-constexpr int kManifestNodeTries = 10;
+constexpr int kManifestNodeTries = 10, kKeepChunkTries = 10;
 constexpr Duration kManifestNodePause = seconds(1);
 
 // A manifest node that cannot be read is skipped. Its own record is restored, so that the next pass may find it. The
@@ -55,8 +56,23 @@ Task<Status> ReferenceRestorer::restore(const dht::Record& record, const Inode& 
   auto visit = [this, &record, &inode, &counts](ChunkId chunk) {
     return restore_chunk(&record, &inode, chunk, &counts);
   };
+  co_return co_await walk(inode, visit);
+}
+
+Task<Status> ReferenceRestorer::restore(const Snapshot& snapshot, const Inode& inode, net::RestoredRecords& counts) {
+  if (!inode.manifest) co_return Status();
+  auto visit = [this, &snapshot, &counts](ChunkId chunk) { return keep_chunk(&snapshot, chunk, &counts); };
+  co_return co_await walk(inode, visit);
+}
+
+Task<void> ReferenceRestorer::release(dht::Key key) {
+  ChunkRecords chunks(env_, records_);
+  (void)(co_await chunks.process_release(std::move(key), nodes_, kReferenceTimeout)).ok();
+}
+
+Task<Status> ReferenceRestorer::walk(const Inode& inode, ChunkVisitor visit) {
   ReadableNodes nodes(env_, nodes_, records_, placement_);
-  ManifestWalk walk(env_, nodes, visit);
+  ManifestWalk walk(env_, nodes, std::move(visit));
   Status walked = co_await walk.run(*inode.manifest);
   // One invalid manifest must not keep the garbage collector suspended forever.
   if (!walked.is(Code::damaged) && !walked.is(Code::bad_message) && walk.missing() == 0) co_return walked;
@@ -98,8 +114,35 @@ Task<Status> ReferenceRestorer::find_copy(ChunkId chunk, ChunkRecord& record) {
 
 Task<Status> ReferenceRestorer::restore_chunk(const dht::Record* file, const Inode* inode, ChunkId chunk,
                                               net::RestoredRecords* counts) {
+  CO_ASSIGN_OR_RETURN(auto found, co_await find_reference(*inode, chunk));
+  Reference wanted;
+  wanted.upload.partition_key = file->key.partition_key;
+  wanted.upload.id = inode->uploads.back();
+  wanted.confirmed = true;
+  wanted.inode = inode->id;
+  BatchPlan plan;
+  plan.require_version(file->key, file->version);
+  co_return co_await refer(std::move(plan), chunk, std::move(found), wanted, counts);
+}
+
+Task<Status> ReferenceRestorer::keep_chunk(const Snapshot* snapshot, ChunkId chunk, net::RestoredRecords* counts) {
+  if (!snapshot->lacking[dht::partition_of(chunk, static_cast<std::uint32_t>(snapshot->lacking.size()))])
+    co_return Status();
+  Reference wanted;
+  wanted.upload = snapshot->upload;
+  // The record changes while repair adds copies. Beginning the whole snapshot anew for that might never end.
+  Status kept = Code::stale;
+  for (int tries = 0; tries < kKeepChunkTries && kept.is(Code::stale); ++tries) {
+    CO_ASSIGN_OR_RETURN(auto found, co_await records_.get(reference_key(chunk, wanted.upload.id), kReferenceTimeout));
+    BatchPlan plan;
+    kept = co_await refer(std::move(plan), chunk, std::move(found), wanted, counts);
+  }
+  co_return kept;
+}
+
+Task<Status> ReferenceRestorer::refer(BatchPlan plan, ChunkId chunk, std::optional<dht::Record> found, Reference wanted,
+                                      net::RestoredRecords* counts) {
   CO_ASSIGN_OR_RETURN(const auto stored, co_await records_.get(chunk_key(chunk), kReferenceTimeout));
-  CO_ASSIGN_OR_RETURN(const auto found, co_await find_reference(*inode, chunk));
   ChunkRecord record;
   record.replicas = static_cast<std::uint8_t>(membership_.settings().replicas);
   record.checked = true;
@@ -107,24 +150,20 @@ Task<Status> ReferenceRestorer::restore_chunk(const dht::Record* file, const Ino
     CO_ASSIGN_OR_RETURN(record, decode_record<ChunkRecord>(stored->value));
   }
   const bool in_use = stored && record.unreferenced_since == 0;
-  if (in_use && found && is_confirmed(*found)) co_return Status();
+  if (in_use && found && is_confirmed(*found) == wanted.confirmed) co_return Status();
 
-  Reference reference;
-  reference.upload.partition_key = file->key.partition_key;
-  reference.upload.id = inode->uploads.back();
+  Reference reference = wanted;
   reference.replicas = std::max(record.replicas, static_cast<std::uint8_t>(membership_.settings().replicas));
   if (found) {
     CO_ASSIGN_OR_RETURN(reference, decode_record<Reference>(found->value));
   }
-  reference.confirmed = true;
-  reference.inode = inode->id;
+  reference.confirmed = wanted.confirmed;
+  reference.inode = wanted.inode;
   record.replicas = std::max(record.replicas, reference.replicas);
   record.unreferenced_since = 0;
   // Without a copy the record is written all the same: then the copies of nodes that return are used, not erased.
   if (record.holders.empty()) CO_RETURN_IF_ERROR(co_await find_copy(chunk, record));
   const dht::Key key = reference_key(chunk, reference.upload.id);
-  BatchPlan plan;
-  plan.require_version(file->key, file->version);
   plan.require_version(chunk_key(chunk), stored ? stored->version : 0);
   plan.require_version(key, found ? found->version : 0);
   plan.write(chunk_key(chunk), encode_record(record));

@@ -1,14 +1,19 @@
 // Two or three of five nodes fail, so that partitions lose their majority or all replicas. Two administrators recover
 // them at the same time, while another node restarts. The result must be what was forecast, and everything else must be
 // untouched. The failed nodes are evicted, or return together: they must not serve old data, nor accept changes that
-// are lost.
+// are lost. Moves, links and a snapshot that only some partitions lose must not cost any file its chunks.
+#include "tests/scenarios/whole_recovery.h"
+
 #include <algorithm>
+#include <cstdio>
 #include <set>
 
 #include "dht/partition/key_space.h"
+#include "dht/records_client/moment_keeper.h"
 #include "net/messages/read_records.h"
 #include "net/messages/recovery.h"
 #include "node/access/access_registry.h"
+#include "node/client/remote_trash.h"
 #include "tests/scenarios/deep_check.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/fabric.h"
@@ -16,38 +21,16 @@
 
 namespace vnetfs::sim {
 
-namespace {
 namespace disaster {
+namespace {
 
-constexpr std::size_t kNodes = 5, kDirectories = 5, kReplicas = 3;
+constexpr std::size_t kNodes = 5, kDirectories = 5, kReplicas = 3, kSnapshotFiles = 6;
 constexpr std::uint32_t kPartitions = 8;
 // More than can fail, so that no chunk is lost.
 constexpr std::uint8_t kChunkCopies = 4;
 constexpr Duration kRequest = seconds(10), kStep = seconds(90), kPause = milliseconds(400);
 
 enum class Fate { destroyed, restarted, suspended };
-
-struct StoredFile {
-  std::string content;
-  std::set<std::uint32_t> partitions;  // of its directories
-  bool late = false;                   // stored while one of the survivors was cut off
-};
-
-// Lives outside the world.
-struct State {
-  ClusterPlan plan;  // its contacts are the nodes that clients use
-  node::AccessKeyText key, reader;
-  std::map<NodeId, std::size_t> machines;
-  std::map<std::uint32_t, std::set<std::size_t>> replicas;  // machines by partition, before the failure
-  std::map<std::string, std::uint32_t> directories;         // with their partitions
-  std::map<std::string, StoredFile> files;
-  std::set<std::size_t> failed;
-  net::ReportRecoveryResponse forecast;
-  std::set<std::uint32_t> recovered, emptied;
-  bool lossless = false;         // every recovered partition has a survivor that is up to date
-  std::size_t clients_done = 0;  // in the background
-  std::string trouble;           // of a client in the background
-};
 
 using Body = Task<Status> (*)(FullClient&, State&);
 
@@ -152,7 +135,99 @@ Task<Status> fill(FullClient& at, State& state) {
   co_return co_await store_round(at, state, "early", false);
 }
 
-Task<Status> store_late(FullClient& at, State& state) { return store_round(at, state, "late", true); }
+std::string chunks_directory(std::size_t number) { return "/d" + std::to_string(number % kDirectories) + "/chunks"; }
+
+void expect_later(State& state, const std::string& directory, const std::string& name, StoredFile file) {
+  file.partitions = {state.directories.at(directory), state.directories.at(directory.substr(0, 3))};
+  state.files[directory + name] = std::move(file);
+}
+
+// A step may be repeated, so the change may have been made before.
+Status done_or(Code before, Status status) { return status.is(before) ? Status() : status; }
+
+Task<Status> link_file(FullClient& at, std::string path, std::string to) {
+  auto linked = co_await at.names.link(std::move(path), std::move(to), kRequest);
+  co_return linked.ok() || linked.is(Code::exists) ? Status() : Status(linked.error());
+}
+
+Task<Status> store_movable(FullClient& at, State& state) {
+  for (std::size_t i = 0; i < kDirectories; ++i) {
+    const std::string directory = chunks_directory(i), path = directory + "/linked";
+    CO_RETURN_IF_ERROR(co_await store_file(at, directory + "/moving", "moving " + directory));
+    CO_RETURN_IF_ERROR(co_await store_file(at, path, path));
+    CO_ASSIGN_OR_RETURN(const node::Inode inode, co_await at.names.stat(path, false, kRequest));
+    // The check removes the names of lost inodes, which the forecast has counted.
+    if (!state.emptied.contains(dht::partition_of(inode.id, kPartitions)))
+      CO_RETURN_IF_ERROR(co_await link_file(at, path, path + "-early"));
+  }
+  co_return Status();
+}
+
+// Each directory moves a file to the next one, where it may be removed, and gives another one a name there.
+Task<Status> change_late(FullClient& at, State& state) {
+  for (std::size_t i = 0; i < kDirectories; ++i) {
+    const std::string from = chunks_directory(i), to = chunks_directory(i + 1);
+    Status moved = co_await at.names.rename(from + "/moving", to + "/moved", false, kRequest);
+    if (moved.ok() && i % 2 == 0) moved = co_await at.names.remove(to + "/moved", net::RemoveWhat::file, kRequest);
+    CO_RETURN_IF_ERROR(done_or(Code::not_found, moved));
+    expect_later(state, from, "/moving", StoredFile{"moving " + from, {}, false, true});
+    if (i % 2 == 1) expect_later(state, to, "/moved", StoredFile{"moving " + from, {}, true, false});
+    Status linked = co_await link_file(at, from + "/linked-early", to + "/linked-late");
+    CO_RETURN_IF_ERROR(done_or(Code::not_found, linked));
+  }
+  co_return co_await store_round(at, state, "late", true);
+}
+
+Task<Status> take_snapshot(FullClient& at, State& state) {
+  for (std::size_t i = 0; i < kSnapshotFiles; ++i) {
+    const std::string path = state.snapshot_of + "/old" + std::to_string(i);
+    CO_RETURN_IF_ERROR(co_await store_file(at, path, path));
+    state.snapshot_files[path] = sha256(as_bytes(path));
+  }
+  auto taken = co_await at.names.create_snapshot(state.snapshot_of, "before", kRequest);
+  if (!taken.ok() && !taken.is(Code::exists)) co_return taken.error();
+  for (std::size_t i = 0; i < kSnapshotFiles; ++i) {
+    const std::string path = state.snapshot_of + "/old" + std::to_string(i);
+    if (i % 2 == 0) CO_RETURN_IF_ERROR(co_await store_file(at, path, "later " + path));
+    if (i % 2 == 1) CO_RETURN_IF_ERROR(co_await at.names.remove(path, net::RemoveWhat::file, kRequest));
+  }
+  co_return Status();
+}
+
+Task<Status> empty_trash(FullClient& at, State&) {
+  node::RemoteTrash trash(at.env, at.files, at.names, kRequest);
+  auto emptied = co_await trash.empty("/");
+  co_return emptied.ok() ? Status() : Status(emptied.error());
+}
+
+// Otherwise it is erased after the grace period.
+Task<Result<bool>> is_in_use(FullClient& at, ChunkId chunk) {
+  std::vector<ChunkId> chunks(1, chunk);
+  CO_ASSIGN_OR_RETURN(const auto records, co_await at.files.find_chunks(std::move(chunks), kRequest));
+  co_return records.front() && records.front()->unreferenced_since == 0;
+}
+
+Task<Status> read_snapshot(FullClient& at, State& state) {
+  const Id moments = dht::MomentKeeper::pending_key().partition_key;
+  if (!state.lossless && state.recovered.contains(dht::partition_of(moments, kPartitions))) co_return Status();
+  for (const auto& [path, chunk] : state.snapshot_files) {
+    const std::string old = state.snapshot_of + "/.snapshots/before" + path.substr(state.snapshot_of.size());
+    CO_ASSIGN_OR_RETURN(const bool in_use, co_await is_in_use(at, chunk));
+    if (!in_use) co_return wrong("the chunk of " + old + " is not kept");
+    CO_RETURN_IF_ERROR(co_await expect_file(at, old, path));
+  }
+  co_return Status();
+}
+
+Task<Status> delete_snapshot(FullClient& at, State& state) {
+  Status deleted = co_await at.names.delete_snapshot(state.snapshot_of, "before", kRequest);
+  CO_RETURN_IF_ERROR(done_or(Code::not_found, deleted));
+  for (const auto& file : state.snapshot_files) {
+    CO_ASSIGN_OR_RETURN(const bool in_use, co_await is_in_use(at, file.second));
+    if (in_use) co_return Error(Code::busy, "the chunk of " + file.first + " stays in use");
+  }
+  co_return Status();
+}
 
 net::RecoverPartitionsRequest request_for(const std::set<std::uint32_t>& partitions) {
   net::RecoverPartitionsRequest request;
@@ -221,7 +296,8 @@ Task<Result<std::uint64_t>> count_files(FullClient& at, std::uint32_t partition)
     auto page = co_await at.session.peers().call<net::ReadRecords>(at.session.target(member.id), request, options);
     if (!page.ok()) continue;
     auto is_file = [](const net::ReadRecord& record) {
-      return node::name_in(record.name, node::RecordKind::entry) && node::decode_entry(record.value)->inode;
+      return node::name_in(record.name, node::RecordKind::entry) &&
+             node::decode_entry(record.value)->kind != node::EntryKind::directory;
     };
     co_return static_cast<std::uint64_t>(std::ranges::count_if(page->response.records, is_file));
   }
@@ -285,11 +361,22 @@ Task<Status> evict_failed(FullClient& at, State& state) {
   co_return Status();
 }
 
-// Files that are lost leave references behind. Any other defect could make the garbage collector erase needed chunks.
+// Files and names that are lost leave references and inodes behind.
+bool only_wastes_space(const std::string& finding) {
+  unsigned names = 0, links = 0;
+  if (std::sscanf(finding.c_str(), "file %*s has %u names, but a link count of %u", &names, &links) == 2)
+    return names < links;
+  return finding.ends_with("by a removed file") || finding.ends_with("has no names, and no client has it open");
+}
+
+// Any other defect could make the garbage collector erase needed chunks.
 Task<Status> check_metadata(FullClient& at, State& state) {
   CO_ASSIGN_OR_RETURN(const node::AuditReport report, co_await deep_check(at.env, state.plan, state.key));
-  for (const std::string& finding : report.findings)
-    if (state.lossless || !finding.ends_with("by a removed file")) co_return Error(Code::damaged, finding);
+  for (const std::string& finding : report.findings) {
+    // The partitions forget the moment of the snapshot one after the other.
+    if (finding.ends_with("is not marked for deletion")) co_return Error(Code::busy, finding);
+    if (state.lossless || !only_wastes_space(finding)) co_return Error(Code::damaged, finding);
+  }
   co_return Status();
 }
 
@@ -319,7 +406,11 @@ class Story {
     if (!step("files after the recovery", read_files) || !step("changing files", change_files)) return;
     if (dice_.one_in(3)) restart_survivors();
     if (fate == Fate::destroyed ? !step("evicting", evict_failed) : !bring_back(fate)) return;
-    if (step("files at the end", read_files)) (void)step("the metadata", check_metadata);
+    if (!step("the metadata", check_metadata) || !step("emptying the trash", empty_trash)) return;
+    world_.run_for(seconds(3));
+    if (!state_.snapshot_of.empty() && !(step("the snapshot", read_snapshot) && step("its end", delete_snapshot)))
+      return;
+    if (step("files at the end", read_files)) (void)step("the metadata at the end", check_metadata);
   }
 
  private:
@@ -367,18 +458,21 @@ class Story {
     std::optional<std::size_t> lagging;
     if (!dice_.one_in(3)) lagging = state_.failed.extract(any_of(state_.failed)).value();
     if (dice_.one_in(2)) lagging.reset();
+    predict_partitions();
+    if (!step("storing files that are moved", store_movable)) return false;
     world_.run_for(seconds(1));
     if (lagging) {
       survivors.erase(*lagging);
       world_.network().partition(machines({*lagging}), machines(survivors));
       world_.network().partition(machines({*lagging}), {client_});
       world_.run_for(seconds(3));
-      if (!step("storing more files", store_late)) return false;
-      world_.run_for(seconds(1));
-      survivors.insert(*lagging);
+      if (!step("more changes", change_late)) return false;
     }
+    if (!state_.snapshot_of.empty() && !step("taking a snapshot", take_snapshot)) return false;
+    world_.run_for(seconds(1));
+    if (lagging) survivors.insert(*lagging);
     for (std::size_t number : state_.failed) survivors.erase(number);
-    predict(lagging);
+    predict_files(lagging);
     // So that a survivor knows the key.
     const std::set<std::size_t> asked = {any_of(survivors)};
     if (!lagging && !step("recovering without rights", recover_without_rights, state_.reader, asked)) return false;
@@ -393,18 +487,25 @@ class Story {
     return lagging || step("recovering without rights and a majority", recover_without_rights, state_.reader, asked);
   }
 
-  // Which partitions must be recovered, and which files must survive.
-  void predict(std::optional<std::size_t> lagging) {
-    std::set<std::uint32_t> behind;
+  void predict_partitions() {
     for (const auto& [partition, replicas] : state_.replicas) {
       const auto failed = std::ranges::count_if(replicas, [this](std::size_t m) { return state_.failed.contains(m); });
       if (failed >= 2) state_.recovered.insert(partition);
       if (failed == 3) state_.emptied.insert(partition);
-      if (failed == 2 && lagging && replicas.contains(*lagging)) behind.insert(partition);
     }
+    for (std::size_t i = 0; i < kDirectories; ++i)
+      if (!state_.recovered.contains(state_.directories.at(chunks_directory(i))))
+        state_.snapshot_of = chunks_directory(i);
+  }
+
+  // Which files must survive.
+  void predict_files(std::optional<std::size_t> lagging) {
+    std::set<std::uint32_t> behind;
+    for (const std::uint32_t partition : state_.recovered)
+      if (lagging && state_.replicas.at(partition).contains(*lagging)) behind.insert(partition);
     const std::size_t lost = std::erase_if(state_.files, [&](const auto& file) {
       auto loses = [&](std::uint32_t in) {
-        return state_.emptied.contains(in) || (file.second.late && behind.contains(in));
+        return state_.emptied.contains(in) || (behind.contains(in) ? file.second.late : file.second.moved);
       };
       return std::ranges::any_of(file.second.partitions, loses);
     });
@@ -492,7 +593,7 @@ const Registration registration(
     "recovery", "partitions lose their majority and are recovered; the old members return or are evicted",
     lost_majority);
 
-}  // namespace disaster
 }  // namespace
+}  // namespace disaster
 
 }  // namespace vnetfs::sim

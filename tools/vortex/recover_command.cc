@@ -101,6 +101,10 @@ Task<Status> recover_named(remote::Remote& at, net::ReportRecoveryResponse repor
     done = co_await rebuild_partitions(at, std::move(request), rebuilt);
   }
   show_rebuilt(rebuilt, out);
+  if (done.is(Code::precondition_failed) && report.partitions.empty()) {
+    out.hint("a partition with a majority needs no recovery; 'vortex recover' shows those that have none");
+    co_return done;
+  }
   if (!done.ok()) {
     out.hint(done.is(Code::precondition_failed)
                  ? "'vortex recover' shows which partitions have no majority and which nodes may be running. Check "
@@ -123,6 +127,10 @@ Task<Status> run_recover(remote::Remote& at, const cli::Invocation& invocation, 
   Status connected = co_await at.connect(at.timeout);
   if (connected.is(Code::busy) || connected.is(Code::timed_out))
     out.hint("if the nodes cannot check your key, use a node's own: --connect ITS_ADDRESS --key DATA/recovery.key");
+  if (connected.is(Code::unauthenticated))
+    out.hint(
+        "use an administration key, or the recovery.key of the node that you connect to; no other node accepts that "
+        "one: --connect ITS_ADDRESS --key DATA/recovery.key");
   CO_RETURN_IF_ERROR(std::move(connected));
   CO_ASSIGN_OR_RETURN(std::set<std::uint32_t> named,
                       partitions_named(invocation, at.session.members().settings.partitions));

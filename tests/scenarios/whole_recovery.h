@@ -1,0 +1,38 @@
+// What the scenario `recovery` knows about its cluster, and expects of it.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+
+#include "net/messages/recovery.h"
+#include "tests/scenarios/full_node.h"
+
+namespace vnetfs::sim::disaster {
+
+struct StoredFile {
+  std::string content;
+  std::set<std::uint32_t> partitions;  // of its directories
+  bool late = false;                   // stored while one of the survivors was cut off
+  bool moved = false;                  // away at that time: it returns if that is lost
+};
+
+// Lives outside the world.
+struct State {
+  ClusterPlan plan;  // its contacts are the nodes that clients use
+  node::AccessKeyText key, reader;
+  std::map<NodeId, std::size_t> machines;
+  std::map<std::uint32_t, std::set<std::size_t>> replicas;  // machines by partition, before the failure
+  std::map<std::string, std::uint32_t> directories;         // with their partitions
+  std::map<std::string, StoredFile> files;
+  std::set<std::size_t> failed;
+  net::ReportRecoveryResponse forecast;
+  std::set<std::uint32_t> recovered, emptied;
+  bool lossless = false;                          // every recovered partition has a survivor that is up to date
+  std::string snapshot_of;                        // a directory that keeps its majority; empty if there is none
+  std::map<std::string, ChunkId> snapshot_files;  // by their former paths, which are their contents, too
+  std::size_t clients_done = 0;                   // in the background
+  std::string trouble;                            // of a client in the background
+};
+
+}  // namespace vnetfs::sim::disaster
