@@ -81,7 +81,8 @@ void RemovalCheck::count_votes(dht::PartitionNumber partition, const NodeId& nod
   }
   found.votes += votes ? 1 : 0;
   found.lost += votes && !majority ? 1 : 0;
-  found.unsettled += unsettled ? 1 : 0;
+  // A dead node without a vote cannot cost the majority, and may be the very replacement that the partition waits for.
+  found.unsettled += unsettled && (votes || directory.health(node) != dht::Health::dead) ? 1 : 0;
 }
 
 Task<Status> RemovalCheck::check_partition(dht::PartitionNumber partition, NodeId node, net::CheckRemovalResponse& all,
