@@ -10,6 +10,15 @@ namespace vnetfs::node {
 
 namespace {
 constexpr std::size_t kPurgedInBatch = 64, kPurgedBytesInBatch = 256 * kKiB;
+
+// The QuotaRecord of a directory in the trash is in the bin of its TrashRecord.
+dht::Key trashed_quota_key(Tree& tree, const Id& entry_partition_key, const Id& directory) {
+  constexpr std::uint8_t kTrashedQuotaKind = 0x63;
+  dht::Key key = quota_key(directory);
+  key.partition_key = tree.trash().bin_near(entry_partition_key);
+  key.name.front() = kTrashedQuotaKind;
+  return key;
+}
 }  // namespace
 
 bool TrashChanges::keep(const EntryLocation& from, TrashRecord record, std::uint64_t size, const TrashTerms& terms) {
@@ -44,7 +53,12 @@ Task<Status> TrashChanges::keep_directory(EntryLocation from, DirectoryHeader he
   record.entry = encode_record(entry_of(EntryKind::directory, header.id, FileType::directory));
   record.header = encode_record(header);
   record.trash_s = own.trash_s;
-  keep(from, std::move(record), 0, *terms);
+  QuotaGuard* quotas = tree_.quotas();
+  if (!keep(from, std::move(record), 0, *terms) || quotas == nullptr) co_return Status();
+  CO_ASSIGN_OR_RETURN(const bool limited, co_await quotas->has_quota(header.id, tree_.time_left(retry_)));
+  if (!limited) co_return Status();
+  CO_ASSIGN_OR_RETURN(auto quota, co_await tree_.records_.get(quota_key(header.id), tree_.time_left(retry_)));
+  if (quota) plan_.write(trashed_quota_key(tree_, from.partition_key, header.id), std::move(quota->value));
   co_return Status();
 }
 
@@ -83,7 +97,16 @@ Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, Entry& 
 }
 
 Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, Entry& entry, const EntryLocation& to) {
-  if (entry.kind == EntryKind::directory) co_return restore_directory(record, entry, to);
+  if (entry.kind == EntryKind::directory) {
+    const dht::Key kept = trashed_quota_key(tree_, record.partition_key, entry.id);
+    CO_ASSIGN_OR_RETURN(auto quota, co_await tree_.records_.get(kept, tree_.time_left(retry_)));
+    CO_ASSIGN_OR_RETURN(Inode directory, restore_directory(record, entry, to));
+    if (!quota) co_return directory;
+    plan_.erase(kept);
+    plan_.write(quota_key(directory.id), std::move(quota->value));
+    plan_.write(quotas_changed_key(), ByteVector());
+    co_return directory;
+  }
   const FileTime now = tree_.wall_now();
   Slot slot;
   slot.entry = entry;
@@ -111,6 +134,8 @@ Task<Status> TrashChanges::purge(const dht::Record& trashed) {
   CO_ASSIGN_OR_RETURN(slot.entry, decode_entry(record.entry));
   plan_.require_version(trashed.key, trashed.version);
   plan_.erase(trashed.key);
+  if (slot.entry.kind == EntryKind::directory)
+    plan_.erase(trashed_quota_key(tree_, record.partition_key, slot.entry.id));
   if (slot.entry.kind == EntryKind::inode)
     plan_.release_content(record.partition_key, *slot.entry.inode, std::nullopt, tree_.wall_now(),
                           tree_.env_.random().id());

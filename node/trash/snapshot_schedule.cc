@@ -112,7 +112,19 @@ Task<Status> SnapshotSchedule::follow_rule(Id directory, SnapshotRule rule) {
   const std::string ahead = scheduled_snapshot_name(rule, now + kClocksDifferMax.count());
   auto covers = [&](const Snapshots::Named& each) { return each.name >= place.name && each.name <= ahead; };
   if (std::ranges::any_of(taken, covers)) co_return Status();
-  auto created = co_await snapshots_.create(std::move(place), change);
+  auto created = co_await snapshots_.create(place, change);
+  // Only deleting a snapshot ends that. Those go that later ones would have replaced by now, and no others: a program
+  // that ruins all files must not make the schedule delete the snapshots from before.
+  if (created.is(Code::metadata_full)) {
+    const Duration kept = seconds(rule.every_s) * rule.kept;
+    const std::string replaced = scheduled_snapshot_name(rule, std::max<FileTime>(now - kept.count(), 0));
+    if (taken.empty() || taken.front().name > replaced) co_return created.error();
+    place.name = taken.front().name;
+    Status removed = co_await snapshots_.remove(place, change);
+    if (removed.ok())
+      events_.add("snapshot", "deleted " + place.name + " without a new one: snapshots fill the memory");
+    co_return removed.is(Code::not_found) ? Status() : removed;
+  }
   if (!created.ok() && !created.is(Code::exists)) co_return created.error();
   if (!created.ok() || taken.size() < rule.kept) co_return Status();
   // At once, so that the schedules together need only one more moment than they keep.

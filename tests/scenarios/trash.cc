@@ -319,6 +319,65 @@ const Registration scheduled_snapshots_registration("scheduled-snapshots",
                                                     "a schedule takes each snapshot once, and keeps the latest",
                                                     scheduled_snapshots);
 
+// --- a schedule whose snapshots fill the memory ---
+
+constexpr std::uint64_t kCrowdedMemory = 512 * kKiB;
+constexpr std::size_t kCrowdingFiles = 240, kCrowdingBytes = 900;
+
+Task<Status> store_crowding(TrashClient& client, std::size_t number, std::uint8_t byte) {
+  const ByteVector content(kCrowdingBytes, byte);
+  const node::Attributes attributes;
+  const std::string path = "/" + std::to_string(number);
+  while (true) {
+    auto stored = co_await client.files.store_small(path, content, attributes, client.names.change(kTrashTimeout));
+    if (!stored.is(Code::too_large)) co_return stored.ok() ? Status() : Status(stored.error());
+    // The partition does not have enough replicas for small files yet.
+    CO_RETURN_IF_ERROR(co_await sleep_for(client.env, seconds(1)));
+  }
+}
+
+// The files are removed, so that only the snapshots have them.
+Task<Status> crowd_snapshots(TrashClient& client, World* world, Dump*) {
+  Env& env = client.env;
+  for (std::size_t i = 0; i < kCrowdingFiles; ++i) CO_RETURN_IF_ERROR(co_await store_crowding(client, i, 1));
+  node::RetentionPolicy policy;
+  policy.trash_s = 0;
+  policy.snapshots.emplace_back().every_s = kScheduledEvery;
+  policy.snapshots.back().kept = kScheduledKept;
+  CO_RETURN_IF_ERROR(co_await client.trash.set_policy("/", policy, true, false));
+  CO_RETURN_IF_ERROR(co_await client.trash.set_policy("/", policy, false, true));
+  for (bool taken = false; !taken;) {
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(200)));
+    CO_ASSIGN_OR_RETURN(const auto listing, co_await client.names.list("/.snapshots", std::string(), 1, kTrashTimeout));
+    taken = !listing.entries.empty();
+  }
+  const Instant first = env.now();
+  for (std::size_t i = 0; i < kCrowdingFiles; ++i)
+    CO_RETURN_IF_ERROR(co_await client.names.remove("/" + std::to_string(i), net::RemoveWhat::file, kTrashTimeout));
+  Status stored = co_await store_crowding(client, 0, 2);
+  if (!stored.is(Code::metadata_full)) co_return Error(Code::failed, "the snapshots do not fill the memory");
+  while (stored.is(Code::metadata_full) && env.now() < first + seconds(120)) {
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
+    stored = co_await store_crowding(client, 0, 2);
+  }
+  // The first one is due after two to three intervals.
+  if (env.now() < first + seconds(kScheduledEvery))
+    world->violation(FailureKind::safety, "snapshots were deleted before their time");
+  co_return stored;
+}
+
+void crowded_snapshots(Run& run) {
+  Dump dump;
+  dump.plan.metadata_memory = kCrowdedMemory;
+  if (!start_dump(run, dump)) return;
+  KilledAtEnd killed(run.world());
+  (void)run_at_dump(run, crowd_snapshots, dump);
+}
+
+const Registration crowded_snapshots_registration("crowded-snapshots",
+                                                  "a schedule whose snapshots fill the memory deletes them in time",
+                                                  crowded_snapshots);
+
 }  // namespace
 
 }  // namespace vnetfs::sim

@@ -1,17 +1,21 @@
 #!/usr/bin/env python3
 """The ways back after a mistake, on real processes: the trash, snapshots on a schedule, and `cp -r`; through the command
-line, and through a mount where FUSE is available.
+line, over HTTP, and through a mount where FUSE is available.
 
 usage: trash_test.py PROGRAMS   (the folder with vortex and vortex-node)
 """
 
+import base64
 import errno
 import fcntl
+import json
 import os
 import subprocess
 import sys
 
 from cluster import Cluster, CommandFailed, until
+from console_test import Api
+from http_test import connect
 from mount_test import expect, fails, read, write
 
 BASE_PORT = 18500
@@ -53,6 +57,7 @@ def described(cluster, top):
 def trees(cluster):
     plant(cluster, "/work/tree")
     before = described(cluster, "/work/tree")
+    cluster.run("quota", "set", "/work/tree", "--files", "100")
     cluster.run("rm", "-r", "/work")
     expect(len(trashed(cluster, "/work")) == 8 and trashed(cluster, "/wor") == [], "all removed names are listed")
     until("df does not show the trash", lambda: cluster.json("df")["bytes_trash"] >= len(LARGE))
@@ -63,6 +68,8 @@ def trees(cluster):
     expect(cluster.json("trash", "restore", "/work", node=3)["restored"] == 4, "the rest is restored")
     expect(described(cluster, "/work/tree") == before and trashed(cluster, "/") == [], "the tree is as it was")
     refused(cluster, 3, "trash", "restore", "/work")
+    quotas = [(quota["path"], quota["files_max"]) for quota in cluster.json("quota", "list")["quotas"]]
+    expect(quotas == [("/work/tree", 100)], f"the quota is restored with its directory: {quotas}")
 
 
 def versions(cluster):
@@ -111,6 +118,47 @@ def schedule(cluster):
     return snapshot
 
 
+def over_http(cluster, snapshot):
+    """Plain HTTP, WebDAV and the console read a snapshot, and cannot change it. S3 is in s3_test.py."""
+    address, key = cluster.json("dev", "status", "--data", cluster.data)["nodes"][0]["http"], cluster.json("key", "create", "rw:/")
+    own = {"Authorization": "Basic " + base64.b64encode(f"{key['id']}:{key['s3_secret_access_key']}".encode()).decode()}
+    ask, name = connect(address), os.path.basename(snapshot)
+    expect(ask("GET", snapshot + "/in/large", **own)[:2] == (200, LARGE), "a file over HTTP")
+    listed = json.loads(ask("GET", snapshot + "/", Accept="application/json", **own)[1])["entries"]
+    expect(snapshot + "/small" in [entry["path"] for entry in listed], f"a listing over HTTP: {listed}")
+    for path, inside in (("/album/.snapshots/", name), (snapshot + "/in/", "large")):
+        status, body, _ = ask("PROPFIND", path, Depth="1", **own)
+        expect(status == 207 and (path + inside).encode() in body, f"WebDAV lists {path}: {status} {body}")
+    expect(ask("COPY", snapshot + "/small", Destination="/from-webdav", **own)[0] == 201, "WebDAV copies from it")
+    for method, path in (("PUT", "/small"), ("DELETE", "/small"), ("DELETE", ""), ("MKCOL", "/new")):
+        expect(ask(method, snapshot + path, b"x" if method == "PUT" else None, **own)[0] >= 400, f"{method} {path} is refused")
+    console = Api(address).with_key(key["key"])
+    expect(name.encode() in console.ask("GET", "list", path="/album/.snapshots").body, "the console lists the snapshots")
+    expect(console.ask("GET", "content", path=snapshot + "/small").body == b"small", "the console reads a file")
+
+
+def trash_in_mount(cluster, here):
+    """`small` is in the trash."""
+    view = here + "/.vortex-trash"
+    subprocess.run(["rm", "-r", here + "/in"], check=True)
+    os.unlink(here + "/again/large")
+    expect({"again", "in", "small"} <= set(os.listdir(view)) and ".vortex-trash" not in os.listdir(here), "the view is hidden")
+    expect(os.listdir(view + "/again") == os.listdir(here + "/again/.vortex-trash") == ["large"], "each directory has a view")
+    expect(os.stat(view + "/small").st_size == len(b"present"), "the size")
+    for call, *arguments in ((os.unlink, view + "/small"), (os.mkdir, view + "/new"), (os.chmod, view + "/small", 0o600),
+                             (write, view + "/new", b""), (os.rename, here + "/second", view + "/second")):
+        fails(errno.EROFS, call, *arguments)
+    fails(errno.EACCES, read, view + "/small")
+    fails(errno.EEXIST, os.rename, view + "/small", here + "/second")
+    subprocess.run(["mv", view + "/in", view + "/small", here], check=True)
+    os.rename(view + "/again/large", here + "/other name")
+    expect(read(here + "/small") == b"present" and read(here + "/in/large") == LARGE, "moving restores files and trees")
+    expect(read(here + "/other name") == LARGE + b"more" and os.stat(here + "/in").st_uid == 7, "with their attributes")
+    expect("again" not in os.listdir(view), "what is restored leaves the view")
+    cluster.run("store", "-", "/album/in/empty/.vortex-trash", stdin=b"stored")
+    expect(read(here + "/in/empty/.vortex-trash") == b"stored", "a file with the name of the view hides it")
+
+
 def in_mount(cluster, here, snapshot):
     old = here + snapshot[len("/album"):]
     write(here + "/small", b"present")
@@ -150,6 +198,7 @@ def mounted(cluster, snapshot):
         return print(f"no mount: {failure}")
     try:
         in_mount(cluster, here, snapshot)
+        trash_in_mount(cluster, here)
     finally:
         cluster.start("unmount", "--force", here).wait()
 
@@ -168,7 +217,9 @@ def main(programs):
         trees(cluster)
         versions(cluster)
         policies(cluster)
-        mounted(cluster, schedule(cluster))
+        snapshot = schedule(cluster)
+        over_http(cluster, snapshot)
+        mounted(cluster, snapshot)
         emptied(cluster)
     print("trash: ok")
 

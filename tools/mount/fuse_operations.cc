@@ -563,6 +563,7 @@ const fuse_lowlevel_ops& fuse_operations() {
     all.readdir = on_readdir;
     all.readdirplus = on_readdirplus;
     all.statfs = on_statfs;
+    add_trash_operations(all);
     return all;
   }();
   return operations;

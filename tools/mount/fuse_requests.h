@@ -31,6 +31,8 @@ inline void reply_bytes(fuse_req_t request, ByteView bytes, std::size_t room) {
 }
 
 void add_lock_operations(fuse_lowlevel_ops& operations);
+// Call it last: it takes the requests that concern the trash, and passes the others on.
+void add_trash_operations(fuse_lowlevel_ops& operations);
 // They return false if the name is not that of an access control list. An empty value removes the list.
 bool start_get_acl(fuse_req_t request, fuse_ino_t number, const char* name, std::size_t room);
 bool start_set_acl(fuse_req_t request, fuse_ino_t number, const char* name, std::string_view value);

@@ -14,6 +14,8 @@
 
 namespace vnetfs::mount {
 
+class TrashView;
+
 // The space that `df` shows.
 struct Space {
   std::uint64_t capacity = 0, used = 0;  // bytes
@@ -27,6 +29,7 @@ struct FuseOptions {
   // How long the kernel may use names and attributes without asking again.
   Duration valid = seconds(1);
   std::function<Task<Result<Space>>()> space;
+  TrashView* trash = nullptr;  // must be set, and outlive the server
 
   FuseOptions() {}
 };

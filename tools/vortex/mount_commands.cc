@@ -10,6 +10,7 @@
 #include "tools/mount/fuse_server.h"
 #include "tools/mount/mount_point.h"
 #include "tools/mount/mounted_path.h"
+#include "tools/mount/trash_view.h"
 #include "tools/remote/remote.h"
 #include "tools/vortex/commands.h"
 
@@ -88,7 +89,10 @@ Task<Status> stop(node::Mount& mounted, node::ClientSession& session) {
 Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation& invocation,
                    mount::Background& background) {
   SpaceReader space(remote);
+  mount::TrashView trash(remote.env, remote.files, remote.names, invocation.text("--path").value_or("/"),
+                         remote.timeout);
   mount::FuseOptions options;
+  options.trash = &trash;
   options.mountpoint = directory;
   options.source = invocation.text("--source").value_or(options.source);
   options.location =

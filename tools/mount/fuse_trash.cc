@@ -1,0 +1,188 @@
+// The operations of FUSE in views of the trash. The kernel caches nothing of them: after a restore, it has the inode of
+// the view under the new name, and must look that up again.
+#include <cerrno>
+
+#include "tools/mount/fuse_requests.h"
+#include "tools/mount/trash_view.h"
+
+namespace vnetfs::mount {
+
+namespace {
+
+constexpr unsigned kRenameNoReplace = 1;
+
+fuse_lowlevel_ops ordinary;  // for all other inodes; set once
+
+TrashView& trash_of(fuse_req_t request) { return *server_of(request).options().trash; }
+
+const TrashView::Item* trash_item(fuse_req_t request, fuse_ino_t number) {
+  return trash_of(request).find(&server_of(request).inode(number));
+}
+
+void reply_item(fuse_req_t request, const Result<TrashView::Item>& item) {
+  if (!item.ok()) return fail(request, item.error());
+  TrashView& trash = trash_of(request);
+  node::MountedInode& inode = trash.tell(*item);
+  fuse_entry_param entry{};
+  entry.ino = server_of(request).number_of(inode);
+  entry.attr = stat_of(item->status);
+  if (fuse_reply_entry(request, &entry) != 0) trash.forget(&inode, 1);
+}
+
+Task<void> look_up_item(fuse_req_t request, TrashView::Item directory, std::string name) {
+  reply_item(request, co_await trash_of(request).look_up(std::move(directory), std::move(name)));
+}
+
+// A file that has this name hides the view.
+Task<void> look_up_view(fuse_req_t request, fuse_ino_t parent) {
+  FuseServer& server = server_of(request);
+  const std::string name(kTrashViewName);
+  auto stored = co_await server.files().look_up(server.inode(parent), name);
+  if (stored.is(Code::not_found))
+    co_return reply_item(request, co_await trash_of(request).top_of(server.inode(parent)));
+  if (!stored.ok()) co_return fail(request, stored.error());
+  server.files().forget(*stored->inode, 1);
+  ordinary.lookup(request, parent, name.c_str());
+}
+
+void on_trash_lookup(fuse_req_t request, fuse_ino_t parent, const char* name) {
+  FuseServer& server = server_of(request);
+  if (const TrashView::Item* directory = trash_item(request, parent))
+    return server.start(request, look_up_item(request, *directory, name));
+  if (name != kTrashViewName || server.inode(parent).snapshot) return ordinary.lookup(request, parent, name);
+  server.start(request, look_up_view(request, parent));
+}
+
+void on_trash_forget(fuse_req_t request, fuse_ino_t number, std::uint64_t count) {
+  if (trash_item(request, number) == nullptr) return ordinary.forget(request, number, count);
+  trash_of(request).forget(&server_of(request).inode(number), count);
+  fuse_reply_none(request);
+}
+
+void on_trash_forget_multi(fuse_req_t request, std::size_t count, fuse_forget_data* forgets) {
+  std::vector<fuse_forget_data> others;
+  for (std::size_t i = 0; i < count; ++i) {
+    if (trash_item(request, forgets[i].ino) == nullptr) others.push_back(forgets[i]);
+    trash_of(request).forget(&server_of(request).inode(forgets[i].ino), forgets[i].nlookup);
+  }
+  ordinary.forget_multi(request, others.size(), others.data());
+}
+
+void on_trash_getattr(fuse_req_t request, fuse_ino_t number, fuse_file_info* info) {
+  const TrashView::Item* item = trash_item(request, number);
+  if (item == nullptr) return ordinary.getattr(request, number, info);
+  const struct stat status = stat_of(item->status);
+  fuse_reply_attr(request, &status, 0);
+}
+
+Task<void> restore_item(fuse_req_t request, TrashView::Item directory, std::string name, fuse_ino_t to_parent,
+                        std::string to_name) {
+  TrashView& trash = trash_of(request);
+  auto item = co_await trash.look_up(std::move(directory), std::move(name));
+  if (!item.ok()) co_return fail(request, item.error());
+  const node::MountedInode& to = server_of(request).inode(to_parent);
+  reply_status(request, co_await trash.restore(std::move(*item), to, std::move(to_name)));
+}
+
+void on_trash_rename(fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t to_parent, const char* to_name,
+                     unsigned flags) {
+  FuseServer& server = server_of(request);
+  const TrashView::Item* directory = trash_item(request, parent);
+  // That refuses all changes in views and in snapshots.
+  if (directory == nullptr || server.inode(to_parent).snapshot || (flags & ~kRenameNoReplace) != 0)
+    return ordinary.rename(request, parent, name, to_parent, to_name, flags);
+  server.start(request, restore_item(request, *directory, name, to_parent, to_name));
+}
+
+// The handle of an open directory is its list of items.
+using TrashItems = std::vector<TrashView::Item>;
+
+Task<void> open_view(fuse_req_t request, TrashView::Item directory, fuse_file_info info) {
+  auto listed = co_await trash_of(request).list(std::move(directory));
+  if (!listed.ok()) co_return fail(request, listed.error());
+  auto items = std::make_unique<TrashItems>(std::move(*listed));
+  info.fh = reinterpret_cast<std::uint64_t>(items.get()) | 1;
+  if (fuse_reply_open(request, &info) == 0) (void)items.release();  // deleted by on_trash_releasedir()
+}
+
+// Null for other directories. The lowest bit tells, since the kernel may forget an inode before it releases it.
+const TrashItems* items_of(const fuse_file_info& info) {
+  return (info.fh & 1) == 0 ? nullptr : reinterpret_cast<const TrashItems*>(info.fh - 1);
+}
+
+void on_trash_opendir(fuse_req_t request, fuse_ino_t number, fuse_file_info* info) {
+  const TrashView::Item* directory = trash_item(request, number);
+  if (directory == nullptr) return ordinary.opendir(request, number, info);
+  server_of(request).start(request, open_view(request, *directory, *info));
+}
+
+void on_trash_releasedir(fuse_req_t request, fuse_ino_t number, fuse_file_info* info) {
+  if (items_of(*info) == nullptr) return ordinary.releasedir(request, number, info);
+  delete items_of(*info);
+  fuse_reply_err(request, 0);
+}
+
+template <bool details>
+void on_trash_readdir(fuse_req_t request, fuse_ino_t number, std::size_t room, off_t offset, fuse_file_info* info) {
+  const TrashItems* items = items_of(*info);
+  if (items == nullptr) return (details ? ordinary.readdirplus : ordinary.readdir)(request, number, room, offset, info);
+  std::vector<char> bytes(room);
+  std::size_t used = 0;
+  for (auto at = static_cast<std::size_t>(offset); at < items->size(); ++at) {
+    const TrashView::Item& item = (*items)[at];
+    const char* name = item.path.c_str() + item.path.rfind('/') + 1;
+    fuse_entry_param entry{};
+    entry.attr = stat_of(item.status);
+    char* to = bytes.data() + used;
+    const auto next = static_cast<off_t>(at + 1);
+    const std::size_t size = details ? fuse_add_direntry_plus(request, to, room - used, name, &entry, next)
+                                     : fuse_add_direntry(request, to, room - used, name, &entry.attr, next);
+    if (size > room - used) break;
+    used += size;
+  }
+  fuse_reply_buf(request, bytes.data(), used);
+}
+
+// Replies with this error number for items of a view.
+template <auto operation, int error, class... Rest>
+void refuse_in_trash(fuse_req_t request, fuse_ino_t number, Rest... rest) {
+  if (trash_item(request, number) == nullptr) return (ordinary.*operation)(request, number, rest...);
+  fuse_reply_err(request, error);
+}
+
+void on_trash_listxattr(fuse_req_t request, fuse_ino_t number, std::size_t room) {
+  if (trash_item(request, number) == nullptr) return ordinary.listxattr(request, number, room);
+  reply_bytes(request, ByteView(), room);
+}
+
+void on_trash_statfs(fuse_req_t request, fuse_ino_t number) {
+  ordinary.statfs(request, trash_item(request, number) == nullptr ? number : FUSE_ROOT_ID);
+}
+
+}  // namespace
+
+void add_trash_operations(fuse_lowlevel_ops& operations) {
+  using Operations = fuse_lowlevel_ops;
+  ordinary = operations;
+  operations.lookup = on_trash_lookup;
+  operations.forget = on_trash_forget;
+  operations.forget_multi = on_trash_forget_multi;
+  operations.getattr = on_trash_getattr;
+  operations.rename = on_trash_rename;
+  operations.opendir = on_trash_opendir;
+  operations.releasedir = on_trash_releasedir;
+  operations.readdir = on_trash_readdir<false>;
+  operations.readdirplus = on_trash_readdir<true>;
+  operations.listxattr = on_trash_listxattr;
+  operations.statfs = on_trash_statfs;
+  operations.getxattr = refuse_in_trash<&Operations::getxattr, ENODATA>;
+  operations.open = refuse_in_trash<&Operations::open, EACCES>;
+  // These would ask the cluster before they refuse.
+  operations.mknod = refuse_in_trash<&Operations::mknod, EROFS>;
+  operations.mkdir = refuse_in_trash<&Operations::mkdir, EROFS>;
+  operations.create = refuse_in_trash<&Operations::create, EROFS>;
+  operations.setxattr = refuse_in_trash<&Operations::setxattr, EROFS>;
+  operations.removexattr = refuse_in_trash<&Operations::removexattr, EROFS>;
+}
+
+}  // namespace vnetfs::mount
