@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "node/trash/policy_listing.h"
+
 namespace vnetfs::node {
 
 namespace {
@@ -21,6 +23,7 @@ Retention::Retention(Env& env, net::Dispatcher& dispatcher, dht::Membership& mem
       schedule_(env, records_, files.tree().trash(), files.snapshots(), managers.events()) {
   service_.serve(dispatcher);
   expiry_.serve(dispatcher);
+  serve_policy_listing(dispatcher, files.service());
 }
 
 void Retention::start() {

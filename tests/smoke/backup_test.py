@@ -162,6 +162,28 @@ def encrypted(cluster, there, secret):
     ends_with(cluster, 2, "backup", "list", cluster.file("killed"), "--passphrase-file", secret)
 
 
+def policies(cluster, new):
+    """`new` has a single node, so it cannot give a file two copies."""
+    there = cluster.file("policies")
+    cluster.run("mkdir", "-p", "/ruled/in")
+    cluster.run("store", "--replicas", "2", "-", "/ruled/in/two", stdin=b"two copies")
+    cluster.run("store", "-", "/ruled/in/usual", stdin=os.urandom(100_000))
+    cluster.run("quota", "set", "/ruled/in", "--files", "1")
+    cluster.run("policy", "set", "/ruled", "snapshots=365d:2")
+    cluster.run("policy", "set", "/ruled/in", "trash=7d")
+    cluster.run("backup", "create", "--no-snapshot", "/ruled", there)
+    cluster.run("restore", there, "/copies/ruled")
+    for path in ("", "/in"):
+        was, now = (cluster.json("policy", "get", top + path) for top in ("/ruled", "/copies/ruled"))
+        expect({**was, "path": ""} == {**now, "path": ""}, f"the policies: {was}, {now}")
+    (quota,) = cluster.json("quota", "get", "/copies/ruled/in")["quotas"]
+    expect((quota["files_max"], quota["files"]) == (1, 2), f"a quota, also one that is exceeded: {quota}")
+    holders = cluster.json("where", "/copies/ruled/in/two")["extents"][0]["holders"]
+    expect(len(holders) == 2, f"the number of copies of a single file: {holders}")
+    done = ends_with(new, 1, "restore", there, "/ruled")
+    expect([one["path"] for one in done["problems"]] == ["/ruled/in/two"] and done["files"] == 2, f"with fewer copies: {done}")
+
+
 def changed_meanwhile(cluster):
     """Files are changed while the backup waits, and a node dies. Only the first files have been read by then."""
     for i in range(300):
@@ -194,6 +216,7 @@ def main(programs):
             with Cluster(programs, 1, BASE_PORT + 10, flags=FLAGS) as new:
                 new.run("restore", sealed, "/", "--passphrase-file", secret)
                 expect_same(fetched(new, "/"), sample, "the new cluster")
+                policies(cluster, new)
             changed_meanwhile(cluster)
             until("the snapshot of the killed backup stays", lambda: left not in snapshots(cluster, "/killed"))
             expect(len(snapshots(cluster, "/interrupted")) == 1, "the snapshot of a running backup stays")

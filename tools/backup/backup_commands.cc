@@ -405,7 +405,7 @@ std::vector<cli::Command> backup_commands() {
           "Restores a backup from the local directory DIR to PATH, with owners, modes, times, links, holes, extended\n"
           "attributes and policies. With --only, PATH is the new path of SOURCE, not the directory to put it in.\n"
           "Without --resume or --overwrite, PATH must be missing or an empty directory. Files that are not in the\n"
-          "backup are never removed. Quotas and the policies trash= and snapshots= are not restored.\n"
+          "backup are never removed. Quotas and schedules of snapshots are set last, and need an administration key.\n"
           "\n"
           "For files that were removed recently, see 'vortex help trash restore'.")};
 }

@@ -7,6 +7,7 @@
 #include "base/pending_result.h"
 #include "tools/backup/entry_reader.h"
 #include "tools/backup/file_saver.h"
+#include "tools/backup/policies.h"
 #include "tools/remote/file_text.h"
 
 namespace vnetfs::backup {
@@ -16,7 +17,7 @@ namespace {
 constexpr std::size_t kSavedAtOnce = 64;
 constexpr std::uint32_t kListedAtOnce = 1000;
 // A page ends after one in so many names. So a change leaves the other pages as they are.
-constexpr std::uint64_t kPageEntriesMean = 512;
+constexpr std::uint64_t kPageEntriesMean = 128;
 constexpr std::size_t kPageBytesMax = 512 * kKiB;
 // So many files in a row that cannot be reached mean that the cluster has failed, not the files.
 constexpr unsigned kUnreachableInRowMax = 16;
@@ -42,12 +43,13 @@ class TreeSaver {
     explicit Slot(Loop& loop) : saved(loop) {}
     std::string path;  // below the top directory
     Entry entry;
+    std::uint8_t usual_replicas = 0;  // of its directory
     PendingResult<> saved;
   };
 
   Task<Status> walk();
-  Task<Status> add(std::string path, std::uint32_t depth, node::RemoteNamespace::Named named);
-  Task<Status> add_entries(std::string path, std::uint32_t depth);
+  Task<Status> add(std::string path, std::uint32_t depth, node::RemoteNamespace::Named named, std::uint8_t replicas);
+  Task<Status> add_entries(std::string path, std::uint32_t depth, std::uint8_t replicas);
   Task<void> save(Slot& slot);
   Task<Status> write_first();
   // Fails unless the backup can continue without this file or directory.
@@ -61,6 +63,7 @@ class TreeSaver {
   Summary& summary_;
   ObjectWriter objects_;
   FileSaver files_;
+  std::map<Id, DirectoryPolicies> policies_;
   std::deque<std::unique_ptr<Slot>> slots_;
   ByteVector page_;
   unsigned unreachable_in_row_ = 0;
@@ -80,9 +83,14 @@ Task<Status> TreeSaver::run() {
 Task<Status> TreeSaver::walk() {
   auto top = co_await from_.names.stat(options_.read_at, true, from_.timeout);
   if (!top.ok()) co_return from_.failed(remote::Attempt::read, summary_.path, top.error());
+  auto policies = co_await read_policies(from_);
+  if (policies.is(Code::cancelled)) co_return policies.error();
+  // The files matter more, and may be readable although a partition is not.
+  if (!policies.ok()) created_.left_out.add(summary_.path, remote::about("cannot read the policies", policies.error()));
+  if (policies.ok()) policies_ = std::move(*policies);
   node::RemoteNamespace::Named named;
   named.inode = std::move(*top);
-  CO_RETURN_IF_ERROR(co_await add(std::string(), 0, std::move(named)));
+  CO_RETURN_IF_ERROR(co_await add(std::string(), 0, std::move(named), 0));
   while (!slots_.empty()) CO_RETURN_IF_ERROR(co_await write_first());
   // If the directory has disappeared, so have files that would be missed otherwise.
   top = co_await from_.names.stat(options_.read_at, true, from_.timeout);
@@ -91,11 +99,13 @@ Task<Status> TreeSaver::walk() {
   co_return co_await end_page();
 }
 
-Task<Status> TreeSaver::add(std::string path, std::uint32_t depth, node::RemoteNamespace::Named named) {
+Task<Status> TreeSaver::add(std::string path, std::uint32_t depth, node::RemoteNamespace::Named named,
+                            std::uint8_t replicas) {
   if (slots_.size() == kSavedAtOnce) CO_RETURN_IF_ERROR(co_await write_first());
   const node::FileType type = named.inode.type;
   Slot& slot = *slots_.emplace_back(std::make_unique<Slot>(from_.env.loop()));
   slot.path = path;
+  slot.usual_replicas = replicas;
   slot.entry.depth = depth;
   slot.entry.name = std::move(named.name);
   slot.entry.inode = std::move(named.inode);
@@ -103,13 +113,16 @@ Task<Status> TreeSaver::add(std::string path, std::uint32_t depth, node::RemoteN
     tasks_.spawn(save(slot));
     co_return Status();
   }
+  if (const auto own = policies_.find(slot.entry.inode.id); own != policies_.end())
+    summary_.policies[path] = own->second;
   slot.entry.inode = portable(std::move(slot.entry.inode));
   slot.saved.set(Status());
   if (type != node::FileType::directory) co_return Status();
-  co_return co_await add_entries(std::move(path), depth + 1);
+  replicas = slot.entry.inode.policy.value_or(node::FilePolicy()).replicas;
+  co_return co_await add_entries(std::move(path), depth + 1, replicas);
 }
 
-Task<Status> TreeSaver::add_entries(std::string path, std::uint32_t depth) {
+Task<Status> TreeSaver::add_entries(std::string path, std::uint32_t depth, std::uint8_t replicas) {
   std::string after;
   for (bool more = true; more;) {
     auto page = co_await from_.names.list(path_below(options_.read_at, path), after, kListedAtOnce, from_.timeout);
@@ -122,14 +135,16 @@ Task<Status> TreeSaver::add_entries(std::string path, std::uint32_t depth) {
     more = page->more;
     for (node::RemoteNamespace::Named& named : page->entries) {
       after = named.name;
-      CO_RETURN_IF_ERROR(co_await add(path + "/" + after, depth, std::move(named)));
+      CO_RETURN_IF_ERROR(co_await add(path + "/" + after, depth, std::move(named), replicas));
     }
   }
   co_return Status();
 }
 
 Task<void> TreeSaver::save(Slot& slot) {
-  Status saved = co_await files_.save(path_below(options_.read_at, slot.path), slot.entry);
+  const std::string path = path_below(options_.read_at, slot.path);
+  Status saved = co_await files_.save(path, slot.entry);
+  if (saved.ok()) co_await note_replicas(from_, path, slot.usual_replicas, slot.entry);
   slot.saved.set(std::move(saved));
 }
 

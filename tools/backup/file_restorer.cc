@@ -7,6 +7,7 @@
 #include "node/protocol/wire.h"
 #include "node/transfer/storer.h"
 #include "tools/backup/content_source.h"
+#include "tools/remote/file_text.h"
 #include "tools/remote/temporary_name.h"
 
 namespace vnetfs::backup {
@@ -101,12 +102,22 @@ Task<Status> FileRestorer::make(const FileToRestore& file, std::string path) {
 }
 
 Task<Status> FileRestorer::store(const Entry& entry, std::string path) {
+  const std::uint8_t replicas = entry.inode.policy ? entry.inode.policy->replicas : 0;
+  const Status stored = co_await store_with(entry, path, replicas);
+  if (replicas == 0 || !(stored.is(Code::too_few_nodes) || stored.is(Code::permission_denied))) co_return stored;
+  CO_RETURN_IF_ERROR(co_await store_with(entry, path, 0));
+  restored_.problems.add(path, remote::about("restored with the usual number of copies", stored.error()));
+  co_return Status();
+}
+
+Task<Status> FileRestorer::store_with(const Entry& entry, std::string path, std::uint8_t replicas) {
   const std::size_t needed = std::clamp<std::uint64_t>(entry.inode.size, 1, kStoreBytes);
   CO_ASSIGN_OR_RETURN(const Permit memory, co_await memory_.acquire(needed));
   ContentSource content(to_.env, repository_, entry);
   remote::CountedSource counted(content, &progress_);
   node::StoreOptions options;
   options.attributes = entry.inode.attributes;
+  options.replicas = replicas;
   options.change = to_.names.change(to_.timeout);
   options.change.only_if.absent = true;
   options.record_timeout = to_.timeout;

@@ -39,6 +39,8 @@ class FileRestorer {
   // Fail with `exists` instead of replacing a file.
   Task<Status> make(const FileToRestore& file, std::string path);
   Task<Status> store(const Entry& entry, std::string path);
+  // `replicas`: 0 for those of the directory.
+  Task<Status> store_with(const Entry& entry, std::string path, std::uint8_t replicas);
   Task<Status> replace(const FileToRestore& file);
   Status finished(const FileToRestore& file, const Status& status);
 

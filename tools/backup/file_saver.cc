@@ -58,6 +58,7 @@ Task<Status> FileSaver::save_version(node::OpenedFile& file, bool opened, Entry&
   entry.extent_lists.clear();
   entry.extents.clear();
   entry.patches.clear();
+  entry.first_chunk = ChunkId();
   if (file.inode.size == 0) co_return Status();
   if (file.inode.small()) co_return co_await save_small(file, opened);
   if (file.inode.patched && !opened) co_return Code::stale;
@@ -115,6 +116,7 @@ Task<Status> FileSaver::save_extents(const node::OpenedFile& file, node::ChunkRe
 
 Task<Status> FileSaver::add_extent(Extent extent, Entry& entry) {
   entry.extents.push_back(extent);
+  if (entry.first_chunk.is_zero()) entry.first_chunk = extent.chunk;
   if (entry.extents.size() < kExtentsInList) co_return Status();
   const ByteVector list = encode(entry.extents);
   const ObjectKey key = key_of_content(ObjectKind::extents, list);

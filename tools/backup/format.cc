@@ -17,6 +17,7 @@ namespace {
 constexpr FileFrame kSettingsFrame{"format", 0x46425856, 1, FileFrame::Layout::to_end, 0};  // "VXBF"
 constexpr FileFrame kObjectFrame{"object", 0x4f425856, 1, FileFrame::Layout::to_end, 0};    // "VXBO"
 constexpr std::string_view kNameLabel = "vortex backup name 1", kObjectLabel = "vortex backup object 1";
+constexpr std::uint8_t kQuotaPolicy = 0, kRetentionPolicy = 1;
 
 struct ObjectHead {
   ObjectKind kind = ObjectKind::chunk;
@@ -192,11 +193,41 @@ Id summary_name(std::uint32_t number) {
   return name;
 }
 
+ByteVector encode_summary(const Summary& summary) {
+  ByteVector content = encode(summary);
+  Encoder encoder(content);
+  for (const auto& [path, policies] : summary.policies) {
+    if (policies.quota) encoder(path, kQuotaPolicy, node::encode_record(*policies.quota));
+    if (policies.retention) encoder(path, kRetentionPolicy, node::encode_record(*policies.retention));
+  }
+  return content;
+}
+
 Result<Summary> decode_summary(ByteView content) {
-  auto summary = decode<Summary>(content);
-  if (!summary.ok() || summary->pages.empty() || !node::Path::parse(summary->path).ok())
+  Summary summary;
+  Decoder decoder(content);
+  decoder.get(summary);
+  if (!decoder.ok() || summary.pages.empty() || !node::Path::parse(summary.path).ok())
     return invalid("invalid summary");
+  while (decoder.left() > 0) {
+    std::string path;
+    std::uint8_t kind = 0;
+    ByteVector record;
+    decoder(path, kind, record);
+    if (!decoder.ok()) return invalid("invalid policies");
+    if (kind > kRetentionPolicy) return Error(Code::unsupported_version, "a policy is newer than this program");
+    RETURN_IF_ERROR(summary.policies[path].take(kind == kQuotaPolicy, record));
+  }
   return summary;
+}
+
+Status DirectoryPolicies::take(bool is_quota, ByteView record) {
+  if (is_quota) {
+    ASSIGN_OR_RETURN(quota, node::decode_record<node::QuotaRecord>(record));
+  } else {
+    ASSIGN_OR_RETURN(retention, node::decode_record<node::RetentionPolicy>(record));
+  }
+  return Status();
 }
 
 }  // namespace vnetfs::backup

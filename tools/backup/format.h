@@ -1,12 +1,15 @@
 // The files of a backup directory, which docs/formats/backup.md specifies. No I/O. All input is untrusted.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "chunker/keys.h"
 #include "node/schema/inode.h"
+#include "node/schema/quota.h"
+#include "node/schema/trash.h"
 
 namespace vnetfs::backup {
 
@@ -20,7 +23,7 @@ enum class ObjectKind : std::uint8_t {
 constexpr ObjectKind max_enum_value(ObjectKind) { return ObjectKind::summary; }
 
 inline constexpr std::size_t kObjectBytesMax = kChunkSizeMax;
-// Enough for the pages of a billion files.
+// Enough for the pages of 250 million files.
 inline constexpr std::size_t kSummaryBytesMax = 64 * kMiB;
 // What a file has in addition to its content, at most.
 inline constexpr std::size_t kFileOverheadMax = 128;
@@ -80,6 +83,7 @@ struct Entry {
   std::vector<Id> extent_lists;  // hashes of objects with the first extents
   std::vector<Extent> extents;   // the remaining ones
   ByteVector patches;            // encoded node::Patches, or empty
+  ChunkId first_chunk;           // not in the format: noted while the file is saved, and zero if it has none
 
   // The content is a single object, whose key follows from the ETag.
   bool small() const {
@@ -103,6 +107,15 @@ class EntryOrder {
   bool begun_ = false, directory_ = false;
 };
 
+// What a directory has beside the policy in its inode.
+struct DirectoryPolicies {
+  std::optional<node::QuotaRecord> quota;
+  std::optional<node::RetentionPolicy> retention;
+
+  // Decodes one of the two.
+  Status take(bool is_quota, ByteView record);
+};
+
 // The file `backups/NUMBER`.
 struct Summary {
   std::uint32_t number = 0;
@@ -114,9 +127,12 @@ struct Summary {
   std::uint64_t left_out = 0;  // files and directories that could not be read
   std::vector<Id> pages;       // their hashes, in order
   VORTEX_FIELDS(number, time, cluster, path, from_snapshot, files, directories, bytes, left_out, pages)
+  // By the path below the top directory. They follow the fields, if there are any.
+  std::map<std::string, DirectoryPolicies> policies;
 };
 // The name under which a summary is encoded.
 Id summary_name(std::uint32_t number);
+ByteVector encode_summary(const Summary& summary);
 Result<Summary> decode_summary(ByteView content);
 
 }  // namespace vnetfs::backup

@@ -209,7 +209,7 @@ Result<Summary> Repository::summary(std::uint32_t number) const {
 }
 
 Status Repository::add(const Summary& summary, const Id& salt) const {
-  const ByteVector content = encode(summary);
+  const ByteVector content = encode_summary(summary);
   if (content.size() > kSummaryBytesMax) return Error(Code::too_large, "there are too many files for one backup");
   return write_durably(summary_path(summary.number),
                        codec_.encode(summary_name(summary.number), ObjectKind::summary, content, salt));

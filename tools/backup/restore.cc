@@ -7,6 +7,7 @@
 #include "node/schema/snapshot.h"
 #include "tools/backup/entry_reader.h"
 #include "tools/backup/file_restorer.h"
+#include "tools/backup/policies.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/parallel_transfers.h"
 
@@ -54,6 +55,7 @@ class TreeRestorer {
   // Leaves all directories but the first `depth`.
   void leave_directories(std::size_t depth);
   Task<Status> finish_postponed();
+  Task<Status> set_policies();
   template <class Make, class Argument>
   Task<Status> start(Make make, Argument argument);
 
@@ -65,7 +67,8 @@ class TreeRestorer {
   std::vector<Directory> left_;  // their attributes are not set yet
   std::vector<FileToRestore> small_files_, links_;
   std::size_t small_bytes_ = 0;
-  std::map<Id, std::string> first_names_;  // of files that have several
+  std::map<Id, std::string> first_names_;              // of files that have several
+  std::map<std::string, DirectoryPolicies> policies_;  // by path in the cluster
   remote::ParallelTransfers transfers_;
 };
 
@@ -82,7 +85,15 @@ Task<Status> TreeRestorer::run(EntryReader& entries) {
   if (!walked.ok() && !walked.is(Code::damaged)) transfers_.fail(walked.error());
   leave_directories(0);
   CO_RETURN_IF_ERROR(co_await finish_postponed());
+  CO_RETURN_IF_ERROR(co_await set_policies());
   co_return walked;
+}
+
+// Last, since a quota may be below what its directory contains, and a schedule should not keep half of a tree.
+Task<Status> TreeRestorer::set_policies() {
+  auto set = [this](std::string path) { return restore_policies(to_, path, policies_.at(path), restored_.problems); };
+  for (const auto& directory : policies_) CO_RETURN_IF_ERROR(co_await start(set, directory.first));
+  co_return co_await transfers_.finish();
 }
 
 Task<Status> TreeRestorer::walk(EntryReader& entries) {
@@ -97,7 +108,11 @@ Task<Status> TreeRestorer::walk(EntryReader& entries) {
     }
     leave_directories(found->entry.depth - *top);
     std::string path = path_below(options_.target, found->path.substr(options_.part.size()));
+    const auto policies = entries.summary().policies.find(found->path);
+    const bool directory = found->entry.inode.type == node::FileType::directory;
     CO_RETURN_IF_ERROR(co_await add(std::move(path), std::move(found->entry)));
+    if (directory && !open_.back().failed && policies != entries.summary().policies.end())
+      policies_[open_.back().path] = policies->second;
     if (left_.size() + links_.size() >= kPostponedMax) CO_RETURN_IF_ERROR(co_await finish_postponed());
   }
   if (top) co_return Status();

@@ -97,6 +97,21 @@ TEST_CASE("summaries and pages of backups in the first format stay readable") {
   EXPECT((file.extents.at(0).chunk == id_filled(7) && file.extents.at(0).offset == 3));
 }
 
+TEST_CASE("the policies of directories follow the fields of a summary") {
+  const ByteVector without = ObjectCodec().decode(summary_name(7), golden_bytes(kGoldenSummary))->content;
+  Summary summary = decode_summary(without).value();
+  EXPECT_EQ(encode_summary(summary), without);
+  summary.policies["/a"].quota.emplace().limit = node::TreeUsage{1, 2};
+  summary.policies["/a"].retention.emplace().trash_s = 3;
+  ByteVector content = encode_summary(summary);
+  EXPECT_EQ(to_hex(ByteView(content).subspan(without.size())),
+            "020000002f6100110000000101000000000000000200000000000000020000002f61010a00000001010300000000000000");
+  const DirectoryPolicies read = decode_summary(content)->policies.at("/a");
+  EXPECT((read.quota->limit.files == 2 && read.retention->trash_s == 3U));
+  content.pop_back();
+  EXPECT(decode_summary(content).is(Code::damaged));
+}
+
 TEST_CASE("an object of a backup is refused if a byte, its name or the key differs") {
   const ByteVector content(300, 'x');
   const ObjectKey key = key_of_content(ObjectKind::chunk, content);
