@@ -12,6 +12,7 @@ import signal
 import sys
 
 from cluster import Cluster, until
+from salvage_test import kill_all
 
 BASE_PORT = 18400
 PARTITIONS = 16
@@ -92,6 +93,7 @@ def main(programs):
         cluster.wait_healthy()
         fails(cluster, REFUSED, "has a majority", "recover", "0", "--yes-lose-data")
         fails(cluster, USAGE, "is not a partition", "recover", str(PARTITIONS), "--yes-lose-data")
+        fails(cluster, DENIED, "no other node accepts", "--key", os.path.join(cluster.data, "node-1", "recovery.key"), "recover")
         fails(cluster, USAGE, "name the partitions", "recover", "--yes-lose-data")
 
         lose_majority(cluster)
@@ -110,6 +112,9 @@ def main(programs):
         cluster.wait_healthy()
         cluster.check_deeply()
         cluster.run("verify", "/")
+        kill_all(cluster)
+        salvaged = cluster.json("salvage", "--list", "--from", *(f"{cluster.data}/node-{node}" for node in (1, 2, 3)))
+        expect(len(salvaged["partitions_recovered"]) == PARTITIONS and salvaged["files"]["whole"] == 2, f"salvage: {salvaged}")
 
 
 if __name__ == "__main__":

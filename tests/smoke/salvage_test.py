@@ -21,6 +21,7 @@ from sample_tree import MIB, describe, expect, expect_same, fetched, flip, store
 
 BASE_PORT = 18320
 BLOCK = 4096
+REMOVED = random.Random(3).randbytes(100_000)
 
 
 def salvage(cluster, status, disks, *words):
@@ -77,6 +78,9 @@ def fill(cluster, disks):
     store_sample(cluster, "/data")
     cluster.run("mv", "/bulk/3", "/data/moved")
     cluster.run("rm", "/bulk/0/5")
+    for content in (b"earlier", REMOVED):
+        cluster.run("store", "-", "/bulk/0/twice", stdin=content)
+        cluster.run("rm", "/bulk/0/twice")
     cluster.run("store", "-", "/bulk/0/10", stdin=b"replaced")
 
 
@@ -130,6 +134,10 @@ def intact(cluster, disks, wanted):
     expect(report["damage"] == [] and report["chunks"] >= report["chunks_in_files"] > 0, f"no damage: {report}")
     with open(out + "/report.txt", errors="replace") as text:
         expect(f"whole\t{9 * MIB}\t/data/large\n" in text.read(), "the report names each file")
+    expect(report["trash"] == {"whole": 503, "partial": 0, "lost": 0} and len(os.listdir(out + "/trash/bulk/4")) == 500, f"{report}")
+    for name, content in (("twice", REMOVED), ("twice.~1~", b"earlier")):
+        with open(f"{out}/trash/bulk/0/{name}", "rb") as file:
+            expect(file.read() == content, f"{name} in the trash")
     listed, out = salvage(cluster, 0, disks, "--list")
     expect(listed["files"] == report["files"] and not os.path.exists(out), f"the list is the forecast: {listed['files']}")
     for disk in disks:

@@ -6,11 +6,14 @@
 #include <filesystem>
 
 #include "base/hash.h"
+#include "dht/groups/recoveries.h"
 #include "node/schema/keys.h"
 
 namespace vnetfs::salvage {
 
 namespace {
+
+constexpr std::uint64_t kRecoveriesBytesMax = 64 * kMiB;
 
 // Nothing for a directory that cannot be read.
 std::vector<std::string> local_names(const std::string& directory) {
@@ -29,7 +32,7 @@ bool describes_files(const dht::KeyView& key, ByteView value, bool in_file) {
   if (kind == RecordKind::header)
     return in_file || (value.size() > Id::kSize && equal(value.subspan(1, Id::kSize), key.partition_key.bytes));
   return kind == RecordKind::part || kind == RecordKind::fork || kind == RecordKind::modified ||
-         kind == RecordKind::entry || kind == RecordKind::content;
+         kind == RecordKind::entry || kind == RecordKind::content || kind == RecordKind::trash;
 }
 
 // Such as a replica that is waiting for its first copy, or of which only the record of its loss is left.
@@ -61,6 +64,7 @@ Task<Status> Metadata::load(Env& env, const Sources& sources) {
   for (const std::string& directory : sources.metadata)
     CO_RETURN_IF_ERROR(co_await read_log(env, directory, logs, damage_));
   for (const std::string& directory : sources.metadata) find_checkpoints(directory, logs);
+  for (const std::string& directory : sources.metadata) read_recoveries(directory + "/recoveries");
   log_files_ = std::move(logs.files);
   for (const auto& [number, replicas] : logs.replicas) origins_[number];
   const std::uint32_t seen = origins_.empty() ? dht::kPartitionsDefault : std::bit_ceil(origins_.rbegin()->first + 1);
@@ -75,6 +79,19 @@ Task<Status> Metadata::load(Env& env, const Sources& sources) {
   }
   resolve_transactions();
   co_return Status();
+}
+
+void Metadata::read_recoveries(const std::string& path) {
+  std::error_code unknown;
+  const std::uint64_t size = std::filesystem::file_size(path, unknown);
+  if (unknown) return;
+  auto listed = dht::groups::decode_recoveries(read_range(path, 0, std::min(size, kRecoveriesBytesMax)));
+  if (!listed.ok()) return damage_.add(path, listed.error());
+  for (const net::Recovery& recovery : *listed) {
+    if (recovery.stage == net::RecoveryStage::fenced) continue;
+    std::uint32_t& epoch = recovered_[recovery.partition];
+    epoch = std::max(epoch, recovery.epoch);
+  }
 }
 
 void Metadata::find_checkpoints(const std::string& directory, const Logs& logs) {
@@ -104,7 +121,10 @@ void Metadata::find_checkpoints(const std::string& directory, const Logs& logs) 
 Status Metadata::rebuild(dht::PartitionNumber number, std::vector<ReplicaLog> replicas) {
   Origin& origin = origins_[number];
   // An empty replica does not show that the partition is empty, and must not displace those from before a recovery.
-  const std::uint32_t epoch = latest_group_epoch(replicas);
+  std::uint32_t epoch = latest_group_epoch(replicas);
+  // A node may have learned of a recovery before its own replica was replaced.
+  if (const auto recovered = recovered_.find(number); recovered != recovered_.end())
+    epoch = std::max(epoch, recovered->second);
   std::erase_if(replicas, has_no_data);
   const bool outdated = latest_group_epoch(replicas) < epoch;
   keep_latest_epoch(replicas);

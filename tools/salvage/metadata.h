@@ -28,6 +28,8 @@ class Metadata {
   // Those of which no disk has a replica, and those of which records or changes may be missing.
   const std::vector<dht::PartitionNumber>& missing() const { return missing_; }
   const std::vector<dht::PartitionNumber>& incomplete() const { return incomplete_; }
+  // The latest epochs of the partitions that `vortex recover` has rebuilt.
+  const std::map<dht::PartitionNumber, std::uint32_t>& recovered() const { return recovered_; }
 
  private:
   struct Checkpoint {
@@ -51,6 +53,7 @@ class Metadata {
   // Other checkpoints that were read because of damaged values.
   static constexpr std::size_t kSparesKept = 8;
 
+  void read_recoveries(const std::string& path);
   void find_checkpoints(const std::string& directory, const Logs& logs);
   Status rebuild(dht::PartitionNumber number, std::vector<ReplicaLog> replicas);
   Result<PartitionReplay> replay(dht::PartitionNumber number, bool with_unknown_indices);
@@ -70,6 +73,7 @@ class Metadata {
   std::list<std::pair<std::string, dht::RecordMap>> spares_;  // by path; the newest first
   std::uint32_t partition_count_ = 0;
   std::vector<dht::PartitionNumber> missing_, incomplete_;
+  std::map<dht::PartitionNumber, std::uint32_t> recovered_;
 };
 
 }  // namespace vnetfs::salvage

@@ -23,6 +23,7 @@ struct Outcome {
 struct Report {
   using Counts = std::array<std::uint64_t, 3>;  // by State
   Counts files{};                               // with a name, or a part of one
+  Counts trash{};                               // removed, and still in the trash
   Counts unnamed{};                             // chunks and small files that no known file needs
   std::uint64_t directories = 0, bytes = 0;
   std::uint64_t unattached = 0;  // directories whose place in the tree is unknown
@@ -30,7 +31,8 @@ struct Report {
   std::uint64_t chunks_in_files = 0;
   std::uint64_t attributes_lost = 0;  // files of which the local file system refused an attribute
 
-  // Called for each file. A path is one of the cluster if it begins with a slash; otherwise it begins with lost+found.
+  // Called for each file. A path is one of the cluster if it begins with a slash; otherwise it begins with trash or
+  // lost+found.
   std::function<void(const std::string& path, const Outcome& outcome)> on_file;
 };
 

@@ -8,6 +8,7 @@
 #include "tools/remote/parallel_transfers.h"
 #include "tools/salvage/directories.h"
 #include "tools/salvage/file_assembler.h"
+#include "tools/salvage/trashed_files.h"
 
 namespace vnetfs::salvage {
 
@@ -55,6 +56,9 @@ class Salvager {
   Task<Status> add_tree(Id top, std::string path);
   Task<Status> add_directory(Id id, std::string path, Pending& pending);
   Task<Status> add_entry(const dht::PackedRecord& record, std::string path, Pending& pending);
+  // `partition_key`: of the entry.
+  Task<Status> add_file(node::Entry entry, Id partition_key, std::string path);
+  Task<Status> add_trash();
   Task<Status> add_unnamed_records();
   Task<Status> add_unnamed_chunks();
   Task<Status> add(File file);
@@ -82,7 +86,8 @@ class Salvager {
 };
 
 Task<Status> Salvager::run() {
-  for (auto step : {&Salvager::add_named, &Salvager::add_unnamed_records, &Salvager::add_unnamed_chunks}) {
+  for (auto step :
+       {&Salvager::add_named, &Salvager::add_trash, &Salvager::add_unnamed_records, &Salvager::add_unnamed_chunks}) {
     const Status added = co_await (this->*step)();
     if (!added.ok()) transfers_.fail(added.error());
     CO_RETURN_IF_ERROR(co_await transfers_.finish());
@@ -95,7 +100,8 @@ Task<Status> Salvager::run() {
 Status Salvager::note(const std::string& path, bool named, Result<Outcome> outcome) {
   if (!outcome.ok() && !concerns_one_file(outcome.error())) return outcome.error();
   if (!outcome.ok()) outcome = Outcome{State::lost, 0, std::string(outcome.error().message())};
-  ++(named ? report_.files : report_.unnamed)[static_cast<std::size_t>(outcome->state)];
+  Report::Counts& with_names = path.starts_with(kTrashDirectory) ? report_.trash : report_.files;
+  ++(named ? with_names : report_.unnamed)[static_cast<std::size_t>(outcome->state)];
   if (outcome->state != State::lost) report_.bytes += outcome->size;
   report_.on_file(path, *outcome);
   return Status();
@@ -172,22 +178,40 @@ Task<Status> Salvager::add_entry(const dht::PackedRecord& record, std::string pa
     if (directories_.contains(entry->id)) pending.emplace_back(entry->id, std::move(path));
     co_return Status();
   }
+  co_return co_await add_file(std::move(*entry), record.key().partition_key, std::move(path));
+}
+
+Task<Status> Salvager::add_trash() {
+  TrashedFiles trash = find_trashed_files(metadata_);
+  for (const Error& error : trash.unreadable) CO_RETURN_IF_ERROR(note(std::string(kTrashDirectory), true, error));
+  // If one of them fails, so do its files. No symbolic link gets its name, so they are not created elsewhere.
+  for (auto& [path, attributes] : trash.directories)
+    if (output_ != nullptr) (void)output_->make_directory(path, std::move(attributes)).ok();
+  for (TrashedFiles::File& file : trash.files) {
+    const auto first = first_names_.find(file.entry.id);
+    const bool has_name = first != first_names_.end() && !first->second.path.starts_with(kTrashDirectory);
+    if (!has_name) CO_RETURN_IF_ERROR(co_await add_file(std::move(file.entry), file.partition_key, file.path));
+  }
+  co_return Status();
+}
+
+Task<Status> Salvager::add_file(node::Entry entry, Id partition_key, std::string path) {
   File file;
   file.path = std::move(path);
-  file.partition_key = entry->inode ? record.key().partition_key : entry->id;
-  if (entry->inode) {
-    file.inode = std::move(*entry->inode);
+  file.partition_key = entry.inode ? partition_key : entry.id;
+  if (entry.inode) {
+    file.inode = std::move(*entry.inode);
     co_return co_await add(std::move(file));
   }
-  if (first_names_.contains(entry->id)) {
-    links_.emplace_back(entry->id, std::move(file.path));
+  if (first_names_.contains(entry.id)) {
+    links_.emplace_back(entry.id, std::move(file.path));
     co_return Status();
   }
-  const dht::PackedRecord* header = metadata_.records().find(node::key_of(entry->id, RecordKind::header));
+  const dht::PackedRecord* header = metadata_.records().find(node::key_of(entry.id, RecordKind::header));
   auto inode = read_record<node::Inode>(metadata_, header);
   if (!inode.ok()) co_return note(file.path, true, inode.error());
   used_.insert(header);
-  first_names_[entry->id].path = file.path;
+  first_names_[entry.id].path = file.path;
   file.inode = std::move(*inode);
   co_return co_await add(std::move(file));
 }

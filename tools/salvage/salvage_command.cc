@@ -63,10 +63,13 @@ std::string summary_text(const Report& report, const Metadata& metadata, const D
   std::string text = "partitions  " + std::to_string(metadata.partitions()) + ": " +
                      std::to_string(metadata.missing().size()) + " missing, " +
                      std::to_string(metadata.incomplete().size()) + " incomplete\n";
+  if (!metadata.recovered().empty())
+    text += "            " + std::to_string(metadata.recovered().size()) + " rebuilt by 'vortex recover'\n";
   text += "files       " + counts_text(report.files) + ", in " +
           counted(report.directories, "directory", "directories") + "\n";
   if (report.unattached > 0)
     text += "            " + counted(report.unattached, "directory", "directories") + " in lost+found\n";
+  if (report.trash != Report::Counts()) text += "trash       " + counts_text(report.trash) + "\n";
   text +=
       "chunks      " + std::to_string(report.chunks) + ": " + std::to_string(report.chunks_in_files) + " in files\n";
   text += "unnamed     " + counts_text(report.unnamed) + "\n";
@@ -81,6 +84,10 @@ void put_summary(const Report& report, const Metadata& metadata, const DamageLis
   out.put("partitions", metadata.partitions());
   out.put("partitions_missing", metadata.missing());
   out.put("partitions_incomplete", metadata.incomplete());
+  std::vector<std::uint32_t> recovered;
+  for (const auto& partition : metadata.recovered()) recovered.push_back(partition.first);
+  out.put("partitions_recovered", recovered);
+  out.put("trash", counts_json(report.trash));
   out.put("files", counts_json(report.files));
   out.put("unnamed", counts_json(report.unnamed));
   out.put("directories", report.directories);
@@ -100,7 +107,8 @@ Status verdict(const Report& report, const Metadata& metadata, cli::Output& out)
     out.hint("add the directories of more nodes, and those that were given as --meta-dir");
     return Error(Code::damaged, "the metadata is incomplete: files may be missing, outdated or without their names");
   }
-  const std::uint64_t harmed = report.files[1] + report.files[2] + report.unnamed[1] + report.unnamed[2];
+  std::uint64_t harmed = 0;
+  for (const Report::Counts& counts : {report.files, report.trash, report.unnamed}) harmed += counts[1] + counts[2];
   if (harmed == 0) return Status();
   out.hint("add the directories of more nodes, if there are any");
   return Error(Code::damaged, counted(harmed, "file is", "files are") + " partial or lost");
@@ -172,6 +180,7 @@ cli::Command salvage_command() {
       "is damaged on one is taken from the others.\n"
       "\n"
       "OUT/files        the files that are whole, under their full names\n"
+      "OUT/trash        the files that were in the trash, under their former names\n"
       "OUT/partial      files of which parts are missing; these are zeros\n"
       "OUT/lost+found   directories, files and chunks whose names are lost, and deleted data that was not erased yet\n"
       "OUT/report.txt   each file as whole, partial or lost, and the damage that was found\n"
