@@ -96,6 +96,9 @@ def use_examples(prefix, scratch):
         run(f"{scratch}/pipe", *where, "put", "/piped", stdin=content)
         expect(cluster.run("cat", "/piped", node=3) == content, "the file stored by pipe")
         expect(run(f"{scratch}/pipe", *where, "get", "/piped") == content, "the file fetched by pipe")
+        cluster.run("snapshot", "create", "/", "then")
+        cluster.run("rm", "/piped")
+        expect(run(f"{scratch}/pipe", *where, "get", "/.snapshots/then/piped") == content, "a file of a snapshot")
         token = cluster.json("token", "create", node=1)["token"]
         joined = run(f"{scratch}/embedded", f"{scratch}/fourth", f"127.0.0.1:{BASE_PORT + 3}", token, stdin=b"\n")
         expect(b"listens on" in joined, "a fourth node inside a process")

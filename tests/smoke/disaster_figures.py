@@ -3,18 +3,20 @@
 
 usage: disaster_figures.py PROGRAMS PART... [--folder DIR] [--rounds N] [--mib N] [--files N]
 
-  consistent   N rounds (default: 200) of a snapshot and a backup under 8 clients that keep an invariant, while nodes die
+  consistent   N rounds (default: 200) of a snapshot and a backup under 8 mounts that keep an invariant, while nodes die
   incremental  a backup of N MiB in large files (default: 4096), and another one after 1% has changed; the same with N
                files of 4 KiB (default: 1,000,000)
   salvage      the speed with these large and small files, beside that of reading the disks; then with 0.01% of the blocks of
                each disk damaged
+  space        a snapshot of N small files and N MiB, which are then removed: the memory and the space that deleting it returns
   restart      five nodes with N small files: the time of a snapshot, and how long a client waits meanwhile; then all are killed
                at once: the time until files are read and stored again
 
-The clusters are in DIR (default: /dev/shm). Without root, the page cache is not dropped before a measurement.
+The clusters are in DIR (default: /dev/shm). Their files leave the page cache before a measurement.
 """
 
 import argparse
+import collections
 import contextlib
 import glob
 import json
@@ -22,6 +24,7 @@ import os
 import random
 import resource
 import shutil
+import signal
 import subprocess
 import threading
 import time
@@ -44,11 +47,15 @@ def timed(cluster, *words):
     return result, time.monotonic() - began, after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
 
-def drop_caches(options):
-    if options.folder:
-        with contextlib.suppress(OSError), open("/proc/sys/vm/drop_caches", "w") as switch:
-            os.sync()
-            switch.write("1")
+def drop_caches(options, cluster):
+    """Of the files of this cluster only."""
+    if not options.folder:
+        return
+    for directory, _, names in os.walk(cluster.data):
+        for name in names:
+            with open(os.path.join(directory, name), "rb") as file:
+                os.fdatasync(file.fileno())
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 def nodes(cluster):
@@ -72,16 +79,18 @@ def store_large(cluster, mib):
         cluster.run("store", "-", f"/large/{i}", stdin=os.urandom(FILE_MIB * MIB))
 
 
-def client(cluster, number, stop, counts):
+def client(live, number, stop, counts):
     """Writes its counter to `a`, then to `z`, and moves its token between them. At any moment it has one token, and the counter
-    in `a` is that in `z`, or one more. A backup reads `a` long before `z`."""
+    in `a` is that in `z`, or one more. A backup reads `a` long before `z`. Every fourth counter is in a chunk."""
     while not stop.is_set():
         step = counts[number] + 1
         for side in "az":
-            cluster.run("store", "-", f"/live/{side}/counter-{number}", stdin=b"%d\n" % step + os.urandom(70_000 * (step % 2)))
-        cluster.run("mv", f"/live/{'za'[step % 2]}/token-{number}", f"/live/{'az'[step % 2]}/token-{number}")
+            with open(f"{live}/{side}/next-{number}", "wb") as file:
+                file.write(b"%d\n" % step + os.urandom(70_000 if (step + number) % 4 == 0 else 10_000))
+            os.rename(f"{live}/{side}/next-{number}", f"{live}/{side}/counter-{number}")
+        os.rename(f"{live}/{'za'[step % 2]}/token-{number}", f"{live}/{'az'[step % 2]}/token-{number}")
         counts[number] = step
-        stop.wait(0.2)
+        stop.wait(random.uniform(0, 1.5))
 
 
 def expect_invariant(cluster, path):
@@ -94,50 +103,89 @@ def expect_invariant(cluster, path):
         expect(first - second in (0, 1) and len(tokens) == 1, f"{path}, client {number}: {first}, {second}, {tokens}")
 
 
-def killer(cluster, stop, kills):
-    while not stop.wait(random.uniform(2, 6)):
-        victim = str(random.randint(1, 5))
-        cluster.run("dev", "kill", victim, "--data", cluster.data)
-        kills.append(victim)
-        stop.wait(2)
-        cluster.run("dev", "start", victim, "--data", cluster.data)
-        cluster.wait_healthy()
+class Killer:
+    """Kills a node at a random time after an operation has begun, and starts it again two seconds later."""
+
+    def __init__(self, cluster):
+        self.cluster, self.thread, self.busy_with = cluster, None, None
+        self.kills = collections.Counter()  # by the operation that was running
+
+    def kill(self, victim, pid, delay):
+        time.sleep(delay)
+        os.kill(pid, signal.SIGKILL)
+        self.kills[self.busy_with] += 1
+        time.sleep(2)
+        self.cluster.run("dev", "start", str(victim + 1), "--data", self.cluster.data)
+        self.cluster.wait_healthy()
+
+    def wait(self):
+        if self.thread:
+            self.thread.join()
+
+    @contextlib.contextmanager
+    def during(self, operation, within, wanted):
+        if wanted:
+            self.wait()
+            victim = random.randrange(5)
+            pid = nodes(self.cluster)[victim]["pid"]
+            self.thread = threading.Thread(target=self.kill, args=(victim, pid, random.uniform(0, within)))
+            self.thread.start()
+        self.busy_with = operation
+        yield
+        self.busy_with = None
+
+
+@contextlib.contextmanager
+def working_clients(cluster):
+    """Each has a mount of its own. Yields the numbers of their steps."""
+    stop, counts, threads = threading.Event(), [0] * CLIENTS, []
+    mounts = [cluster.file(f"mount-{number}") for number in range(CLIENTS)]
+    try:
+        for number, mount in enumerate(mounts):
+            os.mkdir(mount)
+            cluster.run("mount", mount)
+            threads.append(threading.Thread(target=client, args=(mount + "/live", number, stop, counts)))
+            threads[-1].start()
+        yield counts
+        expect(all(thread.is_alive() for thread in threads), "a client has failed")
+    finally:
+        stop.set()
+        for thread in threads:
+            thread.join()
+        for mount in mounts:
+            cluster.start("unmount", "--force", mount).wait()
 
 
 def consistent(options):
-    with Cluster(options.programs, 5, BASE_PORT, folder=options.folder, flags=["--partitions", "32"]) as cluster:
+    with Cluster(options.programs, 5, BASE_PORT, folder=options.folder, flags=["--partitions", "16"]) as cluster:
         here, there = cluster.file("live"), cluster.file("backup")
         for number in range(CLIENTS):
             for name in (f"a/counter-{number}", f"z/counter-{number}", f"a/token-{number}"):
                 write(f"{here}/{name}", b"0\n")
-        for i in range(100):
+        for i in range(10):
             write(f"{here}/m/{i}", b"between")
         cluster.run("store", "-r", here, "/live")
-        stop, counts, kills, repeated = threading.Event(), [0] * CLIENTS, [], 0
-        threads = [threading.Thread(target=client, args=(cluster, number, stop, counts)) for number in range(CLIENTS)]
-        threads.append(threading.Thread(target=killer, args=(cluster, stop, kills)))
-        for thread in threads:
-            thread.start()
-        try:
+        killer, repeated = Killer(cluster), 0
+        with working_clients(cluster) as counts:
             for turn in range(options.rounds):
-                try:
-                    cluster.run("snapshot", "create", "/live", "check")
-                except CommandFailed:
-                    repeated += 1
-                    cluster.run("snapshot", "create", "/live", "check")
+                time.sleep(2.5)  # snapshots are two seconds apart, and a node should not die while this one waits for that
+                with killer.during("snapshot", 0.03, turn % 2 == 0):
+                    try:
+                        cluster.run("snapshot", "create", "/live", "check")
+                    except CommandFailed:
+                        repeated += 1
+                        cluster.run("snapshot", "create", "/live", "check")
                 expect_invariant(cluster, "/live/.snapshots/check")
                 cluster.run("snapshot", "delete", "/live", "check")
-                cluster.run("backup", "create", "--rate", "200KiB", "/live", there, *options.backup_flags)
+                with killer.during("backup", 3.5, turn % 2 == 1):
+                    cluster.run("backup", "create", "--rate", "200KiB", "/live", there, *options.backup_flags)
                 cluster.run("restore", there, f"/restored/{turn}")
                 expect_invariant(cluster, f"/restored/{turn}")
-            expect(all(thread.is_alive() for thread in threads), "a client has failed")
-        finally:
-            stop.set()
-            for thread in threads:
-                thread.join()
+                print(f"round {turn + 1}: {sum(counts)} steps", flush=True)
+            killer.wait()
         cluster.run("backup", "verify", there)
-        print(f"consistent: {options.rounds} snapshots ({repeated} repeated) and backups, {3 * sum(counts)} changes, "
-              f"{len(kills)} nodes killed")
+        print(f"consistent: {options.rounds} snapshots ({repeated} repeated) and backups, {5 * sum(counts)} changes; nodes killed: "
+              f"{killer.kills['snapshot']} during a snapshot, {killer.kills['backup']} during a backup, {killer.kills[None]} between")
 
 
 def incremental(options):
@@ -200,13 +248,13 @@ def salvage(options):
         shutil.rmtree(cluster.file("wanted"))
         disks, out = [node["data"] for node in nodes(cluster)], cluster.file("out")
         files = [[path for path in glob.glob(disk + "/**", recursive=True) if os.path.isfile(path)] for disk in disks]
-        drop_caches(options)
+        drop_caches(options, cluster)
         began = time.monotonic()
         subprocess.run(["xargs", "-0", "cat"], input="\0".join(sum(files, [])).encode(), stdout=subprocess.DEVNULL, check=True)
         reading_s = time.monotonic() - began
         for share in (0, 0.0001):
             blocks = sum(damage_blocks(paths, share) for paths in files) if share else 0
-            drop_caches(options)
+            drop_caches(options, cluster)
             report, took_s, cpu_s = timed(cluster, "salvage", "--from", *disks, "--to", out)
             expect_same(files_in(out + "/files"), wanted, "salvaged")
             print(f"salvage with {blocks} damaged blocks: {json.dumps(report['files'])}, {len(report['damage'])} places reported, "
@@ -236,12 +284,40 @@ def snapshot(cluster, files):
     print(f"snapshot: {files} files in {took_s:.2f} s; the slowest of {len(waits)} stores meanwhile took {max(waits):.2f} s")
 
 
+def gauge(cluster, name):
+    """The sum of all nodes."""
+    lines = (line.split() for node in (1, 2, 3) for line in cluster.run("metrics", node=node).decode().splitlines())
+    return sum(float(line[-1]) for line in lines if line and line[0] == name)
+
+
+def space(options):
+    with Cluster(options.programs, 3, BASE_PORT, folder=options.folder, flags=["--trash", "0", "--reclaim-grace", "1s"]) as cluster:
+        def usage():
+            return gauge(cluster, "vortex_metadata_kept_bytes") / MIB, cluster.json("df")["bytes_stored"] / MIB
+
+        store_large(cluster, options.mib)
+        store_small(cluster, options.files, 100)
+        cluster.run("snapshot", "create", "/", "all")
+        cluster.run("rm", "-r", "/large", "/small")
+        time.sleep(10)  # what the snapshot does not keep is reclaimed by then
+        cluster.run("cat", "/.snapshots/all/small/0/0/0", "/.snapshots/all/large/0")
+        kept, used = usage()
+        expect(kept > 0 and used >= 3 * options.mib, f"the snapshot keeps its files: {kept}, {used}")
+        cluster.run("snapshot", "delete", "/", "all")
+        memory_s = until("records stay", lambda: usage()[0] == 0)
+        chunks_s = memory_s + until("chunks stay", lambda: usage()[1] < 1)
+        report = cluster.check_deeply()
+        expect(report["chunks"] == report["files"] == report["snapshots"] == 0, f"nothing is left: {report}")
+        print(f"space: the snapshot of {options.files} removed files kept {kept:.0f} MiB of memory and {used:.0f} MiB of chunks; "
+              f"they are free {memory_s:.1f} s and {chunks_s:.1f} s after it is deleted")
+
+
 def restart(options):
     with Cluster(options.programs, 5, BASE_PORT, folder=options.folder) as cluster:
         store_small(cluster, options.files, 100)
         snapshot(cluster, options.files)
         kill_all(cluster)
-        drop_caches(options)
+        drop_caches(options, cluster)
         began = time.monotonic()
         for starting in [cluster.start("dev", "start", str(i), "--data", cluster.data) for i in range(1, 6)]:
             expect(starting.wait() == 0, "a node starts")
@@ -254,7 +330,7 @@ def restart(options):
 
 
 def main():
-    parts = {part.__name__: part for part in (consistent, incremental, salvage, restart)}
+    parts = {part.__name__: part for part in (consistent, incremental, salvage, space, restart)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("programs", type=os.path.abspath)
     parser.add_argument("parts", nargs="+", choices=parts)
