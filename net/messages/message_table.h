@@ -7,6 +7,7 @@
 #include "net/messages/admin.h"
 #include "net/messages/basic.h"
 #include "net/messages/chunk.h"
+#include "net/messages/file_parts.h"
 #include "net/messages/files.h"
 #include "net/messages/history.h"
 #include "net/messages/kademlia.h"
@@ -61,6 +62,7 @@
   VORTEX_RECOVERY_MESSAGES(X)     \
   VORTEX_HISTORY_MESSAGES(X)      \
   VORTEX_TRASH_MESSAGES(X)        \
-  VORTEX_QUOTAS_MESSAGES(X)
+  VORTEX_QUOTAS_MESSAGES(X)       \
+  VORTEX_FILE_PARTS_MESSAGES(X)
 
 #define VORTEX_RETIRED_MESSAGES(X) X(69) X(141) X(144) X(147)

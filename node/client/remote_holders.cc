@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "net/messages/chunk.h"
+#include "net/messages/file_parts.h"
+#include "node/access/file_layout.h"
 
 namespace vnetfs::node {
 
@@ -90,6 +92,26 @@ Task<Result<HeldBytes>> RemoteHolders::get(NodeId node, ChunkId chunk, std::uint
   request.offset = offset;
   request.length = length;
   co_return co_await get(node, request, timeout);
+}
+
+Task<Result<HeldBytes>> RemoteHolders::get_part(NodeId node, ByteVector layout, std::uint64_t offset,
+                                                std::uint64_t length, Duration timeout) {
+  const Id id = FileLayout::id_of(layout);
+  std::optional<net::ChunkToken> token;
+  if (tokens()) token = tokens()->find(id);
+  if (!token) co_return Error(Code::permission_denied, "permission denied: the file must be opened first");
+  net::ReadFilePartRequest request;
+  request.layout = std::move(layout);
+  request.offset = offset;
+  request.length = length;
+  request.token = *token;
+  auto reply = co_await call<net::ReadFilePart>(node, std::move(request), net::CallOptions(timeout));
+  if (reply.is(Code::expired)) view_.refused_token(id, view_.target(node));
+  if (!reply.ok()) co_return std::move(reply).error();
+  if (reply->payload.size() != length) co_return Error(Code::bad_message, "the response has a wrong number of bytes");
+  HeldBytes held;
+  held.bytes = std::move(reply->payload);
+  co_return held;
 }
 
 Task<Result<HeldBytes>> RemoteHolders::get_to_copy(NodeId node, ChunkId chunk, Duration timeout) {

@@ -36,6 +36,8 @@ class RemoteHolders final : public ChunkHolders {
   Task<Result<HeldBytes>> get(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
                               Duration timeout) override;
   TokenCache* tokens() override { return view_.tokens(); }
+  Task<Result<HeldBytes>> get_part(NodeId node, ByteVector layout, std::uint64_t offset, std::uint64_t length,
+                                   Duration timeout) override;
   Task<Result<HeldBytes>> get_to_copy(NodeId node, ChunkId chunk, Duration timeout) override;
   // Only members may do this.
   Task<Status> erase(NodeId node, ChunkId chunk, CopyNumber up_to, Duration timeout);

@@ -2,6 +2,10 @@
 
 namespace vnetfs::node {
 
+Task<Result<HeldBytes>> ChunkHolders::get_part(NodeId, ByteVector, std::uint64_t, std::uint64_t, Duration) {
+  co_return Code::unsupported;
+}
+
 Task<Result<Receipt>> prove(ChunkHolders& holders, NodeId node, ChunkId chunk, Duration timeout) {
   CO_ASSIGN_OR_RETURN(Receipt found, co_await holders.touch(node, chunk, timeout));
   if (!found.checked) co_return Error(Code::permission_denied, "the holder has not verified its copy");

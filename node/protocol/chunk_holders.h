@@ -38,6 +38,9 @@ class ChunkHolders {
   // The tokens that get() needs; null on members, which need none. Without a valid one, get() fails with `expired` or
   // `permission_denied`.
   virtual TokenCache* tokens() { return nullptr; }
+  // For clients with tokens: has a member read a range of one extent of the file with this encoded FileLayout.
+  virtual Task<Result<HeldBytes>> get_part(NodeId node, ByteVector layout, std::uint64_t offset, std::uint64_t length,
+                                           Duration timeout);
   // Reads the whole copy for replication, with lower priority than the node's clients.
   virtual Task<Result<HeldBytes>> get_to_copy(NodeId node, ChunkId chunk, Duration timeout) = 0;
 };

@@ -9,6 +9,7 @@
 #include "net/messages/names.h"
 #include "node/protocol/kill_points.h"
 #include "node/protocol/wire.h"
+#include "node/service/file_parts.h"
 #include "node/service/file_service.h"
 #include "node/service/response_memory.h"
 
@@ -31,6 +32,12 @@ Result<net::FileResponse> answer(Result<Inode> inode) {
   net::FileResponse response;
   response.inode = encode_record(*inode);
   return response;
+}
+
+net::ChunkTokens tokens_for(const ChunkTokenSealer& sealer, const OpenedFile& file, const net::PeerInfo& client) {
+  if (reads_everything(client)) return sealer.issue(*file.inode.manifest, client.credential);
+  const std::optional<FileLayout> layout = FileLayout::of(file.inode, file.content);
+  return layout ? sealer.issue(*layout, client.credential) : net::ChunkTokens();
 }
 
 FollowSymlinks follow_of(bool follow) { return follow ? FollowSymlinks::yes : FollowSymlinks::no; }
@@ -67,7 +74,7 @@ Task<Result<net::LookUpFileResponse>> serve(FileService& service, net::RequestCo
   const Inode& inode = found.file.inode;
   if (request.content) kill_point(service.env(), kill_points::kFileOpened);
   if (request.content && inode.manifest && service.tokens())
-    response.tokens = service.tokens()->issue(*inode.manifest, context.peer->credential);
+    response.tokens = tokens_for(*service.tokens(), found.file, *context.peer);
   response.inode = encode_record(inode);
   response.content = std::move(found.file.content);
   if (response.content) timed.sent(response.content->size());
@@ -322,6 +329,7 @@ void FileService::serve(net::Dispatcher& dispatcher) {
   serve_with<net::CopyFile>(dispatcher, *this);
   serve_with<net::LocateFile>(dispatcher, *this);
   serve_uploads(dispatcher, *this);
+  serve_file_parts(dispatcher, *this);
 }
 
 }  // namespace vnetfs::node

@@ -74,7 +74,7 @@ class FileService {
   // Call it before destruction. Unfinished follow-up work is left to the garbage collector.
   Task<void> stop();
 
-  // Messages 128 to 148, 160, 162 to 164 and 168.
+  // Messages 128 to 148, 160, 162 to 164, 168 and 235.
   void serve(net::Dispatcher& dispatcher);
 
   Task<Result<OpenedFile>> open(Caller caller, std::string path, FollowSymlinks follow, bool content, Duration timeout);
@@ -124,6 +124,8 @@ class FileService {
   Env& env() { return env_; }
   const EditMemory& edit_memory() const { return edit_memory_; }
   CopyThrottle* throttle() const { return options_.throttle; }
+  ChunkHolders* holders() const { return options_.holders; }
+  chunker::NodeSource& cached_nodes() { return edited_nodes_; }
   const ChunkTokenSealer* tokens() const { return options_.tokens; }
   Result<Caller> caller_of(const net::RequestContext& context) const;
 

@@ -6,6 +6,7 @@
 #include "net/messages/references.h"
 #include "net/messages/writes.h"
 #include "node/protocol/wire.h"
+#include "node/service/file_parts.h"
 #include "node/service/file_service.h"
 
 namespace vnetfs::node {
@@ -123,6 +124,10 @@ Task<Result<net::ReferToChunksResponse>> serve(FileService& service, net::Reques
                                                net::ReferToChunksRequest request) {
   if (request.chunks.size() > kReferredAtOnce) co_return Code::too_large;
   CO_RETURN_IF_ERROR(check_tokens(service, *context.peer, request.chunks, request.tokens));
+  // The new file may use any part of these chunks.
+  if (needs_tokens(*context.peer))
+    for (std::size_t i = 0; i < request.chunks.size(); ++i)
+      CO_RETURN_IF_ERROR(co_await check_whole(service, request.chunks[i], request.tokens[i]));
   const Duration timeout = time_left(service.env(), context);
   CO_RETURN_IF_ERROR(co_await service.refer(upload_name(request.upload), std::move(request.chunks), timeout));
   co_return net::ReferToChunksResponse();

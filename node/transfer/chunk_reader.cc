@@ -8,6 +8,7 @@
 #include "base/task_group.h"
 #include "chunker/form.h"
 #include "chunker/unpack.h"
+#include "node/access/chunk_tokens.h"
 #include "node/schema/manifest_walk.h"
 
 namespace vnetfs::node {
@@ -31,14 +32,20 @@ chunker::StoredForm form_of(const HeldBytes& held) {
 
 ReadFile::ReadFile(const OpenedFile& file) : path(file.path) {
   if (file.inode.manifest) manifest = file.inode.manifest->etag;
+  if (const auto known = FileLayout::of(file.inode, file.content)) layout = encode(*known);
 }
 
 struct ChunkReader::Race {
   Race(Loop& loop, const Wanted& wanted)
-      : chunk(wanted.chunk), offset(wanted.offset), length(wanted.length), whole(wanted.whole), changed(loop) {}
+      : chunk(wanted.chunk),
+        offset(wanted.offset),
+        length(wanted.length),
+        whole(wanted.whole),
+        part(wanted.part_of.has_value()),
+        changed(loop) {}
   const ChunkId chunk;
   const std::uint64_t offset, length;
-  const bool whole;
+  const bool whole, part;
   std::size_t running = 0;
   bool denied = false;  // by one holder, so by all
   std::optional<HeldBytes> won;
@@ -57,9 +64,14 @@ void ChunkReader::note(const NodeId& node, Duration took) {
   if (!fresh) entry->second = (entry->second * 7 + took) / 8;
 }
 
+Task<Result<HeldBytes>> ChunkReader::request(const Race& race, const NodeId& node) {
+  if (race.part) return holders_.get_part(node, file_.layout, race.offset, race.length, options_.get_timeout);
+  return holders_.get(node, race.chunk, race.offset, race.length, options_.get_timeout);
+}
+
 Task<void> ChunkReader::ask(Race& race, NodeId node, bool hedge) {
   Instant begun = env_.now();
-  auto bytes = co_await holders_.get(node, race.chunk, race.offset, race.length, options_.get_timeout);
+  auto bytes = co_await request(race, node);
   if (bytes.ok() && race.whole) {
     // Treat a damaged copy like a missing one.
     Buffer stored = bytes->bytes;
@@ -75,7 +87,7 @@ Task<void> ChunkReader::ask(Race& race, NodeId node, bool hedge) {
     if (!race.won) race.won = std::move(*bytes);
   } else if (!bytes.is(Code::cancelled)) {
     ++stats_.failed_copies;
-    bool bad = bytes.is(Code::damaged) || bytes.is(Code::not_found);
+    bool bad = !race.part && (bytes.is(Code::damaged) || bytes.is(Code::not_found));
     if (bad && options_.on_bad_copy) options_.on_bad_copy(race.chunk, node, bytes.error());
     // Report other errors in preference to a missing copy, and first of all a token that must be renewed.
     const bool tells_more = !bytes.is(Code::not_found) || race.last.is(Code::not_found);
@@ -84,7 +96,7 @@ Task<void> ChunkReader::ask(Race& race, NodeId node, bool hedge) {
       holders_.tokens()->need();
       race.denied = true;
     }
-    note(node, std::max<Duration>(env_.now() - begun, options_.hedge_max));
+    if (!race.denied) note(node, std::max<Duration>(env_.now() - begun, options_.hedge_max));
   }
   decrease(race.running);
   race.changed.notify_all();
@@ -133,7 +145,8 @@ class ChunkReader::FreshNodes final : public chunker::NodeSource {
   ChunkReader& reader_;
 };
 
-Task<Status> ChunkReader::renew_token(ChunkId chunk, std::optional<std::uint64_t> file_offset) {
+Task<Status> ChunkReader::renew_token(Wanted wanted) {
+  const ChunkId chunk = wanted.chunk;
   TokenCache* tokens = holders_.tokens();
   if (!tokens || file_.path.empty() || tokens->find(chunk)) co_return Status();
   CO_ASSIGN_OR_RETURN(Permit turn, co_await renewing_.acquire(1));
@@ -145,14 +158,15 @@ Task<Status> ChunkReader::renew_token(ChunkId chunk, std::optional<std::uint64_t
   if (gone || !opened->inode.manifest || opened->inode.manifest->etag != file_.manifest)
     co_return Error(Code::not_found, "the file was replaced or removed since it was opened");
   if (tokens->find(chunk)) co_return Status();
+  if (wanted.part_of) co_return Error(Code::not_found, "the file was changed since it was opened");
   // Reading the nodes above the chunk provides its token.
   FreshNodes nodes(*this);
-  if (!file_offset) {
+  if (!wanted.file_offset) {
     auto all = co_await nodes_of(nodes, std::move(*opened->inode.manifest));
     co_return all.ok() ? Status() : Status(all.error());
   }
   chunker::ManifestReader manifest(nodes, std::move(*opened->inode.manifest));
-  auto found = co_await manifest.find(*file_offset, 1, 1);
+  auto found = co_await manifest.find(*wanted.file_offset, 1, 1);
   co_return found.ok() ? Status() : Status(found.error());
 }
 
@@ -165,7 +179,7 @@ Task<Result<HeldBytes>> ChunkReader::get(Wanted wanted) {
       if (read.ok() || read.is(Code::cancelled)) co_return read;
       if (read.is(Code::permission_denied)) tokens->need();  // also if only the chunk's record was refused
     }
-    Status renewed = co_await renew_token(wanted.chunk, wanted.file_offset);
+    Status renewed = co_await renew_token(wanted);
     if (!renewed.ok() && !renewed.is(Code::expired)) co_return renewed.error();
     std::optional<net::ChunkToken> used;
     if (tokens) used = tokens->find(wanted.chunk);
@@ -183,14 +197,16 @@ Task<Result<HeldBytes>> ChunkReader::get_from_holders(Wanted wanted) {
   const ChunkId chunk = wanted.chunk;
   ++stats_.reads;
   Race first(env_.loop(), wanted);
-  std::vector<NodeId> owners = holders_.owners(chunk, options_.copies);
+  // Any member can read a part, and finds the holders itself. An owner probably has the chunk.
+  const std::size_t count = wanted.part_of ? 2 * options_.copies : options_.copies;
+  std::vector<NodeId> owners = holders_.owners(wanted.part_of.value_or(chunk), count);
   // Fastest node first; nodes without measurements in the ring's order.
   auto quicker = [this](const NodeId& a, const NodeId& b) { return patience(a) < patience(b); };
   std::vector<NodeId> order = owners;
-  std::stable_sort(order.begin(), order.end(), quicker);
+  std::stable_sort(order.begin(), order.begin() + std::ptrdiff_t(std::min(order.size(), options_.copies)), quicker);
   auto bytes = co_await race(first, order);
   if (bytes.ok()) stats_.bytes += bytes->bytes.size();
-  if (bytes.ok() || bytes.is(Code::cancelled) || bytes.is(Code::expired) || first.denied) co_return bytes;
+  if (bytes.ok() || bytes.is(Code::cancelled) || bytes.is(Code::expired) || first.denied || first.part) co_return bytes;
   ++stats_.looked_up;
   std::vector<ChunkId> chunks(1, chunk);
   auto records = co_await files_.find_chunks(std::move(chunks), options_.record_timeout);
@@ -216,6 +232,26 @@ Task<Result<HeldBytes>> ChunkReader::get_from_holders(Wanted wanted) {
 Task<Result<Buffer>> ChunkReader::read(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t from,
                                        std::uint64_t count) {
   CHECK(from + count <= extent.length);
+  TokenCache* tokens = holders_.tokens();
+  const bool may_ask = tokens && !file_.layout.empty();
+  std::optional<net::ChunkToken> token;
+  if (may_ask) token = tokens->find(extent.chunk);
+  if (!token || !ChunkTerms::withhold_data(*token)) {
+    auto bytes = co_await read_chunk(extent, file_offset, from, count);
+    if (!may_ask || !bytes.is(Code::permission_denied)) co_return bytes;
+  }
+  Wanted part;
+  part.chunk = FileLayout::id_of(file_.layout);
+  part.part_of = extent.chunk;
+  part.offset = file_offset + from;
+  part.length = count;
+  part.whole = false;
+  CO_ASSIGN_OR_RETURN(HeldBytes held, co_await get(std::move(part)));
+  co_return std::move(held.bytes);
+}
+
+Task<Result<Buffer>> ChunkReader::read_chunk(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t from,
+                                             std::uint64_t count) {
   if (!extent.compressed && !extent.sealed) {
     // Uncompressed, unencrypted bytes follow the chunk's header directly.
     Wanted part;

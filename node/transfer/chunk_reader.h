@@ -35,6 +35,7 @@ struct ReadStats {
 struct ReadFile {
   std::string path;  // or a handle; empty: the tokens are not renewed
   chunker::Etag manifest{};
+  ByteVector layout;  // an encoded FileLayout; empty: chunks that belong to the file only in part cannot be read
 
   ReadFile() {}
   explicit ReadFile(const OpenedFile& file);
@@ -52,7 +53,8 @@ class ChunkReader final : public chunker::NodeSource {
         renewing_(env.loop(), 1) {}
 
   // Reads bytes [from, from + count) of an extent that begins at `file_offset`. `not_found` when the file must be
-  // opened again, because its content was replaced and chunks or tokens are gone.
+  // opened again, because its content was replaced and chunks or tokens are gone. Bytes that patches replace may be
+  // zeros.
   Task<Result<Buffer>> read(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t from, std::uint64_t count);
   // Reads a manifest node. `not_found` when no holder has it and it has no chunk record.
   Task<Result<ByteVector>> load(ChunkId node) override;
@@ -66,14 +68,19 @@ class ChunkReader final : public chunker::NodeSource {
     std::uint64_t offset = 0, length = kChunkStoredMax;  // of the stored form
     bool whole = true;                                   // verify it
     std::optional<std::uint64_t> file_offset;            // where it is in the file, unless it is a manifest node
+    // If set, a member reads `length` bytes of the file, which are in this chunk, and `chunk` is the id of the layout.
+    std::optional<ChunkId> part_of;
 
     Wanted() {}
   };
+  Task<Result<Buffer>> read_chunk(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t from,
+                                  std::uint64_t count);
   Task<Result<HeldBytes>> get(Wanted wanted);
   Task<Result<HeldBytes>> get_from_holders(Wanted wanted);
   // Opens the file again if there is no token for the chunk.
-  Task<Status> renew_token(ChunkId chunk, std::optional<std::uint64_t> file_offset);
+  Task<Status> renew_token(Wanted wanted);
   static Result<ByteVector> node_in(const Result<HeldBytes>& held, const ChunkId& node);
+  Task<Result<HeldBytes>> request(const Race& race, const NodeId& node);
   Task<void> ask(Race& race, NodeId node, bool hedge);
   Task<Result<HeldBytes>> race(Race& race, std::vector<NodeId> nodes);
   Duration patience(const NodeId& node) const;

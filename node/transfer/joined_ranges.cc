@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "node/access/chunk_tokens.h"
+
 namespace vnetfs::node {
 
 namespace {
@@ -55,28 +57,48 @@ Task<Result<chunker::Manifest>> RangeJoiner::join(std::vector<SourceRange> range
 
 Task<Status> RangeJoiner::add(SourceRange range) {
   CO_ASSIGN_OR_RETURN(OpenedFile file, co_await open_range(files_, range, timeout_));
-  const std::uint64_t begin = range.offset, length = range.length;
   const bool in_chunks = file.inode.manifest && !file.inode.patched;
-  if (in_chunks) {
-    CO_RETURN_IF_ERROR(co_await add_extents(std::move(file), begin, begin + length));
-  } else {
-    std::vector<SourceRange> one(1, std::move(range));
-    JoinedRanges bytes(env_, files_, holders_, std::move(one), timeout_);
-    CO_RETURN_IF_ERROR(co_await run_.add_stream(ByteVector(), 0, bytes, size_, nullptr, &builder_));
-  }
-  size_ += length;
+  if (in_chunks) co_return co_await add_extents(std::move(file), std::move(range));
+  co_return co_await add_bytes(std::move(range));
+}
+
+Task<Status> RangeJoiner::add_bytes(SourceRange range) {
+  if (range.length == 0) co_return Status();
+  std::vector<SourceRange> one(1, range);
+  JoinedRanges bytes(env_, files_, holders_, std::move(one), timeout_);
+  CO_RETURN_IF_ERROR(co_await run_.add_stream(ByteVector(), 0, bytes, size_, nullptr, &builder_));
+  size_ += range.length;
   co_return Status();
 }
 
-Task<Status> RangeJoiner::add_extents(OpenedFile file, std::uint64_t begin, std::uint64_t end) {
+// A client with limited tokens could not share a part of a chunk again, as when it joins the parts of an upload.
+bool RangeJoiner::may_share(const chunker::Extent& extent, bool cut) const {
+  std::optional<net::ChunkToken> token;
+  if (holders_.tokens() && !extent.is_hole()) token = holders_.tokens()->find(extent.chunk);
+  const TokenScope scope = token ? ChunkTerms::of(*token).scope : TokenScope::all;
+  return scope == TokenScope::all || (scope == TokenScope::whole && !cut);
+}
+
+Task<Status> RangeJoiner::add_extents(OpenedFile file, SourceRange range) {
   ChunkReader nodes(env_, files_, holders_, ReadOptions(), ReadFile(file));
   chunker::ManifestReader manifest(nodes, std::move(*file.inode.manifest));
-  while (begin < end) {
+  const std::uint64_t end = range.offset + range.length;
+  SourceRange unshared = range;  // since the last extent that was shared
+  unshared.length = 0;
+  for (std::uint64_t begin = range.offset; begin < end;) {
     CO_ASSIGN_OR_RETURN(chunker::ExtentLookup found, co_await manifest.find(begin, end - begin, kExtentsPerFind));
     for (const chunker::FileExtent& placed : found.extents) {
       const std::uint64_t from = std::max(begin, placed.offset);
       const std::uint64_t to = std::min(end, placed.offset + placed.extent.length);
+      if (!may_share(placed.extent, to - from < placed.extent.length)) {
+        unshared.length += to - from;
+        continue;
+      }
+      CO_RETURN_IF_ERROR(co_await add_bytes(unshared));
+      unshared.offset = to;
+      unshared.length = 0;
       builder_.add(placed.extent.part(from - placed.offset, to - from));
+      size_ += to - from;
       const ChunkId& chunk = placed.extent.chunk;
       const bool known = placed.extent.is_hole() || std::ranges::find(chunks_, chunk) != chunks_.end();
       if (!known) chunks_.push_back(chunk);
@@ -85,7 +107,7 @@ Task<Status> RangeJoiner::add_extents(OpenedFile file, std::uint64_t begin, std:
     begin = found.covered_to;
     CO_RETURN_IF_ERROR(co_await run_.add_nodes(builder_.take_nodes()));
   }
-  co_return Status();
+  co_return co_await add_bytes(std::move(unshared));
 }
 
 Task<Status> RangeJoiner::refer() {

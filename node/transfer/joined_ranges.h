@@ -31,19 +31,23 @@ class JoinedRanges final : public ByteSource {
   Buffer buffer_;                   // not returned yet
 };
 
-// Adds the ranges to an upload by reference. Only the bytes of small files are read and stored again.
+// Adds the ranges to an upload by reference. Only the bytes of small files are read and stored again, and parts of
+// chunks if the client may not read everything.
 class RangeJoiner {
  public:
   // The arguments must outlive it.
   RangeJoiner(Env& env, MetadataClient& files, ChunkHolders& holders, UploadRun& run, Duration timeout)
       : env_(env), files_(files), holders_(holders), run_(run), timeout_(timeout) {}
   // Returns the manifest of the joined content when everything is durable. Fails with `stale` if a file has another
-  // version, or is replaced meanwhile.
+  // version, or is replaced meanwhile, and with `permission_denied` if the client may not use one of the chunks.
   Task<Result<chunker::Manifest>> join(std::vector<SourceRange> ranges);
 
  private:
   Task<Status> add(SourceRange range);
-  Task<Status> add_extents(OpenedFile file, std::uint64_t begin, std::uint64_t end);
+  Task<Status> add_bytes(SourceRange range);
+  Task<Status> add_extents(OpenedFile file, SourceRange range);
+  // `cut`: the new file needs only a part of the extent.
+  bool may_share(const chunker::Extent& extent, bool cut) const;
   Task<Status> refer();
 
   Env& env_;

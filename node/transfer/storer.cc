@@ -39,18 +39,20 @@ Task<Result<Inode>> Storer::join(std::string path, std::vector<SourceRange> rang
       co_return Error(Code::too_large, "the file would exceed the maximum file size");
     size += range.length;
   }
-  if (size <= kInlineMax) {
-    JoinedRanges content(env_, files_, holders_, std::move(ranges), timeout);
-    co_return co_await store(std::move(path), content, std::move(options));
+  if (size > kInlineMax) {
+    stats_ = SendStats();
+    if (!options.change.operation) env_.random().fill(options.change.operation.emplace());
+    std::unique_ptr<RangeJoiner> joiner;
+    AddContent add = [this, &ranges, &joiner, timeout](UploadRun& run) {
+      joiner = std::make_unique<RangeJoiner>(env_, files_, holders_, run, timeout);
+      return joiner->join(ranges);
+    };
+    auto joined = co_await upload(path, std::move(add), options);
+    // Only a member can tell that a compressed chunk was cut off, so that it cannot be shared.
+    if (!joiner || !joined.is(Code::permission_denied)) co_return joined;
   }
-  stats_ = SendStats();
-  if (!options.change.operation) env_.random().fill(options.change.operation.emplace());
-  std::unique_ptr<RangeJoiner> joiner;
-  AddContent add = [this, &ranges, &joiner, timeout](UploadRun& run) {
-    joiner = std::make_unique<RangeJoiner>(env_, files_, holders_, run, timeout);
-    return joiner->join(std::move(ranges));
-  };
-  co_return co_await upload(std::move(path), std::move(add), std::move(options));
+  JoinedRanges content(env_, files_, holders_, std::move(ranges), timeout);
+  co_return co_await store(std::move(path), content, std::move(options));
 }
 
 Task<Result<Inode>> Storer::upload(std::string path, AddContent add, StoreOptions options) {

@@ -1,13 +1,20 @@
 // Clients with limited access keys try to read files outside their paths, and to find out which content exists. They
-// know the ids of all chunks. What their keys allow must work, also after the cluster secret was replaced, and when the
-// members' clocks differ by days.
+// know the ids of all chunks. They search published files for bytes that were removed before. What their keys allow
+// must work, also after the cluster secret was replaced, and when the members' clocks differ by days.
 #include <algorithm>
 #include <array>
 
 #include "chunker/pack.h"
+#include "dht/cluster/decision_store.h"
+#include "dht/cluster/node_state.h"
+#include "dht/partition/key_space.h"
+#include "net/messages/file_parts.h"
 #include "net/messages/members.h"
+#include "net/messages/read_records.h"
 #include "net/messages/references.h"
 #include "net/messages/repair.h"
+#include "node/access/file_layout.h"
+#include "node/transfer/file_editor.h"
 #include "node/transfer/file_reader.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/scenarios/killed_at_end.h"
@@ -24,6 +31,7 @@ struct Attacks {
   ClusterPlan plan;
   node::AccessKeyText root, reader;
   ByteVector hidden, large, single;  // the contents of the files
+  ByteVector cluster_secret;
   std::uint64_t refused = 0;
   std::string violation;  // the first one
 
@@ -73,14 +81,14 @@ Task<Status> store(FullClient& client, std::string path, ByteView content) {
   co_return Status();
 }
 
-Task<Status> set_copies(FullClient& root, std::string directory, std::uint8_t copies) {
+Task<Status> set_copies(FullClient& root, std::string directory, std::uint8_t copies, bool compressed = false) {
   node::AttributeChange change;
   node::FilePolicy& policy = change.policy.emplace();
   policy.replicas = copies;
   policy.replicas_min = std::min<std::uint8_t>(copies, 2);
   policy.inline_max = 1 * kKiB;
   policy.chunks.cut = chunker::CutPolicy::fixed(16 * kKiB);
-  policy.chunks.compression = chunker::Compression::none;
+  policy.chunks.compression = compressed ? chunker::Compression::lz4 : chunker::Compression::none;
   auto changed = co_await root.names.set(std::move(directory), true, std::move(change), kAccessTimeout);
   if (!changed.ok()) co_return changed.error();
   co_return Status();
@@ -281,6 +289,140 @@ Task<Status> smuggle(LimitedClient& editor, chunker::Manifest hidden, Attacks& a
   co_return Status();
 }
 
+// Only the bytes that are removed from a file before it is published have this value.
+constexpr std::uint8_t kRemoved = 'S';
+bool has_removed(ByteView bytes) { return std::ranges::count(bytes, kRemoved) > 0; }
+
+// The client reads and shares each chunk of the file in every way that it knows.
+Task<Status> search_chunks(FullClient& root, FullClient& client, std::string path, Attacks& attacks) {
+  CO_ASSIGN_OR_RETURN(const node::OpenedFile file, co_await client.files.open(path, kAccessTimeout));
+  const node::ReadFile opened(file);
+  node::ChunkReader reader(client.env, client.files, client.holders), as_root(root.env, root.files, root.holders);
+  chunker::ManifestReader manifest(reader, *file.inode.manifest);
+  CO_ASSIGN_OR_RETURN(const chunker::ExtentLookup found, co_await manifest.find(0, file.inode.size, 1000));
+  CO_ASSIGN_OR_RETURN(node::OpenedUpload upload, co_await client.files.open_upload("/open/new", 0, kAccessTimeout));
+  std::size_t searched = 0;
+  for (const chunker::FileExtent& placed : found.extents) {
+    if (placed.extent.is_hole()) continue;
+    const std::vector<ChunkId> chunk(1, placed.extent.chunk);
+    CO_ASSIGN_OR_RETURN(const ByteVector content, co_await as_root.load(chunk.front()));
+    if (!has_removed(content)) continue;
+    ++searched;
+    auto whole = co_await reader.load(chunk.front());
+    attacks.expect(whole.is(Code::permission_denied), "a chunk was read with bytes that were removed from its file");
+    Status referred = co_await client.files.refer(upload.upload, chunk, kAccessTimeout);
+    attacks.expect(referred.is(Code::permission_denied), "a new file may use bytes that were removed from another one");
+    const NodeId owner = client.holders.owners(chunk.front(), 1).front();
+    const std::uint64_t length = placed.extent.length;
+    auto part = co_await client.holders.get_part(owner, opened.layout, placed.offset, length, kAccessTimeout);
+    attacks.expect(part.ok() && !has_removed(part->bytes), "a member returns bytes that were overwritten");
+    part = co_await client.holders.get_part(owner, opened.layout, placed.offset, length + 1, kAccessTimeout);
+    attacks.expect(part.is(Code::invalid_argument), "a member reads beyond the end of an extent");
+  }
+  attacks.expect(searched >= 3, "the chunks contain no removed bytes, so the attack shows nothing");
+  co_return co_await client.files.abort_upload(upload.upload, kAbortTimeout);
+}
+
+// What belongs to the file can be fetched, and joined to a new file.
+Task<Status> use_published(FullClient& client, std::string path, const ByteVector& content, Attacks& attacks) {
+  node::MemorySink sink;
+  const node::FetchOptions fetching;
+  CO_ASSIGN_OR_RETURN(const node::Inode inode, co_await client.fetcher.fetch(path, sink, fetching));
+  attacks.expect(equal(sink.take(), content), "a limited key reads other content from a file that was changed");
+  const node::StoreOptions storing;
+  // With the end of the file, whose chunk was cut off, and without it.
+  for (std::size_t shorter = 0; shorter <= 20'000; shorter += 20'000) {
+    std::vector<node::SourceRange> range(1);
+    range.front().path = path;
+    range.front().version = inode.version;
+    range.front().offset = 10;
+    range.front().length = content.size() - 10 - shorter;
+    node::MemorySink joined_sink;
+    auto joined = co_await client.storer.join("/open/joined", range, storing);
+    if (joined.ok()) joined = co_await client.fetcher.fetch("/open/joined", joined_sink, fetching);
+    if (!joined.ok()) co_return joined.error();
+    const ByteView wanted = ByteView(content).subspan(10, range.front().length);
+    attacks.expect(equal(joined_sink.take(), wanted), "a range of a file that was changed is joined wrongly");
+  }
+  co_return Status();
+}
+
+// Secrets are cut off, punched out and overwritten. Then the file is copied to where the client may read it.
+Task<Status> publish_changed(FullClient& root, FullClient& client, std::size_t size, bool compressed,
+                             Attacks& attacks) {
+  constexpr std::size_t kHoleAt = 5000, kPatchAt = 40'000, kSecretSize = 100;
+  const std::string draft = "/hidden/draft", path = "/open/published";
+  ByteVector content(size);
+  for (std::size_t at = 0; at < size; at += 16)
+    std::fill_n(&content[at], 16, std::uint8_t('a' + root.env.random().below(26)));
+  for (const std::size_t at : {kHoleAt, kPatchAt, size - kSecretSize}) std::fill_n(&content[at], kSecretSize, kRemoved);
+  CO_RETURN_IF_ERROR(co_await set_copies(root, "/hidden", 3, compressed));
+  CO_RETURN_IF_ERROR(co_await store(root, draft, content));
+  std::ranges::replace(content, kRemoved, std::uint8_t(0));
+  content.resize(size - kSecretSize);
+  node::FileEditor editor(root.env, root.files, root.holders);
+  const node::StoreOptions options;
+  node::FileEdit cut, patch;
+  cut.size = content.size();
+  cut.holes.push_back({kHoleAt, kSecretSize});
+  patch.ranges.push_back({kPatchAt, Buffer::copy_of(ByteView(content).subspan(kPatchAt, kSecretSize))});
+  auto done = co_await editor.apply(draft, std::move(cut), options);
+  if (done.ok()) done = co_await root.names.copy(draft, path, kAccessTimeout);
+  if (!done.ok()) co_return done.error();
+  ByteVector unpatched = content;
+  std::fill_n(&unpatched[kPatchAt], kSecretSize, kRemoved);
+  CO_RETURN_IF_ERROR(co_await use_published(client, path, unpatched, attacks));
+  *client.session.tokens() = node::TokenCache();
+  done = co_await editor.apply(draft, std::move(patch), options);
+  if (done.ok()) done = co_await root.names.copy(draft, path, kAccessTimeout);
+  if (!done.ok()) co_return done.error();
+  CO_RETURN_IF_ERROR(co_await search_chunks(root, client, path, attacks));
+  co_return co_await use_published(client, path, content, attacks);
+}
+
+// The client stores the layout of a hidden file, so that it gets a token with the id of this layout.
+Task<Status> forge_layout(FullClient& root, LimitedClient& editor, Attacks& attacks) {
+  CO_ASSIGN_OR_RETURN(const node::OpenedFile hidden, co_await root.files.open(kHidden, kAccessTimeout));
+  node::FileLayout layout = *node::FileLayout::of(hidden.inode, hidden.content);
+  // Too large to be stored inline.
+  for (std::uint64_t at = 1000; at < 1200; at += 2) layout.patched.push_back({at, at + 1});
+  net::ReadFilePartRequest request;
+  request.layout = encode(layout);
+  request.length = 100;
+  CO_RETURN_IF_ERROR(co_await store(editor.end, "/open/layout", request.layout));
+  CO_ASSIGN_OR_RETURN(const node::OpenedFile stored, co_await editor.end.files.open("/open/layout", kAccessTimeout));
+  const ChunkId id = node::FileLayout::id_of(request.layout);
+  const std::optional<net::ChunkToken> token = editor.end.session.tokens()->find(id);
+  attacks.expect(stored.inode.manifest && token, "a stored layout has no token, so the attack shows nothing");
+  request.token = token.value_or(net::ChunkToken());
+  auto read = co_await editor.ask<net::ReadFilePart>(editor.end.holders.owners(id, 1).front(), request, Buffer());
+  attacks.expect(read.is(Code::expired), "the token for a chunk has opened a layout");
+  co_return Status();
+}
+
+// With the secret, an administrator would remain a member after the key was revoked.
+Task<Status> search_records(FullClient& root, Attacks& attacks) {
+  net::ReadRecordsRequest request;
+  request.partition_key = dht::DecisionStore::partition_key();
+  request.partition = dht::partition_of(request.partition_key, attacks.plan.partitions);
+  const net::CallOptions options(kAccessTimeout);
+  for (std::size_t tries = 0; tries < 100; ++tries) {
+    const NodeId member = root.session.members().members.at(tries % attacks.plan.nodes).id;
+    auto reply = co_await root.session.peers().call<net::ReadRecords>(root.session.target(member), request, options);
+    if (!reply.ok()) {
+      CO_RETURN_IF_ERROR(co_await sleep_for(root.env, milliseconds(100)));
+      continue;
+    }
+    const std::vector<net::ReadRecord>& records = reply->response.records;
+    attacks.expect(!records.empty() && records.front().partition_key == request.partition_key, "no decision is listed");
+    for (const net::ReadRecord& record : records)
+      attacks.expect(std::ranges::search(record.value, attacks.cluster_secret).empty(),
+                     "an administrator has read the cluster secret");
+    co_return Status();
+  }
+  co_return Error(Code::unreachable, "no member returns the records of the decisions");
+}
+
 // An administrator needs no tokens, and so can read a file that was replaced since it was opened.
 Task<Status> administrate(FullClient& root, Attacks& attacks) {
   CO_RETURN_IF_ERROR(co_await store(root, "/open/replaced", attacks.large));
@@ -326,6 +468,12 @@ Task<Status> attack(Env& env, Attacks* attacks) {
   if (done.ok()) done = co_await read_by_id(root, reader, *hidden.inode.manifest, *attacks);
   if (done.ok()) done = co_await probe_for_content(writer, *attacks);
   if (done.ok()) done = co_await smuggle(editor, *hidden.inode.manifest, *attacks);
+  // With and without manifest nodes.
+  const bool compressed = env.random().below(2) == 0;
+  if (done.ok()) done = co_await publish_changed(root, editor.end, 96 * kKiB, compressed, *attacks);
+  if (done.ok()) done = co_await publish_changed(root, editor.end, 1088 * kKiB, !compressed, *attacks);
+  if (done.ok()) done = co_await forge_layout(root, editor, *attacks);
+  if (done.ok()) done = co_await search_records(root, *attacks);
   if (done.ok()) done = co_await administrate(root, *attacks);
   if (done.ok()) done = co_await outlive_secrets(root, editor, *attacks);
   for (LimitedClient* client : clients) co_await client->end.session.stop();
@@ -386,6 +534,8 @@ void chunk_access(Run& run) {
   attacks.root = start_cluster(world, attacks.plan);
   if (world.failure() != FailureKind::none) return;
   world.run_for(seconds(5));
+  const auto member = dht::decode_state(*world.machine(1).drive().peek("data/identity"));
+  attacks.cluster_secret = to_vector(member->keys.front().secret.view());
   Dice dice = world.dice("chunk-access");
   attacks.hidden.resize(10 * kKiB);
   attacks.large.resize(3 * kMiB);

@@ -66,9 +66,15 @@ Task<Status> FileSaver::save_version(node::OpenedFile& file, bool opened, Entry&
   CO_RETURN_IF_ERROR(chunker::validate(*file.inode.manifest));
   node::ChunkReader reader(from_.env, from_.files, from_.holders, node::ReadOptions(), node::ReadFile(file));
   Transfers transfers(from_.env.loop());
-  Status saved = co_await save_extents(file, reader, transfers, entry);
+  Status saved = co_await save_extents(file, reader, &transfers, entry);
   co_await transfers.join();
   if (saved.ok()) saved = transfers.status();
+  // A key that may not read everything gets no chunks of which the file uses only a part.
+  if (saved.is(Code::permission_denied)) {
+    entry.extent_lists.clear();
+    entry.extents.clear();
+    saved = co_await save_extents(file, reader, nullptr, entry);
+  }
   // The content was replaced since the file was listed or opened.
   if (saved.is(Code::not_found)) co_return Code::stale;
   co_return saved;
@@ -87,7 +93,7 @@ Task<Status> FileSaver::save_small(node::OpenedFile& file, bool opened) {
   co_return co_await count_read(file.content->size());
 }
 
-Task<Status> FileSaver::save_extents(const node::OpenedFile& file, node::ChunkReader& reader, Transfers& transfers,
+Task<Status> FileSaver::save_extents(const node::OpenedFile& file, node::ChunkReader& reader, Transfers* transfers,
                                      Entry& entry) {
   chunker::ManifestReader manifest(reader, *file.inode.manifest);
   const std::uint64_t end = std::min(file.inode.size, file.inode.manifest->size);
@@ -96,21 +102,38 @@ Task<Status> FileSaver::save_extents(const node::OpenedFile& file, node::ChunkRe
     at = found.covered_to;
     for (const chunker::FileExtent& placed : found.extents) {
       const chunker::Extent& part = placed.extent;
-      const Extent extent{part.chunk, part.chunk_offset, std::min(part.length, end - placed.offset)};
-      CO_RETURN_IF_ERROR(co_await add_extent(extent, entry));
-      if (part.is_hole() || transfers.running(part.chunk)) continue;
+      Extent extent{part.chunk, part.chunk_offset, std::min(part.length, end - placed.offset)};
       const ObjectKey key{ObjectKind::chunk, part.chunk};
-      const bool known = co_await objects_.has(key);
-      if (known) continue;
+      bool known = part.is_hole() || (transfers && transfers->running(part.chunk));
+      if (!known) known = co_await objects_.has(key);
+      if (!known && !transfers) {
+        CO_ASSIGN_OR_RETURN(extent, co_await copy_extent(reader, placed, extent.length));
+      }
+      CO_RETURN_IF_ERROR(co_await add_extent(extent, entry));
+      if (known || !transfers) continue;
       CO_ASSIGN_OR_RETURN(Permit permit, co_await chunks_.acquire(1));
-      CO_RETURN_IF_ERROR(transfers.status());
-      transfers.start(part.chunk, save_chunk(reader, placed), std::move(permit));
+      CO_RETURN_IF_ERROR(transfers->status());
+      transfers->start(part.chunk, save_chunk(reader, placed), std::move(permit));
     }
   }
   if (end == file.inode.size) co_return Status();
   // Only patches have written there.
   const Extent rest{ChunkId(), 0, file.inode.size - end};
   co_return co_await add_extent(rest, entry);
+}
+
+// Saves the bytes of an extent like a chunk of their own.
+Task<Result<Extent>> FileSaver::copy_extent(node::ChunkReader& reader, chunker::FileExtent placed,
+                                            std::uint64_t length) {
+  CO_ASSIGN_OR_RETURN(const Buffer bytes, co_await reader.read(placed.extent, placed.offset, 0, length));
+  auto hash = [&bytes] { return sha256(bytes); };
+  const Id id = co_await from_.env.pool().run(hash);
+  const ObjectKey key{ObjectKind::chunk, id};
+  const bool known = co_await objects_.has(key);
+  if (!known) CO_RETURN_IF_ERROR(co_await objects_.add(key, bytes));
+  CO_RETURN_IF_ERROR(co_await count_read(bytes.size()));
+  const Extent saved{id, 0, length};
+  co_return saved;
 }
 
 Task<Status> FileSaver::add_extent(Extent extent, Entry& entry) {

@@ -33,8 +33,10 @@ class FileSaver {
   // `stale` if the file must be opened (again).
   Task<Status> save_version(node::OpenedFile& file, bool opened, Entry& entry);
   Task<Status> save_small(node::OpenedFile& file, bool opened);
-  Task<Status> save_extents(const node::OpenedFile& file, node::ChunkReader& reader, Transfers& transfers,
+  // Without `transfers`, only the bytes that the file uses are saved, for one extent after another.
+  Task<Status> save_extents(const node::OpenedFile& file, node::ChunkReader& reader, Transfers* transfers,
                             Entry& entry);
+  Task<Result<Extent>> copy_extent(node::ChunkReader& reader, chunker::FileExtent placed, std::uint64_t length);
   Task<Status> add_extent(Extent extent, Entry& entry);
   Task<Status> save_chunk(node::ChunkReader& reader, chunker::FileExtent placed);
   Task<Status> copy_chunk(node::ChunkReader& reader, chunker::FileExtent placed);
