@@ -1,5 +1,7 @@
 #include "node/namespace/caller.h"
 
+#include <algorithm>
+
 namespace vnetfs::node {
 
 Caller Caller::root() {
@@ -11,6 +13,11 @@ Caller Caller::root() {
 
 bool Caller::may(Permission permission, const Path& path) const {
   return rights && rights->allow(permission, path.to_string());
+}
+
+bool Caller::has_same_rights_everywhere() const {
+  auto at_root = [](const AccessRule& rule) { return rule.prefix == "/"; };
+  return !rights || std::ranges::all_of(rights->rules(), at_root);
 }
 
 Status Caller::check_exposure(const Path& from, const Path& to) const {

@@ -24,6 +24,7 @@ struct Caller {
   // A member acting on its own behalf, with all permissions.
   static Caller root();
   bool may(Permission permission, const Path& path) const;
+  bool has_same_rights_everywhere() const;
   // `permission_denied` when moving or linking `from` to `to` would let the caller read what it cannot read now: write
   // permission does not imply read permission.
   Status check_exposure(const Path& from, const Path& to) const;

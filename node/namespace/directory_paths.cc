@@ -11,16 +11,11 @@ constexpr std::size_t kKnownDirectoriesMax = 16 * 1024;
 // No path has more components. Parents that are read at different times may form a cycle.
 constexpr std::size_t kDirectoriesAboveMax = kPathMax / 2;
 
-bool has_same_rights_everywhere(const Caller& caller) {
-  auto at_root = [](const AccessRule& rule) { return rule.prefix == "/"; };
-  return !caller.rights || std::ranges::all_of(caller.rights->rules(), at_root);
-}
-
 }  // namespace
 
 Task<Result<Path>> DirectoryPaths::present_path(const Caller& caller, const FileHandle& handle, const Path& issued,
                                                 Permission right, Duration timeout) {
-  if (has_same_rights_everywhere(caller)) co_return issued;
+  if (caller.has_same_rights_everywhere()) co_return issued;
   const Id directory = handle.directory ? handle.id : handle.parent;
   // What is refused by the cache is decided by the records.
   static constexpr std::array<Source, 2> kSources = {Source::cache, Source::records};

@@ -75,11 +75,7 @@ class Namespace {
   Task<Result<Resolved>> resolve_file(Caller caller, std::string path, FollowSymlinks follow, Duration timeout);
 
   // Resolves a path to the directory that it names.
-  Task<Result<Base>> find_directory(Caller caller, std::string path, Permission right, Duration timeout) {
-    return find_directory(std::move(caller), std::move(path), Path(), right, timeout);
-  }
-  // The same for a caller who needs the permission only for what is at the path `below` the directory.
-  Task<Result<Base>> find_directory(Caller caller, std::string path, Path below, Permission right, Duration timeout);
+  Task<Result<Base>> find_directory(Caller caller, std::string path, Permission right, Duration timeout);
 
   Task<Result<Inode>> stat(Caller caller, std::string path, FollowSymlinks follow, Duration timeout);
   struct Found {
@@ -150,9 +146,9 @@ class Namespace {
   Task<Status> try_remove_tree(const Caller& caller, std::string path, const Change& change, std::uint64_t max,
                                RemovedTree& removed);
 
-  // As resolve(), but the permission is required for the path `below` each of the two paths.
-  Task<Result<Resolved>> resolve_above(Caller caller, std::string path, Path below, Permission right,
-                                       FollowSymlinks follow, Duration timeout);
+  // For the handle of a file. `not_found` if the file has lost the name in the handle, unless a client session of the
+  // caller's access key has it open: its present path is unknown, and the caller may have no access to that.
+  Task<Status> check_in_reach(const Caller& caller, Resolved& file, Duration timeout);
   struct Walk;
   Task<Result<Slot>> next_slot(Walk& walk, const std::string& name, Duration timeout);
   Task<Status> step(Walk& walk, std::string name, bool last, FollowSymlinks follow, Duration timeout);

@@ -2,12 +2,36 @@
 // it, and stays when its last name is removed.
 #include <algorithm>
 
+#include "node/namespace/namespace.h"
 #include "node/namespace/run_with_retries.h"
 #include "node/namespace/trash_changes.h"
 #include "node/schema/path.h"
 #include "node/schema/session.h"
 
 namespace vnetfs::node {
+
+Task<Status> Namespace::check_in_reach(const Caller& caller, Resolved& file, Duration timeout) {
+  auto slot = co_await tree_.slot(file.directory.id, file.name, timeout);
+  if (!slot.ok() && !slot.is(Code::not_found)) co_return slot.error();
+  if (slot.ok() && slot->exists() && slot->entry.id == *file.file) {
+    file.slot = std::move(*slot);
+    co_return Status();
+  }
+  dht::Records& records = tree_.records();
+  const dht::Key key = key_of(*file.file, RecordKind::open_file);
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records.get(key, timeout));
+  OpenFileRecord open;
+  if (record) {
+    CO_ASSIGN_OR_RETURN(open, decode_record<OpenFileRecord>(record->value));
+  }
+  const KeyTag own = key_tag(caller.key);
+  for (const Id& session : open.sessions) {
+    if (key_tag(session) != own) continue;
+    CO_ASSIGN_OR_RETURN(record, co_await records.get(session_key(session), timeout));
+    if (record) co_return Status();
+  }
+  co_return Error(Code::not_found, "the file was moved, removed or replaced");
+}
 
 Task<Result<Slot>> Tree::or_nameless(Result<Slot> found, Id directory, std::string name, std::optional<Id> file,
                                      RetryState& retry) {
@@ -52,7 +76,10 @@ Task<Result<bool>> Tree::plan_open(NamespacePlan& plan, Id file, bool own_record
   if (session) {
     const bool listed = std::ranges::find(open.sessions, *session) != open.sessions.end();
     const std::size_t sessions_max = OpenFileRecord::kSessionsMax / (read_only ? 2 : 1);
-    if (!listed && open.sessions.size() >= sessions_max)
+    // A key that may only read uses as many places as it leaves to other such keys.
+    auto same_key = [&session](const Id& other) { return key_tag(other) == key_tag(*session); };
+    const std::size_t of_key = read_only ? std::size_t(std::ranges::count_if(open.sessions, same_key)) : 0;
+    if (!listed && open.sessions.size() + of_key >= sessions_max)
       co_return Error(Code::busy, "too many clients have the file open");
     if (!listed) open.sessions.push_back(*session);
     plan.write(key, encode_record(open));

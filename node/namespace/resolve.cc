@@ -145,13 +145,8 @@ Task<Status> Namespace::step(Walk& walk, std::string name, bool last, FollowSyml
   co_return Status();
 }
 
-Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string path, Permission right, FollowSymlinks follow,
+Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permission right, FollowSymlinks follow,
                                           Duration timeout) {
-  return resolve_above(std::move(caller), std::move(path), Path(), right, follow, timeout);
-}
-
-Task<Result<Resolved>> Namespace::resolve_above(Caller caller, std::string text, Path below, Permission right,
-                                                FollowSymlinks follow, Duration timeout) {
   auto denied = [&caller, right](const Path& path) {
     return caller.denied(right == Permission::read ? "read" : "write", path);
   };
@@ -177,6 +172,7 @@ Task<Result<Resolved>> Namespace::resolve_above(Caller caller, std::string text,
       file.file = handle.id;
       file.lock_hold = handle.lock_hold;
       file.expires = expires;
+      if (!caller.has_same_rights_everywhere()) CO_RETURN_IF_ERROR(co_await check_in_reach(caller, file, timeout));
       co_return file;
     }
     if (rest.empty()) rest = "/";
@@ -185,7 +181,6 @@ Task<Result<Resolved>> Namespace::resolve_above(Caller caller, std::string text,
   CO_ASSIGN_OR_RETURN(Path path, Path::parse(rest));
   Path whole = walk.base;
   whole.names.insert(whole.names.end(), path.names.begin(), path.names.end());
-  whole.names.insert(whole.names.end(), below.names.begin(), below.names.end());
   if (!caller.may(right, whole)) co_return denied(whole);
   walk.todo.assign(path.names.rbegin(), path.names.rend());
   walk.wants_directory = path.directory;
@@ -199,9 +194,7 @@ Task<Result<Resolved>> Namespace::resolve_above(Caller caller, std::string text,
   }
   Resolved resolved = walk.resolved();
   resolved.expires = expires;
-  Path reached = resolved.path;
-  reached.names.insert(reached.names.end(), below.names.begin(), below.names.end());
-  if (!caller.may(right, reached)) co_return denied(whole);
+  if (!caller.may(right, resolved.path)) co_return denied(whole);
   co_return resolved;
 }
 
@@ -246,10 +239,10 @@ Task<Result<Resolved>> Namespace::resolve_file(Caller caller, std::string path, 
   co_return at;
 }
 
-Task<Result<Namespace::Base>> Namespace::find_directory(Caller caller, std::string path, Path below, Permission right,
+Task<Result<Namespace::Base>> Namespace::find_directory(Caller caller, std::string path, Permission right,
                                                         Duration timeout) {
-  CO_ASSIGN_OR_RETURN(Resolved resolved, co_await resolve_above(std::move(caller), std::move(path), std::move(below),
-                                                                right, FollowSymlinks::yes, timeout));
+  CO_ASSIGN_OR_RETURN(Resolved resolved,
+                      co_await resolve(std::move(caller), std::move(path), right, FollowSymlinks::yes, timeout));
   Base found;
   found.path = std::move(resolved.path);
   found.id = resolved.directory.id;

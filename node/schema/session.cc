@@ -3,15 +3,25 @@
 #include <algorithm>
 #include <array>
 
+#include "base/endian.h"
 #include "base/hash.h"
 
 namespace vnetfs::node {
+
+namespace {
+constexpr std::size_t kKeyTagAt = Id::kSize - sizeof(KeyTag);
+}  // namespace
+
+KeyTag key_tag(const std::string& access_key) { return sha256(as_bytes(access_key)).prefix(); }
+KeyTag key_tag(const Id& session) { return load_le<KeyTag>(session.bytes.data() + kKeyTagAt); }
 
 Id session_id(const std::string& access_key, const Id& secret) {
   ByteVector text = to_vector(as_bytes("vortex client session"));
   Encoder encoder(text);
   encoder(secret, access_key);
-  return sha256(text);
+  Id id = sha256(text);
+  store_le(id.bytes.data() + kKeyTagAt, key_tag(access_key));
+  return id;
 }
 
 const Id& session_partition_key(std::uint8_t group) {

@@ -30,6 +30,10 @@ struct SessionRecord {
 
 // The client chooses a random secret. The id depends on its access key, too, so that other clients cannot use it.
 Id session_id(const std::string& access_key, const Id& secret);
+// The ids of all sessions of an access key end with the same tag, so that records need not name the key.
+using KeyTag = std::uint64_t;
+KeyTag key_tag(const std::string& access_key);
+KeyTag key_tag(const Id& session);
 // The records are in a few groups, each with its own partition key, so that they can be listed.
 inline constexpr std::uint8_t kSessionGroups = 16;
 inline std::uint8_t group_of(const Id& session) { return session.bytes[0] % kSessionGroups; }

@@ -17,7 +17,34 @@ Error too_many() {
                "the file has " + std::to_string(FileLocks::kLocksMax) + " locks, which is the maximum");
 }
 
+// The new number of locks and waiting requests of a session.
+struct LockCount {
+  Id session;
+  std::size_t count = 0;
+  bool raised = false;
+};
+std::vector<LockCount> changed_counts(const FileLocks& before, const FileLocks& after) {
+  std::map<Id, std::size_t> old_counts = counts_by_session(before), new_counts = counts_by_session(after);
+  for (const auto& [session, count] : old_counts) new_counts.try_emplace(session, 0);
+  std::vector<LockCount> changed;
+  for (const auto& [session, count] : new_counts)
+    if (count != old_counts[session]) changed.push_back(LockCount{session, count, count > old_counts[session]});
+  return changed;
+}
+
 }  // namespace
+
+LockManager::LockManager(Env& env, dht::Records& records, SessionRegistry& sessions, std::size_t of_key_max)
+    : env_(env),
+      records_(records),
+      sessions_(sessions),
+      limit_("locks", of_key_max,
+             [this](Id file, Id session, Duration timeout) { return read_count(file, session, timeout); }) {}
+
+Task<Result<std::size_t>> LockManager::read_count(Id file, Id session, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const Known known, co_await read(file, env_.now() + timeout));
+  co_return counts_by_session(known.locks)[session];
+}
 
 Task<Result<LockManager::Known>> LockManager::read(Id file, Instant deadline) {
   const Duration left = deadline - env_.now();
@@ -31,6 +58,13 @@ Task<Result<LockManager::Known>> LockManager::read(Id file, Instant deadline) {
 }
 
 Task<Result<bool>> LockManager::replace(Id file, Known before, FileLocks after, Instant deadline) {
+  const std::vector<LockCount> counts = changed_counts(before.locks, after);
+  for (const LockCount& now : counts) {
+    if (!now.raised) continue;
+    if (exceeds_share(before.locks, after, key_tag(now.session)))
+      co_return Error(Code::too_large, "this access key has too many shared locks on the file");
+    CO_RETURN_IF_ERROR(co_await limit_.raise(file, now.session, now.count, deadline - env_.now()));
+  }
   dht::Key key = key_of(file, RecordKind::locks);
   BatchPlan plan;
   plan.require_version(key, before.version);
@@ -45,8 +79,10 @@ Task<Result<bool>> LockManager::replace(Id file, Known before, FileLocks after, 
   // Read again: every change can be repeated.
   if (committed.is(Code::outcome_unknown)) co_return false;
   if (!committed.ok()) co_return committed.error();
-  if (committed->done) wake_waiting(file, before.locks, after);
-  co_return committed->done;
+  if (!committed->done) co_return false;
+  for (const LockCount& now : counts) limit_.set(file, now.session, now.count);
+  wake_waiting(file, before.locks, after);
+  co_return true;
 }
 
 Task<Status> LockManager::change(Id file, Edit edit, Duration timeout) {

@@ -7,15 +7,15 @@
 
 #include "base/env.h"
 #include "node/protocol/lock_answer.h"
+#include "node/sessions/key_limit.h"
 #include "node/sessions/session_registry.h"
 
 namespace vnetfs::node {
 
 class LockManager {
  public:
-  // The arguments must outlive it.
-  LockManager(Env& env, dht::Records& records, SessionRegistry& sessions)
-      : env_(env), records_(records), sessions_(sessions) {}
+  // The arguments must outlive it. `of_key_max`: locks and waiting requests of one access key through this member.
+  LockManager(Env& env, dht::Records& records, SessionRegistry& sessions, std::size_t of_key_max);
 
   // Without a ticket, returns at once if the lock is blocked. With one, waits for up to `wait`; call it again with the
   // same ticket to wait longer, or withdraw().
@@ -34,7 +34,8 @@ class LockManager {
     FileLocks locks;
   };
   Task<Result<Known>> read(Id file, Instant deadline);
-  // Replaces the locks unless they have changed. Returns whether it did.
+  Task<Result<std::size_t>> read_count(Id file, Id session, Duration timeout);
+  // Replaces the locks unless they have changed. Returns whether it did. `too_large` if a key would have too many.
   Task<Result<bool>> replace(Id file, Known before, FileLocks after, Instant deadline);
   // Applies `edit` until no other change interferes. It returns false if there is nothing to change.
   using Edit = std::function<bool(FileLocks&)>;
@@ -49,6 +50,7 @@ class LockManager {
   Env& env_;
   dht::Records& records_;
   SessionRegistry& sessions_;
+  KeyLimit limit_;
   std::multimap<Id, WaitPoint*> waiting_;  // by file, in order of arrival; each lives in the frame of its wait
 };
 

@@ -106,6 +106,24 @@ bool would_deadlock(const FileLocks& locks, const AdvisoryLock& wanted) {
   return false;
 }
 
+bool exceeds_share(const FileLocks& before, const FileLocks& after, KeyTag key) {
+  auto counts = [key](const AdvisoryLock& lock) { return !lock.exclusive && key_tag(lock.session) == key; };
+  auto exceeds = [&counts](const auto& old_list, const auto& list, auto lock_of) {
+    const auto own = std::ranges::count_if(list, counts, lock_of);
+    const bool more = own > std::ranges::count_if(old_list, counts, lock_of);
+    return more && std::size_t(own) + list.size() > FileLocks::kLocksMax + 1;
+  };
+  return exceeds(before.held, after.held, std::identity()) ||
+         exceeds(before.waiting, after.waiting, &WaitingLock::lock);
+}
+
+std::map<Id, std::size_t> counts_by_session(const FileLocks& locks) {
+  std::map<Id, std::size_t> counts;
+  for (const AdvisoryLock& held : locks.held) ++counts[held.session];
+  for (const WaitingLock& waiting : locks.waiting) ++counts[waiting.lock.session];
+  return counts;
+}
+
 std::set<Id> holds(const FileLocks& locks) {
   std::set<Id> ids;
   for (const AdvisoryLock& held : locks.held) ids.insert(held.hold);

@@ -1,6 +1,7 @@
 // The rules of file locks, as in POSIX: functions on the list of a file's locks.
 #pragma once
 
+#include <map>
 #include <set>
 
 #include "node/schema/session.h"
@@ -27,6 +28,12 @@ bool waits(const FileLocks& locks, const Id& session, std::uint64_t ticket);
 // True when an owner of a lock that blocks `wanted` waits, directly or through others, for the owner of `wanted`. As in
 // Linux, only for locks of fcntl().
 bool would_deadlock(const FileLocks& locks, const AdvisoryLock& wanted);
+
+// True if the change gives the access key more shared locks, or requests for them, than it leaves places to others.
+// They need only read permission.
+bool exceeds_share(const FileLocks& before, const FileLocks& after, KeyTag key);
+// Locks and waiting requests.
+std::map<Id, std::size_t> counts_by_session(const FileLocks& locks);
 
 // The ids of all holds.
 std::set<Id> holds(const FileLocks& locks);

@@ -90,12 +90,9 @@ Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestCo
   CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
   const Id session = session_id(caller.key, request.session);
   Duration timeout = time_left(service.files().env(), context);
-  Namespace& names = service.files().names();
-  if (!request.handle.empty()) CO_RETURN_IF_ERROR(co_await must_exist(service, session, timeout));
-  if (!request.handle.empty())
-    co_return answer(co_await names.keep_open(std::move(caller), std::move(request.handle), session, timeout));
-  std::vector<Id> sessions(1, session);
-  co_return answer(co_await names.tree().release_open(request.file, std::move(sessions), timeout));
+  if (request.handle.empty()) co_return answer(co_await service.release_open(request.file, session, timeout));
+  CO_RETURN_IF_ERROR(co_await must_exist(service, session, timeout));
+  co_return answer(co_await service.keep_open(std::move(caller), session, std::move(request.handle), timeout));
 }
 
 Task<Result<net::LockFileResponse>> serve(SessionService& service, net::RequestContext context,

@@ -1,5 +1,7 @@
 #include "node/sessions/session_service.h"
 
+#include <algorithm>
+
 #include "dht/records_client/moment_keeper.h"
 #include "node/schema/batch_plan.h"
 #include "node/schema/snapshot.h"
@@ -23,7 +25,43 @@ Task<Status> delete_temporary_snapshot(dht::Records& records, dht::Key key) {
   CO_RETURN_IF_ERROR(co_await records.commit(std::move(batch), kCleanUpTimeout));
   co_return Status();
 }
+
+Task<Result<std::size_t>> times_open(dht::Records& records, Id file, Id session, Duration timeout) {
+  const dht::Key key = key_of(file, RecordKind::open_file);
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records.get(key, timeout));
+  if (!record) co_return std::size_t(0);
+  CO_ASSIGN_OR_RETURN(const OpenFileRecord open, decode_record<OpenFileRecord>(record->value));
+  co_return std::size_t(std::ranges::count(open.sessions, session));
+}
 }  // namespace
+
+SessionService::SessionService(FileService& files, dht::Records& records, std::size_t of_key_max)
+    : files_(files),
+      records_(records),
+      registry_(files.env(), records),
+      locks_(files.env(), records, registry_, of_key_max),
+      open_files_("open files", of_key_max, [&records](Id file, Id session, Duration timeout) {
+        return times_open(records, file, session, timeout);
+      }) {}
+
+Task<Status> SessionService::keep_open(Caller caller, Id session, std::string handle, Duration timeout) {
+  // A path could lead to another file the second time.
+  std::string_view rest = handle;
+  if (!FileHandles::begins(rest) || FileHandles::size_of(rest) != rest.size())
+    co_return Error(Code::invalid_argument, "a file is kept open by its handle");
+  CO_ASSIGN_OR_RETURN(const Id file, co_await files_.names().file_id(caller, handle, Permission::read, timeout));
+  CO_RETURN_IF_ERROR(co_await open_files_.raise(file, session, 1, timeout));
+  CO_RETURN_IF_ERROR(co_await files_.names().keep_open(std::move(caller), std::move(handle), session, timeout));
+  open_files_.set(file, session, 1);
+  co_return Status();
+}
+
+Task<Status> SessionService::release_open(Id file, Id session, Duration timeout) {
+  std::vector<Id> sessions(1, session);
+  CO_RETURN_IF_ERROR(co_await files_.names().tree().release_open(file, std::move(sessions), timeout));
+  open_files_.set(file, session, 0);
+  co_return Status();
+}
 
 Task<Status> SessionService::remove_open(Caller caller, Id session, std::string path,
                                          std::optional<std::string> replacement, Change change) {

@@ -11,9 +11,8 @@ namespace vnetfs::node {
 
 class SessionService {
  public:
-  // The arguments must outlive it.
-  SessionService(FileService& files, dht::Records& records)
-      : files_(files), records_(records), registry_(files.env(), records), locks_(files.env(), records, registry_) {}
+  // The arguments must outlive it. `of_key_max`: locks of one access key through this member, and as many open files.
+  SessionService(FileService& files, dht::Records& records, std::size_t of_key_max = KeyLimit::kDefaultMax);
 
   // Messages 149 to 155.
   void serve(net::Dispatcher& dispatcher);
@@ -21,6 +20,9 @@ class SessionService {
   // Removes `path`, or renames `replacement` to it. The removed file stays for the session.
   Task<Status> remove_open(Caller caller, Id session, std::string path, std::optional<std::string> replacement,
                            Change change);
+  // The file stays for the session, whichever client removes it, until it is released.
+  Task<Status> keep_open(Caller caller, Id session, std::string handle, Duration timeout);
+  Task<Status> release_open(Id file, Id session, Duration timeout);
   struct LockOrder {
     Id session;  // its id
     std::string handle;
@@ -44,6 +46,7 @@ class SessionService {
   dht::Records& records_;
   SessionRegistry registry_;
   LockManager locks_;
+  KeyLimit open_files_;
 };
 
 }  // namespace vnetfs::node

@@ -28,11 +28,10 @@ Task<Result<std::optional<Snapshots::Location>>> Snapshots::find(Caller caller, 
   const std::size_t handle = FileHandles::begins(path) ? FileHandles::size_of(path) : 0;
   std::optional<SnapshotPath> parts = snapshot_path_in(path, handle);
   if (!parts) co_return std::optional<Location>();
-  // The caller may have access to a part of the directory only. What is read there is checked again.
-  CO_ASSIGN_OR_RETURN(Path below, Path::parse(parts->rest));
+  // Permission for a part of the directory is not enough: the caller could find out the names of its snapshots.
   Location place;
-  CO_ASSIGN_OR_RETURN(place.directory, co_await names_.find_directory(std::move(caller), std::move(parts->directory),
-                                                                      std::move(below), right, timeout));
+  CO_ASSIGN_OR_RETURN(place.directory,
+                      co_await names_.find_directory(std::move(caller), std::move(parts->directory), right, timeout));
   CO_ASSIGN_OR_RETURN(std::optional<Entry> stored,
                       co_await names_.tree().entry(place.directory.id, std::string(kSnapshotsName), timeout));
   if (stored) co_return std::optional<Location>();

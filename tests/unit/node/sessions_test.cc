@@ -105,19 +105,103 @@ TEST_CASE("clients that may only read a file cannot keep others from opening and
   SessionRig rig;
   REQUIRE(rig.put("/f", "text").ok());
   const std::string handle = rig.look_up("/f");
-  auto keep = [&](const Caller& caller, std::uint8_t session) {
-    return rig.run([&](Env&) { return rig.names.keep_open(caller, handle, SessionRig::id_of(session), seconds(1)); });
+  auto keep = [&](const Caller& caller, std::uint8_t session, const char* key) {
+    const Id id = session_id(key, SessionRig::id_of(session));
+    return rig.run([&](Env&) { return rig.names.keep_open(caller, handle, id, seconds(1)); });
   };
   Caller reader;
   reader.rights = rights_of("r:/");
-  REQUIRE(keep(reader, 1).ok());
-  OpenFileRecord open;
-  open.sessions.assign(OpenFileRecord::kSessionsMax / 2 - 1, SessionRig::id_of(1));
-  plant_record(rig, key_of(rig.stat(handle)->id, RecordKind::open_file), open);
-  EXPECT(keep(reader, 2).ok());
-  EXPECT(keep(reader, 3).is(Code::busy));
-  EXPECT(keep(rig.root, 4).ok());
+  REQUIRE(keep(reader, 1, "greedy").ok());
+  auto plant = [&](std::size_t sessions) {
+    OpenFileRecord open;
+    open.sessions.assign(sessions, session_id("greedy", Id()));
+    plant_record(rig, key_of(rig.stat(handle)->id, RecordKind::open_file), open);
+  };
+  plant(OpenFileRecord::kSessionsMax / 4);
+  EXPECT(keep(reader, 2, "greedy").is(Code::busy));
+  plant(OpenFileRecord::kSessionsMax / 2 - 1);
+  EXPECT(keep(reader, 2, "other").ok());
+  EXPECT(keep(reader, 3, "third").is(Code::busy));
+  EXPECT(keep(rig.root, 4, "greedy").ok());
   EXPECT(rig.unlink_open("/f", SessionRig::id_of(5)).ok());
+}
+
+TEST_CASE("one access key cannot take all shared locks of a file") {
+  SessionRig rig;
+  const Id file = SessionRig::id_of(9);
+  auto shared = [](const char* key, std::uint64_t owner) {
+    AdvisoryLock lock;
+    lock.session = session_id(key, Id());
+    lock.owner = owner;
+    return lock;
+  };
+  FileLocks locks;
+  for (std::uint64_t i = 0; i < FileLocks::kLocksMax / 2; ++i) locks.held.push_back(shared("greedy", i + 1));
+  plant_record(rig, key_of(file, RecordKind::locks), locks);
+  auto lock = [&](const char* key) {
+    return rig.run([&](Env&) { return rig.sessions.locks().lock(file, shared(key, 0), 0, Duration(0), seconds(1)); });
+  };
+  EXPECT(lock("greedy").is(Code::too_large));
+  EXPECT(lock("other").ok());
+}
+
+TEST_CASE("an access key has a limited number of locks and open files, and gets back those released elsewhere") {
+  SessionRig rig;
+  constexpr std::size_t kMax = 3;
+  SessionService limited(rig.service, rig.records, kMax);
+  std::vector<std::string> handles;
+  for (std::size_t i = 0; i <= kMax; ++i) {
+    REQUIRE(rig.put("/" + std::to_string(i), "text").ok());
+    handles.push_back(rig.look_up("/" + std::to_string(i)));
+  }
+  auto acquire = [&](const char* key, std::size_t file) {
+    SessionService::LockOrder order;
+    order.session = session_id(key, SessionRig::id_of(static_cast<std::uint8_t>(file)));
+    order.handle = handles[file];
+    auto locked = rig.run([&](Env&) { return limited.lock(rig.root, order, seconds(1)); });
+    Status kept = rig.run([&](Env&) { return limited.keep_open(rig.root, order.session, order.handle, seconds(1)); });
+    EXPECT_EQ(locked.ok(), kept.ok());
+    EXPECT_EQ(locked.is(Code::too_large), kept.is(Code::too_large));
+    return kept;
+  };
+  for (std::size_t i = 0; i < kMax; ++i) REQUIRE(acquire("greedy", i).ok());
+  EXPECT(acquire("greedy", kMax).is(Code::too_large));
+  EXPECT(acquire("greedy", 0).ok());  // it has these already
+  EXPECT(acquire("other", kMax).ok());
+  // Through another member.
+  const Id file = rig.stat(handles[1])->id;
+  const std::vector<Id> session(1, session_id("greedy", SessionRig::id_of(1)));
+  REQUIRE(rig.release(file, session.front()).ok());
+  REQUIRE(rig.run([&](Env&) { return rig.sessions.locks().release_sessions(file, session, seconds(1)); }).ok());
+  EXPECT(acquire("greedy", kMax).ok());
+  EXPECT(acquire("greedy", 1).is(Code::too_large));
+}
+
+TEST_CASE("a file that was moved out of reach is accessible only while a session of the key has it open") {
+  SessionRig rig;
+  REQUIRE(rig.put("/pub", "text").ok());
+  Caller reader;
+  reader.key = "reader";
+  reader.rights = rights_of("r:/pub");
+  const std::string handle =
+      rig.run([&](Env&) { return rig.names.look_up(reader, "/pub", FollowSymlinks::no, seconds(1)); })->handle;
+  const Id session = session_id(reader.key, Id()), of_other = session_id("other", Id());
+  const Id later = session_id(reader.key, SessionRig::id_of(1));
+  for (const Id& id : {session, of_other, later})
+    REQUIRE(rig.run([&](Env&) { return rig.sessions.registry().renew(id, SessionRecord(), seconds(1)); }).ok());
+  auto keep = [&](const Id& id) {
+    return rig.run([&](Env&) { return rig.sessions.keep_open(reader, id, handle, seconds(1)); });
+  };
+  auto read = [&] { return rig.run([&](Env&) { return rig.names.read_small(reader, handle, seconds(1)); }); };
+  REQUIRE(keep(session).ok());
+  REQUIRE(keep(of_other).ok());
+  REQUIRE(rig.rename("/pub", "/secret").ok());
+  EXPECT(read().ok());
+  SUBCASE("until it releases the file") { REQUIRE(rig.release(rig.stat("/secret")->id, session).ok()); }
+  SUBCASE("until it ends") { rig.end_session(session); }
+  EXPECT(read().is(Code::not_found));
+  EXPECT(keep(later).is(Code::not_found));
+  EXPECT(rig.lock(handle, later, false, reader).is(Code::not_found));
 }
 
 TEST_CASE("a session lasts as long as its client renews it, and ends soon afterwards") {

@@ -168,10 +168,12 @@ TEST_CASE("snapshots are read with the permissions of the present path") {
   REQUIRE(rig.store("/d/secret", as_bytes("2")).ok());
   REQUIRE(rig.symlink("/d/secret", "/d/open/link").ok());
   REQUIRE(rig.take("/d/.snapshots/s").ok());
-  const Caller reader = rig.caller_with({"r:/d/open"}), writer = rig.caller_with({"w:/d"});
+  const Caller reader = rig.caller_with({"r:/d"}), writer = rig.caller_with({"w:/d"});
   EXPECT(rig.stat("/d/.snapshots/s/open/f", reader).ok());
-  EXPECT(rig.stat("/d/.snapshots/s/secret", reader).is(Code::permission_denied));
-  EXPECT(rig.stat("/d/.snapshots/s", reader).is(Code::permission_denied));
+  // A key for a part of the directory cannot try out the names of snapshots.
+  const Caller of_part = rig.caller_with({"r:/d/open"});
+  for (const char* path : {"/d/.snapshots/s/open/f", "/d/.snapshots/other/open/f", "/d/.snapshots/s"})
+    EXPECT(rig.stat(path, of_part).is(Code::permission_denied));
   EXPECT(rig.stat("/d/.snapshots/s/open/link/", reader).is(Code::invalid_path));
   EXPECT(rig.stat("/d/.snapshots/s/secret", writer).is(Code::permission_denied));
   EXPECT(rig.drop("/d/.snapshots/s", reader).is(Code::permission_denied));
