@@ -25,6 +25,8 @@ static_assert(kReliedMax < dht::kLeaseTime && kLeftMin > kWatchTime);
 // delay until there was none for a while. Short at first: a machine that is switched off also causes a delay.
 constexpr Duration kDelayedPauseMin = seconds(2), kDelayedPauseMax = std::chrono::minutes(10);
 constexpr Duration kDelaysForgotten = std::chrono::minutes(10);
+// What confirmations take longer than kConfirmedSoon adds up, and counts as a delay when it reaches kLateMax.
+constexpr Duration kConfirmedSoon = milliseconds(50), kLateMax = seconds(1);
 constexpr Duration kAcquireTimeout = seconds(1);
 constexpr std::size_t kEntriesAtOnce = 1000;
 constexpr std::size_t kEntriesBytesMax = 640 * kKiB;  // one more entry always fits the response
@@ -132,7 +134,14 @@ void ClientLeases::forget_silent() {
 
 void ClientLeases::confirm(Client& client, std::uint64_t last) {
   client.confirmed = std::max(client.confirmed, std::min(last, client.last));
-  while (!client.recalls.empty() && client.recalls.front().number <= client.confirmed) client.recalls.pop_front();
+  const Instant now = env_.now();
+  Duration waited{};
+  for (; !client.recalls.empty() && client.recalls.front().number <= client.confirmed; client.recalls.pop_front()) {
+    const Recall& done = client.recalls.front();
+    // After that time the delay has been noted already.
+    if (done.awaited && now < done.relied_until) waited = std::max<Duration>(waited, now - *done.awaited);
+  }
+  if (waited > kConfirmedSoon) note_late(client.key, waited);
 }
 
 void ClientLeases::recall(Client& client, const Id& directory) {
@@ -144,10 +153,31 @@ void ClientLeases::recall(Client& client, const Id& directory) {
   client.changed.notify_all();
 }
 
-void ClientLeases::note_delay(const std::string& key) {
+ClientLeases::Delays& ClientLeases::delays_of(const std::string& key) {
   const Instant now = env_.now();
   std::erase_if(delays_, [now](const auto& known) { return now >= known.second.forgotten_at; });
-  Delays& delays = delays_[key];
+  const auto [delays, fresh] = delays_.try_emplace(key);
+  if (fresh) delays->second.forgotten_at = now + kDelaysForgotten;
+  return delays->second;
+}
+
+void ClientLeases::note_late(const std::string& key, Duration waited) {
+  Delays& delays = delays_of(key);
+  delays.late += waited - kConfirmedSoon;
+  if (delays.late < kLateMax) return;
+  delays.late = Duration(0);
+  note_delay(key);
+}
+
+bool ClientLeases::is_barred(const std::string& key) const {
+  const auto delays = delays_.find(key);
+  return delays != delays_.end() && delays->second.pause > kDelayedPauseMin &&
+         env_.now() < delays->second.refused_until;
+}
+
+void ClientLeases::note_delay(const std::string& key) {
+  const Instant now = env_.now();
+  Delays& delays = delays_of(key);
   if (now < delays.refused_until) return;
   delays.pause = std::clamp(2 * delays.pause, kDelayedPauseMin, kDelayedPauseMax);
   delays.refused_until = now + delays.pause;
@@ -158,10 +188,11 @@ void ClientLeases::extend(Client& client) {
   const Instant now = env_.now();
   Instant until = now + kReliedMax;
   std::erase_if(client.directories, [now](const auto& kept) { return now >= kept.second.until; });
+  const bool barred = is_barred(client.key);
   std::vector<Id> ending;
   for (const auto& [directory, kept] : client.directories) {
     // This also has the lease extended.
-    const bool held = leases_.held(directory) == kept.lease;
+    const bool held = !barred && leases_.held(directory) == kept.lease;
     const Instant end = leases_.held_until(directory);
     if (held && end >= now + kLeftMin) {
       until = std::min(until, end);
@@ -288,8 +319,9 @@ Task<Status> ClientLeases::recall(std::vector<Id> directories) {
     for (const Id& directory : directories)
       if (client->directories.contains(directory)) recall(*client, directory);
     // Also those that were recalled before, and may still be in use.
-    for (const Recall& recalled : client->recalls) {
+    for (Recall& recalled : client->recalls) {
       if (!std::ranges::binary_search(directories, recalled.directory)) continue;
+      if (!recalled.awaited) recalled.awaited = began;
       Waiting& one = all.emplace_back();
       one.client = client;
       one.number = recalled.number;

@@ -41,7 +41,8 @@ class ClientLeases {
   struct Recall {
     std::uint64_t number = 0;
     Id directory;
-    Instant relied_until;  // unless the client confirms it
+    Instant relied_until;            // unless the client confirms it
+    std::optional<Instant> awaited;  // since when a change waits for that
   };
   struct Client {
     explicit Client(Loop& loop) : changed(loop) {}
@@ -55,9 +56,10 @@ class ClientLeases {
     Event changed;
   };
   using ClientPtr = std::shared_ptr<Client>;
-  // An access key whose clients have delayed changes, because they did not confirm a recall.
+  // An access key whose clients have delayed changes, because they did not confirm a recall, or confirmed it late.
   struct Delays {
     Duration pause{};
+    Duration late{};  // the sum of late confirmations since the last pause
     Instant refused_until, forgotten_at;
   };
 
@@ -65,9 +67,13 @@ class ClientLeases {
   ClientPtr find(std::uint64_t number, const Caller& caller) const;
   Result<std::uint64_t> add(const Caller& caller);
   void forget_silent();
-  static void confirm(Client& client, std::uint64_t last);
+  void confirm(Client& client, std::uint64_t last);
   static void recall(Client& client, const Id& directory);
+  Delays& delays_of(const std::string& key);
+  void note_late(const std::string& key, Duration waited);
   void note_delay(const std::string& key);
+  // Whether the key's clients have delayed changes again, so that they lose the directories that they have.
+  bool is_barred(const std::string& key) const;
   // Extends the time for which the client may rely on its directories. Recalls those whose leases do not last.
   void extend(Client& client);
   // Whether the limits allow another directory.

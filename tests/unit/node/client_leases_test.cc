@@ -15,8 +15,9 @@ struct Keeper {
   Task<Status> start() { return client.session.connect(kPatience); }
   Task<void> stop() { return client.session.stop(); }
 
-  Task<Result<net::WatchLeasesResponse>> watch(std::uint64_t number) {
+  Task<Result<net::WatchLeasesResponse>> watch(std::uint64_t number, std::uint64_t confirmed = 0) {
     net::WatchLeasesRequest request;
+    request.confirmed = confirmed;
     request.client = number;
     const net::CallOptions options(kPatience);
     auto reply = co_await client.session.peers().call<net::WatchLeases>(node, request, options);
@@ -114,7 +115,26 @@ Task<void> ignore_recalls(Env& env, Keeper& keeper, const bool& stopping, std::s
   }
 }
 
-// A client with a key that may only read keeps a directory, and never confirms that it was recalled.
+// It confirms each recall shortly before the node would stop waiting for that.
+Task<void> confirm_late(Env& env, Keeper& keeper, const bool& stopping, std::size_t& granted) {
+  std::uint64_t number = 0, confirmed = 0;
+  while (!stopping) {
+    auto watched = co_await keeper.watch(number, confirmed);
+    if (!watched.ok()) co_return;
+    number = watched->client;
+    confirmed = watched->last;
+    if (!watched->recalled.empty()) {
+      Status slept = co_await sleep_for(env, milliseconds(700));
+      if (!slept.ok()) co_return;
+      continue;
+    }
+    auto kept = co_await keeper.keep(number, "/");
+    granted += kept.ok() && kept->granted;
+  }
+}
+
+// A client with a key that may only read keeps a directory, and does not confirm in time that it was recalled.
+template <auto misbehave>
 Task<Status> delay_changes(Env& env, MountedCluster cluster) {
   sim::FullClient root(env, cluster.plan, cluster.key);
   CO_RETURN_IF_ERROR(co_await root.session.connect(kPatience));
@@ -124,7 +144,7 @@ Task<Status> delay_changes(Env& env, MountedCluster cluster) {
   bool stopping = false;
   std::size_t granted = 0, delayed = 0;
   TaskGroup tasks(env.loop());
-  tasks.spawn(ignore_recalls(env, reader, stopping, granted));
+  tasks.spawn(misbehave(env, reader, stopping, granted));
   for (int i = 0; i < 60; ++i) {
     CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(5)));
     const Instant began = env.now();
@@ -136,7 +156,7 @@ Task<Status> delay_changes(Env& env, MountedCluster cluster) {
   co_await tasks.join();
   EXPECT_GT(granted, 0);
   EXPECT_GT(delayed, 0);
-  EXPECT_LE(delayed, 10);
+  EXPECT_LE(delayed, misbehave == ignore_recalls ? 10 : 20);
   co_await reader.stop();
   co_await root.session.stop();
   co_return Status();
@@ -148,6 +168,8 @@ TEST_CASE("a client keeps only directories that its access key may read") { Moun
 
 TEST_CASE("one access key cannot use up the clients that a node admits") { MountRig().run(add_many_clients); }
 
-TEST_CASE("a client that ignores recalls delays few changes") { MountRig().run(delay_changes); }
+TEST_CASE("a client that ignores recalls delays few changes") { MountRig().run(delay_changes<ignore_recalls>); }
+
+TEST_CASE("a client that confirms recalls late delays few changes") { MountRig().run(delay_changes<confirm_late>); }
 
 }  // namespace vnetfs::node
