@@ -18,7 +18,8 @@ struct ClientParts {
         names(e, files) {}
 
   Env& env;
-  const Duration timeout;  // for one request
+  const Duration timeout;      // for one request
+  bool administrator = false;  // set by programs that limit what each of their clients may use
   Session session;
   RemoteMetadataClient files;
   RemoteHolders holders;

@@ -14,7 +14,7 @@ from cluster import PATIENCE, until
 
 REQUEST, RESPONSE, ERROR, CANCEL, PING, PONG, GOODBYE = range(1, 8)
 # From base/error.h.
-OK, PERMISSION_DENIED, EXPIRED = 0, 16, 17
+OK, PERMISSION_DENIED, EXPIRED, NOT_FOUND = 0, 16, 17, 18
 TIMED_OUT, BUSY, NOT_LEADER = 3, 4, 32
 
 XXH3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits

@@ -14,17 +14,17 @@ import sys
 
 from cluster import PATIENCE, Cluster, until
 from http_test import LOCK_INFO, expect
-from native_client import EXPIRED, OK, PERMISSION_DENIED, Fields, NativeClient, sized
+from native_client import EXPIRED, NOT_FOUND, OK, PERMISSION_DENIED, Fields, NativeClient, sized
 from s3_client import S3
 
 BASE_PORT = 18700
-LOOK_UP_FILE = 163
+RENEW_SESSION, END_SESSION, KEEP_OPEN_FILE, READ_CHUNK, LOOK_UP_FILE = 149, 150, 153, 161, 163
 NO_CONDITIONS = bytes(9)
 ATTRIBUTES = sized(struct.pack("<I44x", 0o644))
 # Paths outside /pub, each beside one that does not exist.
 TWINS = [("/secret", "/sekret"), ("/secret/f", "/secret/g"), ("/secret/f/x", "/secret/g/x"), ("/pubx", "/puby"),
          ("/secret/loop", "/secret/loox"), ("/secret/back", "/secret/bacx"), ("/pub/out/f", "/pub/out/g"),
-         ("/.snapshots/all/secret/f", "/.snapshots/all/secret/g")]
+         ("/.snapshots/all/secret/f", "/.snapshots/all/secret/g"), ("/.snapshots/all/pub", "/.snapshots/alx/pub")]
 # Requests for a path, by the numbers of their messages.
 READS = {128: lambda path: sized(path) + b"\1\1",
          129: lambda path: sized(path) + sized("") + struct.pack("<IB", 10, 1),
@@ -60,17 +60,55 @@ def messages(client):
         expect(answer.code == PERMISSION_DENIED, f"message {method} for a file that may be read: {answer}")
 
 
-def moved_directory(cluster, client):
-    def look_up(path):
-        return client.call(LOOK_UP_FILE, READS[LOOK_UP_FILE](path))
+def look_up(client, path):
+    return client.call(LOOK_UP_FILE, READS[LOOK_UP_FILE](path))
 
-    fields = Fields(look_up("/pub/drafts").body)
+
+def opened(client, path):
+    """The handle, and the chunks with their tokens."""
+    fields = Fields(look_up(client, path).body)
     fields.sized()  # the inode
-    expect(fields.number(1) == 0, "a directory has no content")
-    handle = fields.sized()
-    expect(look_up(handle + b"/f").code == OK, "a file through the handle of its directory")
+    if fields.number(1):
+        fields.sized()  # the content
+    handle, level_and_time = fields.sized(), fields.take(9)
+    return handle, [(fields.take(32), level_and_time + fields.take(16)) for _ in range(fields.number(4))]
+
+
+def moved_directory(cluster, client):
+    handle = opened(client, "/pub/drafts")[0]
+    expect(look_up(client, handle + b"/f").code == OK, "a file through the handle of its directory")
     cluster.run("mv", "/pub/drafts", "/secret/drafts")
-    until("the handle of a directory that was moved away expires", lambda: look_up(handle + b"/f").code == EXPIRED)
+    until("the handle of a directory that was moved away expires",
+          lambda: look_up(client, handle + b"/f").code == EXPIRED)
+
+
+def moved_file(cluster, client):
+    cluster.run("store", "-", "/pub/kept", stdin=b"text")
+    handle = opened(client, "/pub/kept")[0]
+
+    def kept_once():
+        session = os.urandom(32)
+        client.call(RENEW_SESSION, session + bytes(8) + 3 * sized("") + bytes(16))
+        kept = client.call(KEEP_OPEN_FILE, session + sized(handle) + bytes(32)).code == OK
+        return client.call(END_SESSION, session).code == OK and kept
+
+    until("the file is not kept open", kept_once)
+    cluster.run("mv", "/pub/kept", "/secret/kept")
+    expect(look_up(client, handle).code == NOT_FOUND, "a file that was moved away is not accessible without a session")
+
+
+def overwritten_bytes(cluster, client, key):
+    secret, before, after = b"the password", os.urandom(100_000), os.urandom(100_000)
+    cluster.run("store", "-", "/secret/report", stdin=before + secret + after)
+    cluster.run("store", "--offset", str(len(before)), "-", "/secret/report", stdin=b"*" * len(secret))
+    cluster.run("mv", "/secret/report", "/pub/report")
+    tokens = opened(client, "/pub/report")[1]
+    answers = client.call_all(READ_CHUNK, [chunk + struct.pack("<QQ", 0, 1 << 20) + token for chunk, token in tokens])
+    expect(answers and not any(secret in answer.payload for answer in answers), "overwritten bytes are not readable")
+    with open(cluster.file("reader.key"), "w", encoding="ascii") as file:
+        file.write(key)
+    read = cluster.run("--key", cluster.file("reader.key"), "cat", "/pub/report")
+    expect(read == before + b"*" * len(secret) + after, "the rest of the file is")
 
 
 def ask(address, key, method, path, headers=None, body=None):
@@ -112,14 +150,41 @@ class StalledS3(S3):
         return self.connection.sock
 
 
-def stalled_requests(address, credentials, other_key):
+def stalled_requests(address, greedy, other_key):
     with contextlib.ExitStack() as stack:
         # These would take all memory for such bodies. The node asks for a body when it has reserved the memory.
-        for number in range(16):
-            stalled = stack.enter_context(StalledS3(address, *credentials).ask("POST", "/pub", {"delete": ""}))
-            if number < 8:
-                expect(stalled.recv(12, socket.MSG_WAITALL) == b"HTTP/1.1 100", "a key gets half of the memory")
+        for credentials, share in zip(greedy, (8, 4)):
+            for number in range(16):
+                stalled = stack.enter_context(StalledS3(address, *credentials).ask("POST", "/pub", {"delete": ""}))
+                if number < share:
+                    expect(stalled.recv(12, socket.MSG_WAITALL) == b"HTTP/1.1 100", "a key gets half of what is left")
         expect(ask(address, other_key, "PROPFIND", "/secret")[0] == 207, "another key is served meanwhile")
+
+
+def send_header(stack, address, key, request, length):
+    host, port = address.split(":")
+    stalled = stack.enter_context(socket.create_connection((host, int(port)), timeout=PATIENCE))
+    stalled.sendall(f"{request} HTTP/1.1\r\nHost: {host}\r\nAuthorization: Bearer {key}\r\nDepth: 0\r\n"
+                    f"Content-Length: {length}\r\nExpect: 100-continue\r\n\r\n".encode())
+    expect(stalled.recv(12, socket.MSG_WAITALL) == b"HTTP/1.1 100", f"{request} is accepted")
+    return stalled
+
+
+def stalled_uploads(address, greedy_key, other_key):
+    with contextlib.ExitStack() as stack:
+        for number in range(20):
+            send_header(stack, address, greedy_key, f"PUT /pubx/{number}", 1 << 30).sendall(bytes(80_000))
+        # Once for the node to reserve the memory for these uploads, and once afterwards.
+        for name in ("/secret/one", "/secret/two"):
+            expect(ask(address, other_key, "PUT", name, body=bytes(200_000))[0] == 201, "another key can upload")
+
+
+def busy_connections(address, key, other_key):
+    with contextlib.ExitStack() as stack:
+        expect(ask(address, key, "PROPFIND", "/pub")[0] == 207, "the node knows the key")
+        for _ in range(256):
+            send_header(stack, address, key, "PROPFIND /pub", 100)
+        expect(ask(address, other_key, "GET", "/secret/f") == (200, b"text"), "requests of one key make room")
 
 
 def stalled_connections(address, key):
@@ -134,17 +199,20 @@ def stalled_connections(address, key):
 def main(programs):
     with Cluster(programs, 3, BASE_PORT, transport="plain", flags=("--partitions", "4")) as cluster:
         prepare(cluster)
-        key = cluster.run("key", "create", "--label", "reader", "r:/pub").decode().strip()
-        other_key = cluster.run("key", "create", "r:/secret").decode().strip()
-        key_id = next(each["id"] for each in cluster.json("key", "list")["keys"] if each["label"] == "reader")
-        credentials = key_id, cluster.json("key", "show", key_id)["s3_secret_access_key"]
+        made = [cluster.json("key", "create", rule) for rule in ("r:/pub", "rw:/secret", "rw:/pubx")]
+        key, other_key, third_key = (each["key"] for each in made)
+        greedy = [(each["id"], each["s3_secret_access_key"]) for each in (made[0], made[2])]
         addresses = [node["http"] for node in cluster.json("dev", "status", "--data", cluster.data)["nodes"]]
         webdav(addresses[0], key)
-        stalled_requests(addresses[0], credentials, other_key)
+        stalled_requests(addresses[0], greedy, other_key)
+        stalled_uploads(addresses[0], third_key, other_key)
         stalled_connections(addresses[1], other_key)
+        busy_connections(addresses[2], key, other_key)
         with contextlib.closing(NativeClient(cluster.address(1), key)) as client:
             messages(client)
             moved_directory(cluster, client)
+            moved_file(cluster, client)
+            overwritten_bytes(cluster, client, key)
     print("a key that may only read stays within its rights")
 
 

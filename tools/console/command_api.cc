@@ -7,7 +7,6 @@
 #include "tools/cli/output.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/commands/trash_commands.h"
-#include "tools/gateway/transfer_limits.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs::console {
@@ -133,7 +132,7 @@ const ApiCommand* CommandApi::find(const std::string& name) const {
 Task<gateway::Reply> CommandApi::run(const ApiCommand& command, ApiRequest& at) {
   const auto invocation = invocation_of(command, at.request.query);
   if (!invocation.ok()) co_return error_reply(invocation.error());
-  auto permit = co_await gateway::acquire_place(env_, running_, 1);
+  auto permit = co_await running_.acquire(at.client, 1);
   if (!permit.ok()) co_return error_reply(permit.error());
   std::ostringstream text;
   cli::Output out(true, text, text);

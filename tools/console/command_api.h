@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "base/semaphore.h"
 #include "tools/cli/command.h"
 #include "tools/console/api.h"
+#include "tools/gateway/transfer_limits.h"
 
 namespace vnetfs::console {
 
@@ -29,7 +29,7 @@ class CommandApi {
  private:
   Env& env_;
   std::map<std::string, ApiCommand> commands_;
-  Semaphore running_;
+  gateway::SharedLimit running_;
 };
 
 // Checks the parameters of a request against the declaration of the command.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "tools/console/reports.h"
+#include "tools/gateway/transfer_limits.h"
 
 namespace vnetfs::console {
 
@@ -63,7 +64,8 @@ Task<Reply> LiveReports::history(const Viewer& viewer, bool day) {
 }
 
 Task<Reply> LiveReports::stream(gateway::HttpConnection& http, const Viewer& viewer) {
-  if (streams_.size() >= kStreamsMax || streams_.count(viewer.key_id) >= kStreamsOfKeyMax)
+  const bool administrator = viewer.rights->administrator();
+  if (!gateway::fits_share(kStreamsMax, streams_.size(), streams_.count(viewer.key_id), 1, administrator))
     co_return error_reply(Error(Code::busy, "too many consoles are open at this node; try again"));
   const auto place = streams_.insert(viewer.key_id);
   gateway::HttpResponse response;

@@ -11,7 +11,7 @@
 namespace vnetfs::console {
 
 // A stream occupies one of the server's connections. A page that gets none asks again and again instead.
-inline constexpr std::size_t kStreamsMax = 256, kStreamsOfKeyMax = 128;
+inline constexpr std::size_t kStreamsMax = 256;
 
 class LiveReports {
  public:

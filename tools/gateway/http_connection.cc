@@ -48,6 +48,7 @@ void HttpConnection::Pace::record(std::uint64_t transferred, Duration waited) {
 
 void HttpConnection::close() {
   idle_ = replaceable_ = false;
+  limited_key_.clear();
   stream_->close();
 }
 
@@ -112,6 +113,7 @@ Task<Status> HttpConnection::receive() {
   header_.clear();
   idle_ = begin_ == end_;
   replaceable_ = true;
+  limited_key_.clear();
   idle_since_ = env_.now();
   // The header must arrive as a whole until then, however many bytes come at once.
   Instant until = idle_since_ + (idle_ ? kIdleMax : kHeaderTime);

@@ -31,8 +31,13 @@ class HttpConnection {
   bool idle() const { return idle_; }
   Instant idle_since() const { return idle_since_; }
   // The current request has proven an access key. Until then the connection may be closed to make room for another.
-  void set_authenticated() { replaceable_ = false; }
+  void set_authenticated(const std::string& key, bool administrator) {
+    replaceable_ = false;
+    if (!administrator) limited_key_ = key;
+  }
   bool replaceable() const { return replaceable_; }
+  // The id of that key, unless it is an administrator's, or the connection is closed.
+  const std::string& limited_key() const { return limited_key_; }
   // The next bytes of the body; 0 at its end.
   Task<Result<std::size_t>> read_body(MutableBytes room);
 
@@ -87,6 +92,7 @@ class HttpConnection {
   std::string header_;  // of the response, until it is sent with the first bytes of the body
   bool idle_ = true;
   bool replaceable_ = true;
+  std::string limited_key_;
   Instant idle_since_;
   ByteView chunk_;               // decoded bytes in the buffer that were not read yet
   std::uint64_t body_left_ = 0;  // of a body that is not sent in chunks

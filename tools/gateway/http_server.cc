@@ -1,5 +1,9 @@
 #include "tools/gateway/http_server.h"
 
+#include <algorithm>
+#include <map>
+#include <vector>
+
 #include "base/join_or_cancel.h"
 #include "base/log.h"
 
@@ -18,6 +22,26 @@ constexpr Duration kAcceptPause = milliseconds(100);
 unsigned refusal(const Error& error) {
   if (error.is(Code::too_large)) return 431;
   return error.is(Code::bad_message) ? 400 : 0;
+}
+
+// Closes the connection that has been without an authenticated request for the longest time. But if access keys leave
+// less than an eighth for these and for administrators, the key with the most requests loses its latest one.
+bool close_one(const std::vector<HttpConnection*>& connections) {
+  std::map<std::string_view, std::vector<HttpConnection*>> by_key;
+  std::size_t of_keys = 0;
+  HttpConnection* chosen = nullptr;
+  for (HttpConnection* each : connections) {
+    if (each->replaceable() && (!chosen || each->idle_since() < chosen->idle_since())) chosen = each;
+    if (each->limited_key().empty()) continue;
+    by_key[each->limited_key()].push_back(each);
+    ++of_keys;
+  }
+  if (of_keys > connections.size() - connections.size() / 8) {
+    const auto largest = std::ranges::max_element(by_key, {}, [](const auto& key) { return key.second.size(); });
+    chosen = std::ranges::max(largest->second, {}, &HttpConnection::idle_since);
+  }
+  if (chosen) chosen->close();
+  return chosen != nullptr;
 }
 
 }  // namespace
@@ -54,23 +78,11 @@ Task<void> HttpServer::accept() {
 }
 
 bool HttpServer::make_room_for(const std::string& peer) {
-  std::size_t count = 0;
-  HttpConnection *longest = nullptr, *longest_of_peer = nullptr;
-  auto prefer = [](HttpConnection*& longer, HttpConnection* connection) {
-    if (!connection->replaceable()) return;
-    if (!longer || connection->idle_since() < longer->idle_since()) longer = connection;
-  };
-  for (HttpConnection* connection : connections_) {
-    prefer(longest, connection);
-    if (connection->stream().peer().host != peer) continue;
-    ++count;
-    prefer(longest_of_peer, connection);
-  }
-  if (count >= kPeerConnectionsMax) {
-    if (longest_of_peer) longest_of_peer->close();
-    return longest_of_peer != nullptr;
-  }
-  if (longest && places_.used() == places_.limit()) longest->close();
+  std::vector<HttpConnection*> of_peer;
+  for (HttpConnection* connection : connections_)
+    if (connection->stream().peer().host == peer) of_peer.push_back(connection);
+  if (of_peer.size() >= kPeerConnectionsMax) return close_one(of_peer);
+  if (places_.used() == places_.limit()) close_one({connections_.begin(), connections_.end()});
   return true;
 }
 

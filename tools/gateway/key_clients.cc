@@ -22,6 +22,8 @@ constexpr Duration kConnectTimeout = seconds(10), kRequestTimeout = seconds(30);
 
 }  // namespace
 
+bool is_administrator(const net::AccessKey& key) { return key.rights && key.rights->administrator(); }
+
 KeyClient::KeyClient(Env& env, node::SessionOptions options)
     : parts(env, std::move(options), kRequestTimeout), connecting(env.loop(), 1), used(env.now()) {}
 
@@ -85,10 +87,14 @@ Task<void> KeyClients::disconnect(std::shared_ptr<KeyClient> client) { co_await 
 
 Task<Result<std::shared_ptr<KeyClient>>> KeyClients::client(std::string id, net::Secret secret) {
   if (clients_.find(id) == clients_.end()) {
-    CO_RETURN_IF_ERROR(make_room());
+    const auto known = known_.find(id);
+    const bool administrator = known != known_.end() && is_administrator(known->second.key);
+    Status room = make_room();
+    if (!room.ok() && !administrator) co_return room.error();
     node::SessionOptions options = common_;
     options.key.secret = secret;
     clients_[id] = std::make_shared<KeyClient>(env_, std::move(options));
+    clients_[id]->parts.administrator = administrator;
   }
   std::shared_ptr<KeyClient> client = clients_[id];
   client->used = env_.now();

@@ -14,6 +14,8 @@
 
 namespace vnetfs::gateway {
 
+bool is_administrator(const net::AccessKey& key);
+
 // The connections of one key, shared by all requests that it signs.
 struct KeyClient {
   KeyClient(Env& env, node::SessionOptions options);
@@ -34,7 +36,7 @@ class KeyClients {
 
   // Keys are remembered for a short time. `busy` if clients at the address `peer` have named too many unknown keys.
   Task<Result<net::AccessKey>> find(std::string id, std::string peer);
-  // For a caller that has proven to know the secret. `busy` if too many keys are in use.
+  // For a caller that has proven to know the secret. `busy` if too many keys are in use, except for administrators.
   Task<Result<std::shared_ptr<KeyClient>>> client(std::string id, net::Secret secret);
 
  private:

@@ -86,7 +86,7 @@ Task<Result<node::Inode>> ObjectWriter::store_small(std::string path, ByteVector
 
 Task<Result<node::OpenedUpload>> ObjectWriter::open_upload(std::string path, std::uint8_t replicas, Duration timeout) {
   if (!permit_) {
-    CO_ASSIGN_OR_RETURN(permit_, co_await acquire_place(client_.env, memory_, needed_));
+    CO_ASSIGN_OR_RETURN(permit_, co_await memory_.acquire(client_, needed_));
   }
   while (true) {
     if (target_) path = target_->path();

@@ -27,7 +27,7 @@ struct KeptAttributes {
 class ObjectWriter final : public node::MetadataClient {
  public:
   // `labels` is called when the content is complete. `memory`: bytes for objects that are stored in chunks.
-  ObjectWriter(node::ClientParts& client, Semaphore& memory, std::function<ContentLabels()> labels)
+  ObjectWriter(node::ClientParts& client, SharedLimit& memory, std::function<ContentLabels()> labels)
       : client_(client), files_(client.files), memory_(memory), labels_(std::move(labels)) {}
 
   // For an object of S3: the target replaces the path and the conditions of the store, and creates directories. It must
@@ -62,9 +62,9 @@ class ObjectWriter final : public node::MetadataClient {
 
   node::ClientParts& client_;
   node::MetadataClient& files_;
-  Semaphore& memory_;
+  SharedLimit& memory_;
   std::size_t needed_ = 0;  // bytes of memory
-  Permit permit_;
+  std::unique_ptr<KeyPermit> permit_;
   const std::function<ContentLabels()> labels_;
   ObjectTarget* target_ = nullptr;
   FindKept find_kept_;

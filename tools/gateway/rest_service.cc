@@ -194,7 +194,7 @@ Task<Reply> RestService::answer(HttpConnection& http) {
   auto caller = co_await authenticate(http);
   if (caller.is(Code::permission_denied)) co_return ask_for_credentials();
   if (!caller.ok()) co_return explain(caller.error(), s3::kInvalidAccessKeyId);
-  http.set_authenticated();
+  http.set_authenticated(caller->id, is_administrator(caller->key));
   auto client = co_await keys_.client(caller->id, caller->key.secret);
   if (!client.ok()) co_return explain(client.error(), s3::kInvalidAccessKeyId);
   node::ClientParts& parts = (*client)->parts;

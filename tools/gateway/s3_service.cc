@@ -143,7 +143,7 @@ Task<Reply> S3Service::answer_signed(HttpConnection& http) {
   const std::int64_t now_s = env_.clock().wall_now().time_since_epoch() / seconds(1);
   Status valid = verify(request, *signature, derived.signing, now_s);
   if (!valid.ok()) co_return refuse_signature(valid.error(), signature->valid_s.has_value());
-  http.set_authenticated();
+  http.set_authenticated(signature->key, is_administrator(*key));
   http.add_request_headers(headers_in_query(request));
   const Operation operation = operation_for(request, object_in(request, domain_));
   Handler handler = [&derived, &signature, operation](S3Request& at) {
@@ -168,7 +168,7 @@ Task<Reply> S3Service::answer_signed_v2(HttpConnection& http) {
   const Status valid =
       verify_v2(request, *signature, node::s3_secret_of(key->secret), bucket_of_host(request, domain_), now_s);
   if (!valid.ok()) co_return refuse_signature(valid.error(), signature->presigned);
-  http.set_authenticated();
+  http.set_authenticated(signature->key, is_administrator(*key));
   Handler handler = operation_for(request, object_in(request, domain_));
   co_return co_await perform(http, Caller(signature->key, std::move(*key)), limits_, std::move(handler));
 }
@@ -190,7 +190,7 @@ Task<Reply> S3Service::answer_form(HttpConnection& http) {
   const Status valid = form.verify(node::s3_secret_of(key->secret));
   if (valid.is(Code::unauthenticated)) co_return refuse(s3::kSignatureDoesNotMatch);
   if (!valid.ok()) co_return refuse(s3::kInvalidArgument, std::string(valid.error().message()));
-  http.set_authenticated();
+  http.set_authenticated(id, is_administrator(*key));
   Handler handler = [&form](S3Request& at) { return form.store(at); };
   co_return co_await perform(http, Caller(id, std::move(*key)), limits_, std::move(handler));
 }

@@ -1,6 +1,7 @@
 #include "tools/gateway/transfer_limits.h"
 
 #include "base/deadline.h"
+#include "base/decrease.h"
 #include "node/client/client_parts.h"
 
 namespace vnetfs::gateway {
@@ -20,25 +21,45 @@ TransferLimits::TransferLimits(Loop& loop)
       compressions(loop, kCompressionsMax),
       texts(loop, kTextMemory) {}
 
-Task<Result<std::unique_ptr<KeyPermit>>> TransferLimits::acquire(node::ClientParts& client, Semaphore& places,
-                                                                 std::size_t units) {
-  std::erase_if(shares_, [](const auto& share) { return share.second.expired(); });
-  std::weak_ptr<Semaphore>& known = shares_[std::pair(&client, &places)];
-  auto permit = std::make_unique<KeyPermit>();
-  permit->share = known.lock();
-  if (!permit->share) permit->share = std::make_shared<Semaphore>(client.env.loop(), places.limit() / 2);
-  known = permit->share;
-  CO_ASSIGN_OR_RETURN(permit->of_share, co_await acquire_place(client.env, *permit->share, units));
-  CO_ASSIGN_OR_RETURN(permit->of_all, co_await acquire_place(client.env, places, units));
+KeyPermit::KeyPermit(SharedLimit& limit, const node::ClientParts& client, std::size_t units)
+    : limit_(limit), client_(&client), units_(units) {
+  limit_.used_ += units_;
+  limit_.keys_[client_].used += units_;
+}
+
+KeyPermit::~KeyPermit() {
+  decrease(limit_.used_, units_);
+  decrease(limit_.keys_[client_].used, units_);
+  limit_.note_change(client_);
+}
+
+void SharedLimit::note_change(const node::ClientParts* client) {
+  const OfKey& key = keys_[client];
+  if (key.used == 0 && key.waiting.empty()) keys_.erase(client);
+  changed_.notify_all();
+}
+
+Task<Result<std::unique_ptr<KeyPermit>>> SharedLimit::acquire(node::ClientParts& client, std::size_t units) {
+  const OfKey& key = keys_[&client];
+  if (key.waiting.empty() && fits_share(limit_, used_, key.used, units, client.administrator))
+    co_return std::make_unique<KeyPermit>(*this, client, units);
+  auto permit = co_await with_timeout(client.env, kPlaceTimeout, wait_for_place(client, units));
+  if (permit.is(Code::timed_out)) co_return Error(Code::busy, "too many requests are in progress; try again");
   co_return permit;
 }
 
-Task<Result<Permit>> acquire_place(Env& env, Semaphore& places, std::size_t units) {
-  if (auto permit = places.try_acquire(units)) co_return Result<Permit>(std::move(*permit));
-  auto permit = co_await with_timeout<Permit>(env, kPlaceTimeout, places.acquire(units));
-  if (permit.is(Code::timed_out)) co_return Error(Code::busy, "too many transfers are in progress; try again");
-  if (!permit.ok()) co_return permit.error();
-  co_return Result<Permit>(std::move(*permit));
+Task<Result<std::unique_ptr<KeyPermit>>> SharedLimit::wait_for_place(node::ClientParts& client, std::size_t units) {
+  OfKey& key = keys_[&client];
+  const auto turn = key.waiting.insert(key.waiting.end(), units);
+  bool woken = true;
+  while (woken && (turn != key.waiting.begin() || !fits_share(limit_, used_, key.used, units, client.administrator)))
+    woken = co_await changed_.wait();
+  std::unique_ptr<KeyPermit> permit;
+  if (woken) permit = std::make_unique<KeyPermit>(*this, client, units);
+  key.waiting.erase(turn);
+  note_change(&client);
+  if (!woken) co_return Code::cancelled;
+  co_return permit;
 }
 
 }  // namespace vnetfs::gateway

@@ -1,11 +1,12 @@
-// Limits for what all HTTP clients together make the gateway hold in memory.
+// Limits for what all HTTP clients together make the gateway hold in memory, and how access keys share them.
 #pragma once
 
+#include <list>
 #include <map>
 #include <memory>
-#include <utility>
 
 #include "base/env.h"
+#include "base/event.h"
 #include "base/semaphore.h"
 
 namespace vnetfs::node {
@@ -14,30 +15,65 @@ struct ClientParts;
 
 namespace vnetfs::gateway {
 
-// Units of a limit, and of an access key's share of it. Released on destruction.
-struct KeyPermit {
-  std::shared_ptr<Semaphore> share;
-  Permit of_share, of_all;
+// As in net/load.h, an access key may use as much of a limit as it leaves to the others: a single one gets half.
+// Administrators may use what is left, and an eighth more.
+constexpr bool fits_share(std::size_t limit, std::size_t all, std::size_t of_key, std::size_t more,
+                          bool administrator) {
+  return administrator ? all + more <= limit + limit / 8 : all + of_key + more <= limit;
+}
+
+class SharedLimit;
+
+// Units of a SharedLimit. Released on destruction.
+class KeyPermit {
+ public:
+  KeyPermit(SharedLimit& limit, const node::ClientParts& client, std::size_t units);
+  ~KeyPermit();
+  KeyPermit(const KeyPermit&) = delete;
+  KeyPermit& operator=(const KeyPermit&) = delete;
+
+ private:
+  SharedLimit& limit_;
+  const node::ClientParts* const client_;
+  const std::size_t units_;
+};
+
+// A limit that access keys share by fits_share(). Each key has one client. It must outlive its permits.
+class SharedLimit {
+ public:
+  SharedLimit(Loop& loop, std::size_t limit) : limit_(limit), changed_(loop) {}
+  void set_limit(std::size_t limit) { limit_ = limit; }
+
+  // Waits a moment, behind earlier requests of the key. `busy` if there is still no place: a client does better to
+  // repeat its request than to wait behind transfers that may take hours.
+  Task<Result<std::unique_ptr<KeyPermit>>> acquire(node::ClientParts& client, std::size_t units);
+
+ private:
+  friend class KeyPermit;
+  struct OfKey {
+    std::size_t used = 0;
+    std::list<std::size_t> waiting;  // units, in order of arrival
+  };
+  Task<Result<std::unique_ptr<KeyPermit>>> wait_for_place(node::ClientParts& client, std::size_t units);
+  // After a key has released units, or has stopped waiting.
+  void note_change(const node::ClientParts* client);
+
+  std::size_t limit_, used_ = 0;
+  std::map<const node::ClientParts*, OfKey> keys_;  // those that use or wait for units
+  Event changed_;
 };
 
 struct TransferLimits {
   explicit TransferLimits(Loop& loop);
-  Semaphore uploads;       // bytes, for large objects, which are stored in chunks
-  Semaphore downloads;     // large objects
+  SharedLimit uploads;     // bytes, for large objects, which are stored in chunks
+  SharedLimit downloads;   // large objects
   Semaphore compressions;  // responses; others are sent as they are
-  Semaphore texts;         // bytes, for bodies that are read as a whole
+  SharedLimit texts;       // bytes, for bodies that are read as a whole
 
-  // Like acquire_place(), for one of the limits above. An access key gets half of it, so that a client that stalls its
-  // transfers does not keep those of other keys waiting.
-  Task<Result<std::unique_ptr<KeyPermit>>> acquire(node::ClientParts& client, Semaphore& places, std::size_t units);
-
- private:
-  // Each access key has one client.
-  std::map<std::pair<const node::ClientParts*, const Semaphore*>, std::weak_ptr<Semaphore>> shares_;
+  // For one of the limits above.
+  Task<Result<std::unique_ptr<KeyPermit>>> acquire(node::ClientParts& client, SharedLimit& places, std::size_t units) {
+    return places.acquire(client, units);
+  }
 };
-
-// Waits a moment. `busy` if there is still no place: a client does better to repeat its request than to wait behind
-// transfers that may take hours.
-Task<Result<Permit>> acquire_place(Env& env, Semaphore& places, std::size_t units);
 
 }  // namespace vnetfs::gateway

@@ -1,7 +1,9 @@
 #include "tools/gateway/http_server.h"
 
 #include <array>
+#include <deque>
 
+#include "node/client/client_parts.h"
 #include "tests/sim/world.h"
 #include "tests/unit/test.h"
 #include "tools/gateway/object_body.h"
@@ -89,14 +91,29 @@ Task<void> make_crowd(Env& env, Address server, Visit* last) {
   co_await make_visit(env, server, last);
 }
 
-Task<void> want_two_places(Env& env, Duration* waited) {
-  Semaphore places(env.loop(), 1);
-  auto first = co_await acquire_place(env, places, 1);
-  EXPECT(first.ok());
-  const Instant begun = env.now();
-  auto second = co_await acquire_place(env, places, 1);
-  EXPECT(second.is(Code::busy));
-  *waited = env.now() - begun;
+// Access keys take as many places as they get, one key after another. The last one is an administrator's.
+Task<void> take_all_places(Env& env, std::vector<std::size_t>* taken) {
+  SharedLimit places(env.loop(), 8);
+  std::deque<node::ClientParts> clients;
+  std::vector<std::unique_ptr<KeyPermit>> permits;
+  for (std::size_t& count : *taken) {
+    node::ClientParts& client = clients.emplace_back(env, node::SessionOptions(), seconds(1));
+    client.administrator = &count == &taken->back();
+    const Instant begun = env.now();
+    auto permit = co_await places.acquire(client, 1);
+    for (; permit.ok(); ++count) {
+      permits.push_back(std::move(*permit));
+      permit = co_await places.acquire(client, 1);
+    }
+    EXPECT(permit.is(Code::busy));
+    EXPECT(env.now() - begun >= seconds(10));
+    EXPECT(env.now() - begun < seconds(11));
+  }
+  // A request that waits gets a place that is released.
+  env.clock().call_at(env.now() + seconds(1), UniqueFunction<void()>([&permits] { permits.pop_back(); }));
+  auto waited = co_await places.acquire(clients.back(), 1);
+  taken->push_back(waited.ok());
+  for (node::ClientParts& client : clients) co_await client.session.stop();
 }
 
 // A server on the first machine, and clients on others. The visits must outlive it.
@@ -137,13 +154,12 @@ TEST_CASE("silent connections make room for new ones") {
   for (const Visit& visit : visits) EXPECT(visit.received.ends_with("!"));
 }
 
-TEST_CASE("a transfer that finds no place is refused soon") {
-  Duration waited{};
+TEST_CASE("each access key leaves places to others, and all of them to administrators; the rest is refused soon") {
+  std::vector<std::size_t> taken(6);
   sim::World world(1);
-  world.add_machine().start(sim::program(want_two_places, &waited));
-  world.run_for(seconds(60));
-  EXPECT(waited >= seconds(10));
-  EXPECT(waited < seconds(11));
+  world.add_machine().start(sim::program(take_all_places, &taken));
+  world.run_for(seconds(100));
+  EXPECT(taken == std::vector<std::size_t>({4, 2, 1, 1, 0, 1, 1}));
 }
 
 TEST_CASE("a client that does not understand chunks gets a body that ends with the connection") {
