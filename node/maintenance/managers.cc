@@ -1,5 +1,6 @@
 #include "node/maintenance/managers.h"
 
+#include "base/deadline.h"
 #include "dht/groups/group_recovery.h"
 #include "wal/value_store/unreadable.h"
 
@@ -25,6 +26,12 @@ dht::Key key_in(dht::PartitionNumber partition, std::uint32_t partitions) {
 MaintenanceScanOptions scan_options(MaintenanceScanOptions options, const FreeSpace& free_space) {
   options.free_space = &free_space;
   return options;
+}
+
+// After that time, as while a partition has no leader, the regular inventories report the rest.
+Task<void> report_missing_copies(Env& env, Inventory& inventory) {
+  constexpr Duration kRepeatedFor = std::chrono::minutes(2);
+  (void)(co_await with_timeout<void>(env, kRepeatedFor, inventory.confirm_copies())).ok();
 }
 
 InventoryOptions inventory_options(InventoryOptions options, const FreeSpace& free_space, const NodeId& self) {
@@ -155,6 +162,7 @@ void Managers::restored(const std::string& replicas) {
   events_.add("restored", "the disk of node " + membership_.id().short_hex() +
                               " was restored to an earlier state: " + replicas + ", and its chunks are checked");
   scrub_.ask();
+  tasks_.spawn(report_missing_copies(env_, inventory_));
 }
 
 void Managers::damaged(const wal::values::Damage& damage) {

@@ -6,6 +6,8 @@
 #include <set>
 
 #include "base/hash.h"
+#include "net/messages/repair.h"
+#include "node/inventory/inventory.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/whole_archive.h"
 #include "tests/sim/scenario.h"
@@ -186,6 +188,20 @@ Task<void> majority_inspector(Env& env, Evictions* all, std::optional<std::strin
   first_error->emplace(led.ok() ? std::string() : led.error().to_string());
 }
 
+Task<void> wait_for_missing_copy(Env& env, Evictions* all, bool* reported) {
+  FullClient end(env, all->plan, all->key);
+  Status waited = co_await end.session.connect(kRequestPatience);
+  net::ListEventsRequest request;
+  request.everywhere = true;
+  while (waited.ok() && !*reported) {
+    auto listed = co_await end.session.ask<net::ListEvents>(request, seconds(1));
+    if (listed.ok())
+      for (const auto& event : listed->events) *reported = *reported || event.kind == "missing";
+    waited = co_await sleep_for(env, milliseconds(250));
+  }
+  co_await end.session.stop();
+}
+
 // Runs the program on a new machine until it reports the result.
 template <class Start>
 bool succeeds(Run& run, FailureKind otherwise, const std::string& what, Start start) {
@@ -307,6 +323,38 @@ void eviction_after_restore(Run& run) {
   };
   (void)succeeds(run, FailureKind::safety, "files were lost", read);
 }
+
+// A node returns with a disk from before its chunks were stored. Its regular inventory would come too late.
+void inventory_after_restore(Run& run) {
+  World& world = run.make_world(WorldOptions());
+  Evictions all;
+  all.world = &world;
+  all.plan.nodes = 3;
+  all.with_chunks = true;
+  Archive archive;
+  bool reported = false;
+  KilledAtEnd killed(world);
+  all.key = start_cluster(world, all.plan);
+  if (world.failure() != FailureKind::none) return;
+  Machine& restored = world.machine(3);
+  all.plan.contacts = {1, 2};
+  const Backup empty = restored.drive().back_up();
+  auto fill = [&](Machine& at, auto* first_error) { at.start(program(create_archive, &all, &archive, first_error)); };
+  if (!succeeds(run, FailureKind::liveness, "the cluster could not be filled", fill)) return;
+  // Followers do not see each other's log positions, but all nodes learn of a start.
+  restored.restart();
+  world.run_for(seconds(5));
+  restored.power_cut();
+  restored.drive().restore(empty);
+  restored.start();
+  world.add_machine().start(program(wait_for_missing_copy, &all, &reported));
+  world.run_until([&reported] { return reported; }, node::InventoryOptions().first - seconds(5));
+  run.expect(reported, FailureKind::liveness, "the copies that a restored disk lacks are not reported at once");
+}
+
+const Registration inventory_after_restore_registration(
+    "inventory-after-restore", "a node with a restored disk reports its missing copies at once",
+    inventory_after_restore);
 
 const Registration eviction_after_restore_registration(
     "eviction-after-restore", "a dead node is evicted while another one lacks its recorded copies: no file is lost",
