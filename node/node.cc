@@ -37,8 +37,8 @@ constexpr Duration kInventoryPeriodMin = seconds(20);
 constexpr std::uint64_t kSegmentsMin = 64, kSegmentBytesMin = 4 * kMiB;
 // For operations on behalf of programs that embed the node.
 constexpr Duration kLookupTimeout = seconds(10);
-constexpr std::uint32_t kFirstTokenUses = 100;
-constexpr Duration kFirstTokenLife = std::chrono::hours(24);
+constexpr std::uint32_t kFirstTokenUses = 10;
+constexpr Duration kFirstTokenLife = std::chrono::hours(1);
 
 // Files of the data directory.
 constexpr const char* kLock = "LOCK";

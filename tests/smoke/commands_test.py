@@ -251,7 +251,7 @@ def key_epoch(cluster, number):
 
 def secrets(cluster):
     """The cluster secret is replaced when an administration key is revoked, and on demand. The first join token expires
-    within a day."""
+    within an hour, and admits few nodes."""
     administrator = cluster.json("key", "create", "rwa:/")["id"]
     for command in (("key", "revoke", administrator), ("secret", "replace")):
         before = max(key_epoch(cluster, number) for number in (1, 2, 3))
@@ -259,8 +259,9 @@ def secrets(cluster):
         until(f"{' '.join(command[:2])} does not replace the secret on all nodes",
               lambda: all(key_epoch(cluster, number) > before for number in (1, 2, 3)))
     tokens = cluster.json("token", "list")["tokens"]
-    tomorrow = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(time.time() + 24 * 3600))
-    expect(tokens and all(token["expires"] <= tomorrow for token in tokens), f"join tokens: {tokens}")
+    soon = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(time.time() + 3600))
+    first = [token for token in tokens if token["redeemed"] > 0]
+    expect(first and all(token["expires"] <= soon and token["uses_left"] < 10 for token in first), f"tokens: {tokens}")
 
 
 def way_back(cluster):

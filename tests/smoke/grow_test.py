@@ -161,6 +161,7 @@ def killed_and_back(cluster, clients, strict):
 
 def joins(cluster, clients):
     before = moved(cluster)
+    os.utime(os.path.join(cluster.data, "node-1", "join.token"), (0, 0))  # as if it had expired
     cluster.run("dev", "add", "--data", cluster.data)
     took = until("the sixth node did not get its share", lambda: moved(cluster) > before and in_order(cluster))
     ideal = COPIES * cluster.json("status")["bytes_logical"] / (NODES + 1)

@@ -26,6 +26,9 @@ using nlohmann::json;
 constexpr Duration kStartTimeout = seconds(60);
 constexpr Duration kStopTimeout = seconds(60);
 constexpr std::uint16_t kHttpPorts = 1000;  // between a node's port and that for HTTP
+// The token that the first node writes is valid for a little longer, and for some more nodes.
+constexpr Duration kFirstTokenUsedFor = std::chrono::minutes(50);
+constexpr std::size_t kFirstTokenNodes = 8;
 constexpr const char* kStateFile = "/cluster.json";
 
 Status write_text(const std::string& path, const std::string& text) {
@@ -205,6 +208,19 @@ Status Cluster::end(std::size_t index, int signal) {
 Status Cluster::stop(std::size_t index) { return end(index, SIGTERM); }
 Status Cluster::kill(std::size_t index) { return end(index, SIGKILL); }
 
+Result<std::string> Cluster::join_token_file() const {
+  const std::string first = nodes_.front().data + "/join.token", fresh = nodes_.front().data + "/dev.token";
+  std::error_code error;
+  const auto written = fs::last_write_time(first, error);
+  const bool recent = !error && fs::file_time_type::clock::now() - written < kFirstTokenUsedFor;
+  if (recent && nodes_.size() < kFirstTokenNodes) return first;
+  const std::vector<std::string> command = {program_directory() + "/vortex", "--config", client_config(), "token",
+                                            "create"};
+  ASSIGN_OR_RETURN(const Started created, start_child(command, nodes_.front().data + ".log", kStartTimeout));
+  RETURN_IF_ERROR(write_text(fresh, created.first_line));
+  return fresh;
+}
+
 Result<std::size_t> Cluster::add() {
   StateLock lock(directory_);
   auto current = open(directory_);
@@ -216,7 +232,10 @@ Result<std::size_t> Cluster::add() {
   node.address = loopback(port);
   node.data = directory_ + "/node-" + std::to_string(node.index);
   std::vector<std::string> first_time = {"--create"};
-  if (!nodes_.empty()) first_time = {"--join", nodes_.front().data + "/join.token"};
+  if (!nodes_.empty()) {
+    ASSIGN_OR_RETURN(const std::string token, join_token_file());
+    first_time = {"--join", token};
+  }
   // The token names the first node only, which may have been stopped.
   std::string running;
   for (const DevNode& other : nodes_)

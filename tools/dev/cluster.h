@@ -57,6 +57,8 @@ class Cluster {
   Result<DevNode*> find(std::size_t index);
   // Enters the node into cluster.json, which other processes may have changed.
   Status record(const DevNode& node);
+  // A file with a token for the next node.
+  Result<std::string> join_token_file() const;
   Status launch(DevNode& node, const std::vector<std::string>& first_time);
   Status end(std::size_t index, int signal);
   Status save() const;
