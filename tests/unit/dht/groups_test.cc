@@ -15,7 +15,10 @@ constexpr GroupId kGroup = 7;
 
 // Machines 1 to `nodes`; the group starts on the first one.
 struct GroupRig {
-  explicit GroupRig(std::uint64_t seed, std::size_t nodes = 3, std::size_t checkpoint_bytes = 64 * kKiB) : world(seed) {
+  explicit GroupRig(std::uint64_t seed, std::size_t nodes = 3, std::size_t checkpoint_bytes = 64 * kKiB,
+                    bool managed = false)
+      : world(seed) {
+    shared.managed = shared.created = managed;
     shared.checkpoint_bytes = checkpoint_bytes;
     shared.world = &world;
     shared.nodes = nodes;
@@ -115,6 +118,39 @@ TEST_CASE("a group grows from one node to three, loses its leader and continues"
   std::size_t second = rig.leader();
   REQUIRE(rig.propose(second).ok());
   rig.world.machine(1).start();
+  EXPECT(rig.world.run_until([&rig] { return rig.all_caught_up(); }, seconds(10)));
+}
+
+TEST_CASE("a follower that lost entries that it had acknowledged is reported and replaced") {
+  std::size_t reports = 0;
+  GroupRig rig(1, 3, 64 * kMiB, true);
+  auto voters = [&rig] {
+    const std::size_t leader = rig.leader();
+    return leader == 0 ? std::vector<raft::Replica>() : rig.host(leader)->view(kGroup)->configuration.voters;
+  };
+  REQUIRE(rig.world.run_until([&] { return voters().size() == 3; }, seconds(60)));
+  rig.world.run_for(seconds(30));  // until the leadership is where it stays
+  const std::size_t leader = rig.leader(), number = leader % 3 + 1;
+  Machine& follower = rig.world.machine(number);
+  auto replica = [&]() -> std::optional<raft::Replica> {
+    for (const raft::Replica& voter : voters())
+      if (voter.node == rig.shared.id(number)) return voter;
+    return std::nullopt;
+  };
+  const raft::Replica before = *replica();
+  const Backup old = follower.drive().back_up();
+  for (int i = 0; i < 10; ++i) REQUIRE(rig.propose(leader).ok());
+  REQUIRE(rig.world.run_until([&rig] { return rig.all_caught_up(); }, seconds(5)));
+  rig.world.run_for(seconds(1));
+  rig.world.trace().set_sink([&reports](std::string_view line) {
+    reports += line.find("lost entries that it had acknowledged") != std::string_view::npos;
+  });
+  follower.power_cut();
+  follower.drive().restore(old);
+  follower.start();
+  REQUIRE(rig.propose(leader).ok());
+  EXPECT(rig.world.run_until([&] { return replica() && *replica() != before; }, seconds(60)));
+  EXPECT_GT(reports, 0);
   EXPECT(rig.world.run_until([&rig] { return rig.all_caught_up(); }, seconds(10)));
 }
 
