@@ -7,6 +7,7 @@
 #include "net/messages/admin.h"
 #include "net/messages/basic.h"
 #include "net/messages/chunk.h"
+#include "net/messages/file_parts.h"
 #include "net/messages/file_records.h"
 #include "net/messages/files.h"
 #include "net/messages/history.h"
@@ -65,6 +66,7 @@
   VORTEX_HISTORY_MESSAGES(X)      \
   VORTEX_TRASH_MESSAGES(X)        \
   VORTEX_QUOTAS_MESSAGES(X)       \
+  VORTEX_FILE_PARTS_MESSAGES(X)   \
   VORTEX_WRITE_LEASES_MESSAGES(X) \
   VORTEX_FILE_RECORDS_MESSAGES(X) \
   VORTEX_POLICIES_MESSAGES(X)
