@@ -2,6 +2,7 @@
 #include <functional>
 
 #include "dht/partition/key_space.h"
+#include "node/namespace/other_name_check.h"
 #include "node/namespace/quota_checks.h"
 #include "node/namespace/run_with_retries.h"
 #include "node/schema/patches.h"
@@ -134,8 +135,14 @@ Task<Tree::Attempt> Tree::try_put(const FoundDirectory& directory, std::string n
   inode.id = env_.random().id();
   inode.version = first_version();
   inode.attributes = attributes;
+  remove_other_name(inode.attributes);
   stamp(inode.attributes, wall_now());
   fill(inode, content);
+  if (inode.attributes.xattrs.size() != attributes.xattrs.size()) {
+    Status planned = co_await plan_other_name(*this, plan, directory.id, attributes, time_left(retry));
+    if (planned.is(Code::not_found) || planned.is(Code::stale)) co_return std::nullopt;
+    CO_RETURN_IF_ERROR(std::move(planned));
+  }
   if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(plan, *content.copied, retry));
   if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(plan, content, inode, retry));
   write_content(plan, slot.location.partition_key, inode, content);
@@ -164,6 +171,7 @@ Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryStat
     inode.attributes.modified = attributes.modified != 0 ? attributes.modified : now;
     // They describe the content that they come with.
     if (!attributes.xattrs.empty() && !content.copied) inode.attributes.xattrs = attributes.xattrs;
+    remove_other_name(inode.attributes);
   }
   NamespacePlan plan;
   // Changes that free space are possible on a full disk.

@@ -2,6 +2,7 @@
 #include <functional>
 
 #include "node/namespace/hide_content.h"
+#include "node/namespace/other_name_check.h"
 #include "node/namespace/quota_checks.h"
 #include "node/namespace/repeat_if_moved.h"
 
@@ -12,10 +13,12 @@ Task<Result<Inode>> Namespace::try_put(const Caller& caller, std::string path, c
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_file(caller, path, FollowSymlinks::no, change.timeout));
   Change same_file = change;
   at.restrict(same_file);
-  auto made = co_await tree_.put(at.directory, at.name, content, attributes, std::move(same_file));
+  Attributes permitted = permitted_attributes(caller, at.path, attributes);
+  auto made = co_await tree_.put(at.directory, at.name, content, std::move(permitted), std::move(same_file));
   if (!is_link(made, change)) co_return made;
   CO_ASSIGN_OR_RETURN(at, co_await resolve_file(caller, std::move(path), FollowSymlinks::yes, change.timeout));
-  co_return co_await tree_.put(at.directory, at.name, content, attributes, change);
+  permitted = permitted_attributes(caller, at.path, attributes);
+  co_return co_await tree_.put(at.directory, at.name, content, std::move(permitted), change);
 }
 
 Task<Result<Inode>> Namespace::put(Caller caller, std::string path, NewContent content, Attributes attributes,

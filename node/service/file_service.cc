@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/join_or_cancel.h"
 #include "base/semaphore.h"
+#include "node/namespace/other_name_check.h"
 #include "node/protocol/kill_points.h"
 #include "node/service/manifest_check.h"
 #include "node/snapshots/snapshots.h"
@@ -217,10 +218,12 @@ Task<Result<Inode>> FileService::store_inline(const Caller& caller, std::string 
   CO_ASSIGN_OR_RETURN(Resolved at, co_await names_.resolve_file(caller, path, FollowSymlinks::no, change.timeout));
   Change same_file = change;
   at.restrict(same_file);
-  auto stored = co_await store_inline_at(std::move(at), content, attributes, std::move(same_file));
+  Attributes permitted = permitted_attributes(caller, at.path, attributes);
+  auto stored = co_await store_inline_at(std::move(at), content, permitted, std::move(same_file));
   if (!Namespace::is_link(stored, change)) co_return stored;
   CO_ASSIGN_OR_RETURN(at, co_await names_.resolve_file(caller, std::move(path), FollowSymlinks::yes, change.timeout));
-  co_return co_await store_inline_at(std::move(at), content, attributes, change);
+  permitted = permitted_attributes(caller, at.path, attributes);
+  co_return co_await store_inline_at(std::move(at), content, permitted, change);
 }
 
 Task<Result<Inode>> FileService::store_inline_at(Resolved at, const NewContent& content, const Attributes& attributes,

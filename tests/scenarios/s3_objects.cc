@@ -1,5 +1,6 @@
 // The code with which gateways store and delete the objects of S3, on a cluster of complete nodes.
-// s3-exclusive-create: 50 clients race with "If-None-Match: *" through different nodes while nodes die. One wins.
+// s3-exclusive-create: 50 clients race with "If-None-Match: *" through different nodes while nodes die. One wins,
+// also while a directory with the name of the object comes and goes.
 // s3-versions: gateways add and remove versions of the same keys, and are killed between their steps. No version that
 // was acknowledged is lost, and none returns that was removed.
 #include <map>
@@ -17,6 +18,8 @@ namespace {
 using gateway::Versioning;
 
 constexpr std::size_t kS3Nodes = 3, kRacingGateways = 5, kRacersInGateway = 10, kRaces = 6, kVersionGateways = 3;
+// In the first races no directory takes the name.
+constexpr std::size_t kPlainRaces = 2, kStirRounds = 12;
 constexpr Duration kS3Timeout = seconds(10), kBetweenRaces = seconds(2);
 // The first one has its escaped path, since "a" is a directory.
 const std::array<std::string, 2> kVersionedKeys = {"a", "a/b"};
@@ -79,7 +82,7 @@ struct CreationRaces {
     std::size_t answered = 0;
   };
   std::array<Race, kRaces> races;
-  std::size_t begun = 0;
+  std::size_t announced = 0, begun = 0;
 
   static std::string key_of(std::size_t race) { return "race-" + std::to_string(race) + "/lock"; }
 };
@@ -114,13 +117,35 @@ Task<void> run_racers(Env& env, ClusterPlan plan, node::AccessKeyText key, std::
   co_await gateway.client.session.stop();
 }
 
+// Stores and deletes an object below the key of a race, so that the object of the race changes its path.
+Task<void> stir_directories(Env& env, ClusterPlan plan, node::AccessKeyText key, const CreationRaces* all) {
+  S3Gateway gateway(env, plan, key);
+  Status status = co_await gateway.client.session.connect(seconds(30));
+  for (std::size_t next = 0; next < kRaces && status.ok();) {
+    status = co_await sleep_for(env, milliseconds(2));
+    if (next == all->announced) continue;
+    const std::string below = CreationRaces::key_of(next) + "/below";
+    const gateway::KeyPaths paths = S3Gateway::paths(below);
+    for (std::size_t round = 0; round < kStirRounds && next >= kPlainRaces; ++round) {
+      (void)(co_await gateway.put(below, "below", Versioning::off, std::string())).ok();
+      (void)(co_await gateway::remove_object_files(gateway.client, paths)).ok();
+    }
+    ++next;
+  }
+  co_await gateway.client.session.stop();
+}
+
 Task<Result<std::string>> check_races(S3Gateway& gateway, const CreationRaces& all) {
   CO_RETURN_IF_ERROR(co_await gateway.client.session.connect(seconds(30)));
   for (std::size_t number = 0; number < kRaces; ++number) {
     const CreationRaces::Race& race = all.races[number];
     const std::string key = CreationRaces::key_of(number);
     if (race.winners.size() > 1) co_return std::to_string(race.winners.size()) + " clients have created " + key;
-    CO_ASSIGN_OR_RETURN(const std::string content, co_await gateway.content_at("/bucket/" + key));
+    const gateway::KeyPaths paths = S3Gateway::paths(key);
+    CO_ASSIGN_OR_RETURN(const auto place,
+                        co_await locate_object(gateway.client, paths, gateway::SymbolicLinks::refuse));
+    if (!place.file) co_return key + " is lost";
+    CO_ASSIGN_OR_RETURN(const std::string content, co_await gateway.content_at(place.path));
     const std::set<std::string>& possible = race.winners.empty() ? race.uncertain : race.winners;
     if (!possible.contains(content)) co_return key + " has the content of a client that was refused";
   }
@@ -148,8 +173,13 @@ void s3_exclusive_create(Run& run) {
     through.contacts = {1 + number % kS3Nodes};
     world.add_machine("gateway-" + std::to_string(number)).start(program(run_racers, through, *key, number, &all));
   }
+  const CreationRaces* result = &all;
+  Machine& stirrer = world.add_machine("stirrer");
+  stirrer.start(program(stir_directories, plan, *key, result));
   world.run_for(seconds(1));
   for (const CreationRaces::Race& race : all.races) {
+    ++all.announced;
+    world.run_for(dice.between(milliseconds(10), milliseconds(100)));
     ++all.begun;
     // A node dies while the requests are in flight.
     world.run_for(dice.between(Duration(0), milliseconds(20)));
@@ -161,7 +191,8 @@ void s3_exclusive_create(Run& run) {
     if (!run.expect(world.run_until(answered, seconds(120)), FailureKind::liveness, "clients got no answer")) return;
     world.run_for(kBetweenRaces);
   }
-  const CreationRaces* result = &all;
+  stirrer.power_cut();
+  world.run_for(kS3Timeout);
   expect_s3_audit(run, world.run(world.add_machine("auditor"), audit_races, plan, *key, result));
 }
 

@@ -1,5 +1,8 @@
 #include "tools/gateway/object_target.h"
 
+#include <algorithm>
+
+#include "node/protocol/other_name.h"
 #include "tools/gateway/implied_directories.h"
 #include "tools/gateway/object_metadata.h"
 
@@ -33,15 +36,34 @@ Task<Status> ObjectTarget::check() {
   co_return Status();
 }
 
+// A file with the natural path may hide one with the escaped path, unless a condition has found that there is none.
+void ObjectTarget::name_other_path(node::Attributes& attributes) const {
+  std::erase_if(attributes.xattrs, [](const node::Xattr& one) { return one.name == node::kOtherNameAttribute; });
+  const KeyPaths& paths = versions_.paths();
+  if (paths.natural.empty() || (path_ == paths.natural && !conditional_)) return;
+  const std::size_t name = paths.natural.rfind('/') + 1;
+  std::string other = paths.escaped.substr(name);
+  if (path_ == paths.escaped) {
+    const auto depth = std::ranges::count(other, '/');
+    other = paths.natural.substr(name);
+    for (auto up = depth; up > 0; --up) other.insert(0, "../");
+  }
+  set_attribute(attributes.xattrs, text_attribute(node::kOtherNameAttribute, other));
+}
+
 Task<Status> ObjectTarget::prepare(node::Change& change, node::Attributes& attributes) {
   while (true) {
     CO_ASSIGN_OR_RETURN(const Versioning versioning, co_await versioning_());
     const bool versioned = versioning != Versioning::off;
     conditional_ = versioned || conditions_.any();
     change.only_if = node::Precondition();
-    if (!conditional_) co_return Status();
+    if (!conditional_) {
+      name_other_path(attributes);
+      co_return Status();
+    }
     const SymbolicLinks links = versioned ? SymbolicLinks::refuse : SymbolicLinks::follow;
     CO_ASSIGN_OR_RETURN(const ObjectPlace place, co_await locate(links));
+    name_other_path(attributes);
     change.only_if.absent = !place.file;
     if (place.file) change.only_if.version = place.file->inode.version;
     if (!versioned) co_return Status();
@@ -63,6 +85,12 @@ Task<Status> ObjectTarget::recover(Error error) {
   }
   if (error.is(Code::not_found) || error.is(Code::not_directory))
     co_return co_await make_directories_above(client_, path_, missing_++);
+  // The directory has given its name to a file meanwhile.
+  if (error.is(Code::exists) && !conditional_ && path_ == versions_.paths().escaped &&
+      !versions_.paths().natural.empty()) {
+    path_ = versions_.paths().natural;
+    co_return co_await wait_to_repeat(client_.env, conflicts_++);
+  }
   if (!conditional_ || (!error.is(Code::precondition_failed) && !error.is(Code::exists))) co_return error;
   if (error.is(Code::exists) && conditions_.none_match == "*") {
     // The name may be that of a directory; but a key that may not read cannot find that out.

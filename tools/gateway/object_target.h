@@ -33,6 +33,8 @@ class ObjectTarget {
 
  private:
   Task<Result<ObjectPlace>> locate(SymbolicLinks links);
+  // Makes it a condition for a new file that the object does not exist under its other path.
+  void name_other_path(node::Attributes& attributes) const;
 
   node::ClientParts& client_;
   ObjectVersions versions_;
