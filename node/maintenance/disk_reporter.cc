@@ -6,6 +6,7 @@
 #include "net/typed_handlers.h"
 #include "node/admin/ask_members.h"
 #include "node/admin/limited_reports.h"
+#include "node/maintenance/report_metrics.h"
 
 namespace vnetfs::node {
 
@@ -53,6 +54,7 @@ std::uint32_t DiskReporter::free_permille() const {
 
 Task<void> DiskReporter::announce() {
   while (true) {
+    publish_space(env_.metrics(), report(), chunks_, free_permille());
     Status slept = co_await sleep_for(env_, kAnnounceEvery);
     if (!slept.ok()) co_return;
     const std::uint32_t free = free_permille();

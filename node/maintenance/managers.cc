@@ -1,6 +1,7 @@
 #include "node/maintenance/managers.h"
 
 #include "dht/groups/group_recovery.h"
+#include "node/maintenance/report_metrics.h"
 #include "wal/value_store/unreadable.h"
 
 namespace vnetfs::node {
@@ -176,8 +177,15 @@ void Managers::member_changed(const dht::Member& now, const dht::MemberChange& c
 }
 
 Task<void> Managers::watch_leaders() {
+  constexpr Duration kPublishEvery = seconds(5);
+  Instant publish_at = env_.now();
   while (true) {
     leaderless_.observe();
+    if (env_.now() >= publish_at) {
+      publish_at = env_.now() + kPublishEvery;
+      publish_replication(env_.metrics(), report());
+      publish_members(env_.metrics(), membership_);
+    }
     Status slept = co_await sleep_for(env_, kWatchLeadersEvery);
     if (!slept.ok()) co_return;
   }

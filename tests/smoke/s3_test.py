@@ -89,10 +89,20 @@ def keys_that_are_no_paths(cluster, s3, other):
     expect(cluster.run("cat", "/keys/.vortex-keys/=a") == b"a", "a file has made room for a directory")
     expect(cluster.run("cat", "/keys/x/.vortex-keys/=.~y") == b"x//y", "an escaped name")
     expect_refusal(s3.ask("PUT", "/keys/" + "k" * 1025, body=b"1"), "KeyTooLongError", "a key that S3 does not allow")
+    # Its other path is no business of a key for one file.
+    put(with_key(cluster, s3, "w:/keys/single"), "/keys/single", b"1", **{"if-none-match": "*"})
+    expect("vortex.other-name" not in cluster.json("xattr", "list", "/keys/.vortex-keys/=d")["xattrs"], "a condition is not stored")
     limited = with_key(cluster, s3, "rw:/keys/x/deep")
     put(limited, "/keys/x/deep/er//mine", b"1")
     expect_refusal(limited.ask("GET", "/keys/x/deep/../../a-"), "NoSuchKey", "dots do not lead upwards")
     expect_refusal(limited.ask("GET", "/keys/x//y"), "AccessDenied", "an escaped key has the rights of its directory")
+    # A key that cannot read does not look for the object, so the node alone finds it under its escaped name.
+    for key in ("gone", "gone/below"):
+        put(s3, "/keys/" + key, b"1")
+    expect_status(s3.ask("DELETE", "/keys/gone/below"), 204, "the directory gives up the name")
+    writer = with_key(cluster, s3, "w:/keys")
+    for body in (b"2", bytes(100_000)):
+        expect_refusal(writer.ask("PUT", "/keys/gone", headers={"if-none-match": "*"}, body=body), "PreconditionFailed", "it still exists")
     large = os.urandom(100_000)
     put(s3, "/keys/a/b", large)
     put(s3, "/keys/d", **{"x-amz-copy-source": "/keys/a/b"})
@@ -288,6 +298,12 @@ def monitoring(s3):
     # This one appears with the first damage.
     with open(os.path.join(SOURCE, "wal", "value_store", "core.cc"), encoding="utf-8") as file:
         metrics += "".join(f"{name} 0\n" for name in re.findall(r'"(vortex_value_store_damaged\w+)"', file.read()))
+
+    def value(name):
+        return float(re.search(f"^{name} (.*)", ask("GET", "/_/metrics", **password(s3))[1].decode(), re.MULTILINE)[1])
+
+    until("the metrics show no chunks", lambda: 0 < value("vortex_space_used_bytes") < value("vortex_space_capacity_bytes"))
+    until("the metrics do not show all members", lambda: value('vortex_members_known{health="alive"}') == 3)
     for interface in ("s3", "rest"):
         expect(re.search(f'vortex_http_requests_total{{.*interface="{interface}"', metrics), f"requests of {interface}")
     with open(os.path.join(MONITORING, "grafana-dashboard.json"), encoding="utf-8") as file:

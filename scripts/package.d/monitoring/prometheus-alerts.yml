@@ -28,6 +28,30 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has found damaged copies of chunks; check its disk"
+      - alert: VortexChunksLost
+        expr: sum(vortex_chunks_lost) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} chunks have no copy, so some files are unreadable; run 'vortex doctor'"
+      - alert: VortexChunksEndangered
+        expr: sum(vortex_chunks_endangered) > 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "One more failure may lose {{ $value }} chunks; run 'vortex doctor'"
+      - alert: VortexRepairStalled
+        expr: sum(vortex_chunks_under_replicated) > 0 and sum(rate(vortex_background_copied_bytes_total[15m])) == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} chunks lack copies, and none are being made; run 'vortex doctor'"
+      - alert: VortexSpaceLow
+        expr: vortex_space_free_ratio < 0.15 or vortex_disk_nearly_full > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has little space left; delete files or add a node"
       - alert: VortexDiskFull
         expr: vortex_raft_groups_disk_full > 0
         labels: {severity: critical}
