@@ -100,6 +100,15 @@ def over_http(cluster):
     answer = s3.ask("POST", "/team/joined", upload, body=parts.encode())
     expect(answer.code() == "QuotaExceeded", f"an object that is joined from parts: {answer.body}")
     expect(s3.ask("DELETE", "/team/joined", upload).status == 204, "the upload can be aborted")
+    versioning = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+    expect(s3.ask("PUT", "/team", {"versioning": ""}, body=versioning).status == 200, "enable versions")
+    content = os.urandom(400 * KIB)
+    version = s3.ask("PUT", "/team/kept", body=content).headers["x-amz-version-id"]
+    deleted = s3.ask("DELETE", "/team/kept")
+    expect(deleted.status == 204 and s3.ask("GET", "/team/kept").status == 404, f"deleting needs no room for a copy: {deleted.body}")
+    expect(s3.ask("GET", "/team/kept", {"versionId": version}).body == content, "the version stays")
+    for removed in (version, deleted.headers["x-amz-version-id"]):
+        expect(s3.ask("DELETE", "/team/kept", {"versionId": removed}).status == 204, "remove a version")
 
 
 def in_a_mount(cluster):

@@ -86,6 +86,14 @@ Task<Status> remove_object_file(node::ClientParts& client, const KeyPaths& paths
   co_return Status();
 }
 
+Task<Status> move_object_file(node::ClientParts& client, const KeyPaths& paths, const ObjectFile& file,
+                              std::string to) {
+  if (file.path == paths.natural) CO_RETURN_IF_ERROR(co_await remove_hidden(client, paths, file));
+  CO_RETURN_IF_ERROR(co_await move_unchanged(client, file, std::move(to), MoveKind::to_free_name));
+  co_await remove_implied(client, parent_of(file.path));
+  co_return Status();
+}
+
 Task<Result<bool>> remove_object_files(node::ClientParts& client, const KeyPaths& paths) {
   CO_ASSIGN_OR_RETURN(const bool escaped, co_await remove_escaped(client, paths));
   if (paths.natural.empty()) co_return escaped;

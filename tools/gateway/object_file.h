@@ -24,6 +24,8 @@ Task<Result<node::OpenedFile>> open_object(node::ClientParts& client, const KeyP
 
 // Removes the file if it has not changed, and otherwise fails with `precondition_failed`.
 Task<Status> remove_object_file(node::ClientParts& client, const KeyPaths& paths, const ObjectFile& file);
+// The same, but the file gets the free name `to`.
+Task<Status> move_object_file(node::ClientParts& client, const KeyPaths& paths, const ObjectFile& file, std::string to);
 // Removes whatever file the key has, which needs no right to read. False if there was none.
 Task<Result<bool>> remove_object_files(node::ClientParts& client, const KeyPaths& paths);
 

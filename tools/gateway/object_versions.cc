@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/schema/quota.h"
 #include "tools/gateway/implied_directories.h"
 
 namespace vnetfs::gateway {
@@ -67,6 +68,24 @@ Task<Result<std::uint64_t>> ObjectVersions::keep_current(const std::optional<Obj
   co_return Code::precondition_failed;
 }
 
+Task<Result<std::uint64_t>> ObjectVersions::retire_current(const std::optional<ObjectFile>& current,
+                                                           Versioning versioning) {
+  auto greatest = co_await keep_current(current, versioning);
+  if (!current) co_return greatest;
+  if (greatest.ok()) {
+    CO_RETURN_IF_ERROR(co_await remove_object_file(client_, paths_, *current));
+    co_return greatest;
+  }
+  const auto label = label_of(current->inode);
+  if (!label || !node::is_quota_exceeded(greatest.error())) co_return greatest;
+  // A quota has no room for the copy, so the file itself becomes the noncurrent version.
+  CO_ASSIGN_OR_RETURN(const auto latest, co_await noncurrent_.latest(std::string()));
+  std::string kept = paths_.versions + "/" + label->name();
+  CO_RETURN_IF_ERROR(co_await make_directories_above(client_, kept, 0));
+  CO_RETURN_IF_ERROR(co_await move_object_file(client_, paths_, *current, std::move(kept)));
+  co_return std::max(label->sequence, latest ? latest->label.sequence : 0);
+}
+
 Task<Result<VersionLabel>> ObjectVersions::prepare_replacement(const std::optional<ObjectFile>& current,
                                                                Versioning versioning) {
   CO_ASSIGN_OR_RETURN(const std::uint64_t greatest, co_await keep_current(current, versioning));
@@ -99,12 +118,9 @@ Task<Result<Deletion>> ObjectVersions::add_marker(Versioning versioning, ObjectC
       if (!latest || !latest->label.marker) co_return Deletion();
       CO_RETURN_IF_ERROR(conditions.check(latest->file.inode));
     }
-    auto greatest = co_await keep_current(place.file, versioning);
-    Status removed;
-    if (!greatest.ok()) removed = greatest.error();
-    if (removed.ok() && place.file) removed = co_await remove_object_file(client_, paths_, *place.file);
-    if (interfered(removed)) continue;
-    CO_RETURN_IF_ERROR(std::move(removed));
+    auto greatest = co_await retire_current(place.file, versioning);
+    if (greatest.is(Code::precondition_failed)) continue;
+    if (!greatest.ok()) co_return greatest.error();
     std::uint64_t sequence = *greatest + 1;
     if (!place.file) {
       // The latest version was in neither place if it became current between the two reads.
@@ -181,9 +197,8 @@ Task<Status> ObjectVersions::settle(std::uint64_t removed, bool caused) {
     CO_RETURN_IF_ERROR(co_await wait_to_repeat(client_.env, tries));
     Status step;
     if (hides) {
-      auto kept = co_await keep_current(place.file, Versioning::enabled);
-      if (!kept.ok()) step = kept.error();
-      if (kept.ok()) step = co_await remove_object_file(client_, paths_, *place.file);
+      auto retired = co_await retire_current(place.file, Versioning::enabled);
+      if (!retired.ok()) step = retired.error();
     } else {
       if (place.path == paths_.escaped) step = co_await make_directories_above(client_, place.path, 0);
       if (step.ok()) step = co_await move_unchanged(client_, latest->file, place.path, MoveKind::to_free_name);

@@ -42,6 +42,8 @@ class ObjectVersions {
   VersionLabel new_label(std::uint64_t sequence, bool null);
   // Returns the greatest sequence number of all versions.
   Task<Result<std::uint64_t>> keep_current(const std::optional<ObjectFile>& current, Versioning versioning);
+  // The same, and the file is not current any more.
+  Task<Result<std::uint64_t>> retire_current(const std::optional<ObjectFile>& current, Versioning versioning);
   Task<Result<Deletion>> remove_unversioned(ObjectConditions conditions);
   Task<Result<Deletion>> add_marker(Versioning versioning, ObjectConditions conditions);
   Task<Status> replace_by_earlier(const ObjectFile& current);
