@@ -99,6 +99,30 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::client(std::string id, net:
   co_return client;
 }
 
+Task<void> KeyClients::disconnect_unused() {
+  constexpr Duration kCheckEvery = seconds(5), kUnusedMax = std::chrono::minutes(10);
+  auto unused_for = [this](const std::string& id) {
+    const auto client = clients_.find(id);
+    const bool idle = client != clients_.end() && client->second.use_count() == 1;
+    return idle ? env_.now() - client->second->used : Duration(0);
+  };
+  while (true) {
+    Status slept = co_await sleep_for(env_, kCheckEvery);
+    if (!slept.ok()) co_return;
+    std::vector<std::string> ids;
+    for (const auto& each : clients_) ids.push_back(each.first);
+    for (const std::string& id : ids) {
+      if (unused_for(id) == Duration(0)) continue;
+      auto key = co_await find_(id);
+      if (key.is(Code::cancelled)) co_return;
+      const bool revoked = key.is(Code::not_found);
+      if (revoked) known_.erase(id);
+      if (unused_for(id) <= (revoked ? Duration(0) : kUnusedMax)) continue;
+      disconnecting_.spawn(disconnect(std::move(clients_.extract(id).mapped())));
+    }
+  }
+}
+
 Task<void> KeyClients::stop() {
   for (auto& [id, client] : clients_) disconnecting_.spawn(disconnect(std::move(client)));
   clients_.clear();

@@ -32,6 +32,10 @@ class KeyClients {
   // All clients must have been returned.
   Task<void> stop();
 
+  // Disconnects clients that have not been used for long, or whose keys were revoked: they would try to connect again
+  // and again. Runs until it is cancelled.
+  Task<void> disconnect_unused();
+
   // Keys are remembered for a short time. `busy` if clients at the address `peer` have named too many unknown keys.
   Task<Result<net::AccessKey>> find(std::string id, std::string peer);
   // For a caller that has proven to know the secret. `busy` if too many keys are in use.

@@ -44,7 +44,31 @@ Task<void> guess_keys(Env& env, Lookups* lookups) {
   co_await keys.stop();
 }
 
+// Each key is looked up for as long as it has a client.
+Task<void> leave_client_unused(Env& env, std::string id, Lookups* lookups) {
+  auto find = [lookups](std::string wanted) { return look_up(lookups, std::move(wanted)); };
+  node::SessionOptions nowhere;
+  nowhere.addresses.emplace_back();
+  KeyClients keys(env, find, nowhere);
+  const net::Secret secret{};
+  auto client = co_await keys.client(id, secret);
+  EXPECT(!client.ok());
+  co_await keys.disconnect_unused();
+  co_await keys.stop();
+}
+
 }  // namespace
+
+TEST_CASE("the client of a revoked key is disconnected at once, and an unused one later") {
+  Lookups revoked, valid;
+  sim::World world(1);
+  world.add_machine().start(sim::program(leave_client_unused, std::string("unknown"), &revoked));
+  world.add_machine().start(sim::program(leave_client_unused, std::string("valid"), &valid));
+  world.run_for(std::chrono::hours(1));
+  EXPECT_EQ(revoked.all, 1);
+  EXPECT_LT(100, valid.all);
+  EXPECT_LT(valid.all, 130);
+}
 
 TEST_CASE("an address cannot cause any number of lookups with unknown keys") {
   sim::World world(1);
