@@ -19,6 +19,8 @@ from cluster import Cluster
 BASE_PORT = 18250
 DAY_S = 8
 FILES = ("s3tests/functional/test_s3.py", "s3tests/functional/test_headers.py")
+# It expects that there are no other buckets.
+ALONE = "::test_list_buckets_paginated"
 # A test is left out if its text, or that of a function which it calls, has one of these.
 LEFT_OUT = {
     "other users (IAM, STS)": r"get_(alt|tenant|iam|sts)\w*\(",
@@ -67,10 +69,12 @@ def main(programs, suite, options):
     with Cluster(programs, 3, BASE_PORT, flags=("--http-lifecycle-day", f"{DAY_S}s")) as cluster:
         with open(cluster.file("s3tests.conf"), "w", encoding="utf-8") as file:
             file.write(configuration(cluster))
-        report = cluster.file("report.xml")
-        subprocess.run([sys.executable, "-m", "pytest", "-q", "-n", "8", "--maxschedchunk", "1", "--tb=no", "-r", "N", "--disable-warnings", "--junitxml", report,
-                        *options, *selected], cwd=suite, env={**os.environ, "S3TEST_CONF": cluster.file("s3tests.conf")}, check=False)
-        cases = list(xml.etree.ElementTree.parse(report).iter("testcase"))
+        report, cases = cluster.file("report.xml"), []
+        alone = [test for test in selected if test.endswith(ALONE)]
+        for tests in (alone, ["-n", "8", "--maxschedchunk", "1", *(test for test in selected if test not in alone)]):
+            subprocess.run([sys.executable, "-m", "pytest", "-q", "--tb=no", "-r", "N", "--disable-warnings", "--junitxml", report, *options, *tests],
+                           cwd=suite, env={**os.environ, "S3TEST_CONF": cluster.file("s3tests.conf")}, check=False)
+            cases += xml.etree.ElementTree.parse(report).iter("testcase")
     ran = [case for case in cases if case.find("skipped") is None]
     failed = {case.get("name"): problem.get("message") for case in ran for problem in case if problem.tag in ("failure", "error")}
     for name, message in sorted(failed.items()):

@@ -102,7 +102,10 @@ Task<Status> KeyWalk::enter(std::string prefix, std::optional<node::Inode> self)
   const std::string name = bound.substr(0, std::min(bound.find('/'), kNameMax + 1));
   CO_RETURN_IF_ERROR(co_await find_passed(level, name, resumes));
   level.after = name.substr(0, kNameMax);
-  CO_RETURN_IF_ERROR(co_await read_page(level));
+  // A listing that continues in a directory below may not get beyond it.
+  const bool continues_below = !terms_.group && bound.find('/') != std::string::npos;
+  const std::uint32_t wanted = continues_below ? 0 : keys_wanted();
+  CO_RETURN_IF_ERROR(co_await read_page(level, wanted));
   auto open = [&](std::string_view reserved) -> std::unique_ptr<EscapedWalk> {
     // Usually the first page shows that there is no such directory.
     const bool covered = name < reserved && (!level.more || reserved <= level.after);
@@ -117,14 +120,17 @@ Task<Status> KeyWalk::enter(std::string prefix, std::optional<node::Inode> self)
   co_return Status();
 }
 
-Task<Status> KeyWalk::read_page(Level& level) {
-  auto listing = co_await directories_.list(level.prefix, level.after, terms_.page);
+Task<Status> KeyWalk::read_page(Level& level, std::uint32_t wanted) {
+  const std::uint32_t max = std::min(std::max(wanted, level.least_page), terms_.page);
+  level.least_page = std::min(4 * level.least_page, terms_.page);
+  auto listing = co_await directories_.list(level.prefix, level.after, max);
   level.page.erase(level.page.begin(), level.page.begin() + static_cast<std::ptrdiff_t>(level.at));
   level.at = 0;
   level.more = false;
   if (!listing.ok() && is_absent(listing.error())) co_return Status();
   if (!listing.ok()) co_return listing.error();
   if (listing->entries.empty()) co_return Status();
+  level.page.reserve(level.page.size() + listing->entries.size());
   std::ranges::move(listing->entries, std::back_inserter(level.page));
   level.after = level.page.back().name;
   level.more = listing->more;
@@ -188,7 +194,7 @@ Task<Result<std::optional<WalkedKey>>> KeyWalk::next() {
   if (!std::exchange(begun_, true)) CO_RETURN_IF_ERROR(co_await begin());
   while (!levels_.empty()) {
     Level& level = levels_.back();
-    if (level.at == level.page.size() && level.more) CO_RETURN_IF_ERROR(co_await read_page(level));
+    if (level.at == level.page.size() && level.more) CO_RETURN_IF_ERROR(co_await read_page(level, keys_wanted()));
     if (level.escaped) CO_RETURN_IF_ERROR(co_await fill(level, level.escaped));
     if (level.versions) CO_RETURN_IF_ERROR(co_await fill(level, level.versions));
     const std::optional<std::string> rest = level.least();
@@ -199,12 +205,15 @@ Task<Result<std::optional<WalkedKey>>> KeyWalk::next() {
     }
     if (auto directory = level.directories.extract(*rest)) {
       CO_ASSIGN_OR_RETURN(auto found, co_await visit_directory(key, std::move(directory.mapped())));
-      if (found) co_return found;
-      continue;
+      if (!found) continue;
+      ++returned_;
+      co_return found;
     }
     WalkedKey found = take(level, *rest);
     const bool wanted = key > terms_.after && key.starts_with(terms_.prefix);
-    if (wanted && (found.inode || found.has_versions)) co_return found;
+    if (!wanted || (!found.inode && !found.has_versions)) continue;
+    ++returned_;
+    co_return found;
   }
   co_return std::nullopt;
 }

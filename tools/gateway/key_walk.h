@@ -28,7 +28,7 @@ class KeyWalk {
     std::string after;          // all keys are greater
     bool group = false;         // return one prefix for each directory behind `prefix`, instead of its keys
     bool versions = false;      // look for noncurrent versions, too
-    std::uint32_t page = 1000;  // entries to read at once
+    std::uint32_t page = 1000;  // keys that the caller expects to take; at most so many entries are read at once
 
     Terms() {}
   };
@@ -44,6 +44,7 @@ class KeyWalk {
     std::size_t at = 0;  // in the page
     std::string after;   // where the next page begins
     bool more = true;
+    std::uint32_t least_page = 16;                   // grows with each read
     std::map<std::string, node::Inode> directories;  // seen but not due yet, by their names with a slash
     std::unique_ptr<EscapedWalk> escaped, versions;  // null if there is nothing (more) in them
 
@@ -53,7 +54,9 @@ class KeyWalk {
   Task<Status> begin();
   Task<Status> enter(std::string prefix, std::optional<node::Inode> self);
   Task<Status> find_passed(Level& level, std::string name, bool resumes);
-  Task<Status> read_page(Level& level);
+  // `wanted`: the number of keys that are expected from this directory itself.
+  Task<Status> read_page(Level& level, std::uint32_t wanted);
+  std::uint32_t keys_wanted() const { return terms_.page - static_cast<std::uint32_t>(returned_ % terms_.page); }
   Task<Status> fill(const Level& level, std::unique_ptr<EscapedWalk>& walk);
   WalkedKey take(Level& level, const std::string& rest);
   Task<Result<std::optional<WalkedKey>>> visit_directory(std::string key, node::Inode inode);
@@ -61,6 +64,7 @@ class KeyWalk {
   BucketDirectories& directories_;
   const Terms terms_;
   bool begun_ = false;
+  std::uint64_t returned_ = 0;  // keys
   std::vector<Level> levels_;
 };
 

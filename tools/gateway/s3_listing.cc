@@ -37,6 +37,14 @@ std::string written(const ListQuery& query, const std::string& key) {
   return query.encoded ? uri_encode(key, Slashes::keep) : key;
 }
 
+// Of the clients of ListObjects, some decode the prefix and others do not. Both understand one that stays as it is and
+// has nothing to decode.
+std::string written_prefix(const ListQuery& query) {
+  auto plain = [](char c) { return c == '\n' || c == '\t' || (c >= ' ' && c <= '~' && c != '%' && c != '+'); };
+  const bool stays = !query.second && !query.versions && std::ranges::all_of(query.prefix, plain);
+  return stays ? query.prefix : written(query, query.prefix);
+}
+
 Result<ListQuery> read_list_query(const HttpRequest& request) {
   ListQuery query;
   auto take = [&request](std::string_view name) {
@@ -46,6 +54,9 @@ Result<ListQuery> read_list_query(const HttpRequest& request) {
   query.second = take("list-type") == "2";
   query.prefix = take("prefix");
   query.delimiter = take("delimiter");
+  // An extension of Ceph. The keys are in order nevertheless.
+  if (take("allow-unordered") == "true" && !query.delimiter.empty())
+    return Error(Code::invalid_argument, "allow-unordered cannot be combined with a delimiter");
   query.versions = request.parameter("versions") != nullptr;
   query.after = take(query.second ? "start-after" : query.versions ? "key-marker" : "marker");
   query.after_version = take("version-id-marker");
@@ -105,7 +116,7 @@ std::unique_ptr<KeyWalk> KeyPage::walk_after(std::string after) const {
   terms.after = std::move(after);
   terms.group = query_.delimiter == "/";
   terms.versions = query_.versions;
-  terms.page = std::min(query_.max + 1, kListedMax);
+  terms.page = query_.max + 1;
   return std::make_unique<KeyWalk>(directories_, std::move(terms));
 }
 
@@ -170,6 +181,7 @@ Task<Status> KeyPage::resume_versions() {
 
 Task<Status> KeyPage::collect() {
   if (query_.max == 0) co_return Status();
+  keys.reserve(query_.max + 1);
   if (!query_.after_version.empty()) CO_RETURN_IF_ERROR(co_await resume_versions());
   std::unique_ptr<KeyWalk> walk = walk_after(query_.after);
   for (unsigned skipped = 0; !full();) {
@@ -203,6 +215,7 @@ Task<Result<FoundKeys>> find_keys(S3Request& at, std::string bucket, const ListQ
   KeyPage page(at, directories, query);
   CO_RETURN_IF_ERROR(co_await page.collect());
   FoundKeys found;
+  found.keys.reserve(page.keys.size());
   found.truncated = page.keys.size() > query.max;
   if (found.truncated) {
     page.keys.resize(query.max);
@@ -256,7 +269,7 @@ void write_key(XmlWriter& xml, const ListQuery& query, const ListedKey& found) {
 
 std::string list_xml(const std::string& bucket, const ListQuery& query, const FoundKeys& found) {
   XmlWriter xml(query.versions ? "ListVersionsResult" : "ListBucketResult");
-  xml.add("Name", bucket).add("Prefix", written(query, query.prefix));
+  xml.add("Name", bucket).add("Prefix", written_prefix(query));
   xml.add("MaxKeys", std::to_string(query.max)).add("IsTruncated", found.truncated ? "true" : "false");
   if (!query.delimiter.empty()) xml.add("Delimiter", written(query, query.delimiter));
   if (query.encoded) xml.add("EncodingType", "url");

@@ -42,6 +42,16 @@ std::string text_parameter(const HttpRequest& request, std::string_view name) {
   return value ? *value : std::string();
 }
 
+// It begins with the time, so that the uploads of one key are listed in the order in which they began.
+std::string new_upload_id(Env& env) {
+  constexpr std::size_t kTimeBytes = 6;
+  std::array<std::uint8_t, kUploadIdBytes> bytes;
+  env.random().fill(bytes);
+  auto now_ms = static_cast<std::uint64_t>(env.clock().wall_now().time_since_epoch() / milliseconds(1));
+  for (std::size_t i = kTimeBytes; i > 0; --i, now_ms >>= 8) bytes[i - 1] = static_cast<std::uint8_t>(now_ms);
+  return to_hex(bytes);
+}
+
 // The directory of the upload that the request names.
 Result<std::string> upload_directory(const S3Request& at) {
   const std::string id = text_parameter(at.request, "uploadId");
@@ -358,9 +368,7 @@ Task<Reply> create_upload(S3Request& at) {
   if (!checksum.ok()) co_return refuse(s3::kInvalidRequest, std::string(checksum.error().message()));
   set_attribute(*metadata, text_attribute(kUploadKeyAttribute, at.key));
   if (!checksum->empty()) set_attribute(*metadata, text_attribute(kAnnouncedAttribute, *checksum));
-  std::array<std::uint8_t, kUploadIdBytes> bytes;
-  at.client.env.random().fill(bytes);
-  const std::string id = to_hex(bytes), directory = uploads_of(at.bucket) + "/" + id;
+  const std::string id = new_upload_id(at.client.env), directory = uploads_of(at.bucket) + "/" + id;
   node::Attributes attributes;
   attributes.mode = 0755;
   attributes.xattrs = std::move(*metadata);
@@ -464,30 +472,6 @@ Task<Reply> list_parts(S3Request& at) {
   }
   xml.add("PartNumberMarker", std::to_string(after)).add("NextPartNumberMarker", std::to_string(last));
   xml.add("MaxParts", std::to_string(most)).add("IsTruncated", part == parts->end() ? "false" : "true");
-  co_return xml_reply(xml.finish());
-}
-
-Task<Reply> list_uploads(S3Request& at) {
-  auto bucket = co_await head_bucket(at);
-  if (bucket.error) co_return bucket;
-  const std::string prefix = text_parameter(at.request, "prefix");
-  // Uploads are listed by their ids.
-  std::string after = text_parameter(at.request, "upload-id-marker");
-  auto page = co_await at.client.names.list(uploads_of(at.bucket), after, kUploadPage, at.client.timeout);
-  if (!page.ok() && !page.is(Code::not_found)) co_return explain(page.error(), s3::kNoSuchBucket);
-  XmlWriter xml("ListMultipartUploadsResult");
-  const bool more = page.ok() && page->more && !page->entries.empty();
-  xml.add("Bucket", at.bucket).add("Prefix", prefix).add("IsTruncated", more ? "true" : "false");
-  std::vector<node::RemoteNamespace::Named> uploads;
-  if (page.ok()) uploads = std::move(page->entries);
-  if (more) xml.add("NextKeyMarker", prefix).add("NextUploadIdMarker", uploads.back().name);
-  for (const auto& named : uploads) {
-    const auto& xattrs = named.inode.attributes.xattrs;
-    const auto key = std::ranges::find(xattrs, kUploadKeyAttribute, &node::Xattr::name);
-    if (key == xattrs.end() || !as_text(key->value).starts_with(prefix)) continue;
-    xml.open("Upload").add("Key", as_text(key->value)).add("UploadId", named.name);
-    xml.add("Initiated", iso_date(named.inode.attributes.born)).close();
-  }
   co_return xml_reply(xml.finish());
 }
 

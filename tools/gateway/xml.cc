@@ -49,7 +49,15 @@ Error too_many_properties() {
 }  // namespace
 
 void escape_xml(std::string_view text, std::string& out) {
-  for (char c : text) {
+  auto special = [](char c) {
+    return static_cast<unsigned char>(c) < ' ' || c == '&' || c == '<' || c == '>' || c == '"';
+  };
+  while (true) {
+    const auto plain = static_cast<std::size_t>(std::ranges::find_if(text, special) - text.begin());
+    out.append(text.substr(0, plain));
+    if (plain == text.size()) return;
+    const char c = text[plain];
+    text.remove_prefix(plain + 1);
     const auto byte = static_cast<unsigned char>(c);
     if (c == '&') {
       out.append("&amp;");
@@ -59,10 +67,8 @@ void escape_xml(std::string_view text, std::string& out) {
       out.append("&gt;");
     } else if (c == '"') {
       out.append("&quot;");
-    } else if (byte < ' ') {
-      out.append("&#").append(std::to_string(byte)).append(";");
     } else {
-      out.push_back(c);
+      out.append("&#").append(std::to_string(byte)).append(";");
     }
   }
 }
@@ -148,8 +154,11 @@ Result<std::vector<PartClaim>> read_part_list(std::string_view xml) {
   ASSIGN_OR_RETURN(const pugi::xml_node root, parse_xml(document, xml, "CompleteMultipartUpload"));
   std::vector<PartClaim> parts;
   for (const pugi::xml_node& part : root.children("Part")) {
+    const unsigned number = part.child("PartNumber").text().as_uint();
+    // A client that has sent a part again may name it again.
+    if (!parts.empty() && parts.back().number == number) parts.pop_back();
     PartClaim& claim = parts.emplace_back();
-    claim.number = part.child("PartNumber").text().as_uint();
+    claim.number = number;
     claim.etag = part.child_value("ETag");
     std::erase(claim.etag, '"');
     for (const pugi::xml_node& child : part.children())

@@ -36,6 +36,7 @@ class MemoryDirectories final : public BucketDirectories {
 
   Task<Result<Listing>> list(std::string directory, std::string after, std::uint32_t max) override {
     ++reads;
+    entries_asked += max;
     std::set<std::string> names;
     for (const std::string& path : paths_) {
       if (!path.starts_with(directory) || path == directory) continue;
@@ -59,6 +60,7 @@ class MemoryDirectories final : public BucketDirectories {
     co_return inode_of(path);
   }
   int reads = 0;
+  std::uint64_t entries_asked = 0;
 
  private:
   node::Inode inode_of(const std::string& path) const {
@@ -181,6 +183,18 @@ TEST_CASE("a page is read without reading the rest of the bucket") {
   terms.after = "d150/file";
   EXPECT_EQ(walked(directories, terms, 5).front(), "d151/file");
   EXPECT_LE(directories.reads, 10);
+}
+
+TEST_CASE("a page that continues in a directory does not read a page of the directory above") {
+  MemoryDirectories directories;
+  for (int i = 0; i < 200; ++i) directories.add("d" + std::to_string(100 + i) + "/file");
+  for (int i = 0; i < 200; ++i) directories.add("d150/more" + std::to_string(100 + i));
+  KeyWalk::Terms terms;
+  terms.page = 100;
+  terms.after = "d150/file";
+  EXPECT_EQ(walked(directories, terms, 100).back(), "d150/more199");
+  // Both directories are also asked for escaped keys.
+  EXPECT_LT(directories.entries_asked, 3 * 100 + 50);
 }
 
 TEST_CASE("a page of escaped keys is read without reading the others") {

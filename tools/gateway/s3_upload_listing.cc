@@ -1,0 +1,110 @@
+// Listing unfinished uploads in the order of their keys. They are stored by their ids, so each page reads all of them.
+#include <algorithm>
+#include <map>
+
+#include "tools/gateway/dates.h"
+#include "tools/gateway/object_metadata.h"
+#include "tools/gateway/object_path.h"
+#include "tools/gateway/s3_request.h"
+#include "tools/gateway/uri.h"
+#include "tools/gateway/xml.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::uint32_t kUploadsListedMax = 1000;
+
+struct UploadQuery {
+  std::string prefix, delimiter, after_key, after_id;
+  std::uint64_t max = kUploadsListedMax;
+  bool encoded = false;
+
+  UploadQuery() {}
+};
+
+// When uploads began, by their keys and ids. A common prefix has no id.
+using ListedUploads = std::map<std::pair<std::string, std::string>, node::FileTime>;
+
+Result<UploadQuery> read_upload_query(const HttpRequest& request) {
+  auto take = [&request](std::string_view name) {
+    const std::string* value = request.parameter(name);
+    return value ? *value : std::string();
+  };
+  UploadQuery query;
+  query.prefix = take("prefix");
+  query.delimiter = take("delimiter");
+  query.after_key = take("key-marker");
+  query.after_id = take("upload-id-marker");
+  query.encoded = take("encoding-type") == "url";
+  if (take("max-uploads").empty()) return query;
+  const auto max = parse_number(take("max-uploads"));
+  if (!max) return Error(Code::invalid_argument, "max-uploads must be a number");
+  query.max = std::clamp<std::uint64_t>(*max, 1, kUploadsListedMax);
+  return query;
+}
+
+// Keeps one more than the page has, which shows that it is truncated.
+void consider_upload(const UploadQuery& query, const node::RemoteNamespace::Named& upload, ListedUploads& listed) {
+  std::string key(text_in(upload.inode.attributes.xattrs, kUploadKeyAttribute)), id = upload.name;
+  if (key.empty() || !key.starts_with(query.prefix)) return;
+  const std::size_t end = query.delimiter.empty() ? std::string::npos : key.find(query.delimiter, query.prefix.size());
+  if (end != std::string::npos) {
+    key.resize(end + query.delimiter.size());
+    id.clear();
+  }
+  if (key < query.after_key || (key == query.after_key && (query.after_id.empty() || id <= query.after_id))) return;
+  listed.emplace(std::pair(std::move(key), std::move(id)), upload.inode.attributes.born);
+  if (listed.size() > query.max + 1) listed.erase(std::prev(listed.end()));
+}
+
+Task<Result<ListedUploads>> find_uploads(S3Request& at, const UploadQuery& query) {
+  ListedUploads listed;
+  std::string after;
+  while (true) {
+    auto page = co_await at.client.names.list(uploads_of(at.bucket), after, kUploadsListedMax, at.client.timeout);
+    if (page.is(Code::not_found)) co_return listed;
+    if (!page.ok()) co_return page.error();
+    for (const node::RemoteNamespace::Named& upload : page->entries) consider_upload(query, upload, listed);
+    if (!page->more || page->entries.empty()) co_return listed;
+    after = page->entries.back().name;
+  }
+}
+
+std::string uploads_xml(const std::string& bucket, const UploadQuery& query, ListedUploads listed) {
+  auto shown = [&query](const std::string& key) { return query.encoded ? uri_encode(key, Slashes::keep) : key; };
+  const bool truncated = listed.size() > query.max;
+  if (truncated) listed.erase(std::prev(listed.end()));
+  XmlWriter xml("ListMultipartUploadsResult");
+  xml.add("Bucket", bucket).add("Prefix", shown(query.prefix));
+  xml.add("KeyMarker", shown(query.after_key)).add("UploadIdMarker", query.after_id);
+  xml.add("MaxUploads", std::to_string(query.max)).add("IsTruncated", truncated ? "true" : "false");
+  if (!query.delimiter.empty()) xml.add("Delimiter", shown(query.delimiter));
+  if (query.encoded) xml.add("EncodingType", "url");
+  if (truncated) {
+    const auto& [key, id] = listed.rbegin()->first;
+    xml.add("NextKeyMarker", shown(key)).add("NextUploadIdMarker", id);
+  }
+  for (const auto& [name, begun] : listed) {
+    if (name.second.empty()) continue;
+    xml.open("Upload").add("Key", shown(name.first)).add("UploadId", name.second);
+    xml.add("StorageClass", "STANDARD").add("Initiated", iso_date(begun)).close();
+  }
+  for (const auto& [name, begun] : listed)
+    if (name.second.empty()) xml.open("CommonPrefixes").add("Prefix", shown(name.first)).close();
+  return xml.finish();
+}
+
+}  // namespace
+
+Task<Reply> list_uploads(S3Request& at) {
+  auto bucket = co_await head_bucket(at);
+  if (bucket.error) co_return bucket;
+  const auto query = read_upload_query(at.request);
+  if (!query.ok()) co_return refuse(s3::kInvalidArgument, std::string(query.error().message()));
+  auto listed = co_await find_uploads(at, *query);
+  if (!listed.ok()) co_return explain(listed.error(), s3::kNoSuchBucket);
+  co_return xml_reply(uploads_xml(at.bucket, *query, std::move(*listed)));
+}
+
+}  // namespace vnetfs::gateway
