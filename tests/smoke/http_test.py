@@ -14,11 +14,13 @@ import signal
 import socket
 import ssl
 import sys
+import tempfile
 import time
 import xml.etree.ElementTree
 import zlib
 
 from cluster import Cluster, until
+from http_server_checks import access_log, graceful_stop, hostile_requests
 from s3_client import S3, Connection
 
 BASE_PORT = 18150
@@ -192,6 +194,26 @@ def completed_twice(s3):
             expect(ask("MKCOL", uploads, **own)[0] == 201, "the directory of uploads was removed")
             expect(ask("MOVE", kept, Destination=here, **own)[0] == 201, "put the parts back")
     expect_status(s3.ask("DELETE", "/photos/twice"), 204, "delete it")
+
+
+def listed_uploads(s3):
+    def listed(**query):
+        uploads, prefixes = [], []
+        while True:
+            answer = s3.ask("GET", "/photos", {"uploads": "", "prefix": "up/", **query})
+            uploads += zip(answer.texts("Key"), answer.texts("UploadId"))
+            prefixes += answer.texts("Prefix")[1:]
+            if answer.texts("IsTruncated") == ["false"]:
+                return uploads, prefixes
+            query["key-marker"], query["upload-id-marker"] = answer.texts("NextKeyMarker")[0], answer.texts("NextUploadIdMarker")[0]
+
+    keys = ["up/z", "up/b/2", "up/a", "up/b-", "up/b/1", "up/a", "up/a"]
+    uploads = sorted((key, s3.ask("POST", "/photos/" + key, {"uploads": ""}).texts("UploadId")[0]) for key in keys)
+    for page in ({}, {"max-uploads": "1"}):
+        expect(listed(**page) == (uploads, []), f"uploads in the order of their keys: {listed(**page)}")
+        expect(listed(delimiter="/", **page) == ([one for one in uploads if "b/" not in one[0]], ["up/b/"]), "with a delimiter")
+    for key, upload in uploads:
+        expect_status(s3.ask("DELETE", "/photos/" + key, {"uploadId": upload}), 204, "abort an upload")
 
 
 def tags_and_cors(s3, other):
@@ -430,7 +452,8 @@ def plain_http(cluster, s3, other):
 
 
 def main(programs):
-    with Cluster(programs, 3, BASE_PORT, flags=("--http-domain", "s3.test")) as cluster:
+    with (tempfile.TemporaryDirectory() as logs,
+          Cluster(programs, 3, BASE_PORT, flags=("--http-domain", "s3.test", "--http-access-log", logs + "/access")) as cluster):
         nodes = cluster.json("dev", "status", "--data", cluster.data)["nodes"]
         with open(os.path.join(cluster.data, "s3.env"), encoding="utf-8") as file:
             settings = dict(line[len("export ") :].strip().split("=", 1) for line in file)
@@ -443,14 +466,18 @@ def main(programs):
         conditional_uploads(s3)
         large_objects(cluster, s3, other)
         completed_twice(s3)
+        listed_uploads(s3)
         copies(s3)
         tags_and_cors(s3, other)
         no_other_grants(s3)
         refusals(cluster, s3)
         plain_http(cluster, s3, other)
+        hostile_requests(cluster, s3)
+        access_log(logs + "/access", s3, nodes[0]["pid"])
         for key in list_keys(s3, "photos")[0]:
             s3.ask("DELETE", "/photos/" + key)
         expect_status(s3.ask("DELETE", "/photos"), 204, "delete an empty bucket")
+        graceful_stop(s3, nodes[0]["pid"])
     encrypted(programs)
     print("S3 and plain HTTP work")
 

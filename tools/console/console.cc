@@ -89,6 +89,7 @@ class Console final : public gateway::NodePages {
     const auto viewer = co_await authenticator_.authenticate(http.request(), http.stream().peer().host);
     if (!viewer.ok()) co_return error_reply(viewer.error());
     http.set_authenticated();
+    http.set_user(viewer->key_id);
     if (name == "session") co_return answer_session(http.request(), *viewer);
     const std::string route = http.request().method + " " + name;
     if (route == "GET overview") co_return co_await reports_.overview(*viewer);

@@ -70,11 +70,13 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   LifecycleManager lifecycle(env, env_.metrics(), keys, buckets, list_root, options_.lifecycle_day);
   TaskGroup background(env.loop());
   background.spawn(lifecycle.run());
+  background.spawn(keys.disconnect_unused());
   HttpService service(env, env_.metrics(), keys, buckets, find_file, options_.domain);
   if (options_.pages) service.add_pages(options_.pages, env, keys);
   auto serve = [&service](HttpConnection& http) { return service.serve(http); };
   HttpServer server(env, env_.metrics(), serve);
   server.use_certificate(std::move(certificate));
+  server.log_requests(options_.access_log);
   server_ = &server;
   auto listening = server.listen(options_.listen);
   const bool serves = listening.ok();

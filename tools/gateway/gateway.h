@@ -26,6 +26,8 @@ struct GatewayOptions {
   net::Transport transport = net::Transport::tls;
   RealOptions real;  // for the thread
   MakePages pages;   // may be empty
+  // Gets a line for each request, on the gateway's thread; may be empty.
+  std::function<void(std::string_view)> access_log;
 
   GatewayOptions() {}
 };

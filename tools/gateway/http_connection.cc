@@ -105,6 +105,7 @@ Task<Status> HttpConnection::receive() {
   parser_ = std::make_unique<HttpParser>();
   status_ = 0;
   interface_ = "other";
+  user_.clear();
   reading_ = writing_ = Pace();
   chunk_ = ByteView();
   request_ = HttpRequest();

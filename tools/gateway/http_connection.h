@@ -27,6 +27,9 @@ class HttpConnection {
   // For metrics: which interface answers the current request. `name` must be a literal.
   void set_interface(const char* name) { interface_ = name; }
   const char* interface() const { return interface_; }
+  // For the access log: the id of the access key with which the current request is served.
+  void set_user(std::string id) { user_ = std::move(id); }
+  const std::string& user() const { return user_; }
   // True while no request has begun to arrive, since idle_since().
   bool idle() const { return idle_; }
   Instant idle_since() const { return idle_since_; }
@@ -95,6 +98,7 @@ class HttpConnection {
   bool chunked_response_ = false;
   unsigned status_ = 0;
   const char* interface_ = "";
+  std::string user_;
   Pace reading_, writing_;
   Instant deadline_ = Instant::max(), timer_at_ = Instant::max();
   TimerId timer_ = kNoTimer;

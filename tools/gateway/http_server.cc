@@ -2,6 +2,7 @@
 
 #include "base/join_or_cancel.h"
 #include "base/log.h"
+#include "tools/gateway/access_log.h"
 
 namespace vnetfs::gateway {
 
@@ -86,6 +87,7 @@ Task<void> HttpServer::serve(std::unique_ptr<Connection> stream, Permit) {
 }
 
 Task<void> HttpServer::serve_requests(HttpConnection& connection) {
+  const std::string peer = connection.stream().peer().host;
   bool again = true;
   while (again && !stopping_) {
     Status received = co_await connection.receive();
@@ -103,6 +105,7 @@ Task<void> HttpServer::serve_requests(HttpConnection& connection) {
       if (!told.ok()) co_return;
     }
     record(connection, begun);
+    if (write_log_) log(connection, peer, begun);
     // Without a response, the client must see that the connection ends.
     if (connection.status() == 0) co_return;
     again = co_await connection.finish();
@@ -125,6 +128,17 @@ void HttpServer::record(const HttpConnection& connection, Instant begun) {
   metrics_.histogram("vortex_http_request_seconds", "duration of HTTP requests", labels).record(env_.now() - begun);
   labels.emplace_back("status", status);
   metrics_.counter("vortex_http_requests_total", "HTTP requests", std::move(labels)).add();
+}
+
+void HttpServer::log(const HttpConnection& connection, const std::string& peer, Instant begun) {
+  AccessRecord access;
+  access.peer = peer;
+  access.user = connection.user();
+  access.duration = env_.now() - begun;
+  access.begun_ns = (env_.clock().wall_now().time_since_epoch() - access.duration).count();
+  access.status = connection.status();
+  access.bytes_sent = connection.bytes_out();
+  write_log_(access_log_line(connection.request(), access));
 }
 
 Task<void> HttpServer::stop() {

@@ -23,6 +23,8 @@ class HttpServer {
 
   // New connections are encrypted from now on.
   void use_certificate(std::shared_ptr<const TlsCertificate> certificate) { certificate_ = std::move(certificate); }
+  // `write` gets a line for each request (access_log.h).
+  void log_requests(std::function<void(std::string_view)> write) { write_log_ = std::move(write); }
   // Returns the address with the actual port.
   Result<Address> listen(const Address& at);
   // Requests in progress are finished if that does not take long.
@@ -35,10 +37,12 @@ class HttpServer {
   Task<void> serve(std::unique_ptr<Connection> stream, Permit permit);
   Task<void> serve_requests(HttpConnection& connection);
   void record(const HttpConnection& connection, Instant begun);
+  void log(const HttpConnection& connection, const std::string& peer, Instant begun);
 
   Env& env_;
   Metrics& metrics_;
   const Handler handler_;
+  std::function<void(std::string_view)> write_log_;  // may be empty
   std::shared_ptr<const TlsCertificate> certificate_;
   std::unique_ptr<Listener> listener_;
   Semaphore places_;

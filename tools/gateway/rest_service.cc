@@ -198,6 +198,7 @@ Task<Reply> RestService::answer(HttpConnection& http) {
   auto client = co_await keys_.client(caller->id, caller->key.secret);
   if (!client.ok()) co_return explain(client.error(), s3::kInvalidAccessKeyId);
   node::ClientParts& parts = (*client)->parts;
+  http.set_user(caller->id);
   const auto path = plain_path(request.path);
   if (!path.ok()) co_return refuse(s3::kInvalidRequest, std::string(path.error().message()));
   if (request.method == "GET" || request.method == "HEAD") co_return co_await get(http, parts, *path);

@@ -55,7 +55,7 @@ std::string node_page() {
          ".TP\n\\fBSIGTERM\\fR, \\fBSIGINT\\fR\n"
          "Finish running requests, hand over partition leaderships and exit with status 0. A second signal exits "
          "immediately.\n"
-         ".TP\n\\fBSIGHUP\\fR\nReopen the log file.\n"
+         ".TP\n\\fBSIGHUP\\fR\nReopen the log files, and read the certificate for HTTP again.\n"
          ".SH EXIT STATUS\n"
          "0 after a signal, 2 if an option or setting is invalid, 70 if the disk failed in a way that endangers stored "
          "data. \\fBvortex\\fR(1) lists the others.\n"

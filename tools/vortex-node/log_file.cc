@@ -29,6 +29,11 @@ LogFile::~LogFile() {
   if (descriptor_ >= 0) ::close(descriptor_);
 }
 
+void LogFile::append(std::string_view line) const {
+  while (::write(descriptor_, line.data(), line.size()) < 0 && errno == EINTR) {
+  }
+}
+
 Status LogFile::reopen() {
   ASSIGN_OR_RETURN(int fresh, open_log(path_));
   int moved = ::dup3(fresh, descriptor_, O_CLOEXEC);

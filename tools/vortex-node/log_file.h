@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "base/result.h"
 
@@ -16,6 +17,8 @@ class LogFile {
   ~LogFile();
 
   int descriptor() const { return descriptor_; }
+  // Can be called from any thread. What cannot be written is lost: a full disk must not stop the node.
+  void append(std::string_view line) const;
   // Creates a new file after the old one was renamed.
   Status reopen();
 

@@ -45,8 +45,28 @@ net::ConnectionLimits raise_descriptor_limit(Log& log) {
   return limits;
 }
 
-// Waits for a signal to stop. SIGHUP reopens the log file and reads the certificate for HTTP again.
-Task<void> wait_for_stop_signal(Env& env, Signals& signals, LogFile* log_file, gateway::Gateway* http) {
+// Those that the settings name.
+struct LogFiles {
+  std::optional<LogFile> node, access;
+
+  Status open(const NodeSettings& settings) {
+    for (auto [file, path] : {std::pair(&node, settings.log_file), std::pair(&access, settings.http_access_log)}) {
+      if (path.empty()) continue;
+      ASSIGN_OR_RETURN(LogFile opened, LogFile::open(path));
+      file->emplace(std::move(opened));
+    }
+    return Status();
+  }
+  void reopen(Log& log) {
+    for (std::optional<LogFile>* file : {&node, &access}) {
+      const Status reopened = *file ? (*file)->reopen() : Status();
+      if (!reopened.ok()) log.error("node", "cannot reopen the log file", Field("error", reopened.error()));
+    }
+  }
+};
+
+// Waits for a signal to stop. SIGHUP reopens the log files and reads the certificate for HTTP again.
+Task<void> wait_for_stop_signal(Env& env, Signals& signals, LogFiles& logs, gateway::Gateway* http) {
   while (true) {
     auto number = co_await signals.next();
     if (!number.ok()) co_return;
@@ -57,9 +77,7 @@ Task<void> wait_for_stop_signal(Env& env, Signals& signals, LogFile* log_file, g
     Status reloaded;
     if (http) reloaded = http->reload_certificate();
     if (!reloaded.ok()) env.log().error("http", "the old certificate stays in use", Field("error", reloaded.error()));
-    if (!log_file) continue;
-    Status reopened = log_file->reopen();
-    if (!reopened.ok()) env.log().error("node", "cannot reopen the log file", Field("error", reopened.error()));
+    logs.reopen(env.log());
   }
 }
 
@@ -96,7 +114,7 @@ Task<void> report_waits(Env& env, const node::Node& node, std::ostream& err) {
 
 // The HTTP server of this node, which is a client of it.
 std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const NodeSettings& settings,
-                                               const RealOptions& real) {
+                                               const RealOptions& real, const LogFiles& logs) {
   if (settings.http.host.empty()) return nullptr;
   gateway::GatewayOptions options;
   options.listen = settings.http;
@@ -109,6 +127,7 @@ std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const
   if (options.node.port == 0) options.node.port = node.address().port;
   options.transport = settings.node.transport;
   options.real = real;
+  if (logs.access) options.access_log = [&logs](std::string_view line) { logs.access->append(line); };
   options.pages = console::pages(node.id(), !options.certificate.empty());
   return std::make_unique<gateway::Gateway>(env, node, std::move(options));
 }
@@ -119,10 +138,10 @@ struct RunningNode {
 };
 
 Task<Result<RunningNode>> start_node(Env& env, const NodeSettings& settings, const RealOptions& real,
-                                     std::ostream& out) {
+                                     const LogFiles& logs, std::ostream& out) {
   RunningNode running;
   CO_ASSIGN_OR_RETURN(running.node, co_await node::Node::start(env, settings.node));
-  running.gateway = make_gateway(env, *running.node, settings, real);
+  running.gateway = make_gateway(env, *running.node, settings, real, logs);
   std::string ready = "ready id=" + running.node->id().hex() + " listen=" + running.node->address().to_string();
   if (running.gateway) {
     auto http = co_await running.gateway->start();
@@ -136,7 +155,7 @@ Task<Result<RunningNode>> start_node(Env& env, const NodeSettings& settings, con
   co_return running;
 }
 
-Task<int> run_node(Env& env, NodeSettings settings, RealOptions real, LogFile* log_file, std::ostream& out,
+Task<int> run_node(Env& env, NodeSettings settings, RealOptions real, LogFiles& logs, std::ostream& out,
                    std::ostream& err) {
   Signals signals(env.loop(), {kSignals[0], kSignals[1], kSignals[2]});
   settings.node.version = cli::version().version;
@@ -144,7 +163,7 @@ Task<int> run_node(Env& env, NodeSettings settings, RealOptions real, LogFile* l
     settings.node.advertise = settings.node.listen;
     settings.node.advertise.host = own_address();
   }
-  auto started = co_await start_node(env, settings, real, out);
+  auto started = co_await start_node(env, settings, real, logs, out);
   if (!started.ok()) {
     err << "vortex-node: " << started.error().message() << std::endl;
     co_return code_info(started.error().code()).exit_status;
@@ -154,7 +173,7 @@ Task<int> run_node(Env& env, NodeSettings settings, RealOptions real, LogFile* l
   TaskGroup watching(env.loop());
   watching.spawn(manage_memory(env));
   watching.spawn(report_waits(env, *running.node, err));
-  co_await wait_for_stop_signal(env, signals, log_file, running.gateway.get());
+  co_await wait_for_stop_signal(env, signals, logs, running.gateway.get());
   notify_service_manager("STOPPING=1");
   co_await watching.stop();
   TaskGroup second_signal(env.loop());
@@ -187,20 +206,15 @@ int run_node_program(const std::vector<std::string>& arguments, std::ostream& ou
     out << cli::version_line("vortex-node") << std::endl;
     return 0;
   }
-  std::optional<LogFile> log_file;
-  if (!settings->log_file.empty()) {
-    auto opened = LogFile::open(settings->log_file);
-    if (!opened.ok()) return fail(opened.error());
-    log_file.emplace(std::move(*opened));
-  }
-  DescriptorLogSink sink(log_file ? log_file->descriptor() : STDERR_FILENO, settings->log_format);
+  LogFiles logs;
+  if (const Status opened = logs.open(*settings); !opened.ok()) return fail(opened.error());
+  DescriptorLogSink sink(logs.node ? logs.node->descriptor() : STDERR_FILENO, settings->log_format);
   RealOptions real;
   real.log_sink = &sink;
   real.log_level = settings->log_level;
   Runner runner(real);
   settings->node.connections = raise_descriptor_limit(runner.env().log());
-  int status =
-      runner.run_without_signals(run_node(runner.env(), *settings, real, log_file ? &*log_file : nullptr, out, err));
+  int status = runner.run_without_signals(run_node(runner.env(), *settings, real, logs, out, err));
   runner.env().log().flush_suppressed();
   return status;
 }

@@ -14,7 +14,8 @@ struct NodeSettings {
   node::NodeOptions node;
   Address http;  // where S3 and REST are served; empty: nowhere
   std::string http_certificate, http_key;
-  std::string http_domain;  // its subdomains are buckets
+  std::string http_domain;      // its subdomains are buckets
+  std::string http_access_log;  // empty: none
   Duration http_lifecycle_day = std::chrono::hours(24);
   std::string config;
   std::string log_file;  // empty: stderr

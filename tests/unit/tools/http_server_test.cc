@@ -126,6 +126,18 @@ TEST_CASE("a client that stalls is disconnected, however much it has received, a
   EXPECT(!slow.closed);
 }
 
+TEST_CASE("a client that does not finish its header or its body is disconnected") {
+  Visit header("GET /open HTTP/1.1\r\nHost: "), body("PUT /echo HTTP/1.1\r\nContent-Length: 2\r\n\r\n!");
+  ServedWorld served;
+  served.start(make_visit, header);
+  served.start(make_visit, body);
+  served.world.run_for(seconds(30));
+  EXPECT(header.closed);
+  EXPECT(!body.closed);
+  served.world.run_for(seconds(40));
+  EXPECT(body.closed);
+}
+
 TEST_CASE("silent connections make room for new ones") {
   std::vector<Visit> visits(5, Visit("PUT /echo HTTP/1.1\r\nContent-Length: 1\r\n\r\n!"));
   ServedWorld served;
