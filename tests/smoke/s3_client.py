@@ -1,5 +1,6 @@
 """A small S3 client for tests, with signatures of its own: they must not come from the code that verifies them."""
 
+import functools
 import hashlib
 import hmac
 import http.client
@@ -56,6 +57,7 @@ class S3:
         self.address, self.key, self.secret = address, key, secret
         self.connection = Connection(address)
 
+    @functools.cache
     def signing_key(self, date):
         key = ("AWS4" + self.secret).encode()
         for part in (date, "us-east-1", "s3", "aws4_request"):
