@@ -30,6 +30,7 @@
 #include "net/messages/sessions.h"
 #include "net/messages/space.h"
 #include "net/messages/trash.h"
+#include "net/messages/trees.h"
 #include "net/messages/writes.h"
 
 // In order of their numbers.
@@ -61,6 +62,7 @@
   VORTEX_RECOVERY_MESSAGES(X)     \
   VORTEX_HISTORY_MESSAGES(X)      \
   VORTEX_TRASH_MESSAGES(X)        \
-  VORTEX_QUOTAS_MESSAGES(X)
+  VORTEX_QUOTAS_MESSAGES(X)       \
+  VORTEX_TREES_MESSAGES(X)
 
 #define VORTEX_RETIRED_MESSAGES(X) X(69) X(141) X(144) X(147)

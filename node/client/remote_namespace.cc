@@ -9,7 +9,7 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::uint64_t kRemoveStep = 2000;
+constexpr std::uint64_t kRemoveStep = 4000;
 
 Result<Inode> inode_of(Result<net::FileResponse> response) {
   if (!response.ok()) return std::move(response).error();

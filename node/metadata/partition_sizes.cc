@@ -24,7 +24,7 @@ bool PartitionSizes::crowded(dht::PartitionNumber partition) {
     auto known = reported_.find(partition);
     size = known == reported_.end() ? 0 : known->second;
   }
-  return *size > kCrowdedFrom && static_cast<double>(*size) > 2 * mean();
+  return crowded(*size, mean());
 }
 
 double PartitionSizes::mean() {

@@ -15,6 +15,9 @@ class PartitionSizes {
  public:
   // A partition is crowded if it has more records than this, and more than twice the mean.
   static constexpr std::uint64_t kCrowdedFrom = 100'000;
+  static bool crowded(std::uint64_t records, double mean) {
+    return records > kCrowdedFrom && static_cast<double>(records) > 2 * mean;
+  }
 
   // The arguments must outlive it.
   PartitionSizes(Env& env, dht::groups::Host& host, net::Peers& peers, const dht::PartitionTable& table)

@@ -337,7 +337,10 @@ Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange
   if (xattrs) inode.plain_until = Instant();
   if (!inode.file || !inode.file->known()) co_return status_of(set);
   OpenFile& file = *inode.file;
-  if (set.version > file.inode.version && set.etag == file.inode.etag) file.inode = std::move(set);
+  if (set.version > file.inode.version && set.etag == file.inode.etag) {
+    set.manifest = std::move(file.inode.manifest);  // to which the content record belongs
+    file.inode = std::move(set);
+  }
   inode.shown = file.inode.version;
   co_return file.status();
 }

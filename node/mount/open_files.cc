@@ -110,7 +110,8 @@ bool OpenFiles::learn(MountedInode& inode, LookedUp found, Instant asked) {
   file.handle = std::move(found.handle);
   // Older than what this mount has stored since it asked.
   if (!first && found.inode.version < file.inode.version) return false;
-  const bool other = first || found.inode.etag != file.inode.etag;
+  // A compaction changes only the manifest, and the content record with it.
+  const bool other = first || found.inode.etag != file.inode.etag || found.inode.manifest != file.inode.manifest;
   // It was restored from the trash.
   if (found.inode.links > 0 && found.inode.version > file.inode.version) file.removed = false;
   if (other || found.content) file.content = std::move(found.content);

@@ -220,7 +220,10 @@ Task<Status> OpenFiles::send_attributes(MountedInode& inode) {
   CO_ASSIGN_OR_RETURN(Inode set, co_await client_.names().set(std::move(path), false, change, client_.timeout()));
   if (set.id != inode.id) co_return Error(Code::stale, "the file was replaced by another one");
   // If another client has changed the content, what is known of it here is outdated: the next refresh finds out.
-  if (set.version > file.inode.version && set.etag == file.inode.etag) file.inode = std::move(set);
+  if (set.version > file.inode.version && set.etag == file.inode.etag) {
+    set.manifest = std::move(file.inode.manifest);  // to which the content record belongs
+    file.inode = std::move(set);
+  }
   if (file.attributes && file.attribute_changes == number) end_attributes(file, AttributeChange());
   co_return Status();
 }

@@ -4,6 +4,7 @@
 
 #include "node/schema/patches.h"
 #include "node/schema/snapshot.h"
+#include "node/schema/upload_series.h"
 
 namespace vnetfs::node {
 
@@ -30,6 +31,20 @@ Id id_in(ByteView name) {
   Id id;
   if (name.size() == id.bytes.size()) std::copy(name.begin(), name.end(), id.bytes.begin());
   return id;
+}
+
+// Whether one of these listed uploads stands for the upload.
+bool stands_for(const std::set<Id>& listed, const Id& upload) {
+  if (!in_series(upload)) return listed.contains(upload);
+  const Id first = uploads_of(upload).first;
+  for (auto each = listed.lower_bound(first); each != listed.end() && uploads_of(*each).first == first; ++each)
+    if (upload <= uploads_of(*each).last) return true;
+  return false;
+}
+
+bool valid_patches(ByteView bytes, const Inode& inode) {
+  const auto patches = Patches::decode(bytes);
+  return patches.ok() && inode.manifest && (!patches->log || validate(*patches->log, *inode.manifest).ok());
 }
 
 std::string quoted(const std::string& name) { return "\"" + name + "\""; }
@@ -211,7 +226,7 @@ void Audit::check_files() {
     }
     const ByteVector& bytes = content->second.bytes;
     const bool matches = file.inode.patched
-                             ? Patches::decode(bytes).ok() && content->second.etag == file.inode.etag
+                             ? valid_patches(bytes, file.inode) && content->second.etag == file.inode.etag
                              : bytes.size() == file.inode.size && chunker::etag_of_inline(bytes) == file.inode.etag;
     if (!matches) report_.defect(which + " has content that does not match its size or ETag");
     contents_.erase(content);
@@ -248,7 +263,10 @@ Task<Status> Audit::check_chunks() {
       if (record == chunks_.end() || record->second.holders.empty())
         report_.defect(which + ": its chunk " + chunk.short_hex() + " has no recorded holder");
       bool referred = false;
-      for (const Id& upload : file.inode.uploads) referred = referred || references_.contains({chunk, upload});
+      for (const Id& upload : file.inode.uploads) {
+        const UploadRange range = uploads_of(upload);
+        referred |= references_.lower_bound({chunk, range.first}) != references_.upper_bound({chunk, range.last});
+      }
       if (!referred) report_.defect(which + " has no reference to its chunk " + chunk.short_hex());
     }
   }
@@ -262,8 +280,8 @@ void Audit::check_references() {
     referred.insert(key.first);
     if (!chunks_.contains(key.first))
       report_.defect("a reference to the chunk " + key.first.short_hex() + ", which has no chunk record");
-    if (uploads_in_use_.contains(key.second)) continue;
-    bool settled = reference.confirmed && !releasing_.contains(key.second);
+    if (stands_for(uploads_in_use_, key.second)) continue;
+    bool settled = reference.confirmed && !stands_for(releasing_, key.second);
     if (settled) report_.defect("a reference to the chunk " + key.first.short_hex() + " by a removed file");
     if (!settled) ++report_.unsettled;
   }

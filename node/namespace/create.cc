@@ -6,6 +6,7 @@
 #include "node/namespace/run_with_retries.h"
 #include "node/schema/patches.h"
 #include "node/schema/path.h"
+#include "node/schema/upload_series.h"
 #include "node/schema/xattrs.h"
 
 namespace vnetfs::node {
@@ -68,13 +69,10 @@ Task<Status> Tree::plan_upload(NamespacePlan& plan, const NewContent& content, I
   if (upload.state != UploadState::open) co_return Error(Code::expired, "the upload has expired; store the file again");
   upload.state = UploadState::committed;
   upload.inode = inode.id;
-  upload.manifest = content.manifest;
+  upload.manifest = content.added ? content.added : content.manifest;
   plan.require_version(key, record->version);
   plan.write(std::move(key), encode_record(upload));
-  if (inode.uploads.size() >= kUploadsMax)
-    co_return Error(Code::precondition_failed, "the file's chunks must be referenced anew");
-  inode.uploads.push_back(content.upload->id);
-  co_return Status();
+  co_return add_upload(inode.uploads, content.upload->id);
 }
 
 Task<Tree::Attempt> Tree::try_make(NamespacePlan plan, EntryLocation location, Entry entry, Inode inode,
@@ -154,6 +152,8 @@ Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryStat
   if (loaded.is(Code::stale)) co_return std::nullopt;
   if (!loaded.ok()) co_return loaded.error();
   CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
+  if (content.replaces && (!loaded->inode.manifest || loaded->inode.manifest->etag != *content.replaces))
+    co_return Error(Code::precondition_failed, "the file was compacted meanwhile");
   FileTime now = wall_now();
   Inode inode = loaded->inode;
   const Id partition_key = loaded->key.partition_key;

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "node/namespace/tree.h"
+#include "node/schema/patches.h"
 
 namespace vnetfs::node {
 
@@ -247,6 +248,8 @@ Task<Result<ByteVector>> Tree::content_of(Id partition_key, Inode inode, RetrySt
   if (!record) co_return Error(Code::stale, "the content was replaced meanwhile");
   CO_ASSIGN_OR_RETURN(SmallContent content, decode_record<SmallContent>(record->value));
   if (content.etag != inode.etag) co_return Error(Code::stale, "the content was replaced meanwhile");
+  const std::optional<WriteLog> log = inode.patched ? Patches::log_in(content.bytes) : std::nullopt;
+  if (log && log->manifest != inode.manifest->etag) co_return Error(Code::stale, "the file was compacted meanwhile");
   co_return std::move(content.bytes);
 }
 

@@ -170,9 +170,6 @@ class Namespace {
   Task<Result<Inode>> mkdir_last(Caller caller, std::string path, Attributes attributes, Change change, bool unmade);
   Task<Error> missing(Resolved at, Duration timeout);
   Task<Result<Tree::Trash>> trash_for(const Resolved& at, Duration timeout);
-  Task<Status> empty(Id directory, Path path, std::uint64_t max, RemovedTree& removed, Duration timeout);
-  Task<void> remove_file(Id directory, std::string name, const Tree::Trash& trash, RemovedTree& removed, Status& status,
-                         Duration timeout);
 
   Tree& tree_;
   const FileHandles handles_;

@@ -35,13 +35,18 @@ struct NewContent {
   // Small changes on top of the manifest, encoded. The size and the ETag are then not those of the manifest.
   ByteVector patches;
   std::optional<UploadKey> upload;
+  // If set, the upload refers only to the chunks that this list names, so that the others need not be visited.
+  std::optional<chunker::Manifest> added;
+  // If set, the file must still have the manifest with this ETag: a compaction changes neither its version nor its
+  // ETag.
+  std::optional<chunker::Etag> replaces;
   // Several changes at once: the results of all, in order. Their operations are recorded instead of that of the change.
   // `stale` when one of them was executed before.
   std::vector<ChangeStep> steps;
   // An edit: chunks of the old content stay in use by their existing references. Requires the old ETag as a
   // precondition.
   bool keeps_uploads = false;
-  // The file has this content already, and only gets another upload that refers to its chunks: version and times stay.
+  // The file has this content already, only in other chunks or under another upload: version and times stay.
   bool same = false;
   // If set, the content is stored only if this file still has it; otherwise the change fails with `stale`.
   std::optional<CopiedFile> copied;

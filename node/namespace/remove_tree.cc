@@ -1,6 +1,7 @@
 // Removing directory trees.
 #include <algorithm>
 
+#include "base/decrease.h"
 #include "base/join_or_cancel.h"
 #include "base/semaphore.h"
 #include "node/namespace/namespace.h"
@@ -9,73 +10,118 @@
 namespace vnetfs::node {
 
 namespace {
-constexpr std::size_t kRemovePage = 256;
-constexpr std::size_t kRemovalsAtOnce = 32;
-}  // namespace
 
-Task<void> Namespace::remove_file(Id directory, std::string name, const Tree::Trash& trash, RemovedTree& removed,
-                                  Status& status, Duration timeout) {
+constexpr std::size_t kRemovePage = 256;
+constexpr std::size_t kRemovalsAtOnce = 128;
+// Directories that are emptied by tasks of their own. Others are emptied by the task that finds them.
+constexpr std::size_t kBranchesAtOnce = 96;
+
+// Removes what is below a directory, up to `max` entries, in several directories at once.
+class TreeRemoval {
+ public:
+  TreeRemoval(Tree& tree, std::uint64_t max, RemovedTree& removed, Duration timeout)
+      : tree_(tree),
+        max_(max),
+        removed_(removed),
+        timeout_(timeout),
+        removals_(tree.env().loop(), kRemovalsAtOnce),
+        branches_(tree.env().loop(), kBranchesAtOnce) {}
+
+  // `path` is that of the directory.
+  Task<Status> run(Id directory, Path path) {
+    Status emptied = co_await empty(directory, std::move(path));
+    note(std::move(emptied));
+    co_return status_;
+  }
+
+ private:
+  bool goes_on() const { return status_.ok() && removed_.entries + removing_ < max_; }
+  void note(Status status) {
+    if (status_.ok()) status_ = std::move(status);
+  }
+  Task<Status> empty(Id directory, Path path);
+  Task<void> remove_entries(Id directory, const Path& path, const Listing& listing, const Tree::Trash& trash);
+  Task<void> remove_branch(Id directory, Path path, const Listed& listed, const Tree::Trash& trash, Permit);
+  // Removes a file, or an empty directory.
+  Task<void> remove(Id directory, const Listed& listed, const Tree::Trash& trash, Permit);
+
+  Tree& tree_;
+  const std::uint64_t max_;
+  RemovedTree& removed_;
+  const Duration timeout_;
+  std::uint64_t removing_ = 0;
+  Status status_;  // the first error
+  Semaphore removals_, branches_;
+};
+
+Task<void> TreeRemoval::remove(Id directory, const Listed& listed, const Tree::Trash& trash, Permit) {
+  if (!goes_on()) co_return;
   Change change;
-  change.timeout = timeout;
-  Status gone = co_await tree_.unlink(directory, std::move(name), std::move(change), trash);
-  if (gone.ok()) ++removed.entries;
-  // Removed or replaced by a directory meanwhile: the next listing shows.
-  bool fine = gone.ok() || gone.is(Code::not_found) || gone.is(Code::is_directory);
-  if (!fine && status.ok()) status = std::move(gone);
+  change.timeout = timeout_;
+  Status gone;
+  ++removing_;
+  if (listed.entry.kind == EntryKind::directory) {
+    gone = co_await tree_.rmdir(directory, listed.name, std::move(change), trash);
+  } else {
+    gone = co_await tree_.unlink(directory, listed.name, std::move(change), trash);
+  }
+  decrease(removing_);
+  if (gone.ok()) ++removed_.entries;
+  // Removed, replaced or filled meanwhile: the next listing shows.
+  const bool changed = gone.is(Code::not_found) || gone.is(Code::is_directory) || gone.is(Code::not_directory) ||
+                       gone.is(Code::not_empty);
+  if (!changed) note(std::move(gone));
 }
 
-// Removes the contents of the directory, which has this path, up to `max` entries.
-Task<Status> Namespace::empty(Id directory, Path path, std::uint64_t max, RemovedTree& removed, Duration timeout) {
+Task<void> TreeRemoval::remove_branch(Id directory, Path path, const Listed& listed, const Tree::Trash& trash, Permit) {
+  path.names.push_back(listed.name);
+  Status emptied = co_await empty(listed.entry.id, std::move(path));
+  note(std::move(emptied));
+  co_await remove(directory, listed, trash, Permit());
+}
+
+Task<void> TreeRemoval::remove_entries(Id directory, const Path& path, const Listing& listing,
+                                       const Tree::Trash& trash) {
+  TaskGroup group(tree_.env().loop());
+  for (const Listed& listed : listing.entries) {
+    if (!goes_on()) break;
+    if (listed.entry.kind != EntryKind::directory) {
+      auto permit = co_await removals_.acquire(1);
+      if (!permit.ok()) note(permit.error());
+      if (permit.ok()) group.spawn(remove(directory, listed, trash, std::move(*permit)));
+    } else if (std::optional<Permit> own = branches_.try_acquire(1)) {
+      group.spawn(remove_branch(directory, path, listed, trash, std::move(*own)));
+    } else {
+      co_await remove_branch(directory, path, listed, trash, Permit());
+    }
+  }
+  co_await join_or_cancel(group);
+}
+
+Task<Status> TreeRemoval::empty(Id directory, Path path) {
   // The directory could not be removed in the end.
   dht::ScanLimits one;
   one.records = 1;
   CO_ASSIGN_OR_RETURN(dht::Page snapshots, co_await tree_.records().scan(directory, begin_of(RecordKind::snapshot),
-                                                                         end_of(RecordKind::snapshot), one, timeout));
+                                                                         end_of(RecordKind::snapshot), one, timeout_));
   if (!snapshots.records.empty())
     co_return Error(Code::precondition_failed,
                     path.names.back() + " has snapshots; delete them first ('vortex snapshot list' shows them)");
   std::string after;
-  while (removed.entries < max) {
-    std::size_t page = std::min<std::uint64_t>(kRemovePage, max - removed.entries);
-    auto listing = co_await tree_.list(directory, after, page, timeout);
+  while (goes_on()) {
+    auto listing = co_await tree_.list(directory, after, kRemovePage, timeout_);
     if (listing.is(Code::not_found)) co_return Status();
     if (!listing.ok()) co_return listing.error();
-    CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await tree_.trash().terms(directory, path, false, timeout));
-    Status failed;
-    {
-      Semaphore window(tree_.env().loop(), kRemovalsAtOnce);
-      TaskGroup group(tree_.env().loop());
-      for (Listed& listed : listing->entries) {
-        if (listed.entry.kind == EntryKind::directory) continue;
-        auto permit = co_await window.acquire(1);
-        if (!permit.ok()) break;
-        auto body = [](Namespace& self, Id in, std::string name, const Tree::Trash& terms, RemovedTree& count,
-                       Status& status, Duration limit, Permit) -> Task<void> {
-          co_await self.remove_file(in, std::move(name), terms, count, status, limit);
-        };
-        group.spawn(body(*this, directory, listed.name, trash, removed, failed, timeout, std::move(*permit)));
-      }
-      co_await join_or_cancel(group);
-    }
-    CO_RETURN_IF_ERROR(std::move(failed));
-    for (Listed& listed : listing->entries) {
-      if (listed.entry.kind != EntryKind::directory) continue;
-      Path below = path;
-      below.names.push_back(listed.name);
-      CO_RETURN_IF_ERROR(co_await empty(listed.entry.id, std::move(below), max, removed, timeout));
-      if (removed.entries >= max) co_return Status();
-      Change change;
-      change.timeout = timeout;
-      Status gone = co_await tree_.rmdir(directory, listed.name, std::move(change), trash);
-      if (gone.ok()) ++removed.entries;
-      bool fine = gone.ok() || gone.is(Code::not_found) || gone.is(Code::not_empty) || gone.is(Code::not_directory);
-      if (!fine) co_return gone;
-    }
-    if (!listing->more) co_return Status();
+    if (listing->entries.empty()) break;
+    CO_ASSIGN_OR_RETURN(const Tree::Trash trash, co_await tree_.trash().terms(directory, path, false, timeout_));
+    co_await remove_entries(directory, path, *listing, trash);
+    if (!listing->more) break;
     after = listing->entries.back().name;
   }
   co_return Status();
 }
+
+}  // namespace
 
 // One round of remove_tree(). `stale` when another one is needed, because the directory was changed or moved meanwhile.
 Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, const Change& change, std::uint64_t max,
@@ -98,7 +144,8 @@ Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, 
       at.path = trash->directory;
       at.path.names.push_back(at.name);
     }
-    CO_RETURN_IF_ERROR(co_await empty(entry->id, at.path, max, removed, timeout));
+    TreeRemoval removal(tree_, max, removed, timeout);
+    CO_RETURN_IF_ERROR(co_await removal.run(entry->id, at.path));
     if (removed.entries >= max) co_return Status();
     gone = co_await tree_.rmdir(at.directory, at.name, change, trash);
   } else {

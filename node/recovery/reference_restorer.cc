@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "node/recovery/call_member.h"
+#include "node/schema/upload_series.h"
 
 namespace vnetfs::node {
 
@@ -68,9 +69,12 @@ Task<Status> ReferenceRestorer::restore(const dht::Record& record, const Inode& 
 Task<Result<std::optional<dht::Record>>> ReferenceRestorer::find_reference(const Inode& inode, ChunkId chunk) {
   std::optional<dht::Record> pending;
   for (const Id& upload : inode.uploads) {
-    CO_ASSIGN_OR_RETURN(auto found, co_await records_.get(reference_key(chunk, upload), kReferenceTimeout));
-    if (found && is_confirmed(*found)) co_return found;
-    if (found) pending = std::move(found);
+    CO_ASSIGN_OR_RETURN(auto references, co_await references_of(records_, chunk, upload, kReferenceTimeout));
+    for (dht::Record& reference : references) {
+      const bool confirmed = is_confirmed(reference);
+      pending = std::move(reference);
+      if (confirmed) co_return pending;
+    }
   }
   co_return pending;
 }

@@ -90,6 +90,11 @@ Task<Result<UploadKey>> ChunkRecords::open_upload(Id partition_key, Upload terms
   UploadKey name;
   name.partition_key = partition_key;
   name.id = env_.random().id();
+  CO_RETURN_IF_ERROR(co_await open_upload_as(name, std::move(terms), timeout));
+  co_return name;
+}
+
+Task<Status> ChunkRecords::open_upload_as(UploadKey name, Upload terms, Duration timeout) {
   Upload upload;
   upload.replicas = terms.replicas;
   upload.copies_min = terms.copies_min;
@@ -102,7 +107,7 @@ Task<Result<UploadKey>> ChunkRecords::open_upload(Id partition_key, Upload terms
   plan.write(std::move(key), encode_record(upload));
   CO_ASSIGN_OR_RETURN(bool done, co_await commit(std::move(plan), timeout));
   if (!done) co_return Error(Code::internal, "the random id of a new upload is already in use");
-  co_return name;
+  co_return Status();
 }
 
 Task<Result<Upload>> ChunkRecords::open_upload_record(UploadKey name, Duration timeout) {

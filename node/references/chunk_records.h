@@ -29,6 +29,8 @@ class ChunkRecords {
   // -- stores --
   // Takes the numbers of copies and the access key from `terms`.
   Task<Result<UploadKey>> open_upload(Id partition_key, Upload terms, Duration timeout);
+  // The same with a given key, whose id must be new.
+  Task<Status> open_upload_as(UploadKey upload, Upload terms, Duration timeout);
   // `expired` when the upload is not open any more.
   Task<Result<Upload>> open_upload_record(UploadKey upload, Duration timeout);
   // Tells the garbage collector that the writer is alive. `expired` when the upload was aborted.

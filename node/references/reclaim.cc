@@ -1,9 +1,12 @@
 // Completing committed uploads, and reclaiming what aborted uploads, replaced files and removed files leave behind.
 #include "node/references/chunk_records.h"
+#include "node/schema/upload_series.h"
 
 namespace vnetfs::node {
 
 namespace {
+
+constexpr std::size_t kErasedAtOnce = 256;
 
 void require_unreferenced(BatchPlan& plan, const ChunkId& chunk) {
   plan.require_unused(key_of(chunk, RecordKind::reference), end_of(RecordKind::reference));
@@ -116,10 +119,21 @@ Task<Status> ChunkRecords::resolve_upload(UploadKey name, dht::Version version, 
 }
 
 Task<Status> ChunkRecords::drop_references(ChunkId chunk, std::vector<Id> uploads, Duration timeout) {
-  BatchPlan plan;
-  for (const Id& upload : uploads) plan.erase(reference_key(chunk, upload));
-  auto done = co_await commit(std::move(plan), timeout);
-  if (!done.ok()) co_return done.error();
+  std::vector<dht::Key> keys;
+  for (const Id& upload : uploads) {
+    if (!in_series(upload)) {
+      keys.push_back(reference_key(chunk, upload));
+      continue;
+    }
+    CO_ASSIGN_OR_RETURN(auto references, co_await references_of(records_, chunk, upload, timeout));
+    for (dht::Record& reference : references) keys.push_back(std::move(reference.key));
+  }
+  for (std::size_t at = 0; at < keys.size(); at += kErasedAtOnce) {
+    BatchPlan plan;
+    for (std::size_t i = at; i < std::min(at + kErasedAtOnce, keys.size()); ++i) plan.erase(std::move(keys[i]));
+    auto done = co_await commit(std::move(plan), timeout);
+    if (!done.ok()) co_return done.error();
+  }
   co_return co_await mark_unreferenced(chunk, timeout);
 }
 
@@ -139,19 +153,16 @@ Task<Status> ChunkRecords::process_release(dht::Key key, chunker::NodeSource& no
   CO_ASSIGN_OR_RETURN(Release release, decode_record<Release>(record->value));
   ChunkRecords* self = this;
   std::vector<Id> uploads = release.uploads;
+  ManifestWalk walk(env_, nodes,
+                    [self, uploads, timeout](ChunkId chunk) { return self->drop_references(chunk, uploads, timeout); });
   if (!release.kept) {
-    ManifestWalk walk(env_, nodes, [self, uploads, timeout](ChunkId chunk) {
-      return self->drop_references(chunk, uploads, timeout);
-    });
     CO_RETURN_IF_ERROR(co_await walk.run(std::move(release.manifest)));
   } else {
     auto gone = co_await chunks_only_in(env_, nodes, std::move(release.manifest), std::move(*release.kept));
     // The new content was replaced as well, so the chunks that it kept cannot be determined. Their references stay:
     // that wastes space but loses no data.
     if (!gone.ok() && !gone.is(Code::stale)) co_return gone.error();
-    if (gone.ok()) {
-      for (const ChunkId& chunk : *gone) CO_RETURN_IF_ERROR(co_await drop_references(chunk, uploads, timeout));
-    }
+    if (gone.ok()) CO_RETURN_IF_ERROR(co_await walk.visit_all(std::move(*gone)));
   }
   BatchPlan plan;
   plan.require_version(key, record->version);

@@ -24,6 +24,10 @@ Task<Status> ManifestWalk::visit_extents(std::vector<chunker::Record> records) {
     CO_ASSIGN_OR_RETURN(chunker::Extent extent, chunker::decode_extent(record));
     if (!extent.is_hole()) chunks.insert(extent.chunk);
   }
+  co_return co_await visit_all(std::move(chunks));
+}
+
+Task<Status> ManifestWalk::visit_all(std::set<ChunkId> chunks) {
   Status status;
   Semaphore window(env_.loop(), kVisitsAtOnce);
   TaskGroup group(env_.loop());
@@ -89,8 +93,25 @@ Task<Status> insert_chunk(std::set<ChunkId>* into, ChunkId chunk) {
   into->insert(chunk);
   co_return Status();
 }
-Task<Status> erase_chunk(std::set<ChunkId>* from, ChunkId chunk) {
-  from->erase(chunk);
+
+// Like a ManifestWalk, but without a task for each chunk: this follows every change of a file.
+Task<Status> erase_used(chunker::NodeSource& nodes, std::uint8_t level, std::vector<chunker::Record> records,
+                        std::uint64_t offset, bool last, std::set<ChunkId>& chunks) {
+  for (const chunker::Record& record : records) {
+    if (level == 0) {
+      CO_ASSIGN_OR_RETURN(const chunker::Extent extent, chunker::decode_extent(record));
+      chunks.erase(extent.chunk);
+      continue;
+    }
+    const bool last_below = last && &record == &records.back();
+    CO_ASSIGN_OR_RETURN(const chunker::NodeReference reference, chunker::decode_reference(record));
+    chunks.erase(reference.node);
+    CO_ASSIGN_OR_RETURN(const ByteVector bytes, co_await nodes.load(reference.node));
+    const auto below = static_cast<std::uint8_t>(level - 1);
+    CO_ASSIGN_OR_RETURN(auto children, chunker::decode_node(bytes, below, reference, offset, last_below));
+    CO_RETURN_IF_ERROR(co_await erase_used(nodes, below, std::move(children), offset, last_below, chunks));
+    offset += reference.length;
+  }
   co_return Status();
 }
 
@@ -114,9 +135,10 @@ Task<Result<std::set<ChunkId>>> chunks_only_in(Env& env, chunker::NodeSource& no
   CO_RETURN_IF_ERROR(co_await old_walk.run(std::move(manifest)));
   if (only.empty()) co_return only;
   // The same chunk may be used at another place in `kept`.
-  ManifestWalk kept_walk(env, nodes, [gathered](ChunkId chunk) { return erase_chunk(gathered, chunk); });
-  CO_RETURN_IF_ERROR(co_await kept_walk.run(std::move(kept)));
-  if (kept_walk.missing() > 0) co_return Code::stale;
+  CO_RETURN_IF_ERROR(chunker::validate(kept));
+  Status erased = co_await erase_used(nodes, kept.level, std::move(kept.records), 0, true, only);
+  if (erased.is(Code::not_found)) co_return Code::stale;
+  CO_RETURN_IF_ERROR(std::move(erased));
   co_return only;
 }
 

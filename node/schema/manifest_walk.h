@@ -21,6 +21,8 @@ class ManifestWalk {
       : env_(env), nodes_(nodes), visitor_(std::move(visitor)) {}
 
   Task<Status> run(chunker::Manifest manifest);
+  // Visits just these chunks.
+  Task<Status> visit_all(std::set<ChunkId> chunks);
   void skip(std::set<ChunkId> nodes) { skip_ = std::move(nodes); }
   // The number of manifest nodes that do not exist any more.
   std::uint64_t missing() const { return missing_; }

@@ -15,13 +15,28 @@ struct EncodedPatch {
   VORTEX_FIELDS(offset, bytes)
 };
 
+// In the place of the number of patches: a log precedes them.
+constexpr std::uint32_t kLogFollows = UINT32_MAX;
+
+// Reads the log if there is one, and leaves `bytes` with the rest. False if it is invalid.
+bool take_log(ByteView& bytes, std::optional<WriteLog>& log) {
+  Decoder decoder(bytes);
+  std::uint32_t count = 0;
+  decoder(count);
+  if (count != kLogFollows) return true;
+  decoder(log.emplace());
+  bytes = bytes.last(decoder.left());
+  return decoder.ok();
+}
+
 auto as_distance(std::uint64_t count) { return static_cast<std::ptrdiff_t>(count); }
 
 }  // namespace
 
 Result<Patches> Patches::decode(ByteView bytes) {
-  ASSIGN_OR_RETURN(std::vector<EncodedPatch> encoded, vnetfs::decode<std::vector<EncodedPatch>>(bytes));
   Patches patches;
+  if (!take_log(bytes, patches.log)) return Error(Code::damaged, "the write log of a file cannot be read");
+  ASSIGN_OR_RETURN(std::vector<EncodedPatch> encoded, vnetfs::decode<std::vector<EncodedPatch>>(bytes));
   std::uint64_t end = 0;
   for (EncodedPatch& patch : encoded) {
     const bool valid = !patch.bytes.empty() && patch.offset >= end && patch.offset <= UINT64_MAX / 2;
@@ -33,15 +48,25 @@ Result<Patches> Patches::decode(ByteView bytes) {
   return patches;
 }
 
+std::optional<WriteLog> Patches::log_in(ByteView bytes) {
+  std::optional<WriteLog> log;
+  if (!take_log(bytes, log)) log.reset();
+  return log;
+}
+
+std::size_t Patches::encoded_size() const {
+  const std::size_t of_log = log ? kCountSize + vnetfs::encode(*log).size() : 0;
+  return of_log + kCountSize + size_ + kOverhead * patches_.size();
+}
+
 ByteVector Patches::encode() const {
-  std::vector<EncodedPatch> encoded;
-  encoded.reserve(patches_.size());
-  for (const auto& [offset, bytes] : patches_) {
-    EncodedPatch& patch = encoded.emplace_back();
-    patch.offset = offset;
-    patch.bytes = bytes;
-  }
-  return vnetfs::encode(encoded);
+  ByteVector encoded;
+  Encoder encoder(encoded);
+  if (log) encoder(kLogFollows, *log);
+  encoded.reserve(encoded.size() + kCountSize + size_ + kOverhead * patches_.size());
+  encoder(static_cast<std::uint32_t>(patches_.size()));
+  for (const auto& [offset, bytes] : patches_) encoder(offset, bytes);
+  return encoded;
 }
 
 void Patches::write(std::uint64_t offset, ByteView bytes) {

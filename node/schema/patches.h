@@ -4,10 +4,12 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 
 #include "base/codec.h"
 #include "base/limits.h"
 #include "base/result.h"
+#include "node/schema/write_log.h"
 
 namespace vnetfs::node {
 
@@ -20,7 +22,13 @@ class Patches {
   // `damaged` when the bytes are not valid patches.
   static Result<Patches> decode(ByteView bytes);
   ByteVector encode() const;
-  std::size_t encoded_size() const { return kCountSize + size_ + kOverhead * patches_.size(); }
+  std::size_t encoded_size() const;
+  // Decodes only the log; nothing if there is no valid one.
+  static std::optional<WriteLog> log_in(ByteView bytes);
+
+  // Earlier changes, between the manifest and the patches. A compaction leaves an empty log.
+  std::optional<WriteLog> log;
+  bool has_logged() const { return log && !log->empty(); }
 
   // Later bytes replace earlier ones.
   void write(std::uint64_t offset, ByteView bytes);

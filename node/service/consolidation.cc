@@ -1,54 +1,18 @@
 #include "node/service/consolidation.h"
 
-#include <algorithm>
-
-#include "base/deadline.h"
 #include "node/transfer/storer.h"
 
 namespace vnetfs::node {
 
 namespace {
 
-// Files at a time, and those that were changed with one access key.
-constexpr std::size_t kConsolidationsMax = 64, kConsolidationsOfKeyMax = 16;
-constexpr Duration kStepTimeout = seconds(30);
+// Files at a time.
+constexpr std::size_t kConsolidationsMax = 64;
 // After an error, or a change of the file.
 constexpr unsigned kTriesMax = 100;
 constexpr Duration kTryAgain = milliseconds(100);
 
 }  // namespace
-
-Task<Result<OpenedUpload>> FileService::Consolidation::open_upload() {
-  OpenedUpload opened;
-  CO_ASSIGN_OR_RETURN(opened.policy, co_await service_.policy_in(directory_, kStepTimeout));
-  opened.copies_min = opened.policy.replicas_min;
-  Upload terms;
-  terms.replicas = opened.policy.replicas;
-  terms.copies_min = opened.copies_min;
-  const Id partition_key = service_.names_.tree().upload_partition_key(directory_, name_);
-  CO_ASSIGN_OR_RETURN(opened.upload, co_await service_.chunks_.open_upload(partition_key, terms, kStepTimeout));
-  renewed_ = service_.env_.now();
-  co_return opened;
-}
-
-Task<Result<OpenedFile>> FileService::Consolidation::read() {
-  Tree& tree = service_.names_.tree();
-  while (true) {
-    OpenedFile file;
-    CO_ASSIGN_OR_RETURN(file.inode, co_await tree.lookup(directory_, name_, kStepTimeout, std::nullopt, file_));
-    if (file.inode.id != file_) co_return Code::not_found;
-    if (!file.inode.patched) co_return file;
-    auto patches = co_await tree.read_small(directory_, name_, kStepTimeout, std::nullopt, file_);
-    if (patches.ok() && patches->inode.id == file_) {
-      file.inode = std::move(patches->inode);
-      file.content = std::move(patches->bytes);
-      co_return file;
-    }
-    // Look again if the patches were written to chunks meanwhile.
-    if (patches.ok()) co_return Code::not_found;
-    if (!patches.is(Code::stale)) co_return patches.error();
-  }
-}
 
 Task<Status> FileService::Consolidation::refer(chunker::Manifest manifest, const OpenedUpload& upload) {
   FileService* service = &service_;
@@ -64,23 +28,13 @@ Task<Status> FileService::Consolidation::refer(chunker::Manifest manifest, const
   co_return Status();
 }
 
-Task<Status> FileService::Consolidation::commit(OpenedFile file, UploadKey upload) {
+Task<Status> FileService::Consolidation::commit_under(OpenedFile file, UploadKey upload) {
   NewContent content;
-  content.size = file.inode.size;
-  content.etag = file.inode.etag;
-  content.manifest = std::move(file.inode.manifest);
+  content.manifest = file.inode.manifest;
   if (file.inode.patched) content.patches = std::move(*file.content);
   content.upload = upload;
-  content.same = true;
-  Change change;
-  change.timeout = kStepTimeout;
-  change.only_if.inode = file_;
-  change.only_if.version = file.inode.version;
-  change.only_if.etag = file.inode.etag;
-  service_.env_.random().fill(change.operation.emplace());
-  auto stored = co_await service_.names_.tree().put(directory_, name_, content, Attributes(), std::move(change));
+  auto stored = co_await commit(file.inode, std::move(content));
   if (!stored.ok()) co_return stored.error();
-  service_.follow(upload);
   co_return Status();
 }
 
@@ -97,7 +51,7 @@ Task<Status> FileService::Consolidation::consolidate(const OpenedUpload& upload)
     const std::uint64_t version = file.ok() ? file->inode.version : 0;
     if (done.ok()) done = co_await refer(*file->inode.manifest, upload);
     const bool referred = done.ok();
-    if (done.ok()) done = co_await commit(std::move(*file), upload.upload);
+    if (done.ok()) done = co_await commit_under(std::move(*file), upload.upload);
     if (done.ok() || done.is(Code::cancelled) || done.is(Code::expired)) break;
     if (!referred && done.is(Code::not_found)) {
       // The content was replaced, and its chunks are gone already. If it was not, they are missing.
@@ -119,50 +73,26 @@ Task<Status> FileService::Consolidation::consolidate(const OpenedUpload& upload)
   co_return done;
 }
 
-Task<Status> FileService::Consolidation::replace_uploads() {
-  CO_ASSIGN_OR_RETURN(OpenedUpload upload, co_await open_upload());
+Task<Status> FileService::Consolidation::work() {
+  const Id id = service_.env_.random().id();
+  CO_ASSIGN_OR_RETURN(OpenedUpload upload, co_await service_.open_own_upload(directory_, name_, id, kStepTimeout));
+  renewed_ = service_.env_.now();
   Status done = co_await consolidate(upload);
   // A committed upload stays. What cannot be aborted now is left to the garbage collector.
   (void)(co_await service_.chunks_.abort_upload(upload.upload, kAbortTimeout)).ok();
   co_return done;
 }
 
-Task<void> FileService::Consolidation::run(std::shared_ptr<Consolidation> self) {
-  Status done = co_await self->replace_uploads();
-  self->service_.consolidations_.erase(self->file_);
-  self->result_ = std::move(done);
-  self->ended_.notify_all();
+std::shared_ptr<FileService::Upkeep> FileService::consolidate(const Id& directory, std::string name, const Id& file,
+                                                              const std::string& access_key) {
+  auto work = std::make_shared<Consolidation>(*this, directory, std::move(name), file, access_key);
+  return Upkeep::begin(std::move(work), consolidations_, kConsolidationsMax);
 }
 
-Task<Result<bool>> FileService::Consolidation::wait() {
-  while (!result_) {
-    bool woken = co_await ended_.wait();
-    if (!woken) co_return Code::cancelled;
-  }
-  if (!result_->ok()) co_return result_->error();
-  co_return true;
-}
-
-Task<Status> FileService::Consolidation::wait(Duration timeout) {
-  auto ended = co_await with_timeout<bool>(service_.env_, timeout, wait());
-  if (ended.is(Code::timed_out))
-    co_return Error(Code::busy, "the file has had many changes, and its chunks are being referenced anew; try again");
-  if (!ended.ok()) co_return ended.error();
-  co_return Status();
-}
-
-std::shared_ptr<FileService::Consolidation> FileService::consolidate(const Id& directory, std::string name,
-                                                                     const Id& file, const std::string& access_key) {
-  auto running = consolidations_.find(file);
-  if (running != consolidations_.end()) return running->second;
-  auto of_key = std::ranges::count_if(
-      consolidations_, [&access_key](const auto& begun) { return begun.second->access_key == access_key; });
-  if (consolidations_.size() >= kConsolidationsMax || of_key >= std::ptrdiff_t(kConsolidationsOfKeyMax)) return nullptr;
-  if (group_.cancelled()) return nullptr;
-  auto begun = std::make_shared<Consolidation>(*this, directory, std::move(name), file, access_key);
-  consolidations_.emplace(file, begun);
-  group_.spawn(Consolidation::run(begun));
-  return begun;
+void FileService::consolidate_early(const Id& directory, std::string name, const Inode& file,
+                                    const std::string& access_key) {
+  if (file.uploads.size() >= options_.uploads_max * 3 / 4)
+    (void)consolidate(directory, std::move(name), file.id, access_key);
 }
 
 }  // namespace vnetfs::node

@@ -1,6 +1,8 @@
 // Copying files by reference.
 #include "node/protocol/refer_time.h"
+#include "node/schema/patches.h"
 #include "node/service/file_service.h"
+#include "node/service/local_metadata_client.h"
 #include "node/snapshots/snapshots.h"
 #include "node/transfer/storer.h"
 
@@ -88,6 +90,12 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
     if (done) co_return co_await names_.stat(caller, std::move(to), FollowSymlinks::yes, change.timeout);
   }
   CO_ASSIGN_OR_RETURN(CopySource source, co_await read_to_copy(caller, std::move(path), change.timeout));
+  if (source.inode.patched) {
+    // The log goes another way from here on. A compaction of the target must not take it for its own.
+    CO_ASSIGN_OR_RETURN(Patches patches, Patches::decode(source.content));
+    if (patches.log) patches.log->id = env_.random().next();
+    source.content = patches.encode();
+  }
   Attributes attributes = source.inode.attributes;
   attributes.modified = attributes.accessed = 0;
   caller.own(attributes);

@@ -5,8 +5,8 @@
 #include "base/hash.h"
 #include "node/namespace/hide_content.h"
 #include "node/protocol/kill_points.h"
-#include "node/service/consolidation.h"
 #include "node/service/file_edit.h"
+#include "node/service/file_upkeep.h"
 #include "node/transfer/file_reader.h"
 
 namespace vnetfs::node {
@@ -99,12 +99,14 @@ Task<Result<Inode>> FileService::Edit::repeat() {
   for (unsigned tries = 0;; ++tries) {
     auto stored = co_await attempt();
     release_memory();
-    const std::optional<Id> full = std::exchange(full_, std::nullopt);
-    if (!stored.ok() && full) {
-      std::shared_ptr<Consolidation> running = service_.consolidate(directory_.id, name_, *full, caller_.key);
-      if (!running) co_return Error(Code::busy, "the chunks of many files are being referenced anew; try again");
-      Status replaced = co_await running->wait(left());
-      if (!replaced.ok() && !replaced.is(Code::not_found)) co_return replaced.error();
+    const Wait waits = std::exchange(waits_, Wait::nothing);
+    if (!stored.ok() && waits != Wait::nothing) {
+      std::shared_ptr<Upkeep> running = waits == Wait::compaction
+                                            ? service_.compact(directory_.id, name_, file_, caller_.key)
+                                            : service_.consolidate(directory_.id, name_, file_, caller_.key);
+      if (!running) co_return Error(Code::busy, "the chunks of many files are being reorganized; try again");
+      Status done = co_await running->wait(left());
+      if (!done.ok() && !done.is(Code::not_found)) co_return done.error();
       continue;
     }
     if (!stored.ok()) co_return stored.error();
@@ -117,6 +119,7 @@ Task<Result<Inode>> FileService::Edit::repeat() {
 }
 
 Task<void> FileService::Edit::stop(bool committed) {
+  co_await stop_series(committed);
   if (!run_) co_return;
   co_await run_->stop();
   if (!committed && !order_.upload) (void)(co_await files_.abort_upload(run_->opened().upload, kAbortTimeout)).ok();
@@ -213,6 +216,9 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
     file->content.emplace();
   }
   const std::uint64_t version = file->inode.version;
+  std::optional<chunker::Etag> replaces;
+  if (file->inode.manifest) replaces = file->inode.manifest->etag;
+  file_ = file->inode.id;
   auto content = co_await apply(std::move(*file));
   if (content.is(Code::not_found) || content.is(Code::stale)) {
     // The content was replaced, and its chunks are gone already. If it was not, they are missing.
@@ -221,6 +227,7 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
     co_return std::nullopt;
   }
   if (!content.ok()) co_return content.error();
+  content->replaces = replaces;
   if (!steps_.empty()) {
     steps_.back().etag = content->etag;
     content->steps = steps_;
@@ -244,8 +251,8 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
   if (!stored.ok()) co_return stored.error();
   kill_point(env_, kill_points::kCommitted);
   if (content->upload) service_.follow(*content->upload);
-  const bool nearly_full = stored->uploads.size() >= service_.options_.uploads_max * 3 / 4;
-  if (nearly_full) (void)service_.consolidate(directory_.id, name_, stored->id, caller_.key);
+  service_.consolidate_early(directory_.id, name_, *stored, caller_.key);
+  if (logged_) (void)service_.compact(directory_.id, name_, stored->id, caller_.key);
   if (!steps_.empty()) stored = end_steps(*stored);
   // It must not be committed again by another request.
   if (small_) small_->result.emplace(stored);
@@ -257,6 +264,7 @@ Task<Result<NewContent>> FileService::Edit::apply(OpenedFile file) {
   const std::uint64_t size = std::max(order_.size.value_or(old_size), order_.size_min);
   others_.clear();
   steps_.clear();
+  logged_ = false;
   ranges_ = order_.ranges;
   std::uint64_t end = place_ranges(ranges_, order_.append, size);
   if (end > chunker::kFileSizeMax) co_return Error(Code::too_large, "the file would exceed the maximum file size");
@@ -271,16 +279,19 @@ Task<Result<NewContent>> FileService::Edit::apply(OpenedFile file) {
   const bool writes_little = !order_.manifest && !order_.bytes.empty() && order_.bytes.size() <= kPatchMax;
   const bool collected =
       writes_little && file.inode.manifest && small_max > 0 && order_.holes.empty() && size >= old_size;
+  const bool early = collected && service_.options_.holders && env_.buggify("edit: append to the write log");
   if (collected) {
     write_into(patches, ranges_, order_.bytes);
     if (small_ && !alone_) end = take_others(file.inode, patches, end);
-    if (patches.encoded_size() <= kPatchesMax) co_return apply_patches(std::move(file), patches, end);
+    if (patches.encoded_size() <= kPatchesMax && !early) co_return apply_patches(std::move(file), patches, end);
   }
   if (!service_.options_.holders) co_return Error(Code::unsupported, "this member cannot change files in place");
   if (file.inode.manifest && file.inode.uploads.size() >= service_.options_.uploads_max) {
-    full_ = file.inode.id;
+    waits_ = Wait::consolidation;
     co_return Error(Code::busy, "too many uploads refer to the file");
   }
+  if (patches.has_logged() || early || (collected && begins_log(file.inode, patches)))
+    co_return co_await apply_in_log(std::move(file), std::move(patches), collected, size, end);
   co_return co_await apply_in_chunks(std::move(file), std::move(patches), collected, size, end);
 }
 

@@ -6,6 +6,7 @@
 #include "node/schema/patches.h"
 #include "node/service/edit_memory.h"
 #include "node/service/file_service.h"
+#include "node/service/local_metadata_client.h"
 #include "node/transfer/manifest_changes.h"
 #include "node/transfer/storer.h"
 
@@ -44,6 +45,9 @@ class FileService::Edit {
   using Extents = std::vector<chunker::Extent>;
   // Offers the small change to other requests as long as it exists.
   class Offer;
+  struct LogAppend;
+  // What an attempt has to wait for.
+  enum class Wait { nothing, consolidation, compaction };
   Task<Result<Inode>> repeat();
   Task<Attempt> attempt();
   Task<Attempt> attempt_at(Resolved at);
@@ -58,6 +62,11 @@ class FileService::Edit {
   // `collected`: the patches contain this change already; `end` is the size that it leaves.
   Task<Result<NewContent>> apply_in_chunks(OpenedFile file, Patches patches, bool collected, std::uint64_t size,
                                            std::uint64_t end);
+  // The same for a file that has a write log, or gets one.
+  Task<Result<NewContent>> apply_in_log(OpenedFile file, Patches patches, bool collected, std::uint64_t size,
+                                        std::uint64_t end);
+  static bool begins_log(const Inode& inode, const Patches& patches);
+  Task<Status> log_change(LogAppend& append, UploadRun& run, std::uint64_t old_size, std::uint64_t size);
   Task<Result<Patches>> with_whole_blocks(const OpenedFile& file, Patches patches);
   Task<Status> write_patches(ManifestChanges& changes, Patches patches);
   // Replaces bytes [begin, end) of the file, and accounts for the memory that this takes.
@@ -66,6 +75,8 @@ class FileService::Edit {
   Task<Status> change_manifest(ManifestChanges& changes, std::uint64_t size);
 
   Task<Result<UploadRun*>> uploading();
+  Task<Result<UploadRun*>> uploading_in_series(const Inode& inode);
+  Task<void> stop_series(bool committed);
   Task<Status> find_new_extents();
   // Before the change waits for others. The next attempt reads the chunk list of the new bytes again.
   void release_memory();
@@ -90,13 +101,15 @@ class FileService::Edit {
   bool manifest_checked_ = false;  // that of the new bytes
   EditMemory::Part memory_;
   std::size_t extents_bytes_ = 0, blocks_bytes_ = 0;  // of new_extents_, and of what with_whole_blocks() has read
-  std::unique_ptr<UploadRun> run_;
+  std::unique_ptr<UploadRun> run_, series_run_;
   std::shared_ptr<SmallEdit> small_;                // if other requests may commit this change
   std::vector<std::shared_ptr<SmallEdit>> others_;  // committed by this attempt
   std::vector<ChangeStep> steps_;                   // this change and the others; empty if there are none
   bool alone_ = false;                              // one of the others was executed before
   std::optional<std::uint64_t> unreadable_;         // the version whose chunks were missing
-  std::optional<Id> full_;                          // the file, if too many uploads refer to it
+  Id file_;                                         // as this attempt has found it
+  Wait waits_ = Wait::nothing;
+  bool logged_ = false;  // this attempt leaves a write log
 };
 
 }  // namespace vnetfs::node

@@ -1,5 +1,6 @@
 // Message handlers for names and small files.
 #include <algorithm>
+#include <list>
 
 #include "base/join_or_cancel.h"
 #include "base/semaphore.h"
@@ -11,6 +12,7 @@
 #include "node/protocol/wire.h"
 #include "node/service/file_service.h"
 #include "node/service/response_memory.h"
+#include "node/service/shared_directory.h"
 
 namespace vnetfs::node {
 
@@ -119,10 +121,15 @@ Task<Result<net::ListFilesResponse>> serve_listing(FileService& service, Respons
   co_return response;
 }
 
-Task<Result<Inode>> store_one(FileService& service, Caller caller, net::StoreFileRequest request, Duration timeout) {
+Task<Result<Inode>> store_one(FileService& service, Caller caller, net::StoreFileRequest request, Duration timeout,
+                              FileService::SharedDirectory* directory = nullptr) {
   CO_ASSIGN_OR_RETURN(Attributes attributes, decode<Attributes>(request.attributes));
+  Change change = change_of(std::move(request.conditions), timeout);
+  if (directory != nullptr)
+    co_return co_await service.store_small_in(*directory, std::move(caller), std::move(request.path),
+                                              std::move(request.content), std::move(attributes), std::move(change));
   co_return co_await service.store_small(std::move(caller), std::move(request.path), std::move(request.content),
-                                         std::move(attributes), change_of(std::move(request.conditions), timeout));
+                                         std::move(attributes), std::move(change));
 }
 
 Task<Result<net::FileResponse>> serve(FileService& service, net::RequestContext context,
@@ -135,10 +142,10 @@ Task<Result<net::FileResponse>> serve(FileService& service, net::RequestContext 
 }
 
 Task<void> store_into(FileService& service, Caller caller, net::StoreFileRequest request, Duration timeout,
-                      net::StoredFileResult& out, Permit) {
+                      FileService::SharedDirectory& directory, net::StoredFileResult& out, Permit) {
   const Instant begun = service.env().now();
   if (service.throttle()) service.throttle()->clients().received.add(request.content.size());
-  auto stored = co_await store_one(service, std::move(caller), std::move(request), timeout);
+  auto stored = co_await store_one(service, std::move(caller), std::move(request), timeout, &directory);
   if (service.throttle()) service.throttle()->clients().requests.record(service.env().now() - begun);
   if (stored.ok()) {
     out.inode = encode_record(*stored);
@@ -155,6 +162,7 @@ Task<Result<net::StoreFilesResponse>> serve(FileService& service, net::RequestCo
   Duration timeout = time_left(service.env(), context);
   net::StoreFilesResponse response;
   response.results.resize(request.files.size());
+  std::list<FileService::SharedDirectory> directories;
   Semaphore window(service.env().loop(), kStoresAtOnce);
   TaskGroup group(service.env().loop());
   bool cancelled = false;
@@ -162,8 +170,11 @@ Task<Result<net::StoreFilesResponse>> serve(FileService& service, net::RequestCo
     auto permit = co_await window.acquire(1);
     cancelled = !permit.ok();
     if (cancelled) break;
-    group.spawn(
-        store_into(service, caller, std::move(request.files[i]), timeout, response.results[i], std::move(*permit)));
+    std::string above = request.files[i].path.substr(0, request.files[i].path.rfind('/') + 1);
+    if (directories.empty() || directories.back().path != above)
+      directories.emplace_back(service.env().loop(), std::move(above));
+    group.spawn(store_into(service, caller, std::move(request.files[i]), timeout, directories.back(),
+                           response.results[i], std::move(*permit)));
   }
   co_await join_or_cancel(group);
   if (cancelled) co_return Code::cancelled;
@@ -301,6 +312,7 @@ void serve_with(net::Dispatcher& dispatcher, FileService& service) {
 }  // namespace
 
 void serve_uploads(net::Dispatcher& dispatcher, FileService& service);
+void serve_trees(net::Dispatcher& dispatcher, FileService& service, std::shared_ptr<ResponseMemory> memory);
 
 void FileService::serve(net::Dispatcher& dispatcher) {
   serve_with<net::OpenFile>(dispatcher, *this);
@@ -322,6 +334,7 @@ void FileService::serve(net::Dispatcher& dispatcher) {
   serve_with<net::CopyFile>(dispatcher, *this);
   serve_with<net::LocateFile>(dispatcher, *this);
   serve_uploads(dispatcher, *this);
+  serve_trees(dispatcher, *this, memory);
 }
 
 }  // namespace vnetfs::node

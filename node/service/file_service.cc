@@ -8,6 +8,7 @@
 #include "base/semaphore.h"
 #include "node/protocol/kill_points.h"
 #include "node/service/manifest_check.h"
+#include "node/service/shared_directory.h"
 #include "node/snapshots/snapshots.h"
 
 namespace vnetfs::node {
@@ -24,6 +25,7 @@ constexpr Duration kKnownWithin = seconds(10);
 constexpr Duration kFilePollPeriod = milliseconds(20);
 constexpr Duration kRepeatPause = milliseconds(1);
 constexpr std::size_t kEditedNodesMax = 16 * kMiB;
+constexpr std::size_t kCompactedAtOnce = 2;
 
 // The caller's access key as recorded in chunk records; zero for members.
 Id stored_by(const Caller& caller) {
@@ -103,6 +105,7 @@ FileService::FileService(Env& env, Namespace& names, ChunkRecords& chunks, chunk
       edited_nodes_(nodes, kEditedNodesMax),
       turns_(env.loop()),
       edit_memory_(options_.edit_bytes_max),
+      compacting_(env.loop(), kCompactedAtOnce),
       follow_ups_(env.loop(), options_.follow_ups_max),
       group_(env.loop()) {
   names_.tree().on_release([this](const dht::Key& key) { follow(key); });
@@ -160,6 +163,7 @@ Task<Result<OpenedFile>> FileService::open_in(Namespace& names, Caller caller, s
       if (small.ok()) {
         file.inode = std::move(small->inode);
         file.content = std::move(small->bytes);
+        if (file.inode.patched && &names == &names_) co_await compact_if_abandoned(caller, path, file, timeout);
         co_return file;
       }
       bool other = small.is(Code::stale) || small.is(Code::is_directory);
@@ -204,6 +208,34 @@ Task<Result<Inode>> FileService::store_small(Caller caller, std::string path, By
   }
   kill_point(env_, kill_points::kSmallStored);
   co_return stored;
+}
+
+// The commit requires that the directory still has its path, as it does after any other resolution.
+Task<Result<Inode>> FileService::store_small_in(SharedDirectory& directory, Caller caller, std::string path,
+                                                ByteVector content, Attributes attributes, Change change) {
+  CO_ASSIGN_OR_RETURN(Permit turn, co_await directory.turn.acquire(1));
+  if (!std::exchange(directory.asked, true)) {
+    auto at = co_await names_.resolve_file(caller, path, FollowSymlinks::no, change.timeout);
+    if (at.ok() && at->link_directories.empty() && !FileHandles::begins(path)) {
+      // This reads the policy once for all.
+      (void)(co_await inline_max(at->directory.id, at->name, change.timeout)).ok();
+      at->slot.reset();
+      directory.first = std::move(*at);
+    }
+  }
+  turn.release();
+  const std::string name = path.substr(directory.path.size());
+  const bool usual = check_name(name).ok() && name != kSnapshotsName && path.size() <= kPathMax;
+  std::optional<Resolved> at = usual ? directory.first : std::nullopt;
+  if (at) at->name = at->path.names.back() = name;
+  if (at && caller.may(Permission::write, at->path)) {
+    caller.own(attributes);
+    const NewContent small = NewContent::of(ByteView(content));
+    auto stored = co_await store_inline_at(std::move(*at), small, attributes, change);
+    if (!stored.is(Code::stale) && !Namespace::is_link(stored, change)) co_return stored;
+  }
+  co_return co_await store_small(std::move(caller), std::move(path), std::move(content), std::move(attributes),
+                                 std::move(change));
 }
 
 Task<Result<bool>> FileService::may_repeat(Instant deadline, Change& change) {

@@ -27,6 +27,8 @@ namespace vnetfs::node {
 
 class Snapshots;
 class SnapshotView;
+struct TreePage;
+struct TreeQuery;
 
 struct FileServiceOptions {
   // Queue of uploads to confirm and releases to process. What does not fit is left to the garbage collector.
@@ -74,7 +76,7 @@ class FileService {
   // Call it before destruction. Unfinished follow-up work is left to the garbage collector.
   Task<void> stop();
 
-  // Messages 128 to 148, 160, 162 to 164 and 168.
+  // Messages 128 to 148, 160, 162 to 164, 168, 250 and 251.
   void serve(net::Dispatcher& dispatcher);
 
   Task<Result<OpenedFile>> open(Caller caller, std::string path, FollowSymlinks follow, bool content, Duration timeout);
@@ -82,6 +84,8 @@ class FileService {
   Task<Result<Listing>> list(Caller caller, std::string path, std::string after, std::size_t max, Duration timeout);
   Task<Result<DetailedListing>> list_details(Caller caller, std::string path, std::string after, std::size_t max,
                                              Duration timeout);
+  // A page of everything below a directory (node/namespace/tree_listing.h), also in snapshots.
+  Task<Result<TreePage>> list_tree(Caller caller, std::string path, TreeQuery query, Duration timeout);
   // Creates a snapshot if the path is that of one, as a new directory; otherwise returns nothing.
   Task<Result<std::optional<Inode>>> make_snapshot(Caller caller, std::string path, const Change& change);
   // Deletes a snapshot if the path is that of one; otherwise returns false. `directory`: as a directory.
@@ -93,6 +97,10 @@ class FileService {
   Task<Result<Found>> look_up(Caller caller, std::string path, FollowSymlinks follow, bool content, Duration timeout);
   Task<Result<Inode>> store_small(Caller caller, std::string path, ByteVector content, Attributes attributes,
                                   Change change);
+  // The same for one of several files of a request whose paths differ only in their last names.
+  struct SharedDirectory;
+  Task<Result<Inode>> store_small_in(SharedDirectory& directory, Caller caller, std::string path, ByteVector content,
+                                     Attributes attributes, Change change);
   Task<Result<OpenedUpload>> open_upload(Caller caller, std::string path, std::uint8_t replicas, Duration timeout);
   // add_copies() does not succeed after this time: if this node was paused, a holder may have been evicted meanwhile.
   static constexpr Duration kAddingMax = seconds(60);
@@ -148,7 +156,10 @@ class FileService {
                                    bool content, Duration timeout);
 
   class Edit;
+  class Upkeep;
   class Consolidation;
+  class Compaction;
+  using Upkeeps = std::map<Id, std::shared_ptr<Upkeep>>;  // by file
   struct SmallEdit;
   using NameInDirectory = FileTurns::Name;
   // `stale` when the directory was renamed before the commit, or the copied file has changed: to be repeated.
@@ -177,8 +188,17 @@ class FileService {
   Task<Result<std::uint32_t>> inline_max(Id directory, const std::string& name, Duration timeout);
   // Begins to replace the file's uploads by one, unless that has begun. Null when too many files need that, or too many
   // that were changed with this access key.
-  std::shared_ptr<Consolidation> consolidate(const Id& directory, std::string name, const Id& file,
-                                             const std::string& access_key);
+  std::shared_ptr<Upkeep> consolidate(const Id& directory, std::string name, const Id& file,
+                                      const std::string& access_key);
+  // The same if the file's list of uploads is nearly full.
+  void consolidate_early(const Id& directory, std::string name, const Inode& file, const std::string& access_key);
+  // Has the file's write log compacted when that is due. Null as for consolidate().
+  std::shared_ptr<Upkeep> compact(const Id& directory, std::string name, const Id& file, const std::string& access_key);
+  Task<void> compact_later(Id directory, std::string name, Id file, std::string access_key);
+  // The same for a patched file that is being read: the member that changed it may have failed, or lost its name.
+  Task<void> compact_if_abandoned(Caller caller, std::string path, const OpenedFile& file, Duration timeout);
+  // Opens an upload with this id, for what this member stores for the file with this name.
+  Task<Result<OpenedUpload>> open_own_upload(Id directory, std::string name, Id upload, Duration timeout);
   using FollowUp = std::variant<UploadKey, dht::Key>;
   void follow(FollowUp work);
   Task<void> work();
@@ -207,34 +227,10 @@ class FileService {
   CachedNodes edited_nodes_;  // manifest nodes of files that are being changed
   FileTurns turns_;           // this member changes a file in one place at a time
   EditMemory edit_memory_;
-  std::map<Id, std::shared_ptr<Consolidation>> consolidations_;  // by file
+  Upkeeps consolidations_, compactions_;
+  Semaphore compacting_;  // limits the compactions that are at work
   BoundedQueue<FollowUp> follow_ups_;
   TaskGroup group_;
-};
-
-// Metadata operations for storing and fetching on the member itself.
-class LocalMetadataClient final : public MetadataClient {
- public:
-  // `unknown`: what is stored may contain content that the caller may not read.
-  LocalMetadataClient(FileService& service, Caller caller, bool unknown = false)
-      : service_(service), caller_(std::move(caller)), unknown_(unknown) {}
-
-  Task<Result<OpenedFile>> open(std::string path, Duration timeout) override;
-  Task<Result<Inode>> store_small(std::string path, ByteVector content, Attributes attributes, Change change) override;
-  Task<Result<OpenedUpload>> open_upload(std::string path, std::uint8_t replicas, Duration timeout) override;
-  Task<Status> renew_upload(UploadKey upload, Duration timeout) override;
-  Task<Status> add_copies(UploadKey upload, std::vector<StoredCopies> copies, Duration timeout) override;
-  Task<Status> refer(UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) override;
-  Task<Result<Inode>> commit(std::string path, CommitOrder order, Change change) override;
-  Task<Result<Inode>> edit(std::string path, EditOrder order, Change change) override;
-  Task<Status> abort_upload(UploadKey upload, Duration timeout) override;
-  Task<Result<std::vector<std::optional<ChunkRecord>>>> find_chunks(std::vector<ChunkId> chunks,
-                                                                    Duration timeout) override;
-
- private:
-  FileService& service_;
-  const Caller caller_;
-  const bool unknown_;
 };
 
 }  // namespace vnetfs::node

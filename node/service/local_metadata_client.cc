@@ -1,4 +1,4 @@
-#include "node/service/file_service.h"
+#include "node/service/local_metadata_client.h"
 
 namespace vnetfs::node {
 

@@ -34,18 +34,14 @@ FileReader::FileReader(Env& env, MetadataClient& files, ChunkHolders& holders, O
       file_(std::move(file)),
       patches_(patches_of(file_)),
       chunks_(env, files, holders, std::move(options), ReadFile(file_)),
-      nodes_(chunks_) {}
+      nodes_(chunks_) {
+  if (file_.inode.manifest && patches_.ok())
+    extents_.emplace(env.loop(), chunks_, nodes_, *file_.inode.manifest, patches_->log);
+}
 
-Task<Result<std::vector<chunker::FileExtent>>> FileReader::extents(std::uint64_t offset, std::uint64_t end) {
-  // A reader of its own, since calls must not overlap.
-  chunker::ManifestReader manifest(nodes_, *file_.inode.manifest);
-  std::vector<chunker::FileExtent> all;
-  while (offset < end) {
-    CO_ASSIGN_OR_RETURN(chunker::ExtentLookup found, co_await manifest.find(offset, end - offset, kExtentsPerLookup));
-    all.insert(all.end(), found.extents.begin(), found.extents.end());
-    offset = found.covered_to;
-  }
-  co_return all;
+Task<Result<std::vector<FilePart>>> FileReader::find(std::uint64_t begin, std::uint64_t end, std::size_t max) {
+  if (!patches_.ok()) co_return patches_.error();
+  co_return co_await extents_->find(begin, end, max);
 }
 
 Task<Result<Buffer>> FileReader::unpacked(chunker::FileExtent placed) {
@@ -100,33 +96,29 @@ Task<Result<Buffer>> FileReader::read(std::uint64_t offset, std::uint64_t length
     co_return Buffer::copy_of(ByteView(*file_.content).subspan(offset, count));
   }
   if (!patches_.ok()) co_return patches_.error();
-  const std::uint64_t end = offset + count, stored_end = std::min(end, file_.inode.manifest->size);
-  std::vector<chunker::FileExtent> parts;
+  const std::uint64_t end = offset + count;
+  std::vector<FilePart> parts;
   if (!patches_->cover(offset, count)) {
-    CO_ASSIGN_OR_RETURN(parts, co_await extents(offset, stored_end));
+    CO_ASSIGN_OR_RETURN(parts, co_await find(offset, end, SIZE_MAX));
   }
-  const bool whole = parts.size() == 1 && !parts.front().extent.is_hole() && stored_end == end;
+  const bool whole = parts.size() == 1 && !parts.front().is_hole();
   if (whole && patches_->next(offset) >= end)
-    co_return co_await read_part(parts.front(), offset - parts.front().offset, count);
+    co_return co_await read_part(parts.front().stored, parts.front().from, count);
   Buffer out = Buffer::allocate(count);
   MutableBytes room = out.writable();
-  // What lies behind the manifest was written by patches, or never.
-  if (stored_end < end) std::ranges::fill(room.subspan(std::max(offset, stored_end) - offset), std::uint8_t(0));
   Status status;
   Semaphore window(env_.loop(), kReadsAtOnce);
   TaskGroup group(env_.loop());
-  for (const chunker::FileExtent& part : parts) {
-    const std::uint64_t from = std::max(offset, part.offset);
-    const std::uint64_t to = std::min(stored_end, part.offset + part.extent.length);
-    MutableBytes space = room.subspan(from - offset, to - from);
-    if (part.extent.is_hole()) {
+  for (const FilePart& part : parts) {
+    MutableBytes space = room.subspan(part.offset - offset, part.length);
+    if (part.is_hole()) {
       std::ranges::fill(space, std::uint8_t(0));
       continue;
     }
     auto permit = co_await window.acquire(1);
     if (!permit.ok()) status = permit.error();
     if (!status.ok()) break;
-    group.spawn(fill(part, from - part.offset, space, status, std::move(*permit)));
+    group.spawn(fill(part.stored, part.from, space, status, std::move(*permit)));
   }
   co_await join_or_cancel(group);
   CO_RETURN_IF_ERROR(std::move(status));
@@ -135,15 +127,14 @@ Task<Result<Buffer>> FileReader::read(std::uint64_t offset, std::uint64_t length
 }
 
 Task<Result<std::uint64_t>> FileReader::seek_extent(std::uint64_t offset, bool hole) {
-  const std::uint64_t size = file_.inode.size, stored_size = file_.inode.manifest->size;
-  chunker::ManifestReader manifest(nodes_, *file_.inode.manifest);
-  for (std::uint64_t at = offset; at < stored_size;) {
-    CO_ASSIGN_OR_RETURN(chunker::ExtentLookup found, co_await manifest.find(at, stored_size - at, kExtentsPerLookup));
-    for (const chunker::FileExtent& placed : found.extents)
-      if (placed.extent.is_hole() == hole) co_return std::max(offset, placed.offset);
-    at = found.covered_to;
+  const std::uint64_t size = file_.inode.size;
+  for (std::uint64_t at = offset; at < size;) {
+    CO_ASSIGN_OR_RETURN(const std::vector<FilePart> parts, co_await find(at, size, kExtentsPerLookup));
+    for (const FilePart& part : parts)
+      if (part.is_hole() == hole) co_return part.offset;
+    at = parts.back().offset + parts.back().length;
   }
-  co_return hole ? std::max(offset, stored_size) : size;
+  co_return size;
 }
 
 Task<Result<std::uint64_t>> FileReader::seek(std::uint64_t offset, bool hole) {

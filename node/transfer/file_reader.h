@@ -8,6 +8,7 @@
 #include "node/schema/patches.h"
 #include "node/transfer/cached_nodes.h"
 #include "node/transfer/chunk_reader.h"
+#include "node/transfer/file_extents.h"
 
 namespace vnetfs::node {
 
@@ -28,13 +29,14 @@ class FileReader {
   // file counts as a hole. `not_found` when there is none.
   Task<Result<std::uint64_t>> find_data(std::uint64_t offset) { return seek(offset, false); }
   Task<Result<std::uint64_t>> find_hole(std::uint64_t offset) { return seek(offset, true); }
+  // Where a range of a file in chunks is, apart from its patches (FileExtents::find()).
+  Task<Result<std::vector<FilePart>>> find(std::uint64_t begin, std::uint64_t end, std::size_t max);
 
  private:
   struct Unpacked;
   Task<Result<std::uint64_t>> seek(std::uint64_t offset, bool hole);
-  // The same for the manifest alone, without the patches. The size of the file if there is none.
+  // The same without the patches. The size of the file if there is none.
   Task<Result<std::uint64_t>> seek_extent(std::uint64_t offset, bool hole);
-  Task<Result<std::vector<chunker::FileExtent>>> extents(std::uint64_t offset, std::uint64_t end);
   Task<Result<Buffer>> read_part(chunker::FileExtent placed, std::uint64_t from, std::uint64_t count);
   // The plain bytes of an extent whose chunk cannot be read in parts.
   Task<Result<Buffer>> unpacked(chunker::FileExtent placed);
@@ -45,6 +47,7 @@ class FileReader {
   Result<Patches> patches_;
   ChunkReader chunks_;
   CachedNodes nodes_;
+  std::optional<FileExtents> extents_;             // of a file in chunks
   std::list<std::shared_ptr<Unpacked>> unpacked_;  // the most recently used first
 };
 

@@ -52,6 +52,23 @@ void try_trash(ByteView input) {
   CHECK(again.ok() && *again == *rules);
 }
 
+// The input as the content record of a file whose manifest has 1 MiB, and as an index block of its log.
+void try_log(ByteView input) {
+  WriteLog log = Patches::log_in(input).value_or(WriteLog());
+  chunker::Manifest manifest;
+  manifest.size = kMiB;
+  manifest.etag = log.manifest;
+  if (!validate(log, manifest).ok()) return;
+  LogIndex index(log, manifest.size);
+  (void)index.add_block(input).ok();
+  (void)index.add(log.recent).ok();
+  for (std::uint64_t at = 0; at < chunker::kFileSizeMax;) {
+    const LogIndex::Range range = index.find(at, chunker::kFileSizeMax);
+    CHECK(range.length > 0 && (!range.stored || *range.stored + range.length <= manifest.size));
+    at += range.length;
+  }
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -79,6 +96,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   try_record<RetentionPolicy>(input);
   try_trash(input);
   try_chunk(input);
+  try_log(input);
   if (auto entry = decode_entry(input); entry.ok()) check_encoding(*entry, input);
   if (auto receipt = decode<Receipt>(input); receipt.ok()) {
     ReceiptSealer sealer(as_bytes("secret"));

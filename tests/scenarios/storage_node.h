@@ -15,6 +15,7 @@
 #include "node/client/remote_metadata_client.h"
 #include "node/service/chunk_service.h"
 #include "node/service/file_service.h"
+#include "node/service/local_metadata_client.h"
 #include "node/service/member_holders.h"
 #include "node/transfer/fetcher.h"
 #include "node/transfer/storer.h"

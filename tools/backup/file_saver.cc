@@ -4,6 +4,8 @@
 
 #include "base/hash.h"
 #include "base/join_or_cancel.h"
+#include "node/schema/patches.h"
+#include "node/transfer/cached_nodes.h"
 
 namespace vnetfs::backup {
 
@@ -62,11 +64,19 @@ Task<Status> FileSaver::save_version(node::OpenedFile& file, bool opened, Entry&
   if (file.inode.small()) co_return co_await save_small(file, opened);
   if (file.inode.patched && !opened) co_return Code::stale;
   if (file.inode.patched && !file.content) co_return Error(Code::internal, "the response lacks the file's patches");
-  if (file.inode.patched) entry.patches = *file.content;
+  // A backup has no write log: its extents are in their places.
+  std::optional<node::WriteLog> log;
+  if (file.inode.patched) {
+    CO_ASSIGN_OR_RETURN(node::Patches patches, node::Patches::decode(*file.content));
+    log.swap(patches.log);
+    entry.patches = patches.encode();
+  }
   CO_RETURN_IF_ERROR(chunker::validate(*file.inode.manifest));
   node::ChunkReader reader(from_.env, from_.files, from_.holders, node::ReadOptions(), node::ReadFile(file));
+  node::CachedNodes nodes(reader);
+  node::FileExtents extents(from_.env.loop(), reader, nodes, *file.inode.manifest, std::move(log));
   Transfers transfers(from_.env.loop());
-  Status saved = co_await save_extents(file, reader, transfers, entry);
+  Status saved = co_await save_extents(extents, file.inode.size, reader, transfers, entry);
   co_await transfers.join();
   if (saved.ok()) saved = transfers.status();
   // The content was replaced since the file was listed or opened.
@@ -87,16 +97,14 @@ Task<Status> FileSaver::save_small(node::OpenedFile& file, bool opened) {
   co_return co_await count_read(file.content->size());
 }
 
-Task<Status> FileSaver::save_extents(const node::OpenedFile& file, node::ChunkReader& reader, Transfers& transfers,
-                                     Entry& entry) {
-  chunker::ManifestReader manifest(reader, *file.inode.manifest);
-  const std::uint64_t end = std::min(file.inode.size, file.inode.manifest->size);
-  for (std::uint64_t at = 0; at < end;) {
-    CO_ASSIGN_OR_RETURN(const chunker::ExtentLookup found, co_await manifest.find(at, end - at, kExtentsInList));
-    at = found.covered_to;
-    for (const chunker::FileExtent& placed : found.extents) {
-      const chunker::Extent& part = placed.extent;
-      const Extent extent{part.chunk, part.chunk_offset, std::min(part.length, end - placed.offset)};
+Task<Status> FileSaver::save_extents(node::FileExtents& extents, std::uint64_t size, node::ChunkReader& reader,
+                                     Transfers& transfers, Entry& entry) {
+  for (std::uint64_t at = 0; at < size;) {
+    CO_ASSIGN_OR_RETURN(const std::vector<node::FilePart> found, co_await extents.find(at, size, kExtentsInList));
+    for (const node::FilePart& placed : found) {
+      at += placed.length;
+      const chunker::Extent part = placed.extent();
+      const Extent extent{part.chunk, part.chunk_offset, part.length};
       CO_RETURN_IF_ERROR(co_await add_extent(extent, entry));
       if (part.is_hole() || transfers.running(part.chunk)) continue;
       const ObjectKey key{ObjectKind::chunk, part.chunk};
@@ -104,13 +112,10 @@ Task<Status> FileSaver::save_extents(const node::OpenedFile& file, node::ChunkRe
       if (known) continue;
       CO_ASSIGN_OR_RETURN(Permit permit, co_await chunks_.acquire(1));
       CO_RETURN_IF_ERROR(transfers.status());
-      transfers.start(part.chunk, save_chunk(reader, placed), std::move(permit));
+      transfers.start(part.chunk, save_chunk(reader, placed.stored), std::move(permit));
     }
   }
-  if (end == file.inode.size) co_return Status();
-  // Only patches have written there.
-  const Extent rest{ChunkId(), 0, file.inode.size - end};
-  co_return co_await add_extent(rest, entry);
+  co_return Status();
 }
 
 Task<Status> FileSaver::add_extent(Extent extent, Entry& entry) {

@@ -6,7 +6,7 @@
 
 #include "base/event.h"
 #include "base/token_bucket.h"
-#include "node/transfer/chunk_reader.h"
+#include "node/transfer/file_extents.h"
 #include "tools/backup/object_writer.h"
 #include "tools/remote/progress.h"
 #include "tools/remote/remote.h"
@@ -33,8 +33,8 @@ class FileSaver {
   // `stale` if the file must be opened (again).
   Task<Status> save_version(node::OpenedFile& file, bool opened, Entry& entry);
   Task<Status> save_small(node::OpenedFile& file, bool opened);
-  Task<Status> save_extents(const node::OpenedFile& file, node::ChunkReader& reader, Transfers& transfers,
-                            Entry& entry);
+  Task<Status> save_extents(node::FileExtents& extents, std::uint64_t size, node::ChunkReader& reader,
+                            Transfers& transfers, Entry& entry);
   Task<Status> add_extent(Extent extent, Entry& entry);
   Task<Status> save_chunk(node::ChunkReader& reader, chunker::FileExtent placed);
   Task<Status> copy_chunk(node::ChunkReader& reader, chunker::FileExtent placed);

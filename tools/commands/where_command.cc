@@ -4,6 +4,7 @@
 
 #include "chunker/manifest_reader.h"
 #include "dht/partition/key_space.h"
+#include "node/schema/patches.h"
 #include "node/transfer/chunk_reader.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
@@ -137,8 +138,14 @@ Task<Status> where(Remote& from, const cli::Invocation& invocation, cli::Output&
     if (!opened.ok()) co_return from.failed(remote::Attempt::read, path, opened.error());
     if (!opened->inode.manifest) co_return Error(Code::busy, path + " is being changed; try again");
     out.put("small_changes", opened->inode.patched);
+    const auto log = opened->inode.patched && opened->content ? node::Patches::log_in(*opened->content) : std::nullopt;
+    const bool logged = log && !log->empty();
+    out.put("write_log_from", logged ? json(log->base) : json());
     CO_RETURN_IF_ERROR(
         co_await show_extents(from, std::move(*opened->inode.manifest), count.value_or(UINT64_MAX), out));
+    if (logged)
+      out.text("the extents from offset " + std::to_string(log->base) +
+               " on are the write log: changes that are not in their places yet\n");
     if (opened->inode.patched) out.text("small changes that are not in chunks yet are stored in this partition\n");
     co_return Status();
   }

@@ -28,6 +28,21 @@ std::string missing_text(std::vector<ByteRange> ranges) {
   return text + " are missing";
 }
 
+// Adds what these ordered extents of a manifest have of a range, with its offsets in the file, and notes the gaps.
+void place_range(const std::vector<chunker::FileExtent>& stored, const node::LogIndex::Range& range,
+                 std::vector<chunker::FileExtent>& placed, std::vector<ByteRange>& missing) {
+  const std::uint64_t begin = *range.stored, end = begin + range.length;
+  std::uint64_t at = begin;
+  for (auto each = node::extent_from(stored, begin); each != stored.end() && each->offset < end; ++each) {
+    if (each->offset > at) missing.push_back(ByteRange{range.offset + (at - begin), each->offset - at});
+    at = std::max(at, each->offset);
+    const std::uint64_t count = std::min(end, each->offset + each->extent.length) - at;
+    placed.push_back(chunker::FileExtent{range.offset + (at - begin), each->extent.part(at - each->offset, count)});
+    at += count;
+  }
+  if (at < end) missing.push_back(ByteRange{range.offset + (at - begin), end - at});
+}
+
 }  // namespace
 
 // One file in chunks.
@@ -35,6 +50,8 @@ struct FileAssembler::Job {
   Job(Loop& loop, const remote::Descriptor* file) : to(file), tasks(loop) {}
   const remote::Descriptor* const to;
   std::vector<ByteRange> missing;
+  // If set, the extents of the manifest are collected here instead of being written.
+  std::optional<std::vector<chunker::FileExtent>> collected;
   bool has_data = false;
   Status written;
   TaskGroup tasks;
@@ -60,36 +77,81 @@ Task<Result<Outcome>> FileAssembler::write_file(const node::Inode& inode, Result
   }
   if (!chunker::validate(*inode.manifest).ok()) co_return Outcome{State::lost, inode.size, "its manifest is invalid"};
   Job job(env_.loop(), to);
-  const Status started = co_await write_records(job, inode.manifest->level, inode.manifest->records, 0);
+  Result<node::Patches> patches = node::Patches();
+  if (inode.patched) patches = record.ok() ? node::Patches::decode(*record) : Result<node::Patches>(Code::damaged);
+  if (patches.ok() && patches->log && !validate(*patches->log, *inode.manifest).ok()) patches = Code::damaged;
+  Result<bool> complete = patches.ok();
+  if (!patches.ok()) patches = node::Patches();
+  if (patches->has_logged()) {
+    complete = co_await write_with_log(job, inode, *patches->log);
+  } else {
+    const Status started = co_await write_records(job, inode.manifest->level, inode.manifest->records, 0);
+    if (!started.ok()) complete = started.error();
+  }
   co_await job.tasks.join();
-  CO_RETURN_IF_ERROR(started);
+  if (!complete.ok()) co_return complete.error();
   CO_RETURN_IF_ERROR(job.written);
   if (!job.missing.empty()) outcome.detail = missing_text(std::move(job.missing));
-  if (inode.patched) {
-    Result<node::Patches> patches = Code::damaged;
-    if (record.ok()) patches = node::Patches::decode(*record);
-    if (!patches.ok())
-      outcome.detail += (outcome.detail.empty() ? "" : "; ") + std::string("small changes are missing");
-    if (!patches.ok()) patches = node::Patches();
-    for (const auto& patch : patches->all()) {
-      if (to != nullptr) CO_RETURN_IF_ERROR(remote::write_all_at(*to, patch.first, patch.second));
-      job.has_data = true;
-    }
+  if (!*complete) outcome.detail += (outcome.detail.empty() ? "" : "; ") + std::string("small changes are missing");
+  for (const auto& patch : patches->all()) {
+    if (to != nullptr) CO_RETURN_IF_ERROR(remote::write_all_at(*to, patch.first, patch.second));
+    job.has_data = true;
   }
   if (!outcome.detail.empty()) outcome.state = job.has_data ? State::partial : State::lost;
   co_return outcome;
 }
 
+// Nothing unless all of the range can be read.
+Task<ByteVector> FileAssembler::read_range(const std::vector<chunker::FileExtent>& extents, ByteRange range) {
+  std::vector<chunker::FileExtent> parts;
+  std::vector<ByteRange> missing;
+  place_range(extents, node::LogIndex::Range{0, range.length, range.offset, true}, parts, missing);
+  ByteVector bytes;
+  for (const chunker::FileExtent& part : parts) {
+    const chunker::Extent& extent = part.extent;
+    const ChunkContent content = co_await read(extent.chunk);
+    if (!content.missing.empty() || extent.chunk_offset + extent.length > content.bytes.size()) break;
+    const ByteView used = content.bytes.view().subspan(extent.chunk_offset, extent.length);
+    bytes.insert(bytes.end(), used.begin(), used.end());
+  }
+  if (bytes.size() != range.length) bytes.clear();
+  co_return bytes;
+}
+
+Task<Result<bool>> FileAssembler::write_with_log(Job& job, const node::Inode& inode, node::WriteLog log) {
+  job.collected.emplace();
+  CO_RETURN_IF_ERROR(co_await write_records(job, inode.manifest->level, inode.manifest->records, 0));
+  const std::vector<chunker::FileExtent> stored = *std::exchange(job.collected, std::nullopt);
+  job.missing.clear();  // those are offsets in the manifest
+  node::LogIndex index(log, inode.manifest->size);
+  bool complete = true;
+  for (const node::IndexBlock& block : log.blocks) {
+    const ByteRange range{log.offset_of(block.position), block.length};
+    const ByteVector bytes = co_await read_range(stored, range);
+    complete = index.add_block(bytes).ok() && complete;
+  }
+  complete = index.add(log.recent).ok() && complete;
+  std::vector<chunker::FileExtent> placed;
+  for (std::uint64_t at = 0; at < inode.size;) {
+    const node::LogIndex::Range range = index.find(at, inode.size);
+    if (range.stored) place_range(stored, range, placed, job.missing);
+    at += range.length;
+  }
+  CO_RETURN_IF_ERROR(co_await write_all(job, std::move(placed)));
+  co_return complete;
+}
+
 // Unlike chunker::ManifestReader, it continues behind a node that is lost.
 Task<Status> FileAssembler::write_records(Job& job, std::uint8_t level, std::vector<chunker::Record> records,
                                           std::uint64_t offset) {
-  std::map<ChunkId, std::vector<chunker::FileExtent>> by_chunk;
+  std::vector<chunker::FileExtent> extents;
   for (const chunker::Record& record : records) {
     const std::uint64_t at = offset, length = chunker::record_length(level, record);
     offset += length;
     if (level == 0) {
       const chunker::Extent extent = chunker::decode_extent(record).value();
-      if (!extent.is_hole()) by_chunk[extent.chunk].push_back(chunker::FileExtent{at, extent});
+      if (!extent.is_hole()) used_.insert(extent.chunk);
+      (job.collected ? *job.collected : extents).push_back(chunker::FileExtent{at, extent});
       continue;
     }
     const ChunkId node = chunker::decode_reference(record)->node;
@@ -103,8 +165,14 @@ Task<Status> FileAssembler::write_records(Job& job, std::uint8_t level, std::vec
     }
     CO_RETURN_IF_ERROR(co_await write_records(job, below, std::move(*children), at));
   }
+  co_return co_await write_all(job, std::move(extents));
+}
+
+Task<Status> FileAssembler::write_all(Job& job, std::vector<chunker::FileExtent> extents) {
+  std::map<ChunkId, std::vector<chunker::FileExtent>> by_chunk;
+  for (const chunker::FileExtent& placed : extents)
+    if (!placed.extent.is_hole()) by_chunk[placed.extent.chunk].push_back(placed);
   for (auto& chunk : by_chunk) {
-    used_.insert(chunk.first);
     CO_ASSIGN_OR_RETURN(Permit permit, co_await window_.acquire(1));
     CO_RETURN_IF_ERROR(job.written);
     job.tasks.spawn(write_extents(job, std::move(chunk.second), std::move(permit)));

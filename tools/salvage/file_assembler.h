@@ -7,6 +7,7 @@
 #include "base/semaphore.h"
 #include "base/task_group.h"
 #include "node/schema/inode.h"
+#include "node/schema/write_log.h"
 #include "tools/remote/progress.h"
 #include "tools/salvage/chunk_copies.h"
 #include "tools/salvage/report.h"
@@ -32,6 +33,10 @@ class FileAssembler {
   struct Job;
 
   Task<Status> write_records(Job& job, std::uint8_t level, std::vector<chunker::Record> records, std::uint64_t offset);
+  Task<Status> write_all(Job& job, std::vector<chunker::FileExtent> extents);
+  // Returns whether all of the log's index was found.
+  Task<Result<bool>> write_with_log(Job& job, const node::Inode& inode, node::WriteLog log);
+  Task<ByteVector> read_range(const std::vector<chunker::FileExtent>& extents, ByteRange range);
   Task<void> write_extents(Job& job, std::vector<chunker::FileExtent> extents, Permit permit);
   Task<ChunkContent> read(ChunkId chunk);
 

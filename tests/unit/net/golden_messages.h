@@ -34,6 +34,7 @@ inline constexpr const char* kGoldenMessages =
 #include "tests/unit/net/golden_messages/history.inc"
 #include "tests/unit/net/golden_messages/trash.inc"
 #include "tests/unit/net/golden_messages/quotas.inc"
+#include "tests/unit/net/golden_messages/trees.inc"
     ;
 // clang-format on
 

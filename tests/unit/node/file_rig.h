@@ -9,6 +9,7 @@
 #include "node/maintenance/garbage_collector.h"
 #include "node/namespace/audit.h"
 #include "node/service/file_service.h"
+#include "node/service/local_metadata_client.h"
 #include "node/snapshots/snapshots.h"
 #include "node/transfer/fetcher.h"
 #include "node/transfer/storer.h"
