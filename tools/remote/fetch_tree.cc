@@ -10,8 +10,8 @@
 #include "tools/remote/local_link.h"
 #include "tools/remote/local_tree.h"
 #include "tools/remote/parallel_transfers.h"
-#include "tools/remote/remote_entries.h"
 #include "tools/remote/special_file.h"
+#include "tools/remote/tree_entries.h"
 
 namespace vnetfs::remote {
 
@@ -23,8 +23,13 @@ using node::FileType;
 // Fetches one directory tree of the cluster.
 class FetchWalk {
  public:
-  FetchWalk(Remote& from, bool resume, Transfer& done)
-      : from_(from), resume_(resume), done_(done), transfers_(from.env) {}
+  FetchWalk(Remote& from, const std::string& path, bool resume, Transfer& done)
+      : from_(from),
+        resume_(resume),
+        done_(done),
+        // When resuming, most files are there already.
+        entries_(from, path, resume ? TreeEntries::Content::no : TreeEntries::Content::yes),
+        transfers_(from.env) {}
 
   Task<Status> run(std::string path, std::string target);
 
@@ -33,15 +38,17 @@ class FetchWalk {
     std::string path;
     node::Attributes attributes;
   };
-  // False when a transfer has failed.
-  Task<Result<bool>> directory(std::string path, std::string target, node::Attributes attributes);
-  Task<Result<bool>> entry(std::string source, std::string here, node::Inode inode);
+  // False when a transfer has failed. `depth`: of the entries in it.
+  Task<Result<bool>> directory(std::string path, std::string target, node::Attributes attributes, std::size_t depth);
+  Task<Result<bool>> entry(std::string source, std::string here, TreeEntries::Entry listed);
+  Status write_small(const std::string& target, const node::Inode& inode, ByteView content);
   // Accessible only to its owner until the end.
   Status make_directory(const std::string& target);
 
   Remote& from_;
   const bool resume_;
   Transfer& done_;
+  TreeEntries entries_;
   ParallelTransfers transfers_;
   HardLinks<Id> links_;
   std::vector<Directory> directories_;  // parents first
@@ -50,7 +57,7 @@ class FetchWalk {
 Task<Status> FetchWalk::run(std::string path, std::string target) {
   auto top = co_await from_.names.stat(path, true, from_.timeout);
   if (!top.ok()) co_return from_.failed(Attempt::read, path, top.error());
-  auto walked = co_await directory(std::move(path), std::move(target), top->attributes);
+  auto walked = co_await directory(std::move(path), std::move(target), top->attributes, 0);
   if (!walked.ok()) transfers_.fail(walked.error());
   CO_RETURN_IF_ERROR(co_await transfers_.finish());
   for (const auto& link : links_.take())
@@ -64,33 +71,45 @@ Status FetchWalk::make_directory(const std::string& target) {
   std::error_code error;
   if (fs::is_symlink(target, error))
     return Error(Code::exists, "cannot write to local directory " + target + ": it is a symbolic link");
-  fs::create_directories(fs::path(target).parent_path(), error);
+  if (directories_.empty()) fs::create_directories(fs::path(target).parent_path(), error);
   if (::mkdir(target.c_str(), 0700) == 0) return Status();
   int why = errno;
   if (why == EEXIST && fs::is_directory(target, error)) return Status();
   return local_error(why, "create", "local directory " + target);
 }
 
-Task<Result<bool>> FetchWalk::directory(std::string path, std::string target, node::Attributes attributes) {
+Task<Result<bool>> FetchWalk::directory(std::string path, std::string target, node::Attributes attributes,
+                                        std::size_t depth) {
   CO_RETURN_IF_ERROR(make_directory(target));
   Directory& one = directories_.emplace_back();
   one.path = target;
   one.attributes = std::move(attributes);
   ++done_.directories;
-  RemoteEntries entries(from_, path);
   while (true) {
-    CO_ASSIGN_OR_RETURN(const RemoteEntries::Entry* next, co_await entries.peek());
+    CO_ASSIGN_OR_RETURN(const TreeEntries::Entry* next, co_await entries_.peek(depth));
     if (!next) co_return true;
-    RemoteEntries::Entry each = entries.take();
+    TreeEntries::Entry each = entries_.take();
     std::string source = below(path, each.name), here = below(target, each.name);
-    CO_ASSIGN_OR_RETURN(bool goes_on, co_await entry(std::move(source), std::move(here), std::move(each.inode)));
+    CO_ASSIGN_OR_RETURN(bool goes_on, co_await entry(std::move(source), std::move(here), std::move(each)));
     if (!goes_on) co_return false;
   }
 }
 
-Task<Result<bool>> FetchWalk::entry(std::string source, std::string here, node::Inode inode) {
+Status FetchWalk::write_small(const std::string& target, const node::Inode& inode, ByteView content) {
+  ASSIGN_OR_RETURN(std::unique_ptr<FileSink> sink, FileSink::create(from_.env, target));
+  RETURN_IF_ERROR(sink->write_whole(content));
+  RETURN_IF_ERROR(sink->finish(inode.attributes));
+  ++done_.files;
+  done_.bytes += inode.size;
+  if (done_.progress) done_.progress->moved(inode.size);
+  if (done_.progress) done_.progress->file(target, inode.size);
+  return Status();
+}
+
+Task<Result<bool>> FetchWalk::entry(std::string source, std::string here, TreeEntries::Entry listed) {
+  node::Inode& inode = listed.inode;
   if (inode.type == FileType::directory)
-    co_return co_await directory(std::move(source), std::move(here), std::move(inode.attributes));
+    co_return co_await directory(std::move(source), std::move(here), std::move(inode.attributes), listed.depth + 1);
   if (inode.type == FileType::symlink) {
     CO_RETURN_IF_ERROR(fetch_link(from_.env.random(), inode, here));
     co_return true;
@@ -105,6 +124,10 @@ Task<Result<bool>> FetchWalk::entry(std::string source, std::string here, node::
     ++done_.skipped;
     co_return true;
   }
+  if (listed.content && listed.content->size() == inode.size) {
+    CO_RETURN_IF_ERROR(write_small(here, inode, *listed.content));
+    co_return true;
+  }
   FetchParameters parameters;
   parameters.resume = resume_ && inode.size > kInlineMax;
   auto make = [this](std::string a, std::string b, FetchParameters with) {
@@ -116,7 +139,7 @@ Task<Result<bool>> FetchWalk::entry(std::string source, std::string here, node::
 }  // namespace
 
 Task<Status> fetch_tree(Remote& from, std::string path, std::string target, bool resume, Transfer& done) {
-  FetchWalk walk(from, resume, done);
+  FetchWalk walk(from, path, resume, done);
   co_return co_await walk.run(std::move(path), std::move(target));
 }
 

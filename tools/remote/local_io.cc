@@ -193,6 +193,11 @@ Task<Status> FileSink::hole(std::uint64_t offset, std::uint64_t length) {
   co_return Status();
 }
 
+Status FileSink::write_whole(ByteView bytes) {
+  end_ = bytes.size();
+  return write_all_at(descriptor_, 0, bytes);
+}
+
 Status FileSink::finish(const node::Attributes& attributes) {
   if (::ftruncate(descriptor_.number(), static_cast<off_t>(end_)) != 0)
     return local_error(errno, "write", descriptor_.name());

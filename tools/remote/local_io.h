@@ -84,6 +84,8 @@ class FileSink final : public node::ByteSink {
 
   Task<Status> write(std::uint64_t offset, Buffer bytes) override;
   Task<Status> hole(std::uint64_t offset, std::uint64_t length) override;
+  // Writes all the content of a small file, for which a thread of the pool would take longer.
+  Status write_whole(ByteView bytes);
   Status finish(const node::Attributes& attributes);
 
  private:

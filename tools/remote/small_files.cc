@@ -56,6 +56,7 @@ Task<bool> SmallFiles::flush() {
 }
 
 Task<Status> SmallFiles::store(Pending files, Permit) {
+  CO_RETURN_IF_ERROR(co_await directories_.wait_for(directories_.added()));
   std::vector<node::RemoteMetadataClient::SmallFile> request;
   Pending sent, alone;
   for (File& each : files) {

@@ -12,9 +12,9 @@
 #include "tools/remote/local_io.h"
 #include "tools/remote/local_link.h"
 #include "tools/remote/local_tree.h"
-#include "tools/remote/remote_entries.h"
 #include "tools/remote/small_files.h"
 #include "tools/remote/special_file.h"
+#include "tools/remote/tree_entries.h"
 
 namespace vnetfs::remote {
 
@@ -36,8 +36,14 @@ Result<std::vector<std::string>> names_in(const std::string& directory) {
 // Stores one local directory tree.
 class StoreWalk {
  public:
-  StoreWalk(Remote& to, const StoreParameters& parameters, Transfer& done)
-      : to_(to), parameters_(parameters), done_(done), transfers_(to.env), small_(to, parameters, done, transfers_) {}
+  StoreWalk(Remote& to, const std::string& path, const StoreParameters& parameters, Transfer& done)
+      : to_(to),
+        parameters_(parameters),
+        done_(done),
+        there_(to, path),
+        new_directories_(to),
+        transfers_(to.env),
+        small_(to, parameters, done, transfers_, new_directories_) {}
 
   Task<Status> run(std::string source, std::string path);
 
@@ -48,12 +54,14 @@ class StoreWalk {
   };
   using Known = std::optional<node::Inode>;  // what the cluster has under the same name
 
-  // False when a transfer has failed.
-  Task<Result<bool>> directory(std::string source, std::string path, struct stat about, bool exists);
-  Task<Result<bool>> entry(std::string source, std::string path, Known known);
+  // False when a transfer has failed. `depth`: of the entries in the directory, or of the entry.
+  Task<Result<bool>> directory(std::string source, std::string path, struct stat about, bool exists, std::size_t depth);
+  Task<Result<bool>> entry(std::string source, std::string path, Known known, std::size_t depth);
   Task<Result<bool>> transfer(std::string source, std::string path, struct stat about);
+  // Runs the task when the directories that were found so far exist.
+  Task<Status> after_directories(Task<Status> task);
   // Removes the entries before this name, or all that are left without a name, and returns the one with the name.
-  Task<Result<Known>> match(RemoteEntries& there, std::string path, std::string name);
+  Task<Result<Known>> match(std::string path, std::string name, std::size_t depth);
   Task<Status> remove(std::string path, FileType type);
   // Attributes are set at the end, since each new entry changes the time.
   Task<Status> finish_directories();
@@ -62,6 +70,8 @@ class StoreWalk {
   Remote& to_;
   const StoreParameters parameters_;
   Transfer& done_;
+  TreeEntries there_;  // what the cluster has, if that is compared
+  NewDirectories new_directories_;
   ParallelTransfers transfers_;
   SmallFiles small_;
   HardLinks<std::pair<dev_t, ino_t>> links_;
@@ -75,13 +85,25 @@ Task<Status> StoreWalk::run(std::string source, std::string path) {
   if (parameters_.preview) {
     auto there = co_await to_.names.stat(path, true, to_.timeout);
     exists = there.ok();
+  } else {
+    auto made = co_await to_.names.make_directory(path, true, attributes_of(about), to_.timeout);
+    if (!made.ok()) co_return to_.failed(Attempt::create, path, made.error());
+    exists = true;
   }
-  auto walked = co_await directory(std::move(source), std::move(path), about, exists);
+  auto walked = co_await directory(std::move(source), std::move(path), about, exists, 0);
   if (!walked.ok()) transfers_.fail(walked.error());
   if (walked.ok()) (void)co_await small_.flush();
-  CO_RETURN_IF_ERROR(co_await transfers_.finish());
+  Status stored = co_await transfers_.finish();
+  if (stored.ok()) stored = co_await new_directories_.wait_for(new_directories_.added());
+  co_await new_directories_.stop();
+  CO_RETURN_IF_ERROR(std::move(stored));
   for (const auto& link : links_.take()) CO_RETURN_IF_ERROR(co_await store_hard_link(to_, link.existing, link.path));
   co_return co_await finish_directories();
+}
+
+Task<Status> StoreWalk::after_directories(Task<Status> task) {
+  CO_RETURN_IF_ERROR(co_await new_directories_.wait_for(new_directories_.added()));
+  co_return co_await std::move(task);
 }
 
 Task<Status> StoreWalk::set_attributes(std::string path, node::Attributes attributes) {
@@ -124,22 +146,22 @@ Task<Status> StoreWalk::remove(std::string path, FileType type) {
   co_return Status();
 }
 
-Task<Result<StoreWalk::Known>> StoreWalk::match(RemoteEntries& there, std::string path, std::string name) {
+Task<Result<StoreWalk::Known>> StoreWalk::match(std::string path, std::string name, std::size_t depth) {
   while (true) {
-    CO_ASSIGN_OR_RETURN(const RemoteEntries::Entry* next, co_await there.peek());
+    CO_ASSIGN_OR_RETURN(const TreeEntries::Entry* next, co_await there_.peek(depth));
     if (!next || (!name.empty() && next->name > name)) co_return Known();
-    RemoteEntries::Entry entry = there.take();
+    TreeEntries::Entry entry = there_.take();
     if (entry.name == name) co_return Known(std::move(entry.inode));
     CO_RETURN_IF_ERROR(co_await remove(below(path, entry.name), entry.inode.type));
   }
 }
 
-Task<Result<bool>> StoreWalk::directory(std::string source, std::string path, struct stat about, bool exists) {
+Task<Result<bool>> StoreWalk::directory(std::string source, std::string path, struct stat about, bool exists,
+                                        std::size_t depth) {
   if (parameters_.preview) {
     if (!exists) parameters_.preview("store", path + "/");
   } else {
-    auto made = co_await to_.names.make_directory(path, true, attributes_of(about), to_.timeout);
-    if (!made.ok()) co_return to_.failed(Attempt::create, path, made.error());
+    if (!exists) CO_RETURN_IF_ERROR(co_await new_directories_.add(path, attributes_of(about)));
     Directory& one = directories_.emplace_back();
     one.path = path;
     one.attributes = attributes_of(about);
@@ -150,7 +172,6 @@ Task<Result<bool>> StoreWalk::directory(std::string source, std::string path, st
     CO_RETURN_IF_ERROR(done_.unreadable(names.error()));
     co_return true;
   }
-  RemoteEntries there(to_, path);
   for (const std::string& name : *names) {
     if (name == node::kSnapshotsName) {
       const std::string reserved = "cannot store " + local_file(below(source, name)) + ": the name is reserved";
@@ -158,20 +179,20 @@ Task<Result<bool>> StoreWalk::directory(std::string source, std::string path, st
       continue;
     }
     Known known;
-    if (parameters_.compares()) {
-      CO_ASSIGN_OR_RETURN(known, co_await match(there, path, name));
+    if (parameters_.compares() && exists) {
+      CO_ASSIGN_OR_RETURN(known, co_await match(path, name, depth));
     }
-    CO_ASSIGN_OR_RETURN(bool goes_on, co_await entry(below(source, name), below(path, name), std::move(known)));
+    CO_ASSIGN_OR_RETURN(bool goes_on, co_await entry(below(source, name), below(path, name), std::move(known), depth));
     if (!goes_on) co_return false;
   }
-  if (parameters_.remove_others) {
-    auto rest = co_await match(there, path, std::string());
+  if (parameters_.remove_others && exists) {
+    auto rest = co_await match(path, std::string(), depth);
     if (!rest.ok()) co_return rest.error();
   }
   co_return true;
 }
 
-Task<Result<bool>> StoreWalk::entry(std::string source, std::string path, Known known) {
+Task<Result<bool>> StoreWalk::entry(std::string source, std::string path, Known known, std::size_t depth) {
   struct stat about {};
   std::error_code error;
   std::string link;
@@ -188,7 +209,7 @@ Task<Result<bool>> StoreWalk::entry(std::string source, std::string path, Known 
     known.reset();
   }
   if (S_ISDIR(about.st_mode))
-    co_return co_await directory(std::move(source), std::move(path), about, known.has_value());
+    co_return co_await directory(std::move(source), std::move(path), about, known.has_value(), depth + 1);
   if (known && unchanged(*known, about, link)) {
     ++done_.skipped;
     const bool same = S_ISLNK(about.st_mode) || same_owner_and_mode(known->attributes, attributes_of(about));
@@ -206,11 +227,12 @@ Task<Result<bool>> StoreWalk::entry(std::string source, std::string path, Known 
 Task<Result<bool>> StoreWalk::transfer(std::string source, std::string path, struct stat about) {
   if (S_ISLNK(about.st_mode)) {
     auto make = [this](std::string a, std::string b) {
-      return store_link(to_, std::move(a), std::move(b), parameters_.if_absent, done_);
+      return after_directories(store_link(to_, std::move(a), std::move(b), parameters_.if_absent, done_));
     };
     co_return co_await transfers_.add(make, std::move(source), std::move(path));
   }
   if (!S_ISREG(about.st_mode)) {
+    CO_RETURN_IF_ERROR(co_await new_directories_.wait_for(new_directories_.added()));
     CO_RETURN_IF_ERROR(co_await store_special(to_, about, path, parameters_.if_absent, done_));
     co_return true;
   }
@@ -220,7 +242,7 @@ Task<Result<bool>> StoreWalk::transfer(std::string source, std::string path, str
   auto make = [this](std::string a, std::string b) {
     StoreParameters parameters = parameters_;
     parameters.resume = false;  // it was compared already
-    return store_file(to_, std::move(a), std::move(b), std::move(parameters), done_);
+    return after_directories(store_file(to_, std::move(a), std::move(b), std::move(parameters), done_));
   };
   co_return co_await transfers_.add_sized(static_cast<std::uint64_t>(about.st_size), make, std::move(source),
                                           std::move(path));
@@ -229,7 +251,7 @@ Task<Result<bool>> StoreWalk::transfer(std::string source, std::string path, str
 }  // namespace
 
 Task<Status> store_tree(Remote& to, std::string source, std::string path, StoreParameters parameters, Transfer& done) {
-  StoreWalk walk(to, parameters, done);
+  StoreWalk walk(to, path, parameters, done);
   co_return co_await walk.run(std::move(source), std::move(path));
 }
 

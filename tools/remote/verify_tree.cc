@@ -1,7 +1,7 @@
 #include "tools/remote/file_text.h"
 #include "tools/remote/local_tree.h"
 #include "tools/remote/parallel_transfers.h"
-#include "tools/remote/remote_entries.h"
+#include "tools/remote/tree_entries.h"
 
 namespace vnetfs::remote {
 
@@ -12,38 +12,39 @@ constexpr int kTries = 5;
 
 class VerifyWalk {
  public:
-  VerifyWalk(Remote& from, Verified& seen) : from_(from), seen_(seen), transfers_(from.env) {}
+  VerifyWalk(Remote& from, const std::string& path, Verified& seen)
+      : from_(from), seen_(seen), entries_(from, path), transfers_(from.env) {}
 
   Task<Status> run(std::string path) {
     auto top = co_await from_.names.stat(path, false, from_.timeout);
     if (!top.ok()) co_return from_.failed(Attempt::read, path, top.error());
-    auto walked = co_await entry(std::move(path), std::move(*top));
+    auto walked = co_await entry(std::move(path), std::move(*top), 0);
     if (!walked.ok()) transfers_.fail(walked.error());
     co_return co_await transfers_.finish();
   }
 
  private:
-  // False when verifying cannot go on.
-  Task<Result<bool>> entry(std::string path, node::Inode inode);
+  // False when verifying cannot go on. `depth`: of the entries below it.
+  Task<Result<bool>> entry(std::string path, node::Inode inode, std::size_t depth);
   Task<Status> file(std::string path, std::uint64_t version);
 
   Remote& from_;
   Verified& seen_;
+  TreeEntries entries_;
   ParallelTransfers transfers_;
 };
 
-Task<Result<bool>> VerifyWalk::entry(std::string path, node::Inode inode) {
+Task<Result<bool>> VerifyWalk::entry(std::string path, node::Inode inode, std::size_t depth) {
   if (inode.type == node::FileType::regular) {
     auto verify = [this](std::string of, std::uint64_t version) { return file(std::move(of), version); };
     co_return co_await transfers_.add_sized(inode.size, verify, std::move(path), inode.version);
   }
   if (inode.type != node::FileType::directory) co_return true;
-  RemoteEntries entries(from_, path);
   while (true) {
-    CO_ASSIGN_OR_RETURN(const RemoteEntries::Entry* next, co_await entries.peek());
+    CO_ASSIGN_OR_RETURN(const TreeEntries::Entry* next, co_await entries_.peek(depth));
     if (!next) co_return true;
-    RemoteEntries::Entry each = entries.take();
-    CO_ASSIGN_OR_RETURN(bool goes_on, co_await entry(below(path, each.name), std::move(each.inode)));
+    TreeEntries::Entry each = entries_.take();
+    CO_ASSIGN_OR_RETURN(bool goes_on, co_await entry(below(path, each.name), std::move(each.inode), depth + 1));
     if (!goes_on) co_return false;
   }
 }
@@ -73,7 +74,7 @@ Task<Status> VerifyWalk::file(std::string path, std::uint64_t version) {
 }  // namespace
 
 Task<Status> verify_tree(Remote& from, std::string path, Verified& seen) {
-  VerifyWalk walk(from, seen);
+  VerifyWalk walk(from, path, seen);
   co_return co_await walk.run(std::move(path));
 }
 

@@ -9,6 +9,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "base/join_or_cancel.h"
 #include "base/limits.h"
 #include "base/task_group.h"
 #include "node/client/remote_trash.h"
@@ -21,6 +22,7 @@ namespace {
 
 constexpr std::size_t kPatternSize = 8 * kMiB;
 constexpr std::uint32_t kListPage = 1000;
+constexpr std::size_t kOverwritten = 4 * kKiB;
 
 struct Kind {
   const char* name;
@@ -35,9 +37,12 @@ constexpr Kind kKinds[] = {
     {"create", 0, 20'000, 256, false},
     {"mkdir", 0, 20'000, 64, false},
     {"stat", 0, 20'000, 256, true},
+    {"stat-deep", 0, 20'000, 256, true},
     {"list", 0, 20'000, 1, true},
     {"delete", 0, 20'000, 256, true},
     {"mixed", 4096, 20'000, 256, true},
+    {"overwrite", kGiB, 20'000, 32, false},
+    {"rename-race", 0, 20'000, 32, true},
 };
 
 const Kind* kind_of(const std::string& name) {
@@ -125,12 +130,14 @@ class Run {
     on.env.random().fill(pattern_);
     Id id = on.env.random().id();
     directory_ = "/bench-" + id.short_hex();
+    // The files of stat-deep have eight directories above them, the others one.
+    inner_ = std::string_view(kind.name) == "stat-deep" ? directory_ + "/2/3/4/5/6/7/8" : directory_;
   }
 
   Task<Result<WorkloadRun>> run();
 
  private:
-  std::string name(std::uint64_t index) const { return directory_ + "/" + std::to_string(index); }
+  std::string name(std::uint64_t index) const { return inner_ + "/" + std::to_string(index); }
   // Runs `count` operations with `clients_` workers.
   using Operation = Task<Status> (Run::*)(std::uint64_t index);
   Task<Status> all(Operation what, std::uint64_t count, bool timed);
@@ -144,14 +151,20 @@ class Run {
   Task<Status> list(std::uint64_t index);
   Task<Status> remove(std::uint64_t index);
   Task<Status> mixed(std::uint64_t index);
+  Task<Status> overwrite(std::uint64_t index);
+  Task<Status> race(std::uint64_t index);
+  Task<void> rename_through(net::Target node, net::RenameFileRequest request, Status& status);
   Operation operation() const;
+  Task<Status> prepare();
 
   Remote& on_;
   const WorkloadOptions options_;
   const Kind kind_;
   const std::uint64_t size_, count_, clients_;
   ByteVector pattern_;
-  std::string directory_;
+  std::string directory_, inner_;
+  std::string overwritten_;  // the file, and its number of blocks
+  std::uint64_t blocks_ = 0;
   std::uint64_t next_ = 0;
   Instant begun_{};
   std::vector<double> latencies_;  // in milliseconds
@@ -230,13 +243,75 @@ Task<Status> Run::mixed(std::uint64_t index) {
   co_return co_await store(index);
 }
 
+// The place and the bytes follow from the index, so that the result can be checked (tests/smoke/tree_speed.py).
+Task<Status> Run::overwrite(std::uint64_t index) {
+  std::uint64_t drawn = (index + 1) * 0x9e3779b97f4a7c15u;
+  drawn = (drawn ^ drawn >> 30) * 0xbf58476d1ce4e5b9u;
+  drawn ^= drawn >> 27;
+  node::EditOrder order;
+  order.ranges.push_back(node::FileRange{drawn % blocks_ * kOverwritten, kOverwritten});
+  order.bytes = to_vector(ByteView(pattern_).subspan(drawn % (kPatternSize - kOverwritten), kOverwritten));
+  store_le(order.bytes.data(), index);
+  store_le(order.bytes.data() + kOverwritten - sizeof index, index);
+  auto written = co_await on_.files.edit(overwritten_, std::move(order), on_.names.change(on_.timeout));
+  if (!written.ok()) co_return written.error();
+  run_.bytes += kOverwritten;
+  co_return Status();
+}
+
+Task<void> Run::rename_through(net::Target node, net::RenameFileRequest request, Status& status) {
+  request.conditions.operation = on_.names.change(on_.timeout).operation;
+  std::optional<net::Target> first = std::move(node);
+  auto renamed = co_await on_.files.call<net::RenameFile>(std::move(request), true, on_.timeout, &first);
+  if (!renamed.ok()) status = renamed.error();
+}
+
+// Renames one file through two nodes at once: to the same name, to it without replacing, or to different names.
+// Exactly one of them must succeed, and the other one must not find the file.
+Task<Status> Run::race(std::uint64_t index) {
+  const std::vector<net::Member> members = on_.session.members().members;
+  std::array<Status, 2> results;
+  TaskGroup group(on_.env.loop());
+  for (std::size_t side = 0; side < results.size(); ++side) {
+    net::RenameFileRequest request;
+    request.path = name(index);
+    request.to = request.path + (index % 4 == 3 && side == 1 ? "b" : "a");
+    request.no_replace = index % 4 == 2;
+    const net::Target node = on_.session.target(members[(index / 4 + side) % members.size()].id);
+    group.spawn(rename_through(node, std::move(request), results[side]));
+  }
+  co_await join_or_cancel(group);
+  for (const Status& result : results)
+    if (!result.ok() && !result.is(Code::not_found)) co_return result;
+  if (results[0].ok() != results[1].ok()) co_return Status();
+  co_return Error(Code::internal, std::string(results[0].ok() ? "both" : "none") + " of two renames succeeded");
+}
+
+Task<Status> Run::prepare() {
+  if (inner_ != directory_) {
+    auto made = co_await on_.names.make_directory(inner_, true, node::Attributes(), on_.timeout);
+    if (!made.ok()) co_return made.error();
+  }
+  const Operation make = size_ == 0 ? &Run::create : &Run::store;
+  if (kind_.prepares) co_return co_await all(make, count_, false);
+  if (operation() != &Run::overwrite) co_return Status();
+  overwritten_ = options_.file.empty() ? name(0) : options_.file;
+  if (options_.file.empty()) CO_RETURN_IF_ERROR(co_await store(0));
+  CO_ASSIGN_OR_RETURN(const node::Inode file, co_await on_.names.stat(overwritten_, true, on_.timeout));
+  blocks_ = file.size / kOverwritten;
+  if (blocks_ == 0) co_return Error(Code::invalid_argument, "the file must have at least 4 KiB");
+  co_return Status();
+}
+
 Run::Operation Run::operation() const {
   std::string_view name = kind_.name;
   if (name.starts_with("store")) return &Run::store;
   if (name.starts_with("fetch")) return &Run::fetch;
   if (name == "create") return &Run::create;
   if (name == "mkdir") return &Run::mkdir;
-  if (name == "stat") return &Run::stat;
+  if (name.starts_with("stat")) return &Run::stat;
+  if (name == "overwrite") return &Run::overwrite;
+  if (name == "rename-race") return &Run::race;
   if (name == "list") return &Run::list;
   if (name == "delete") return &Run::remove;
   return &Run::mixed;
@@ -270,10 +345,8 @@ Task<Result<WorkloadRun>> Run::run() {
   attributes.mode = 0755;
   auto made = co_await on_.names.make_directory(directory_, false, attributes, on_.timeout);
   if (!made.ok()) co_return made.error();
-  Status status;
+  Status status = co_await prepare();
   std::string_view workload = kind_.name;
-  const Operation prepare = size_ == 0 ? &Run::create : &Run::store;
-  if (kind_.prepares) status = co_await all(prepare, count_, false);
   run_ = WorkloadRun();
   double client_before = own_processor_time(), nodes_before = sum_of(options_.nodes);
   Instant begun = on_.env.now();

@@ -16,6 +16,7 @@ struct WorkloadOptions {
   std::optional<std::uint64_t> count;    // number of operations
   std::optional<std::uint64_t> clients;  // concurrent operations
   std::optional<double> seconds;         // time limit
+  std::string file;                      // an existing one for `overwrite`, instead of a temporary one
   std::vector<int> nodes;                // local node processes, whose processor time is measured
 };
 

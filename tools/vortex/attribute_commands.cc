@@ -4,7 +4,7 @@
 #include "tools/remote/file_mode.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
-#include "tools/remote/remote_entries.h"
+#include "tools/remote/tree_entries.h"
 #include "tools/vortex/commands.h"
 
 namespace vnetfs {
@@ -29,26 +29,21 @@ class AttributeWalk {
     auto inode = co_await at_.names.stat(path, true, at_.timeout);
     if (!inode.ok()) co_return at_.failed(Attempt::change, path, inode.error());
     CO_RETURN_IF_ERROR(co_await set(path, *inode, true));
-    std::vector<std::string> directories;
-    if (recursive && inode->type == FileType::directory) directories.push_back(std::move(path));
-    while (!directories.empty()) {
-      const std::string directory = std::move(directories.back());
-      directories.pop_back();
-      CO_RETURN_IF_ERROR(co_await change_entries(directory, directories));
-    }
-    co_return Status();
+    if (!recursive || inode->type != FileType::directory) co_return Status();
+    remote::TreeEntries entries(at_, path);
+    co_return co_await change_entries(entries, path, 0);
   }
 
  private:
-  Task<Status> change_entries(std::string directory, std::vector<std::string>& directories) {
-    remote::RemoteEntries entries(at_, directory);
+  Task<Status> change_entries(remote::TreeEntries& entries, std::string directory, std::size_t depth) {
     while (true) {
-      CO_ASSIGN_OR_RETURN(const auto* next, co_await entries.peek());
+      CO_ASSIGN_OR_RETURN(const auto* next, co_await entries.peek(depth));
       if (next == nullptr) co_return Status();
-      const remote::RemoteEntries::Entry entry = entries.take();
-      std::string path = remote::below(directory, entry.name);
+      const remote::TreeEntries::Entry entry = entries.take();
+      const std::string path = remote::below(directory, entry.name);
       CO_RETURN_IF_ERROR(co_await set(path, entry.inode, false));
-      if (entry.inode.type == FileType::directory) directories.push_back(std::move(path));
+      if (entry.inode.type == FileType::directory)
+        CO_RETURN_IF_ERROR(co_await change_entries(entries, path, depth + 1));
     }
   }
 

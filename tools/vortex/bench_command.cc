@@ -79,6 +79,7 @@ Result<remote::WorkloadOptions> workload_options(const cli::Invocation& invocati
     ASSIGN_OR_RETURN(double seconds, invocation.number("--seconds", 0, 0.001));
     options.seconds = seconds;
   }
+  options.file = invocation.text("--file").value_or("");
   options.nodes = local_nodes(invocation);
   return options;
 }
@@ -188,15 +189,17 @@ cli::Command bench_command() {
   for (const std::string& load : remote::workloads()) loads += " " + load;
   command.details = "Workloads run on the cluster:" + loads + ".\nComponents need no cluster:" + names +
                     " (default: all).\nThey are compared with equivalent system calls and library functions.";
-  command.flags = {{"--size", "SIZE", "file size (default: 1GiB for large workloads, 4KiB for others)", 0},
-                   {"--count", "N", "number of operations", 0},
-                   {"--clients", "N", "number of concurrent operations", 0},
-                   {"--seconds", "S", "maximum duration of a measurement", 0},
-                   {"--rounds", "N", "repeat component measurements N times and use the median", 0},
-                   {"--only", "TEXT", "run only component measurements whose name contains TEXT", 0},
-                   {"--dir", "DIR", "directory for temporary files (default: TMPDIR or /tmp)", 0},
-                   {"--limits", "", "measure the limits of this machine, too", 0},
-                   {"--check", "", "exit with status 1 if a result misses its goal", 0}};
+  command.flags = {
+      {"--size", "SIZE", "file size (default: 1GiB for large workloads and overwrite, 4KiB for others)", 0},
+      {"--count", "N", "number of operations", 0},
+      {"--clients", "N", "number of concurrent operations", 0},
+      {"--file", "PATH", "let overwrite destroy the content of this file instead of a temporary one", 0},
+      {"--seconds", "S", "maximum duration of a measurement", 0},
+      {"--rounds", "N", "repeat component measurements N times and use the median", 0},
+      {"--only", "TEXT", "run only component measurements whose name contains TEXT", 0},
+      {"--dir", "DIR", "directory for temporary files (default: TMPDIR or /tmp)", 0},
+      {"--limits", "", "measure the limits of this machine, too", 0},
+      {"--check", "", "exit with status 1 if a result misses its goal", 0}};
   command.run = run_bench;
   return command;
 }

@@ -5,6 +5,7 @@
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
+#include "tools/remote/tree_entries.h"
 #include "tools/vortex/commands.h"
 
 namespace vnetfs {
@@ -33,16 +34,25 @@ Task<Result<std::vector<node::RemoteNamespace::Named>>> list_all(Remote& from, s
   co_return all;
 }
 
-// Called for each entry below a directory, parents first. Returns whether to descend into it.
-using Visit = std::function<bool(const std::string& path, const Inode& inode, std::size_t depth)>;
-Task<Status> walk(Remote& from, std::string path, std::size_t depth, const Visit& visit) {
-  CO_ASSIGN_OR_RETURN(auto entries, co_await list_all(from, path));
-  for (const auto& entry : entries) {
-    std::string child = remote::below(path, entry.name);
-    bool enter = visit(child, entry.inode, depth);
-    if (enter && entry.inode.type == FileType::directory)
-      CO_RETURN_IF_ERROR(co_await walk(from, child, depth + 1, visit));
+// Called for each entry below a directory, parents first.
+using Visit = std::function<void(const std::string& path, const Inode& inode, std::size_t depth)>;
+
+Task<Status> walk_entries(remote::TreeEntries& entries, std::string path, std::size_t depth, const Visit& visit) {
+  while (true) {
+    CO_ASSIGN_OR_RETURN(const auto* next, co_await entries.peek(depth));
+    if (next == nullptr) co_return Status();
+    const remote::TreeEntries::Entry entry = entries.take();
+    const std::string child = remote::below(path, entry.name);
+    visit(child, entry.inode, depth);
+    if (entry.inode.type == FileType::directory)
+      CO_RETURN_IF_ERROR(co_await walk_entries(entries, child, depth + 1, visit));
   }
+}
+
+Task<Status> walk(Remote& from, std::string path, const Visit& visit) {
+  remote::TreeEntries entries(from, path);
+  CO_RETURN_IF_ERROR(co_await walk_entries(entries, path, 0, visit));
+  if (entries.missing()) co_return from.failed(Attempt::list, path, Error(Code::not_found));
   co_return Status();
 }
 
@@ -71,11 +81,8 @@ Task<Status> ls_one(Remote& from, std::string path, const cli::Invocation& invoc
     co_return Status();
   }
   if (invocation.has("--recursive")) {
-    Visit visit = [&](const std::string& full, const Inode& each, std::size_t) {
-      show(full, full, each);
-      return true;
-    };
-    co_return co_await walk(from, path, 0, visit);
+    Visit visit = [&](const std::string& full, const Inode& each, std::size_t) { show(full, full, each); };
+    co_return co_await walk(from, path, visit);
   }
   CO_ASSIGN_OR_RETURN(auto all, co_await list_all(from, path));
   for (const auto& entry : all) show(entry.name, remote::below(path, entry.name), entry.inode);
@@ -101,9 +108,8 @@ Task<Status> tree(Remote& from, const cli::Invocation& invocation, cli::Output& 
     Visit visit = [&](const std::string& full, const Inode& inode, std::size_t depth) {
       out.text(std::string(2 * (depth + 1), ' ') + line_of(remote::last_name(full), inode, false));
       if (out.json()) entries.push_back(remote::file_json(full, inode));
-      return true;
     };
-    CO_RETURN_IF_ERROR(co_await walk(from, path, 0, visit));
+    CO_RETURN_IF_ERROR(co_await walk(from, path, visit));
   }
   out.put("entries", entries);
   co_return Status();
@@ -130,12 +136,11 @@ Task<Status> du(Remote& from, const cli::Invocation& invocation, cli::Output& ou
     Visit visit = [&](const std::string&, const Inode& inode, std::size_t) {
       bytes += inode.size;
       (inode.type == FileType::directory ? directories : files) += 1;
-      return true;
     };
     auto inode = co_await from.names.stat(path, true, from.timeout);
     if (!inode.ok()) co_return from.failed(Attempt::read, path, inode.error());
     if (inode->type == FileType::directory) {
-      CO_RETURN_IF_ERROR(co_await walk(from, path, 0, visit));
+      CO_RETURN_IF_ERROR(co_await walk(from, path, visit));
     } else {
       visit(path, *inode, 0);
     }
@@ -181,9 +186,8 @@ Task<Status> find(Remote& from, const cli::Invocation& invocation, cli::Output& 
       out.text(remote::printable(full) + "\n");
       if (out.json()) entries.push_back(remote::file_json(full, inode));
     }
-    return true;
   };
-  for (const std::string& path : paths_of(invocation)) CO_RETURN_IF_ERROR(co_await walk(from, path, 0, visit));
+  for (const std::string& path : paths_of(invocation)) CO_RETURN_IF_ERROR(co_await walk(from, path, visit));
   out.put("entries", entries);
   co_return Status();
 }
