@@ -345,6 +345,8 @@ class Search {
         return write(state, i, 0, directory, operation.value, kNewFileMode);
       case Kind::put_absent:
         return found == 0 && write(state, i, 0, directory, operation.value, kNewFileMode);
+      case Kind::write:
+        return found != 0 && write(state, i, 0, directory, operation.value, kNewFileMode);
       case Kind::mkdir:
         if (found != 0) return false;
         state.nodes[i + 1].directory = 1;
@@ -414,8 +416,8 @@ std::string draw_path(Random& random) {
 }
 
 const char* name_of(Kind kind) {
-  static const char* const kWords[] = {"put",      "put_absent", "copy",  "mkdir", "link", "rename", "rename_absent",
-                                       "exchange", "unlink",     "rmdir", "chmod", "read", "stat"};
+  static const char* const kWords[] = {"put",      "put_absent", "copy",  "mkdir", "link",  "rename", "rename_absent",
+                                       "exchange", "unlink",     "rmdir", "write", "chmod", "read",   "stat"};
   return kWords[static_cast<std::size_t>(kind)];
 }
 
@@ -429,16 +431,17 @@ std::string TreeOperation::text() const {
 }
 
 TreeOperation draw_operation(Random& random, std::uint64_t value) {
-  static constexpr Kind kDrawn[] = {Kind::put,      Kind::put,      Kind::put,    Kind::put_absent, Kind::copy,
-                                    Kind::copy,     Kind::mkdir,    Kind::mkdir,  Kind::mkdir,      Kind::mkdir,
-                                    Kind::link,     Kind::rename,   Kind::rename, Kind::rename,     Kind::rename_absent,
-                                    Kind::exchange, Kind::exchange, Kind::unlink, Kind::rmdir,      Kind::chmod,
-                                    Kind::read,     Kind::read,     Kind::read,   Kind::stat};
+  static constexpr Kind kDrawn[] = {
+      Kind::put,           Kind::put,      Kind::put,      Kind::put_absent, Kind::copy,   Kind::copy,   Kind::mkdir,
+      Kind::mkdir,         Kind::mkdir,    Kind::mkdir,    Kind::link,       Kind::rename, Kind::rename, Kind::rename,
+      Kind::rename_absent, Kind::exchange, Kind::exchange, Kind::unlink,     Kind::rmdir,  Kind::chmod,  Kind::read,
+      Kind::read,          Kind::read,     Kind::stat,     Kind::write,      Kind::write};
   TreeOperation operation;
   operation.kind = kDrawn[random.below(std::size(kDrawn))];
   operation.path = draw_path(random);
   operation.value = value;
   if (operation.kind == Kind::chmod) operation.value = 0600 + random.below(0100);
+  if (operation.kind == Kind::write && random.chance(0.3)) operation.value = 0;
   const bool two = operation.kind == Kind::copy || operation.kind == Kind::link || operation.kind == Kind::rename ||
                    operation.kind == Kind::rename_absent || operation.kind == Kind::exchange;
   if (two) operation.to = draw_path(random);

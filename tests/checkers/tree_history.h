@@ -15,6 +15,7 @@
 
 #include "base/error.h"
 #include "base/random.h"
+#include "node/protocol/edit_order.h"
 
 namespace vnetfs::sim {
 
@@ -30,6 +31,7 @@ struct TreeOperation {
     exchange,
     unlink,
     rmdir,
+    write,  // change an existing file in place, to the content `value`; 0: truncate it
     chmod,  // to `value`
     read,   // returns the content in `value`
     stat,   // returns the mode in `value`, and the number of names of a file in `links`
@@ -52,6 +54,15 @@ inline constexpr std::uint64_t kNewFileMode = 0600, kNewDirectoryMode = 0700;
 // A random operation on few names, so that concurrent ones concern the same files and directories. `value`: unique in
 // the history, for new contents.
 TreeOperation draw_operation(Random& random, std::uint64_t value);
+
+// The change for an operation of the kind `write`.
+inline node::EditOrder order_to_write(std::uint64_t value) {
+  node::EditOrder order;
+  if (value > 0) order.bytes = to_vector(as_bytes(std::to_string(value)));
+  if (value > 0) order.ranges.push_back(node::FileRange{0, order.bytes.size()});
+  order.size = order.bytes.size();
+  return order;
+}
 
 struct TreeVerdict {
   bool holds = true;

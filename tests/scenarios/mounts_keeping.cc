@@ -5,6 +5,7 @@
 
 #include "node/mount/mount.h"
 #include "tests/scenarios/access_keys.h"
+#include "tests/scenarios/join_and_drain.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/fabric.h"
 #include "tests/sim/scenario.h"
@@ -305,6 +306,8 @@ void mounts_keeping(Run& run) {
   for (std::size_t number = 0; number < kKeepers; ++number)
     world.add_machine("keeper" + std::to_string(number)).start(program(keep_and_change, plan, key, &sharing, number));
   world.run_for(seconds(5));
+  JoinAndDrain membership(run, plan, key);
+  membership.begin();
   FaultInjectorOptions faults;
   faults.machines = {"m1", "m2", "m3"};
   faults.pause_min = seconds(1);
@@ -319,6 +322,7 @@ void mounts_keeping(Run& run) {
   world.run_until([&sharing] { return sharing.ended == kKeepers; }, seconds(300));
   run.expect(sharing.stale.empty(), FailureKind::safety, sharing.stale);
   if (!run.expect(sharing.ended == kKeepers, FailureKind::liveness, "a mount does not end")) return;
+  membership.measure();
   run.measure("answers", sharing.answers);
   run.measure("answers from memory", sharing.from_memory);
   run.measure("answers about open files", sharing.of_open_files);

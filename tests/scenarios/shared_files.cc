@@ -1,10 +1,12 @@
 // Several clients change the same files in place: they write ranges, append, truncate, punch holes and read, while
 // nodes and clients are killed. All changes of a file must have a common order, and none fails because of the others.
-// One scenario uses complete nodes; the other uses records in memory that are often busy or return unknown outcomes.
+// One scenario uses complete nodes, of which one joins and one is drained; the other uses records in memory that are
+// often busy or return unknown outcomes.
 #include "node/transfer/file_editor.h"
 #include "node/transfer/file_reader.h"
 #include "tests/scenarios/edit_history.h"
 #include "tests/scenarios/full_node.h"
+#include "tests/scenarios/join_and_drain.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/storage_node.h"
 #include "tests/sim/scenario.h"
@@ -194,8 +196,8 @@ void check_histories(Run& run, const SharedFiles& shared) {
   }
 }
 
-// Machines m1, m2, … are the nodes.
-void share(Run& run, std::size_t nodes, const EnterSharing& enter, SharedFiles& shared) {
+// Machines m1, m2, … are the nodes. `membership` may be null.
+void share(Run& run, std::size_t nodes, const EnterSharing& enter, SharedFiles& shared, JoinAndDrain* membership) {
   World& world = run.world();
   Dice dice = world.dice("sharing clients");
   auto work = [enter](SharingWork what, std::size_t number) {
@@ -210,7 +212,9 @@ void share(Run& run, std::size_t nodes, const EnterSharing& enter, SharedFiles& 
     world.add_machine("client" + std::to_string(client)).start(work(share_files, client));
   FaultInjectorOptions faults;
   for (std::size_t number = 1; number <= nodes; ++number) faults.machines.push_back("m" + std::to_string(number));
+  faults.clock_rate = 1;
   run.inject_faults(faults);
+  if (membership) membership->begin();
   for (int i = 0; i < 4; ++i) {
     world.run_for(dice.between(seconds(2), seconds(9)));
     Machine& client = *world.find_machine("client" + std::to_string(dice.below(kSharers)));
@@ -302,7 +306,9 @@ void shared_files(Run& run) {
   EnterSharing enter = [=, &world, &shared](Env& env, SharingWork work, std::size_t number) {
     return enter_sharing_cluster(env, plan, key, &world, &shared, work, number);
   };
-  share(run, plan.nodes, enter, shared);
+  JoinAndDrain membership(run, plan, key);
+  share(run, plan.nodes, enter, shared, &membership);
+  membership.measure();
 }
 
 Task<void> enter_sharing_stand_ins(Env& env, ClusterFacts facts, World* world, SharedFiles* shared, SharingWork work,
@@ -338,7 +344,7 @@ void shared_files_unknown_outcomes(Run& run) {
   EnterSharing enter = [=, &world, &shared](Env& env, SharingWork work, std::size_t number) {
     return enter_sharing_stand_ins(env, facts, &world, &shared, work, number);
   };
-  share(run, facts.nodes, enter, shared);
+  share(run, facts.nodes, enter, shared, nullptr);
 }
 
 const Registration sharing_registration("shared-files", "changes of a file by several clients have a common order",
