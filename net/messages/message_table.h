@@ -33,6 +33,7 @@
 #include "net/messages/sessions.h"
 #include "net/messages/space.h"
 #include "net/messages/trash.h"
+#include "net/messages/trees.h"
 #include "net/messages/write_leases.h"
 #include "net/messages/writes.h"
 
@@ -68,6 +69,7 @@
   VORTEX_QUOTAS_MESSAGES(X)       \
   VORTEX_FILE_PARTS_MESSAGES(X)   \
   VORTEX_WRITE_LEASES_MESSAGES(X) \
+  VORTEX_TREES_MESSAGES(X)        \
   VORTEX_FILE_RECORDS_MESSAGES(X) \
   VORTEX_POLICIES_MESSAGES(X)
 

@@ -60,7 +60,9 @@ net::ChunkTokens ChunkTokenSealer::issue(const FileLayout& layout, const std::st
   std::uint64_t offset = 0;
   for (const chunker::Record& record : layout.manifest.records) {
     const std::uint64_t length = chunker::record_length(level, record);
-    grant(grants, level, record, layout.is_patched(offset, length) ? TokenScope::none : TokenScope::whole);
+    // Only the index of a write log tells what it has replaced.
+    const bool replaced = layout.log || layout.is_patched(offset, length);
+    grant(grants, level, record, replaced ? TokenScope::none : TokenScope::whole);
     offset += length;
   }
   grants.push_back(Grant{FileLayout::id_of(encode(layout)), ChunkTerms{TokenScope::layout, 0}});

@@ -1,7 +1,9 @@
 #include "node/access/file_layout.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "base/check.h"
 #include "base/hash.h"
 #include "node/schema/patches.h"
 
@@ -14,14 +16,42 @@ std::optional<FileLayout> FileLayout::of(const Inode& inode, const std::optional
   if (!inode.patched) return layout;
   const auto patches = Patches::decode(*content);
   if (!patches.ok()) return std::nullopt;
+  if (patches->has_logged()) layout.log = patches->log;
   for (const auto& [offset, bytes] : patches->all())
-    if (offset < layout.manifest.size) layout.patched.push_back(Range{offset, offset + bytes.size()});
+    if (layout.log || offset < layout.manifest.size) layout.patched.push_back(Range{offset, offset + bytes.size()});
   return layout;
 }
 
 Id FileLayout::id_of(ByteView encoded) { return sha256(encoded); }
 
+FileLayout FileLayout::without_log(const LogIndex& index) const {
+  std::vector<Range> used;
+  for (const IndexBlock& block : log->blocks)
+    used.push_back(Range{log->offset_of(block.position), log->offset_of(block.position) + block.length});
+  auto use = [&index, &used](std::uint64_t begin, std::uint64_t end) {
+    while (begin < end) {
+      const LogIndex::Range range = index.find(begin, end);
+      if (range.stored) used.push_back(Range{*range.stored, *range.stored + range.length});
+      begin += range.length;
+    }
+  };
+  std::uint64_t unpatched = 0;
+  for (const Range& patch : patched) use(std::exchange(unpatched, patch.end), patch.begin);
+  use(unpatched, chunker::kFileSizeMax);
+  used.push_back(Range{manifest.size, manifest.size});
+  std::ranges::sort(used, {}, &Range::begin);
+  FileLayout plain;
+  plain.manifest = manifest;
+  std::uint64_t unused = 0;
+  for (const Range& range : used) {
+    if (unused < range.begin) plain.patched.push_back(Range{unused, range.begin});
+    unused = std::max(unused, range.end);
+  }
+  return plain;
+}
+
 bool FileLayout::is_patched(std::uint64_t offset, std::uint64_t length) const {
+  CHECK(!log);
   const auto first = std::ranges::upper_bound(patched, offset, {}, &Range::end);
   return first != patched.end() && first->begin < offset + length;
 }

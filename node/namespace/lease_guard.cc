@@ -4,6 +4,13 @@
 
 namespace vnetfs::node {
 
+LeaseReader LeaseReader::for_listing(Instant now, Duration timeout) {
+  constexpr Duration kListingWaits = seconds(1);
+  LeaseReader reader;
+  reader.gives_up = now + std::min(kListingWaits, timeout / 2);
+  return reader;
+}
+
 Error file_is_leased() { return Error(Code::busy, "another client has not stored its changes of the file yet"); }
 
 Task<Result<LoadedInode>> load_own_inode(dht::Records& records, Id file, Duration timeout) {

@@ -20,6 +20,9 @@ class LeaseGuard {
 // A read on behalf of a client, which must include the changes that another client has buffered.
 struct LeaseReader {
   explicit LeaseReader(std::optional<Id> own = std::nullopt) : hold(own) {}
+  // A listing waits only briefly for buffered changes, so that a client that has died does not block a whole directory.
+  static LeaseReader for_listing(Instant now, Duration timeout);
+
   std::optional<Id> hold;           // of the client's own lease, which is not recalled
   std::optional<Instant> gives_up;  // from then on, what is stored will do
 };

@@ -9,9 +9,6 @@ namespace vnetfs::node {
 namespace {
 
 constexpr std::size_t kDetailsAtOnce = 32;
-// A listing waits no longer for buffered changes, so that a client that has died does not block a whole directory.
-constexpr Duration kListingWaits = seconds(1);
-
 Task<void> complete(Tree& tree, Id directory, Listed listed, std::optional<Result<Inode>>& out, Permit,
                     LeaseReader reader, Duration timeout) {
   auto inode = co_await tree.lookup(directory, std::move(listed.name), timeout, std::nullopt, std::nullopt, reader);
@@ -121,8 +118,7 @@ Task<Result<DetailedListing>> Namespace::list_details(Caller caller, std::string
   const Id directory = at.id;
   CO_ASSIGN_OR_RETURN(Listing listing, co_await tree_.list(directory, std::move(after), max, timeout));
   std::vector<std::optional<Result<Inode>>> inodes(listing.entries.size());
-  LeaseReader reader;
-  reader.gives_up = tree_.env().now() + std::min(kListingWaits, timeout / 2);
+  const LeaseReader reader = LeaseReader::for_listing(tree_.env().now(), timeout);
   Loop& loop = tree_.env().loop();
   Semaphore window(loop, kDetailsAtOnce);
   TaskGroup group(loop);

@@ -1,17 +1,55 @@
 #include "node/service/file_parts.h"
 
+#include <deque>
+
+#include "base/semaphore.h"
 #include "chunker/form.h"
 #include "net/channel.h"
 #include "net/messages/file_parts.h"
 #include "node/service/record_locator.h"
 #include "node/service/response_memory.h"
-#include "node/transfer/chunk_reader.h"
+#include "node/transfer/file_extents.h"
 
 namespace vnetfs::node {
 
 namespace {
 
 constexpr Duration kHeaderTimeout = seconds(2);
+
+// The layouts of the files with write logs that were read last. Each costs loading the index of its log.
+class LoggedLayouts {
+ public:
+  using Layout = std::shared_ptr<const FileLayout>;
+  explicit LoggedLayouts(FileService& service) : service_(service), loading_(service.env().loop(), 1) {}
+
+  // Returns a layout without a log.
+  Task<Result<Layout>> resolve(ByteView encoded, ChunkReader& reader) {
+    CO_ASSIGN_OR_RETURN(FileLayout layout, decode<FileLayout>(encoded));
+    if (!layout.log) co_return std::make_shared<const FileLayout>(std::move(layout));
+    const Id id = FileLayout::id_of(encoded);
+    if (Layout known = find(id)) co_return known;
+    CO_ASSIGN_OR_RETURN(const Permit turn, co_await loading_.acquire(1));
+    if (Layout known = find(id)) co_return known;
+    FileExtents extents(service_.env().loop(), reader, service_.cached_nodes(), layout.manifest, layout.log);
+    CO_ASSIGN_OR_RETURN(const LogIndex* index, co_await extents.index());
+    if (kept_.size() == kKeptMax) kept_.pop_back();
+    kept_.emplace_front(id, std::make_shared<const FileLayout>(layout.without_log(*index)));
+    co_return kept_.front().second;
+  }
+
+ private:
+  static constexpr std::size_t kKeptMax = 8;  // of a few MiB at most
+
+  Layout find(const Id& id) const {
+    for (const auto& [known, layout] : kept_)
+      if (known == id) return layout;
+    return nullptr;
+  }
+
+  FileService& service_;
+  Semaphore loading_;
+  std::deque<std::pair<Id, Layout>> kept_;
+};
 
 // The extent that contains the whole range.
 Task<Result<chunker::FileExtent>> extent_with(FileService& service, chunker::Manifest manifest, FileRange range) {
@@ -26,27 +64,27 @@ Task<Result<chunker::FileExtent>> extent_with(FileService& service, chunker::Man
 }
 
 Task<Result<net::Reply<net::ReadFilePart>>> read_file_part(FileService& service, ResponseMemory& memory,
-                                                           net::RequestContext context,
+                                                           LoggedLayouts& layouts, net::RequestContext context,
                                                            net::ReadFilePartRequest request) {
   CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::get_chunk, context);
   const std::string key = context.peer->credential;
   if (!service.tokens() || !service.tokens()->valid_for_layout(request.layout, request.token, key))
     co_return Error(Code::expired, "the permission to read the file is not valid any more; open it again");
   if (!service.holders()) co_return Error(Code::unsupported, "this member cannot read chunks");
-  CO_ASSIGN_OR_RETURN(const FileLayout layout, decode<FileLayout>(request.layout));
+  RecordLocator locator(service.chunks());
+  ChunkReader reader(service.env(), locator, *service.holders());
+  CO_ASSIGN_OR_RETURN(const LoggedLayouts::Layout layout, co_await layouts.resolve(request.layout, reader));
   FileRange range;
   range.offset = request.offset;
   range.length = request.length;
-  CO_ASSIGN_OR_RETURN(const chunker::FileExtent placed, co_await extent_with(service, layout.manifest, range));
+  CO_ASSIGN_OR_RETURN(const chunker::FileExtent placed, co_await extent_with(service, layout->manifest, range));
   const std::size_t unpacked = placed.extent.compressed ? kChunkStoredMax : range.length;
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(key, unpacked + range.length));
-  RecordLocator locator(service.chunks());
-  ChunkReader reader(service.env(), locator, *service.holders());
   CO_ASSIGN_OR_RETURN(Buffer bytes,
                       co_await reader.read(placed.extent, placed.offset, range.offset - placed.offset, range.length));
-  if (layout.is_patched(range.offset, range.length)) {
+  if (layout->is_patched(range.offset, range.length)) {
     bytes = Buffer::copy_of(bytes.view());
-    layout.erase_patched(range.offset, bytes.writable());
+    layout->erase_patched(range.offset, bytes.writable());
   }
   timed.sent(bytes.size());
   co_return net::Reply<net::ReadFilePart>(net::ReadFilePartResponse(), std::move(bytes));
@@ -57,9 +95,11 @@ Task<Result<net::Reply<net::ReadFilePart>>> read_file_part(FileService& service,
 void serve_file_parts(net::Dispatcher& dispatcher, FileService& service) {
   FileService* self = &service;
   auto memory = std::make_shared<ResponseMemory>(service.env().loop());
-  dispatcher.on<net::ReadFilePart>([self, memory](net::RequestContext context, net::ReadFilePartRequest request) {
-    return read_file_part(*self, *memory, std::move(context), std::move(request));
-  });
+  auto layouts = std::make_shared<LoggedLayouts>(service);
+  dispatcher.on<net::ReadFilePart>(
+      [self, memory, layouts](net::RequestContext context, net::ReadFilePartRequest request) {
+        return read_file_part(*self, *memory, *layouts, std::move(context), std::move(request));
+      });
 }
 
 Task<Status> check_whole(FileService& service, ChunkId chunk, net::ChunkToken token) {

@@ -4,6 +4,8 @@
 
 #include "base/hash.h"
 #include "base/join_or_cancel.h"
+#include "node/schema/patches.h"
+#include "node/transfer/cached_nodes.h"
 
 namespace vnetfs::backup {
 
@@ -63,18 +65,27 @@ Task<Status> FileSaver::save_version(node::OpenedFile& file, bool opened, Entry&
   if (file.inode.small()) co_return co_await save_small(file, opened);
   if (file.inode.patched && !opened) co_return Code::stale;
   if (file.inode.patched && !file.content) co_return Error(Code::internal, "the response lacks the file's patches");
-  if (file.inode.patched) entry.patches = *file.content;
+  // A backup has no write log: its extents are in their places.
+  std::optional<node::WriteLog> log;
+  if (file.inode.patched) {
+    CO_ASSIGN_OR_RETURN(node::Patches patches, node::Patches::decode(*file.content));
+    log.swap(patches.log);
+    entry.patches = patches.encode();
+  }
   CO_RETURN_IF_ERROR(chunker::validate(*file.inode.manifest));
   node::ChunkReader reader(from_.env, from_.files, from_.holders, node::ReadOptions(), node::ReadFile(file));
+  node::CachedNodes nodes(reader);
+  node::FileExtents extents(from_.env.loop(), reader, nodes, *file.inode.manifest, std::move(log));
   Transfers transfers(from_.env.loop());
-  Status saved = co_await save_extents(file, reader, &transfers, entry);
+  Status saved = co_await save_extents(extents, file.inode.size, reader, &transfers, entry);
   co_await transfers.join();
   if (saved.ok()) saved = transfers.status();
   // A key that may not read everything gets no chunks of which the file uses only a part.
   if (saved.is(Code::permission_denied)) {
     entry.extent_lists.clear();
     entry.extents.clear();
-    saved = co_await save_extents(file, reader, nullptr, entry);
+    entry.first_chunk = ChunkId();
+    saved = co_await save_extents(extents, file.inode.size, reader, nullptr, entry);
   }
   // The content was replaced since the file was listed or opened.
   if (saved.is(Code::not_found)) co_return Code::stale;
@@ -94,46 +105,41 @@ Task<Status> FileSaver::save_small(node::OpenedFile& file, bool opened) {
   co_return co_await count_read(file.content->size());
 }
 
-Task<Status> FileSaver::save_extents(const node::OpenedFile& file, node::ChunkReader& reader, Transfers* transfers,
-                                     Entry& entry) {
-  chunker::ManifestReader manifest(reader, *file.inode.manifest);
-  const std::uint64_t end = std::min(file.inode.size, file.inode.manifest->size);
-  for (std::uint64_t at = 0; at < end;) {
-    CO_ASSIGN_OR_RETURN(const chunker::ExtentLookup found, co_await manifest.find(at, end - at, kExtentsInList));
-    at = found.covered_to;
-    for (const chunker::FileExtent& placed : found.extents) {
-      const chunker::Extent& part = placed.extent;
-      Extent extent{part.chunk, part.chunk_offset, std::min(part.length, end - placed.offset)};
+Task<Status> FileSaver::save_extents(node::FileExtents& extents, std::uint64_t size, node::ChunkReader& reader,
+                                     Transfers* transfers, Entry& entry) {
+  for (std::uint64_t at = 0; at < size;) {
+    CO_ASSIGN_OR_RETURN(const std::vector<node::FilePart> found, co_await extents.find(at, size, kExtentsInList));
+    for (const node::FilePart& placed : found) {
+      at += placed.length;
+      const chunker::Extent part = placed.extent();
+      Extent extent{part.chunk, part.chunk_offset, part.length};
       const ObjectKey key{ObjectKind::chunk, part.chunk};
       bool known = part.is_hole() || (transfers && transfers->running(part.chunk));
       if (!known) known = co_await objects_.has(key);
       if (!known && !transfers) {
-        CO_ASSIGN_OR_RETURN(extent, co_await copy_extent(reader, placed, extent.length));
+        CO_ASSIGN_OR_RETURN(extent, co_await copy_extent(reader, placed));
       }
       CO_RETURN_IF_ERROR(co_await add_extent(extent, entry));
       if (known || !transfers) continue;
       CO_ASSIGN_OR_RETURN(Permit permit, co_await chunks_.acquire(1));
       CO_RETURN_IF_ERROR(transfers->status());
-      transfers->start(part.chunk, save_chunk(reader, placed), std::move(permit));
+      transfers->start(part.chunk, save_chunk(reader, placed.stored), std::move(permit));
     }
   }
-  if (end == file.inode.size) co_return Status();
-  // Only patches have written there.
-  const Extent rest{ChunkId(), 0, file.inode.size - end};
-  co_return co_await add_extent(rest, entry);
+  co_return Status();
 }
 
 // Saves the bytes of an extent like a chunk of their own.
-Task<Result<Extent>> FileSaver::copy_extent(node::ChunkReader& reader, chunker::FileExtent placed,
-                                            std::uint64_t length) {
-  CO_ASSIGN_OR_RETURN(const Buffer bytes, co_await reader.read(placed.extent, placed.offset, 0, length));
+Task<Result<Extent>> FileSaver::copy_extent(node::ChunkReader& reader, node::FilePart part) {
+  CO_ASSIGN_OR_RETURN(const Buffer bytes,
+                      co_await reader.read(part.stored.extent, part.stored.offset, part.from, part.length));
   auto hash = [&bytes] { return sha256(bytes); };
   const Id id = co_await from_.env.pool().run(hash);
   const ObjectKey key{ObjectKind::chunk, id};
   const bool known = co_await objects_.has(key);
   if (!known) CO_RETURN_IF_ERROR(co_await objects_.add(key, bytes));
   CO_RETURN_IF_ERROR(co_await count_read(bytes.size()));
-  const Extent saved{id, 0, length};
+  const Extent saved{id, 0, part.length};
   co_return saved;
 }
 

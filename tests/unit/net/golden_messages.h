@@ -36,6 +36,7 @@ inline constexpr const char* kGoldenMessages =
 #include "tests/unit/net/golden_messages/quotas.inc"
 #include "tests/unit/net/golden_messages/file_parts.inc"
 #include "tests/unit/net/golden_messages/write_leases.inc"
+#include "tests/unit/net/golden_messages/trees.inc"
 #include "tests/unit/net/golden_messages/file_records.inc"
 #include "tests/unit/net/golden_messages/policies.inc"
     ;
