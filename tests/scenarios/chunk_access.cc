@@ -320,7 +320,7 @@ Task<Status> search_chunks(FullClient& root, FullClient& client, std::string pat
     attacks.expect(part.is(Code::invalid_argument), "a member reads beyond the end of an extent");
   }
   attacks.expect(searched >= 3, "the chunks contain no removed bytes, so the attack shows nothing");
-  co_return co_await client.files.abort_upload(upload.upload, kAbortTimeout);
+  co_return co_await client.files.abort_upload(upload.upload, kAccessTimeout);
 }
 
 // What belongs to the file can be fetched, and joined to a new file.
