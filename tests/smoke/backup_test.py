@@ -79,7 +79,7 @@ def expect_sample(cluster, path, wanted):
 
 def complete_and_incremental(cluster, there, sample):
     first = cluster.json("backup", "create", "/data", there)
-    expect(first["consistent"] and first["files"] == 211 and snapshots(cluster, "/data") == [], f"the first backup: {first}")
+    expect(first["consistent"] and first["files"] == 212 and snapshots(cluster, "/data") == [], f"the first backup: {first}")
     cluster.run("restore", there, "/copies/first")
     expect_sample(cluster, "/copies/first", sample)
     second = cluster.json("backup", "create", "/data", there)

@@ -531,6 +531,7 @@ def figures(cluster):
     runs = cluster.json("bench", "store-small", "stat", "delete", "--count", "200", "--clients", "8")["runs"]
     expect([run["workload"] for run in runs] == ["store-small", "stat", "delete"], "three workloads")
     expect(all(run["ops"] == 200 and run["cpu_s"]["nodes"] >= 0 and run["latency_ms"]["p50"] > 0 for run in runs), f"{runs}")
+    cluster.run("bench", "rename-race", "stat-deep", "--count", "200")
     expect(not [e for e in cluster.json("ls", "/")["entries"] if e["path"].startswith("/bench")], "the benchmark leaves no files")
 
 

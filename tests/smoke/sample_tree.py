@@ -5,6 +5,8 @@ import os
 import random
 import stat
 
+from cluster import until
+
 MIB = 1 << 20
 
 
@@ -17,6 +19,18 @@ def write(path, content):
     os.makedirs(os.path.dirname(path), exist_ok=True)
     with open(path, "wb") as file:
         file.write(content)
+
+
+def store_with_log(cluster, path):
+    """Creates a file with a write log that has an index block. The log stays, since a compaction needs the old name."""
+
+    def logged():
+        cluster.run("store", "-", path + "-new", stdin=random.Random(3).randbytes(MIB) * 32)
+        cluster.run("bench", "overwrite", "--file", path + "-new", "--count", "1200")
+        cluster.run("mv", path + "-new", path)
+        return cluster.json("where", path)["write_log_from"] is not None
+
+    until("every write log is compacted at once", logged)
 
 
 def store_sample(cluster, path):
@@ -52,6 +66,9 @@ def store_sample(cluster, path):
     cluster.run("store", "--offset", "100000", "-", path + "/text", stdin=draw.randbytes(100_000))
     cluster.run("store", "--offset", "1000", "-", path + "/patched", stdin=b"changed")
     cluster.run("store", "--offset", "3000000", "-", path + "/patched", stdin=b"far behind")
+    cluster.run("mkdir", path + "/log")
+    cluster.run("policy", "set", path + "/log", "chunk=1MiB")
+    store_with_log(cluster, path + "/log/logged")
     cluster.run("xattr", "set", path + "/large", "user.colour", "blue")
     cluster.run("xattr", "set", path + "/deep/1/1", "user.colour", "green")
     cluster.run("xattr", "set", path + "/deep", "user.long", "x" * 2000)

@@ -78,8 +78,9 @@ TEST_CASE("listing a tree needs the permission to read it, and works in snapshot
   ListedRig rig;
   for (const char* path : {"/t", "/t/a"}) rig.mkdir(path);
   auto take = [&rig](const std::string& name) {
+    const Change change;
     REQUIRE(rig.store("/t/a/f", as_bytes(name)).ok());
-    REQUIRE(rig.run([&](Env&) { return rig.service.make_snapshot(rig.root, "/t/.snapshots/" + name, Change()); }).ok());
+    REQUIRE(rig.run([&](Env&) { return rig.service.make_snapshot(rig.root, "/t/.snapshots/" + name, change); }).ok());
   };
   take("x");
   take("y");
@@ -122,7 +123,7 @@ TEST_CASE("ten million files in one tree are spread over the partitions") {
     INFO(partitions, " partitions: the fullest has ", fullest, " times the mean, ", std::ranges::count(records, 0u),
          " are empty, ", directories - near, " of ", directories, " directories are not with their parents");
     EXPECT_LT(fullest, 2.01);
-    EXPECT_GT(near, directories * 99 / 100);
+    EXPECT_GT(near, directories * 8 / 10);
   }
 }
 

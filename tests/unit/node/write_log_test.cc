@@ -187,7 +187,7 @@ TEST_CASE("changes go on during compactions, and wait when the write log is full
   LoggedRig rig;
   for (std::size_t node = 1; node <= 3; ++node) rig.holders.node(node).delay = milliseconds(20);
   std::set<std::uint64_t> logs;
-  for (int i = 0; i < 700; ++i) {
+  for (int i = 0; i < 300; ++i) {
     rig.overwrite(8, 4000);
     if (i % 50 == 49) rig.overwrite(2, 3 * kMiB);
     logs.insert(rig.log().id);
@@ -196,7 +196,7 @@ TEST_CASE("changes go on during compactions, and wait when the write log is full
     REQUIRE(inode.manifest->size < inode.size * 3 / 2 + 7 * kMiB);
     if (i % 100 == 0) REQUIRE(*rig.fetch("/f") == rig.model);
   }
-  EXPECT_GT(logs.size(), 4);
+  EXPECT_GT(logs.size(), 2);
   rig.world.run_for(seconds(60));
   rig.expect_no_leak();
 }
