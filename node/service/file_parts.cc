@@ -2,7 +2,6 @@
 
 #include <deque>
 
-#include "base/semaphore.h"
 #include "chunker/form.h"
 #include "net/channel.h"
 #include "net/messages/file_parts.h"
@@ -20,15 +19,16 @@ constexpr Duration kHeaderTimeout = seconds(2);
 class LoggedLayouts {
  public:
   using Layout = std::shared_ptr<const FileLayout>;
-  explicit LoggedLayouts(FileService& service) : service_(service), loading_(service.env().loop(), 1) {}
+  explicit LoggedLayouts(FileService& service) : service_(service), loading_(service.env().loop()) {}
 
   // Returns a layout without a log.
-  Task<Result<Layout>> resolve(ByteView encoded, ChunkReader& reader) {
+  Task<Result<Layout>> resolve(ByteView encoded, std::string access_key, ChunkReader& reader) {
     CO_ASSIGN_OR_RETURN(FileLayout layout, decode<FileLayout>(encoded));
     if (!layout.log) co_return std::make_shared<const FileLayout>(std::move(layout));
     const Id id = FileLayout::id_of(encoded);
     if (Layout known = find(id)) co_return known;
-    CO_ASSIGN_OR_RETURN(const Permit turn, co_await loading_.acquire(1));
+    // One index at a time for each key, so that its requests do not delay those of others.
+    CO_ASSIGN_OR_RETURN(const auto turn, co_await loading_.reserve(access_key, ResponseMemory::kKeyBytesMax));
     if (Layout known = find(id)) co_return known;
     FileExtents extents(service_.env().loop(), reader, service_.cached_nodes(), layout.manifest, layout.log);
     CO_ASSIGN_OR_RETURN(const LogIndex* index, co_await extents.index());
@@ -47,7 +47,7 @@ class LoggedLayouts {
   }
 
   FileService& service_;
-  Semaphore loading_;
+  ResponseMemory loading_;
   std::deque<std::pair<Id, Layout>> kept_;
 };
 
@@ -73,7 +73,7 @@ Task<Result<net::Reply<net::ReadFilePart>>> read_file_part(FileService& service,
   if (!service.holders()) co_return Error(Code::unsupported, "this member cannot read chunks");
   RecordLocator locator(service.chunks());
   ChunkReader reader(service.env(), locator, *service.holders());
-  CO_ASSIGN_OR_RETURN(const LoggedLayouts::Layout layout, co_await layouts.resolve(request.layout, reader));
+  CO_ASSIGN_OR_RETURN(const LoggedLayouts::Layout layout, co_await layouts.resolve(request.layout, key, reader));
   FileRange range;
   range.offset = request.offset;
   range.length = request.length;

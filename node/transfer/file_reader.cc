@@ -16,7 +16,7 @@ constexpr std::size_t kUnpackedKept = 4;
 
 struct FileReader::Unpacked {
   explicit Unpacked(Loop& loop) : loaded(loop) {}
-  chunker::Extent extent;
+  chunker::FileExtent placed;
   std::optional<Result<Buffer>> bytes;  // none while it is being read
   Event loaded;
 };
@@ -45,8 +45,12 @@ Task<Result<std::vector<FilePart>>> FileReader::find(std::uint64_t begin, std::u
 }
 
 Task<Result<Buffer>> FileReader::unpacked(chunker::FileExtent placed) {
+  // Bytes that were replaced may be zeros, which differs among the places of one chunk in the file.
+  const bool anywhere = !file_.inode.patched;
+  auto same = [&placed, anywhere](const std::shared_ptr<Unpacked>& each) {
+    return each->placed.extent == placed.extent && (anywhere || each->placed.offset == placed.offset);
+  };
   while (true) {
-    auto same = [&placed](const std::shared_ptr<Unpacked>& each) { return each->extent == placed.extent; };
     auto known = std::find_if(unpacked_.begin(), unpacked_.end(), same);
     if (known == unpacked_.end()) break;
     std::shared_ptr<Unpacked> kept = *known;
@@ -59,7 +63,7 @@ Task<Result<Buffer>> FileReader::unpacked(chunker::FileExtent placed) {
     if (!kept->bytes->is(Code::cancelled)) co_return *kept->bytes;
   }
   auto fresh = std::make_shared<Unpacked>(env_.loop());
-  fresh->extent = placed.extent;
+  fresh->placed = placed;
   unpacked_.push_front(fresh);
   if (unpacked_.size() > kUnpackedKept) unpacked_.pop_back();
   auto bytes = co_await chunks_.read(placed.extent, placed.offset, 0, placed.extent.length);

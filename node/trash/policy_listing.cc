@@ -6,12 +6,15 @@
 #include "net/typed_handlers.h"
 #include "node/quotas/ancestry.h"
 #include "node/schema/quota.h"
+#include "node/service/response_memory.h"
 
 namespace vnetfs::node {
 
 namespace {
 
 constexpr std::uint32_t kPoliciesAtOnce = 256;
+// A request reads from every partition, so only a few of one access key run at once.
+constexpr std::size_t kPolicyListingBytes = ResponseMemory::kKeyBytesMax / 4;
 
 // Moves the position behind the page.
 Task<Result<dht::Page>> read_policies(Tree& tree, net::PolicyPosition& at, Duration timeout) {
@@ -35,9 +38,11 @@ Task<Result<bool>> may_read_directory(const Caller& caller, Ancestry& ancestry, 
   co_return path.ok() && caller.may(Permission::read, *path);
 }
 
-Task<Result<net::ListPoliciesResponse>> list_policies(FileService& files, net::RequestContext context,
-                                                      net::PolicyPosition at) {
+Task<Result<net::ListPoliciesResponse>> list_policies(FileService& files, ResponseMemory& memory,
+                                                      net::RequestContext context, net::PolicyPosition at) {
   CO_ASSIGN_OR_RETURN(const Caller caller, files.caller_of(context));
+  if (at.name.size() > kNameMax) co_return Error(Code::invalid_argument, "not a position in the list of policies");
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(caller.key, kPolicyListingBytes));
   Env& env = files.env();
   Tree& tree = files.names().tree();
   const std::size_t bins = tree.trash().bins().size();
@@ -66,8 +71,9 @@ Task<Result<net::ListPoliciesResponse>> list_policies(FileService& files, net::R
 }  // namespace
 
 void serve_policy_listing(net::Dispatcher& dispatcher, FileService& files) {
-  dispatcher.on<net::ListPolicies>([&files](net::RequestContext context, net::ListPoliciesRequest request) {
-    return list_policies(files, std::move(context), std::move(request.from));
+  auto memory = std::make_shared<ResponseMemory>(files.env().loop());
+  dispatcher.on<net::ListPolicies>([&files, memory](net::RequestContext context, net::ListPoliciesRequest request) {
+    return list_policies(files, *memory, std::move(context), std::move(request.from));
   });
 }
 

@@ -380,6 +380,34 @@ Task<Status> publish_changed(FullClient& root, FullClient& client, std::size_t s
   co_return co_await use_published(client, path, content, attacks);
 }
 
+// A file has the same compressed chunks twice, and a patch in only one of these places.
+Task<Status> read_repeated(FullClient& root, FullClient& client, Attacks& attacks) {
+  constexpr std::size_t kHalfSize = 96 * kKiB;
+  const std::string half = "/hidden/half", path = "/open/repeated";
+  ByteVector content(kHalfSize, std::uint8_t('r'));
+  CO_RETURN_IF_ERROR(co_await set_copies(root, "/hidden", 3, true));
+  CO_RETURN_IF_ERROR(co_await store(root, half, content));
+  CO_ASSIGN_OR_RETURN(const node::OpenedFile source, co_await root.files.open(half, kAccessTimeout));
+  node::SourceRange range;
+  range.path = half;
+  range.version = source.inode.version;
+  range.length = kHalfSize;
+  const std::vector<node::SourceRange> twice(2, range);
+  const node::StoreOptions options;
+  CO_RETURN_IF_ERROR(co_await root.storer.join(path, twice, options));
+  content.resize(2 * kHalfSize, std::uint8_t('r'));
+  std::fill_n(content.begin(), 100, std::uint8_t('p'));
+  node::FileEditor editor(root.env, root.files, root.holders);
+  node::FileEdit patch;
+  patch.ranges.push_back({0, Buffer::copy_of(ByteView(content).first(100))});
+  CO_RETURN_IF_ERROR(co_await editor.apply(path, std::move(patch), options));
+  node::MemorySink sink;
+  const node::FetchOptions fetching;
+  CO_RETURN_IF_ERROR(co_await client.fetcher.fetch(path, sink, fetching));
+  attacks.expect(equal(sink.take(), content), "a patch hides the same bytes in another place of the file");
+  co_return Status();
+}
+
 // The client stores the layout of a hidden file, so that it gets a token with the id of this layout.
 Task<Status> forge_layout(FullClient& root, LimitedClient& editor, Attacks& attacks) {
   CO_ASSIGN_OR_RETURN(const node::OpenedFile hidden, co_await root.files.open(kHidden, kAccessTimeout));
@@ -468,6 +496,7 @@ Task<Status> attack(Env& env, Attacks* attacks) {
   if (done.ok()) done = co_await read_by_id(root, reader, *hidden.inode.manifest, *attacks);
   if (done.ok()) done = co_await probe_for_content(writer, *attacks);
   if (done.ok()) done = co_await smuggle(editor, *hidden.inode.manifest, *attacks);
+  if (done.ok()) done = co_await read_repeated(root, editor.end, *attacks);
   // With and without manifest nodes.
   const bool compressed = env.random().below(2) == 0;
   if (done.ok()) done = co_await publish_changed(root, editor.end, 96 * kKiB, compressed, *attacks);
