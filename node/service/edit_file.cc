@@ -19,6 +19,8 @@ constexpr std::size_t kPatchMax = 32 * kKiB;
 // How many small changes are committed together.
 constexpr std::size_t kStepsMax = 64;
 constexpr std::size_t kStepsBytesMax = 512 * kKiB;
+// Each range may become an entry of the write log, and readers refuse a log that is far beyond its limit.
+constexpr std::size_t kStepsRangesMax = kEditRangesMax;
 
 // The ETag after a change: it depends on the content before.
 chunker::Etag etag_after(const chunker::Etag& before, const std::vector<FileRange>& ranges, const ByteVector& bytes,
@@ -311,7 +313,7 @@ std::uint64_t FileService::Edit::take_others(const Inode& inode, Patches& patche
   own.operation = small_->operation;
   own.size = end;
   own.etag = etag_after(inode.etag, ranges_, order_.bytes, end);
-  std::size_t bytes = 0;
+  std::size_t bytes = 0, range_count = 0;
   for (const std::shared_ptr<SmallEdit>& other : service_.small_edits_.at(NameInDirectory(directory_.id, name_))) {
     // Found in the same way: the commit requires that the path still leads there.
     const bool same_path = other->directory.parent == directory_.parent && other->directory.name == directory_.name;
@@ -320,7 +322,9 @@ std::uint64_t FileService::Edit::take_others(const Inode& inode, Patches& patche
     std::vector<FileRange> ranges = other->ranges;
     const std::uint64_t size = place_ranges(ranges, other->append, std::max(end, other->size_min));
     bytes += other->bytes.size();
-    if (size > chunker::kFileSizeMax || steps_.size() == kStepsMax || bytes > kStepsBytesMax) break;
+    range_count += ranges.size();
+    const bool full = steps_.size() == kStepsMax || bytes > kStepsBytesMax || range_count > kStepsRangesMax;
+    if (size > chunker::kFileSizeMax || full) break;
     write_into(patches, ranges, other->bytes);
     ChangeStep step;
     step.operation = other->operation;
