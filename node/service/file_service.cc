@@ -214,8 +214,11 @@ Task<Result<Inode>> FileService::store_small(Caller caller, std::string path, By
 // The commit requires that the directory still has its path, as it does after any other resolution.
 Task<Result<Inode>> FileService::store_small_in(SharedDirectory& directory, Caller caller, std::string path,
                                                 ByteVector content, Attributes attributes, Change change) {
+  const std::string name = path.substr(directory.path.size());
+  const bool usual = check_name(name).ok() && name != kSnapshotsName && path.size() <= kPathMax;
   CO_ASSIGN_OR_RETURN(Permit turn, co_await directory.turn.acquire(1));
-  if (!std::exchange(directory.asked, true)) {
+  // A name such as "." leads to another directory.
+  if (usual && !std::exchange(directory.asked, true)) {
     auto at = co_await names_.resolve_file(caller, path, FollowSymlinks::no, change.timeout);
     if (at.ok() && at->link_directories.empty() && !FileHandles::begins(path)) {
       // This reads the policy once for all.
@@ -225,8 +228,6 @@ Task<Result<Inode>> FileService::store_small_in(SharedDirectory& directory, Call
     }
   }
   turn.release();
-  const std::string name = path.substr(directory.path.size());
-  const bool usual = check_name(name).ok() && name != kSnapshotsName && path.size() <= kPathMax;
   std::optional<Resolved> at = usual ? directory.first : std::nullopt;
   if (at) at->name = at->path.names.back() = name;
   if (at && caller.may(Permission::write, at->path)) {
