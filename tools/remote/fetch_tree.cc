@@ -57,8 +57,10 @@ class FetchWalk {
 Task<Status> FetchWalk::run(std::string path, std::string target) {
   auto top = co_await from_.names.stat(path, true, from_.timeout);
   if (!top.ok()) co_return from_.failed(Attempt::read, path, top.error());
-  auto walked = co_await directory(std::move(path), std::move(target), top->attributes, 0);
+  auto walked = co_await directory(path, std::move(target), top->attributes, 0);
   if (!walked.ok()) transfers_.fail(walked.error());
+  // It was removed or renamed before all of it was listed.
+  if (walked.ok() && entries_.missing()) transfers_.fail(from_.failed(Attempt::list, path, Error(Code::not_found)));
   CO_RETURN_IF_ERROR(co_await transfers_.finish());
   for (const auto& link : links_.take())
     CO_RETURN_IF_ERROR(fetch_hard_link(from_.env.random(), link.existing, link.path));

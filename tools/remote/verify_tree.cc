@@ -18,8 +18,10 @@ class VerifyWalk {
   Task<Status> run(std::string path) {
     auto top = co_await from_.names.stat(path, false, from_.timeout);
     if (!top.ok()) co_return from_.failed(Attempt::read, path, top.error());
-    auto walked = co_await entry(std::move(path), std::move(*top), 0);
+    auto walked = co_await entry(path, std::move(*top), 0);
     if (!walked.ok()) transfers_.fail(walked.error());
+    // It was removed or renamed before all of it was listed.
+    if (walked.ok() && entries_.missing()) transfers_.fail(from_.failed(Attempt::list, path, Error(Code::not_found)));
     co_return co_await transfers_.finish();
   }
 
