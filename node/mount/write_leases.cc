@@ -38,7 +38,12 @@ Task<Status> OpenFiles::publish(MountedInode& inode) {
     const bool woken = co_await use->changed.wait();
     if (!woken) co_return Code::cancelled;
   }
-  if (!has_lease(*use)) CO_RETURN_IF_ERROR(co_await store(inode));
+  // Bytes that were appended before the grant may not be at the end, if another client had changed the size. A later
+  // write would fix them where they are, on top of that client's bytes.
+  const WriteBuffer::Pieces& pieces = use->fresh.pieces();
+  const bool misplaced =
+      use->fresh_appends && !pieces.empty() && pieces.begin()->first != use->sending.size_after(use->inode.size);
+  if (!has_lease(*use) || misplaced) CO_RETURN_IF_ERROR(co_await store(inode));
   if (use->losses != losses) co_return use->loss;
   co_return Status();
 }
@@ -75,7 +80,8 @@ Task<Status> OpenFiles::request_lease(Use& use) {
 
 void OpenFiles::lease_recalled(const Id& file) {
   auto found = leased_.find(file);
-  if (found == leased_.end()) return;
+  // While the mount stops, leases are not returned, and their files may be gone.
+  if (found == leased_.end() || group_.cancelled()) return;
   FileLease& lease = found->second->file->lease;
   const bool soon = lease.state == FileLease::State::acquiring || env_.now() < lease.granted + kLeaseShort;
   if (soon) lease.not_before = env_.now() + kLeasePause;

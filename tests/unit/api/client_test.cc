@@ -419,6 +419,14 @@ void buffer_changes(const SingleNodeCluster& home) {
   EXPECT(file.write_at(UINT64_MAX, vortex::as_bytes("x")).is(Code::too_large));
   EXPECT(file.close().ok());
   EXPECT(file.sync().is(Code::closed));
+
+  // The first append does not know where the file ends.
+  vortex::File shared = *session.open("/g", {.create = true});
+  REQUIRE(other.append("/g", vortex::as_bytes("one")).ok());
+  REQUIRE(shared.append(vortex::as_bytes(" two")).ok());
+  REQUIRE(shared.write_at(0, vortex::as_bytes("O")).ok());
+  EXPECT_EQ(text_of(shared), "One two");
+  EXPECT_EQ(vortex::as_text(*other.fetch("/g")), "One two");
 }
 
 // An open file outlives its name, and a session stores it when it is closed.
