@@ -33,6 +33,16 @@ void add_file_record(dht::Record record, net::ListFileRecordsResponse& response)
   listed.name = std::move(found->record.key.name);
 }
 
+// A snapshot whose transaction is committed may not be among the records yet. Its moment must stay.
+void add_prepared_snapshots(const dht::Partition& state, net::ListFileRecordsResponse& response) {
+  for (const auto& prepared : state.intents().prepared())
+    for (const dht::Write& write : prepared.second.batch.writes) {
+      if (!write.value || !name_in(write.key, RecordKind::snapshot)) continue;
+      const auto snapshot = decode_record<SnapshotRecord>(*write.value);
+      if (snapshot.ok()) response.moments.push_back(snapshot->moment);
+    }
+}
+
 }  // namespace
 
 std::optional<FileRecord> FileRecord::of(dht::Record record) {
@@ -67,7 +77,7 @@ Task<Result<net::ListFileRecordsResponse>> list_file_records(Env& env, Metadata&
     if (!may_be_listed(packed.key().name)) return true;
     dht::Record record;
     record.key = packed.key().copy();
-    response.more = response.files.size() + response.moments.size() + on_disk.size() == kFileRecordsInResponse;
+    response.more = response.files.size() + response.moments.size() + on_disk.size() >= kFileRecordsInResponse;
     if (response.more) {
       response.next_partition_key = record.key.partition_key;
       response.next_name = std::move(record.key.name);
@@ -80,6 +90,9 @@ Task<Result<net::ListFileRecordsResponse>> list_file_records(Env& env, Metadata&
     return !response.more;
   };
   const HostRecords led(metadata.host());
+  const dht::Partition* state = led.state(request.partition);
+  if (state == nullptr) co_return Code::not_leader;
+  add_prepared_snapshots(*state, response);
   dht::Key from;
   from.partition_key = request.partition_key;
   from.name = std::move(request.name);
