@@ -92,7 +92,8 @@ Task<Result<Outcome>> FileAssembler::write_file(const node::Inode& inode, Result
   if (!complete.ok()) co_return complete.error();
   CO_RETURN_IF_ERROR(job.written);
   if (!job.missing.empty()) outcome.detail = missing_text(std::move(job.missing));
-  if (!*complete) outcome.detail += (outcome.detail.empty() ? "" : "; ") + std::string("small changes are missing");
+  // With a write log, they can have any size.
+  if (!*complete) outcome.detail += (outcome.detail.empty() ? "" : "; ") + std::string("recent changes are missing");
   for (const auto& patch : patches->all()) {
     if (to != nullptr) CO_RETURN_IF_ERROR(remote::write_all_at(*to, patch.first, patch.second));
     job.has_data = true;
