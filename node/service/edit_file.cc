@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "node/namespace/hide_content.h"
+#include "node/namespace/other_name_check.h"
 #include "node/protocol/kill_points.h"
 #include "node/service/file_edit.h"
 #include "node/service/file_upkeep.h"
@@ -214,6 +215,8 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
     now.only_if.absent = true;
     attributes = *order_.create;
     caller_.own(attributes);
+    // It would tell whether a file exists, and the rights for that path are not checked here.
+    remove_other_name(attributes);
     file.emplace();
     file->content.emplace();
   }

@@ -233,7 +233,8 @@ Task<Result<Inode>> FileService::store_small_in(SharedDirectory& directory, Call
   if (at && caller.may(Permission::write, at->path)) {
     caller.own(attributes);
     const NewContent small = NewContent::of(ByteView(content));
-    auto stored = co_await store_inline_at(std::move(*at), small, attributes, change);
+    const Attributes permitted = permitted_attributes(caller, at->path, attributes);
+    auto stored = co_await store_inline_at(std::move(*at), small, permitted, change);
     if (!stored.is(Code::stale) && !Namespace::is_link(stored, change)) co_return stored;
   }
   co_return co_await store_small(std::move(caller), std::move(path), std::move(content), std::move(attributes),
