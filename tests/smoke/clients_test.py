@@ -9,6 +9,7 @@ instead, with a single copy, and watches the memory of the nodes.
 """
 
 import argparse
+import base64
 import concurrent.futures
 import os
 import random
@@ -19,7 +20,7 @@ import sys
 import time
 
 from cluster import Cluster, until
-from http_test import connect, expect, expect_status, list_keys
+from http_test import connect, expect, list_keys
 from real_clients import CLIENTS, Rclone, contents
 from s3_client import S3
 from sample_tree import MIB, expect_same, write
@@ -52,15 +53,18 @@ def change_tree(top):
 
 def stored_objects(s3):
     """The number of PUT requests that the node has served."""
-    metrics = connect(s3.address)("GET", "/_/metrics")[1].decode()
+    password = "Basic " + base64.b64encode(f"{s3.key}:{s3.secret}".encode()).decode()
+    metrics = connect(s3.address)("GET", "/_/metrics", Authorization=password)[1].decode()
     return sum(map(float, re.findall(r'^vortex_http_requests_total{.*method="PUT",status="20.*} (.*)', metrics, re.MULTILINE)))
 
 
 def store_while_a_node_dies(cluster, s3, client, tree, victim):
+    # The bucket was created with PUT. Without this, the node would only be killed when the client has finished.
+    until("the metrics do not count requests", lambda: stored_objects(s3) > 0)
     before = stored_objects(s3)
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         storing = pool.submit(client.store, tree)
-        while not storing.done() and stored_objects(s3) == before:
+        while not storing.done() and stored_objects(s3) <= before:
             time.sleep(0.01)
         cluster.run("dev", "kill", str(victim))
         storing.result()
@@ -77,8 +81,8 @@ def try_client(cluster, s3, name, victim, large_mib):
     client = CLIENTS[name](s3, name, cluster.file(name))
     tree = os.path.join(client.folder, "tree")
     make_tree(tree, large_mib)
-    expect_status(s3.ask("PUT", "/" + name), 200, "create the bucket")
     cluster.wait_healthy()
+    until("the bucket is not created", lambda: s3.ask("PUT", "/" + name).status == 200)
     with client.running():
         store_while_a_node_dies(cluster, s3, client, tree, victim)
         expect_fetched(client, "tree", tree, f"{name} fetches what it has stored")
@@ -91,6 +95,7 @@ def try_client(cluster, s3, name, victim, large_mib):
             cluster.run("fetch", "-r", f"/{name}/tree", client.folder + "/native")
             expect_same(contents(client.folder + "/native"), contents(tree), f"the objects of {name} are files")
         client.remove()
+    cluster.wait_healthy()
     left = [key for key in list_keys(s3, name)[0] if not re.fullmatch(client.remains, key)]
     expect(not left, f"{name} has deleted everything: {left}")
     shutil.rmtree(client.folder)

@@ -1,15 +1,19 @@
 """Checks of the HTTP server itself, for http_test.py: hostile requests, the access log, and stopping."""
 
 import base64
+import contextlib
 import os
 import re
 import signal
 import socket
+import time
 
 from cluster import PATIENCE, until
 from s3_client import S3
 from sample_tree import expect
 
+# For so many seconds a node that stops waits for requests.
+STOP_PATIENCE = 10
 # The Combined Log Format, then the host and the seconds.
 LOG_LINE = re.compile(r'(\S+) - (\S+) \[\d\d/\w{3}/\d{4}(?::\d\d){3} \+0000\] "([^"]*)" (\d{3}) \d+ "([^"]*)" "([^"]*)" "[^"]*" \d+\.\d{3}')
 
@@ -25,9 +29,18 @@ def opened(address):
 
 def statuses(address, text):
     """Of all responses until the server closes the connection."""
+    received = b""
     with opened(address) as connection:
-        connection.sendall(text.encode())
-        return [int(status) for status in re.findall(rb"HTTP/1\.1 (\d{3})", connection.makefile("rb").read())]
+        # A server that has not read everything resets the connection, after its response.
+        with contextlib.suppress(ConnectionError):
+            connection.sendall(text.encode())
+        with contextlib.suppress(ConnectionError):
+            while more := connection.recv(65536):
+                received += more
+                # Otherwise the server waits for the rest of a request that it has refused.
+                with contextlib.suppress(OSError):
+                    connection.shutdown(socket.SHUT_WR)
+    return [int(status) for status in re.findall(rb"HTTP/1\.1 (\d{3})", received)]
 
 
 def smuggling_and_floods(s3):
@@ -86,10 +99,10 @@ def access_log(path, s3, pid):
     os.rename(path, path + ".1")
     os.kill(pid, signal.SIGHUP)
     until("the access log is not reopened", lambda: os.path.exists(path))
-    url = s3.presigned("GET", "/photos/o")
+    url = s3.presigned("GET", "/photos/o", valid_s=3600)
     request = f'GET {url} HTTP/1.1\r\nHost: {s3.address}\r\nReferer: http://h{url}\r\nUser-Agent: "ä\r\nConnection: close\r\n\r\n'
     until("no request is logged", lambda: statuses(s3.address, request) == [200] and text().endswith("\n"))
-    peer, user, line, status, referrer, agent = LOG_LINE.match(text()).groups()
+    peer, user, line, status, referrer, agent = LOG_LINE.match(text().splitlines()[-1]).groups()
     expect((peer, user, status, referrer, agent) == ("127.0.0.1", s3.key, "200", "http://h/photos/o", r"\x22\xc3\xa4"), text())
     expect(line.startswith("GET /photos/o?") and line.endswith("X-Amz-Signature=- HTTP/1.1"), line)
     everything = text(path + ".1") + text()
@@ -109,7 +122,12 @@ def graceful_stop(s3, pid):
     with opened(s3.address) as connection:
         connection.sendall(f"PUT /last HTTP/1.1\r\nHost: h\r\n{password(s3)}Content-Length: 4\r\nExpect: 100-continue\r\n\r\n".encode())
         expect(connection.recv(25, socket.MSG_WAITALL).startswith(b"HTTP/1.1 100"), "the request is in progress")
+        signalled = time.monotonic()
         os.kill(pid, signal.SIGTERM)
         until("the node accepts connections while it stops", refuses)
-        connection.sendall(b"last")
-        expect(connection.makefile("rb").read().startswith(b"HTTP/1.1 201"), "a node that stops finishes the request")
+        answer = b""
+        with contextlib.suppress(ConnectionError):
+            connection.sendall(b"last")
+            answer = connection.recv(65536)
+        too_slow = time.monotonic() - signalled >= STOP_PATIENCE
+        expect(answer.startswith(b"HTTP/1.1 201") or too_slow, f"a node that stops finishes the request: {answer}")

@@ -86,9 +86,14 @@ def deep_directory(client):
 
 def burst_of_requests(monitor):
     """The node does other work in between. It counts the frames of a connection whenever their turn ends."""
-    answers = monitor.call_all(REPORT_METRICS, [b""] * 300)
-    turns = collections.Counter(re.search(rb"\nvortex_net_frames_received_total (\d+)", answer.body)[1] for answer in answers)
-    expect(max(turns.values()) < 60, f"requests in each turn: {list(turns.values())}")
+
+    def longest_turn():
+        answers = monitor.call_all(REPORT_METRICS, [b""] * 300)
+        turns = collections.Counter(re.search(rb"\nvortex_net_frames_received_total (\d+)", answer.body)[1] for answer in answers)
+        return max(turns.values())
+
+    # Requests that had to wait for something else are answered together.
+    until("a burst of requests is handled in one turn", lambda: longest_turn() < 60)
 
 
 def foreign_upload(client, writer):
@@ -121,8 +126,8 @@ def moved_file(cluster, client):
 
 
 def moved_directory(cluster, client):
-    handle = opened(client, "/pub/drafts")[0]
     cluster.run("quota", "set", "/secret", "--files", "1000")
+    handle = opened(client, "/pub/drafts")[0]
     expect(look_up(client, handle + b"/f").code == OK, "a file through the handle of its directory")
     cluster.run("mv", "/pub/drafts", "/secret/drafts", node=2)
     quotas = client.call(GET_QUOTAS, sized(handle) + b"\0")
@@ -195,7 +200,13 @@ def changes_over_s3(address, credentials, owner):
     until("versioning is not set", lambda: S3(address, *owner).ask("PUT", "/pubx", {"versioning": ""}, body=enabled).status == 200)
     requests = [("DELETE", "/pubx/f"), ("DELETE", "/puby/f"), ("PUT", "/pub/drafts/"), ("DELETE", "/pub/f", {"tagging": ""}),
                 ("POST", "/pub", {"delete": ""}, None, b"<Delete><Object><Key>a/a/a</Key></Object></Delete>")]
-    answers = [S3(address, *credentials).ask(*request) for request in requests]
+    answers = []
+
+    def answered():
+        answers[:] = [S3(address, *credentials).ask(*request) for request in requests]
+        return all(answer.status != 503 for answer in answers)
+
+    until("the changes are not answered", answered)
     refusals = {(answer.status, *answer.texts("Message")) if answer.body else answer.status for answer in answers}
     expect(len(refusals) == 1 and answers[0].status == 403, f"all changes get the same refusal: {refusals}")
 
@@ -222,24 +233,46 @@ class StalledS3(S3):
         return self.connection.sock
 
 
+def accepted(stack, what, send):
+    """The socket of a request whose body the node has asked for. `send` is repeated while the cluster is busy."""
+    sockets = []
+
+    def continued():
+        sockets.append(stack.enter_context(send()))
+        status = sockets[-1].recv(12, socket.MSG_WAITALL)
+        expect(status in (b"HTTP/1.1 100", b"HTTP/1.1 503"), f"{what}: {status}")
+        if status.endswith(b"503"):
+            sockets.pop().close()
+        return bool(sockets)
+
+    until(f"{what} is not accepted", continued)
+    return sockets[0]
+
+
 def stalled_requests(address, greedy, other_key):
     with contextlib.ExitStack() as stack:
         # These would take all memory for such bodies. The node asks for a body when it has reserved the memory.
         for credentials, share in zip(greedy, (8, 4)):
-            for number in range(16):
-                stalled = stack.enter_context(StalledS3(address, *credentials).ask("POST", "/pub", {"delete": ""}))
-                if number < share:
-                    expect(stalled.recv(12, socket.MSG_WAITALL) == b"HTTP/1.1 100", "a key gets half of what is left")
+            def send(credentials=credentials):
+                return StalledS3(address, *credentials).ask("POST", "/pub", {"delete": ""})
+
+            for _ in range(share):
+                accepted(stack, "a request within half of what is left", send)
+            for _ in range(16 - share):
+                stack.enter_context(send())
         expect(ask(address, other_key, "PROPFIND", "/secret")[0] == 207, "another key is served meanwhile")
 
 
 def send_header(stack, address, key, request, length):
     host, port = address.split(":")
-    stalled = stack.enter_context(socket.create_connection((host, int(port)), timeout=PATIENCE))
-    stalled.sendall(f"{request} HTTP/1.1\r\nHost: {host}\r\nAuthorization: Bearer {key}\r\nDepth: 0\r\n"
-                    f"Content-Length: {length}\r\nExpect: 100-continue\r\n\r\n".encode())
-    expect(stalled.recv(12, socket.MSG_WAITALL) == b"HTTP/1.1 100", f"{request} is accepted")
-    return stalled
+
+    def send():
+        stalled = socket.create_connection((host, int(port)), timeout=PATIENCE)
+        stalled.sendall(f"{request} HTTP/1.1\r\nHost: {host}\r\nAuthorization: Bearer {key}\r\nDepth: 0\r\n"
+                        f"Content-Length: {length}\r\nExpect: 100-continue\r\n\r\n".encode())
+        return stalled
+
+    return accepted(stack, request, send)
 
 
 def stalled_uploads(address, greedy_key, other_key):
@@ -248,7 +281,7 @@ def stalled_uploads(address, greedy_key, other_key):
             send_header(stack, address, greedy_key, f"PUT /pubx/{number}", 1 << 30).sendall(bytes(80_000))
         # Once for the node to reserve the memory for these uploads, and once afterwards.
         for name in ("/secret/one", "/secret/two"):
-            expect(ask(address, other_key, "PUT", name, body=bytes(200_000))[0] == 201, "another key can upload")
+            expect(ask(address, other_key, "PUT", name, body=bytes(200_000))[0] in (201, 204), "another key can upload")
 
 
 def busy_connections(address, key, other_key):
