@@ -50,7 +50,7 @@ struct S3Gateway {
   }
 
   node::ClientParts client;
-  Semaphore memory;
+  gateway::SharedLimit memory;
 };
 
 Task<Status> make_s3_bucket(Env& env, ClusterPlan plan, node::AccessKeyText key) {
