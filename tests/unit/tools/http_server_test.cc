@@ -96,8 +96,10 @@ Task<void> take_all_places(Env& env, std::vector<std::size_t>* taken) {
   SharedLimit places(env.loop(), 8);
   std::deque<node::ClientParts> clients;
   std::vector<std::unique_ptr<KeyPermit>> permits;
+  node::SessionOptions options;
+  options.addresses.push_back(*Address::parse("10.0.0.99:7400"));  // never contacted
   for (std::size_t& count : *taken) {
-    node::ClientParts& client = clients.emplace_back(env, node::SessionOptions(), seconds(1));
+    node::ClientParts& client = clients.emplace_back(env, options, seconds(1));
     client.administrator = &count == &taken->back();
     const Instant begun = env.now();
     auto permit = co_await places.acquire(client, 1);
