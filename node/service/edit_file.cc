@@ -215,8 +215,7 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
     now.only_if.absent = true;
     attributes = *order_.create;
     caller_.own(attributes);
-    // It would tell whether a file exists, and the rights for that path are not checked here.
-    remove_other_name(attributes);
+    remove_other_name(attributes);  // it would reveal a file, and the rights for that path are not checked here
     file.emplace();
     file->content.emplace();
   }
