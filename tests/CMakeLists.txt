@@ -149,9 +149,13 @@ if(NOT VORTEX_SANITIZE STREQUAL "thread")
     add_test(NAME ${prefix}sim_records COMMAND vortex-sim --scenario records --seeds 1..150)
     set_tests_properties(${prefix}sim_records PROPERTIES ${simulation})
   endif()
-  # A seed that once detected a bug.
-  add_test(NAME ${prefix}sim_store_unknown_outcomes_59 COMMAND vortex-sim --scenario store-unknown-outcomes --seed 59)
-  set_tests_properties(${prefix}sim_store_unknown_outcomes_59 PROPERTIES ${simulation})
+  # Seeds that once detected a bug.
+  foreach(kept store-unknown-outcomes:59 shared-files:29 s3-versions:13)
+    string(REGEX REPLACE "[-:]" "_" name ${kept})
+    string(REPLACE ":" ";--seed;" arguments ${kept})
+    add_test(NAME ${prefix}sim_${name} COMMAND vortex-sim --scenario ${arguments})
+    set_tests_properties(${prefix}sim_${name} PROPERTIES ${simulation})
+  endforeach()
 endif()
 
 # Formats compared with independent readers, and real processes that are killed.

@@ -47,10 +47,13 @@ struct ChunkReader::Race {
   const std::uint64_t offset, length;
   const bool whole, part;
   std::size_t running = 0;
-  bool denied = false;  // by one holder, so by all
+  bool denied = false;   // by one holder, so by all
+  bool shorter = false;  // a copy ends before the range, so the chunk has to be read as a whole
   std::optional<HeldBytes> won;
   Error last{Code::not_found};
   Event changed;
+
+  bool decided() const { return won || denied || shorter; }
 };
 
 Duration ChunkReader::patience(const NodeId& node) const {
@@ -85,6 +88,8 @@ Task<void> ChunkReader::ask(Race& race, NodeId node, bool hedge) {
     note(node, env_.now() - begun);
     if (hedge && !race.won) ++stats_.hedges_won;
     if (!race.won) race.won = std::move(*bytes);
+  } else if (bytes.is(Code::invalid_argument) && !race.whole && !race.part) {
+    race.shorter = true;
   } else if (!bytes.is(Code::cancelled)) {
     ++stats_.failed_copies;
     bool bad = !race.part && (bytes.is(Code::damaged) || bytes.is(Code::not_found));
@@ -106,7 +111,7 @@ Task<Result<HeldBytes>> ChunkReader::race(Race& race, std::vector<NodeId> nodes)
   TaskGroup group(env_.loop());
   std::size_t next = 0;
   bool cancelled = false;
-  while (!race.won && !race.denied && !cancelled && (race.running > 0 || next < nodes.size())) {
+  while (!race.decided() && !cancelled && (race.running > 0 || next < nodes.size())) {
     bool hedge = race.running > 0;
     TimerId timer = kNoTimer;
     if (next < nodes.size()) {
@@ -117,12 +122,13 @@ Task<Result<HeldBytes>> ChunkReader::race(Race& race, std::vector<NodeId> nodes)
       auto wake = [&race] { race.changed.notify_all(); };
       if (next < nodes.size()) timer = env_.clock().call_at(env_.now() + patience(node), UniqueFunction<void()>(wake));
     }
-    if (!race.won && !race.denied && race.running > 0) cancelled = !co_await race.changed.wait();
+    if (!race.decided() && race.running > 0) cancelled = !co_await race.changed.wait();
     env_.clock().cancel(timer);
   }
   co_await group.stop();
   if (race.won) co_return std::move(*race.won);
   if (cancelled) co_return Code::cancelled;
+  if (race.shorter) co_return Code::invalid_argument;
   co_return race.last;
 }
 
@@ -206,7 +212,7 @@ Task<Result<HeldBytes>> ChunkReader::get_from_holders(Wanted wanted) {
   std::stable_sort(order.begin(), order.begin() + std::ptrdiff_t(std::min(order.size(), options_.copies)), quicker);
   auto bytes = co_await race(first, order);
   if (bytes.ok()) stats_.bytes += bytes->bytes.size();
-  if (bytes.ok() || bytes.is(Code::cancelled) || bytes.is(Code::expired) || first.denied || first.part) co_return bytes;
+  if (first.decided() || first.part || bytes.is(Code::cancelled) || bytes.is(Code::expired)) co_return bytes;
   ++stats_.looked_up;
   std::vector<ChunkId> chunks(1, chunk);
   auto records = co_await files_.find_chunks(std::move(chunks), options_.record_timeout);
@@ -260,12 +266,13 @@ Task<Result<Buffer>> ChunkReader::read_chunk(chunker::Extent extent, std::uint64
     part.length = count;
     part.whole = false;
     part.file_offset = file_offset + from;
-    CO_ASSIGN_OR_RETURN(HeldBytes range, co_await get(std::move(part)));
-    // This copy may have another form, if it was stored with another file.
-    if (range.form == 0) {
-      if (range.bytes.size() != count)
+    auto range = co_await get(std::move(part));
+    // This copy may be compressed, if it was stored with another file. Then it may end before the range, too.
+    if (!range.ok() && !range.is(Code::invalid_argument)) co_return range.error();
+    if (range.ok() && range->form == 0) {
+      if (range->bytes.size() != count)
         co_return Error(Code::damaged, "a chunk is shorter than its extent in the manifest");
-      co_return std::move(range.bytes);
+      co_return std::move(range->bytes);
     }
   }
   Wanted all;

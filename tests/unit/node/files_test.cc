@@ -2,6 +2,7 @@
 #include <array>
 
 #include "chunker/pack.h"
+#include "node/transfer/file_reader.h"
 #include "tests/sim/dice.h"
 #include "tests/unit/node/file_rig.h"
 
@@ -85,6 +86,27 @@ TEST_CASE("compressed files and files with content-defined chunks keep their con
   REQUIRE(rig.store("/f", content).ok());
   EXPECT(*rig.fetch("/f") == content);
   EXPECT(*rig.fetch("/f", 123'456, 1000) == ByteVector(content.begin() + 123'456, content.begin() + 124'456));
+}
+
+TEST_CASE("a range of an uncompressed file is read from copies that were compressed for another file") {
+  FilePolicy policy = FileRig::small_chunks();
+  policy.chunks.compression = chunker::Compression::lz4;
+  FileRig compressing(4, policy);
+  policy.chunks.compression = chunker::Compression::none;
+  FileRig rig(4, policy);
+  ByteVector content(500'000);
+  for (std::size_t i = 0; i < content.size(); ++i) content[i] = static_cast<std::uint8_t>(i % 251);
+  REQUIRE(compressing.store("/f", content).ok());
+  REQUIRE(rig.store("/f", content).ok());
+  for (std::size_t number = 1; number <= 4; ++number) {
+    for (const auto& [chunk, copy] : compressing.holders.node(number).copies)
+      if (copy.form != 0) rig.holders.node(number).copies[chunk] = copy;
+  }
+  OpenedFile file = rig.run([&](Env&) { return rig.files.open("/f", seconds(5)); }).value();
+  FileReader reader(rig.machine.env(), rig.files, rig.holders, std::move(file));
+  const auto bytes = rig.run([&](Env&) { return reader.read(131'000, 50); });
+  REQUIRE(bytes.ok());
+  EXPECT(equal(bytes->view(), ByteView(content).subspan(131'000, 50)));
 }
 
 TEST_CASE("a sparse file of a tebibyte takes only the space of its data") {
