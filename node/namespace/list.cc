@@ -30,13 +30,13 @@ ByteVector behind(const std::string& after) {
 }
 
 Status take_entries(std::vector<dht::Record> records, std::vector<Listed>& out) {
+  out.reserve(records.size());
   for (dht::Record& record : records) {
     auto name = name_in(record.key, RecordKind::entry);
     if (!name) continue;
-    Listed listed;
+    Listed& listed = out.emplace_back();
     listed.name = std::string(as_text(*name));
     ASSIGN_OR_RETURN(listed.entry, decode_entry(record.value));
-    out.push_back(std::move(listed));
   }
   return Status();
 }
@@ -80,20 +80,23 @@ Listing merge(std::vector<PartPage>& pages, std::size_t max) {
     listing.more = true;
     if (covered_to.empty() || page.covered_to < covered_to) covered_to = page.covered_to;
   }
-  for (PartPage& page : pages) std::move(page.entries.begin(), page.entries.end(), std::back_inserter(listing.entries));
-  auto by_name = [](const Listed& a, const Listed& b) { return a.name < b.name; };
+  // Entries are large, so they are moved only once.
+  std::vector<Listed*> all;
+  for (PartPage& page : pages)
+    for (Listed& listed : page.entries) all.push_back(&listed);
+  auto by_name = [](const Listed* a, const Listed* b) { return a->name < b->name; };
+  if (pages.size() > 1) std::stable_sort(all.begin(), all.end(), by_name);
   // An entry that was moved meanwhile is found in both parts.
-  auto same = [](const Listed& a, const Listed& b) { return a.name == b.name; };
-  std::stable_sort(listing.entries.begin(), listing.entries.end(), by_name);
-  listing.entries.erase(std::unique(listing.entries.begin(), listing.entries.end(), same), listing.entries.end());
-  if (!covered_to.empty()) {
-    auto beyond = [&covered_to](const Listed& listed) { return behind(listed.name) > covered_to; };
-    std::erase_if(listing.entries, beyond);
-  }
-  if (listing.entries.size() > max) {
-    listing.entries.resize(max);
+  auto same = [](const Listed* a, const Listed* b) { return a->name == b->name; };
+  all.erase(std::unique(all.begin(), all.end(), same), all.end());
+  auto covered = [&covered_to](const Listed* listed) { return behind(listed->name) <= covered_to; };
+  if (!covered_to.empty()) all.erase(std::partition_point(all.begin(), all.end(), covered), all.end());
+  if (all.size() > max) {
+    all.resize(max);
     listing.more = true;
   }
+  listing.entries.reserve(all.size());
+  for (Listed* listed : all) listing.entries.push_back(std::move(*listed));
   return listing;
 }
 

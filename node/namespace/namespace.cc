@@ -135,16 +135,16 @@ Task<Result<DetailedListing>> Namespace::list_details(Caller caller, std::string
   co_await join_or_cancel(group);
   DetailedListing out;
   out.more = listing.more;
+  out.entries.reserve(listing.entries.size());
   for (std::size_t i = 0; i < listing.entries.size(); ++i) {
     if (!inodes[i]) co_return Code::cancelled;
     // Removed since it was listed.
     if (inodes[i]->is(Code::not_found)) continue;
     if (!inodes[i]->ok()) co_return inodes[i]->error();
-    ListedInode entry;
+    ListedInode& entry = out.entries.emplace_back();
     entry.name = std::move(listing.entries[i].name);
     entry.inode = std::move(**inodes[i]);
     entry.in_entry = listing.entries[i].entry.kind == EntryKind::inode;
-    out.entries.push_back(std::move(entry));
   }
   co_return out;
 }
