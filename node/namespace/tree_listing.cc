@@ -24,6 +24,8 @@ class TreeLister {
         deadline_(tree.env().now() + timeout) {}
 
   Task<Result<TreePage>> run(Id directory, std::vector<std::string> after);
+  // Moves the position behind a page from which all entries had to be left out.
+  void skip_page(std::vector<std::string>& after) const;
 
  private:
   // An entry, or the rest of a directory that was not read yet.
@@ -194,11 +196,26 @@ Task<Result<TreePage>> TreeLister::run(Id directory, std::vector<std::string> af
   co_return co_await describe_all();
 }
 
+void TreeLister::skip_page(std::vector<std::string>& after) const {
+  // The others are below one that was left out.
+  const auto last = std::ranges::min_element(page_.rbegin(), page_.rend(), {}, &Item::depth);
+  if (last == page_.rend()) return;
+  after.resize(last->depth);
+  after.push_back(last->name);
+}
+
 }  // namespace
 
 Task<Result<TreePage>> list_tree(Tree& tree, Id directory, TreeQuery query, Duration timeout) {
-  TreeLister lister(tree, query, timeout);
-  co_return co_await lister.run(directory, std::move(query.after));
+  const Instant deadline = tree.env().now() + timeout;
+  // The caller continues behind the last entry, so it needs one.
+  do {
+    TreeLister lister(tree, query, deadline - tree.env().now());
+    auto page = co_await lister.run(directory, query.after);
+    if (!page.ok() || !page->entries.empty() || !page->more) co_return page;
+    lister.skip_page(query.after);
+  } while (tree.env().now() < deadline);
+  co_return Code::timed_out;
 }
 
 }  // namespace vnetfs::node

@@ -74,6 +74,20 @@ TEST_CASE("the listing of a tree continues behind a directory that has gone") {
   EXPECT(rig.all("/t", 10) == ListedPaths{"/a", "/b"});
 }
 
+TEST_CASE("the listing of a tree continues behind a page whose directories are all lost") {
+  ListedRig rig;
+  rig.mkdir("/t");
+  BatchPlan plan;
+  for (const char* path : {"/t/a", "/t/b", "/t/c"}) plan.erase(key_of(rig.mkdir(path).id, RecordKind::header));
+  rig.mkdir("/t/d");
+  REQUIRE(rig.partitions.commit(plan.take()).done);
+  TreeQuery query;
+  query.max = 2;
+  ListedPaths found;
+  REQUIRE(rig.page("/t", query, found, rig.root).ok());
+  EXPECT(found == ListedPaths{"/d"});
+}
+
 TEST_CASE("listing a tree needs the permission to read it, and works in snapshots") {
   ListedRig rig;
   for (const char* path : {"/t", "/t/a"}) rig.mkdir(path);
