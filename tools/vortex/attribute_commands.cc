@@ -31,7 +31,9 @@ class AttributeWalk {
     CO_RETURN_IF_ERROR(co_await set(path, *inode, true));
     if (!recursive || inode->type != FileType::directory) co_return Status();
     remote::TreeEntries entries(at_, path);
-    co_return co_await change_entries(entries, path, 0);
+    CO_RETURN_IF_ERROR(co_await change_entries(entries, path, 0));
+    if (entries.missing()) co_return at_.failed(Attempt::change, path, Error(Code::not_found));
+    co_return Status();
   }
 
  private:
