@@ -1,4 +1,4 @@
-// Exchanging names, and reading the steps of a path.
+// Special kinds of renaming, and reading the steps of a path.
 #pragma once
 
 #include <cstdint>
@@ -17,6 +17,18 @@ struct ExchangeNamesRequest {
   VORTEX_FIELDS(path, to, conditions)
 };
 struct ExchangeNamesResponse {
+  VORTEX_FIELDS()
+};
+
+// Renames a file that has two possible names (node/protocol/other_name.h). `exists` unless both are free.
+struct RenameToFreeNameRequest {
+  std::string path;
+  std::string to;
+  std::string other_name;  // a path from the directory of `to`
+  ChangeConditions conditions;
+  VORTEX_FIELDS(path, to, other_name, conditions)
+};
+struct RenameToFreeNameResponse {
   VORTEX_FIELDS()
 };
 
@@ -40,8 +52,9 @@ struct ReadPathResponse {
 
 // clang-format off
 #define VORTEX_NAMES_MESSAGES(X) \
-  X(168, ExchangeNames, ExchangeNamesRequest, ExchangeNamesResponse, 64 * kKiB,     0, 0, frame, false, client, normal) \
-  X(169, ReadPath,      ReadPathRequest,      ReadPathResponse,      512 * kKiB,    0, 0, frame, true,  member, normal)
+  X(168, ExchangeNames,    ExchangeNamesRequest,    ExchangeNamesResponse,    64 * kKiB,  0, 0, frame, false, client, normal) \
+  X(169, ReadPath,         ReadPathRequest,         ReadPathResponse,         512 * kKiB, 0, 0, frame, true,  member, normal) \
+  X(170, RenameToFreeName, RenameToFreeNameRequest, RenameToFreeNameResponse, 64 * kKiB,  0, 0, frame, false, client, normal)
 // clang-format on
 VORTEX_NAMES_MESSAGES(VORTEX_MESSAGE_TAG)
 

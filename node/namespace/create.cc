@@ -137,7 +137,7 @@ Task<Tree::Attempt> Tree::try_put(const FoundDirectory& directory, std::string n
   stamp(inode.attributes, wall_now());
   fill(inode, content);
   if (inode.attributes.xattrs.size() != attributes.xattrs.size()) {
-    Status planned = co_await plan_other_name(*this, plan, directory.id, attributes, time_left(retry));
+    Status planned = co_await plan_other_name(*this, plan, directory.id, other_name_in(attributes), time_left(retry));
     if (planned.is(Code::not_found) || planned.is(Code::stale)) co_return std::nullopt;
     CO_RETURN_IF_ERROR(std::move(planned));
   }

@@ -180,6 +180,8 @@ Task<Status> Namespace::try_rename(const Caller& caller, std::string path, const
   // of a directory. What others store in it after a move must not become readable through them.
   const Status exposed = caller.check_exposure(at.path, from.path);
   options.files_only = !exposed.ok();
+  if (!options.other_name.empty() && !permits_other_name(caller, at.path, options.other_name))
+    options.other_name.clear();
   if (options.exchange) {
     CO_RETURN_IF_ERROR(caller.check_directory(from.path));
     CO_RETURN_IF_ERROR(exposed);

@@ -13,16 +13,13 @@ constexpr std::size_t kOtherNameStepsMax = 8;
 
 struct OtherName {
   std::size_t up = 0;
-  std::vector<std::string> names;  // empty if there is no condition
+  std::vector<std::string> names;
 
   OtherName() {}
 };
 
-Result<OtherName> other_name_in(const Attributes& attributes) {
+Result<OtherName> parse_other_name(std::string_view text) {
   OtherName other;
-  const auto found = std::ranges::find(attributes.xattrs, kOtherNameAttribute, &Xattr::name);
-  if (found == attributes.xattrs.end()) return other;
-  std::string_view text = as_text(found->value);
   for (; text.starts_with("../"); text.remove_prefix(3)) ++other.up;
   ASSIGN_OR_RETURN(Path path, Path::parse("/" + std::string(text)));
   if (path.root() || other.up + path.names.size() > kOtherNameStepsMax)
@@ -33,24 +30,33 @@ Result<OtherName> other_name_in(const Attributes& attributes) {
 
 }  // namespace
 
+std::string other_name_in(const Attributes& attributes) {
+  const auto found = std::ranges::find(attributes.xattrs, kOtherNameAttribute, &Xattr::name);
+  return found == attributes.xattrs.end() ? std::string() : std::string(as_text(found->value));
+}
+
 void remove_other_name(Attributes& attributes) {
   std::erase_if(attributes.xattrs, [](const Xattr& xattr) { return xattr.name == kOtherNameAttribute; });
 }
 
-Attributes permitted_attributes(const Caller& caller, const Path& path, Attributes attributes) {
-  const auto other = other_name_in(attributes);
-  if (!other.ok() || other->names.empty()) return attributes;
-  const bool below_root = other->up < path.names.size();
+bool permits_other_name(const Caller& caller, const Path& path, std::string_view other_name) {
+  const auto other = parse_other_name(other_name);
+  if (!other.ok()) return true;  // the change will be refused
+  if (other->up >= path.names.size()) return false;
   Path named = path;
-  named.names.resize(below_root ? path.names.size() - other->up - 1 : 0);
+  named.names.resize(path.names.size() - other->up - 1);
   named.names.insert(named.names.end(), other->names.begin(), other->names.end());
-  if (!below_root || !caller.may(Permission::write, named)) remove_other_name(attributes);
+  return caller.may(Permission::write, named);
+}
+
+Attributes permitted_attributes(const Caller& caller, const Path& path, Attributes attributes) {
+  const std::string other_name = other_name_in(attributes);
+  if (!other_name.empty() && !permits_other_name(caller, path, other_name)) remove_other_name(attributes);
   return attributes;
 }
 
-Task<Status> plan_other_name(Tree& tree, NamespacePlan& plan, Id directory, const Attributes& attributes,
-                             Duration timeout) {
-  CO_ASSIGN_OR_RETURN(const OtherName other, other_name_in(attributes));
+Task<Status> plan_other_name(Tree& tree, NamespacePlan& plan, Id directory, std::string other_name, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const OtherName other, parse_other_name(other_name));
   for (std::size_t up = 0; up < other.up; ++up) {
     CO_ASSIGN_OR_RETURN(directory, co_await tree.parent(directory, timeout));
   }

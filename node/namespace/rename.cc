@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "dht/partition/limits.h"
+#include "node/namespace/other_name_check.h"
 #include "node/namespace/quota_checks.h"
 #include "node/namespace/run_with_retries.h"
 #include "node/schema/path.h"
@@ -180,6 +181,11 @@ Task<Tree::Attempt> Tree::commit_rename(Slot from, Slot to, const MovePaths& pat
     CO_RETURN_IF_ERROR(check_lease(options_.leases, *loaded, change.only_if));
     CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
     if (from.entry.kind == EntryKind::linked) plan.require_version(loaded->key, loaded->version);
+  }
+  if (!options.other_name.empty()) {
+    Status free = co_await plan_other_name(*this, plan, to.location.directory, options.other_name, time_left(retry));
+    if (free.is(Code::not_found) || free.is(Code::stale)) co_return std::nullopt;
+    CO_RETURN_IF_ERROR(std::move(free));
   }
   Status planned = co_await plan_rename(plan, from, to, options, change.kept_for, retry);
   if (planned.is(Code::stale)) co_return std::nullopt;

@@ -23,6 +23,7 @@ struct RenameOptions {
   bool no_replace = false;
   bool exchange = false;    // the two names exchange their files
   bool files_only = false;  // the caller may not move a directory to this target
+  std::string other_name;   // no file may have it (node/protocol/other_name.h); empty: no such condition
   RenameOptions() {}
 };
 

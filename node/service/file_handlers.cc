@@ -242,6 +242,18 @@ Task<Result<net::RenameFileResponse>> serve(FileService& service, net::RequestCo
   co_return net::RenameFileResponse();
 }
 
+Task<Result<net::RenameToFreeNameResponse>> serve(FileService& service, net::RequestContext context,
+                                                  net::RenameToFreeNameRequest request) {
+  CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
+  Change change = change_of(std::move(request.conditions), time_left(service.env(), context));
+  RenameOptions options;
+  options.no_replace = true;
+  options.other_name = std::move(request.other_name);
+  CO_RETURN_IF_ERROR(co_await service.names().rename(std::move(caller), std::move(request.path), std::move(request.to),
+                                                     options, std::move(change)));
+  co_return net::RenameToFreeNameResponse();
+}
+
 Task<Result<net::ExchangeNamesResponse>> serve(FileService& service, net::RequestContext context,
                                                net::ExchangeNamesRequest request) {
   CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
@@ -335,6 +347,7 @@ void FileService::serve(net::Dispatcher& dispatcher) {
   serve_with<net::MakeSymlink>(dispatcher, *this);
   serve_with<net::MakeSpecialFile>(dispatcher, *this);
   serve_with<net::RenameFile>(dispatcher, *this);
+  serve_with<net::RenameToFreeName>(dispatcher, *this);
   serve_with<net::ExchangeNames>(dispatcher, *this);
   serve_with<net::RemoveFile>(dispatcher, *this);
   serve_with<net::SetAttributes>(dispatcher, *this);

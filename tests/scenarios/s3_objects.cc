@@ -21,8 +21,8 @@ constexpr std::size_t kS3Nodes = 3, kRacingGateways = 5, kRacersInGateway = 10, 
 // In the first races no directory takes the name.
 constexpr std::size_t kPlainRaces = 2, kStirRounds = 12;
 constexpr Duration kS3Timeout = seconds(10), kBetweenRaces = seconds(2);
-// The first one has its escaped path, since "a" is a directory.
-const std::array<std::string, 2> kVersionedKeys = {"a", "a/b"};
+// The first one has its escaped path, since "a" is a directory. A directory "c" comes and goes.
+const std::array<std::string, 3> kVersionedKeys = {"a", "a/b", "c"};
 
 struct S3Gateway {
   S3Gateway(Env& env, const ClusterPlan& plan, const node::AccessKeyText& key)
@@ -117,19 +117,22 @@ Task<void> run_racers(Env& env, ClusterPlan plan, node::AccessKeyText key, std::
   co_await gateway.client.session.stop();
 }
 
-// Stores and deletes an object below the key of a race, so that the object of the race changes its path.
+// Stores and deletes an object below the key, so that the object with the key changes its path.
+Task<void> stir_directory(S3Gateway& gateway, std::string key) {
+  const std::string below = key + "/below";
+  const gateway::KeyPaths paths = S3Gateway::paths(below);
+  (void)(co_await gateway.put(below, "below", Versioning::off, std::string())).ok();
+  (void)(co_await gateway::remove_object_files(gateway.client, paths)).ok();
+}
+
 Task<void> stir_directories(Env& env, ClusterPlan plan, node::AccessKeyText key, const CreationRaces* all) {
   S3Gateway gateway(env, plan, key);
   Status status = co_await gateway.client.session.connect(seconds(30));
   for (std::size_t next = 0; next < kRaces && status.ok();) {
     status = co_await sleep_for(env, milliseconds(2));
     if (next == all->announced) continue;
-    const std::string below = CreationRaces::key_of(next) + "/below";
-    const gateway::KeyPaths paths = S3Gateway::paths(below);
-    for (std::size_t round = 0; round < kStirRounds && next >= kPlainRaces; ++round) {
-      (void)(co_await gateway.put(below, "below", Versioning::off, std::string())).ok();
-      (void)(co_await gateway::remove_object_files(gateway.client, paths)).ok();
-    }
+    for (std::size_t round = 0; round < kStirRounds && next >= kPlainRaces; ++round)
+      co_await stir_directory(gateway, CreationRaces::key_of(next));
     ++next;
   }
   co_await gateway.client.session.stop();
@@ -241,7 +244,8 @@ Task<void> use_versions(Env& env, World* world, ClusterPlan plan, node::AccessKe
   Dice dice = world->dice("gateway", env.random().next());
   Status status = co_await gateway.client.session.connect(kS3Timeout);
   while (!ledgers->over && !status.is(Code::cancelled)) {
-    const std::size_t number = dice.one_in(4) ? 1 : 0;
+    if (dice.one_in(4)) co_await stir_directory(gateway, kVersionedKeys[2]);
+    const std::size_t number = dice.one_in(2) ? 2 : dice.one_in(4) ? 1 : 0;
     co_await change_versions(gateway, dice, kVersionedKeys[number], ledgers->keys[number]);
     status = co_await sleep_for(env, dice.between(Duration(0), milliseconds(100)));
   }
@@ -317,8 +321,10 @@ void s3_versions(Run& run) {
   ledgers.over = true;
   for (Machine* machine : gateways) machine->power_cut();
   world.run_for(seconds(15));
-  run.measure("versions", ledgers.keys[0].added.size() + ledgers.keys[1].added.size());
-  run.measure("removed", ledgers.keys[0].removed.size() + ledgers.keys[1].removed.size());
+  for (const VersionLedger& ledger : ledgers.keys) {
+    run.measure("versions", ledger.added.size());
+    run.measure("removed", ledger.removed.size());
+  }
   const VersionLedgers* result = &ledgers;
   expect_s3_audit(run, world.run(world.add_machine("auditor"), audit_versions, plan, *key, result));
 }

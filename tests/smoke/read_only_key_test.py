@@ -42,7 +42,8 @@ CHANGES = {130: lambda path: sized(path) + sized("new") + ATTRIBUTES + NO_CONDIT
            136: lambda path: sized(path) + struct.pack("<BQ", 2, 100) + NO_CONDITIONS,
            OPEN_UPLOAD: lambda path: sized(path) + b"\0",
            145: lambda path: sized(path) + sized("/pub/new") + NO_CONDITIONS,
-           168: lambda path: sized(path) + sized("/pub/f") + NO_CONDITIONS}
+           168: lambda path: sized(path) + sized("/pub/f") + NO_CONDITIONS,
+           170: lambda path: sized(path) + sized("/pub/new") + sized("other") + NO_CONDITIONS}
 
 
 def prepare(cluster):

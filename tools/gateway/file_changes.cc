@@ -62,6 +62,14 @@ Task<Status> move_unchanged(node::ClientParts& client, const ObjectFile& file, s
   return send_change<net::RenameFile>(client, std::move(request), client.timeout);
 }
 
+Task<Status> move_unless_named(node::ClientParts& client, const ObjectFile& file, std::string to,
+                               std::string other_name) {
+  auto request = request_for<net::RenameToFreeNameRequest>(file);
+  request.to = std::move(to);
+  request.other_name = std::move(other_name);
+  return send_change<net::RenameToFreeName>(client, std::move(request), client.timeout);
+}
+
 Task<Status> copy_to_free_name(node::ClientParts& client, const ObjectFile& file, std::string to) {
   net::CopyFileRequest request;
   request.path = file.path;

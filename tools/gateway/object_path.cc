@@ -47,6 +47,15 @@ Result<std::string> path_of_bucket(const std::string& bucket) {
   return "/" + bucket;
 }
 
+std::string KeyPaths::other_name(const std::string& path) const {
+  if (natural.empty()) return std::string();
+  const std::size_t name = natural.rfind('/') + 1;
+  if (path == natural) return escaped.substr(name);
+  std::string other = natural.substr(name);
+  for (auto up = std::ranges::count(std::string_view(escaped).substr(name), '/'); up > 0; --up) other.insert(0, "../");
+  return other;
+}
+
 Result<KeyPaths> paths_of(const std::string& bucket, const std::string& key) {
   KeyPaths paths;
   ASSIGN_OR_RETURN(paths.bucket, path_of_bucket(bucket));

@@ -26,6 +26,8 @@ struct KeyPaths {
   std::string directory;  // for a key like "a/b/": the directory that it can stand for; otherwise empty
 
   KeyPaths() {}
+  // For one of the first two: the other one, from its directory. Empty if there is no natural path.
+  std::string other_name(const std::string& path) const;
 };
 // `too_large` if the key is too long for a path, `invalid_path` if there cannot be such a bucket.
 Result<KeyPaths> paths_of(const std::string& bucket, const std::string& key);

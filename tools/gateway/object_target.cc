@@ -41,14 +41,7 @@ void ObjectTarget::name_other_path(node::Attributes& attributes) const {
   std::erase_if(attributes.xattrs, [](const node::Xattr& one) { return one.name == node::kOtherNameAttribute; });
   const KeyPaths& paths = versions_.paths();
   if (paths.natural.empty() || (path_ == paths.natural && !conditional_)) return;
-  const std::size_t name = paths.natural.rfind('/') + 1;
-  std::string other = paths.escaped.substr(name);
-  if (path_ == paths.escaped) {
-    const auto depth = std::ranges::count(other, '/');
-    other = paths.natural.substr(name);
-    for (auto up = depth; up > 0; --up) other.insert(0, "../");
-  }
-  set_attribute(attributes.xattrs, text_attribute(node::kOtherNameAttribute, other));
+  set_attribute(attributes.xattrs, text_attribute(node::kOtherNameAttribute, paths.other_name(path_)));
 }
 
 Task<Status> ObjectTarget::prepare(node::Change& change, node::Attributes& attributes) {

@@ -201,7 +201,8 @@ Task<Status> ObjectVersions::settle(std::uint64_t removed, bool caused) {
       if (!retired.ok()) step = retired.error();
     } else {
       if (place.path == paths_.escaped) step = co_await make_directories_above(client_, place.path, 0);
-      if (step.ok()) step = co_await move_unchanged(client_, latest->file, place.path, MoveKind::to_free_name);
+      if (step.ok())
+        step = co_await move_unless_named(client_, latest->file, place.path, paths_.other_name(place.path));
       caused = caused || step.ok();
     }
     if (!step.ok() && !interfered(step)) co_return step;
