@@ -1,4 +1,5 @@
 // Creating files, directories and symbolic links, and replacing the contents of files.
+#include <algorithm>
 #include <functional>
 
 #include "dht/partition/key_space.h"
@@ -45,6 +46,17 @@ void fill(Inode& inode, const NewContent& content) {
   inode.manifest = content.manifest;
   inode.patched = !content.patches.empty();
   if (!content.keeps_uploads) inode.uploads.clear();
+}
+
+// Extended attributes describe the content that they come with. But access control lists stay, like the mode: without
+// its list, a file would grant its group all that the mask permits.
+Status replace_xattrs(std::vector<Xattr>& present, std::vector<Xattr> given) {
+  auto is_list = [](const Xattr& xattr) { return xattr.name.starts_with("system.posix_acl_"); };
+  std::erase_if(given, is_list);
+  for (Xattr& xattr : present)
+    if (is_list(xattr)) given.insert(std::ranges::lower_bound(given, xattr.name, {}, &Xattr::name), std::move(xattr));
+  present = std::move(given);
+  return check_xattrs(present);
 }
 
 void write_content(NamespacePlan& plan, const Id& partition_key, const Inode& inode, const NewContent& content) {
@@ -170,8 +182,8 @@ Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryStat
     inode.version = next_version(inode.version, now) + content.steps.size();
     inode.attributes.changed = now;
     inode.attributes.modified = attributes.modified != 0 ? attributes.modified : now;
-    // They describe the content that they come with.
-    if (!attributes.xattrs.empty() && !content.copied) inode.attributes.xattrs = attributes.xattrs;
+    if (!attributes.xattrs.empty() && !content.copied)
+      CO_RETURN_IF_ERROR(replace_xattrs(inode.attributes.xattrs, attributes.xattrs));
     remove_other_name(inode.attributes);
   }
   NamespacePlan plan;
