@@ -127,8 +127,7 @@ Task<Status> TreeRemoval::empty(Id directory, Path path) {
 Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, const Change& change, std::uint64_t max,
                                         RemovedTree& removed) {
   const Duration timeout = change.timeout;
-  CO_ASSIGN_OR_RETURN(Resolved at,
-                      co_await resolve(caller, std::move(path), Permission::write, FollowSymlinks::no, timeout));
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, std::move(path), timeout));
   if (at.root()) co_return Error(Code::in_use, "the root directory cannot be removed");
   CO_RETURN_IF_ERROR(co_await check_quota_stays(tree_, caller, at, timeout));
   if (change.again && removed.entries == 0) {
@@ -137,6 +136,8 @@ Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, 
   }
   CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree_.entry(at.directory.id, at.name, timeout));
   if (!entry) co_return Code::not_found;
+  // A slash behind a symbolic link must not remove the directory to which it leads.
+  if (at.wants_directory && entry->kind != EntryKind::directory) co_return Code::not_directory;
   CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(at, timeout));
   Status gone;
   if (entry->kind == EntryKind::directory) {

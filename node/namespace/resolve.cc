@@ -6,6 +6,18 @@
 
 namespace vnetfs::node {
 
+namespace {
+
+// A client with few rights can plant a link that would redirect the changes of one with more.
+Status check_links_stay_inside(const Resolved& at) {
+  auto leaves = [&at](const Path& directory) { return !directory.covers(at.path); };
+  if (std::ranges::none_of(at.link_directories, leaves)) return Status();
+  return Error(Code::invalid_path,
+               "a symbolic link leads out of its directory; if this is intended, use " + at.path.to_string());
+}
+
+}  // namespace
+
 // The state of a path resolution: the directories passed, and the components to come. The first directory is the root
 // or that of a handle.
 struct Namespace::Walk {
@@ -98,6 +110,7 @@ Task<Status> Namespace::step(Walk& walk, std::string name, bool last, FollowSyml
     if (walk.directories.size() > 1) {
       walk.directories.pop_back();
     } else if (!walk.base.root()) {
+      if (base_) co_return Error(Code::invalid_path, "a symbolic link leads out of the snapshot");
       // The directory may have been moved since its handle was issued, to where the caller may not look around.
       co_return Error(Code::invalid_path, "a symbolic link leads above the directory of the handle");
     }
@@ -199,11 +212,13 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
 }
 
 Task<Result<Resolved>> Namespace::resolve_name(Caller caller, std::string path, Duration timeout) {
+  const bool client = !caller.key.empty();
   bool slash = path.size() > 1 && path.ends_with('/');
   while (path.size() > 1 && path.ends_with('/')) path.pop_back();
   CO_ASSIGN_OR_RETURN(Resolved resolved, co_await resolve(std::move(caller), std::move(path), Permission::write,
                                                           FollowSymlinks::no, timeout));
   if (resolved.file) co_return Error(Code::invalid_argument, "a file handle has no name that could be changed");
+  if (client) CO_RETURN_IF_ERROR(check_links_stay_inside(resolved));
   CO_RETURN_IF_ERROR(co_await check_reserved(resolved, timeout));
   resolved.wants_directory = slash;
   co_return resolved;
@@ -232,10 +247,7 @@ Task<Result<Resolved>> Namespace::resolve_file(Caller caller, std::string path, 
     CO_RETURN_IF_ERROR(co_await check_reserved(at, timeout));
   }
   if (at.root() || at.wants_directory) co_return Code::is_directory;
-  auto leaves = [&at](const Path& directory) { return !directory.covers(at.path); };
-  if (client && std::ranges::any_of(at.link_directories, leaves))
-    co_return Error(Code::invalid_path,
-                    "a symbolic link leads out of its directory; if this is intended, store to " + at.path.to_string());
+  if (client) CO_RETURN_IF_ERROR(check_links_stay_inside(at));
   co_return at;
 }
 

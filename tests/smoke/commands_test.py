@@ -238,6 +238,14 @@ def keys(cluster):
     cluster.run("--key", drop, "ln", "-s", "/tree/deep/1", "/inbox/trap")
     fails(cluster, 2, "store", cluster.file("letter"), "/inbox/trap")
     expect(cluster.run("cat", "/tree/deep/1") != b"a letter", "a store is not redirected by the link of another key")
+    cluster.run("--key", drop, "ln", "-s", "/tree/deep", "/inbox/folder")
+    cluster.run("store", "-", "/inbox/1", stdin=b"a letter")
+    os.mkdir(cluster.file("no letters"))
+    fails(cluster, 2, "sync", "--delete", cluster.file("no letters"), "/inbox/folder")
+    fails(cluster, 2, "mv", "/inbox/1", "/inbox/folder")
+    fails(cluster, 2, "rm", "/inbox/folder/1")
+    expect(cluster.run("cat", "/tree/deep/1") != b"a letter", "nor are removals and moves")
+    cluster.run("rm", "/inbox/1", "/inbox/folder")
 
 
 def key_epoch(cluster, number):

@@ -69,6 +69,14 @@ def paths(table, cluster):
     # No user can create files there, not even root; another access key would not help.
     table.expect(6, "fetch", "/full/file", "/sys/x", says="cannot write local file /sys/x: Permission denied\n")
     table.expect(3, "mv", "/nowhere", "/full", says="/nowhere")
+    cluster.run("ln", "-s", "full", "/to-directory")
+    cluster.run("ln", "-s", "full/file", "/to-file")
+    for path in ("/to-directory/", "/full/file/"):
+        table.expect(1, "rm", "-r", path, says="not a directory")
+    table.expect(2, "mv", "/to-file", "/full/file", says="the same file")
+    table.expect(0, "cat", "/full/file")
+    table.expect(0, "rm", "-r", "/to-directory", "/to-file")
+    table.expect(2, "snapshot", "create", "/full", "a/b", says="slash")
     table.expect(5, "store", "--replicas", "9", "-", "/x", says="9 copies require as many nodes, but only 3 accept data", stdin=b"x" * 100_000)
     table.expect(2, "store", "--replicas", "99", "-", "/x", says="at most 16", stdin=b"x")
     table.expect(2, "store", "--append", "--offset", "1", "-", "/x", says="--offset", stdin=b"x")

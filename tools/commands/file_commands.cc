@@ -80,13 +80,25 @@ Task<Error> explain_pair(Remote& at, Attempt attempt, std::string source, std::s
   co_return at.failed(attempt, source + " to " + target, error);
 }
 
+// Whether the source is a symbolic link that would replace the file to which it leads.
+Task<bool> is_link_to(Remote& at, std::string source, std::string target) {
+  auto file = co_await at.names.stat(std::move(target), false, at.timeout);
+  if (!file.ok()) co_return false;
+  auto link = co_await at.names.stat(source, false, at.timeout);
+  if (!link.ok() || link->type != node::FileType::symlink) co_return false;
+  auto reached = co_await at.names.stat(std::move(source), true, at.timeout);
+  co_return reached.ok() && reached->id == file->id;
+}
+
 Task<Status> mv(Remote& to, const cli::Invocation& invocation, cli::Output&) {
   const std::size_t sources = invocation.arguments.size() - 1;
   CO_ASSIGN_OR_RETURN(remote::Target target, co_await remote::find_target(to, invocation.arguments.back(), sources));
   for (std::size_t i = 0; i < sources; ++i) {
     const std::string& source = invocation.arguments[i];
     std::string path = target.for_source(source);
-    Status moved = co_await to.names.rename(source, path, invocation.has("--no-clobber"), to.timeout);
+    const bool same = co_await is_link_to(to, source, path);
+    Status moved = Error(Code::invalid_argument, "they are the same file");
+    if (!same) moved = co_await to.names.rename(source, path, invocation.has("--no-clobber"), to.timeout);
     if (!moved.ok()) co_return co_await explain_pair(to, Attempt::rename, source, path, moved.error());
   }
   co_return Status();

@@ -1,6 +1,7 @@
 // Snapshots of directories. They appear as directories below PATH/.snapshots, where they are created and deleted.
 #include <nlohmann/json.hpp>
 
+#include "node/schema/path.h"
 #include "node/schema/snapshot.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
@@ -33,6 +34,7 @@ Task<Status> create(Remote& at, const cli::Invocation& invocation, cli::Output& 
   const std::string& directory = invocation.arguments[0];
   const std::string name = invocation.arguments.size() > 1 ? invocation.arguments[1] : name_now(at.env);
   const std::string path = remote::below(list_path(directory), name);
+  CO_RETURN_IF_ERROR(node::check_name(name));
   auto made = co_await at.names.create_snapshot(directory, name, at.timeout);
   if (!made.ok()) co_return at.failed(Attempt::create, path, made.error());
   out.put("path", path);
