@@ -315,6 +315,46 @@ def refused_move(cluster, s3, ask, own):
     expect(ask("DELETE", "/photos/kept/", **own)[0] == 204, "delete it")
 
 
+def refused_changes(s3, ask, own):
+    """Requests that must not replace or remove a file, since their clients do not expect that."""
+    expect(ask("MKCOL", "/photos/c", **own)[0] == 201 and ask("PUT", "/photos/c/f", b"123", **own)[0] == 201, "a file")
+    expect(ask("PUT", "/photos/c/f", b"45", **{"Content-Range": "bytes 3-4/5"}, **own)[0] == 400, "a resumed upload")
+    for headers in ({"content-range": "bytes 3-4/5"}, {"x-amz-write-offset-bytes": "3"}, {"x-amz-rename-source": "/photos/o"}):
+        expect_refusal(s3.ask("PUT", "/photos/c/f", headers=headers, body=b"45"), "NotImplemented", str(headers))
+    for condition in ({"If-Unmodified-Since": "Sat, 01 Jan 2000 00:00:00 GMT"}, {"If-Match": '"other"'}):
+        for method, path in (("PUT", "f"), ("DELETE", "f"), ("DELETE", ""), ("MOVE", "f"), ("COPY", "f")):
+            status = ask(method, "/photos/c/" + path, Destination="/photos/c/g", **condition, **own)[0]
+            expect(status == 412, f"{method} {path} with {condition}: {status}")
+    _, body, response = ask("GET", "/photos/c/f", **own)
+    expect(body == b"123", "the file is as it was")
+    expect(ask("PUT", "/photos/c/f", b"4", **{"If-Unmodified-Since": response.headers["Last-Modified"]}, **own)[0] == 204, "its own time")
+    expect(ask("DELETE", "/photos/c/", **own)[0] == 204, "remove it")
+
+
+def files_of_mounts(cluster, s3, ask, own):
+    """Symbolic links and access control lists, which HTTP cannot create."""
+    cluster.run("mkdir", "-p", "/photos/m/tree", "/photos/m/secret")
+    cluster.run("store", "-", "/photos/m/secret/f", stdin=b"secret")
+    links = {"out": "../secret", "file": "../secret/f", "loop": ".", "nowhere": "missing"}
+    for name, target in links.items():
+        cluster.run("ln", "-s", target, "/photos/m/tree/" + name)
+    expect(ask("COPY", "/photos/m/tree/", Destination="/photos/m/copy", **own)[0] == 201, "copy a directory with links")
+    copied = [entry["type"] for entry in cluster.json("ls", "/photos/m/copy")["entries"]]
+    expect(copied == ["symlink"] * len(links), f"they are not followed: {copied}")
+    expect(ask("COPY", "/photos/m/tree/out", Destination="/photos/m/secret/in", **own)[0] == 403, "a copy into itself")
+    expect(ask("DELETE", "/photos/m/tree/out/", **own)[0] == 400, "a link is no directory")
+    expect(ask("MOVE", "/photos/m/tree/file", Destination="/photos/m/secret/f", **own)[0] == 403, "a link onto its file")
+    expect(ask("MOVE", "/photos/m/tree/nowhere", Destination="/photos/m/moved", **own)[0] == 201, "a link without a file")
+    expect(ask("GET", "/photos/m/secret/f", **own)[1] == b"secret", "the file is as it was")
+    for name in ("system.posix_acl_access", "user.old"):
+        cluster.run("xattr", "set", "/photos/m/secret/f", name, "1")
+    expect(ask("PUT", "/photos/m/secret/f", b"1", **own)[0] == 204, "replace the file")
+    expect_status(s3.ask("PUT", "/photos/m/secret/f", body=b"2"), 200, "replace the object")
+    names = cluster.run("xattr", "list", "/photos/m/secret/f")
+    expect(b"system.posix_acl_access" in names and b"user.old" not in names, f"its access control list stays: {names}")
+    expect(ask("DELETE", "/photos/m/", **own)[0] == 204, "remove them")
+
+
 def locks(cluster, ask, elsewhere, own):
     """A lock holds at all nodes, for the file and its directory, and not for a copy."""
     info = LOCK_INFO
@@ -441,6 +481,8 @@ def plain_http(cluster, s3, other):
     status, _, response = ask("GET", "//photos", **own)
     expect((status, response.headers["Location"]) == (301, "/photos/"), "a redirect to the same host")
     webdav(cluster, s3, ask, own)
+    refused_changes(s3, ask, own)
+    files_of_mounts(cluster, s3, ask, own)
     locks(cluster, ask, connect(other.address), own)
     locked_directory(cluster, ask, connect(other.address), own)
     simultaneous_locks(ask, connect(other.address), own)

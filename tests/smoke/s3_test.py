@@ -107,10 +107,16 @@ def keys_that_are_no_paths(cluster, s3, other):
     put(s3, "/keys/a/b", large)
     put(s3, "/keys/d", **{"x-amz-copy-source": "/keys/a/b"})
     expect(other.ask("GET", "/keys/d").body == large, "chunks and copies under escaped names")
+    put(s3, "/keys/d/.snapshots/then/e", b"planted")
     cluster.run("snapshot", "create", "/keys/d", "then")
-    expect(list_keys(s3, "keys", prefix="d/.snapshots/then/")[0] == ["d/.snapshots/then/e"], "a snapshot is listed")
+    for method in ("PUT", "DELETE"):
+        expect_refusal(s3.ask(method, "/keys/d/.snapshots/then/e"), "AccessDenied", "a snapshot is read-only")
+    escaped = "d/.snapshots/then/.snapshots/then/e"
+    expect(list_keys(s3, "keys", prefix="d/.snapshots/then/")[0] == [escaped, "d/.snapshots/then/e"], "a snapshot is listed")
+    expect(s3.ask("GET", "/keys/" + escaped).body == b"planted", "a key in it that is no path")
     expect(s3.ask("GET", "/keys/d/.snapshots/then/e").body == b"d/e", "and read")
     cluster.run("snapshot", "delete", "/keys/d", "then")
+    expect(s3.ask("GET", "/keys/d/.snapshots/then/e").body == b"planted", "the snapshot has hidden the object")
     remove_bucket(cluster, s3, "keys")
 
 

@@ -102,6 +102,11 @@ Task<Reply> remove_path(const HttpRequest& request, node::ClientParts& client, D
   if (path.ends_with('/')) {
     locked = co_await guard.check_below(path);
     if (locked.error) co_return locked;
+    if (has_conditions(request)) {
+      auto directory = co_await client.names.stat(path, true, client.timeout);
+      if (!directory.ok()) co_return explain(directory.error(), s3::kNoSuchKey);
+      if (!conditions_hold(request, *directory)) co_return refuse(s3::kPreconditionFailed);
+    }
     auto removed = co_await client.names.remove_tree(std::move(path), client.timeout);
     if (!removed.ok()) co_return explain(removed.error(), s3::kNoSuchKey);
     co_return Reply(204);
@@ -138,6 +143,9 @@ Task<Reply> RestService::get(HttpConnection& http, node::ClientParts& client, st
 }
 
 Task<Reply> RestService::put(HttpConnection& http, node::ClientParts& client, DavGuard& guard, std::string path) {
+  // A client that resumes an upload would replace the file with its end.
+  if (!http.request().header("content-range").empty())
+    co_return refuse(s3::kInvalidRequest, "a file can only be stored as a whole, without Content-Range");
   Reply locked = co_await guard.check(path, DavChange::content);
   if (locked.error) co_return locked;
   const ChunkSignatures none;

@@ -34,6 +34,7 @@ Task<Result<Deletion>> carry_out(S3Request& at, const DeleteOrder& order) {
   CO_ASSIGN_OR_RETURN(ObjectConditions conditions, conditions_of(order));
   auto paths = paths_of(at.bucket, order.key);
   if (!paths.ok()) co_return Deletion();  // such a key cannot exist
+  CO_RETURN_IF_ERROR(co_await check_outside_snapshots(at, order.key));
   CO_ASSIGN_OR_RETURN(const Versioning versioning, co_await at.buckets.versioning(at.bucket));
   const bool null = order.version.value_or(std::string(kNullVersion)) == kNullVersion;
   ObjectVersions versions(at.client, *paths);

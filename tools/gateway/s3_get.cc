@@ -1,6 +1,7 @@
 // Finding and fetching objects.
 #include <algorithm>
 
+#include "node/schema/path.h"
 #include "tools/gateway/bucket_directories.h"
 #include "tools/gateway/dates.h"
 #include "tools/gateway/download.h"
@@ -35,7 +36,26 @@ Reply refuse_marker(const S3Error& error, const node::Inode& marker) {
   return reply;
 }
 
-// For a key without a file: its directory, if that was created on purpose, the file of a snapshot, or what is missing.
+bool may_be_in_snapshot(const S3Request& at, const NamedObject& name) {
+  return !name.version && !at.anonymous && !snapshots_prefix(name.key).empty();
+}
+
+bool lacks_snapshot(const Error& error) { return is_absent(error) || error.is(Code::permission_denied); }
+
+// As in listings, the directory of the snapshots takes the place of the bucket: they have escaped paths, too.
+Task<Result<std::optional<ObjectFile>>> find_in_snapshot(S3Request& at, const NamedObject& name) {
+  const std::string prefix = snapshots_prefix(name.key);
+  auto paths = paths_of(name.bucket, name.key.substr(prefix.size()));
+  if (!paths.ok()) co_return std::nullopt;
+  for (std::string* path : {&paths->natural, &paths->escaped})
+    if (!path->empty()) path->insert(paths->bucket.size() + 1, prefix);
+  auto place = co_await locate_object(at.client, *paths, SymbolicLinks::follow);
+  if (place.ok()) co_return std::move(place->file);
+  if (lacks_snapshot(place.error())) co_return std::nullopt;
+  co_return place.error();
+}
+
+// For a key without a file: its directory, if that was created on purpose, or what is missing.
 Task<Reply> find_without_file(S3Request& at, const NamedObject& name, const KeyPaths& paths, ObjectFile& into) {
   if (!paths.directory.empty() && name.version.value_or(std::string(kNullVersion)) == kNullVersion) {
     auto inode = co_await at.client.names.stat(paths.directory, true, at.client.timeout);
@@ -43,15 +63,6 @@ Task<Reply> find_without_file(S3Request& at, const NamedObject& name, const KeyP
     if (inode.ok() && inode->type == node::FileType::directory && !is_implied(*inode)) {
       into = ObjectFile(paths.directory, std::move(*inode));
       into.inode.size = 0;
-      co_return Reply();
-    }
-  }
-  if (!snapshots_prefix(name.key).empty() && !name.version && !at.anonymous) {
-    std::string path = paths.bucket + "/" + name.key;
-    auto inode = co_await at.client.names.stat(path, true, at.client.timeout);
-    if (!inode.ok() && !is_absent(inode.error())) co_return explain(inode.error(), s3::kNoSuchKey);
-    if (inode.ok() && inode->type == node::FileType::regular) {
-      into = ObjectFile(std::move(path), std::move(*inode));
       co_return Reply();
     }
   }
@@ -77,7 +88,7 @@ Task<Reply> open_requested(S3Request& at, node::OpenedFile& into) {
   for (unsigned tries = 0;; ++tries) {
     ObjectFile found;
     Reply refused;
-    if (name.version) {
+    if (name.version || may_be_in_snapshot(at, name)) {
       refused = co_await find_object(at, name, found);
     } else {
       auto file = co_await open_object(at.client, *paths);
@@ -163,6 +174,15 @@ Task<Reply> find_object(S3Request& at, NamedObject name, ObjectFile& into) {
   const auto paths = paths_of(name.bucket, name.key);
   if (!paths.ok()) co_return refuse(s3::kNoSuchKey);
   std::optional<ObjectFile> file;
+  // First, since an object that was stored with this key before must not pass for the file of a snapshot.
+  if (may_be_in_snapshot(at, name)) {
+    auto kept = co_await find_in_snapshot(at, name);
+    if (!kept.ok()) co_return explain(kept.error(), s3::kNoSuchKey);
+    if (*kept) {
+      into = std::move(**kept);
+      co_return Reply();
+    }
+  }
   if (name.version) {
     ObjectVersions versions(at.client, *paths);
     auto found = co_await versions.find(*name.version);
@@ -177,6 +197,15 @@ Task<Reply> find_object(S3Request& at, NamedObject name, ObjectFile& into) {
   if (!file) co_return co_await find_without_file(at, name, *paths, into);
   into = std::move(*file);
   co_return Reply();
+}
+
+Task<Status> check_outside_snapshots(S3Request& at, std::string key) {
+  const std::size_t name = snapshots_prefix(key).size(), end = key.find('/', name);
+  if (name == 0 || end == std::string::npos) co_return Status();
+  if (!node::check_name(key.substr(name, end - name)).ok()) co_return Status();
+  auto snapshot = co_await at.client.names.stat("/" + at.bucket + "/" + key.substr(0, end), true, at.client.timeout);
+  if (snapshot.ok()) co_return Error(Code::unsupported, "snapshots are read-only");
+  co_return lacks_snapshot(snapshot.error()) ? Status() : Status(snapshot.error());
 }
 
 void describe_version(const S3Request& at, const node::Inode& file, HttpResponse& response) {

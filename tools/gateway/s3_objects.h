@@ -21,6 +21,8 @@ NamedObject requested_object(const S3Request& at);
 Result<NamedObject> copied_object(const HttpRequest& request);
 // Finds its file, or the directory for a key that ends with a slash. Without one, the reply says why.
 Task<Reply> find_object(S3Request& at, NamedObject name, ObjectFile& into);
+// Fails with `unsupported` if the key leads into a snapshot that exists. Other keys with ".snapshots/" are objects.
+Task<Status> check_outside_snapshots(S3Request& at, std::string key);
 
 // Adds the id of the version, and when it expires.
 void describe_version(const S3Request& at, const node::Inode& file, HttpResponse& response);

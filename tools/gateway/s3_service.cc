@@ -38,6 +38,13 @@ Operation bucket_operation(const HttpRequest& request) {
   return method == "POST" ? not_implemented : not_allowed;
 }
 
+// Whether a PUT request means something else than to replace the object with its body.
+bool appends_or_renames(const HttpRequest& request) {
+  for (const char* name : {"content-range", "x-amz-write-offset-bytes", "x-amz-rename-source"})
+    if (!request.header(name).empty()) return true;
+  return request.parameter("append") || request.parameter("renameObject");
+}
+
 Operation object_operation(const HttpRequest& request) {
   auto asks = [&request](std::string_view name) { return request.parameter(name) != nullptr; };
   const std::string& method = request.method;
@@ -49,6 +56,7 @@ Operation object_operation(const HttpRequest& request) {
     return method == "GET" ? list_parts : not_allowed;
   }
   if (method == "GET" || method == "HEAD") return get_object;
+  if (method == "PUT" && appends_or_renames(request)) return not_implemented;
   if (method == "PUT") return copies ? copy_object : put_object;
   if (method == "DELETE") return delete_object;
   if (method == "POST" && asks("uploads")) return create_upload;
@@ -146,6 +154,11 @@ Task<Reply> S3Service::perform(HttpConnection& http, Caller caller, TransferLimi
   at.access = std::move(caller.key);
   at.bucket = std::move(name.bucket);
   at.key = std::move(name.key);
+  // Deletions check each of their keys. An upload can still be aborted.
+  if (changes && http.request().method != "DELETE") {
+    const Status outside = co_await check_outside_snapshots(at, at.key);
+    if (!outside.ok()) co_return explain(outside.error(), s3::kNoSuchBucket);
+  }
   co_return co_await handler(at);
 }
 

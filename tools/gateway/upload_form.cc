@@ -152,6 +152,8 @@ Task<Reply> UploadForm::store(S3Request& at) {
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
   auto paths = paths_of_new(at);
   if (!paths.ok()) co_return explain(paths.error(), s3::kNoSuchBucket);
+  const Status outside = co_await check_outside_snapshots(at, at.key);
+  if (!outside.ok()) co_return explain(outside.error(), s3::kNoSuchBucket);
   node::StoreOptions options = object_options(at.client, at.request.length);
   options.attributes.xattrs = std::move(*metadata);
   HashedSource hashed(*this, checksum_among(fields));

@@ -5,7 +5,9 @@
 
 #include "node/schema/path.h"
 #include "tools/gateway/dav_properties.h"
+#include "tools/gateway/file_changes.h"
 #include "tools/gateway/object_path.h"
+#include "tools/gateway/store_conditions.h"
 #include "tools/gateway/uri.h"
 
 namespace vnetfs::gateway {
@@ -38,23 +40,31 @@ Task<Reply> make_collection(HttpConnection& http, node::ClientParts& client, std
   co_return Reply(201);
 }
 
-// Copies a file by reference, or a directory with its contents.
-Task<Status> copy_tree(node::ClientParts& client, std::string from, std::string to, bool deep) {
-  auto inode = co_await client.names.stat(from, true, client.timeout);
-  if (!inode.ok()) co_return inode.error();
-  if (!is_collection(*inode)) {
-    auto copied = co_await client.names.copy(std::move(from), std::move(to), client.timeout);
-    if (!copied.ok()) co_return copied.error();
+// Copies a file by reference, or a directory with its contents. Symbolic links in it are not followed: they could bring
+// files into the copy that its readers may not read. `top`: the first directory of the copy, once it exists.
+Task<Status> copy_tree(node::ClientParts& client, ObjectFile from, std::string to, bool deep, std::optional<Id> top) {
+  const node::Inode& inode = from.inode;
+  if (node::is_special(inode.type))
+    co_return Error(Code::invalid_argument, from.path + " is a special file, which cannot be copied");
+  if (inode.type == node::FileType::symlink) {
+    CO_RETURN_IF_ERROR(co_await client.names.make_symlink(inode.target, to, inode.attributes, client.timeout));
     co_return Status();
   }
-  auto made = co_await client.names.make_directory(to, false, inode->attributes, client.timeout);
-  if (!made.ok()) co_return made.error();
+  if (!is_collection(inode)) {
+    CO_RETURN_IF_ERROR(co_await client.names.copy(from.path, to, client.timeout));
+    co_return Status();
+  }
+  if (inode.id == top) co_return Error(Code::permission_denied, "one path contains the other");
+  CO_ASSIGN_OR_RETURN(const node::Inode made,
+                      co_await client.names.make_directory(to, false, inode.attributes, client.timeout));
+  if (!top) top = made.id;
   std::string after;
   while (deep) {
-    CO_ASSIGN_OR_RETURN(auto page, co_await client.names.list(from, after, kDavPage, client.timeout));
+    CO_ASSIGN_OR_RETURN(auto page, co_await client.names.list(from.path, after, kDavPage, client.timeout));
     for (const auto& named : page.entries) {
-      std::string below = "/" + named.name;
-      CO_RETURN_IF_ERROR(co_await copy_tree(client, from + below, to + below, true));
+      const std::string below = "/" + named.name;
+      const ObjectFile entry(from.path + below, named.inode);
+      CO_RETURN_IF_ERROR(co_await copy_tree(client, entry, to + below, true, top));
     }
     if (!page.more || page.entries.empty()) break;
     after = page.entries.back().name;
@@ -87,11 +97,11 @@ Task<Result<bool>> move_to(node::ClientParts& client, std::string from, std::str
 }
 
 // Copies to a temporary name beside the destination first, so that a failure leaves the destination as it was.
-Task<Result<bool>> copy_to(node::ClientParts& client, std::string from, std::string to, bool deep, bool overwrite) {
+Task<Result<bool>> copy_to(node::ClientParts& client, ObjectFile from, std::string to, bool deep, bool overwrite) {
   const std::string id = to_hex(ByteView(client.env.random().id().bytes).first(8));
   const std::string copy = to.substr(0, to.rfind('/') + 1) + ".vortex-copy-" + id;
   Result<bool> moved = false;
-  Status copied = co_await copy_tree(client, std::move(from), copy, deep);
+  Status copied = co_await copy_tree(client, std::move(from), copy, deep, std::nullopt);
   if (copied.ok()) {
     moved = co_await move_to(client, copy, std::move(to), overwrite);
   } else {
@@ -120,9 +130,16 @@ Task<Reply> transfer(HttpConnection& http, node::ClientParts& client, DavGuard& 
   if (from->covers(*to) || to->covers(*from)) co_return text_reply(403, "one path contains the other");
   const std::string source = from->to_string(), destination = to->to_string();
   auto original = co_await client.names.stat(source, true, client.timeout);
-  if (!original.ok()) co_return explain(original.error(), s3::kNoSuchKey);
-  const bool overwrite = http.request().header("overwrite") != "F", deep = http.request().header("depth") != "0";
   const bool moves = http.request().method == "MOVE";
+  // A symbolic link that leads nowhere can be moved.
+  if (!original.ok() && moves) original = co_await client.names.stat(source, false, client.timeout);
+  if (!original.ok()) co_return explain(original.error(), s3::kNoSuchKey);
+  if (!conditions_hold(http.request(), *original)) co_return refuse(s3::kPreconditionFailed);
+  // A symbolic link would replace the file to which it leads.
+  auto target_file = co_await client.names.stat(destination, false, client.timeout);
+  const bool same = moves && target_file.ok() && target_file->id == original->id;
+  if (same) co_return text_reply(403, "both paths name the same file");
+  const bool overwrite = http.request().header("overwrite") != "F", deep = http.request().header("depth") != "0";
   Reply refused = co_await check_tree(guard, destination);
   if (moves && !refused.error) refused = co_await check_tree(guard, source);
   if (refused.error) co_return refused;
@@ -130,7 +147,8 @@ Task<Reply> transfer(HttpConnection& http, node::ClientParts& client, DavGuard& 
   if (moves) {
     replaced = co_await move_to(client, source, destination, overwrite);
   } else {
-    replaced = co_await copy_to(client, source, destination, deep, overwrite);
+    const ObjectFile file(source, std::move(*original));
+    replaced = co_await copy_to(client, file, destination, deep, overwrite);
   }
   if (replaced.is(Code::exists)) co_return text_reply(412, "the destination exists");
   if (!replaced.ok()) co_return explain_change(replaced.error());
