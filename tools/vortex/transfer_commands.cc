@@ -286,7 +286,7 @@ std::vector<cli::Command> transfer_commands() {
   all[0].details =
       "If DST is a directory, each SRC is stored in it under its own name. Modes, owners and times are kept, and with "
       "-r\n"
-      "also links and special files.\n"
+      "also links and special files. Extended attributes are not; 'cp -a' into a mount keeps them.\n"
       "With -r, local files that cannot be read are listed at the end, and the exit status is 1.\n"
       "Chunks of 64 KiB and more that the cluster already has are not sent again, so repeating an interrupted store\n"
       "is fast.";
