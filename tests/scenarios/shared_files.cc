@@ -42,25 +42,6 @@ struct SharingClient {
 using SharingWork = Task<void> (*)(Env&, SharingClient, World*, SharedFiles*, std::size_t);
 using EnterSharing = std::function<Task<void>(Env&, SharingWork, std::size_t)>;
 
-ByteVector bytes_of(const SharedFile& file, std::uint16_t value, std::size_t cells) {
-  ByteVector bytes(file.cell * cells);
-  for (std::size_t i = 0; i < bytes.size(); ++i)
-    bytes[i] = static_cast<std::uint8_t>(i % file.cell % 2 == 0 ? value : value >> 8);
-  return bytes;
-}
-
-// Nothing when a cell is not as one change wrote it.
-std::optional<Cells> cells_of(const SharedFile& file, ByteView bytes) {
-  if (bytes.size() % file.cell != 0) return std::nullopt;
-  Cells cells;
-  for (; !bytes.empty(); bytes = bytes.subspan(file.cell)) {
-    const auto value = static_cast<std::uint16_t>(bytes[0] | bytes[1] << 8);
-    if (!equal(bytes.first(file.cell), bytes_of(file, value, 1))) return std::nullopt;
-    cells.push_back(value);
-  }
-  return cells;
-}
-
 Task<Status> read_shared(Env& env, SharingClient client, World* world, SharedFiles* shared, SharedFile& file) {
   EditOperation& operation = file.operations.emplace_back();
   operation.begun = world->now();
@@ -69,7 +50,7 @@ Task<Status> read_shared(Env& env, SharingClient client, World* world, SharedFil
   node::FileReader reader(env, client.files, client.holders, std::move(*opened));
   auto bytes = co_await reader.read(0, node::FileReader::kReadMax);
   if (!bytes.ok()) co_return bytes.error();
-  auto cells = cells_of(file, bytes->view());
+  auto cells = cells_of(file.cell, bytes->view());
   if (!cells) world->violation(FailureKind::safety, "a cell has bytes of several changes: " + file.path);
   if (cells) operation.seen = std::move(*cells);
   operation.ended = world->now();
@@ -97,7 +78,7 @@ node::FileEdit draw_edit(Random& random, SharedFile& file, EditOperation& operat
     edit.append = operation.kind == Kind::append;
     node::FileEdit::Range& range = edit.ranges.emplace_back();
     range.offset = operation.from * file.cell;
-    range.bytes = Buffer::copy_of(bytes_of(file, operation.value, operation.count));
+    range.bytes = Buffer::copy_of(cell_bytes(file.cell, operation.value, operation.count));
   }
   return edit;
 }
@@ -155,7 +136,7 @@ Task<void> create_shared(Env& env, SharingClient client, World*, SharedFiles* sh
   Status created;
   for (const SharedFile& file : shared->files) {
     node::Storer storer(env, client.files, client.holders);
-    const ByteVector content = bytes_of(file, 1, kFirstCells);
+    const ByteVector content = cell_bytes(file.cell, 1, kFirstCells);
     for (int tries = 0; tries < kCreationTries; ++tries) {
       node::MemorySource source(content);
       node::StoreOptions options;

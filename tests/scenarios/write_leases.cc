@@ -9,7 +9,7 @@
 #include "node/mount/mount.h"
 #include "tests/scenarios/deep_check.h"
 #include "tests/scenarios/killed_at_end.h"
-#include "tests/sim/fabric.h"
+#include "tests/scenarios/silent_client.h"
 #include "tests/sim/scenario.h"
 
 namespace vnetfs::sim {
@@ -66,10 +66,6 @@ ByteVector number_bytes(std::size_t number) {
   std::string text = std::to_string(number);
   text.resize(kNumberBytes, ' ');
   return to_vector(as_bytes(text));
-}
-
-Task<Status> sleep_up_to(Env& env, std::uint64_t ms) {
-  return sleep_for(env, milliseconds(static_cast<std::int64_t>(env.random().below(ms))));
 }
 
 struct LeasingClient final : node::KernelCache {
@@ -147,33 +143,6 @@ class NumberWriter {
   std::vector<std::size_t> unsaved_;
   std::uint64_t leases_lost_ = 0, given_up_ = 0;
 };
-
-// Without a time: for good.
-void cut_off(World& world, Machine& machine, std::optional<Duration> lasts) {
-  for (std::size_t number = 1; number <= 3; ++number) {
-    Machine& member = world.machine(number);
-    world.network().partition({&machine}, {&member});
-    if (!lasts) continue;
-    world.after(*lasts, [&world, &machine, &member] {
-      world.network().heal(machine, member);
-      world.network().heal(member, machine);
-    });
-  }
-}
-
-// Suspends the machine, cuts it off or kills its process, and returns for how long.
-Duration silence(Env& env, World& world, Machine& machine) {
-  const Duration lasts = seconds(env.random().chance(0.7) ? 22 : 3);
-  if (env.random().chance(0.2)) {
-    world.after(Duration(0), [&machine] { machine.restart(); });
-  } else if (env.random().chance(0.5)) {
-    world.after(Duration(0), [&world, &machine, lasts] { cut_off(world, machine, lasts); });
-  } else {
-    world.after(Duration(0), [&machine] { machine.pause(); });
-    world.after(lasts, [&machine] { machine.resume(); });
-  }
-  return lasts;
-}
 
 Task<void> write_numbers(Env& env, World& world, LeasingClient& end, LeaseHistory& history, std::size_t writer,
                          std::size_t file) {
