@@ -18,6 +18,7 @@
 #include "node/quotas/quota_service.h"
 #include "node/recovery/recovery.h"
 #include "node/service/files_stack.h"
+#include "node/sessions/mount_reports.h"
 #include "node/sessions/write_lease_service.h"
 #include "node/trash/retention.h"
 
@@ -113,6 +114,7 @@ struct Node::Parts {
   std::unique_ptr<FilesStack> files;
   std::unique_ptr<QuotaService> quota_service;
   std::unique_ptr<SessionService> sessions;
+  std::unique_ptr<MountReports> mount_reports;
   std::unique_ptr<ClientLeases> client_leases;
   std::unique_ptr<Managers> managers;
   std::unique_ptr<Retention> retention;
@@ -231,6 +233,8 @@ Task<Status> Node::Parts::open_metadata() {
 void Node::Parts::serve_sessions() {
   sessions = std::make_unique<SessionService>(files->service(), metadata->records());
   sessions->serve(dispatcher);
+  mount_reports = std::make_unique<MountReports>(env);
+  mount_reports->serve(dispatcher, files->service());
   client_leases = std::make_unique<ClientLeases>(files->service(), metadata->leases());
   client_leases->serve(dispatcher);
   write_leases->serve(dispatcher, files->service());
@@ -415,6 +419,7 @@ Task<void> Node::Parts::stop() {
   if (membership) membership->when_taking_part(nullptr);
   if (revoked_key_monitor) co_await revoked_key_monitor->stop();
   if (history) co_await history->stop();
+  if (mount_reports) co_await mount_reports->stop();
   if (client_leases) client_leases->stop();
   if (retention) co_await retention->stop();
   if (recovery) co_await recovery->retire();

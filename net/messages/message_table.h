@@ -17,6 +17,7 @@
 #include "net/messages/members.h"
 #include "net/messages/metrics.h"
 #include "net/messages/moments.h"
+#include "net/messages/mount_reports.h"
 #include "net/messages/mounts.h"
 #include "net/messages/names.h"
 #include "net/messages/old_disks.h"
@@ -71,6 +72,7 @@
   VORTEX_WRITE_LEASES_MESSAGES(X) \
   VORTEX_TREES_MESSAGES(X)        \
   VORTEX_FILE_RECORDS_MESSAGES(X) \
-  VORTEX_POLICIES_MESSAGES(X)
+  VORTEX_POLICIES_MESSAGES(X)     \
+  VORTEX_MOUNT_REPORTS_MESSAGES(X)
 
 #define VORTEX_RETIRED_MESSAGES(X) X(69) X(141) X(144) X(147)
