@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "node/namespace/run_with_retries.h"
+#include "node/protocol/access_time.h"
 #include "node/schema/xattrs.h"
 
 namespace vnetfs::node {
@@ -54,12 +55,20 @@ Task<Tree::Attempt> Tree::try_set(const FoundDirectory& directory, std::string n
   auto loaded = co_await load_inode(slot, retry);
   if (loaded.is(Code::stale)) co_return std::nullopt;
   if (!loaded.ok()) co_return loaded.error();
-  CO_RETURN_IF_ERROR(check_lease(options_.leases, *loaded, change.only_if));
+  const bool read = is_access_by_reading(attributes);
+  if (!read) CO_RETURN_IF_ERROR(check_lease(options_.leases, *loaded, change.only_if));
   CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
   FileTime now = wall_now();
   Inode inode = loaded->inode;
-  CO_RETURN_IF_ERROR(apply(attributes, inode.attributes, now));
-  inode.version = next_version(inode.version, now);
+  if (read) {
+    Attributes& times = inode.attributes;
+    if (loaded->lease || !is_access_due(*attributes.accessed, times.accessed, times.modified, times.changed))
+      co_return inode;
+    times.accessed = *attributes.accessed;
+  } else {
+    CO_RETURN_IF_ERROR(apply(attributes, inode.attributes, now));
+    inode.version = next_version(inode.version, now);
+  }
   NamespacePlan plan;
   if (!attributes.xattrs.empty()) plan.adds_data();
   plan.unchanged(slot);
@@ -70,7 +79,8 @@ Task<Tree::Attempt> Tree::try_set(const FoundDirectory& directory, std::string n
     plan.require_version(loaded->key, loaded->version);
     plan.write(loaded->key, encode_record(inode));
   }
-  plan.operation(slot.location, change, inode.id, inode.version, now);
+  // Repeating it does no harm.
+  if (!read) plan.operation(slot.location, change, inode.id, inode.version, now);
   CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await commit(std::move(plan), change, retry));
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
   co_return inode;
@@ -87,6 +97,7 @@ Task<Tree::Attempt> Tree::try_set_directory(const FoundDirectory& directory, std
 // itself was found by its id.
 Task<Tree::Attempt> Tree::set_directory_at(Id id, EntryLocation location, const Change& change, RetryState& retry,
                                            const AttributeChange& attributes) {
+  if (is_access_by_reading(attributes)) co_return Code::is_directory;
   auto loaded = co_await load_header(id, retry);
   if (loaded.is(Code::stale)) co_return Error(Code::not_found, "the directory has been removed");
   if (!loaded.ok()) co_return loaded.error();
