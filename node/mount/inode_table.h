@@ -39,6 +39,7 @@ struct MountedInode {
   Instant handle_until{};
   chunker::Etag cached{};   // the content of which the kernel may have pages
   std::uint64_t shown = 0;  // the version whose attributes the kernel may have
+  FileTime read = 0;        // the time of access that this mount has given it (access_times.h)
   Instant plain_until{};    // until then, it is known to have no extended attributes
   Instant told_until{};     // until then, the kernel may use its attributes
   // Of a directory: requests that would not have been necessary if it was kept (directory_cache.h).

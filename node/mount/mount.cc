@@ -53,6 +53,7 @@ Task<Status> Mount::start() { return client_.find_root(); }
 
 Task<Status> Mount::stop() {
   Status stored = co_await files_.stop();
+  co_await access_times_.stop();
   co_await directories_.stop();
   co_return stored;
 }
@@ -320,6 +321,7 @@ Task<Result<FileStatus>> Mount::set(MountedInode& inode, AttributeChange change,
 
 Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange change,
                                             std::optional<std::uint64_t> size) {
+  if (change.accessed) access_times_.forget(inode);
   if (size) CO_RETURN_IF_ERROR(co_await files_.resize(inode, *size));
   const bool more = change.mode || change.uid || change.gid || change.accessed || change.modified ||
                     !change.xattrs.empty() || !change.xattrs_gone.empty();

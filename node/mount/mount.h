@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "node/mount/access_times.h"
 #include "node/mount/directory_stream.h"
 #include "node/mount/open_files.h"
 #include "node/mount/quota_reader.h"
@@ -81,6 +82,15 @@ class Mount {
   Task<Result<std::string>> read_link(MountedInode& inode);
   Task<Result<std::vector<Xattr>>> xattrs(MountedInode& inode);
 
+  struct Allocation {
+    std::uint64_t offset = 0, length = 0;
+    bool keep_size = false;
+    std::uint64_t free = UINT64_MAX;  // bytes in the cluster, for all copies
+  };
+  // Extends the file to the end of the range. `no_space` if data in the range would not fit the cluster or a quota.
+  Task<Status> allocate(OpenFiles::Use& use, Allocation wanted);
+
+  AccessTimes& access_times() { return access_times_; }
   MountedInode& root() { return table_.root(); }
   OpenFiles& files() { return files_; }
   QuotaReader& quotas() { return quotas_; }
@@ -94,6 +104,8 @@ class Mount {
 
  private:
   Attributes attributes_of(const MountedInode& directory, const NewInode& made) const;
+  // The number of copies that new chunks of the file get.
+  Task<Result<std::uint64_t>> copies_of(MountedInode& file);
   // Remembers for a short time that the inode has no extended attributes, if so.
   void note_xattrs(MountedInode& inode, const Inode& found);
   Entry tell(MountedInode& directory, const std::string& name, const Inode& inode);
@@ -114,6 +126,7 @@ class Mount {
   std::map<Id, InodePin> passed_;  // directories on the paths of find_kept()
   MountClient client_;
   QuotaReader quotas_{env_, table_, client_};
+  AccessTimes access_times_{env_, client_};
   DirectoryCache directories_;
   ClientSession& session_;
   OpenFiles files_;

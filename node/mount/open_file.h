@@ -43,6 +43,14 @@ struct FileLease {
   std::uint64_t losses = 0;  // how often that has happened
 };
 
+// Of a file that programs may read from the kernel's pages (watched_files.cc).
+struct FileWatch {
+  bool wanted = false;
+  bool has_pages = false;  // the kernel may have some
+  bool asking = false;
+  Instant leased_at{};  // when a lease showed last that the file had not changed
+};
+
 struct OpenFile {
   explicit OpenFile(Loop& loop) : changed(loop) {}
 
@@ -101,6 +109,7 @@ struct OpenFile {
   std::string locked_handle() const;
 
   FileLease lease;
+  FileWatch watch;
 
   std::size_t dropping = 0;  // the kernel is being told to drop pages
   Event changed;

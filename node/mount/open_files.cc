@@ -13,6 +13,7 @@ namespace vnetfs::node {
 namespace {
 // A file with more separate changes is stored before it is changed further.
 constexpr std::size_t kPiecesMax = 2048;
+constexpr Duration kChunksAskedAgain = milliseconds(200);
 }  // namespace
 
 OpenFiles::OpenFiles(Env& env, InodeTable& table, MountClient& client, DirectoryCache& directories,
@@ -226,6 +227,10 @@ Task<Result<std::vector<Buffer>>> OpenFiles::read_stored(MountedInode& inode, st
 
 Task<Result<std::vector<Buffer>>> OpenFiles::read(Use& use, std::uint64_t offset, std::uint64_t length) {
   OpenFile& file = *use;
+  if (watched_age(use.inode()) >= options_.valid + options_.valid / 2)
+    CO_RETURN_IF_ERROR(co_await refresh_watched(use));
+  file.watch.has_pages = true;
+  const Instant deadline = env_.now() + client_.timeout();
   while (true) {
     if (offset >= file.size() || length == 0) co_return std::vector<Buffer>();
     const std::uint64_t wanted = std::min(length, file.size() - offset), state = file.states;
@@ -238,6 +243,11 @@ Task<Result<std::vector<Buffer>>> OpenFiles::read(Use& use, std::uint64_t offset
       file.reader.reset();
       CO_RETURN_IF_ERROR(co_await refresh(use.inode(), DropPages::later));
       if (file.states != state) continue;
+    }
+    // All holders of a chunk are busy or away.
+    if (!stored.ok() && may_succeed(stored.error()) && env_.now() + kChunksAskedAgain < deadline) {
+      CO_RETURN_IF_ERROR(co_await sleep_for(env_, kChunksAskedAgain));
+      continue;
     }
     if (!stored.ok()) co_return stored;
     std::size_t have = 0;
@@ -272,6 +282,7 @@ void OpenFiles::note_change(MountedInode& inode) {
 void OpenFiles::buffer(Use& use, WritePosition place, ByteView bytes, Permit room) {
   OpenFile& file = *use;
   const std::uint64_t end = file.size();
+  file.watch.has_pages = true;
   file.fresh_appends = place.append && (file.fresh.empty() || file.fresh_appends);
   // Another client has extended the file since the kernel asked for its size.
   if (place.append && place.offset != end) group_.spawn(drop_pages(use.inode()));
@@ -375,35 +386,6 @@ Task<Result<std::uint64_t>> OpenFiles::find(Use& use, std::uint64_t offset, bool
   FileReader reader(env_, client_.files(), holders_, std::move(opened));
   if (hole) co_return co_await reader.find_hole(offset);
   co_return co_await reader.find_data(offset);
-}
-
-Task<Result<std::uint64_t>> OpenFiles::copy(Use& from, std::uint64_t from_offset, Use& to, std::uint64_t to_offset,
-                                            std::uint64_t length) {
-  if (&from.inode() == &to.inode() || from_offset != to_offset) co_return Code::unsupported;
-  CO_RETURN_IF_ERROR(co_await store_all(from.inode()));
-  if (!from->inode.manifest || from_offset >= from->inode.size) co_return Code::unsupported;
-  const std::uint64_t count = std::min(length, from->inode.size - from_offset);
-  // The kernel copies large files in several steps. The first one copies everything, unless less is wanted.
-  constexpr std::uint64_t kKernelStep = 0x7ffff000;
-  if (from_offset == 0 && length < std::min(from->inode.size, kKernelStep)) co_return Code::unsupported;
-  if (from_offset > 0 && to->inode.etag == from->inode.etag && to->changes == to->stored) co_return count;
-  if (from_offset > 0 || to->size() > 0) co_return Code::unsupported;
-  CO_RETURN_IF_ERROR(co_await store_all(to.inode()));
-  if (from->handle.empty()) CO_RETURN_IF_ERROR(co_await refresh(from.inode()));
-  if (to->handle.empty()) CO_RETURN_IF_ERROR(co_await refresh(to.inode()));
-  const Instant asked = env_.now();
-  auto copied = co_await client_.names().copy(from->handle, to->handle, client_.timeout());
-  // Files that were renamed while they were open are not found by their handles here: the kernel copies the bytes.
-  if (copied.is(Code::not_found)) co_return Code::unsupported;
-  if (!copied.ok()) co_return copied.error();
-  LookedUp found;
-  found.inode = std::move(*copied);
-  found.handle = to->handle;
-  if (learn(to.inode(), std::move(found), asked)) {
-    to.inode().cached = to->inode.etag;
-    group_.spawn(drop_pages(to.inode()));
-  }
-  co_return count;
 }
 
 }  // namespace vnetfs::node

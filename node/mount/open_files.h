@@ -23,6 +23,8 @@ namespace vnetfs::node {
 
 struct OpenFilesOptions {
   Duration valid = seconds(1);
+  // What was found out about a watched file is not used for longer, even if the cluster cannot be reached.
+  Duration stale_after = seconds(2);
   Duration store_after = seconds(1);
   // Memory for changes that are not stored yet. Programs that write wait when it is used up.
   std::size_t write_bytes = 96 * kMiB;
@@ -75,6 +77,8 @@ class OpenFiles {
   // Opens a file that was just created.
   Descriptor open_created(MountedInode& inode, Inode created);
 
+  // While the file is open, reads show the changes of other clients without a call of status().
+  void watch(Use& use);
   Task<Result<std::vector<Buffer>>> read(Use& use, std::uint64_t offset, std::uint64_t length);
   // `append`: at the end of the file, where the kernel assumes `offset`.
   struct WritePosition {
@@ -92,14 +96,18 @@ class OpenFiles {
   Task<Status> store(MountedInode& inode);
   // For fsync() and close(): also fails if changes were given up since the file was opened, or since this has said so.
   Task<Status> sync(Use& use);
+  // Returns when the changes of all files are stored that were made before, or the last error.
+  Task<Status> sync_all();
 
   // Truncates or extends the file. Stored immediately, unless a program has it open.
   Task<Status> resize(MountedInode& inode, std::uint64_t size);
   void punch(Use& use, std::uint64_t offset, std::uint64_t length);
   void extend(Use& use, std::uint64_t size);
+  // Extends the file and stores that, so that a quota refuses it now.
+  Task<Status> store_size(Use& use, std::uint64_t size);
   // The next byte of data or of a hole. `not_found` when there is none.
   Task<Result<std::uint64_t>> find(Use& use, std::uint64_t offset, bool hole);
-  // Copies by reference, and returns the number of bytes. `unsupported` unless a whole file is copied to an empty one.
+  // Copies by reference, and returns the number of bytes. `unsupported` if the caller must copy the bytes.
   Task<Result<std::uint64_t>> copy(Use& from, std::uint64_t from_offset, Use& to, std::uint64_t to_offset,
                                    std::uint64_t length);
 
@@ -132,6 +140,10 @@ class OpenFiles {
   // After a file that is held has lost a name. `kept`: by a request that keeps it.
   Task<void> name_gone(MountedInode& inode, bool kept);
 
+  std::size_t buffered() const { return room_.used(); }
+  // How often changes of a file were given up.
+  std::uint64_t losses() const { return losses_; }
+
   // Stores all changes, and returns the last error.
   Task<Status> stop();
 
@@ -155,6 +167,14 @@ class OpenFiles {
   void note_change(MountedInode& inode);
   void buffer(Use& use, WritePosition place, ByteView bytes, Permit room);
   void drop_if_unused(MountedInode& inode);
+
+  Task<void> watch_files();
+  // For how long changes of other clients may have gone unnoticed; 0 if the file is not watched.
+  Duration watched_age(MountedInode& inode);
+  Task<void> watch_once(Descriptor use);
+  Task<Status> refresh_watched(Use& use);
+  // Afterwards the cluster has the content of the file, and its handle is known.
+  Task<Status> prepare_copy(Use& use);
 
   Task<void> keep_open_files();
   Task<Status> keep_open(MountedInode& inode);
@@ -230,6 +250,8 @@ class OpenFiles {
   Event released_;
   std::uint64_t sessions_lost_ = 0;
   std::uint64_t last_lock_owner_ = 0;
+  std::uint64_t losses_ = 0;
+  bool watching_ = false;  // watch_files() is running
   HeldLeases leases_;
   std::map<Id, MountedInode*> leased_;  // files whose lease has another state than `none`
   TaskGroup group_;

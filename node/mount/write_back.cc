@@ -171,6 +171,7 @@ Task<Status> OpenFiles::send_content(MountedInode& inode, bool conflict) {
   } else if (!conflict) {
     options.change.only_if.etag = file.inode.etag;
   }
+  const Instant asked = env_.now();
   std::optional<Result<Inode>> stored;
   if (!conflict) stored = co_await send_small(inode, path, options);
   const bool small = stored.has_value();
@@ -206,7 +207,7 @@ Task<Status> OpenFiles::send_content(MountedInode& inode, bool conflict) {
     if (inode.shown == file.inode.version) inode.shown = now.version;
   }
   file.inode = std::move(now);
-  file.known_at = env_.now();
+  file.known_at = asked;
   file.reader.reset();
   file.sending = WriteBuffer();
   ++file.states;
@@ -271,6 +272,20 @@ Task<Status> OpenFiles::sync(Use& use) {
   co_return use->loss;
 }
 
+Task<Status> OpenFiles::sync_all() {
+  std::vector<Descriptor> files;
+  for (MountedInode* inode : changed_) files.push_back(std::make_unique<Use>(*this, *inode));
+  store_named(env_.now());
+  Status last;
+  for (const Descriptor& file : files) {
+    Status stored = co_await sync(*file);
+    if (!stored.ok()) last = std::move(stored);
+    // The others would wait as long.
+    if (!last.ok() && (last.is(Code::cancelled) || may_succeed(last.error()))) break;
+  }
+  co_return last;
+}
+
 Task<void> OpenFiles::store_old_changes() {
   while (true) {
     Status slept = co_await sleep_for(env_, options_.store_after / kStoreChecksPerPeriod);
@@ -304,6 +319,7 @@ void OpenFiles::discard(MountedInode& inode) {
 
 void OpenFiles::give_up(MountedInode& inode, const Error& why) {
   discard(inode);
+  ++losses_;
   ++inode.file->losses;
   inode.file->loss = why;
   // The kernel still has what was written.

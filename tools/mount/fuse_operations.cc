@@ -1,6 +1,5 @@
 // The operations of FUSE: each starts a coroutine that calls the mounted file system and replies.
 #include <fcntl.h>
-#include <linux/falloc.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <sys/xattr.h>
@@ -34,7 +33,7 @@ bool too_long(fuse_req_t request, const char* name) {
 fuse_entry_param entry_of(FuseServer& server, const Mount::Entry& entry) {
   fuse_entry_param out{};
   out.ino = server.number_of(*entry.inode);
-  out.attr = stat_of(entry.status);
+  out.attr = stat_of(server.files().access_times().shown(*entry.inode, entry.status));
   out.attr_timeout = server.validity(entry.status.leased_until);
   // A path has several directories, so asking for their names each time would make all programs slower.
   const bool asks_again = entry.kept && !entry.inode->directory();
@@ -57,7 +56,7 @@ void reply_attributes(fuse_req_t request, MountedInode& inode, const Result<node
   if (!status.ok()) return fail(request, status.error());
   FuseServer& server = server_of(request);
   const Instant began = server.now();
-  const struct stat out = stat_of(*status);
+  const struct stat out = stat_of(server.files().access_times().shown(inode, *status));
   fuse_reply_attr(request, &out, server.validity(status->leased_until));
   server.check_suspended(began, inode);
 }
@@ -252,6 +251,10 @@ void on_removexattr(fuse_req_t request, fuse_ino_t number, const char* name) {
 
 // Files. The handle of an open file is its OpenFiles::Use.
 
+void note_read(FuseServer& server, OpenFiles::Use& use, int flags) {
+  if (server.options().access_times && (flags & O_NOATIME) == 0) server.files().access_times().note_read(use.inode());
+}
+
 void reply_open(fuse_req_t request, fuse_file_info info, OpenFiles::Descriptor descriptor) {
   info.fh = reinterpret_cast<std::uint64_t>(descriptor.get());
   if (fuse_reply_open(request, &info) == 0) (void)descriptor.release();  // deleted by on_release()
@@ -263,6 +266,9 @@ Task<void> open(FuseServer& server, fuse_req_t request, MountedInode& inode, fus
   auto opened = co_await server.files().files().open(inode, (info.flags & O_TRUNC) != 0);
   if (!opened.ok()) co_return fail(request, opened.error());
   info.keep_cache = opened->keep_pages ? 1 : 0;
+  if ((info.flags & O_ACCMODE) != O_WRONLY) server.files().files().watch(*opened->descriptor);
+  // The kernel does not tell when it reads from its pages.
+  if ((info.flags & O_ACCMODE) == O_RDONLY && opened->keep_pages) note_read(server, *opened->descriptor, info.flags);
   reply_open(request, info, std::move(opened->descriptor));
 }
 void on_open(fuse_req_t request, fuse_ino_t number, fuse_file_info* info) {
@@ -279,6 +285,7 @@ Task<void> create(FuseServer& server, fuse_req_t request, MountedInode& parent, 
   if (!created.ok()) co_return fail(request, created.error());
   info.fh = reinterpret_cast<std::uint64_t>(created->descriptor.get());
   info.keep_cache = 1;
+  if ((info.flags & O_ACCMODE) != O_WRONLY) server.files().files().watch(*created->descriptor);
   const fuse_entry_param entry = entry_of(server, created->entry);
   if (fuse_reply_create(request, &entry, &info) == 0) {
     (void)created->descriptor.release();  // deleted by on_release()
@@ -311,10 +318,12 @@ Task<void> read(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, std
   if (!bytes.ok()) co_return fail(request, bytes.error());
   std::vector<iovec> parts;
   for (const Buffer& part : *bytes) parts.push_back({const_cast<std::uint8_t*>(part.data()), part.size()});
+  for (const iovec& part : parts) server.counts().bytes_read += part.iov_len;
   fuse_reply_iov(request, parts.data(), static_cast<int>(parts.size()));
 }
 void on_read(fuse_req_t request, fuse_ino_t, std::size_t size, off_t offset, fuse_file_info* info) {
   FuseServer& server = server_of(request);
+  note_read(server, use_of(*info), info->flags);
   server.start(request, read(server, request, use_of(*info), static_cast<std::uint64_t>(offset), size));
 }
 
@@ -323,6 +332,7 @@ Task<void> write(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, Op
   const std::size_t size = bytes.size();
   Status written = co_await server.files().files().write(use, place, std::move(bytes));
   if (!written.ok()) co_return fail(request, written.error());
+  server.counts().bytes_written += size;
   fuse_reply_write(request, size);
 }
 void on_write(fuse_req_t request, fuse_ino_t, const char* data, std::size_t size, off_t offset, fuse_file_info* info) {
@@ -332,6 +342,7 @@ void on_write(fuse_req_t request, fuse_ino_t, const char* data, std::size_t size
   place.offset = static_cast<std::uint64_t>(offset);
   place.append = (info->flags & O_APPEND) != 0 && info->writepage == 0;
   if (server.files().files().try_write(use_of(*info), place, bytes)) {
+    server.counts().bytes_written += size;
     fuse_reply_write(request, size);
   } else {
     server.start(request, write(server, request, use_of(*info), place, to_vector(bytes)));
@@ -353,24 +364,6 @@ void on_flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
 void on_fsync(fuse_req_t request, fuse_ino_t, int, fuse_file_info* info) {
   FuseServer& server = server_of(request);
   server.start(request, sync(server, request, use_of(*info)));
-}
-
-Task<void> publish(FuseServer& server, fuse_req_t request, MountedInode& inode) {
-  reply_status(request, co_await server.files().files().publish(inode));
-}
-void on_fallocate(fuse_req_t request, fuse_ino_t, int mode, off_t offset, off_t length, fuse_file_info* info) {
-  FuseServer& server = server_of(request);
-  OpenFiles& files = server.files().files();
-  OpenFiles::Use& use = use_of(*info);
-  const auto from = static_cast<std::uint64_t>(offset), count = static_cast<std::uint64_t>(length);
-  const bool zero = (mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) != 0;
-  if ((mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) != 0) {
-    fuse_reply_err(request, EOPNOTSUPP);
-    return;
-  }
-  if (zero) files.punch(use, from, count);
-  if ((mode & FALLOC_FL_KEEP_SIZE) == 0) files.extend(use, from + count);
-  server.start(request, publish(server, request, use.inode()));
 }
 
 Task<void> seek(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, std::uint64_t offset, bool hole) {
@@ -558,7 +551,7 @@ const fuse_lowlevel_ops& fuse_operations() {
     all.write = on_write;
     all.flush = on_flush;
     all.fsync = on_fsync;
-    all.fallocate = on_fallocate;
+    add_space_operations(all);
     all.lseek = on_lseek;
     all.copy_file_range = on_copy_file_range;
     add_lock_operations(all);

@@ -9,9 +9,16 @@
 namespace vnetfs::mount {
 
 inline FuseServer& server_of(fuse_req_t request) { return *static_cast<FuseServer*>(fuse_req_userdata(request)); }
-inline void fail(fuse_req_t request, const Error& error) { fuse_reply_err(request, errno_of(error)); }
+inline void fail(fuse_req_t request, const Error& error) {
+  const int number = errno_of(error);
+  // Others, such as ENOENT, are ordinary answers.
+  if (number == EIO || number == ETIMEDOUT || number == ENOSPC || number == EDQUOT)
+    ++server_of(request).counts().errors;
+  fuse_reply_err(request, number);
+}
 inline void reply_status(fuse_req_t request, const Status& status) {
-  fuse_reply_err(request, status.ok() ? 0 : errno_of(status.error()));
+  if (!status.ok()) return fail(request, status.error());
+  fuse_reply_err(request, 0);
 }
 
 // The handle of an open file is its OpenFiles::Use.
@@ -31,6 +38,7 @@ inline void reply_bytes(fuse_req_t request, ByteView bytes, std::size_t room) {
 }
 
 void add_lock_operations(fuse_lowlevel_ops& operations);
+void add_space_operations(fuse_lowlevel_ops& operations);
 // Call it last: it takes the requests that concern the trash, and passes the others on.
 void add_trash_operations(fuse_lowlevel_ops& operations);
 // They return false if the name is not that of an access control list. An empty value removes the list.

@@ -74,6 +74,7 @@ Status FuseServer::mount() {
   std::string settings = "fsname=" + escaped(options_.source) + ",subtype=vortex,default_permissions";
   if (::geteuid() == 0) settings += ",allow_other";
   if (options_.read_only) settings += ",ro";
+  if (!options_.access_times) settings += ",noatime";
   Arguments arguments({"vortex", "-o", settings});
   session_ = fuse_session_new(arguments.get(), &fuse_operations(), sizeof(fuse_lowlevel_ops), this);
   if (session_ == nullptr) return Error(Code::failed, "cannot initialize FUSE");
@@ -87,6 +88,16 @@ Status FuseServer::mount() {
 
 void FuseServer::unmount() {
   if (std::exchange(mounted_, false)) fuse_session_unmount(session_);
+}
+
+net::MountActivity FuseServer::activity() const {
+  net::MountActivity activity;
+  activity.total = counts_;
+  activity.waiting = running_.size();
+  if (mount_ == nullptr) return activity;
+  activity.total.losses = mount_->files().losses();
+  activity.buffered = mount_->files().buffered();
+  return activity;
 }
 
 node::MountedInode& FuseServer::inode(fuse_ino_t number) {
@@ -144,6 +155,7 @@ Task<Status> FuseServer::receive() {
     for (int i = 0; status.ok() && i < kRequestsAtOnce; ++i) {
       const int got = fuse_session_receive_buf(session_, &buffer);
       if (got == -EAGAIN || got == 0) break;
+      if (got > 0) ++counts_.operations;
       if (got > 0) fuse_session_process_buf(session_, &buffer);
       if (got < 0 && got != -EINTR)
         status = Error(Code::io_error, std::string("cannot read requests of the kernel: ") + std::strerror(-got));

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "base/task_group.h"
+#include "net/messages/mount_reports.h"
 #include "node/mount/mount.h"
 #include "tools/mount/notifier.h"
 
@@ -26,6 +27,7 @@ struct FuseOptions {
   std::string source = "vortex";  // shown as the device in the list of mounts
   std::string location;           // of the mounted directory; see mounted_path.h
   bool read_only = false;
+  bool access_times = true;  // reading updates them
   // How long the kernel may use names and attributes without asking again.
   Duration valid = seconds(1);
   std::function<Task<Result<Space>>()> space;
@@ -52,7 +54,11 @@ class FuseServer final : public node::KernelCache {
   Task<void> drop_attributes(node::MountedInode& inode) override;
   Task<void> expire(std::vector<node::MountedInode*> inodes) override;
 
+  // The totals and the present state.
+  net::MountActivity activity() const;
+
   // For the operations.
+  net::MountCounts& counts() { return counts_; }
   node::Mount& files() { return *mount_; }
   node::MountedInode& inode(fuse_ino_t number);
   fuse_ino_t number_of(node::MountedInode& inode);
@@ -88,6 +94,7 @@ class FuseServer final : public node::KernelCache {
   bool mounted_ = false;
   node::Mount* mount_ = nullptr;
   std::function<void()> ready_;
+  net::MountCounts counts_;
   Notifier notifier_;
   Notifier expirer_;  // never waits for requests of the kernel, unlike the other one
   std::uint64_t last_ = 0;

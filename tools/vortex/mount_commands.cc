@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "node/client/client_session.h"
+#include "node/mount/activity_reports.h"
 #include "tools/cli/output.h"
 #include "tools/mount/background.h"
 #include "tools/mount/fuse_server.h"
@@ -21,7 +22,6 @@ namespace {
 using remote::Remote;
 
 constexpr Duration kSpaceValid = seconds(5);
-constexpr Duration kListAgain = seconds(10);
 
 // Asks the nodes for their space, and keeps the answer for some seconds.
 class SpaceReader {
@@ -70,16 +70,6 @@ node::ClientDescription description_of(const std::string& directory) {
   return client;
 }
 
-// Keeps the mount in the list of `vortex mounts`, also after the cluster was unreachable.
-Task<void> keep_listed(Remote& remote, node::ClientSession& session) {
-  while (true) {
-    Status listed = co_await session.secure(remote.timeout);
-    if (listed.is(Code::cancelled)) co_return;
-    Status slept = co_await sleep_for(remote.env, kListAgain);
-    if (!slept.ok()) co_return;
-  }
-}
-
 Task<Status> stop(node::Mount& mounted, node::ClientSession& session) {
   Status stored = co_await mounted.stop();
   co_await session.stop();
@@ -98,6 +88,7 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
   options.location =
       mount::location_text(remote.session.members().cluster.hex(), invocation.text("--path").value_or("/"));
   options.read_only = invocation.has("--read-only");
+  options.access_times = !options.read_only && !invocation.has("--noatime");
   options.space = [&space] { return space.read(); };
   auto server = std::make_unique<mount::FuseServer>(remote.env, std::move(options));
   node::MountOptions files;
@@ -110,7 +101,8 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
   if (done.ok()) done = server->mount();
   if (done.ok()) {
     TaskGroup listing(remote.env.loop());
-    listing.spawn(keep_listed(remote, session));
+    std::function<net::MountActivity()> activity = [&server] { return server->activity(); };
+    listing.spawn(node::report_activity(remote.env, session, description_of(directory), std::move(activity)));
     std::function<void()> ready = [&background] { background.ready(); };
     done = co_await server->serve(mounted, std::move(ready));
     co_await listing.stop();
@@ -155,11 +147,13 @@ std::vector<cli::Command> mount_commands() {
   mount.summary = "mount the cluster as a directory that all programs can use";
   mount.details =
       "Returns when the files are accessible; a process in the background serves them until they are unmounted.\n"
-      "While the cluster cannot be reached, programs wait for up to --timeout.";
+      "While the cluster cannot be reached, programs wait for up to --timeout.\n"
+      "'man mount.vortex' says what programs can rely on, on one machine and between several.";
   mount.flags = {{"--path", "PATH", "mount this directory of the cluster (default: /)"},
                  {"--read-only", "", "refuse all changes"},
                  {"--source", "NAME", "the device that 'mount' and 'df' show (default: vortex)"},
                  {"--foreground", "", "do not continue in the background; print log messages"}};
+  mount.flags.push_back({"--noatime", "", "do not update the time of access when a file is read"});
   mount.run = mount_directory;
   cli::Command unmount;
   unmount.name = "unmount";

@@ -7,6 +7,7 @@
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
 #include "tools/vortex/commands.h"
+#include "tools/vortex/mount_activity.h"
 
 namespace vnetfs {
 
@@ -20,6 +21,8 @@ Task<Status> mounts(Remote& at, const cli::Invocation&, cli::Output& out) {
   nlohmann::json all = nlohmann::json::array();
   TextTable table;
   for (const char* title : {"CLIENT", "MOUNT POINT", "PROGRAM", "PROCESS", "KEY", "SINCE"}) table.column(title);
+  for (const char* title : {"READ", "WRITTEN", "BUFFERED", "ERRORS"}) table.column(title, TextTable::Align::right);
+  const MountActivities activities = co_await read_mount_activities(at);
   net::ListSessionsRequest request;
   do {
     CO_ASSIGN_OR_RETURN(net::ListSessionsResponse page,
@@ -33,8 +36,19 @@ Task<Status> mounts(Remote& at, const cli::Invocation&, cli::Output& out) {
                      {"process", session.process},
                      {"key", session.key},
                      {"since", since}});
-      table.row({or_dash(session.host), or_dash(session.mount_point), or_dash(session.program),
-                 std::to_string(session.process), or_dash(session.key), since});
+      std::vector<std::string> row = {or_dash(session.host),    or_dash(session.mount_point),
+                                      or_dash(session.program), std::to_string(session.process),
+                                      or_dash(session.key),     since};
+      if (auto report = activities.find(session.id); report != activities.end()) {
+        const net::MountActivity& activity = report->second.activity;
+        put_activity(all.back(), activity);
+        for (std::uint64_t bytes : {activity.total.bytes_read, activity.total.bytes_written, activity.buffered})
+          row.push_back(human_size(bytes));
+        row.push_back(std::to_string(activity.total.errors));
+      } else {
+        row.insert(row.end(), 4, "-");
+      }
+      table.row(std::move(row));
     }
     request.after = page.next;
   } while (request.after);
@@ -52,7 +66,8 @@ cli::Command mounts_command() {
   command.summary = "list the mounts of the cluster";
   command.details =
       "An administration key shows the mounts of all access keys, any other key its own. A mount that does not\n"
-      "respond any more disappears after 15 seconds, and its locks are released. Times are in UTC.";
+      "respond any more disappears after 15 seconds, and its locks are released. Times are in UTC.\n"
+      "BUFFERED is written and not stored yet. ERRORS counts calls that failed with EIO, ETIMEDOUT, ENOSPC or EDQUOT.";
   command.run = remote::with_cluster(mounts);
   return command;
 }

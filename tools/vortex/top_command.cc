@@ -1,4 +1,4 @@
-// `vortex top`: live activity of the nodes.
+// `vortex top`: live activity of the nodes and mounts.
 #include <unistd.h>
 
 #include <algorithm>
@@ -11,6 +11,7 @@
 #include "tools/commands/doctor.h"
 #include "tools/remote/cluster_state.h"
 #include "tools/vortex/commands.h"
+#include "tools/vortex/mount_activity.h"
 
 namespace vnetfs {
 
@@ -83,6 +84,17 @@ void show(const ClusterState& state, const Sample& now, const Sample& before, cl
   out.put("nodes", nodes);
 }
 
+void show_mounts(const MountActivities& activities, cli::Output& out) {
+  nlohmann::json mounts = nlohmann::json::array();
+  for (const auto& [session, report] : activities) {
+    const net::MountActivity& activity = report.activity;
+    mounts.push_back({{"id", session.hex()}, {"host", activity.host}, {"mount_point", activity.mount_point}});
+    put_activity(mounts.back(), activity);
+  }
+  if (!activities.empty()) out.text("\n" + busiest_mounts(activities));
+  out.put("mounts", mounts);
+}
+
 Task<Status> top(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(double every, invocation.number("--every", 1, 0.1));
   // Without a terminal two samples are taken, since rates need them, and the second is shown.
@@ -93,8 +105,11 @@ Task<Status> top(Remote& from, const cli::Invocation& invocation, cli::Output& o
     CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
     Sample now = sample_of(state, from.env.now());
     bool shown = live || look > 0;
+    MountActivities mounts;
+    if (shown) mounts = co_await read_mount_activities(from);
     if (live) out.text("\x1b[H\x1b[J");
     if (shown) show(state, now, before, out);
+    if (shown) show_mounts(mounts, out);
     before = std::move(now);
     if (look == looks) break;
     auto pause = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(every));
@@ -111,6 +126,7 @@ cli::Command top_command() {
   command.name = "top";
   command.group = "Monitoring";
   command.summary = "show live node activity";
+  command.details = "Below the nodes are the ten busiest mounts, of those that 'vortex mounts' lists.";
   command.flags = {{"--every", "SECONDS", "refresh interval (default: 1)", 0},
                    {"--count", "N", "exit after N refreshes", 0}};
   command.run = remote::with_cluster(top);

@@ -1,0 +1,235 @@
+#!/usr/bin/env python3
+"""Mounts of a real cluster: flags of open(), times of access, allocation, copies of ranges, statistics, mount(8), and a
+mount of an ordinary user. Skipped unless it may mount in a namespace of its own.
+
+usage: mount_options_test.py PROGRAMS   (the folder with vortex and vortex-node)
+"""
+
+import contextlib
+import ctypes
+import errno
+import mmap
+import os
+import re
+import shutil
+import stat
+import subprocess
+import sys
+import time
+
+from cluster import Cluster, until
+from mount_test import SKIPPED, expect, fails, read, write
+
+BASE_PORT = 19300
+NOBODY = 65534
+MIB = 1 << 20
+LIBC = ctypes.CDLL(None, use_errno=True)
+
+
+@contextlib.contextmanager
+def opened(path, flags):
+    file = os.open(path, flags, 0o644)
+    try:
+        yield file
+    finally:
+        os.close(file)
+
+
+@contextlib.contextmanager
+def mounted(cluster, name, *options):
+    directory = cluster.file(name)
+    os.mkdir(directory)
+    try:
+        cluster.run("mount", directory, *options)
+        yield directory
+    finally:
+        cluster.start("unmount", "--force", directory).communicate()
+
+
+def fallocate(file, mode, offset, length):
+    if LIBC.fallocate(file, mode, ctypes.c_int64(offset), ctypes.c_int64(length)) != 0:
+        raise OSError(ctypes.get_errno(), "fallocate")
+
+
+def figures(cluster, directory, command="mounts"):
+    return next((each for each in cluster.json(command)["mounts"] if each["mount_point"] == directory), {})
+
+
+def synchronous(here, there):
+    """Without these flags and calls, what is written to a new file would be buffered for a second."""
+    block = mmap.mmap(-1, 4096)
+    block.write(b"x" * 4096)
+    for number, flags in enumerate((os.O_SYNC, os.O_DSYNC, os.O_DIRECT | os.O_SYNC)):
+        with opened(f"{here}/sync-{number}", os.O_CREAT | os.O_WRONLY | flags) as file:
+            os.write(file, block)
+            expect(read(f"{there}/sync-{number}") == block[:], f"a write with the flags {flags:o} is stored")
+    with opened(here + "/direct", os.O_CREAT | os.O_RDWR | os.O_DIRECT) as file:
+        os.pwrite(file, b"not aligned", 3)
+        expect(os.pread(file, 20, 7) == b"aligned" and read(here + "/direct")[3:] == b"not aligned", "O_DIRECT")
+    with opened(here + "/all", os.O_CREAT | os.O_WRONLY) as file, opened(here, os.O_RDONLY) as top:
+        os.write(file, b"buffered")
+        os.fsync(top)
+        expect(read(there + "/all") == b"buffered", "fsync() of the mount point stores all files")
+
+
+def overwritten(here, there):
+    """Programs that have a file open see what another machine overwrites, although the kernel has its pages."""
+    write(here + "/read", b"a" * 8192)
+    write(here + "/mapped", b"a" * 8192)
+    with opened(there + "/read", os.O_RDONLY) as file, opened(there + "/mapped", os.O_RDONLY) as other, \
+            mmap.mmap(other, 8192, prot=mmap.PROT_READ) as mapped:
+        expect(os.pread(file, 1, 0) == mapped[:1] == b"a", "the old content")
+        write(here + "/read", b"b", "r+b")
+        write(here + "/mapped", b"b", "r+b")
+        until("an open file keeps its old content", lambda: os.pread(file, 1, 0) == mapped[:1] == b"b")
+
+
+def access_times(cluster, here, there):
+    for name in ("once", "never", "forbidden"):
+        write(f"{here}/{name}", b"text")
+        os.utime(f"{here}/{name}", (1000, 2000))
+    before = os.stat(here + "/once")
+    reader = cluster.json("key", "create", "r:/")["key"]
+    with mounted(cluster, "noatime", "--noatime") as plain, mounted(cluster, "reader", "--key", reader) as limited:
+        expect(read(plain + "/never") == read(limited + "/forbidden") == b"text", "the content")
+        expect(os.stat(plain + "/never").st_atime == 1000, "--noatime")
+    with mounted(cluster, "relatime") as usual:
+        with opened(usual + "/never", os.O_RDONLY | os.O_NOATIME) as file:
+            os.read(file, 10)
+        read(usual + "/once")
+        first = os.stat(usual + "/once").st_atime_ns
+        expect(first > 2000e9, "the first read is recorded")
+    until("unmounting does not store the time", lambda: os.stat(there + "/once").st_atime_ns == first)
+    after = os.stat(there + "/once")
+    expect((after.st_mtime_ns, after.st_ctime_ns) == (before.st_mtime_ns, before.st_ctime_ns), "the other times stay")
+    expect(os.stat(there + "/never").st_atime == os.stat(there + "/forbidden").st_atime == 1000, "times that stay")
+
+
+def allocation(cluster, here):
+    keep_size, zero_range = 1, 16
+    space = os.statvfs(here)
+    too_much = space.f_blocks * space.f_frsize // 2  # with three copies
+    with opened(here + "/allocated", os.O_CREAT | os.O_RDWR) as file:
+        for mode in (0, keep_size, zero_range):
+            fails(errno.ENOSPC, fallocate, file, mode, 0, too_much)
+        expect(os.fstat(file).st_size == 0, "the size after a refused allocation")
+        os.ftruncate(file, too_much)
+        fails(errno.ENOSPC, fallocate, file, 0, 0, too_much)
+        fallocate(file, 0, too_much, MIB)
+        expect(os.fstat(file).st_size == too_much + MIB, "the size after an allocation")
+    os.unlink(here + "/allocated")
+    os.mkdir(here + "/limited")
+    cluster.run("quota", "set", "/limited", "--bytes", "4MiB")
+    until("df does not show the quota", lambda: os.statvfs(here + "/limited").f_blocks * space.f_frsize == 4 * MIB)
+    with opened(here + "/limited/file", os.O_CREAT | os.O_RDWR) as file:
+        os.write(file, b"before")
+        for mode in (0, keep_size):
+            fails(errno.EDQUOT, fallocate, file, mode, 0, 8 * MIB)
+        fallocate(file, 0, 0, MIB)
+    expect(read(here + "/limited/file") == b"before".ljust(MIB, b"\0"), "a file after a refused allocation")
+
+
+def copied_ranges(cluster, here, there):
+    """The statistics show that the kernel has not copied the bytes."""
+    content = os.urandom(9 * MIB)
+    write(here + "/source", content)
+    write(here + "/target", b"t" * 100)
+    with mounted(cluster, "copier") as copier:
+        with opened(copier + "/source", os.O_RDONLY) as source, opened(copier + "/target", os.O_WRONLY) as target:
+            expect(os.copy_file_range(source, target, 6 * MIB, 12345, 50) == 6 * MIB, "the number of bytes")
+            expect(os.copy_file_range(source, target, 10, 0, 0) == 10, "a small range")
+        until("the mount does not report", lambda: figures(cluster, copier).get("bytes_written", 0) > 0)
+        expect(figures(cluster, copier)["bytes_written"] == 10, f"a copy by reference: {figures(cluster, copier)}")
+    expect(read(there + "/target") == content[:10] + b"t" * 40 + content[12345:][:6 * MIB], "the content of the copy")
+
+
+def statistics(cluster, here):
+    with opened(here + "/removed", os.O_CREAT | os.O_WRONLY) as file:
+        os.unlink(here + "/removed")
+        os.write(file, bytes(5000))  # stays in the buffer
+        until("the buffered bytes are not shown", lambda: figures(cluster, here).get("bytes_buffered") == 5000)
+    mount = figures(cluster, here)
+    expect(mount["bytes_written"] > 9 * MIB and mount["bytes_read"] >= MIB and mount["operations"] > 50, f"totals: {mount}")
+    expect(mount["errors"] == 6 and mount["losses"] == 1, f"the refused allocations: {mount}")
+    expect(re.search(f"WRITTEN/s.*{here}", cluster.run("top", "--every", "0.1").decode(), re.DOTALL), "the mount in top")
+    metrics = "".join(cluster.run("metrics", node=node).decode() for node in (1, 2, 3))
+    written = re.findall(r"^vortex_mount_written_bytes_total (\S+)$", metrics, re.MULTILINE)
+    expect(len(written) == 3 and sum(map(float, written)) > 0, f"the metrics: {written}")
+    other = cluster.json("key", "create", "r:/")["key"]
+    expect(cluster.json("--key", other, "top", "--every", "0.1")["mounts"] == [], "the mounts of other keys are hidden")
+
+
+def install(cluster, programs):
+    """Makes the programs and FUSE accessible to all users, and mount.vortex to mount(8), in this namespace."""
+    place = cluster.file("installed")
+    os.mkdir(place)
+    os.chmod(cluster.base, 0o755)
+    subprocess.run(["mount", "-t", "tmpfs", "none", place], check=True)
+    for folder in ("bin", "sbin", "helpers"):
+        os.mkdir(f"{place}/{folder}")
+    subprocess.run(["mount", "--bind", programs, place + "/bin"], check=True)
+    helper = shutil.copy(os.path.join(os.path.dirname(__file__), "../../tools/mount/mount.vortex"), place + "/sbin")
+    os.symlink(helper, place + "/helpers/mount.vortex")
+    os.mknod(place + "/fuse", stat.S_IFCHR, os.stat("/dev/fuse").st_rdev)
+    os.chmod(place + "/fuse", 0o666)
+    subprocess.run(["mount", "--bind", place + "/fuse", "/dev/fuse"], check=True)
+    return place
+
+
+def by_mount(cluster, installed):
+    directory = cluster.file("typed")
+    os.mkdir(directory)
+    options = "noatime,config=" + cluster.environment["VORTEX_CONFIG"]
+    subprocess.run(["mount", "--bind", installed + "/helpers", "/sbin"], check=True)
+    try:
+        subprocess.run(["mount", "-t", "vortex", cluster.address(1) + ":/limited", directory, "-o", options], check=True)
+        expect(os.listdir(directory) == ["file"] and os.statvfs(directory).f_flag & os.ST_NOATIME, "mount -t vortex")
+    finally:
+        subprocess.run(["umount", directory], check=False)
+        subprocess.run(["umount", "--lazy", "/sbin"], check=False)
+
+
+def by_user(cluster, installed):
+    def run(*words):
+        return subprocess.run(words, user=NOBODY, group=NOBODY, extra_groups=[], cwd="/", env=environment, check=True,
+                              stdout=subprocess.PIPE).stdout
+
+    home = cluster.file("home")
+    os.mkdir(home)
+    os.chown(home, NOBODY, NOBODY)
+    cluster.run("mkdir", "/user")
+    cluster.run("chmod", "777", "/user")
+    environment = {"PATH": f"{installed}/bin:/usr/bin:/bin", "VORTEX_CONNECT": cluster.address(1),
+                   "VORTEX_KEY": cluster.json("key", "create", "rw:/user")["key"]}
+    run("vortex", "mount", "--path", "/user", home)
+    try:
+        expect(run("sh", "-c", f"echo text > {home}/file && stat -c %u {home}/file") == b"%d\n" % NOBODY, "the owner")
+        expect(cluster.run("cat", "/user/file") == b"text\n", "the file of an ordinary user")
+        fails(errno.EACCES, os.listdir, home)
+    finally:
+        run("vortex", "unmount", home)
+    expect(os.listdir(home) == [], "the directory after unmounting")
+
+
+def main():
+    new_mounts = 0x20000  # CLONE_NEWNS
+    if not os.access("/dev/fuse", os.R_OK | os.W_OK) or LIBC.unshare(new_mounts) != 0:
+        print("skipped: needs /dev/fuse and a mount namespace")
+        return SKIPPED
+    subprocess.run(["mount", "--make-rprivate", "/"], check=True)
+    begun = time.monotonic()
+    with Cluster(sys.argv[1], 3, BASE_PORT) as cluster, mounted(cluster, "one") as one, mounted(cluster, "two") as two:
+        installed = install(cluster, sys.argv[1])
+        try:
+            for part, *arguments in ((synchronous, one, two), (overwritten, one, two), (access_times, cluster, one, two),
+                                     (allocation, cluster, one), (copied_ranges, cluster, one, two),
+                                     (statistics, cluster, one), (by_mount, cluster, installed), (by_user, cluster, installed)):
+                part(*arguments)
+                print(f"{time.monotonic() - begun:5.1f} s  {part.__name__}", flush=True)
+        finally:
+            subprocess.run(["umount", "--lazy", installed], check=False)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

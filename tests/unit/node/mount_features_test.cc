@@ -1,0 +1,142 @@
+// Times of access, watched files, copies of ranges, and the reports of mounts.
+#include "node/sessions/mount_reports.h"
+#include "tests/sim/fabric.h"
+#include "tests/unit/node/mount_rig.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+Task<Result<OpenFiles::Descriptor>> stored_file(FakeKernel& kernel, std::string name, std::string text) {
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await kernel.create(name));
+  CO_RETURN_IF_ERROR(co_await kernel.write(*file, 0, std::move(text)));
+  CO_RETURN_IF_ERROR(co_await kernel.store(*file));
+  file.reset();
+  co_return co_await kernel.open(std::move(name));
+}
+
+// Returns the inode after the time of access has had time to be stored.
+Task<Result<Inode>> read_and_wait(Env& env, FakeKernel& kernel, OpenFiles::Use& file) {
+  kernel.mount.access_times().note_read(file.inode());
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, AccessTimes::kStoreAfter + seconds(5)));
+  co_return co_await kernel.client.names.stat("/read", false, seconds(5));
+}
+
+Task<Status> store_access_times(Env& env, FakeKernel& kernel) {
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await stored_file(kernel, "read", "text"));
+  CO_ASSIGN_OR_RETURN(const Inode before, co_await kernel.client.names.stat("/read", false, seconds(5)));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
+  CO_ASSIGN_OR_RETURN(const Inode first, co_await read_and_wait(env, kernel, *file));
+  EXPECT(first.attributes.accessed > before.attributes.modified);
+  EXPECT_EQ(first.attributes.modified, before.attributes.modified);
+  EXPECT_EQ(first.attributes.changed, before.attributes.changed);
+  EXPECT_EQ(first.version, before.version);
+  CO_ASSIGN_OR_RETURN(const Inode second, co_await read_and_wait(env, kernel, *file));
+  EXPECT_EQ(second.attributes.accessed, first.attributes.accessed);
+  // A time that a program sets after it has read the file stays.
+  AttributeChange change;
+  change.accessed = 5;
+  CO_RETURN_IF_ERROR(co_await kernel.mount.set(file->inode(), change, std::nullopt));
+  kernel.mount.access_times().note_read(file->inode());
+  CO_RETURN_IF_ERROR(co_await kernel.mount.set(file->inode(), change, std::nullopt));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, AccessTimes::kStoreAfter + seconds(5)));
+  CO_ASSIGN_OR_RETURN(const Inode set, co_await kernel.client.names.stat("/read", false, seconds(5)));
+  EXPECT_EQ(set.attributes.accessed, 5);
+  co_return Status();
+}
+
+Task<Status> watch_open_file(Env& env, MountedCluster cluster) {
+  MountOptions options;
+  options.timeout = seconds(3);
+  FakeKernel one(env, cluster, options), two(env, cluster);
+  CO_RETURN_IF_ERROR(co_await one.start());
+  CO_RETURN_IF_ERROR(co_await two.start());
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor written, co_await stored_file(two, "watched", "old"));
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await one.open("watched"));
+  one.mount.files().watch(*file);
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(5)));
+  EXPECT_EQ(one.dropped, 0);
+  CO_RETURN_IF_ERROR(co_await two.write(*written, 0, "new"));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, options.files.stale_after));
+  EXPECT_EQ(one.dropped, 1);
+  CO_ASSIGN_OR_RETURN(const std::string text, co_await one.read(*file, 0, 10));
+  EXPECT_EQ(text, "new");
+
+  sim::World& world = *cluster.world;
+  for (std::size_t node = 1; node <= cluster.plan.nodes; ++node) {
+    const std::vector<sim::Machine*> here(1, &world.machine(world.machines())), there(1, &world.machine(node));
+    world.network().partition(here, there);
+  }
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, options.files.stale_after));
+  EXPECT_EQ(one.dropped, 2);
+  auto stale = co_await one.read(*file, 0, 10);
+  EXPECT(!stale.ok());
+  world.network().heal_all();
+  file.reset();
+  written.reset();
+  CO_RETURN_IF_ERROR(co_await one.stop());
+  co_return co_await two.stop();
+}
+
+Task<Status> copy_ranges(Env& env, FakeKernel& one, FakeKernel& two) {
+  constexpr std::size_t kCopied = 100'000;
+  std::string source, target(200'000, 't');
+  while (source.size() < 300'000) source += std::to_string(env.random().next());
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor from, co_await stored_file(one, "from", source));
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor to, co_await one.create("to"));
+  CO_RETURN_IF_ERROR(co_await one.write(*to, 0, target));
+  OpenFiles& files = one.mount.files();
+  CO_ASSIGN_OR_RETURN(std::uint64_t count, co_await files.copy(*from, 7, *to, 150'001, kCopied));
+  EXPECT_EQ(count, kCopied);
+  target.replace(150'001, kCopied, source, 7, kCopied);
+  // Within a file, and only up to its end.
+  CO_ASSIGN_OR_RETURN(count, co_await files.copy(*to, target.size() - kCopied, *to, 0, kCopied + 10));
+  EXPECT_EQ(count, kCopied);
+  target.replace(0, kCopied, source, 7, kCopied);
+  from.reset();
+  CO_RETURN_IF_ERROR(co_await one.mount.remove(one.mount.root(), "from", net::RemoveWhat::file));
+  CO_ASSIGN_OR_RETURN(const std::string here, co_await one.read(*to, 0, UINT32_MAX));
+  CO_ASSIGN_OR_RETURN(const std::string there, co_await two.read_all("to"));
+  EXPECT(here == target);
+  EXPECT(there == target);
+  co_return Status();
+}
+
+Task<Status> fill_mount_reports(Env& env) {
+  MountReports reports(env);
+  net::MountActivity activity;
+  activity.recent.bytes_written = 1;
+  std::size_t greedy = 0;
+  while (reports.add("greedy", env.random().id(), activity).ok()) ++greedy;
+  EXPECT_EQ(greedy, MountReports::kMountsMax / 2);
+  EXPECT(reports.add("other", env.random().id(), activity).ok());
+  EXPECT_EQ(env.metrics().total("vortex_mount_written_bytes_total"), greedy + 1);
+  EXPECT_EQ(reports.list("other", std::nullopt).reports.size(), 1);
+  net::ListMountReportsResponse page = reports.list(std::nullopt, std::nullopt);
+  std::size_t listed = page.reports.size();
+  for (; page.more; listed += page.reports.size()) page = reports.list(std::nullopt, page.reports.back().session);
+  EXPECT_EQ(listed, greedy + 1);
+  const Status slept = co_await sleep_for(env, MountReports::kKeptFor + seconds(2));
+  EXPECT(reports.list(std::nullopt, std::nullopt).reports.empty());
+  co_await reports.stop();
+  co_return slept;
+}
+
+}  // namespace
+
+TEST_CASE("a mount stores the first read after a change as the time of access, and changes nothing else") {
+  MountRig().run(store_access_times);
+}
+
+TEST_CASE("a mount drops the pages of an open file when it was changed, or when the cluster is unreachable") {
+  MountRig().run(watch_open_file);
+}
+
+TEST_CASE("a mount copies ranges by reference") { MountRig().run(copy_ranges); }
+
+TEST_CASE("a node keeps the reports of a limited number of mounts for a limited time") {
+  sim::World world(1);
+  EXPECT(world.run(world.add_machine(), fill_mount_reports).ok());
+}
+
+}  // namespace vnetfs::node
