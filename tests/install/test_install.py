@@ -72,7 +72,8 @@ def check_pages(prefix):
     node_page = open(f"{prefix}/share/man/man8/vortex-node.8", encoding="utf-8").read()
     expect("\\-\\-advertise" in node_page, "a manual page with --advertise")
     if shutil.which("man"):
-        for path in (f"{prefix}/share/man/man1/vortex.1", f"{prefix}/share/man/man5/vortex-config.5", f"{prefix}/share/man/man8/vortex-node.8"):
+        for path in (f"{prefix}/share/man/man1/vortex.1", f"{prefix}/share/man/man5/vortex-config.5", f"{prefix}/share/man/man8/vortex-node.8",
+                     f"{prefix}/share/man/man8/mount.vortex.8"):
             done = subprocess.run(["man", "--warnings", "-E", "UTF-8", "-l", "-Tutf8", path], capture_output=True, check=False,
                                   env=dict(os.environ, MANWIDTH="200"))
             expect(done.returncode == 0 and not done.stderr, f"{path} without warnings: {done.stderr.decode()}")
