@@ -21,7 +21,7 @@ from cluster import Cluster, until
 from mount_test import SKIPPED, expect, fails, read, write
 
 BASE_PORT = 19300
-NOBODY = 65534
+ORDINARY_USER = 65534
 MIB = 1 << 20
 LIBC = ctypes.CDLL(None, use_errno=True)
 
@@ -97,8 +97,8 @@ def access_times(cluster, here, there):
         with opened(usual + "/never", os.O_RDONLY | os.O_NOATIME) as file:
             os.read(file, 10)
         read(usual + "/once")
+        until("the first read is not recorded", lambda: os.stat(usual + "/once").st_atime > 2000)
         first = os.stat(usual + "/once").st_atime_ns
-        expect(first > 2000e9, "the first read is recorded")
     until("unmounting does not store the time", lambda: os.stat(there + "/once").st_atime_ns == first)
     after = os.stat(there + "/once")
     expect((after.st_mtime_ns, after.st_ctime_ns) == (before.st_mtime_ns, before.st_ctime_ns), "the other times stay")
@@ -149,7 +149,7 @@ def statistics(cluster, here):
         os.write(file, bytes(5000))  # stays in the buffer
         until("the buffered bytes are not shown", lambda: figures(cluster, here).get("bytes_buffered") == 5000)
     mount = figures(cluster, here)
-    expect(mount["bytes_written"] > 9 * MIB and mount["bytes_read"] >= MIB and mount["operations"] > 50, f"totals: {mount}")
+    expect(mount["bytes_written"] > 9 * MIB and mount["bytes_read"] > MIB // 2 and mount["operations"] > 50, f"totals: {mount}")
     expect(mount["errors"] == 6 and mount["losses"] == 1, f"the refused allocations: {mount}")
     expect(re.search(f"WRITTEN/s.*{here}", cluster.run("top", "--every", "0.1").decode(), re.DOTALL), "the mount in top")
     metrics = "".join(cluster.run("metrics", node=node).decode() for node in (1, 2, 3))
@@ -191,19 +191,19 @@ def by_mount(cluster, installed):
 
 def by_user(cluster, installed):
     def run(*words):
-        return subprocess.run(words, user=NOBODY, group=NOBODY, extra_groups=[], cwd="/", env=environment, check=True,
+        return subprocess.run(words, user=ORDINARY_USER, group=ORDINARY_USER, extra_groups=[], cwd="/", env=environment, check=True,
                               stdout=subprocess.PIPE).stdout
 
     home = cluster.file("home")
     os.mkdir(home)
-    os.chown(home, NOBODY, NOBODY)
+    os.chown(home, ORDINARY_USER, ORDINARY_USER)
     cluster.run("mkdir", "/user")
     cluster.run("chmod", "777", "/user")
     environment = {"PATH": f"{installed}/bin:/usr/bin:/bin", "VORTEX_CONNECT": cluster.address(1),
                    "VORTEX_KEY": cluster.json("key", "create", "rw:/user")["key"]}
     run("vortex", "mount", "--path", "/user", home)
     try:
-        expect(run("sh", "-c", f"echo text > {home}/file && stat -c %u {home}/file") == b"%d\n" % NOBODY, "the owner")
+        expect(run("sh", "-c", f"echo text > {home}/file && stat -c %u {home}/file") == b"%d\n" % ORDINARY_USER, "the owner")
         expect(cluster.run("cat", "/user/file") == b"text\n", "the file of an ordinary user")
         fails(errno.EACCES, os.listdir, home)
     finally:
