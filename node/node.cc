@@ -18,6 +18,7 @@
 #include "node/quotas/quota_service.h"
 #include "node/recovery/recovery.h"
 #include "node/service/files_stack.h"
+#include "node/service/small_file_handlers.h"
 #include "node/sessions/write_lease_service.h"
 #include "node/trash/retention.h"
 
@@ -156,6 +157,7 @@ Task<Status> Node::Parts::open() {
   auto durable_at = [this](const Id& partition_key) { return metadata->durable_at(partition_key); };
   files = std::make_unique<FilesStack>(env, dispatcher, *membership, metadata->records(), *chunks, std::move(tree),
                                        durable_at, metadata->partitions(), metadata->moments());
+  serve_small_files(dispatcher, files->service(), [this](const Id& key) { return leaders->leader_of(key); });
   quota_service = std::make_unique<QuotaService>(*quotas, files->service(), *membership);
   quota_service->serve(dispatcher);
   serve_sessions();

@@ -31,6 +31,7 @@
 #include "net/messages/repair.h"
 #include "net/messages/replication.h"
 #include "net/messages/sessions.h"
+#include "net/messages/small_files.h"
 #include "net/messages/space.h"
 #include "net/messages/trash.h"
 #include "net/messages/trees.h"
@@ -71,6 +72,7 @@
   VORTEX_WRITE_LEASES_MESSAGES(X) \
   VORTEX_TREES_MESSAGES(X)        \
   VORTEX_FILE_RECORDS_MESSAGES(X) \
-  VORTEX_POLICIES_MESSAGES(X)
+  VORTEX_POLICIES_MESSAGES(X)     \
+  VORTEX_SMALL_FILES_MESSAGES(X)
 
 #define VORTEX_RETIRED_MESSAGES(X) X(69) X(141) X(144) X(147)

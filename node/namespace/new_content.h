@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/protocol/change.h"
 #include "node/schema/upload.h"
 
 namespace vnetfs::node {
@@ -50,6 +51,8 @@ struct NewContent {
   bool same = false;
   // If set, the content is stored only if this file still has it; otherwise the change fails with `stale`.
   std::optional<CopiedFile> copied;
+  // If set, a file that is replaced also gets this mode, owner and these times.
+  std::optional<AttributeChange> attributes;
 
   NewContent() {}
   static NewContent of(ByteVector bytes);

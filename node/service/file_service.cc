@@ -197,9 +197,22 @@ Task<Result<FileService::Found>> FileService::look_up(Caller caller, std::string
 
 Task<Result<Inode>> FileService::store_small(Caller caller, std::string path, ByteVector content, Attributes attributes,
                                              Change change) {
-  if (content.size() > kInlineMax) co_return Code::too_large;
+  NewContent small = NewContent::of(std::move(content));
+  return store_until_done(std::move(caller), std::move(path), std::move(small), std::move(attributes),
+                          std::move(change));
+}
+
+Task<Result<Inode>> FileService::replace_small(Caller caller, std::string path, ByteVector content,
+                                               AttributeChange attributes, Change change) {
+  NewContent small = NewContent::of(std::move(content));
+  small.attributes = std::move(attributes);
+  return store_until_done(std::move(caller), std::move(path), std::move(small), Attributes(), std::move(change));
+}
+
+Task<Result<Inode>> FileService::store_until_done(Caller caller, std::string path, NewContent small,
+                                                  Attributes attributes, Change change) {
+  if (small.size > kInlineMax) co_return Code::too_large;
   caller.own(attributes);
-  const NewContent small = NewContent::of(std::move(content));
   const Instant deadline = env_.now() + change.timeout;
   auto stored = co_await store_inline(caller, path, small, attributes, change);
   while (stored.is(Code::stale)) {

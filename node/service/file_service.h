@@ -97,7 +97,10 @@ class FileService {
   Task<Result<Found>> look_up(Caller caller, std::string path, FollowSymlinks follow, bool content, Duration timeout);
   Task<Result<Inode>> store_small(Caller caller, std::string path, ByteVector content, Attributes attributes,
                                   Change change);
-  // The same for one of several files of a request whose paths differ only in their last names.
+  // Also changes mode, owner and times of the file. The path or the conditions must require that it exists.
+  Task<Result<Inode>> replace_small(Caller caller, std::string path, ByteVector content, AttributeChange attributes,
+                                    Change change);
+  // Like store_small(), for one of several files of a request whose paths differ only in their last names.
   struct SharedDirectory;
   Task<Result<Inode>> store_small_in(SharedDirectory& directory, Caller caller, std::string path, ByteVector content,
                                      Attributes attributes, Change change);
@@ -164,6 +167,8 @@ class FileService {
   using Upkeeps = std::map<Id, std::shared_ptr<Upkeep>>;  // by file
   struct SmallEdit;
   using NameInDirectory = FileTurns::Name;
+  Task<Result<Inode>> store_until_done(Caller caller, std::string path, NewContent small, Attributes attributes,
+                                       Change change);
   // `stale` when the directory was renamed before the commit, or the copied file has changed: to be repeated.
   Task<Result<Inode>> store_inline(const Caller& caller, std::string path, const NewContent& content,
                                    const Attributes& attributes, const Change& change);

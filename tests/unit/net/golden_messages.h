@@ -39,6 +39,7 @@ inline constexpr const char* kGoldenMessages =
 #include "tests/unit/net/golden_messages/trees.inc"
 #include "tests/unit/net/golden_messages/file_records.inc"
 #include "tests/unit/net/golden_messages/policies.inc"
+#include "tests/unit/net/golden_messages/small_files.inc"
     ;
 // clang-format on
 
