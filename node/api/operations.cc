@@ -98,7 +98,7 @@ Task<Result<Inode>> make_symlink(ClientParts& parts, std::string target, std::st
 Task<Result<Inode>> make_special(ClientParts& parts, std::string path, FileType type, std::uint64_t device,
                                  StoreTerms terms) {
   InodeTable none;
-  MountClient client(parts.env, none, parts.files, parts.names, "/", parts.timeout);
+  MountClient client(parts.env, none, parts.files, parts.names, parts.session, "/", parts.timeout);
   co_return co_await client.make_special(std::move(path), type, device, store_options(parts, terms).attributes);
 }
 

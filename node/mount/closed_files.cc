@@ -5,23 +5,24 @@
 namespace vnetfs::node {
 
 namespace {
-constexpr std::size_t kClosedBytesMax = 16 * kMiB;
+constexpr std::size_t kClosedBytesMax = 32 * kMiB;
+constexpr Duration kClosedKept = seconds(60);
 constexpr std::size_t kClosedFileBytes = 1024;  // in addition to content and manifest
 }  // namespace
 
-void ClosedFiles::add(const MountedInode& inode, LookedUp known) {
-  if (inode.names == nullptr) return;
-  if (auto before = files_.find(inode.id); before != files_.end()) remove(before->second);
+void ClosedFiles::add(const Id& directory, std::string name, LookedUp known) {
+  if (auto before = files_.find(known.inode.id); before != files_.end()) remove(before->second);
   Closed& closed = order_.emplace_front();
-  closed.id = inode.id;
-  closed.directory = inode.names->directory->id;
-  closed.name = inode.names->name;
+  closed.id = known.inode.id;
+  closed.directory = directory;
+  closed.name = std::move(name);
+  closed.added = env_.now();
   closed.bytes = kClosedFileBytes;
   if (known.content) closed.bytes += known.content->size();
   if (known.inode.manifest) closed.bytes += known.inode.manifest->records.size() * sizeof(chunker::Record);
   closed.known = std::move(known);
   bytes_ += closed.bytes;
-  files_.emplace(inode.id, order_.begin());
+  files_.emplace(closed.id, order_.begin());
   while (bytes_ > kClosedBytesMax) remove(std::prev(order_.end()));
 }
 
@@ -35,6 +36,10 @@ std::optional<LookedUp> ClosedFiles::take(const MountedInode& inode, std::uint64
   if (named && closed.known.inode.version == version) known = std::move(found->second->known);
   remove(found->second);
   return known;
+}
+
+void ClosedFiles::remove_old() {
+  while (!order_.empty() && env_.now() >= order_.back().added + kClosedKept) remove(std::prev(order_.end()));
 }
 
 void ClosedFiles::remove(Place place) {

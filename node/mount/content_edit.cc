@@ -61,6 +61,20 @@ std::vector<FileEdit> edits_of(const WriteBuffer& changes) {
   return edits;
 }
 
+bool is_one_range(const WriteBuffer& changes) {
+  const WriteBuffer::Pieces& pieces = changes.pieces();
+  if (changes.cut() || pieces.empty() || end_of_run(pieces.begin(), pieces.end()) != pieces.end()) return false;
+  return pieces.begin()->first + changes.bytes() == changes.end();
+}
+
+Task<Result<Piece>> WrittenRange::read(MutableBytes room) {
+  Piece piece;
+  piece.bytes = std::min<std::uint64_t>(room.size(), changes_.end() - next_);
+  changes_.apply(next_, room.first(piece.bytes));
+  next_ += piece.bytes;
+  co_return piece;
+}
+
 FileEdit append_of(const WriteBuffer& changes) {
   FileEdit edit;
   edit.append = true;

@@ -1,5 +1,7 @@
 #include "node/mount/inode_table.h"
 
+#include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/decrease.h"
@@ -73,6 +75,17 @@ void InodeTable::remove(MountedInode& directory, std::string_view name) {
 void InodeTable::forget(MountedInode& inode, std::uint64_t count) {
   inode.known -= std::min(inode.known, count);
   drop_if_unused(inode);
+}
+
+std::vector<MountedInode*> InodeTable::least_used(std::size_t count) const {
+  std::vector<std::tuple<bool, Instant, MountedInode*>> unused;
+  for (const auto& [id, inode] : inodes_)
+    if (inode->pins == 0) unused.emplace_back(inode->cached != chunker::Etag(), inode->told_until, inode.get());
+  count = std::min(count, unused.size());
+  std::nth_element(unused.begin(), unused.begin() + static_cast<std::ptrdiff_t>(count), unused.end());
+  std::vector<MountedInode*> chosen(count);
+  for (std::size_t i = 0; i < count; ++i) chosen[i] = std::get<MountedInode*>(unused[i]);
+  return chosen;
 }
 
 void InodeTable::unpin(MountedInode& inode) {

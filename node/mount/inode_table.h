@@ -8,6 +8,7 @@
 #include <string_view>
 #include <unordered_map>
 #include <unordered_set>
+#include <vector>
 
 #include "base/time.h"
 #include "node/schema/inode.h"
@@ -67,6 +68,9 @@ class InodeTable {
   void remove(MountedInode& directory, std::string_view name);
   void forget(MountedInode& inode, std::uint64_t count);
   std::size_t size() const { return inodes_.size(); }
+  // At most so many of those that only the kernel refers to. Files of which it may have pages are chosen last, and
+  // otherwise those about which it was told the longest time ago.
+  std::vector<MountedInode*> least_used(std::size_t count) const;
 
   void pin(MountedInode& inode) { ++inode.pins; }
   void unpin(MountedInode& inode);

@@ -44,7 +44,7 @@ Mount::Mount(Env& env, RemoteMetadataClient& files, RemoteNamespace& names, Clie
              ChunkHolders& holders, KernelCache& kernel, MountOptions options)
     : env_(env),
       options_(std::move(options)),
-      client_(env, table_, files, names, options_.path, options_.timeout),
+      client_(env, table_, files, names, session.members(), options_.path, options_.timeout),
       directories_(env, table_, client_, session.members(), kernel),
       session_(session),
       files_(env, table_, client_, directories_, session, holders, kernel, options_.files) {}
@@ -54,6 +54,7 @@ Task<Status> Mount::start() { return client_.find_root(); }
 Task<Status> Mount::stop() {
   Status stored = co_await files_.stop();
   co_await directories_.stop();
+  co_await client_.stop();
   co_return stored;
 }
 
@@ -147,10 +148,15 @@ Attributes Mount::attributes_of(const MountedInode& directory, const NewInode& m
   return attributes;
 }
 
+void Mount::changes(MountedInode& directory) {
+  DirectoryCache::changes(directory);
+  changed_.forget(directory.id);
+}
+
 Task<Result<Inode>> Mount::request_new(MountedInode& directory, std::string name, NewInode made) {
   CO_RETURN_IF_ERROR(check_writable(directory));
   const Attributes attributes = attributes_of(directory, made);
-  DirectoryCache::changes(directory);
+  changes(directory);
   MountClient::Request<Inode> request;
   if (made.type == FileType::directory) {
     request = [&](std::string path) {
@@ -161,11 +167,9 @@ Task<Result<Inode>> Mount::request_new(MountedInode& directory, std::string name
       return client_.names().make_symlink(made.target, std::move(path), attributes, options_.timeout);
     };
   } else if (made.type == FileType::regular) {
-    request = [&](std::string path) {
-      Change change = client_.names().change(options_.timeout);
-      change.only_if.absent = true;
-      return client_.files().store_small(std::move(path), ByteVector(), attributes, std::move(change));
-    };
+    CO_ASSIGN_OR_RETURN(MountClient::Changed created, co_await client_.create(directory, std::move(name), attributes));
+    changed_.add(std::move(created.directory));
+    co_return std::move(created.file);
   } else {
     request = [&](std::string path) {
       return client_.make_special(std::move(path), made.type, made.device, attributes);
@@ -196,7 +200,7 @@ Task<Result<Mount::Entry>> Mount::link(MountedInode& inode, MountedInode& direct
   Held held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(&inode));
   CO_ASSIGN_OR_RETURN(std::string from, co_await client_.name_of(inode));
-  DirectoryCache::changes(directory);
+  changes(directory);
   MountClient::Request<Inode> request = [&](std::string path) {
     return client_.names().link(from, std::move(path), options_.timeout);
   };
@@ -219,21 +223,31 @@ void Mount::name_changed(MountedInode& inode, MountedInode& directory, const std
   }
 }
 
+Task<Status> Mount::request_remove(MountedInode& directory, std::string name, net::RemoveWhat what, bool kept) {
+  if (what == net::RemoveWhat::file && !kept) {
+    CO_ASSIGN_OR_RETURN(std::optional<Inode> after, co_await client_.unlink(directory, std::move(name)));
+    changed_.add(std::move(after));
+    co_return Status();
+  }
+  MountClient::Request<void> request = [this, what, kept](std::string path) {
+    if (kept) return session_.unlink_open(std::move(path), options_.timeout);
+    return client_.names().remove(std::move(path), what, options_.timeout);
+  };
+  co_return co_await client_.in<void>(directory, std::move(name), std::move(request));
+}
+
 Task<Status> Mount::remove(MountedInode& directory, std::string name, net::RemoveWhat what) {
   CO_RETURN_IF_ERROR(check_writable(directory));
   MountedInode* inode = table_.find(directory, name);
-  DirectoryCache::changes(directory);
+  changes(directory);
   // While the request is answered, others may notice that the name is gone.
   const InodePin stays(table_, inode != nullptr ? *inode : root());
   Held held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(inode));
   CO_ASSIGN_OR_RETURN(bool kept, co_await files_.keep_removed(inode));
   if (kept) kept = co_await still_named(client_, *inode, directory, name);
-  MountClient::Request<void> request = [this, what, kept](std::string path) {
-    if (kept) return session_.unlink_open(std::move(path), options_.timeout);
-    return client_.names().remove(std::move(path), what, options_.timeout);
-  };
-  CO_RETURN_IF_ERROR(co_await client_.in<void>(directory, name, std::move(request)));
+  if (inode != nullptr) changed_.forget(inode->id);
+  CO_RETURN_IF_ERROR(co_await request_remove(directory, name, what, kept));
   if (table_.find(directory, name) == inode) table_.remove(directory, name);
   if (inode != nullptr) co_await files_.name_gone(*inode, kept);
   co_return Status();
@@ -257,8 +271,10 @@ Task<Status> Mount::rename(MountedInode& directory, std::string name, MountedIno
   MountedInode* from = table_.find(directory, name);
   MountedInode* other = table_.find(to_directory, to_name);
   const bool same = from != nullptr && other == from;  // two names of one file: both stay
-  DirectoryCache::changes(directory);
-  DirectoryCache::changes(to_directory);
+  changes(directory);
+  changes(to_directory);
+  if (from != nullptr) changed_.forget(from->id);
+  if (other != nullptr) changed_.forget(other->id);
   if (same) other = nullptr;
   // While the request is answered, others may notice that the names have changed.
   const InodePin from_stays(table_, from != nullptr ? *from : root());
@@ -294,7 +310,10 @@ Task<Result<FileStatus>> Mount::status(MountedInode& inode) {
   if (inode.file) co_return co_await files_.status(inode);
   LookedUp found;
   const Inode* kept = directories_.inode(inode);
-  if (kept == nullptr) {
+  if (std::optional<Inode> changed = changed_.take(inode.id); changed && kept == nullptr) {
+    found.inode = std::move(*changed);
+    directories_.note_told(inode, options_.files.valid);
+  } else if (kept == nullptr) {
     MountedInode& directory = inode.directory() || inode.names == nullptr ? inode : *inode.names->directory;
     if (directory.directory()) directories_.missed(directory, DirectoryCache::Miss::look_up);
     CO_ASSIGN_OR_RETURN(found, co_await client_.find(inode, false));
@@ -313,6 +332,7 @@ Task<Result<FileStatus>> Mount::status(MountedInode& inode) {
 Task<Result<FileStatus>> Mount::set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size) {
   CO_RETURN_IF_ERROR(check_writable(inode));
   if (inode.names != nullptr) DirectoryCache::changes(*inode.names->directory);
+  changed_.forget(inode.id);
   auto status = co_await request_set(inode, std::move(change), size);
   directories_.note_told(inode, options_.files.valid);
   co_return status;

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "node/mount/changed_directories.h"
 #include "node/mount/directory_stream.h"
 #include "node/mount/open_files.h"
 #include "node/mount/quota_reader.h"
@@ -88,6 +89,7 @@ class Mount {
     return std::make_unique<DirectoryStream>(table_, client_, directories_, directory);
   }
   std::size_t inodes() const { return table_.size(); }
+  std::vector<MountedInode*> least_used(std::size_t count) const { return table_.least_used(count); }
   std::size_t kept_directories() const { return directories_.size(); }
   // Whether a lease covers its attributes.
   bool keeps(const MountedInode& inode) { return directories_.inode(inode) != nullptr; }
@@ -105,6 +107,9 @@ class Mount {
   Task<Status> request_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
                               std::string to_name, RenameMode mode, bool kept);
   Task<Result<FileStatus>> request_set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size);
+  Task<Status> request_remove(MountedInode& directory, std::string name, net::RemoveWhat what, bool kept);
+  // Before this mount changes the directory or the names in it.
+  void changes(MountedInode& directory);
   // After the inode has got this name in place of another one.
   void name_changed(MountedInode& inode, MountedInode& directory, const std::string& name);
 
@@ -112,6 +117,7 @@ class Mount {
   const MountOptions options_;
   InodeTable table_;
   std::map<Id, InodePin> passed_;  // directories on the paths of find_kept()
+  ChangedDirectories changed_{env_};
   MountClient client_;
   QuotaReader quotas_{env_, table_, client_};
   DirectoryCache directories_;

@@ -14,11 +14,11 @@ bool is_kept(const MountedInode& inode) { return inode.file && inode.file->kept 
 bool is_leased(const MountedInode* inode) { return inode && inode->file && !inode->file->lease.handle.empty(); }
 }  // namespace
 
-Task<Result<LookedUp>> MountClient::ask(std::string path, bool content) {
+Task<Result<LookedUp>> MountClient::ask(RemoteMetadataClient& files, std::string path, bool content) {
   net::LookUpFileRequest request;
   request.path = path;
   request.content = content;
-  CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response, co_await files_.look_up(std::move(request), timeout_));
+  CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response, co_await files.look_up(std::move(request), timeout_));
   LookedUp found;
   CO_ASSIGN_OR_RETURN(found.inode, decode_record<Inode>(response.inode));
   if (found.inode.manifest) CO_RETURN_IF_ERROR(chunker::validate(*found.inode.manifest));
@@ -30,15 +30,15 @@ Task<Result<LookedUp>> MountClient::ask(std::string path, bool content) {
   co_return found;
 }
 
-MountClient::Request<LookedUp> MountClient::asking(bool content) {
-  return [this, content](std::string path) { return ask(std::move(path), content); };
+MountClient::Request<LookedUp> MountClient::asking(MountedInode& directory, bool content) {
+  return [this, &directory, content](std::string path) { return ask(files_for(directory), std::move(path), content); };
 }
 
 Task<Result<LookedUp>> MountClient::ask_open(MountedInode& inode, bool content) {
   std::string plain = inode.file->handle;
-  if (!is_leased(&inode)) co_return co_await ask(std::move(plain), content);
+  if (!is_leased(&inode)) co_return co_await ask(files_, std::move(plain), content);
   std::string leased = inode.file->lease.handle;
-  CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(std::move(leased), content));
+  CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(files_, std::move(leased), content));
   found.handle = std::move(plain);
   co_return found;
 }
@@ -52,7 +52,7 @@ Task<Result<Id>> MountClient::identify(std::string path) {
 
 Task<Status> MountClient::find_root() {
   MountedInode& root = table_.root();
-  CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(root_, false));
+  CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(files_, root_, false));
   if (found.inode.type != FileType::directory) co_return Code::not_directory;
   if (root.id != Id() && found.inode.id != root.id)
     co_return Error(Code::stale, root_ + " is another directory now: mount it again");
@@ -76,13 +76,13 @@ Task<Result<LookedUp>> MountClient::look_up(MountedInode& directory, std::string
     MountedInode* inode = table_.find(file);
     if (is_leased(inode) && is_kept(*inode)) co_return co_await ask_open(*inode, content);
   }
-  auto found = co_await in(directory, name, asking(content));
+  auto found = co_await in(directory, name, asking(directory, content));
   if (found.ok()) found->inode.id = mounted_id(directory, name, found->inode.id);
   co_return found;
 }
 
 Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
-  if (&inode == &table_.root()) co_return co_await at(inode, asking(content));
+  if (&inode == &table_.root()) co_return co_await at(inode, asking(inode, content));
   if (is_kept(inode)) {
     auto found = co_await ask_open(inode, content);
     if (!found.is(Code::expired)) co_return found;

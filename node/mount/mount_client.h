@@ -5,10 +5,13 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "node/access/file_handle.h"
 #include "node/client/remote_namespace.h"
 #include "node/mount/inode_table.h"
+#include "node/mount/leader_routes.h"
 
 namespace vnetfs::node {
 
@@ -25,9 +28,16 @@ struct LookedUp {
 class MountClient {
  public:
   // `root`: the path of the directory that is mounted.
-  MountClient(Env& env, InodeTable& table, RemoteMetadataClient& files, RemoteNamespace& names, std::string root,
-              Duration timeout)
-      : env_(env), table_(table), files_(files), names_(names), root_(std::move(root)), timeout_(timeout) {}
+  MountClient(Env& env, InodeTable& table, RemoteMetadataClient& files, RemoteNamespace& names, Session& members,
+              std::string root, Duration timeout)
+      : env_(env),
+        table_(table),
+        files_(files),
+        names_(names),
+        routes_(env, members, files, timeout),
+        root_(std::move(root)),
+        timeout_(timeout) {}
+  Task<void> stop() { return routes_.stop(); }
 
   RemoteMetadataClient& files() { return files_; }
   RemoteNamespace& names() { return names_; }
@@ -42,6 +52,20 @@ class MountClient {
   Task<Result<LookedUp>> find(MountedInode& inode, bool content);
 
   Task<Result<Inode>> make_special(std::string path, FileType type, std::uint64_t device, Attributes attributes);
+
+  // Create an empty file, and remove a name of a file. Both return the directory as it was then, if that is known.
+  struct Changed {
+    Inode file;
+    std::optional<Inode> directory;
+  };
+  Task<Result<Changed>> create(MountedInode& directory, std::string name, Attributes attributes);
+  Task<Result<std::optional<Inode>>> unlink(MountedInode& directory, std::string name);
+  // Stores content, mode, owner and times in one step. `too_large` if the directory's policy requires chunks.
+  Task<Result<Inode>> replace_small(MountedInode& file, std::string path, ByteVector content,
+                                    AttributeChange attributes, Change change);
+  // Returns those that are stored inline, or some of them, with their names and without handles.
+  using SmallFiles = std::vector<std::pair<std::string, LookedUp>>;
+  Task<Result<SmallFiles>> read_small_files(MountedInode& directory, std::vector<std::string> names);
 
   // The paths for requests.
   Task<Result<std::string>> path_of(MountedInode& inode);
@@ -58,8 +82,12 @@ class MountClient {
   Task<Result<T>> in(MountedInode& directory, std::string name, Request<T> request);
 
  private:
-  Task<Result<LookedUp>> ask(std::string path, bool content);
-  Request<LookedUp> asking(bool content);
+  RemoteMetadataClient& files_for(const MountedInode& inode) { return routes_.files_for(inode); }
+  // Sends a request that has the path of the directory in its field `directory`.
+  template <class Method>
+  Task<Result<typename Method::Response>> call_in(MountedInode& directory, typename Method::Request request);
+  Task<Result<LookedUp>> ask(RemoteMetadataClient& files, std::string path, bool content);
+  Request<LookedUp> asking(MountedInode& directory, bool content);
   // By the handle of a file that is open, without recalling this mount's own write lease.
   Task<Result<LookedUp>> ask_open(MountedInode& inode, bool content);
   Task<Result<Id>> identify(std::string path);
@@ -69,6 +97,7 @@ class MountClient {
   InodeTable& table_;
   RemoteMetadataClient& files_;
   RemoteNamespace& names_;
+  LeaderRoutes routes_;
   const std::string root_;
   const Duration timeout_;
 };

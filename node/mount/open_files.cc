@@ -70,12 +70,12 @@ void OpenFiles::drop_if_unused(MountedInode& inode) {
 
 void OpenFiles::note_closed(MountedInode& inode) {
   OpenFile& file = *inode.file;
-  if (!file.known() || !file.readable() || file.removed || file.may_be_kept) return;
+  if (!file.known() || !file.readable() || file.removed || file.may_be_kept || inode.names == nullptr) return;
   LookedUp known;
   known.inode = std::move(file.inode);
   known.content = std::move(file.content);
   known.handle = std::move(file.handle);
-  closed_.add(inode, std::move(known));
+  closed_.add(inode.names->directory->id, inode.names->name, std::move(known));
 }
 
 bool OpenFiles::is_current(MountedInode& inode) {
@@ -96,12 +96,8 @@ bool OpenFiles::is_recent(MountedInode& inode) {
 bool OpenFiles::is_current_to_read(MountedInode& inode) {
   const OpenFile& file = *inode.file;
   if (file.known()) return file.dropping == 0 && file.readable() && is_current(inode);
-  if (!closed_.contains(inode)) return false;
-  const Inode* now = directories_.inode(inode);
-  if (now == nullptr) {
-    if (inode.names != nullptr) directories_.missed(*inode.names->directory, DirectoryCache::Miss::look_up);
-    return false;
-  }
+  const Inode* now = closed_.contains(inode.id) ? directories_.inode(inode) : nullptr;
+  if (now == nullptr) return false;
   std::optional<LookedUp> closed = closed_.take(inode, now->version);
   if (closed) learn(inode, std::move(*closed), env_.now());
   return closed.has_value();
@@ -165,6 +161,8 @@ Task<Result<OpenFiles::Opened>> OpenFiles::open(MountedInode& inode, bool trunca
   if (truncate) CO_RETURN_IF_ERROR(check_writable(inode));
   auto use = std::make_unique<Use>(*this, inode, Use::By::descriptor);
   OpenFile& file = **use;
+  if (!is_current_to_read(inode) && !file.known() && !truncate)
+    CO_RETURN_IF_ERROR(co_await small_files_.read_ahead(inode));
   if (!is_current_to_read(inode)) CO_RETURN_IF_ERROR(co_await refresh_pages(inode));
   Opened opened;
   opened.keep_pages = inode.cached == file.inode.etag;

@@ -15,6 +15,7 @@
 #include "node/mount/kernel_cache.h"
 #include "node/mount/mount_client.h"
 #include "node/mount/open_file.h"
+#include "node/mount/small_file_reader.h"
 #include "node/protocol/chunk_holders.h"
 #include "node/schema/write_lease.h"
 #include "node/transfer/storer.h"
@@ -225,7 +226,8 @@ class OpenFiles {
   Semaphore room_;
   std::list<MountedInode*> changed_;  // with changes that are not stored
   std::list<MountedInode*> open_;     // with descriptors, in the order in which they were opened
-  ClosedFiles closed_;
+  ClosedFiles closed_{env_};
+  SmallFileReader small_files_{table_, client_, directories_, closed_};
   std::set<Id> releasing_;  // files that were closed, and are being released from the session
   Event released_;
   std::uint64_t sessions_lost_ = 0;

@@ -1,6 +1,5 @@
 // Storing what programs have written.
 #include <algorithm>
-#include <cstdlib>
 #include <utility>
 
 #include "base/log.h"
@@ -15,22 +14,15 @@ namespace {
 // How often changes are applied again to a file that other clients change at the same time.
 constexpr unsigned kTriesMax = 10;
 constexpr unsigned kStoreChecksPerPeriod = 4;
-constexpr Duration kAccessPrecision = std::chrono::hours(24);
 // Separate pieces of a file that a member changes per second at least; extends the timeout of changes with many.
 constexpr std::size_t kPiecesInSecond = 100;
+// Consecutive bytes are sent without a copy from this size on, which costs a request more.
+constexpr std::size_t kStreamFrom = 4 * kMiB;
 
 // The file is not what this mount knew: another client has changed, moved or removed it.
 bool is_outdated(const Error& error) {
   return error.is(Code::precondition_failed) || error.is(Code::not_found) || error.is(Code::stale) ||
          error.is(Code::expired);
-}
-
-// Removes what the file already has. The time of access only matters to the day, as with the mount option relatime.
-void simplify(AttributeChange& change, const Attributes& now) {
-  if (change.mode == now.mode) change.mode.reset();
-  if (change.uid == now.uid) change.uid.reset();
-  if (change.gid == now.gid) change.gid.reset();
-  if (change.accessed && std::abs(*change.accessed - now.accessed) < kAccessPrecision.count()) change.accessed.reset();
 }
 
 // Changes of these files can never be stored: the file is gone, or the lock under which it was changed was lost.
@@ -130,7 +122,7 @@ Task<Status> OpenFiles::send(MountedInode& inode) {
   co_return Error(Code::busy, "other clients keep changing the file");
 }
 
-// A small file is replaced as a whole, together with its time of modification. Returns nothing if it must be stored in
+// A small file is replaced as a whole, together with its attributes. Returns nothing if it must be stored in
 // chunks.
 Task<std::optional<Result<Inode>>> OpenFiles::send_small(MountedInode& inode, std::string path, StoreOptions options) {
   OpenFile& file = *inode.file;
@@ -141,12 +133,12 @@ Task<std::optional<Result<Inode>>> OpenFiles::send_small(MountedInode& inode, st
   bytes.resize(size);
   file.sending.apply(0, bytes);
   const std::uint64_t attributes = file.attribute_changes;
-  AttributeChange rest = file.attributes.value_or(AttributeChange());
-  simplify(rest, file.inode.attributes);
-  options.attributes.modified = rest.modified.value_or(options.attributes.modified);
-  auto stored = co_await client_.files().store_small(std::move(path), bytes, options.attributes, options.change);
-  rest.modified.reset();
-  if (stored.ok() && file.attributes && file.attribute_changes == attributes) end_attributes(file, std::move(rest));
+  AttributeChange change = file.attributes.value_or(AttributeChange());
+  if (!change.modified) change.modified = options.attributes.modified;
+  auto stored = co_await client_.replace_small(inode, std::move(path), bytes, std::move(change), options.change);
+  // If an earlier attempt has succeeded, it may have had other attributes.
+  const bool complete = stored.ok() && !options.change.again && file.attribute_changes == attributes;
+  if (complete && file.attributes) end_attributes(file, AttributeChange());
   if (stored.is(Code::too_large)) co_return std::nullopt;
   if (stored.ok()) file.content = std::move(bytes);
   co_return stored;
@@ -156,6 +148,7 @@ Task<Status> OpenFiles::send_content(MountedInode& inode, bool conflict) {
   OpenFile& file = *inode.file;
   // Other clients have extended the file since these bytes were appended: they belong behind the new end.
   if (file.sending_appends && !begin_at(file.sending, file.inode.size)) conflict = true;
+  if (inode.names != nullptr) DirectoryCache::changes(*inode.names->directory);
   StoreOptions options;
   options.change = client_.names().change(client_.timeout());
   options.change.operation = file.operation;
@@ -174,8 +167,12 @@ Task<Status> OpenFiles::send_content(MountedInode& inode, bool conflict) {
   std::optional<Result<Inode>> stored;
   if (!conflict) stored = co_await send_small(inode, path, options);
   const bool small = stored.has_value();
-  if (!small) {
-    FileEditor editor(env_, client_.files(), holders_);
+  FileEditor editor(env_, client_.files(), holders_);
+  // A first attempt only: this checks the conditions before it finds out that the change was executed.
+  if (!small && !conflict && !file.repeated && file.sending.bytes() >= kStreamFrom && is_one_range(file.sending)) {
+    WrittenRange bytes(file.sending);
+    stored = co_await editor.write(path, bytes.offset(), bytes, options);
+  } else if (!small) {
     std::vector<FileEdit> edits;
     if (conflict && file.sending_appends) {
       edits.push_back(append_of(file.sending));
@@ -277,6 +274,7 @@ Task<void> OpenFiles::store_old_changes() {
     if (!slept.ok()) co_return;
     store_named(env_.now() - options_.store_after);
     end_idle_leases();
+    closed_.remove_old();
   }
 }
 

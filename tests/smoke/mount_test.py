@@ -287,7 +287,7 @@ def by_fstab(cluster, programs, directory):
     source = os.path.join(os.path.dirname(__file__), "../../tools/mount/mount.vortex")
     helper = shutil.copy(source, installed + "/sbin")
     config = cluster.environment["VORTEX_CONFIG"]
-    subprocess.run([helper, "none", directory, "-o", f"ro,noatime,_netdev,path=/names,config={config}"], check=True)
+    subprocess.run([helper, "none", directory, "-o", f"ro,noatime,sync=close,_netdev,path=/names,config={config}"], check=True)
     expect("c" in os.listdir(directory), "a mounted directory of the cluster")
     fails(errno.EROFS, os.mkdir, directory + "/new")
     with open("/proc/mounts", encoding="utf-8") as mounts:

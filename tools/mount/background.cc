@@ -61,6 +61,9 @@ void return_memory() {
   // For new arenas, and for all existing ones.
   for (const char* setting : {"arenas.dirty_decay_ms", "arena.4096.dirty_decay_ms"})
     mallctl(setting, nullptr, nullptr, &kept_ms, sizeof(kept_ms));
+  // Otherwise, memory is returned only while more is allocated.
+  bool also_when_idle = true;
+  mallctl("background_thread", nullptr, nullptr, &also_when_idle, sizeof(also_when_idle));
 }
 
 }  // namespace vnetfs::mount

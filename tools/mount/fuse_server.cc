@@ -9,6 +9,9 @@
 #include <fstream>
 
 #include "base/real/readable.h"
+#include "base/yield.h"
+#include "tools/mount/inode_pruner.h"
+#include "tools/mount/mount_point.h"
 
 namespace vnetfs::mount {
 
@@ -154,7 +157,15 @@ Task<Status> FuseServer::receive() {
 }
 
 void FuseServer::initialized() {
-  if (ready_) std::exchange(ready_, nullptr)();
+  if (ready_) group_.spawn(begin_serving());
+}
+
+Task<void> FuseServer::begin_serving() {
+  // The reply that follows would undo the setting.
+  co_await yield(env_.loop());
+  raise_read_ahead(options_.mountpoint);
+  std::exchange(ready_, nullptr)();
+  co_await prune_inodes(env_, *this, fuse_session_fd(session_));
 }
 
 Task<Status> FuseServer::serve(node::Mount& mount, std::function<void()> ready) {

@@ -81,6 +81,7 @@ class FuseServer final : public node::KernelCache {
   Task<void> watch_interrupted(std::uint64_t number);
   Task<void> notify(node::MountedInode& inode, off_t offset);
   Task<Status> receive();
+  Task<void> begin_serving();
 
   Env& env_;
   const FuseOptions options_;

@@ -10,10 +10,13 @@
 #include <climits>
 #include <cstdlib>
 #include <cstring>
+#include <fstream>
 
 namespace vnetfs::mount {
 
 namespace {
+
+constexpr int kReadAheadKib = 1024;
 
 Error system_error(const std::string& what) { return Error(Code::failed, what + ": " + std::strerror(errno)); }
 
@@ -50,6 +53,14 @@ Result<std::string> prepare_mount_point(const std::string& directory) {
     return system_error("cannot mount at " + directory);
   if (!S_ISDIR(status.st_mode)) return Error(Code::not_directory, "cannot mount at " + directory + ": not a directory");
   return std::string(resolved);
+}
+
+void raise_read_ahead(const std::string& directory) {
+  // Without a request to the file system, which this thread serves.
+  struct statx root {};
+  if (::statx(AT_FDCWD, directory.c_str(), AT_STATX_DONT_SYNC, 0, &root) != 0) return;
+  const std::string device = std::to_string(root.stx_dev_major) + ":" + std::to_string(root.stx_dev_minor);
+  std::ofstream("/sys/class/bdi/" + device + "/read_ahead_kb") << kReadAheadKib;
 }
 
 Status unmount(const std::string& directory, bool force) {

@@ -14,4 +14,7 @@ Result<std::string> prepare_mount_point(const std::string& directory);
 // `force`: ends all calls that are in progress, and succeeds while programs use the mount.
 Status unmount(const std::string& directory, bool force);
 
+// Has the kernel read 1 MiB ahead in a new mount instead of 128 KiB. Only root may do that.
+void raise_read_ahead(const std::string& directory);
+
 }  // namespace vnetfs::mount

@@ -123,6 +123,8 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
 }
 
 Status mount_directory(const cli::Invocation& invocation, cli::Output& out) {
+  if (invocation.text("--sync").value_or("close") != "close")
+    return Error(Code::invalid_argument, "--sync must be 'close': close() always waits until the file is stored");
   ASSIGN_OR_RETURN(std::string directory, mount::prepare_mount_point(invocation.arguments[0]));
   out.put("mountpoint", directory);
   mount::Background background;
@@ -156,10 +158,12 @@ std::vector<cli::Command> mount_commands() {
   mount.details =
       "Returns when the files are accessible; a process in the background serves them until they are unmounted.\n"
       "While the cluster cannot be reached, programs wait for up to --timeout.";
-  mount.flags = {{"--path", "PATH", "mount this directory of the cluster (default: /)"},
-                 {"--read-only", "", "refuse all changes"},
-                 {"--source", "NAME", "the device that 'mount' and 'df' show (default: vortex)"},
-                 {"--foreground", "", "do not continue in the background; print log messages"}};
+  mount.flags = {
+      {"--path", "PATH", "mount this directory of the cluster (default: /)"},
+      {"--read-only", "", "refuse all changes"},
+      {"--sync", "WHEN", "make written data durable at this call at the latest (default and only value: close)"},
+      {"--source", "NAME", "the device that 'mount' and 'df' show (default: vortex)"},
+      {"--foreground", "", "do not continue in the background; print log messages"}};
   mount.run = mount_directory;
   cli::Command unmount;
   unmount.name = "unmount";
