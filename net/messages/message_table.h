@@ -32,6 +32,7 @@
 #include "net/messages/repair.h"
 #include "net/messages/replication.h"
 #include "net/messages/sessions.h"
+#include "net/messages/small_files.h"
 #include "net/messages/space.h"
 #include "net/messages/trash.h"
 #include "net/messages/trees.h"
@@ -73,6 +74,7 @@
   VORTEX_TREES_MESSAGES(X)        \
   VORTEX_FILE_RECORDS_MESSAGES(X) \
   VORTEX_POLICIES_MESSAGES(X)     \
-  VORTEX_MOUNT_REPORTS_MESSAGES(X)
+  VORTEX_MOUNT_REPORTS_MESSAGES(X) \
+  VORTEX_SMALL_FILES_MESSAGES(X)
 
 #define VORTEX_RETIRED_MESSAGES(X) X(69) X(141) X(144) X(147)
