@@ -17,6 +17,8 @@ target_link_libraries(libvortex INTERFACE OpenSSL::SSL OpenSSL::Crypto PkgConfig
 
 install(TARGETS vortex vortex-node RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(PROGRAMS ${CMAKE_SOURCE_DIR}/tools/mount/mount.vortex DESTINATION ${CMAKE_INSTALL_SBINDIR})
+# The kernel shows mounts with the type fuse.vortex, so that 'mount -o remount' looks for this name.
+install(PROGRAMS ${CMAKE_SOURCE_DIR}/tools/mount/mount.vortex DESTINATION ${CMAKE_INSTALL_SBINDIR} RENAME mount.fuse.vortex)
 install(TARGETS libvortex EXPORT vortex ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
 install(FILES ${CMAKE_SOURCE_DIR}/node/api/vortex.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/vortex)
 

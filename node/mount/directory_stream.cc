@@ -1,5 +1,7 @@
 #include "node/mount/directory_stream.h"
 
+#include <algorithm>
+
 #include "node/mount/snapshot_inodes.h"
 
 namespace vnetfs::node {
@@ -17,6 +19,29 @@ std::string DirectoryStream::name_before(std::uint64_t position) const {
 void DirectoryStream::remember(const std::string& name) {
   names_ += name;
   ends_.push_back(names_.size());
+}
+
+Task<Status> DirectoryStream::fetch(std::uint64_t position) {
+  const std::string after = name_before(position);
+  MountClient::Request<RemoteNamespace::Listing> request = [this, after](std::string path) {
+    return client_.names().list(std::move(path), after, kPage, client_.timeout());
+  };
+  CO_ASSIGN_OR_RETURN(page_, co_await client_.at<RemoteNamespace::Listing>(directory_, std::move(request)));
+  std::vector<RemoteNamespace::Named>& entries = page_.entries;
+  std::size_t same = 0;
+  while (same < entries.size() && position + same < ends_.size() &&
+         entries[same].name == name_before(position + same + 1))
+    ++same;
+  page_at_ = position;
+  if (same < entries.size() && position + same < ends_.size()) {
+    // The program went back, and the directory has changed. It gets new positions, and the old ones stay valid.
+    remember(after);
+    page_at_ = ends_.size();
+    same = 0;
+  }
+  for (std::size_t i = same; i < entries.size(); ++i) remember(entries[i].name);
+  for (RemoteNamespace::Named& entry : entries) entry.inode.id = mounted_id(directory_, entry.name, entry.inode.id);
+  co_return Status();
 }
 
 Task<Result<DirectoryStream::Listed>> DirectoryStream::read(std::uint64_t position) {
@@ -37,23 +62,13 @@ Task<Result<DirectoryStream::Listed>> DirectoryStream::read(std::uint64_t positi
     listed.kept = true;
     co_return listed;
   }
-  if (position > ends_.size()) co_return Error(Code::invalid_argument, "an invalid position in a directory");
-  const bool in_page = position >= page_at_ && position < page_at_ + page_.entries.size();
-  const bool at_end = position == page_at_ + page_.entries.size() && !page_.more;
-  if (at_end) co_return listed;
-  if (!in_page) {
-    const std::string after = name_before(position);
-    MountClient::Request<RemoteNamespace::Listing> request = [this, after](std::string path) {
-      return client_.names().list(std::move(path), after, kPage, client_.timeout());
-    };
-    CO_ASSIGN_OR_RETURN(page_, co_await client_.at<RemoteNamespace::Listing>(directory_, std::move(request)));
-    // A program that went back gets new positions, and the old ones stay valid.
-    position = page_at_ = ends_.size();
-    for (RemoteNamespace::Named& entry : page_.entries) {
-      remember(entry.name);
-      entry.inode.id = mounted_id(directory_, entry.name, entry.inode.id);
-    }
+  while (position < page_at_ || position >= page_at_ + page_.entries.size()) {
+    // A position from before the program began anew, or of another stream, is found by counting.
+    const std::uint64_t from = std::min<std::uint64_t>(position, ends_.size());
+    if (from == page_at_ + page_.entries.size() && !page_.more) co_return listed;
+    CO_RETURN_IF_ERROR(co_await fetch(from));
     if (page_.entries.empty()) co_return listed;
+    if (from == position) position = page_at_;
   }
   listed.entry = &page_.entries[position - page_at_];
   listed.next = position + 1;

@@ -14,6 +14,7 @@
 
 namespace vnetfs::node {
 
+struct FileStatus;
 struct OpenFile;
 struct MountedInode;
 
@@ -45,6 +46,9 @@ struct MountedInode {
   Instant missed_at{}, keep_after{};
   unsigned misses = 0;
   std::unique_ptr<OpenFile> file;
+  // Of a directory or a special file that this mount has removed. Programs may still have it open, which only the
+  // kernel knows; the cluster does not keep it.
+  std::unique_ptr<FileStatus> removed;
   // Of `.snapshots` and what is below it: the id of the snapshot, or of `.snapshots` itself (snapshot_inodes.h).
   std::optional<Id> snapshot;
   bool lists_snapshots = false;

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "base/decrease.h"
 #include "node/mount/open_files.h"
 #include "node/mount/snapshot_inodes.h"
 #include "node/sessions/lock_rules.h"
@@ -36,6 +37,15 @@ void note_released(OpenFile& file, const AdvisoryLock& range) {
   if (is_whole(range)) file.lock_owners.erase(found);
 }
 
+// close() does not wait until the locks of an open file are released. Programs of this machine must not notice that.
+Task<Status> wait_for_closed(OpenFile& file) {
+  while (file.unlocking > 0) {
+    const bool woken = co_await file.changed.wait();
+    if (!woken) co_return Code::cancelled;
+  }
+  co_return Status();
+}
+
 }  // namespace
 
 Error OpenFiles::locks_lost() {
@@ -60,6 +70,7 @@ Task<Result<net::LockOutcome>> OpenFiles::lock(Use& use, AdvisoryLock wanted, Cl
   // In a snapshot, there are no exclusive locks that a shared one could conflict with.
   if (wanted.exclusive) CO_RETURN_IF_ERROR(check_writable(use.inode()));
   if (use.inode().snapshot) co_return net::LockOutcome::granted;
+  if (ticket == 0) CO_RETURN_IF_ERROR(co_await wait_for_closed(*use));
   // If the request is cancelled, the lock may be acquired nevertheless, and must be released at the end.
   const std::uint64_t number = wanted.owner = number_owner(use, wanted);
   const bool wrote = use->lock_owners[number].writes();
@@ -151,6 +162,7 @@ bool OpenFiles::Use::has_locks() const {
 
 Task<Status> OpenFiles::unlock_all(Use& use) {
   Status last;
+  ++use->unlocking;
   while (!use.lock_owners_.empty()) {
     AdvisoryLock all;
     std::tie(all.kind, all.owner) = *use.lock_owners_.begin();
@@ -160,11 +172,14 @@ Task<Status> OpenFiles::unlock_all(Use& use) {
     Status unlocked = co_await release_lock(use, all);
     if (!unlocked.ok()) last = std::move(unlocked);
   }
+  decrease(use->unlocking);
+  use->changed.notify_all();
   co_return last;
 }
 
 Task<Result<std::optional<AdvisoryLock>>> OpenFiles::test_lock(Use& use, AdvisoryLock wanted) {
   if (use.inode().snapshot) co_return std::optional<AdvisoryLock>();
+  CO_RETURN_IF_ERROR(co_await wait_for_closed(*use));
   if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await refresh(use.inode()));
   wanted.owner = find_owner(use, wanted);
   std::string handle = use->handle;

@@ -38,6 +38,20 @@ Task<bool> still_named(MountClient& client, const MountedInode& inode, MountedIn
   co_return !found.ok() || found->inode.id == inode.id;
 }
 
+// For MountedInode::removed: the attributes that the inode will have without the name that it is about to lose.
+Task<Result<std::unique_ptr<FileStatus>>> status_after_removal(MountClient& client, MountedInode* inode) {
+  std::unique_ptr<FileStatus> status;
+  if (inode == nullptr || !(inode->directory() || is_special(inode->type))) co_return status;
+  auto found = co_await client.find(*inode, false);
+  if (found.is(Code::stale)) co_return status;
+  if (!found.ok()) co_return found.error();
+  status = std::make_unique<FileStatus>(status_of(found->inode));
+  --status->links;
+  co_return status;
+}
+
+bool is_removed(const MountedInode& inode) { return inode.removed && inode.names == nullptr; }
+
 }  // namespace
 
 Mount::Mount(Env& env, RemoteMetadataClient& files, RemoteNamespace& names, ClientSession& session,
@@ -227,6 +241,7 @@ Task<Status> Mount::remove(MountedInode& directory, std::string name, net::Remov
   const InodePin stays(table_, inode != nullptr ? *inode : root());
   Held held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(inode));
+  CO_ASSIGN_OR_RETURN(std::unique_ptr<FileStatus> last, co_await status_after_removal(client_, inode));
   CO_ASSIGN_OR_RETURN(bool kept, co_await files_.keep_removed(inode));
   if (kept) kept = co_await still_named(client_, *inode, directory, name);
   MountClient::Request<void> request = [this, what, kept](std::string path) {
@@ -236,6 +251,7 @@ Task<Status> Mount::remove(MountedInode& directory, std::string name, net::Remov
   CO_RETURN_IF_ERROR(co_await client_.in<void>(directory, name, std::move(request)));
   if (table_.find(directory, name) == inode) table_.remove(directory, name);
   if (inode != nullptr) co_await files_.name_gone(*inode, kept);
+  if (last) inode->removed = std::move(last);
   co_return Status();
 }
 
@@ -271,7 +287,9 @@ Task<Status> Mount::rename(MountedInode& directory, std::string name, MountedIno
   CO_RETURN_IF_ERROR(co_await moving.hold(from));
   CO_RETURN_IF_ERROR(co_await losing.hold(other));
   bool kept = false;
+  std::unique_ptr<FileStatus> last;
   if (mode == RenameMode::replace) {
+    CO_ASSIGN_OR_RETURN(last, co_await status_after_removal(client_, other));
     CO_ASSIGN_OR_RETURN(kept, co_await files_.keep_removed(other));
     if (kept) kept = co_await still_named(client_, *other, to_directory, to_name);
   }
@@ -287,10 +305,12 @@ Task<Status> Mount::rename(MountedInode& directory, std::string name, MountedIno
   if (from != nullptr) name_changed(*from, to_directory, to_name);
   if (exchange && other != nullptr) name_changed(*other, directory, name);
   if (!exchange && other != nullptr) co_await files_.name_gone(*other, kept);
+  if (last) other->removed = std::move(last);
   co_return Status();
 }
 
 Task<Result<FileStatus>> Mount::status(MountedInode& inode) {
+  if (is_removed(inode)) co_return *inode.removed;
   if (inode.file) co_return co_await files_.status(inode);
   LookedUp found;
   const Inode* kept = directories_.inode(inode);
@@ -357,6 +377,7 @@ Task<Result<std::string>> Mount::read_link(MountedInode& inode) {
 }
 
 Task<Result<std::vector<Xattr>>> Mount::xattrs(MountedInode& inode) {
+  if (is_removed(inode)) co_return std::vector<Xattr>();
   if (inode.file) co_return co_await files_.xattrs(inode);
   if (const Inode* kept = directories_.inode(inode)) co_return kept->attributes.xattrs;
   // `ls -l` asks for each file that it has listed.

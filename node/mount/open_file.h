@@ -97,6 +97,7 @@ struct OpenFile {
 
   std::map<std::uint64_t, LockOwner> lock_owners;       // by the numbers that the cluster knows
   std::map<std::uint64_t, std::uint64_t> range_owners;  // these numbers, by those of the kernel
+  std::size_t unlocking = 0;  // open files that were closed, and whose locks are being released
   // For changes while there are exclusive locks; otherwise empty.
   std::string locked_handle() const;
 

@@ -188,6 +188,7 @@ Task<void> set_attributes(FuseServer& server, fuse_req_t request, MountedInode& 
   reply_attributes(request, inode, co_await server.files().set(inode, std::move(wanted.change), wanted.size));
 }
 void on_setattr(fuse_req_t request, fuse_ino_t number, struct stat* wanted, int to_set, fuse_file_info*) {
+  if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && too_large(request, wanted->st_size, 0)) return;
   FuseServer& server = server_of(request);
   AttributeRequest change = change_of(*wanted, to_set, server.wall_now());
   server.start(request, set_attributes(server, request, server.inode(number), std::move(change)));
@@ -326,6 +327,7 @@ Task<void> write(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, Op
   fuse_reply_write(request, size);
 }
 void on_write(fuse_req_t request, fuse_ino_t, const char* data, std::size_t size, off_t offset, fuse_file_info* info) {
+  if (too_large(request, offset, size)) return;
   FuseServer& server = server_of(request);
   const ByteView bytes = as_bytes(std::string_view(data, size));
   OpenFiles::WritePosition place;
@@ -348,7 +350,7 @@ Task<void> close(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, st
 }
 void on_flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   FuseServer& server = server_of(request);
-  server.start(request, close(server, request, use_of(*info), info->lock_owner));
+  server.start_close(request, close(server, request, use_of(*info), info->lock_owner));
 }
 void on_fsync(fuse_req_t request, fuse_ino_t, int, fuse_file_info* info) {
   FuseServer& server = server_of(request);
@@ -359,6 +361,7 @@ Task<void> publish(FuseServer& server, fuse_req_t request, MountedInode& inode) 
   reply_status(request, co_await server.files().files().publish(inode));
 }
 void on_fallocate(fuse_req_t request, fuse_ino_t, int mode, off_t offset, off_t length, fuse_file_info* info) {
+  if (too_large(request, offset, static_cast<std::uint64_t>(length))) return;
   FuseServer& server = server_of(request);
   OpenFiles& files = server.files().files();
   OpenFiles::Use& use = use_of(*info);
@@ -429,10 +432,10 @@ class EntryBuffer {
                                       : fuse_add_direntry(request_, nullptr, 0, name.c_str(), nullptr, 0);
     return used_ + size <= bytes_.size();
   }
-  void add_dots(const char* name, off_t next) {
+  void add_dots(const char* name, const MountedInode& directory, off_t next) {
     fuse_entry_param entry{};
     entry.attr.st_mode = S_IFDIR;
-    entry.attr.st_ino = FUSE_ROOT_ID;
+    entry.attr.st_ino = node::inode_number(directory.id);
     add(name, entry, next);
   }
   void add_listed(MountedInode& directory, const node::DirectoryStream::Listed& listed, off_t next) {
@@ -466,8 +469,9 @@ class EntryBuffer {
 Task<void> read_directory(FuseServer& server, fuse_req_t request, node::DirectoryStream& stream, std::size_t room,
                           off_t offset, bool details) {
   EntryBuffer out(server, request, room, details);
-  if (offset == 0) out.add_dots(".", ++offset);
-  if (offset == 1) out.add_dots("..", ++offset);
+  const MountedInode& directory = stream.directory();
+  if (offset == 0) out.add_dots(".", directory, ++offset);
+  if (offset == 1) out.add_dots("..", directory.names != nullptr ? *directory.names->directory : directory, ++offset);
   while (true) {
     auto listed = co_await stream.read(static_cast<std::uint64_t>(offset - 2));
     if (!listed.ok() && out.empty()) co_return fail(request, listed.error());

@@ -14,6 +14,14 @@ inline void reply_status(fuse_req_t request, const Status& status) {
   fuse_reply_err(request, status.ok() ? 0 : errno_of(status.error()));
 }
 
+// Refuses a range that ends beyond the largest size of a file. Once buffered, it would keep all changes from being
+// stored.
+inline bool too_large(fuse_req_t request, off_t offset, std::uint64_t length) {
+  if (static_cast<std::uint64_t>(offset) + length <= chunker::kFileSizeMax) return false;
+  fuse_reply_err(request, EFBIG);
+  return true;
+}
+
 // The handle of an open file is its OpenFiles::Use.
 inline node::OpenFiles::Use& use_of(const fuse_file_info& info) {
   return *reinterpret_cast<node::OpenFiles::Use*>(info.fh);

@@ -7,6 +7,7 @@
 #include <csignal>
 #include <cstring>
 #include <fstream>
+#include <sstream>
 
 #include "base/real/readable.h"
 
@@ -19,6 +20,8 @@ constexpr int kRequestsAtOnce = 64;
 constexpr Duration kFusePollPeriod = milliseconds(100);
 // A process that takes longer for a reply was probably suspended.
 constexpr Duration kReplyMax = milliseconds(50);
+// How long a program that was killed waits until each of its files is stored. That continues without it.
+constexpr Duration kKilledCloseMax = seconds(1);
 
 // True if the thread has a pending SIGKILL. The kernel adds it for every signal that ends the process.
 bool is_being_killed(int thread) {
@@ -29,6 +32,20 @@ bool is_being_killed(int thread) {
     if (line.starts_with(title))
       return (std::strtoull(line.c_str() + title.size(), nullptr, 16) >> (SIGKILL - 1) & 1) != 0;
   return false;
+}
+
+// True if the thread has received a signal that ends it. See "flags" in proc_pid_stat(5).
+bool was_killed(int thread) {
+  constexpr unsigned kSignaled = 0x400;  // PF_SIGNALED
+  constexpr int kFieldsBefore = 6;       // behind the name
+  std::ifstream file("/proc/" + std::to_string(thread) + "/stat");
+  std::string line, skipped;
+  std::getline(file, line, '\0');
+  std::istringstream fields(line.substr(line.rfind(')') + 1));
+  for (int i = 0; i < kFieldsBefore; ++i) fields >> skipped;
+  unsigned flags = 0;
+  fields >> flags;
+  return (flags & kSignaled) != 0;
 }
 
 // In a list of options.
@@ -108,6 +125,26 @@ void FuseServer::start(fuse_req_t request, Task<void> task, std::function<void()
   group_.spawn(run(number, std::move(task)), running.handle);
 }
 
+void FuseServer::start_close(fuse_req_t request, Task<void> task) {
+  running_[last_ + 1].closes_since = env_.now();
+  start(request, std::move(task));
+}
+
+Task<void> FuseServer::watch_closes() {
+  while (true) {
+    Status slept = co_await sleep_for(env_, kKilledCloseMax / 2);
+    if (!slept.ok()) co_return;
+    std::vector<std::uint64_t> slow;
+    for (const auto& [number, running] : running_)
+      if (running.closes_since != Instant() && env_.now() >= running.closes_since + kKilledCloseMax)
+        slow.push_back(number);
+    for (const std::uint64_t number : slow) {
+      auto found = running_.find(number);
+      if (found != running_.end() && was_killed(found->second.thread)) group_.cancel(found->second.handle);
+    }
+  }
+}
+
 Task<void> FuseServer::run(std::uint64_t number, Task<void> task) {
   co_await std::move(task);
   running_.erase(number);
@@ -160,6 +197,7 @@ void FuseServer::initialized() {
 Task<Status> FuseServer::serve(node::Mount& mount, std::function<void()> ready) {
   mount_ = &mount;
   ready_ = std::move(ready);
+  group_.spawn(watch_closes());
   Status received = co_await receive();
   co_await group_.stop();
   if (fuse_session_exited(session_) != 0) co_return Status();

@@ -67,6 +67,9 @@ class FuseServer final : public node::KernelCache {
   // Runs the task, which replies to the request. It is cancelled when the program that waits for it is killed. With
   // `interrupt`, that is called instead, and for every signal, until the request is answered.
   void start(fuse_req_t request, Task<void> task, std::function<void()> interrupt = nullptr);
+  // For close(). A program that was killed closes its files, and gets no more signals: the task is cancelled if it
+  // takes long, so that the program ends although the cluster cannot be reached.
+  void start_close(fuse_req_t request, Task<void> task);
   // The kernel and this program agreed on the protocol.
   void initialized();
 
@@ -75,10 +78,12 @@ class FuseServer final : public node::KernelCache {
     TaskGroup::Handle handle;
     int thread = 0;  // that made the request
     std::function<void()> interrupt;
+    Instant closes_since{};  // set by start_close()
   };
   Task<void> run(std::uint64_t number, Task<void> task);
   static void on_interrupt(fuse_req_t request, void* number);
   Task<void> watch_interrupted(std::uint64_t number);
+  Task<void> watch_closes();
   Task<void> notify(node::MountedInode& inode, off_t offset);
   Task<Status> receive();
 

@@ -1,6 +1,8 @@
 #include "tools/mount/fuse_text.h"
 
+#include <algorithm>
 #include <cerrno>
+#include <limits>
 
 #include "node/mount/snapshot_inodes.h"
 #include "node/schema/quota.h"
@@ -21,7 +23,12 @@ constexpr std::pair<mode_t, node::FileType> kTypes[] = {
     {S_IFBLK, node::FileType::block_device},
 };
 
-node::FileTime file_time(const timespec& time) { return time.tv_sec * kSecond + time.tv_nsec; }
+// Times before 1677 or after 2262 become the nearest ones that can be stored, as on local file systems.
+node::FileTime file_time(const timespec& time) {
+  constexpr node::FileTime kSecondsMax = std::numeric_limits<node::FileTime>::max() / kSecond - 1;
+  const node::FileTime whole = std::clamp<node::FileTime>(time.tv_sec, -kSecondsMax, kSecondsMax);
+  return whole * kSecond + (whole == time.tv_sec ? time.tv_nsec : 0);
+}
 
 }  // namespace
 
@@ -35,6 +42,7 @@ int errno_of(const Error& error) {
     case Code::closed:
     case Code::not_leader:
     case Code::too_few_nodes:
+    case Code::outcome_unknown:  // no answer to a change has arrived in time
       return ETIMEDOUT;
     case Code::invalid_argument:
     case Code::invalid_path:
