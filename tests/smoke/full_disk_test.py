@@ -12,6 +12,7 @@ import shutil
 import subprocess
 import sys
 
+import mount_trouble
 from cluster import Cluster, CommandFailed, until
 
 NODES = 3
@@ -77,6 +78,7 @@ def run(cluster):
     while store(cluster, f"/{len(contents)}", contents):
         pass
     must(len(contents) > 5, f"only {len(contents)} files fit")
+    mount_trouble.cluster_full(cluster, cluster.file("mounted"))
     fill_with_others(cluster)
     until("status does not mention that the disks are full", lambda: warns_of_full_disks(cluster))
     cluster.run("dev", "stop", "2", "--data", cluster.data)

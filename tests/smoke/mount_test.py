@@ -18,34 +18,14 @@ import subprocess
 import sys
 import time
 
+import mount_corners
+import mount_programs
+import mount_trouble
 from cluster import Cluster, CommandFailed, until
+from mounts import expect, fails, kill_mount, read, write
 
 BASE_PORT = 17850
 SKIPPED = 77
-
-
-def expect(what, wanted):
-    if not what:
-        raise AssertionError(wanted)
-
-
-def fails(number, call, *arguments):
-    try:
-        call(*arguments)
-    except OSError as error:
-        expect(error.errno == number, f"{call.__name__}{arguments}: {errno.errorcode[number]}, not {error}")
-    else:
-        raise AssertionError(f"{call.__name__}{arguments} succeeded")
-
-
-def write(path, content, mode="wb"):
-    with open(path, mode) as file:
-        file.write(content)
-
-
-def read(path):
-    with open(path, "rb") as file:
-        return file.read()
 
 
 def names(here):
@@ -287,11 +267,19 @@ def by_fstab(cluster, programs, directory):
     source = os.path.join(os.path.dirname(__file__), "../../tools/mount/mount.vortex")
     helper = shutil.copy(source, installed + "/sbin")
     config = cluster.environment["VORTEX_CONFIG"]
-    subprocess.run([helper, "none", directory, "-o", f"ro,noatime,_netdev,path=/names,config={config}"], check=True)
+    more = ",noexec,dev" if os.geteuid() == 0 else ""
+    subprocess.run([helper, "none", directory, "-o", f"ro,noatime,_netdev,path=/names,config={config}{more}"], check=True)
     expect("c" in os.listdir(directory), "a mounted directory of the cluster")
     fails(errno.EROFS, os.mkdir, directory + "/new")
     with open("/proc/mounts", encoding="utf-8") as mounts:
         expect(any(line.startswith(f"none {directory} ") for line in mounts), "the first field of the line in /etc/fstab")
+    if os.geteuid() == 0:
+        flags = os.statvfs(directory).f_flag & (os.ST_NOEXEC | os.ST_NODEV | os.ST_NOSUID)
+        expect(flags == os.ST_NOEXEC | os.ST_NOSUID, f"the options noexec and dev: {flags}")
+        subprocess.run([helper, "none", directory, "-o", f"rw,nosuid,remount,config={config}"], check=True)
+        os.mkdir(directory + "/new")
+        subprocess.run([helper, "none", directory, "-o", "remount,ro,user_id=0"], check=True)
+        fails(errno.EROFS, os.rmdir, directory + "/new")
     cluster.run("unmount", directory)
 
 
@@ -313,23 +301,7 @@ def killed(cluster, here):
     """After the mount's process was killed, the same directory can be mounted again."""
     with open("/proc/mounts", encoding="utf-8") as mounts:
         expect(any(here in line for line in mounts), "the mount is listed")
-    for process in filter(str.isdigit, os.listdir("/proc")):
-        try:
-            words = open(f"/proc/{process}/cmdline", "rb").read().split(b"\0")
-        except OSError:
-            continue
-        if b"mount" in words and os.fsencode(here) in words:
-            os.kill(int(process), 9)
-
-    def gone():
-        try:
-            os.listdir(here)
-            return False
-        except OSError as error:
-            expect(error.errno in (errno.ENOTCONN, errno.ECONNABORTED), f"a mount without a process: {error}")
-            return True
-
-    until("a directory works without the process that serves it", gone)
+    kill_mount(here)
     cluster.run("mount", here)
     expect(read(here + "/turns") == b"39", "the files after mounting again")
 
@@ -372,7 +344,12 @@ def main():
                                ("ranges", lambda: ranges(one)),
                                ("list of mounts", lambda: listed(cluster, one, two)),
                                ("fstab", lambda: by_fstab(cluster, sys.argv[1], cluster.file("three"))),
+                               ("corner cases", lambda: mount_corners.check(one + "/corners", two + "/corners")),
+                               ("rsync", lambda: mount_programs.rsync_twice(one, two, cluster.file("synced"))),
+                               ("SQLite", lambda: mount_programs.sqlite_killed(one, two, rounds=3)),
                                ("a node dies", lambda: node_dies(cluster, one)),
+                               ("random operations", lambda: mount_programs.random_operations(cluster, one, two)),
+                               ("no node answers", lambda: mount_trouble.nodes_away(cluster, cluster.file("three"), timeout=2)),
                                ("the mount is killed", lambda: killed(cluster, one))):
                 part()
                 print(f"{time.monotonic() - begun:5.1f} s  {name}", flush=True)
