@@ -24,6 +24,7 @@ Task<Status> change_range(FuseServer& server, node::OpenFiles::Use& use, int mod
 Task<void> reply_when_done(fuse_req_t request, Task<Status> task) { reply_status(request, co_await std::move(task)); }
 
 void on_fallocate(fuse_req_t request, fuse_ino_t, int mode, off_t offset, off_t length, fuse_file_info* info) {
+  if (too_large(request, offset, static_cast<std::uint64_t>(length))) return;
   if ((mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) != 0)
     return fail(request, Error(Code::unsupported));
   node::Mount::Allocation range;
