@@ -17,6 +17,12 @@ namespace vnetfs::node {
 inline constexpr Duration kRetryTimeMax = std::chrono::minutes(5);
 static_assert(2 * kRetryTimeMax < kOperationsKept);
 
+// Whether the same change could succeed after another client has created, removed or renamed something.
+inline bool depends_on_names(const Error& refusal) {
+  return refusal.is(Code::exists) || refusal.is(Code::not_found) || refusal.is(Code::not_empty) ||
+         refusal.is(Code::is_directory) || refusal.is(Code::not_directory);
+}
+
 // Selects the member for each request, and learns which ones fail.
 class NodeSelector {
  public:
@@ -94,6 +100,16 @@ void mark_again(Request& request) {
   if constexpr (requires { request.files.front().conditions.again; })
     for (auto& file : request.files) file.conditions.again = true;
 }
+
+// Whether an earlier attempt, which may still be on its way, could succeed although this one was refused: the names
+// may change again before it arrives. Versions never return.
+template <class Request>
+bool may_succeed_later(const Request& request, const Error& refusal) {
+  if constexpr (requires { request.conditions.again; }) {
+    return refusal.is(Code::precondition_failed) ? !request.conditions.version : depends_on_names(refusal);
+  }
+  return false;
+}
 }  // namespace detail
 
 template <class Method>
@@ -123,7 +139,7 @@ Task<Result<typename Method::Response>> RemoteMetadataClient::call(typename Meth
     // Members keep operation records for a limited time only.
     if (unknown && env_.now() - begun >= kRetryTimeMax) may = false;
     if (!may || env_.now() >= deadline) {
-      bool in_doubt = unknown && (lost || refused);
+      bool in_doubt = unknown && (lost || refused || detail::may_succeed_later(request, reply.error()));
       if (in_doubt) co_return Code::outcome_unknown;
       if (isolation && code == Code::unreachable) co_return std::move(*isolation);
       co_return std::move(reply).error();

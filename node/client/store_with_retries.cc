@@ -23,7 +23,11 @@ void settle(std::vector<Result<Inode>> answers, std::vector<RemoteMetadataClient
     result = std::move(answers[i]);
     if (result.ok()) continue;
     const Code code = result.error().code();
-    if (!in_doubt(code) && !refused_for_now(code)) continue;
+    if (!in_doubt(code) && !refused_for_now(code)) {
+      // The earlier attempt may still arrive, and find other names.
+      if (doubted && depends_on_names(result.error())) result = Code::outcome_unknown;
+      continue;
+    }
     if (doubted || in_doubt(code)) result = Code::outcome_unknown;
     if (!files[i].change.operation) continue;
     files[i].change.again = true;
