@@ -68,6 +68,8 @@ bool is_one_range(const WriteBuffer& changes) {
 }
 
 Task<Result<Piece>> WrittenRange::read(MutableBytes room) {
+  // The file was removed meanwhile, and its changes were discarded.
+  if (changes_.empty()) co_return Error(Code::stale, "the file was moved or removed");
   Piece piece;
   piece.bytes = std::min<std::uint64_t>(room.size(), changes_.end() - next_);
   changes_.apply(next_, room.first(piece.bytes));
