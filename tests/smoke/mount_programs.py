@@ -2,6 +2,7 @@
 
 import contextlib
 import ctypes
+import fcntl
 import mmap
 import os
 import random
@@ -106,6 +107,10 @@ def sqlite_killed(here, there, rounds, journal="delete", kill=None):
             finally:
                 writer.kill()
             committed += map(int, writer.stdout.read().split())
+        if journal == "wal":
+            # While the locks of a killed mount are left, SQLite would trust the index in its shared memory, which is outdated.
+            with open(there + name + "-shm", "r+b") as index:
+                fcntl.lockf(index, fcntl.LOCK_EX)
         with contextlib.closing(sqlite3.connect(there + name, timeout=300)) as base:
             expect(base.execute("pragma integrity_check").fetchall() == [("ok",)], "an intact database")
             expect(base.execute("select sum(money) from accounts").fetchone() == (0,), "whole transactions only")
