@@ -18,7 +18,8 @@ import sys
 import time
 
 from cluster import Cluster, until
-from mount_test import SKIPPED, expect, fails, read, write
+from mount_test import SKIPPED
+from mounts import expect, fails, read, write
 
 BASE_PORT = 19300
 ORDINARY_USER = 65534
@@ -51,8 +52,16 @@ def fallocate(file, mode, offset, length):
         raise OSError(ctypes.get_errno(), "fallocate")
 
 
-def figures(cluster, directory, command="mounts"):
-    return next((each for each in cluster.json(command)["mounts"] if each["mount_point"] == directory), {})
+def reported(cluster, directory, figure, holds):
+    """The first report of the mount in which the figure is as expected. Each listing leaves out the reports of slow nodes."""
+    found = []
+
+    def arrived():
+        found.extend(each for each in cluster.json("mounts")["mounts"] if each["mount_point"] == directory and holds(each.get(figure, 0)))
+        return found
+
+    until(f"{directory} does not report {figure}", arrived)
+    return found[0]
 
 
 def synchronous(here, there):
@@ -120,6 +129,8 @@ def allocation(cluster, here):
     os.unlink(here + "/allocated")
     os.mkdir(here + "/limited")
     cluster.run("quota", "set", "/limited", "--bytes", "4MiB")
+    for node in (1, 2, 3):
+        cluster.run("quota", "list", node=node)  # a node that was too slow for the announcement reads the limits now
     until("df does not show the quota", lambda: os.statvfs(here + "/limited").f_blocks * space.f_frsize == 4 * MIB)
     with opened(here + "/limited/file", os.O_CREAT | os.O_RDWR) as file:
         os.write(file, b"before")
@@ -138,8 +149,8 @@ def copied_ranges(cluster, here, there):
         with opened(copier + "/source", os.O_RDONLY) as source, opened(copier + "/target", os.O_WRONLY) as target:
             expect(os.copy_file_range(source, target, 6 * MIB, 12345, 50) == 6 * MIB, "the number of bytes")
             expect(os.copy_file_range(source, target, 10, 0, 0) == 10, "a small range")
-        until("the mount does not report", lambda: figures(cluster, copier).get("bytes_written", 0) > 0)
-        expect(figures(cluster, copier)["bytes_written"] == 10, f"a copy by reference: {figures(cluster, copier)}")
+        mount = reported(cluster, copier, "bytes_written", lambda count: count > 0)
+        expect(mount["bytes_written"] == 10, f"a copy by reference: {mount}")
     expect(read(there + "/target") == content[:10] + b"t" * 40 + content[12345:][:6 * MIB], "the content of the copy")
 
 
@@ -147,11 +158,11 @@ def statistics(cluster, here):
     with opened(here + "/removed", os.O_CREAT | os.O_WRONLY) as file:
         os.unlink(here + "/removed")
         os.write(file, bytes(5000))  # stays in the buffer
-        until("the buffered bytes are not shown", lambda: figures(cluster, here).get("bytes_buffered") == 5000)
-    mount = figures(cluster, here)
+        mount = reported(cluster, here, "bytes_buffered", lambda count: count == 5000)
     expect(mount["bytes_written"] > 9 * MIB and mount["bytes_read"] > MIB // 2 and mount["operations"] > 50, f"totals: {mount}")
     expect(mount["errors"] == 6 and mount["losses"] == 1, f"the refused allocations: {mount}")
-    expect(re.search(f"WRITTEN/s.*{here}", cluster.run("top", "--every", "0.1").decode(), re.DOTALL), "the mount in top")
+    until("top does not show the mount",
+          lambda: re.search(f"WRITTEN/s.*{here}", cluster.run("top", "--every", "0.1").decode(), re.DOTALL))
     metrics = "".join(cluster.run("metrics", node=node).decode() for node in (1, 2, 3))
     written = re.findall(r"^vortex_mount_written_bytes_total (\S+)$", metrics, re.MULTILINE)
     expect(len(written) == 3 and sum(map(float, written)) > 0, f"the metrics: {written}")
@@ -170,10 +181,20 @@ def install(cluster, programs):
     subprocess.run(["mount", "--bind", programs, place + "/bin"], check=True)
     helper = shutil.copy(os.path.join(os.path.dirname(__file__), "../../tools/mount/mount.vortex"), place + "/sbin")
     os.symlink(helper, place + "/helpers/mount.vortex")
-    os.mknod(place + "/fuse", stat.S_IFCHR, os.stat("/dev/fuse").st_rdev)
-    os.chmod(place + "/fuse", 0o666)
-    subprocess.run(["mount", "--bind", place + "/fuse", "/dev/fuse"], check=True)
+    with contextlib.suppress(PermissionError):
+        os.mknod(place + "/fuse", stat.S_IFCHR, os.stat("/dev/fuse").st_rdev)
+        os.chmod(place + "/fuse", 0o666)
+        subprocess.run(["mount", "--bind", place + "/fuse", "/dev/fuse"], check=True)
     return place
+
+
+def users_may_mount(installed):
+    """They need the device, the program, and a helper that gains the rights of root."""
+    helper = shutil.which("fusermount3")
+    if not helper or not os.stat(helper).st_mode & stat.S_ISUID or os.statvfs(helper).f_flag & os.ST_NOSUID:
+        return False
+    public = all(os.stat(path).st_mode & stat.S_IXOTH for path in (installed + "/bin", installed + "/bin/vortex"))
+    return public and os.stat("/dev/fuse").st_mode & stat.S_IWOTH and b"NoNewPrivs:\t1" not in read("/proc/self/status")
 
 
 def by_mount(cluster, installed):
@@ -194,6 +215,9 @@ def by_user(cluster, installed):
         return subprocess.run(words, user=ORDINARY_USER, group=ORDINARY_USER, extra_groups=[], cwd="/", env=environment, check=True,
                               stdout=subprocess.PIPE).stdout
 
+    if not users_may_mount(installed):
+        print("skipped: ordinary users cannot mount here")
+        return
     home = cluster.file("home")
     os.mkdir(home)
     os.chown(home, ORDINARY_USER, ORDINARY_USER)
@@ -213,10 +237,10 @@ def by_user(cluster, installed):
 
 def main():
     new_mounts = 0x20000  # CLONE_NEWNS
-    if not os.access("/dev/fuse", os.R_OK | os.W_OK) or LIBC.unshare(new_mounts) != 0:
+    if not os.access("/dev/fuse", os.R_OK | os.W_OK) or LIBC.unshare(new_mounts) != 0 or \
+            subprocess.run(["mount", "--make-rprivate", "/"], check=False).returncode != 0:
         print("skipped: needs /dev/fuse and a mount namespace")
         return SKIPPED
-    subprocess.run(["mount", "--make-rprivate", "/"], check=True)
     begun = time.monotonic()
     with Cluster(sys.argv[1], 3, BASE_PORT) as cluster, mounted(cluster, "one") as one, mounted(cluster, "two") as two:
         installed = install(cluster, sys.argv[1])

@@ -71,6 +71,7 @@ def change_at_random(dice, file):
 
 def random_operations(cluster, here, there, count=600):
     """The same random operations on a local file and in the mount have the same results, also while a node dies."""
+    cluster.wait_healthy()  # the other two nodes must work
     paths = (cluster.file("random"), here + "/random")
     dice = [random.Random(22) for _ in paths]
     for turn in range(6):

@@ -200,8 +200,13 @@ def fill(cluster, directory, size, syncs):
     """Writes files until a call fails, and returns its name. Then it removes them."""
     for number in range(100):
         name, part, failures = f"/filling-{number}", os.urandom(1_000_000), []
-        file = os.open(directory + name, os.O_WRONLY | os.O_CREAT)
-        calls = [(os.write, os.urandom(8) + part[8:]) for _ in range(size // len(part))] + [(os.fsync,)] * syncs + [(os.close,)]
+        try:
+            file = os.open(directory + name, os.O_WRONLY | os.O_CREAT)
+            calls = [(os.write, os.urandom(8) + part[8:]) for _ in range(size // len(part))] + [(os.fsync,)] * syncs + [(os.close,)]
+        except OSError as error:
+            # Names are refused, too, while the disks are nearly full.
+            expect(error.errno == errno.ENOSPC, f"ENOSPC from open, not {error}")
+            calls, failures = [], ["open"]
         for call, *arguments in calls:
             try:
                 if not failures or call is os.close:
@@ -210,7 +215,7 @@ def fill(cluster, directory, size, syncs):
                 expect(error.errno == errno.ENOSPC, f"ENOSPC from {call.__name__}, not {error}")
                 failures.append(call.__name__)
         if failures:
-            for written in range(number + 1):
+            for written in range(number + bool(calls)):
                 os.unlink(f"{directory}/filling-{written}")
             return failures[0]
         expect(len(cluster.run("cat", name)) == size, "a file that was written without an error")
