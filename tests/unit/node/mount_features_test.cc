@@ -25,7 +25,9 @@ Task<Result<Inode>> read_and_wait(Env& env, FakeKernel& kernel, OpenFiles::Use& 
 Task<Status> store_access_times(Env& env, FakeKernel& kernel) {
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await stored_file(kernel, "read", "text"));
   CO_ASSIGN_OR_RETURN(const Inode before, co_await kernel.client.names.stat("/read", false, seconds(5)));
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
+  // The clock of this machine may be behind those of the nodes.
+  while (env.clock().wall_now().time_since_epoch().count() <= before.attributes.changed)
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
   CO_ASSIGN_OR_RETURN(const Inode first, co_await read_and_wait(env, kernel, *file));
   EXPECT(first.attributes.accessed > before.attributes.modified);
   EXPECT_EQ(first.attributes.modified, before.attributes.modified);
