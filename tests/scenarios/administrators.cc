@@ -258,6 +258,17 @@ bool is_intact(World& world, const AdminState& admin) {
   });
 }
 
+// In an intact cluster that was reduced to two nodes, a single replica is the majority.
+bool has_three_replicas(World& world, const AdminState& admin) {
+  double replicas = 0, groups = 0;
+  for (const std::size_t number : admin.plan.contacts) {
+    Metrics& metrics = world.machine(number).process()->metrics();
+    replicas += metrics.gauge("vortex_raft_groups", "").value();
+    groups += metrics.gauge("vortex_raft_groups_leading", "").value();
+  }
+  return replicas >= 3 * groups;
+}
+
 // The metadata may be on a different disk than the chunks, so each may be restored alone.
 void restore_disk(World& world, AdminState& admin, Dice& dice) {
   auto chosen = admin.backups.begin();
@@ -289,7 +300,7 @@ void restore_sometimes(World& world, AdminState& admin, Dice& dice, int passed) 
   }
   admin.waits = passed >= admin.next_restore && !admin.backups.empty();
   admin.intact_for = is_intact(world, admin) ? admin.intact_for + 1 : 0;
-  if (!admin.waits || admin.intact_for <= kIntactFor) return;
+  if (!admin.waits || admin.intact_for <= kIntactFor || !has_three_replicas(world, admin)) return;
   restore_disk(world, admin, dice);
   admin.waits = false;
   admin.intact_for = 0;
