@@ -150,7 +150,7 @@ if(NOT VORTEX_SANITIZE STREQUAL "thread")
     set_tests_properties(${prefix}sim_records PROPERTIES ${simulation})
   endif()
   # Seeds that once detected a bug.
-  foreach(kept store-unknown-outcomes:59 shared-files:29 s3-versions:13)
+  foreach(kept store-unknown-outcomes:59 shared-files:29 s3-versions:13 administrators:1987)
     string(REGEX REPLACE "[-:]" "_" name ${kept})
     string(REPLACE ":" ";--seed;" arguments ${kept})
     add_test(NAME ${prefix}sim_${name} COMMAND vortex-sim --scenario ${arguments})

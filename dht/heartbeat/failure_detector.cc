@@ -68,6 +68,8 @@ void FailureDetector::start() {
   stopped_ = false;
   auto notice = [this](const Member& now, const MemberChange& change) { changed(now, change); };
   observer_ = directory_.observe(notice);
+  // A node that had to repeat its request to join may have been declared dead meanwhile.
+  refute_ = directory_.health(options_.self) != Health::alive;
   selection_.start(env_.now());
   next_retry_ = env_.now() + seconds(1);
   arm(env_.now());
