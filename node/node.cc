@@ -92,6 +92,8 @@ struct Node::Parts {
   Quotas* open_quotas();
   void serve_sessions();
   void watch_disks();
+  // Whether this node is far from refusing new files. The other nodes are assumed to be as full.
+  bool has_room() const;
   void record_history();
   std::string path(const std::string& name) const { return options.data + "/" + name; }
   Task<Status> write_file(std::string name, std::string text);
@@ -154,7 +156,8 @@ Task<Status> Node::Parts::open() {
   tree.trash.partitions = [this] { return metadata->table().partitions(); };
   tree.trash.kept = options.trash;
   tree.quotas = open_quotas();
-  write_leases = std::make_unique<WriteLeaseService>(env, metadata->records(), *membership);
+  write_leases =
+      std::make_unique<WriteLeaseService>(env, metadata->records(), *membership, [this] { return has_room(); });
   tree.leases = &write_leases->guard();
   auto durable_at = [this](const Id& partition_key) { return metadata->durable_at(partition_key); };
   files = std::make_unique<FilesStack>(env, dispatcher, *membership, metadata->records(), *chunks, std::move(tree),
@@ -240,6 +243,14 @@ void Node::Parts::serve_sessions() {
   client_leases = std::make_unique<ClientLeases>(files->service(), metadata->leases());
   client_leases->serve(dispatcher);
   write_leases->serve(dispatcher, files->service());
+  auto store_buffered = [this](Instant deadline) { return write_leases->recall_directories(deadline); };
+  files->snapshots().store_buffered = store_buffered;
+  quota_service->store_buffered = store_buffered;
+}
+
+bool Node::Parts::has_room() const {
+  const DiskMonitor& disk = meta_disk ? *meta_disk : *data_disk;
+  return disk.available() > 2 * disk.margins().chunks && metadata->memory() < options.metadata_memory / 10 * 9;
 }
 
 Quotas* Node::Parts::open_quotas() {

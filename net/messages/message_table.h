@@ -7,6 +7,7 @@
 #include "net/messages/admin.h"
 #include "net/messages/basic.h"
 #include "net/messages/chunk.h"
+#include "net/messages/directory_leases.h"
 #include "net/messages/file_parts.h"
 #include "net/messages/file_records.h"
 #include "net/messages/files.h"
@@ -75,6 +76,7 @@
   VORTEX_FILE_RECORDS_MESSAGES(X)  \
   VORTEX_POLICIES_MESSAGES(X)      \
   VORTEX_MOUNT_REPORTS_MESSAGES(X) \
-  VORTEX_SMALL_FILES_MESSAGES(X)
+  VORTEX_SMALL_FILES_MESSAGES(X)   \
+  VORTEX_DIRECTORY_LEASES_MESSAGES(X)
 
 #define VORTEX_RETIRED_MESSAGES(X) X(69) X(141) X(144) X(147)

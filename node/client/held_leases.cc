@@ -1,5 +1,8 @@
 #include "node/client/held_leases.h"
 
+#include <algorithm>
+
+#include "base/decrease.h"
 #include "node/schema/write_lease.h"
 
 namespace vnetfs::node {
@@ -11,11 +14,14 @@ constexpr Duration kLeaseRequestTimeout = seconds(3);
 HeldLeases::HeldLeases(Env& env, ClientSession& session, RemoteMetadataClient& files, Recalled recalled)
     : env_(env), session_(session), files_(files), recalled_(std::move(recalled)), tasks_(env.loop()) {}
 
-Task<Result<net::AcquireWriteLeaseResponse>> HeldLeases::acquire(Id file, std::string handle) {
+template <class Method>
+Task<Result<typename Method::Response>> HeldLeases::ask(Id file, typename Method::Request request) {
   HeldLease lease;
   CO_ASSIGN_OR_RETURN(lease.secret, co_await session_.session(kLeaseRequestTimeout));
-  if (leases_.size() >= WriteLease::kOfSessionMax) co_return Error(Code::too_large, "too many write leases");
+  if (leases_.size() - inherited_ >= WriteLease::kOfSessionMax)
+    co_return Error(Code::too_large, "too many write leases");
   lease.hold = env_.random().id();
+  lease.member = members_left_;
   const bool added = leases_.emplace(file, lease).second;
   CHECK_MSG(added, "a file has one lease at a time");
   Session& members = session_.members();
@@ -25,29 +31,51 @@ Task<Result<net::AcquireWriteLeaseResponse>> HeldLeases::acquire(Id file, std::s
   }
   const net::Target member = *member_;
   const std::uint64_t number = members_left_;
-  net::AcquireWriteLeaseRequest request;
   request.session = lease.secret;
-  request.handle = std::move(handle);
   request.hold = lease.hold;
   const net::CallOptions options(kLeaseRequestTimeout);
-  auto reply = co_await members.peers().call<net::AcquireWriteLease>(member, std::move(request), options);
+  auto reply = co_await members.peers().template call<Method>(member, std::move(request), options);
   const bool same_member = number == members_left_;
   if (reply.ok()) {
     if (same_member && !std::exchange(watching_, true)) tasks_.spawn(watch(member, lease.secret, number));
     co_return std::move(reply->response);
   }
   leases_.erase(file);
-  const bool refused = reply.is(Code::in_use) || reply.is(Code::permission_denied) || reply.is(Code::too_large);
+  // The names of a directory are counted under its lease.
+  const bool too_many = reply.is(Code::too_large) && std::is_same_v<Method, net::AcquireWriteLease>;
+  const bool refused =
+      reply.is(Code::in_use) || reply.is(Code::permission_denied) || reply.is(Code::unsupported) || too_many;
   // Otherwise it may have been granted.
   if (!refused) return_later(file, lease);
   if (!refused && same_member && !watching_) recall_all();
   co_return std::move(reply).error();
 }
 
+Task<Result<net::AcquireWriteLeaseResponse>> HeldLeases::acquire(Id file, std::string handle) {
+  net::AcquireWriteLeaseRequest request;
+  request.handle = std::move(handle);
+  return ask<net::AcquireWriteLease>(file, std::move(request));
+}
+
+Task<Result<net::LeaseDirectoryResponse>> HeldLeases::acquire_directory(Id directory, std::string handle) {
+  net::LeaseDirectoryRequest request;
+  request.directory = std::move(handle);
+  return ask<net::LeaseDirectory>(directory, std::move(request));
+}
+
+bool HeldLeases::inherit(const Id& directory, const Id& parent) {
+  HeldLease lease = held(parent);
+  lease.inherited = true;
+  const bool added = leases_.emplace(directory, lease).second;
+  inherited_ += added;
+  return added && lease.member == members_left_;
+}
+
 Task<void> HeldLeases::give_back(Id file) {
   auto held = leases_.extract(file);
   if (held.empty()) co_return;
   const HeldLease lease = held.mapped();
+  if (lease.inherited) decrease(inherited_);
   const Status returned = co_await send_return(file, lease, kLeaseRequestTimeout);
   if (!returned.ok()) return_later(file, lease);
 }
@@ -82,6 +110,24 @@ void HeldLeases::recall_all() {
   for (const Id& file : files) recalled_(file);
 }
 
+Task<void> HeldLeases::confirm_stored(HeldLease recall) {
+  if (store_directories) co_await store_directories();
+  (void)(co_await send_return(Id(), recall, kLeaseRequestTimeout)).ok();
+}
+
+void HeldLeases::pass_on(const net::LeasedFile& recall, const Id& secret) {
+  HeldLease other;
+  other.secret = secret;
+  other.hold = recall.hold;
+  if (recall.file.is_zero()) return tasks_.spawn(confirm_stored(other));
+  auto held = leases_.find(recall.file);
+  if (held != leases_.end() && held->second.hold == recall.hold) return recalled_(recall.file);
+  // It may be that of a new directory whose id is not known here yet. The recall will be repeated.
+  if (std::ranges::any_of(leases_, [&](const auto& each) { return each.second.hold == recall.hold; })) return;
+  // It was returned meanwhile, or granted after its request had been given up.
+  return_later(recall.file, other);
+}
+
 Task<void> HeldLeases::watch(net::Target member, Id secret, std::uint64_t number) {
   net::WatchWriteLeasesRequest request;
   request.session = secret;
@@ -91,16 +137,7 @@ Task<void> HeldLeases::watch(net::Target member, Id secret, std::uint64_t number
     if (tasks_.cancelled() || number != members_left_) co_return;
     if (!reply.ok()) break;
     for (const net::LeasedFile& recall : reply->response.recalled) {
-      auto held = leases_.find(recall.file);
-      if (held != leases_.end() && held->second.hold == recall.hold) {
-        recalled_(recall.file);
-      } else {
-        // It was returned meanwhile, or granted after its request had been given up.
-        HeldLease unknown;
-        unknown.secret = secret;
-        unknown.hold = recall.hold;
-        return_later(recall.file, unknown);
-      }
+      pass_on(recall, secret);
       if (number != members_left_) co_return;
     }
   }

@@ -1,7 +1,7 @@
 #include "node/metadata/path_reader.h"
 
 #include "dht/partition/partition_machine.h"
-#include "node/schema/keys.h"
+#include "node/schema/write_lease.h"
 
 namespace vnetfs::node {
 
@@ -47,6 +47,9 @@ net::ReadPathResponse PathReader::read(const net::ReadPathRequest& request) {
     const dht::ReadResult found = state->get(entry_key(directory, name));
     const dht::PackedRecord* record = certain(found);
     if (!record && (found.record || found.writer)) break;
+    // A client may have the entry in its buffer.
+    const dht::ReadResult lease = record ? dht::ReadResult() : state->get(key_of(directory, kWriteLeaseKind));
+    if (lease.record || lease.writer) break;
     net::PathStep& step = response.steps.emplace_back();
     if (!record) break;
     step.version = record->version();

@@ -11,7 +11,7 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::size_t kKeptBytesMax = 48 * kMiB, kDirectoryBytesMax = 8 * kMiB;
+constexpr std::size_t kKeptBytesMax = 48 * kMiB, kDirectoryBytesMax = 24 * kMiB;
 constexpr std::size_t kEntryBytes = 512;  // in addition to the record
 constexpr std::size_t kReadAtOnce = 8, kReadingMax = 4096;
 constexpr Duration kReadTimeout = seconds(5);
@@ -121,7 +121,8 @@ void DirectoryCache::missed(MountedInode& directory, Miss what) {
 
 void DirectoryCache::begin_reading(MountedInode& directory) {
   const Instant now = env_.now();
-  if (directory.snapshot) return;  // no lease covers it
+  // No read lease covers the former, and it would recall the write lease of the latter.
+  if (directory.snapshot || directory.lease) return;
   if (now < directory.keep_after || reading_.size() >= kReadingMax || group_.cancelled()) return;
   if (!reading_.try_emplace(directory.id, false).second) return;
   directory.keep_after = now + kReadPause;

@@ -23,6 +23,7 @@ void DirectoryStream::remember(const std::string& name) {
 
 Task<Status> DirectoryStream::fetch(std::uint64_t position) {
   const std::string after = name_before(position);
+  if (directory_.lease) CO_RETURN_IF_ERROR(co_await entries_.settle(directory_));
   MountClient::Request<RemoteNamespace::Listing> request = [this, after](std::string path) {
     return client_.names().list(std::move(path), after, kPage, client_.timeout());
   };

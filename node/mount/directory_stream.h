@@ -4,14 +4,16 @@
 #include <string>
 #include <vector>
 
+#include "node/mount/buffered_entries.h"
 #include "node/mount/directory_cache.h"
 
 namespace vnetfs::node {
 
 class DirectoryStream {
  public:
-  DirectoryStream(InodeTable& table, MountClient& client, DirectoryCache& directories, MountedInode& directory)
-      : client_(client), directories_(directories), directory_(directory), pin_(table, directory) {
+  DirectoryStream(InodeTable& table, MountClient& client, DirectoryCache& directories, BufferedEntries& entries,
+                  MountedInode& directory)
+      : client_(client), directories_(directories), entries_(entries), directory_(directory), pin_(table, directory) {
     page_.more = true;
   }
 
@@ -34,6 +36,7 @@ class DirectoryStream {
 
   MountClient& client_;
   DirectoryCache& directories_;
+  BufferedEntries& entries_;
   MountedInode& directory_;
   const InodePin pin_;
   DirectoryCache::DirectoryPtr kept_;  // replaces all below, if it was kept when the program began

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/decrease.h"
+#include "node/mount/buffered_entry.h"
 #include "node/mount/open_file.h"
 
 namespace vnetfs::node {
@@ -70,6 +71,17 @@ void InodeTable::remove(MountedInode& directory, std::string_view name) {
   unlink(*gone);
   drop_if_unused(*gone->inode);
   unpin(directory);
+}
+
+void InodeTable::change_id(MountedInode& inode, const Id& id) {
+  auto entry = inodes_.extract(inode.id);
+  // Another client has renamed it, and it was found there before its id was known. That inode becomes stale.
+  if (auto twin = inodes_.extract(id)) {
+    twin.key() = twin.mapped()->id = inode.id;
+    inodes_.insert(std::move(twin));
+  }
+  entry.key() = inode.id = id;
+  inodes_.insert(std::move(entry));
 }
 
 void InodeTable::forget(MountedInode& inode, std::uint64_t count) {

@@ -15,6 +15,8 @@
 
 namespace vnetfs::node {
 
+struct BufferedEntry;
+struct DirectoryLease;
 struct FileStatus;
 struct OpenFile;
 struct MountedInode;
@@ -47,6 +49,12 @@ struct MountedInode {
   // Of a directory: requests that would not have been necessary if it was kept (directory_cache.h).
   Instant missed_at{}, keep_after{};
   unsigned misses = 0;
+  // Of a directory: names that were created in quick succession, and when it may get a write lease
+  // (buffered_entries.h).
+  unsigned creations = 0;
+  Instant created_at{}, lease_after{};
+  std::unique_ptr<DirectoryLease> lease;
+  std::shared_ptr<BufferedEntry> buffered;  // the cluster does not have it yet, and `id` is not final
   std::unique_ptr<OpenFile> file;
   // Of a directory or a special file that this mount has removed. Programs may still have it open, which only the
   // kernel knows; the cluster does not keep it.
@@ -54,6 +62,7 @@ struct MountedInode {
   // Of `.snapshots` and what is below it: the id of the snapshot, or of `.snapshots` itself (snapshot_inodes.h).
   std::optional<Id> snapshot;
   bool lists_snapshots = false;
+  bool lost_entries = false;  // of a directory, until fsync() has reported that
 };
 
 class InodeTable {
@@ -71,6 +80,8 @@ class InodeTable {
   MountedInode* find(MountedInode& directory, std::string_view name);
   MountedInode* find(const Id& inode);
   void remove(MountedInode& directory, std::string_view name);
+  // The cluster has stored a buffered inode under this id.
+  void change_id(MountedInode& inode, const Id& id);
   void forget(MountedInode& inode, std::uint64_t count);
   std::size_t size() const { return inodes_.size(); }
   // At most so many of those that only the kernel refers to. Files of which it may have pages are chosen last, and

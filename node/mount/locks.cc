@@ -155,7 +155,7 @@ Task<Status> OpenFiles::unlock_closed(Use& use, std::uint64_t owner) {
   co_return co_await release_lock(use, all);
 }
 
-bool OpenFiles::Use::has_locks() const {
+bool FileUse::has_locks() const {
   auto left = [this](const auto& owner) { return inode_.file->lock_owners.contains(owner.second); };
   return std::ranges::any_of(lock_owners_, left);
 }

@@ -61,12 +61,24 @@ Mount::Mount(Env& env, RemoteMetadataClient& files, RemoteNamespace& names, Clie
       client_(env, table_, files, names, session.members(), options_.path, options_.timeout),
       directories_(env, table_, client_, session.members(), kernel),
       session_(session),
-      files_(env, table_, client_, directories_, session, holders, kernel, options_.files) {}
+      leases_(env, session, files,
+              [this](const Id& id) {
+                files_.lease_recalled(id);
+                entries_.recalled(id);
+              }),
+      entries_(env, table_, client_, session, leases_, options_.entries),
+      files_(env, table_, client_, directories_, entries_, session, leases_, holders, kernel, options_.files) {
+  client_.store_buffered = [this](MountedInode& inode) { return entries_.store(inode); };
+  leases_.store_directories = [this] { return entries_.recall_all(); };
+}
 
 Task<Status> Mount::start() { return client_.find_root(); }
 
 Task<Status> Mount::stop() {
   Status stored = co_await files_.stop();
+  Status made = co_await entries_.stop();
+  if (stored.ok()) stored = std::move(made);
+  co_await leases_.stop();
   co_await access_times_.stop();
   co_await directories_.stop();
   co_await client_.stop();
@@ -87,7 +99,9 @@ Mount::Entry Mount::tell(MountedInode& directory, const std::string& name, const
   note_xattrs(*entry.inode, inode);
   entry.inode->shown = inode.version;
   directories_.note_told(*entry.inode, options_.files.valid);
-  entry.status = status_of(inode);
+  // The cluster does not know of buffered entries, which change the times of their directory.
+  const Inode* leased = entries_.inode(*entry.inode);
+  entry.status = status_of(leased != nullptr ? *leased : inode);
   return entry;
 }
 
@@ -95,6 +109,8 @@ Mount::Entry Mount::listed(MountedInode& directory, const DirectoryStream::Liste
   const Inode& found = listed.entry->inode;
   // A snapshot is listed with the time when it was taken, and not with the attributes of its directory.
   if (directory.lists_snapshots) return Entry();
+  // Its id may not be known here yet.
+  if (directory.lease && directory.lease->buffered.contains(listed.entry->name)) return Entry();
   if (listed.kept || !directories_.look_up(directory.id, listed.entry->name).is(Code::unsupported)) return Entry();
   Entry entry = tell(directory, listed.entry->name, found);
   const OpenFile* file = entry.inode->file.get();
@@ -109,10 +125,7 @@ Result<Mount::Entry> Mount::look_up_kept(MountedInode& directory, const std::str
   if (!found.ok()) return found.error();
   Entry entry = tell(directory, name, **found);
   entry.kept = true;
-  // The kernel ignores what it is told about an inode that it does not know yet, so it must ask for the attributes
-  // again.
-  const bool first = entry.inode->known == 1;
-  entry.status.leased_until = first ? env_.now() : directories_.tell(*entry.inode);
+  entry.status.leased_until = directories_.tell(*entry.inode);
   return entry;
 }
 
@@ -137,7 +150,12 @@ Task<Result<Mount::Entry>> Mount::request_look_up(MountedInode& directory, std::
 }
 
 Task<Result<Mount::Entry>> Mount::look_up(MountedInode& directory, std::string name) {
-  auto entry = look_up_kept(directory, name);
+  Result<Entry> entry = Code::unsupported;
+  if (directory.lease) {
+    auto buffered = co_await entries_.look_up(directory, name);
+    entry = buffered.ok() ? Result<Entry>(tell(directory, name, **buffered)) : Result<Entry>(buffered.error());
+  }
+  if (entry.is(Code::unsupported)) entry = look_up_kept(directory, name);
   if (entry.is(Code::unsupported)) entry = co_await request_look_up(directory, name);
   if (!entry.ok() || !entry->inode->file) co_return entry;
   MountedInode& inode = *entry->inode;
@@ -169,9 +187,7 @@ void Mount::changes(MountedInode& directory) {
 }
 
 Task<Result<Inode>> Mount::request_new(MountedInode& directory, std::string name, NewInode made) {
-  CO_RETURN_IF_ERROR(check_writable(directory));
   const Attributes attributes = attributes_of(directory, made);
-  changes(directory);
   MountClient::Request<Inode> request;
   if (made.type == FileType::directory) {
     request = [&](std::string path) {
@@ -193,18 +209,39 @@ Task<Result<Inode>> Mount::request_new(MountedInode& directory, std::string name
   co_return co_await client_.in<Inode>(directory, std::move(name), std::move(request));
 }
 
+Task<Result<Mount::Entry>> Mount::add(MountedInode& directory, std::string name, NewInode made, Inode& created) {
+  CO_RETURN_IF_ERROR(check_writable(directory));
+  changes(directory);
+  if (directory.lease) {
+    NewEntry entry;
+    entry.name = name;
+    entry.type = made.type;
+    entry.attributes = attributes_of(directory, made);
+    entry.content = to_vector(as_bytes(made.target));
+    entry.device = made.device;
+    auto buffered = co_await entries_.add(directory, std::move(entry));
+    if (buffered.ok()) co_return tell(directory, name, created = **buffered);
+    if (!buffered.is(Code::unsupported)) co_return buffered.error();
+  }
+  CO_ASSIGN_OR_RETURN(created, co_await request_new(directory, name, std::move(made)));
+  Entry entry = tell(directory, name, created);
+  entries_.note_created(directory, *entry.inode);
+  co_return entry;
+}
+
 Task<Result<Mount::Entry>> Mount::make(MountedInode& directory, std::string name, NewInode made) {
-  CO_ASSIGN_OR_RETURN(Inode inode, co_await request_new(directory, name, std::move(made)));
-  co_return tell(directory, name, inode);
+  Inode inode;
+  co_return co_await add(directory, std::move(name), std::move(made), inode);
 }
 
 Task<Result<Mount::Created>> Mount::create(MountedInode& directory, std::string name, NewInode made, bool exclusive) {
-  auto inode = co_await request_new(directory, name, std::move(made));
-  if (inode.is(Code::exists) && !exclusive) co_return Code::stale;
-  if (!inode.ok()) co_return inode.error();
+  Inode inode;
+  auto entry = co_await add(directory, std::move(name), std::move(made), inode);
+  if (entry.is(Code::exists) && !exclusive) co_return Code::stale;
+  if (!entry.ok()) co_return entry.error();
   Created created;
-  created.entry = tell(directory, name, *inode);
-  created.descriptor = files_.open_created(*created.entry.inode, std::move(*inode));
+  created.entry = *entry;
+  created.descriptor = files_.open_created(*created.entry.inode, std::move(inode));
   co_return created;
 }
 
@@ -212,6 +249,8 @@ Task<Result<Mount::Entry>> Mount::link(MountedInode& inode, MountedInode& direct
   CO_RETURN_IF_ERROR(check_writable(inode));
   CO_RETURN_IF_ERROR(check_writable(directory));
   CO_RETURN_IF_ERROR(co_await files_.store(inode));
+  directory.creations = 0;
+  CO_RETURN_IF_ERROR(co_await entries_.settle(directory));
   Held held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(&inode));
   CO_ASSIGN_OR_RETURN(std::string from, co_await client_.name_of(inode));
@@ -238,6 +277,13 @@ void Mount::name_changed(MountedInode& inode, MountedInode& directory, const std
   }
 }
 
+Task<Status> Mount::settle(MountedInode& directory, std::string name) {
+  CO_RETURN_IF_ERROR(co_await entries_.settle(directory));
+  MountedInode* inode = table_.find(directory, name);
+  if (inode != nullptr) CO_RETURN_IF_ERROR(co_await entries_.settle(*inode));
+  co_return Status();
+}
+
 Task<Status> Mount::request_remove(MountedInode& directory, std::string name, net::RemoveWhat what, bool kept) {
   if (what == net::RemoveWhat::file && !kept) {
     CO_ASSIGN_OR_RETURN(std::optional<Inode> after, co_await client_.unlink(directory, std::move(name)));
@@ -253,6 +299,8 @@ Task<Status> Mount::request_remove(MountedInode& directory, std::string name, ne
 
 Task<Status> Mount::remove(MountedInode& directory, std::string name, net::RemoveWhat what) {
   CO_RETURN_IF_ERROR(check_writable(directory));
+  directory.creations = 0;
+  CO_RETURN_IF_ERROR(co_await settle(directory, name));
   MountedInode* inode = table_.find(directory, name);
   changes(directory);
   // While the request is answered, others may notice that the name is gone.
@@ -281,10 +329,38 @@ Task<Status> Mount::request_rename(MountedInode& directory, std::string name, Mo
   co_return co_await client_.in<void>(directory, std::move(name), std::move(request));
 }
 
+Task<Result<bool>> Mount::rename_buffered(MountedInode& directory, std::string name, std::string to_name) {
+  MountedInode* inode = table_.find(directory, name);
+  if (inode == nullptr || !inode->buffered) co_return false;
+  const InodePin stays(table_, *inode);
+  CO_RETURN_IF_ERROR(co_await files_.store(*inode));
+  if (!entries_.rename(*inode, to_name)) co_return false;
+  table_.remove(directory, name);
+  name_changed(*inode, directory, to_name);
+  co_return true;
+}
+
+Task<Status> Mount::settle_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
+                                  std::string to_name) {
+  // Such a rename needs no request once the directory is leased.
+  if (&directory != &to_directory || table_.find(to_directory, to_name) != nullptr)
+    directory.creations = to_directory.creations = 0;
+  // Like a file, a tree is durable before it gets its final name.
+  const MountedInode* moved = table_.find(directory, name);
+  if (moved != nullptr && moved->directory()) CO_RETURN_IF_ERROR(co_await entries_.store_all());
+  CO_RETURN_IF_ERROR(co_await settle(directory, std::move(name)));
+  co_return co_await settle(to_directory, std::move(to_name));
+}
+
 Task<Status> Mount::rename(MountedInode& directory, std::string name, MountedInode& to_directory, std::string to_name,
                            RenameMode mode) {
   CO_RETURN_IF_ERROR(check_writable(directory));
   CO_RETURN_IF_ERROR(check_writable(to_directory));
+  if (directory.lease && &directory == &to_directory && mode != RenameMode::exchange) {
+    CO_ASSIGN_OR_RETURN(const bool done, co_await rename_buffered(directory, name, to_name));
+    if (done) co_return Status();
+  }
+  CO_RETURN_IF_ERROR(co_await settle_rename(directory, name, to_directory, to_name));
   MountedInode* from = table_.find(directory, name);
   MountedInode* other = table_.find(to_directory, to_name);
   const bool same = from != nullptr && other == from;  // two names of one file: both stay
@@ -329,6 +405,10 @@ Task<Status> Mount::rename(MountedInode& directory, std::string name, MountedIno
 Task<Result<FileStatus>> Mount::status(MountedInode& inode) {
   if (is_removed(inode)) co_return *inode.removed;
   if (inode.file) co_return co_await files_.status(inode);
+  if (const Inode* buffered = entries_.inode(inode)) {
+    directories_.note_told(inode, options_.files.valid);
+    co_return status_of(*buffered);
+  }
   LookedUp found;
   const Inode* kept = directories_.inode(inode);
   if (std::optional<Inode> changed = changed_.take(inode.id); changed && kept == nullptr) {
@@ -374,7 +454,13 @@ Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange
   MountClient::Request<Inode> request = [&](std::string path) {
     return client_.names().set(std::move(path), false, change, options_.timeout);
   };
-  CO_ASSIGN_OR_RETURN(Inode set, co_await client_.at<Inode>(inode, std::move(request)));
+  Inode set;
+  if (!xattrs && entries_.may_change(inode, 0)) {
+    set = entries_.set(inode, change, env_.clock().wall_now().time_since_epoch().count());
+  } else {
+    CO_RETURN_IF_ERROR(co_await entries_.settle(inode));
+    CO_ASSIGN_OR_RETURN(set, co_await client_.at<Inode>(inode, std::move(request)));
+  }
   if (set.id != inode.id) co_return Error(Code::stale, "the file was replaced by another one");
   inode.mode = set.attributes.mode;
   inode.gid = set.attributes.gid;
@@ -390,8 +476,15 @@ Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange
   co_return file.status();
 }
 
+Task<Status> Mount::sync(MountedInode& directory) {
+  if (&directory != &root()) co_return co_await entries_.sync(directory);
+  CO_RETURN_IF_ERROR(co_await files_.sync_all());
+  co_return co_await entries_.sync_all();
+}
+
 Task<Result<std::string>> Mount::read_link(MountedInode& inode) {
-  const Inode* kept = directories_.inode(inode);
+  const Inode* kept = entries_.inode(inode);
+  if (kept == nullptr) kept = directories_.inode(inode);
   if (kept != nullptr && kept->type == FileType::symlink) co_return kept->target;
   CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, false));
   if (found.inode.type != FileType::symlink) co_return Error(Code::invalid_argument, "not a symbolic link");
@@ -401,6 +494,7 @@ Task<Result<std::string>> Mount::read_link(MountedInode& inode) {
 Task<Result<std::vector<Xattr>>> Mount::xattrs(MountedInode& inode) {
   if (is_removed(inode)) co_return std::vector<Xattr>();
   if (inode.file) co_return co_await files_.xattrs(inode);
+  if (const Inode* buffered = entries_.inode(inode)) co_return buffered->attributes.xattrs;
   if (const Inode* kept = directories_.inode(inode)) co_return kept->attributes.xattrs;
   // `ls -l` asks for each file that it has listed.
   if (env_.now() < inode.plain_until) co_return std::vector<Xattr>();

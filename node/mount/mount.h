@@ -20,6 +20,7 @@ struct MountOptions {
   std::string path = "/";          // the directory that is mounted
   Duration timeout = seconds(30);  // for each request
   OpenFilesOptions files;
+  BufferOptions entries;
 
   MountOptions() {}
 };
@@ -83,6 +84,9 @@ class Mount {
   Task<Result<std::string>> read_link(MountedInode& inode);
   Task<Result<std::vector<Xattr>>> xattrs(MountedInode& inode);
 
+  // For fsync() of a directory. That of the root concerns all files and directories.
+  Task<Status> sync(MountedInode& directory);
+
   struct Allocation {
     std::uint64_t offset = 0, length = 0;
     bool keep_size = false;
@@ -94,10 +98,14 @@ class Mount {
   AccessTimes& access_times() { return access_times_; }
   MountedInode& root() { return table_.root(); }
   OpenFiles& files() { return files_; }
+  BufferedEntries& entries() { return entries_; }
+  HeldLeases& leases() { return leases_; }
   QuotaReader& quotas() { return quotas_; }
   std::unique_ptr<DirectoryStream> open_directory(MountedInode& directory) {
-    return std::make_unique<DirectoryStream>(table_, client_, directories_, directory);
+    return std::make_unique<DirectoryStream>(table_, client_, directories_, entries_, directory);
   }
+  // Null if the kernel has forgotten it, and nothing else uses it.
+  MountedInode* find(const Id& inode) { return table_.find(inode); }
   std::size_t inodes() const { return table_.size(); }
   std::vector<MountedInode*> least_used(std::size_t count) const { return table_.least_used(count); }
   std::size_t kept_directories() const { return directories_.size(); }
@@ -115,6 +123,14 @@ class Mount {
   Result<Entry> look_up_kept(MountedInode& directory, const std::string& name);
   Task<Result<Entry>> request_look_up(MountedInode& directory, std::string name);
   Task<Result<Inode>> request_new(MountedInode& directory, std::string name, NewInode made);
+  // Buffers it if possible.
+  Task<Result<Entry>> add(MountedInode& directory, std::string name, NewInode made, Inode& created);
+  // Renames a buffered file, if that needs no request.
+  Task<Result<bool>> rename_buffered(MountedInode& directory, std::string name, std::string to_name);
+  // Before a request that removes or moves this name, or moves another one to it.
+  Task<Status> settle(MountedInode& directory, std::string name);
+  Task<Status> settle_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
+                             std::string to_name);
   // `kept`: the replaced file stays for those who have it open.
   Task<Status> request_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
                               std::string to_name, RenameMode mode, bool kept);
@@ -135,6 +151,8 @@ class Mount {
   AccessTimes access_times_{env_, client_};
   DirectoryCache directories_;
   ClientSession& session_;
+  HeldLeases leases_;
+  BufferedEntries entries_;
   OpenFiles files_;
 };
 

@@ -82,6 +82,7 @@ Task<Result<LookedUp>> MountClient::look_up(MountedInode& directory, std::string
 }
 
 Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
+  if (inode.buffered) CO_RETURN_IF_ERROR(co_await store_buffered(inode));
   if (&inode == &table_.root()) co_return co_await at(inode, asking(inode, content));
   if (is_kept(inode)) {
     auto found = co_await ask_open(inode, content);
@@ -123,6 +124,7 @@ Task<Status> MountClient::refresh_handle(MountedInode& directory) {
 }
 
 Task<Result<std::string>> MountClient::path_of(MountedInode& inode) {
+  if (inode.buffered) CO_RETURN_IF_ERROR(co_await store_buffered(inode));
   if (inode.directory()) {
     if (inode.handle.empty() || env_.now() >= inode.handle_until) CO_RETURN_IF_ERROR(co_await refresh_handle(inode));
     co_return inode.handle;
@@ -132,6 +134,7 @@ Task<Result<std::string>> MountClient::path_of(MountedInode& inode) {
 }
 
 Task<Result<std::string>> MountClient::name_of(MountedInode& inode) {
+  if (inode.buffered) CO_RETURN_IF_ERROR(co_await store_buffered(inode));
   if (inode.names == nullptr) co_return Error(Code::stale, "the file was moved or removed");
   std::string name = inode.names->name;
   co_return co_await path_in(*inode.names->directory, std::move(name));

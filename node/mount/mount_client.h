@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "net/messages/directory_leases.h"
 #include "node/access/file_handle.h"
 #include "node/client/remote_namespace.h"
 #include "node/mount/inode_table.h"
@@ -38,6 +39,8 @@ class MountClient {
         root_(std::move(root)),
         timeout_(timeout) {}
   Task<void> stop() { return routes_.stop(); }
+  // Awaited before a request names an inode that is buffered.
+  std::function<Task<Status>(MountedInode&)> store_buffered;
 
   RemoteMetadataClient& files() { return files_; }
   RemoteNamespace& names() { return names_; }
@@ -66,6 +69,7 @@ class MountClient {
   // Returns those that are stored inline, or some of them, with their names and without handles.
   using SmallFiles = std::vector<std::pair<std::string, LookedUp>>;
   Task<Result<SmallFiles>> read_small_files(MountedInode& directory, std::vector<std::string> names);
+  Task<Result<net::AddEntriesResponse>> add_entries(MountedInode& directory, net::AddEntriesRequest request);
 
   // The paths for requests.
   Task<Result<std::string>> path_of(MountedInode& inode);

@@ -17,25 +17,27 @@ constexpr Duration kChunksAskedAgain = milliseconds(200);
 }  // namespace
 
 OpenFiles::OpenFiles(Env& env, InodeTable& table, MountClient& client, DirectoryCache& directories,
-                     ClientSession& session, ChunkHolders& holders, KernelCache& kernel, OpenFilesOptions options)
+                     BufferedEntries& entries, ClientSession& session, HeldLeases& leases, ChunkHolders& holders,
+                     KernelCache& kernel, OpenFilesOptions options)
     : env_(env),
       table_(table),
       client_(client),
       directories_(directories),
+      entries_(entries),
       session_(session),
+      leases_(leases),
       holders_(holders),
       kernel_(kernel),
       options_(options),
       room_(env.loop(), options.write_bytes),
       released_(env.loop()),
-      leases_(env, session, client.files(), [this](const Id& file) { lease_recalled(file); }),
       group_(env.loop()) {
   session_.on_lost([this] { session_lost(); });
   group_.spawn(store_old_changes());
   group_.spawn(keep_open_files());
 }
 
-OpenFiles::Use::Use(OpenFiles& files, MountedInode& inode, By by) : files_(files), inode_(inode), by_(by) {
+FileUse::FileUse(OpenFiles& files, MountedInode& inode, By by) : files_(files), inode_(inode), by_(by) {
   if (!inode.file) {
     inode.file = std::make_unique<OpenFile>(files.env_.loop());
     files.table_.pin(inode);
@@ -48,7 +50,7 @@ OpenFiles::Use::Use(OpenFiles& files, MountedInode& inode, By by) : files_(files
   file.opened = file.looked = files.env_.now();
 }
 
-OpenFiles::Use::~Use() {
+FileUse::~FileUse() {
   OpenFile& file = *inode_.file;
   if (by_ == By::descriptor && decrease(file.descriptors) == 0) {
     files_.open_.erase(file.place);
@@ -72,6 +74,7 @@ void OpenFiles::drop_if_unused(MountedInode& inode) {
 void OpenFiles::note_closed(MountedInode& inode) {
   OpenFile& file = *inode.file;
   if (!file.known() || !file.readable() || file.removed || file.may_be_kept || inode.names == nullptr) return;
+  if (inode.buffered) return;
   LookedUp known;
   known.inode = std::move(file.inode);
   known.content = std::move(file.content);
@@ -87,6 +90,7 @@ bool OpenFiles::is_current(MountedInode& inode) {
 
 bool OpenFiles::is_recent(MountedInode& inode) {
   const OpenFile& file = *inode.file;
+  if (is_buffered(inode)) return true;
   // A name was just looked up, and the inode was newer.
   if (!file.known() || file.inode.version < inode.shown) return false;
   if (has_lease(file)) return true;
@@ -96,6 +100,7 @@ bool OpenFiles::is_recent(MountedInode& inode) {
 
 bool OpenFiles::is_current_to_read(MountedInode& inode) {
   const OpenFile& file = *inode.file;
+  if (is_buffered(inode)) return true;
   if (file.known()) return file.dropping == 0 && file.readable() && is_current(inode);
   const Inode* now = closed_.contains(inode.id) ? directories_.inode(inode) : nullptr;
   if (now == nullptr) return false;

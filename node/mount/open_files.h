@@ -9,9 +9,10 @@
 #include <set>
 
 #include "base/task_group.h"
-#include "node/client/held_leases.h"
+#include "node/mount/buffered_entries.h"
 #include "node/mount/closed_files.h"
 #include "node/mount/directory_cache.h"
+#include "node/mount/file_use.h"
 #include "node/mount/kernel_cache.h"
 #include "node/mount/mount_client.h"
 #include "node/mount/open_file.h"
@@ -25,32 +26,11 @@ namespace vnetfs::node {
 
 class OpenFiles {
  public:
-  OpenFiles(Env& env, InodeTable& table, MountClient& client, DirectoryCache& directories, ClientSession& session,
-            ChunkHolders& holders, KernelCache& kernel, OpenFilesOptions options);
+  OpenFiles(Env& env, InodeTable& table, MountClient& client, DirectoryCache& directories, BufferedEntries& entries,
+            ClientSession& session, HeldLeases& leases, ChunkHolders& holders, KernelCache& kernel,
+            OpenFilesOptions options);
 
-  // Keeps the state of a file. One belongs to each file descriptor.
-  class Use {
-   public:
-    enum class By { request, descriptor };
-    Use(OpenFiles& files, MountedInode& inode, By by = By::request);
-    ~Use();
-    Use(const Use&) = delete;
-    Use& operator=(const Use&) = delete;
-    MountedInode& inode() { return inode_; }
-    OpenFile& operator*() { return *inode_.file; }
-    OpenFile* operator->() { return inode_.file.get(); }
-    // True if locks that were acquired through it may be left.
-    bool has_locks() const;
-
-   private:
-    friend class OpenFiles;
-    OpenFiles& files_;
-    MountedInode& inode_;
-    const By by_;
-    std::uint64_t losses_ = 0;                                  // those that its program knows
-    std::uint64_t whole_owner_ = 0;                             // the number of its owner of flock(); 0: none yet
-    std::set<std::pair<LockKind, std::uint64_t>> lock_owners_;  // that have used it
-  };
+  using Use = FileUse;
   using Descriptor = std::unique_ptr<Use>;
 
   struct Opened {
@@ -77,9 +57,11 @@ class OpenFiles {
   // Returns when other clients cannot miss the changes made before: they are under a write lease, or stored. Does
   // nothing for files that were just opened, or on which programs use locks. Follows punch(), extend() and set_later().
   Task<Status> publish(MountedInode& inode);
-  // Returns when all changes made before are stored.
+  // Returns when all changes made before are stored, or are a part of the file's entry if that is buffered.
   Task<Status> store(MountedInode& inode);
-  // For fsync() and close(): also fails if changes were given up since the file was opened, or since this has said so.
+  // For close(): also fails if changes were given up since the file was opened, or since this has said so.
+  Task<Status> flush(Use& use);
+  // For fsync(): the same, and the entry is stored, too.
   Task<Status> sync(Use& use);
   // Returns when the changes of all files are stored that were made before, or the last error.
   Task<Status> sync_all();
@@ -125,6 +107,7 @@ class OpenFiles {
   // After a file that is held has lost a name. `kept`: by a request that keeps it.
   Task<void> name_gone(MountedInode& inode, bool kept);
 
+  void lease_recalled(const Id& file);
   std::size_t buffered() const { return room_.used(); }
   // How often changes of a file were given up.
   std::uint64_t losses() const { return losses_; }
@@ -133,6 +116,7 @@ class OpenFiles {
   Task<Status> stop();
 
  private:
+  friend class FileUse;
   // Asks for the state of the file, and has the kernel drop outdated pages. Tasks that store changes must not wait for
   // that: writes that wait for them can have locked the pages.
   enum class DropPages { wait, later };
@@ -146,6 +130,8 @@ class OpenFiles {
   bool is_recent(MountedInode& inode);
   // True if a lease shows that the file can be read without asking; also takes what was known when it was closed.
   bool is_current_to_read(MountedInode& inode);
+  // True if the file is what its buffered entry says; also takes that if nothing is known.
+  bool is_buffered(MountedInode& inode);
   void note_closed(MountedInode& inode);
   // `asked`: when the request began.
   bool learn(MountedInode& inode, LookedUp found, Instant asked);
@@ -187,7 +173,6 @@ class OpenFiles {
   bool may_buffer(const OpenFile& file) const;
   Task<void> acquire_lease(MountedInode& inode);
   Task<Status> request_lease(Use& use);
-  void lease_recalled(const Id& file);
   // Begins to store the changes and to return the lease, if there is one.
   void end_lease(MountedInode& inode);
   void end_idle_leases();
@@ -203,7 +188,12 @@ class OpenFiles {
   void discard(MountedInode& inode);
   // Does so although programs count on them.
   void give_up(MountedInode& inode, const Error& why);
+  static Status or_loss(Use& use, Status stored);
   Task<Status> send(MountedInode& inode);
+  // Puts the changes that are being stored into the buffered entry, if possible.
+  bool change_entry(MountedInode& inode);
+  // They, and no others, have led to this inode.
+  static void note_own(MountedInode& inode, Inode now);
   // `conflict`: other clients have changed the file since its state was read.
   Task<Status> send_content(MountedInode& inode, bool conflict);
   Task<std::optional<Result<Inode>>> send_small(MountedInode& inode, std::string path, StoreOptions options);
@@ -223,7 +213,9 @@ class OpenFiles {
   InodeTable& table_;
   MountClient& client_;
   DirectoryCache& directories_;
+  BufferedEntries& entries_;
   ClientSession& session_;
+  HeldLeases& leases_;
   ChunkHolders& holders_;
   KernelCache& kernel_;
   const OpenFilesOptions options_;
@@ -237,8 +229,7 @@ class OpenFiles {
   std::uint64_t sessions_lost_ = 0;
   std::uint64_t last_lock_owner_ = 0;
   std::uint64_t losses_ = 0;
-  bool watching_ = false;  // watch_files() is running
-  HeldLeases leases_;
+  bool watching_ = false;               // watch_files() is running
   std::map<Id, MountedInode*> leased_;  // files whose lease has another state than `none`
   TaskGroup group_;
 };

@@ -59,6 +59,11 @@ Task<Result<Inode>> MountClient::replace_small(MountedInode& file, std::string p
   co_return decode_record<Inode>(response.inode);
 }
 
+Task<Result<net::AddEntriesResponse>> MountClient::add_entries(MountedInode& directory,
+                                                               net::AddEntriesRequest request) {
+  return call_in<net::AddEntries>(directory, std::move(request));
+}
+
 Task<Result<MountClient::SmallFiles>> MountClient::read_small_files(MountedInode& directory,
                                                                     std::vector<std::string> names) {
   net::ReadSmallFilesRequest request;

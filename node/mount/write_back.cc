@@ -66,7 +66,8 @@ Task<void> OpenFiles::store_changes(MountedInode& inode) {
     file.sending_changes = file.changes;
     env_.random().fill(file.operation.emplace());
   }
-  Status stored = co_await send(inode);
+  Status stored;
+  if (!change_entry(inode)) stored = co_await send(inode);
   if (stored.ok()) {
     file.stored = file.sending_changes;
     file.failing = file.created = false;
@@ -194,21 +195,26 @@ Task<Status> OpenFiles::send_content(MountedInode& inode, bool conflict) {
   Inode& now = **stored;
   if (!small) file.content.reset();
   if (leased || (!conflict && file.inode.etag == file.lease.etag)) file.lease.etag = now.etag;
-  if (conflict) {
-    // The content also has changes of other clients, which the kernel does not know.
-    inode.cached = now.etag;
-    group_.spawn(drop_pages(inode));
-  } else {
-    // The kernel has the new content, and knows that it must ask for the attributes of a file that was written.
-    if (inode.cached == file.inode.etag) inode.cached = now.etag;
-    if (inode.shown == file.inode.version) inode.shown = now.version;
-  }
-  file.inode = std::move(now);
+  const std::uint64_t shown = inode.shown;
+  note_own(inode, std::move(now));
   file.known_at = asked;
+  if (!conflict) co_return Status();
+  // The content also has changes of other clients, which the kernel does not know.
+  inode.cached = file.inode.etag;
+  inode.shown = shown;
+  group_.spawn(drop_pages(inode));
+  co_return Status();
+}
+
+void OpenFiles::note_own(MountedInode& inode, Inode now) {
+  OpenFile& file = *inode.file;
+  // The kernel has the new content, and knows that it must ask for the attributes of a file that was written.
+  if (inode.cached == file.inode.etag) inode.cached = now.etag;
+  if (inode.shown == file.inode.version) inode.shown = now.version;
+  file.inode = std::move(now);
   file.reader.reset();
   file.sending = WriteBuffer();
   ++file.states;
-  co_return Status();
 }
 
 // Keeps the attributes in `rest`. Bytes that wait to be stored were written before the time of modification was set
@@ -260,13 +266,6 @@ Task<Status> OpenFiles::store_all(MountedInode& inode) {
   // Changes that were given up count as stored.
   if (use->failing && use->failures != failures) co_return use->failure;
   co_return Status();
-}
-
-Task<Status> OpenFiles::sync(Use& use) {
-  Status stored = co_await store(use.inode());
-  if (stored.is(Code::cancelled) || use.losses_ == use->losses) co_return stored;
-  use.losses_ = use->losses;
-  co_return use->loss;
 }
 
 Task<Status> OpenFiles::sync_all() {
@@ -351,7 +350,6 @@ Task<Status> OpenFiles::stop() {
   session_.on_lost({});
   co_await group_.stop();
   leased_.clear();
-  co_await leases_.stop();
   while (!changed_.empty()) discard(*changed_.front());
   co_return last;
 }

@@ -29,7 +29,7 @@ Task<Status> OpenFiles::publish(MountedInode& inode) {
   FileLease& lease = use->lease;
   const std::uint64_t losses = use->losses;
   const bool wanted = use->unsaved() && !lease.lost && env_.now() >= lease.not_before && !group_.cancelled();
-  if (wanted && lease.state == FileLease::State::none) {
+  if (wanted && !inode.buffered && lease.state == FileLease::State::none) {
     lease.state = FileLease::State::acquiring;
     lease.recalled = false;
     group_.spawn(acquire_lease(inode));

@@ -120,6 +120,7 @@ Task<Tree::Attempt> Tree::set_directory_at(Id id, EntryLocation location, const 
       if (part.modified) plan.erase(key_of(part.partition_key, RecordKind::modified));
   }
   if (named) plan.in_part(location);
+  plan.unleased(id);
   plan.require_version(loaded->key, loaded->version);
   plan.write(loaded->key, encode_record(header));
   plan.operation(location, change, id, header.version, now);

@@ -69,14 +69,7 @@ Status replace_xattrs(std::vector<Xattr>& present, std::vector<Xattr> given) {
 
 void write_content(NamespacePlan& plan, const Id& partition_key, const Inode& inode, const NewContent& content) {
   if (!inode.has_content_record()) return;
-  const ByteVector& bytes = content.manifest ? content.patches : content.small;
-  // The same encoding as encode_record() of a SmallContent, without copying the bytes.
-  ByteVector value;
-  value.reserve(sizeof(SmallContent) + bytes.size());
-  value.push_back(SmallContent::kFormat);
-  Encoder encoder(value);
-  encoder(content.etag, bytes);
-  plan.write(key_of(partition_key, RecordKind::content, inode.id.bytes), std::move(value));
+  plan.write_content(partition_key, inode, content.manifest ? content.patches : content.small);
 }
 
 }  // namespace
@@ -257,8 +250,7 @@ Task<Tree::Attempt> Tree::try_make_special(const FoundDirectory& directory, std:
   co_return co_await try_make(std::move(plan), std::move(location), std::move(entry), std::move(inode), change, retry);
 }
 
-Id Tree::new_directory(const EntryLocation& entry) {
-  Id id = env_.random().id();
+Id Tree::new_directory(const EntryLocation& entry, Id id) {
   // The directories below the root are spread over the partitions, and so are the trees below them.
   std::uint32_t partitions = 0;
   if (entry.directory != kRootDirectory && options_.partitions_near)
@@ -283,18 +275,15 @@ Task<Tree::Attempt> Tree::try_mkdir(const FoundDirectory& directory, std::string
   if (!parent.ok()) co_return parent.error();
   CO_ASSIGN_OR_RETURN(EntryLocation location, co_await location_to_change(directory, name, retry));
   DirectoryHeader header;
-  header.id = new_directory(location);
+  header.id = new_directory(location, env_.random().id());
   header.parent = directory.id;
   header.name = name;
   header.version = first_version();
   header.attributes = attributes;
   stamp(header.attributes, wall_now());
   header.policy = parent->header.policy;
-  PartHeader part;
-  part.directory = header.id;
   NamespacePlan plan;
-  plan.write(key_of(header.id, RecordKind::header), encode_record(header));
-  plan.write(key_of(header.id, RecordKind::part), encode_record(part));
+  plan.write_directory(header);
   Entry entry = entry_of(EntryKind::directory, header.id, FileType::directory);
   Inode inode = to_inode(std::move(header));
   co_return co_await try_make(std::move(plan), std::move(location), std::move(entry), std::move(inode), change, retry);

@@ -37,6 +37,9 @@ void DirectoryParts::note_parent(const Id& partition_key, const FoundDirectory& 
 
 Status DirectoryParts::read_markers(const std::vector<dht::Record>& records, PartState& state) {
   for (const dht::Record& record : records) {
+    if (name_in(record.key, kWriteLeaseKind)) {
+      ASSIGN_OR_RETURN(state.lease, decode_record<WriteLease>(record.value));
+    }
     if (name_in(record.key, RecordKind::part)) state.header = record.version;
     if (name_in(record.key, RecordKind::fork)) {
       ASSIGN_OR_RETURN(PartFork fork, decode_record<PartFork>(record.value));
@@ -56,7 +59,7 @@ Task<Result<PartState>> DirectoryParts::read_part(Id directory, Part part, Durat
   state.part = part;
   state.partition_key = partition_key_of(directory, part);
   dht::ScanLimits limits;
-  CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(state.partition_key, begin_of(RecordKind::part),
+  CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(state.partition_key, begin_of(kWriteLeaseKind),
                                                              end_of(RecordKind::modified), limits, timeout));
   CO_RETURN_IF_ERROR(read_markers(page.records, state));
   co_return state;

@@ -58,12 +58,13 @@ class DirectoryParts {
   dht::Version version_at(const Id& partition_key, const FoundDirectory& place) const;
   void note_parent(const Id& partition_key, const FoundDirectory& place, dht::Version header);
   void forget_parent(const Id& partition_key) { places_.erase(partition_key); }
-  // Fills `state` from the records that a scan from RecordKind::part on has found.
+  // Fills `state` from the records that a scan from kWriteLeaseKind on has found.
   static Status read_markers(const std::vector<dht::Record>& records, PartState& state);
 
   // Moves the entry of this name to its new part if it is still in the old one.
   Task<Status> move_name(EntryLocation location, Duration timeout);
-  // Splits the part that contains the name if it is too large, or continues a split that was interrupted.
+  // Splits the part that contains the name if it is too large, or continues a split that was interrupted. `in_use`
+  // if a write lease is in the way.
   Task<Status> maintain(Id directory, std::string name, Duration timeout);
   Task<Status> split(Id directory, Part part, Duration timeout);
 

@@ -195,7 +195,9 @@ Task<Status> DirectoryParts::split(Id directory, Part part, Duration timeout) {
     co_return Status();
   }
   if (state.header == 0 || part.depth >= kPartDepthMax) co_return Status();
+  if (state.lease) co_return Code::in_use;
   BatchPlan plan;
+  plan.require_absent(key_of(state.partition_key, kWriteLeaseKind));
   if (part.depth > 0) {
     CO_ASSIGN_OR_RETURN(PartState above, co_await read_part(directory, part.parent(), timeout));
     if (above.fork == 0 || above.moving) co_return Status();

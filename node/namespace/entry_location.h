@@ -47,6 +47,7 @@ struct PartState {
   dht::Version fork = 0;    // version of its PartFork; 0: none
   bool moving = false;
   std::optional<FileTime> modified;
+  std::optional<WriteLease> lease;  // only of a directory with a single part
 };
 
 struct Slot {
@@ -92,6 +93,7 @@ struct RetryState {
   unsigned attempts = 0;
   bool unknown = false;               // an earlier attempt may have been executed
   bool removed = false;               // the directory was removed, and its records of operations with it
+  bool recalled = false;              // the entries that clients had buffered when a listing began are stored
   std::optional<Part> asked;          // this part and its parents have no record of the operation
   std::optional<Slot> seen;           // the existing entry that made the last attempt fail
   std::optional<LeaseReader> reader;  // loading an inode waits for its write lease

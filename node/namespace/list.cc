@@ -43,20 +43,25 @@ Status take_entries(std::vector<dht::Record> records, std::vector<Listed>& out) 
 
 Task<Status> read_part(dht::Records& records, PartPage& page, std::string after, dht::ScanLimits limits,
                        Duration timeout) {
-  ByteVector from = behind(after);
-  // The first page includes the part's markers, which are read at the same moment.
-  if (after.empty()) from = begin_of(RecordKind::part);
-  CO_ASSIGN_OR_RETURN(dht::Page scanned, co_await records.scan(page.state.partition_key, from,
-                                                               end_of(RecordKind::entry), limits, timeout));
-  bool moving = page.state.moving;
+  const Id key = page.state.partition_key;
+  const bool moving = page.state.moving;
   page.state.header = page.state.fork = 0;
+  dht::Page scanned;
   if (after.empty()) {
+    // The first page includes the part's markers, which are read at the same moment.
+    CO_ASSIGN_OR_RETURN(
+        scanned, co_await records.scan(key, begin_of(kWriteLeaseKind), end_of(RecordKind::entry), limits, timeout));
     CO_RETURN_IF_ERROR(DirectoryParts::read_markers(scanned.records, page.state));
-  } else {
+  }
+  // Snapshots and locks may have filled it.
+  const bool no_entries = scanned.records.empty() || !name_in(scanned.records.back().key, RecordKind::entry);
+  if (!after.empty() || (no_entries && !scanned.next.empty())) {
+    CO_ASSIGN_OR_RETURN(scanned, co_await records.scan(key, behind(after), end_of(RecordKind::entry), limits, timeout));
+    page.state.header = page.state.fork = 0;
     // The markers are read after the entries: a part that is not split now was not split then.
     CO_ASSIGN_OR_RETURN(dht::Page markers,
-                        co_await records.scan(page.state.partition_key, begin_of(RecordKind::part),
-                                              end_of(RecordKind::modified), dht::ScanLimits(), timeout));
+                        co_await records.scan(key, begin_of(RecordKind::part), end_of(RecordKind::modified),
+                                              dht::ScanLimits(), timeout));
     CO_RETURN_IF_ERROR(DirectoryParts::read_markers(markers.records, page.state));
   }
   bool as_remembered = page.state.header != 0;
@@ -110,7 +115,7 @@ Task<Result<Listing>> Tree::list_page(Id directory, std::string after, std::size
     pages.push_back(std::move(page));
   }
   dht::ScanLimits limits;
-  std::size_t share = max + 4;
+  std::size_t share = max + 5;
   if (pages.size() > 1) share = std::max<std::size_t>(kPartPageMin, max * 5 / 4 / pages.size());
   limits.records = static_cast<std::uint32_t>(share);
   limits.bytes = kListBytes;
@@ -127,12 +132,21 @@ Task<Result<Listing>> Tree::list_page(Id directory, std::string after, std::size
     CO_RETURN_IF_ERROR(co_await parts_.refresh(directory, page.state.part, time_left(retry)));
     co_return Code::stale;
   }
-  co_return merge(pages, max);
+  const std::optional<WriteLease>& lease = pages.front().state.lease;
+  if (std::exchange(retry.recalled, true) || !lease) co_return merge(pages, max);
+  CO_RETURN_IF_ERROR(co_await await_lease(directory, lease, retry));
+  co_return Code::stale;
 }
 
 Task<Result<Listing>> Tree::list(Id directory, std::string after, std::size_t max, Duration timeout) {
   RetryState retry = begin(timeout);
   max = std::clamp<std::size_t>(max, 1, kListMax);
+  retry.recalled = options_.leases == nullptr || parts_.is_split(directory);
+  // Only a first page is read together with the lease.
+  if (!retry.recalled && !after.empty()) {
+    CO_ASSIGN_OR_RETURN(const PartState root, co_await parts_.read_part(directory, Part(), time_left(retry)));
+    CO_RETURN_IF_ERROR(co_await await_lease(directory, root.lease, retry));
+  }
   while (true) {
     auto listing = co_await list_page(directory, after, max, retry);
     if (!listing.is(Code::stale)) {

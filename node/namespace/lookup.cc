@@ -6,7 +6,15 @@
 
 namespace vnetfs::node {
 
+Task<Status> Tree::await_lease(Id directory, std::optional<WriteLease> lease, RetryState& retry) {
+  if (!lease || options_.leases == nullptr) co_return Status();
+  Status ended = co_await options_.leases->await_end(directory, *lease, retry.deadline);
+  if (ended.is(Code::busy)) co_return Error(Code::busy, "another client has not stored its files in the directory yet");
+  co_return ended;
+}
+
 Task<Result<Slot>> Tree::find(Id directory, std::string name, RetryState& retry) {
+  bool recalled = options_.leases == nullptr;  // what clients had buffered when this call began is stored
   while (true) {
     Slot slot;
     slot.location = parts_.locate(directory, name);
@@ -24,9 +32,21 @@ Task<Result<Slot>> Tree::find(Id directory, std::string name, RetryState& retry)
       CO_ASSIGN_OR_RETURN(slot.entry, decode_entry(record->value));
       co_return slot;
     }
-    // The entry does not exist, provided that the part has not been split meanwhile.
+    // The entry does not exist, provided that the part has not been split meanwhile, and that no client had it in its
+    // buffer. A leader can tell all of that at one moment.
+    recalled = recalled || slot.location.part.depth > 0;
+    if (!recalled && options_.paths != nullptr) {
+      std::vector<std::string> names(1, name);
+      const auto steps = co_await options_.paths->read_path(directory, std::move(names), time_left(retry));
+      if (!steps.empty() && steps.front().version == 0) co_return slot;
+    }
     CO_ASSIGN_OR_RETURN(PartState state, co_await parts_.read_part(directory, slot.location.part, time_left(retry)));
-    if (state.header != 0) co_return slot;
+    if (state.header != 0 && std::exchange(recalled, true)) co_return slot;
+    if (state.header != 0) {
+      // Without a lease now, there may have been one when the entry was read.
+      CO_RETURN_IF_ERROR(co_await await_lease(directory, state.lease, retry));
+      continue;
+    }
     CO_RETURN_IF_ERROR(co_await parts_.refresh(directory, slot.location.part, time_left(retry)));
     CO_RETURN_IF_ERROR(co_await back_off(retry));
   }
@@ -121,12 +141,12 @@ Task<Result<LoadedHeader>> Tree::load_header(Id id, RetryState& retry) {
   LoadedHeader loaded;
   loaded.key = key_of(id, RecordKind::header);
   CO_ASSIGN_OR_RETURN(dht::Page page,
-                      co_await records_.scan(id, begin_of(RecordKind::header), end_of(RecordKind::modified),
+                      co_await records_.scan(id, begin_of(kWriteLeaseKind), end_of(RecordKind::modified),
                                              dht::ScanLimits(), time_left(retry)));
-  if (page.records.empty() || page.records.front().key != loaded.key)
-    co_return Error(Code::stale, "the directory was removed meanwhile");
-  loaded.version = page.records.front().version;
-  CO_ASSIGN_OR_RETURN(loaded.header, decode_record<DirectoryHeader>(page.records.front().value));
+  const auto header = std::ranges::find(page.records, loaded.key, &dht::Record::key);
+  if (header == page.records.end()) co_return Error(Code::stale, "the directory was removed meanwhile");
+  loaded.version = header->version;
+  CO_ASSIGN_OR_RETURN(loaded.header, decode_record<DirectoryHeader>(header->value));
   loaded.root.partition_key = id;
   CO_RETURN_IF_ERROR(DirectoryParts::read_markers(page.records, loaded.root));
   if (loaded.root.header != 0 && !loaded.header.name.empty()) {

@@ -72,6 +72,19 @@ std::string Namespace::handle_under_lock(const Caller& caller, const std::string
   return handles_.issue(std::move(*taken), caller.key);
 }
 
+std::string Namespace::handle_below(const Caller& caller, const Resolved& parent, const std::string& name,
+                                    const Id& id) const {
+  Path path = parent.path;
+  path.names.push_back(name);
+  FileHandle handle;
+  handle.id = id;
+  handle.parent = parent.directory.id;
+  handle.directory = true;
+  handle.path = path.to_string();
+  handle.expires = parent.expires;
+  return handles_.issue(std::move(handle), caller.key);
+}
+
 Task<Status> Namespace::keep_open(Caller caller, std::string handle, Id session, Duration timeout) {
   CO_ASSIGN_OR_RETURN(Resolved at,
                       co_await resolve(caller, std::move(handle), Permission::read, FollowSymlinks::yes, timeout));

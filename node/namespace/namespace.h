@@ -88,6 +88,8 @@ class Namespace {
   Task<Result<Id>> file_id(Caller caller, std::string path, Permission right, Duration timeout);
   // A handle for the same file, through which it can be changed only while this hold of locks exists.
   std::string handle_under_lock(const Caller& caller, const std::string& handle, const Id& hold) const;
+  // A handle for the directory with this name and id, in the directory of the handle that `parent` was resolved from.
+  std::string handle_below(const Caller& caller, const Resolved& parent, const std::string& name, const Id& id) const;
   // Keeps a file for a client session that has it open: it stays when its last name is removed.
   Task<Status> keep_open(Caller caller, std::string handle, Id session, Duration timeout);
   Task<Result<std::string>> readlink(Caller caller, std::string path, Duration timeout);

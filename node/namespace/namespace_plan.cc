@@ -31,15 +31,45 @@ void NamespacePlan::unchanged(const Slot& slot) {
 
 void NamespacePlan::locked_by(const Id& file, const Id& hold) { lock_ = require_exists(lock_hold_key(file, hold)); }
 
+void NamespacePlan::unleased(const Id& directory) {
+  if (std::ranges::find(unleased_, directory) != unleased_.end()) return;
+  unleased_.push_back(directory);
+  require_absent(key_of(directory, kWriteLeaseKind));
+}
+
 std::size_t NamespacePlan::name_free(const EntryLocation& location) {
   if (location.old_partition_key) require_absent(location.old_key());
-  return require_absent(location.key());
+  const std::size_t free = require_absent(location.key());
+  if (location.part.depth == 0) unleased(location.directory);
+  return free;
 }
 
 void NamespacePlan::modified(const EntryLocation& location, FileTime now) {
+  if (location.part.depth == 0) unleased(location.directory);
+  write_modified(location.partition_key, now);
+}
+
+void NamespacePlan::write_modified(const Id& partition_key, FileTime at) {
   PartModified part_time;
-  part_time.at = now;
-  write(key_of(location.partition_key, RecordKind::modified), encode_record(part_time));
+  part_time.at = at;
+  write(key_of(partition_key, RecordKind::modified), encode_record(part_time));
+}
+
+void NamespacePlan::write_directory(const DirectoryHeader& header) {
+  PartHeader part;
+  part.directory = header.id;
+  write(key_of(header.id, RecordKind::header), encode_record(header));
+  write(key_of(header.id, RecordKind::part), encode_record(part));
+}
+
+void NamespacePlan::write_content(const Id& partition_key, const Inode& inode, const ByteVector& bytes) {
+  // The same encoding as encode_record() of a SmallContent, without copying the bytes.
+  ByteVector value;
+  value.reserve(sizeof(SmallContent) + bytes.size());
+  value.push_back(SmallContent::kFormat);
+  Encoder encoder(value);
+  encoder(inode.etag, bytes);
+  write(key_of(partition_key, RecordKind::content, inode.id.bytes), std::move(value));
 }
 
 void NamespacePlan::operation(const EntryLocation& location, const Change& change, const Id& id, std::uint64_t version,
@@ -108,6 +138,7 @@ void NamespacePlan::remove_directory(const Id& directory, const std::vector<Part
   dht::Key header = key_of(directory, RecordKind::header);
   require_exists(header);
   erase(std::move(header));
+  unleased(directory);
   snapshots_ = require_empty(key_of(directory, RecordKind::snapshot), end_of(RecordKind::snapshot));
   for (const PartState& part : parts) {
     const bool open = part.fork == 0;

@@ -23,10 +23,16 @@ class NamespacePlan : public BatchPlan {
   void unchanged(const Slot& slot);
   // Requires that this hold of locks on the file exists.
   void locked_by(const Id& file, const Id& hold);
-  // Requires that the name does not exist.
+  // Requires that the directory has no write lease.
+  void unleased(const Id& directory);
+  // Requires that the name does not exist, not even in the buffer of a client.
   std::size_t name_free(const EntryLocation& location);
-  // Sets the time of the part's last change.
+  // Sets the time of the part's last change. Every change of names does, which requires that there is no write lease.
   void modified(const EntryLocation& location, FileTime now);
+  void write_modified(const Id& partition_key, FileTime at);
+  // Writes the records of an empty directory, and the content record of a file.
+  void write_directory(const DirectoryHeader& header);
+  void write_content(const Id& partition_key, const Inode& inode, const ByteVector& bytes);
   // Requires that the operation was not executed before, and records it with its result.
   void operation(const EntryLocation& location, const Change& change, const Id& id, std::uint64_t version,
                  FileTime now);
@@ -63,6 +69,7 @@ class NamespacePlan : public BatchPlan {
 
   std::vector<std::pair<std::size_t, EntryLocation>> parts_;
   std::vector<dht::Key> releases_;
+  std::vector<Id> unleased_;
   std::optional<std::size_t> operation_, lock_, snapshots_;
   Part operation_part_;
   std::vector<std::size_t> empty_;

@@ -81,15 +81,12 @@ Task<Result<bool>> TrashChanges::count_names(Id file, int added) {
 Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, Entry& entry, const EntryLocation& to) {
   ASSIGN_OR_RETURN(DirectoryHeader header, decode_record<DirectoryHeader>(record.header));
   // Nodes rely on it that a removed directory never returns.
-  entry.id = header.id = tree_.new_directory(to);
+  entry.id = header.id = tree_.new_directory(to, tree_.env_.random().id());
   header.parent = to.directory;
   header.name = to.name;
   header.version = tree_.first_version();
   header.attributes.changed = tree_.wall_now();
-  PartHeader part;
-  part.directory = header.id;
-  plan_.write(key_of(header.id, RecordKind::header), encode_record(header));
-  plan_.write(key_of(header.id, RecordKind::part), encode_record(part));
+  plan_.write_directory(header);
   RetentionPolicy policy;
   policy.trash_s = record.trash_s;
   if (policy.trash_s) plan_.write(tree_.trash_.retention_key(header.id), encode_record(policy));

@@ -4,6 +4,7 @@
 #include <functional>
 #include <iterator>
 
+#include "dht/partition/key_space.h"
 #include "node/namespace/quota_checks.h"
 #include "node/namespace/run_with_retries.h"
 
@@ -16,17 +17,21 @@ constexpr Duration kBackoffMax = milliseconds(50);
 constexpr Duration kMaintenanceTimeout = seconds(60);
 constexpr std::size_t kMaintainedMax = 64;
 
-bool same_partition_key(const dht::Batch& batch) {
+// False if the batch may be a transaction.
+bool in_one_partition(const dht::Batch& batch, const TreeOptions& options) {
   if (batch.writes.empty()) return true;
-  // The trash for a name is in the partition of its entry.
-  auto here = [&batch](const auto& item) {
-    return item.key.partition_key == batch.writes.front().key.partition_key || name_in(item.key, RecordKind::trash);
+  const Id& first = batch.writes.front().key.partition_key;
+  auto here = [&](const auto& item) {
+    // The trash for a name is in the partition of its entry.
+    if (item.key.partition_key == first || name_in(item.key, RecordKind::trash)) return true;
+    const std::uint32_t count = options.partitions_near ? options.partitions_near(first) : 0;
+    return count != 0 && dht::partition_of(item.key.partition_key, count) == dht::partition_of(first, count);
   };
   return std::ranges::all_of(batch.writes, here) && std::ranges::all_of(batch.conditions, here);
 }
 
 // A transaction blocks other writers of its records until it ends. If it wrote the directories' modification times, all
-// changes in a directory would wait for each other. So for batches over several partition keys these times are written
+// changes in a directory would wait for each other. So for batches over several partitions these times are written
 // first, separately, on condition that the part exists; if it does not, the batch will fail, too.
 Task<Status> write_modified_before(dht::Records& records, dht::Batch& batch, Instant deadline, Env& env) {
   auto is_part_time = [](const dht::Write& write) { return write.value && name_in(write.key, RecordKind::modified); };
@@ -106,7 +111,8 @@ Task<Result<CommitOutcome>> Tree::commit(NamespacePlan plan, const Change& chang
   }
   dht::Batch batch = plan.take();
   Status before;
-  if (!same_partition_key(batch)) before = co_await write_modified_before(records_, batch, retry.deadline, env_);
+  if (!in_one_partition(batch, options_))
+    before = co_await write_modified_before(records_, batch, retry.deadline, env_);
   Result<dht::Commit> committed =
       before.ok() ? Result<dht::Commit>(dht::Commit()) : Result<dht::Commit>(before.error());
   if (before.ok() && plan.growth && quotas() != nullptr) {
@@ -132,6 +138,12 @@ Task<Result<CommitOutcome>> Tree::commit(NamespacePlan plan, const Change& chang
   }
   outcome.failed = committed->failed;
   outcome.found = std::move(committed->found);
+  if (outcome.found && name_in(outcome.found->key, kWriteLeaseKind)) {
+    CO_ASSIGN_OR_RETURN(const WriteLease lease, decode_record<WriteLease>(outcome.found->value));
+    Status ended = co_await await_lease(outcome.found->key.partition_key, lease, retry);
+    if (!ended.ok() && retry.unknown) co_return Code::outcome_unknown;
+    CO_RETURN_IF_ERROR(std::move(ended));
+  }
   if (plan.lock_lost(outcome.failed))
     co_return Error(Code::expired, "the lock or lease on the file was lost, because the client was not responding");
   if (plan.has_snapshots(outcome.failed))
@@ -252,7 +264,13 @@ void Tree::entry_made(const EntryLocation& location) {
 
 // Background maintenance of a directory part. After an error it is attempted again with later entries.
 Task<void> Tree::maintain(Id part, Id directory, std::string name) {
-  (void)(co_await parts_.maintain(directory, name, kMaintenanceTimeout)).ok();
+  Status done = co_await parts_.maintain(directory, name, kMaintenanceTimeout);
+  if (done.is(Code::in_use)) {
+    RetryState retry = begin(kMaintenanceTimeout);
+    auto loaded = co_await load_header(directory, retry);
+    if (loaded.ok()) done = co_await await_lease(directory, loaded->root.lease, retry);
+    if (done.ok()) (void)(co_await parts_.maintain(directory, name, kMaintenanceTimeout)).ok();
+  }
   maintained_.erase(part);
 }
 

@@ -42,8 +42,7 @@ struct TreeOptions {
 class Tree {
  public:
   Tree(Env& env, dht::Records& records, TreeOptions options = TreeOptions());
-  // Stops background work. Call it before destruction.
-  Task<void> stop();
+  Task<void> stop();  // ends background work; call it before destruction
 
   // Creates the root directory; does nothing when it exists.
   Task<Status> create_root(Attributes attributes, FilePolicy policy, Duration timeout);
@@ -100,10 +99,8 @@ class Tree {
 
   // True when the operation that `change` names was executed on this name.
   Task<Result<bool>> was_executed(Id directory, std::string name, Change change);
-
   // The result of the operation that `change` names, if it was executed on this name: id, version, size and ETag.
   Task<Result<std::optional<Inode>>> result_of(Id directory, std::string name, Change change);
-
   // The partition key for an upload to this name, so that its commit concerns a single partition.
   Id upload_partition_key(const Id& directory, const std::string& name) {
     return parts_.locate(directory, name).partition_key;
@@ -125,6 +122,7 @@ class Tree {
   dht::Records& records() { return records_; }
 
  private:
+  friend class LeasedDirectory;
   friend class TrashChanges;
   // The result of one attempt; nothing when the operation must be retried.
   using Attempt = Result<std::optional<Inode>>;
@@ -173,6 +171,8 @@ class Tree {
   Task<Attempt> try_keep_open(const FoundDirectory& directory, std::string name, const Change& change,
                               RetryState& retry, const Id& session, bool read_only);
 
+  // Recalls the write lease that the directory was found to have, if any, and waits until it has ended.
+  Task<Status> await_lease(Id directory, std::optional<WriteLease> lease, RetryState& retry);
   // `not_found` when there is no such directory.
   Task<Result<Slot>> find(Id directory, std::string name, RetryState& retry);
   Task<Result<Slot>> known_or_found(std::optional<Slot>& known, const Id& directory, const std::string& name,
@@ -229,8 +229,8 @@ class Tree {
   Task<Status> plan_directory_move(NamespacePlan& plan, Id directory, EntryLocation to, RetryState& retry);
   Task<Status> plan_file_move(NamespacePlan& plan, Slot from, EntryLocation to, RetryState& retry);
 
-  // An id for a new directory, in the partition of its entry if possible.
-  Id new_directory(const EntryLocation& entry);
+  // Changes the end of a random id, so that the new directory is in the partition of its entry if possible.
+  Id new_directory(const EntryLocation& entry, Id id);
   void entry_made(const EntryLocation& location);
   Task<void> maintain(Id part, Id directory, std::string name);
   FileTime wall_now() const;

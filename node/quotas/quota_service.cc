@@ -17,6 +17,7 @@ Task<Result<net::SetQuotaResponse>> QuotaService::answer(net::RequestContext con
                                                              time_left(env_, context)));
   QuotaTable& table = quotas_.table();
   CO_RETURN_IF_ERROR(co_await table.refresh(time_left(env_, context)));
+  if (store_buffered) co_await store_buffered(context.deadline);
   CO_ASSIGN_OR_RETURN(
       const QuotaTable::Changed changed,
       co_await table.change(directory.id, request.bytes_max, request.files_max, time_left(env_, context)));

@@ -1,6 +1,8 @@
 // Serves the requests about quotas, with permission checks.
 #pragma once
 
+#include <functional>
+
 #include "dht/cluster/membership.h"
 #include "net/dispatcher.h"
 #include "node/quotas/quotas.h"
@@ -16,6 +18,8 @@ class QuotaService {
 
   // Messages 230 to 234.
   void serve(net::Dispatcher& dispatcher);
+  // Awaited before a quota is set: has clients store the files that they have closed. May be empty.
+  std::function<Task<void>(Instant deadline)> store_buffered;
 
  private:
   template <class Method>

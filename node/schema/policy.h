@@ -20,6 +20,11 @@ struct FilePolicy {
   VORTEX_FIELDS(chunks, replicas, replicas_min, inline_max)
 };
 
+// The size up to which a file is stored beside its inode. That content is not encrypted.
+inline std::uint32_t inline_max_of(const FilePolicy& policy) {
+  return policy.chunks.sealing == chunker::Sealing::none ? policy.inline_max : 0;
+}
+
 // Fails with `bad_config`, naming the setting and its valid values.
 Status validate(const FilePolicy& policy);
 // Fails with `unsupported` if the policy asks for erasure coding or encryption.

@@ -292,8 +292,7 @@ Task<Result<std::uint32_t>> FileService::inline_max(Id directory, const std::str
   if (known == inline_max_.end() || known->second.until <= env_.now()) {
     CO_ASSIGN_OR_RETURN(const FilePolicy policy, co_await policy_in(directory, timeout));
     InlineMax fresh;
-    // Inline content is not encrypted.
-    if (policy.chunks.sealing == chunker::Sealing::none) fresh.bytes = policy.inline_max;
+    fresh.bytes = inline_max_of(policy);
     fresh.copies_min = policy.replicas_min;
     fresh.until = env_.now() + kPolicyKept;
     if (inline_max_.size() >= kPoliciesKept) inline_max_.clear();

@@ -129,6 +129,8 @@ class FileService {
   // Copies a file by reference, without transferring its data. The target gets the content that the source has at that
   // moment.
   Task<Result<Inode>> copy(Caller caller, std::string path, std::string to, Change change);
+  // The maximum size of inline content in this directory, cached for some seconds.
+  Task<Result<std::uint32_t>> inline_max(Id directory, const std::string& name, Duration timeout);
 
   Namespace& names() { return names_; }
   ChunkRecords& chunks() { return chunks_; }
@@ -191,8 +193,6 @@ class FileService {
   Task<Result<chunker::Manifest>> upload_copied(const OpenedUpload& upload, CopySource& source, Duration timeout);
   // The policy of a directory. If it has been removed, that of the root: open files may have outlived it.
   Task<Result<FilePolicy>> policy_in(Id directory, Duration timeout);
-  // The maximum size of inline content in this directory, cached for some seconds.
-  Task<Result<std::uint32_t>> inline_max(Id directory, const std::string& name, Duration timeout);
   // Begins to replace the file's uploads by one, unless that has begun. Null when too many files need that, or too many
   // that were changed with this access key.
   std::shared_ptr<Upkeep> consolidate(const Id& directory, std::string name, const Id& file,

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/decrease.h"
 #include "node/schema/batch_plan.h"
 
 namespace vnetfs::node {
@@ -19,12 +20,16 @@ Error too_many_leases(const char* which) {
 
 }  // namespace
 
-WriteLeaseService::WriteLeaseService(Env& env, dht::Records& records, dht::Membership& membership)
+WriteLeaseService::WriteLeaseService(Env& env, dht::Records& records, dht::Membership& membership,
+                                     std::function<bool()> has_room)
     : env_(env),
       records_(records),
       membership_(membership),
+      has_room_(std::move(has_room)),
       sessions_(env, records),
       granted_(env.metrics().counter("vortex_write_leases_granted_total", "Write leases that this node has granted")),
+      buffered_(env.metrics().counter("vortex_buffered_entries_total",
+                                      "Entries that clients had buffered and stored through this node")),
       recalls_(env, records, [this](Id file, WriteLease lease) { return notify(file, lease); }) {}
 
 template <class Method>
@@ -41,6 +46,9 @@ void WriteLeaseService::serve(net::Dispatcher& dispatcher, FileService& files) {
   serve<net::WatchWriteLeases>(dispatcher);
   serve<net::RecallWriteLease>(dispatcher);
   serve<net::IdentifyFile>(dispatcher);
+  serve<net::LeaseDirectory>(dispatcher);
+  serve<net::AddEntries>(dispatcher);
+  serve<net::RecallDirectories>(dispatcher);
 }
 
 WriteLeaseService::ClientPtr WriteLeaseService::find(const Id& session) const {
@@ -79,6 +87,25 @@ Task<Status> WriteLeaseService::count(ClientPtr client, net::LeasedFile lease, D
   co_return Status();
 }
 
+Task<Result<WriteLeaseService::ClientPtr>> WriteLeaseService::admit(Id session, std::string key, net::LeasedFile lease,
+                                                                    Duration timeout) {
+  std::vector<Id> sessions(1, session);
+  CO_ASSIGN_OR_RETURN(const std::vector<Id> ended, co_await sessions_.ended(std::move(sessions), timeout));
+  if (!ended.empty())
+    co_return Error(Code::expired, "the client session has ended, because it was not renewed in time");
+  CO_ASSIGN_OR_RETURN(ClientPtr client, find_or_add(session, key));
+  CO_RETURN_IF_ERROR(co_await count(client, lease, timeout));
+  co_return client;
+}
+
+WriteLease WriteLeaseService::lease_of(const Caller& caller, const Id& secret, const Id& hold) const {
+  WriteLease lease;
+  lease.session = session_id(caller.key, secret);
+  lease.hold = hold;
+  lease.member = membership_.id();
+  return lease;
+}
+
 Task<Result<std::uint64_t>> WriteLeaseService::grant(Id file, WriteLease lease, Duration timeout) {
   auto loaded = co_await load_own_inode(records_, file, timeout);
   if (loaded.is(Code::stale)) co_return Error(Code::invalid_argument, "only a file that is kept open can be leased");
@@ -113,16 +140,8 @@ Task<Result<net::AcquireWriteLeaseResponse>> WriteLeaseService::handle(net::Requ
   net::AcquireWriteLeaseResponse response;
   response.handle = names.handle_under_lock(caller, request.handle, request.hold);
   if (response.handle.empty()) co_return Error(Code::invalid_argument, "not the handle of a file");
-  WriteLease lease;
-  lease.session = session_id(caller.key, request.session);
-  lease.hold = request.hold;
-  lease.member = membership_.id();
-  std::vector<Id> session(1, lease.session);
-  CO_ASSIGN_OR_RETURN(const std::vector<Id> ended, co_await sessions_.ended(std::move(session), timeout));
-  if (!ended.empty())
-    co_return Error(Code::expired, "the client session has ended, because it was not renewed in time");
-  CO_ASSIGN_OR_RETURN(const ClientPtr client, find_or_add(lease.session, caller.key));
-  CO_RETURN_IF_ERROR(co_await count(client, leased, timeout));
+  const WriteLease lease = lease_of(caller, request.session, request.hold);
+  CO_ASSIGN_OR_RETURN(const ClientPtr client, co_await admit(lease.session, caller.key, leased, timeout));
   auto version = co_await grant(leased.file, lease, timeout);
   if (!version.ok() && !version.is(Code::outcome_unknown)) std::erase(client->leases, leased);
   if (!version.ok()) co_return version.error();
@@ -135,8 +154,12 @@ Task<Result<net::WriteLeaseResponse>> WriteLeaseService::handle(net::RequestCont
   CO_ASSIGN_OR_RETURN(const Caller caller, files_->caller_of(context));
   const Id session = session_id(caller.key, request.session);
   const net::LeasedFile& lease = request.lease;
-  CO_RETURN_IF_ERROR(co_await end_write_lease(records_, lease.file, session, lease.hold, time_left(env_, context)));
-  if (const ClientPtr client = find(session)) std::erase(client->leases, lease);
+  if (!lease.file.is_zero())
+    CO_RETURN_IF_ERROR(co_await end_write_lease(records_, lease.file, session, lease.hold, time_left(env_, context)));
+  if (const ClientPtr client = find(session)) {
+    std::erase(client->leases, lease);
+    client->awaited.erase(lease.hold);
+  }
   co_return net::WriteLeaseResponse();
 }
 
@@ -149,7 +172,10 @@ Task<Result<net::WatchWriteLeasesResponse>> WriteLeaseService::handle(net::Reque
   const Instant until = env_.now() + kLeaseWatchTime;
   const TimerId timer = env_.clock().call_at(until, UniqueFunction<void()>([client] { client->changed.notify_all(); }));
   bool woken = true;
+  ++client->watching;
   while (woken && client->recalled.empty() && env_.now() < until) woken = co_await client->changed.wait();
+  decrease(client->watching);
+  client->answered = env_.now();
   env_.clock().cancel(timer);
   if (!woken) co_return Code::cancelled;
   net::WatchWriteLeasesResponse response;

@@ -68,6 +68,7 @@ Task<Result<SnapshotRecord>> Snapshots::keep_and_name(Location place, Change cha
   CO_RETURN_IF_ERROR(check_name(place.name));
   CO_ASSIGN_OR_RETURN(std::optional<SnapshotRecord> earlier, co_await created_before(place, change));
   if (earlier) co_return std::move(*earlier);
+  if (store_buffered) co_await store_buffered(env_.now() + change.timeout);
   BatchPlan plan;
   require_free(plan, place);
   auto moment = co_await moments_.keep(plan.take().conditions, change.timeout);

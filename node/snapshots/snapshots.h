@@ -1,6 +1,7 @@
 // Creates, lists, reads and deletes snapshots of directories.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -34,6 +35,8 @@ class Snapshots {
   Snapshots(Env& env, Namespace& names, dht::PartitionClient& partitions, dht::MomentKeeper& moments)
       : env_(env), names_(names), partitions_(partitions), moments_(moments), tasks_(env.loop()) {}
   Task<void> stop() { return tasks_.stop(); }
+  // Awaited before a snapshot is taken: has clients store the files that they have closed. May be empty.
+  std::function<Task<void>(Instant deadline)> store_buffered;
 
   // What a path refers to if it contains `.snapshots`.
   struct Location {

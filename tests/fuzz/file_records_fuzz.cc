@@ -1,10 +1,11 @@
-// The input as every record of the file system, as a change of a file, as a path, as the target of a symbolic link,
-// and as an access control list.
+// The input as every record of the file system, as a change of a file, as a new entry, as a path, as the target of a
+// symbolic link, and as an access control list.
 #include "base/check.h"
 #include "node/mount/posix_acl.h"
 #include "node/protocol/edit_order.h"
 #include "node/schema/chunk_record.h"
 #include "node/schema/keys.h"
+#include "node/schema/new_entry.h"
 #include "node/schema/patches.h"
 #include "node/schema/path.h"
 #include "node/schema/quota.h"
@@ -106,6 +107,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   if (auto patches = Patches::decode(input); patches.ok()) CHECK(equal(patches->encode(), input));
   if (auto order = decode<EditOrder>(input); order.ok()) (void)validate(*order).ok();
+  if (auto entry = decode<NewEntry>(input); entry.ok() && validate(*entry).ok() && entry->type != FileType::directory)
+    CHECK(decode_entry(encode_record(entry_with(inode_of(*entry)))).ok());
   if (auto path = Path::parse(as_text(input)); path.ok()) {
     auto again = Path::parse(path->to_string());
     CHECK(again.ok() && again->names == path->names);

@@ -8,6 +8,7 @@
 //   a change under a lock            until it is stored, and only to the content that was read under that lock
 //   an operation on names            as long as the call; a file that is renamed over another one is complete
 #include "base/join_or_cancel.h"
+#include "tests/scenarios/check_history.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/name_history.h"
 #include "tests/scenarios/silent_client.h"
@@ -427,20 +428,6 @@ void draw_histories(Dice dice, MountHistories& histories) {
   }
 }
 
-template <class Operation>
-void check_mounted(Run& run, const std::string& name, const std::deque<Operation>& operations, Cells first) {
-  using Verdict = typename CellHistory<Operation>::Verdict;
-  const Verdict verdict = CellHistory<Operation>(operations, std::move(first)).check();
-  const auto known = std::ranges::count_if(operations, [](const Operation& operation) { return operation.known; });
-  run.measure("operations on " + name.substr(0, name.size() - 1), static_cast<std::uint64_t>(known));
-  run.measure("outcomes unknown", operations.size() - static_cast<std::size_t>(known));
-  run.measure("histories undecided", verdict == Verdict::undecided);
-  if (verdict != Verdict::violated) return;
-  std::string text = "the operations on " + name + " have no common order:\n";
-  for (const Operation& operation : operations) text += operation.text();
-  run.expect(false, FailureKind::safety, std::move(text));
-}
-
 void mount_histories(Run& run) {
   WorldOptions options;
   options.clock_ratio_max = 1.25;
@@ -489,9 +476,9 @@ void mount_histories(Run& run) {
   run.measure("changes under leases", histories.leased);
   run.measure("leases or changes lost", histories.losses);
   for (std::size_t i = 0; i < kHistoriesOfKind; ++i) {
-    check_mounted(run, histories.unlocked[i].name, histories.unlocked[i].operations, Cells());
-    check_mounted(run, histories.locked[i].name, histories.locked[i].operations, Cells());
-    check_mounted(run, histories.directories[i].name, histories.directories[i].operations, Cells(kHistoryNames));
+    check_history(run, histories.unlocked[i].name, histories.unlocked[i].operations, Cells());
+    check_history(run, histories.locked[i].name, histories.locked[i].operations, Cells());
+    check_history(run, histories.directories[i].name, histories.directories[i].operations, Cells(kHistoryNames));
   }
 }
 

@@ -18,6 +18,7 @@ import subprocess
 import sys
 import time
 
+import mount_bursts
 import mount_corners
 import mount_programs
 import mount_trouble
@@ -335,6 +336,7 @@ def main():
                                ("attributes", lambda: attributes(one)),
                                ("contents", lambda: contents(one)),
                                ("tree", lambda: tree(one, two, cluster.file("tree"))),
+                               ("many new files", lambda: mount_bursts.check(cluster, one + "/many", two + "/many")),
                                ("two mounts", lambda: two_mounts(one, two)),
                                ("files opened again", lambda: opened_again(one, two)),
                                ("files that stay open", lambda: still_open(cluster, one, two)),

@@ -355,7 +355,7 @@ Task<void> sync(FuseServer& server, fuse_req_t request, OpenFiles::Use& use) {
   reply_status(request, co_await server.files().files().sync(use));
 }
 Task<void> close(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, std::uint64_t owner) {
-  Status stored = co_await server.files().files().sync(use);
+  Status stored = co_await server.files().files().flush(use);
   Status unlocked = co_await server.files().files().unlock_closed(use, owner);
   reply_status(request, stored.ok() ? unlocked : stored);
 }
@@ -401,11 +401,19 @@ node::DirectoryStream& stream_of(const fuse_file_info& info) {
   return *reinterpret_cast<node::DirectoryStream*>(info.fh);
 }
 
+Task<void> open_directory(FuseServer& server, fuse_req_t request, MountedInode& directory, fuse_file_info info) {
+  // Of syncfs(), the mount learns only that a program opens the mount point for it.
+  const bool may_sync = &directory == &server.files().root() && (info.flags & O_DIRECTORY) == 0;
+  Status stored;
+  if (may_sync) stored = co_await server.files().entries().store_all();
+  if (!stored.ok()) co_return fail(request, stored.error());
+  std::unique_ptr<node::DirectoryStream> stream = server.files().open_directory(directory);
+  info.fh = reinterpret_cast<std::uint64_t>(stream.get());
+  if (fuse_reply_open(request, &info) == 0) (void)stream.release();  // deleted by on_releasedir()
+}
 void on_opendir(fuse_req_t request, fuse_ino_t number, fuse_file_info* info) {
   FuseServer& server = server_of(request);
-  std::unique_ptr<node::DirectoryStream> stream = server.files().open_directory(server.inode(number));
-  info->fh = reinterpret_cast<std::uint64_t>(stream.get());
-  if (fuse_reply_open(request, info) == 0) (void)stream.release();  // deleted by on_releasedir()
+  server.start(request, open_directory(server, request, server.inode(number), *info));
 }
 void on_releasedir(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   delete &stream_of(*info);

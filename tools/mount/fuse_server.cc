@@ -21,6 +21,7 @@ namespace {
 // Requests that are read from the kernel before other work gets its turn.
 constexpr int kRequestsAtOnce = 64;
 constexpr Duration kFusePollPeriod = milliseconds(100);
+constexpr Duration kExpireAgain = milliseconds(1);
 // A process that takes longer for a reply was probably suspended.
 constexpr Duration kReplyMax = milliseconds(50);
 // How long a program that was killed waits until each of its files is stored. That continues without it.
@@ -115,7 +116,7 @@ net::MountActivity FuseServer::activity() const {
   activity.total = counts_;
   activity.waiting = running_.size();
   if (mount_ == nullptr) return activity;
-  activity.total.losses = mount_->files().losses();
+  activity.total.losses = mount_->files().losses() + mount_->entries().losses();
   activity.buffered = mount_->files().buffered();
   return activity;
 }
@@ -249,12 +250,24 @@ void FuseServer::check_suspended(Instant began, node::MountedInode& told) {
 // requests. The one about all names (FUSE_NOTIFY_INC_EPOCH) detaches whatever is mounted below them.
 Task<void> FuseServer::expire(std::vector<node::MountedInode*> inodes) {
   fuse_session* session = session_;
-  std::vector<fuse_ino_t> numbers;
-  for (node::MountedInode* inode : inodes) numbers.push_back(number_of(*inode));
-  std::function<void()> work = [session, numbers] {
-    for (const fuse_ino_t number : numbers) fuse_lowlevel_notify_inval_inode(session, number, -1, 0);
-  };
-  co_await expirer_.run(std::move(work));
+  while (!inodes.empty()) {
+    std::vector<std::pair<fuse_ino_t, Id>> left;
+    for (node::MountedInode* inode : inodes) left.emplace_back(number_of(*inode), inode->id);
+    auto tell = [session](const auto& one) {
+      return fuse_lowlevel_notify_inval_inode(session, one.first, -1, 0) != -ENOENT;
+    };
+    std::function<void()> work = [&left, tell] { std::erase_if(left, tell); };
+    co_await expirer_.run(std::move(work));
+    // The kernel does not have the others. It may have forgotten them, which it will say; or the program that has
+    // looked one up has not got the reply yet.
+    inodes.clear();
+    if (left.empty()) break;
+    const Status slept = co_await sleep_for(env_, kExpireAgain);
+    for (const auto& [number, id] : left) {
+      node::MountedInode* inode = mount_->find(id);
+      if (slept.ok() && inode != nullptr && inode->known > 0 && env_.now() < inode->told_until) inodes.push_back(inode);
+    }
+  }
 }
 
 Task<void> FuseServer::drop_pages(node::MountedInode& inode) { return notify(inode, 0); }

@@ -35,12 +35,10 @@ void on_fallocate(fuse_req_t request, fuse_ino_t, int mode, off_t offset, off_t 
   server.start(request, reply_when_done(request, change_range(server, use_of(*info), mode, range)));
 }
 
-// Names are durable when they are changed. The kernel does not pass sync() and syncfs() on, so fsync() of the mount
-// point takes their place.
+// The kernel does not pass sync() and syncfs() on, so fsync() of the mount point takes their place.
 void on_fsyncdir(fuse_req_t request, fuse_ino_t number, int, fuse_file_info*) {
-  if (number != FUSE_ROOT_ID) return reply_status(request, Status());
   FuseServer& server = server_of(request);
-  server.start(request, reply_when_done(request, server.files().files().sync_all()));
+  server.start(request, reply_when_done(request, server.files().sync(server.inode(number))));
 }
 
 }  // namespace

@@ -37,6 +37,8 @@ Task<void> look_up_item(fuse_req_t request, TrashView::Item directory, std::stri
 Task<void> look_up_view(fuse_req_t request, fuse_ino_t parent) {
   FuseServer& server = server_of(request);
   const std::string name(kTrashViewName);
+  const Status settled = co_await server.files().entries().settle(server.inode(parent));
+  if (!settled.ok()) co_return fail(request, settled.error());
   auto stored = co_await server.files().look_up(server.inode(parent), name);
   if (stored.is(Code::not_found))
     co_return reply_item(request, co_await trash_of(request).top_of(server.inode(parent)));
@@ -80,7 +82,9 @@ Task<void> restore_item(fuse_req_t request, TrashView::Item directory, std::stri
   TrashView& trash = trash_of(request);
   auto item = co_await trash.look_up(std::move(directory), std::move(name));
   if (!item.ok()) co_return fail(request, item.error());
-  const node::MountedInode& to = server_of(request).inode(to_parent);
+  node::MountedInode& to = server_of(request).inode(to_parent);
+  const Status settled = co_await server_of(request).files().entries().settle(to);
+  if (!settled.ok()) co_return fail(request, settled.error());
   reply_status(request, co_await trash.restore(std::move(*item), to, std::move(to_name)));
 }
 

@@ -8,6 +8,7 @@
 
 #include <cerrno>
 #include <climits>
+#include <csignal>
 #include <cstdlib>
 #include <cstring>
 #include <fstream>
@@ -17,6 +18,7 @@ namespace vnetfs::mount {
 namespace {
 
 constexpr int kReadAheadKib = 1024;
+constexpr unsigned kStoredWithinSeconds = 5;
 
 Error system_error(const std::string& what) { return Error(Code::failed, what + ": " + std::strerror(errno)); }
 
@@ -61,6 +63,23 @@ void raise_read_ahead(const std::string& directory) {
   if (::statx(AT_FDCWD, directory.c_str(), AT_STATX_DONT_SYNC, 0, &root) != 0) return;
   const std::string device = std::to_string(root.stx_dev_major) + ":" + std::to_string(root.stx_dev_minor);
   std::ofstream("/sys/class/bdi/" + device + "/read_ahead_kb") << kReadAheadKib;
+}
+
+// In another process, which a signal can end while it waits for a cluster that is away.
+Status store_files(const std::string& directory) {
+  const pid_t child = ::fork();
+  if (child < 0) return system_error("cannot wait until the files of " + directory + " are stored");
+  if (child == 0) {
+    std::signal(SIGALRM, SIG_DFL);
+    ::alarm(kStoredWithinSeconds);
+    const int root = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
+    ::_exit(root < 0 || ::fsync(root) == 0 ? 0 : errno);
+  }
+  int status = 0;
+  ::waitpid(child, &status, 0);
+  errno = WIFEXITED(status) ? WEXITSTATUS(status) : 0;
+  if (errno == 0 || errno == ENOTCONN || errno == EINVAL) return Status();
+  return system_error("not all files of " + directory + " could be stored");
 }
 
 Status unmount(const std::string& directory, bool force) {

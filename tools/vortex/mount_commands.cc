@@ -22,6 +22,8 @@ namespace {
 using remote::Remote;
 
 constexpr Duration kSpaceValid = seconds(5);
+// Files that are created in quick succession, before further ones are buffered.
+constexpr unsigned kBufferedAfter = 8;
 
 // Asks the nodes for their space, and keeps the answer for some seconds.
 class SpaceReader {
@@ -94,6 +96,7 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
   node::MountOptions files;
   files.path = invocation.text("--path").value_or("/");
   files.timeout = remote.timeout;
+  if (invocation.text("--sync") != "close") files.entries.lease_after = kBufferedAfter;
   node::ClientSession session(remote.env, remote.session, remote.files, description_of(directory));
   node::Mount mounted(remote.env, remote.files, remote.names, session, remote.holders, *server, std::move(files));
   Status done = co_await mounted.start();
@@ -115,8 +118,8 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
 }
 
 Status mount_directory(const cli::Invocation& invocation, cli::Output& out) {
-  if (invocation.text("--sync").value_or("close") != "close")
-    return Error(Code::invalid_argument, "--sync must be 'close': close() always waits until the file is stored");
+  const std::string sync = invocation.text("--sync").value_or("fsync");
+  if (sync != "fsync" && sync != "close") return Error(Code::invalid_argument, "--sync must be 'fsync' or 'close'");
   ASSIGN_OR_RETURN(std::string directory, mount::prepare_mount_point(invocation.arguments[0]));
   out.put("mountpoint", directory);
   mount::Background background;
@@ -132,10 +135,12 @@ Status mount_directory(const cli::Invocation& invocation, cli::Output& out) {
 }
 
 Status unmount_directory(const cli::Invocation& invocation, cli::Output& out) {
-  Status done = mount::unmount(invocation.arguments[0], invocation.has("--force"));
+  const bool force = invocation.has("--force");
+  const Status stored = force ? Status() : mount::store_files(invocation.arguments[0]);
+  Status done = mount::unmount(invocation.arguments[0], force);
   if (done.is(Code::in_use))
     out.hint("'fuser -vm " + invocation.arguments[0] + "' lists them; --force unmounts anyway");
-  return done;
+  return done.ok() ? stored : done;
 }
 
 }  // namespace
@@ -151,13 +156,12 @@ std::vector<cli::Command> mount_commands() {
       "Returns when the files are accessible; a process in the background serves them until they are unmounted.\n"
       "While the cluster cannot be reached, programs wait for up to --timeout.\n"
       "'man mount.vortex' says what programs can rely on, on one machine and between several.";
-  mount.flags = {
-      {"--path", "PATH", "mount this directory of the cluster (default: /)"},
-      {"--read-only", "", "refuse all changes"},
-      {"--noatime", "", "do not update the time of access when a file is read"},
-      {"--sync", "WHEN", "make written data durable at this call at the latest (default and only value: close)"},
-      {"--source", "NAME", "the device that 'mount' and 'df' show (default: vortex)"},
-      {"--foreground", "", "do not continue in the background; print log messages"}};
+  mount.flags = {{"--path", "PATH", "mount this directory of the cluster (default: /)"},
+                 {"--read-only", "", "refuse all changes"},
+                 {"--noatime", "", "do not update the time of access when a file is read"},
+                 {"--sync", "WHEN", "the call that waits until files are durable: fsync or close (default: fsync)"},
+                 {"--source", "NAME", "the device that 'mount' and 'df' show (default: vortex)"},
+                 {"--foreground", "", "do not continue in the background; print log messages"}};
   mount.run = mount_directory;
   cli::Command unmount;
   unmount.name = "unmount";
@@ -165,6 +169,8 @@ std::vector<cli::Command> mount_commands() {
   unmount.arguments = "MOUNTPOINT";
   unmount.arguments_min = unmount.arguments_max = 1;
   unmount.summary = "unmount a directory";
+  unmount.details =
+      "Waits up to 5 s until its files are stored; after that, the process of the mount goes on storing them.";
   unmount.flags = {{"--force", "", "end all calls in progress, and unmount even if programs use the directory"}};
   unmount.run = unmount_directory;
   return {mount, unmount};

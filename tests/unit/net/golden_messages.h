@@ -41,6 +41,7 @@ inline constexpr const char* kGoldenMessages =
 #include "tests/unit/net/golden_messages/policies.inc"
 #include "tests/unit/net/golden_messages/mount_reports.inc"
 #include "tests/unit/net/golden_messages/small_files.inc"
+#include "tests/unit/net/golden_messages/directory_leases.inc"
     ;
 // clang-format on
 

@@ -1,0 +1,31 @@
+// An entry that a client has made under a write lease on its directory (docs/directory-leases.md).
+#pragma once
+
+#include <string>
+
+#include "node/schema/inode.h"
+
+namespace vnetfs::node {
+
+struct NewEntry {
+  std::string name;
+  std::uint64_t seed = 0;  // of its id
+  FileType type = FileType::regular;
+  Attributes attributes;
+  ByteVector content;        // of a small file, or the target of a symbolic link
+  std::uint64_t device = 0;  // of a device file
+  VORTEX_FIELDS(name, seed, type, attributes, content, device)
+};
+
+// Fails if no member would store it.
+Status validate(const NewEntry& entry);
+
+// Programs see the beginning of an id as the inode number, before the entry is stored. So that follows from the seed
+// and from a salt of the access key: a client cannot imitate the files of another key. The member draws the rest, which
+// keeps ids unique whatever clients send.
+Id id_of(const NewEntry& entry, std::uint64_t salt, Id drawn);
+
+// Without id and version.
+Inode inode_of(const NewEntry& entry);
+
+}  // namespace vnetfs::node

@@ -1,0 +1,159 @@
+// The part of WriteLeaseService for directories.
+#include <algorithm>
+#include <set>
+
+#include "base/join_or_cancel.h"
+#include "node/admin/ask_members.h"
+#include "node/namespace/leased_directory.h"
+#include "node/protocol/wire.h"
+#include "node/sessions/write_lease_service.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// How long a snapshot waits for clients to store their entries.
+constexpr Duration kDirectoriesStored = milliseconds(1500), kDirectoriesPoll = milliseconds(2);
+static_assert(kDirectoriesStored < kMembersAnswerWithin);
+// A client that holds leases asks for recalls again within this time.
+constexpr Duration kWatchesAgain = milliseconds(250);
+
+Error not_leased(const char* why) { return Error(Code::unsupported, std::string("no write lease is granted: ") + why); }
+
+Result<std::vector<NewEntry>> decode_new_entries(const std::vector<ByteVector>& encoded) {
+  if (encoded.size() > net::kAddedEntriesMax) return Code::too_large;
+  std::vector<NewEntry> entries;
+  std::set<std::string> names;
+  for (const ByteVector& bytes : encoded) {
+    ASSIGN_OR_RETURN(NewEntry entry, decode<NewEntry>(bytes));
+    RETURN_IF_ERROR(validate(entry));
+    if (!names.insert(entry.name).second) return Error(Code::invalid_argument, "two entries have the same name");
+    entries.push_back(std::move(entry));
+  }
+  return entries;
+}
+
+}  // namespace
+
+Task<Result<net::NewEntryTerms>> WriteLeaseService::terms_for(const Caller& caller, Id directory, Duration timeout) {
+  if (!has_room_()) co_return not_leased("space is scarce");
+  if (QuotaGuard* quotas = files_->names().tree().quotas()) {
+    Growth nothing = Growth::of(directory, 0, 0);
+    auto room = co_await quotas->reserve(std::move(nothing), timeout);
+    if (!room.ok() || *room) co_return not_leased("a quota applies");
+  }
+  net::NewEntryTerms terms;
+  CO_ASSIGN_OR_RETURN(terms.inline_max, co_await files_->inline_max(directory, std::string(), timeout));
+  terms.uid = caller.uid;
+  terms.gid = caller.gid;
+  terms.salt = key_tag(caller.key);
+  co_return terms;
+}
+
+Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::RequestContext context,
+                                                                    net::LeaseDirectoryRequest request) {
+  CO_ASSIGN_OR_RETURN(const Caller caller, files_->caller_of(context));
+  const Duration timeout = time_left(env_, context);
+  Namespace& names = files_->names();
+  CO_ASSIGN_OR_RETURN(const Namespace::Base found,
+                      co_await names.find_directory(caller, std::move(request.directory), Permission::write, timeout));
+  if (!caller.may(Permission::read, found.path)) co_return caller.denied("read", found.path);
+  net::LeaseDirectoryResponse response;
+  CO_ASSIGN_OR_RETURN(response.terms, co_await terms_for(caller, found.id, timeout));
+  net::LeasedFile leased;
+  leased.file = found.id;
+  leased.hold = request.hold;
+  const WriteLease lease = lease_of(caller, request.session, request.hold);
+  CO_ASSIGN_OR_RETURN(const ClientPtr client, co_await admit(lease.session, caller.key, leased, timeout));
+  client->directories = true;
+  LeasedDirectory directory(names.tree(), found.id, lease, time_left(env_, context));
+  const Status granted = co_await directory.grant();
+  if (!granted.ok() && !granted.is(Code::outcome_unknown)) std::erase(client->leases, leased);
+  CO_RETURN_IF_ERROR(granted);
+  granted_.add(1);
+  // If these fail, the client returns the lease.
+  CO_ASSIGN_OR_RETURN(response.names, co_await directory.names(net::kLeasedNamesMax));
+  CO_ASSIGN_OR_RETURN(const Inode inode, co_await directory.inode());
+  client->answered = env_.now();
+  response.inode = encode_record(inode);
+  response.terms.inline_max = std::min(response.terms.inline_max, inline_max_of(inode.policy.value_or(FilePolicy())));
+  co_return response;
+}
+
+Task<Result<net::AddEntriesResponse>> WriteLeaseService::handle(net::RequestContext context,
+                                                                net::AddEntriesRequest request) {
+  CopyThrottle::ClientRequest timed(files_->throttle(), RequestKind::write_name, context);
+  CO_ASSIGN_OR_RETURN(const Caller caller, files_->caller_of(context));
+  LeasedDirectory::Addition addition;
+  CO_ASSIGN_OR_RETURN(addition.entries, decode_new_entries(request.entries));
+  for (const NewEntry& entry : addition.entries) timed.received(entry.content.size());
+  addition.salt = key_tag(caller.key);
+  addition.modified = request.modified;
+  addition.change.operation = request.conditions.operation;
+  addition.change.again = request.conditions.again;
+  if (!addition.change.operation) co_return Error(Code::invalid_argument, "adding entries requires an operation id");
+  Namespace& names = files_->names();
+  CO_ASSIGN_OR_RETURN(const Resolved at, co_await names.resolve(caller, request.directory, Permission::write,
+                                                                FollowSymlinks::no, time_left(env_, context)));
+  if (!at.root()) co_return Error(Code::invalid_argument, "not the handle of a directory");
+  const WriteLease lease = lease_of(caller, request.session, request.hold);
+  LeasedDirectory directory(names.tree(), at.directory.id, lease, time_left(env_, context));
+  CO_ASSIGN_OR_RETURN(const LeasedDirectory::Added added, co_await directory.add(addition));
+  net::AddEntriesResponse response;
+  response.go_on = added.held && !added.limited && has_room_();
+  for (std::size_t i = 0; i < added.entries.size(); ++i) {
+    net::AddedEntry& entry = response.entries.emplace_back();
+    entry.id = added.entries[i].id;
+    entry.version = added.entries[i].version;
+    if (entry.id.is_zero() || addition.entries[i].type != FileType::directory) continue;
+    entry.handle = names.handle_below(caller, at, addition.entries[i].name, entry.id);
+  }
+  buffered_.add(added.entries.size());
+  co_return response;
+}
+
+Task<Result<net::RecallDirectoriesResponse>> WriteLeaseService::handle(net::RequestContext,
+                                                                       net::RecallDirectoriesRequest) {
+  co_await recall_own_directories();
+  co_return net::RecallDirectoriesResponse();
+}
+
+Task<void> WriteLeaseService::recall_directories(Instant deadline) {
+  TaskGroup own(env_.loop());
+  own.spawn(recall_own_directories());
+  const net::RecallDirectoriesRequest request;
+  auto ignore = [](net::RecallDirectoriesResponse) {};
+  co_await ask_members<net::RecallDirectories>(env_, membership_, request, deadline, ignore);
+  co_await join_or_cancel(own);
+}
+
+// A recall without a file concerns all directories. The client returns it like a lease.
+Task<void> WriteLeaseService::recall_own_directories() {
+  auto listens = [this](const LeaseClient& client) {
+    return client.watching > 0 || env_.now() < client.answered + kWatchesAgain;
+  };
+  net::LeasedFile all;
+  std::vector<ClientPtr> asked;
+  for (const auto& [session, client] : clients_) {
+    if (!client->directories || !listens(*client) || client->recalled.size() >= WriteLease::kOfSessionMax) continue;
+    if (asked.empty()) all.hold = env_.random().id();
+    asked.push_back(client);
+    client->awaited.insert(all.hold);
+    client->recalled.push_back(all);
+    client->changed.notify_all();
+  }
+  auto is_awaited = [&](const ClientPtr& client) {
+    const bool told = std::ranges::find(client->recalled, all) == client->recalled.end();
+    return client->awaited.contains(all.hold) && (told || listens(*client));
+  };
+  const Instant until = env_.now() + kDirectoriesStored;
+  Status slept;
+  while (slept.ok() && env_.now() < until && std::ranges::any_of(asked, is_awaited))
+    slept = co_await sleep_for(env_, kDirectoriesPoll);
+  for (const ClientPtr& client : asked) {
+    client->awaited.erase(all.hold);
+    std::erase(client->recalled, all);
+  }
+}
+
+}  // namespace vnetfs::node

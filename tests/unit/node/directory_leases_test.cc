@@ -1,0 +1,285 @@
+// Entries that a mount buffers under write leases on directories. In the simulator, only what needs no request takes no
+// time.
+#include "net/messages/directory_leases.h"
+#include "node/client/remote_quotas.h"
+#include "node/protocol/wire.h"
+#include "tests/scenarios/access_keys.h"
+#include "tests/unit/node/mount_rig.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kPatience = seconds(30);
+
+// Its entries stay in the buffer until they are needed, or their lease is idle.
+struct BufferingKernel {
+  static MountOptions options() {
+    MountOptions options;
+    options.entries.lease_after = 1;
+    options.entries.idle = options.entries.store_after = seconds(10);
+    return options;
+  }
+  BufferingKernel(Env& env, const MountedCluster& cluster) : kernel(env, cluster, options()), mount(kernel.mount) {}
+
+  // Leaves the root leased, if that is possible.
+  Task<Status> lease_root(std::string first) {
+    CO_RETURN_IF_ERROR(co_await mount.make(mount.root(), std::move(first), NewInode()));
+    (void)(co_await mount.look_up(mount.root(), "missing")).ok();
+    co_return Status();
+  }
+  Task<Result<MountedInode*>> make(MountedInode& directory, std::string name, FileType type) {
+    NewInode made;
+    made.type = type;
+    made.mode = 0750;
+    if (type == FileType::symlink) made.target = "below/file";
+    CO_ASSIGN_OR_RETURN(const Mount::Entry entry, co_await mount.make(directory, std::move(name), std::move(made)));
+    co_return entry.inode;
+  }
+  // Creates, writes and closes a file.
+  Task<Result<MountedInode*>> put(MountedInode& directory, std::string name, std::string text) {
+    CO_ASSIGN_OR_RETURN(Mount::Created file, co_await mount.create(directory, std::move(name), NewInode(), true));
+    CO_RETURN_IF_ERROR(co_await kernel.write(*file.descriptor, 0, std::move(text)));
+    CO_RETURN_IF_ERROR(co_await mount.files().flush(*file.descriptor));
+    co_return file.entry.inode;
+  }
+
+  FakeKernel kernel;
+  Mount& mount;
+};
+
+using BufferingTest = Task<Status> (*)(Env&, BufferingKernel&, FakeKernel&);
+
+template <BufferingTest test>
+Task<Status> with_buffering(Env& env, MountedCluster cluster) {
+  BufferingKernel one(env, cluster);
+  FakeKernel two(env, cluster);
+  CO_RETURN_IF_ERROR(co_await one.kernel.start());
+  CO_RETURN_IF_ERROR(co_await two.start());
+  Status done = co_await one.lease_root("first");
+  if (done.ok()) done = co_await test(env, one, two);
+  const Status stopped = co_await one.kernel.stop();
+  CO_RETURN_IF_ERROR(co_await two.stop());
+  co_return done.ok() ? stopped : done;
+}
+
+Task<std::string> content_at(FakeKernel& kernel, std::string path) {
+  auto file = co_await kernel.client.files.open(std::move(path), kPatience);
+  if (!file.ok()) co_return file.error().to_string();
+  co_return std::string(as_text(file->content.value_or(ByteVector())));
+}
+
+Task<Status> buffer_tree(Env& env, BufferingKernel& one, FakeKernel& two) {
+  const Instant began = env.now();
+  CO_ASSIGN_OR_RETURN(MountedInode * top, co_await one.make(one.mount.root(), "top", FileType::directory));
+  CO_ASSIGN_OR_RETURN(MountedInode * below, co_await one.make(*top, "below", FileType::directory));
+  CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*below, "draft", "text"));
+  CO_RETURN_IF_ERROR(co_await one.mount.rename(*below, "draft", *below, "file", RenameMode::replace));
+  CO_RETURN_IF_ERROR(co_await one.make(*top, "link", FileType::symlink));
+  AttributeChange change;
+  change.modified = 12345;
+  change.uid = 7;
+  CO_ASSIGN_OR_RETURN(const FileStatus of_file, co_await one.mount.set(*file, change, std::nullopt));
+  CO_ASSIGN_OR_RETURN(const FileStatus of_below, co_await one.mount.set(*below, change, std::nullopt));
+  CO_ASSIGN_OR_RETURN(const FileStatus of_top, co_await one.mount.status(*top));
+  CO_ASSIGN_OR_RETURN(OpenFiles::Opened opened, co_await one.mount.files().open(*file, false));
+  CO_ASSIGN_OR_RETURN(std::string text, co_await one.kernel.read(*opened.descriptor, 0, 100));
+  EXPECT_EQ(text, "text");
+  auto old_name = co_await one.mount.look_up(*below, "draft");
+  EXPECT(old_name.is(Code::not_found));
+  EXPECT(env.now() == began);
+
+  text = co_await content_at(two, "/top/link");
+  EXPECT_EQ(text, "text");
+  const std::map<std::string, FileStatus> shown = {
+      {"/top", of_top}, {"/top/below", of_below}, {"/top/below/file", of_file}};
+  for (const auto& [path, status] : shown) {
+    CO_ASSIGN_OR_RETURN(const Inode inode, co_await two.client.names.stat(path, false, kPatience));
+    const FileStatus stored = status_of(inode);
+    EXPECT((stored.number == status.number && stored.uid == status.uid && stored.mode == status.mode));
+    EXPECT((stored.modified == status.modified && stored.changed == status.changed));
+  }
+  // The file was open while it got its id.
+  CO_RETURN_IF_ERROR(co_await one.kernel.write(*opened.descriptor, 4, " and more"));
+  CO_RETURN_IF_ERROR(co_await one.mount.files().flush(*opened.descriptor));
+  text = co_await content_at(two, "/top/below/file");
+  EXPECT_EQ(text, "text and more");
+  co_return Status();
+}
+
+Task<Status> meet_buffered_names(Env&, BufferingKernel& one, FakeKernel& two) {
+  RemoteNamespace& names = two.client.names;
+  for (const std::string name : {"a", "b", "c", "d", "e"}) {
+    CO_ASSIGN_OR_RETURN(MountedInode * directory, co_await one.make(one.mount.root(), name, FileType::directory));
+    CO_RETURN_IF_ERROR(co_await one.mount.sync(*directory));
+    CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*directory, "file", name));
+    EXPECT(file->buffered != nullptr);
+    const Attributes usual;
+    if (name == "a") {
+      auto made = co_await names.make_symlink("x", "/a/file", usual, kPatience);
+      EXPECT(made.is(Code::exists));
+    } else if (name == "b") {
+      Status removed = co_await names.remove("/b", net::RemoveWhat::directory, kPatience);
+      EXPECT(removed.is(Code::not_empty));
+    } else if (name == "c") {
+      CO_RETURN_IF_ERROR(co_await names.rename("/c/file", "/c/moved", true, kPatience));
+    } else {
+      const std::string after = name == "d" ? "" : "e";
+      CO_ASSIGN_OR_RETURN(const RemoteNamespace::Listing page, co_await names.list("/" + name, after, 1, kPatience));
+      EXPECT_EQ(page.entries.size(), 1u);
+    }
+  }
+  EXPECT_EQ(one.mount.entries().losses(), 0u);
+  co_return Status();
+}
+
+Task<Status> sync_buffered(Env&, BufferingKernel& one, FakeKernel& two) {
+  CO_ASSIGN_OR_RETURN(MountedInode * directory, co_await one.make(one.mount.root(), "new", FileType::directory));
+  CO_ASSIGN_OR_RETURN(Mount::Created file, co_await one.mount.create(*directory, "synced", NewInode(), true));
+  CO_RETURN_IF_ERROR(co_await one.kernel.write(*file.descriptor, 0, "text"));
+  CO_RETURN_IF_ERROR(co_await one.mount.files().sync(*file.descriptor));
+  EXPECT((!directory->buffered && !file.entry.inode->buffered));
+  // More than the policy keeps beside the inode.
+  CO_ASSIGN_OR_RETURN(MountedInode * large, co_await one.put(*directory, "large", std::string(5000, 'x')));
+  EXPECT(!large->buffered);
+  CO_ASSIGN_OR_RETURN(const Inode stored, co_await two.client.names.stat("/new/large", false, kPatience));
+  EXPECT((stored.size == 5000 && stored.manifest));
+  co_return Status();
+}
+
+Task<Status> snapshot_buffered(Env&, BufferingKernel& one, FakeKernel& two) {
+  CO_ASSIGN_OR_RETURN(MountedInode * top, co_await one.make(one.mount.root(), "top", FileType::directory));
+  CO_ASSIGN_OR_RETURN(MountedInode * below, co_await one.make(*top, "below", FileType::directory));
+  CO_RETURN_IF_ERROR(co_await one.mount.sync(*below));
+  CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*below, "file", "text"));
+  EXPECT(file->buffered != nullptr);
+  CO_RETURN_IF_ERROR(co_await two.client.names.create_snapshot("/top", "now", kPatience));
+  const std::string text = co_await content_at(two, "/top/.snapshots/now/below/file");
+  EXPECT_EQ(text, "text");
+  co_return Status();
+}
+
+Task<Status> limit_buffered(Env& env, BufferingKernel& one, FakeKernel& two) {
+  CO_RETURN_IF_ERROR(co_await one.put(one.mount.root(), "before", std::string(2000, 'x')));
+  CO_RETURN_IF_ERROR(co_await set_quota(two.client.files, "/", 1000, std::nullopt, kPatience));
+  for (const std::string name : {"at once", "later"}) {
+    CO_RETURN_IF_ERROR(co_await one.lease_root("empty " + name));
+    auto refused = co_await one.put(one.mount.root(), name, "text");
+    EXPECT((!refused.ok() && is_quota_exceeded(refused.error())));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
+  }
+  EXPECT_EQ(one.mount.entries().losses(), 0u);
+  co_return Status();
+}
+
+// The lease ends, and the mount is not told.
+Task<Status> store_after_revocation(Env& env, BufferingKernel& one, FakeKernel& two) {
+  CO_RETURN_IF_ERROR(co_await one.put(one.mount.root(), "free", "kept"));
+  CO_ASSIGN_OR_RETURN(Mount::Created taken, co_await one.mount.create(one.mount.root(), "taken", NewInode(), true));
+  const HeldLeases::HeldLease lease = one.mount.leases().held(one.mount.root().id);
+  net::ReturnWriteLeaseRequest end;
+  end.session = lease.secret;
+  end.lease.file = one.mount.root().id;
+  end.lease.hold = lease.hold;
+  CO_RETURN_IF_ERROR(co_await two.client.files.call<net::ReturnWriteLease>(end, true, kPatience));
+  const Attributes usual;
+  const ByteVector other = to_vector(as_bytes("other"));
+  CO_RETURN_IF_ERROR(co_await two.client.files.store_small("/taken", other, usual, two.client.names.change(kPatience)));
+
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
+  std::string text = co_await content_at(two, "/free");
+  EXPECT_EQ(text, "kept");
+  CO_ASSIGN_OR_RETURN(text, co_await one.kernel.read_all("taken"));
+  EXPECT_EQ(text, "other");
+  Status reported = co_await one.mount.files().flush(*taken.descriptor);
+  EXPECT(!reported.ok());
+  reported = co_await one.mount.sync(one.mount.root());
+  EXPECT(!reported.ok());
+  EXPECT_EQ(one.mount.entries().losses(), 1u);
+  co_return Status();
+}
+
+Task<Result<net::AddEntriesResponse>> send_entries(FakeKernel& kernel, std::vector<NewEntry> entries, Change change) {
+  net::AddEntriesRequest request;
+  request.directory = "/";
+  for (const NewEntry& entry : entries) request.entries.push_back(encode(entry));
+  request.conditions = terms_of(change);
+  co_return co_await kernel.client.files.call<net::AddEntries>(std::move(request), true, kPatience);
+}
+
+Task<Status> send_hostile_entries(Env& env, MountedCluster cluster) {
+  FakeKernel root(env, cluster);
+  CO_RETURN_IF_ERROR(co_await root.start());
+  RemoteNamespace& names = root.client.names;
+  std::vector<NewEntry> entries(2);
+  entries[0].name = entries[1].name = "a";
+  auto added = co_await send_entries(root, entries, names.change(kPatience));
+  EXPECT(added.is(Code::invalid_argument));
+  for (const std::string name : {"..", "x/y", ".snapshots"}) {
+    entries[1].name = name;
+    added = co_await send_entries(root, entries, names.change(kPatience));
+    EXPECT(added.is(Code::invalid_path));
+  }
+  entries[1].name = "b";
+  entries[1].content.resize(5000);
+  added = co_await send_entries(root, entries, names.change(kPatience));
+  EXPECT(added.is(Code::too_large));
+
+  // Equal seeds give different ids, and a request that arrives twice does not bring back what was removed.
+  entries[1].content.clear();
+  const Change change = names.change(kPatience);
+  CO_ASSIGN_OR_RETURN(const net::AddEntriesResponse first, co_await send_entries(root, entries, change));
+  EXPECT(first.entries[0].id != first.entries[1].id);
+  CO_RETURN_IF_ERROR(co_await names.remove("/a", net::RemoveWhat::file, kPatience));
+  CO_ASSIGN_OR_RETURN(const net::AddEntriesResponse second, co_await send_entries(root, entries, change));
+  EXPECT((second.entries[0].id.is_zero() && second.entries[1].id == first.entries[1].id));
+
+  for (const std::string rule : {"r:/", "w:/"}) {
+    CO_ASSIGN_OR_RETURN(cluster.key, co_await sim::make_key(root.client, rule));
+    FakeKernel limited(env, cluster);
+    CO_RETURN_IF_ERROR(co_await limited.client.session.connect(kPatience));
+    auto leased = co_await limited.mount.leases().acquire_directory(kRootDirectory, "/");
+    EXPECT(leased.is(Code::permission_denied));
+    added = co_await send_entries(limited, entries, names.change(kPatience));
+    EXPECT_EQ(added.is(Code::permission_denied), rule == "r:/");
+    CO_RETURN_IF_ERROR(co_await limited.stop());
+  }
+  co_return co_await root.stop();
+}
+
+Task<Status> list_behind_snapshots(Env&, FakeKernel& kernel) {
+  CO_RETURN_IF_ERROR(co_await kernel.create("file"));
+  for (int number = 0; number < 8; ++number)
+    CO_RETURN_IF_ERROR(co_await kernel.client.names.create_snapshot("/", std::to_string(number), kPatience));
+  CO_ASSIGN_OR_RETURN(const RemoteNamespace::Listing page, co_await kernel.client.names.list("/", "", 1, kPatience));
+  EXPECT_EQ(page.entries.size(), 1u);
+  co_return Status();
+}
+
+}  // namespace
+
+TEST_CASE("a mount makes a tree without a request, and others find it as the mount has shown it") {
+  MountRig().run(with_buffering<buffer_tree>);
+}
+
+TEST_CASE("changes and listings of other clients meet buffered names") {
+  MountRig().run(with_buffering<meet_buffered_names>);
+}
+
+TEST_CASE("a new file is stored with its directories by fsync(), or by close() if it is large") {
+  MountRig().run(with_buffering<sync_buffered>);
+}
+
+TEST_CASE("a snapshot has the files that a mount has buffered") { MountRig().run(with_buffering<snapshot_buffered>); }
+
+TEST_CASE("under a quota, a mount buffers no entries") { MountRig().run(with_buffering<limit_buffered>); }
+
+TEST_CASE("entries of a revoked lease are stored if their names are free, and reported as lost otherwise") {
+  MountRig().run(with_buffering<store_after_revocation>);
+}
+
+TEST_CASE("a member checks the entries that a client has buffered") { MountRig().run(send_hostile_entries); }
+
+TEST_CASE("a short page of a directory with many snapshots has an entry") { MountRig().run(list_behind_snapshots); }
+
+}  // namespace vnetfs::node
