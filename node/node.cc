@@ -243,9 +243,8 @@ void Node::Parts::serve_sessions() {
   client_leases = std::make_unique<ClientLeases>(files->service(), metadata->leases());
   client_leases->serve(dispatcher);
   write_leases->serve(dispatcher, files->service());
-  auto store_buffered = [this](Instant deadline) { return write_leases->recall_directories(deadline); };
-  files->snapshots().store_buffered = store_buffered;
-  quota_service->store_buffered = store_buffered;
+  files->snapshots().store_buffered = [this](Instant until) { return write_leases->recall_directories(until, false); };
+  quota_service->store_buffered = [this](Instant until) { return write_leases->recall_directories(until, true); };
 }
 
 bool Node::Parts::has_room() const {

@@ -60,7 +60,8 @@ struct AddEntriesResponse {
 
 // Returns when the clients of this member have stored the entries that they had buffered, or have not done so in time.
 struct RecallDirectoriesRequest {
-  VORTEX_FIELDS()
+  bool pause = false;  // it grants no leases on directories for some seconds
+  VORTEX_FIELDS(pause)
 };
 struct RecallDirectoriesResponse {
   VORTEX_FIELDS()

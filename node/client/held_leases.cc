@@ -111,7 +111,7 @@ void HeldLeases::recall_all() {
 }
 
 Task<void> HeldLeases::confirm_stored(HeldLease recall) {
-  if (store_directories) co_await store_directories();
+  if (store_directories) (void)(co_await store_directories()).ok();
   (void)(co_await send_return(Id(), recall, kLeaseRequestTimeout)).ok();
 }
 

@@ -37,7 +37,7 @@ class HeldLeases {
   // Until give_back() is called.
   const HeldLease& held(const Id& file) const { return leases_.at(file); }
   // Awaited when a member asks that the entries of all directories are stored. May be empty.
-  std::function<Task<void>()> store_directories;
+  std::function<Task<Status>()> store_directories;
   // Call it when the changes are stored. If this takes long, it continues in the background.
   Task<void> give_back(Id file);
   // The next leases may come from another member, and belong to another session.

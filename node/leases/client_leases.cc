@@ -254,6 +254,8 @@ Task<Result<net::KeepDirectoryResponse>> ClientLeases::keep(Caller caller, net::
   CO_ASSIGN_OR_RETURN(const Id directory, co_await names.file_id(caller, request.path, Permission::read, timeout));
   if (!client->directories.contains(directory) && !has_room(*client)) co_return response;
   if (leases_.held(directory) == 0) {
+    // This ends a write lease, whose return would recall the read lease.
+    CO_RETURN_IF_ERROR(co_await names.tree().list(directory, std::string(), 1, timeout));
     std::vector<Id> wanted(1, directory);
     Status acquired = co_await leases_.acquire(std::move(wanted), std::min(timeout, kAcquireTimeout));
     if (acquired.is(Code::cancelled)) co_return Code::cancelled;

@@ -109,7 +109,7 @@ MountedInode& BufferedEntries::insert(MountedInode& directory, NewEntry entry) {
   if (attributes.gid == 0) attributes.gid = lease.terms.gid;
   entry.seed = env_.random().next();
   Inode made = node::inode_of(entry);
-  made.id = id_of(entry, lease.terms.salt, Id());
+  made.id = id_of(entry, lease.terms.salt, env_.random().id());
   made.version = 1;
   MountedInode& inode = table_.add(directory, entry.name, made);
   table_.pin(inode);
@@ -121,6 +121,8 @@ MountedInode& BufferedEntries::insert(MountedInode& directory, NewEntry entry) {
   buffered.content = std::move(entry.content);
   buffered.number = ++last_;
   buffered.made = env_.now();
+  // First: the new lease may end the one that was not used for the longest time.
+  note_change(directory, now);
   if (inode.directory()) {
     DirectoryLease& own = add_lease(inode);
     own.state = DirectoryLease::State::held;
@@ -131,7 +133,6 @@ MountedInode& BufferedEntries::insert(MountedInode& directory, NewEntry entry) {
   lease.buffered.emplace(buffered.name, &inode);
   entries_.emplace_hint(entries_.end(), buffered.number, &inode);
   waiting_.emplace_hint(waiting_.end(), buffered.number, &inode);
-  note_change(directory, now);
   if (!std::exchange(timing_, true)) group_.spawn(store_in_time());
   return inode;
 }

@@ -56,6 +56,7 @@ class BufferedEntries {
   Task<Status> sync_all();
   // Returns when it has all entries that were made before, or they are lost.
   Task<Status> store_all();
+  std::size_t bytes() const { return bytes_; }
   // How many entries were lost.
   std::uint64_t losses() const { return losses_; }
 
@@ -66,7 +67,7 @@ class BufferedEntries {
   Task<Status> settle(MountedInode& directory);
   void recalled(const Id& directory);
   // Ends all leases, and returns when their entries are stored.
-  Task<void> recall_all();
+  Task<Status> end_leases();
 
  private:
   using EntryPtr = std::shared_ptr<BufferedEntry>;
@@ -118,7 +119,6 @@ class BufferedEntries {
   std::size_t names_ = 0;  // in DirectoryLease::stored
   // Directories with a lease that has not ended, the least recently used first; and the others.
   std::list<MountedInode*> leased_, ending_;
-  Instant lease_after_{};  // for all directories
   std::uint64_t losses_ = 0;
   Status loss_;                                // that sync_all() has not reported
   bool timing_ = false, ending_idle_ = false;  // store_in_time() and end_idle_leases() are running

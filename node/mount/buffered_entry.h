@@ -17,7 +17,7 @@ struct BufferedEntry {
   MountedInode* directory = nullptr;  // has a lease as long as this entry is buffered
   std::string name;
   std::uint64_t seed = 0;
-  // Of a file. Only the beginning of its id is final, and its version is lower than any that the cluster gives.
+  // Of a file. Of its id only the inode number is final, and its version is lower than any that the cluster gives.
   Inode inode;
   ByteVector content;
   std::uint64_t number = 0;  // in the order of creation
@@ -32,6 +32,7 @@ struct DirectoryLease {
   enum class State : std::uint8_t { acquiring, held, returning };
   State state = State::acquiring;
   Instant used{};                // when it was asked for, or an entry was made in or below it
+  Instant confirmed{};           // when the last request was sent that has found it
   std::optional<Instant> ended;  // since then, no entries are made. It is returned when all are stored
   net::NewEntryTerms terms;
   Inode inode;                   // of the directory, which no other client changes meanwhile

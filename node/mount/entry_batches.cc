@@ -15,7 +15,7 @@ namespace {
 
 // With one more entry, a request and its response fit a frame.
 constexpr std::size_t kEntryBatchBytes = 640 * kKiB;
-constexpr Duration kEntriesAgain = milliseconds(200);
+constexpr Duration kEntriesAgain = milliseconds(200), kEntriesAgainIfFull = seconds(1);
 // In all directories; beyond that, leases end. Fewer than a directory may have before it is split.
 constexpr std::size_t kLeasedHashesMax = 100'000;
 
@@ -132,7 +132,9 @@ net::AddEntriesRequest BufferedEntries::take_batch(MountedInode& directory, std:
     entry.content.swap(buffered.content);
     bytes += request.entries.emplace_back(encode(entry)).size() + (inode.directory() ? kPathMax : 0);
     entry.content.swap(buffered.content);
-    if (inode.directory()) inode.lease->stored_modified = entry.attributes.modified;
+    if (!inode.directory()) continue;
+    inode.lease->stored_modified = entry.attributes.modified;
+    inode.lease->confirmed = env_.now();
   }
   const FileTime modified = lease.inode.attributes.modified;
   if (std::exchange(lease.stored_modified, modified) != modified) request.modified = modified;
@@ -143,18 +145,24 @@ net::AddEntriesRequest BufferedEntries::take_batch(MountedInode& directory, std:
   return request;
 }
 
-// Repeats the request until the cluster has executed or refused it.
+// Repeats the request until the cluster has executed or refused it. A lack of space is not final at once, but must
+// become so: until then, no program can remove files of the directory.
 Task<Result<net::AddEntriesResponse>> BufferedEntries::send(MountedInode& directory, net::AddEntriesRequest request) {
+  std::optional<Instant> full_since;
   while (true) {
     auto added = co_await client_.add_entries(directory, request);
     if (added.ok() && added->entries.size() != request.entries.size()) co_return Code::bad_message;
-    if (added.ok() || added.is(Code::stale) || !may_succeed(added.error())) co_return added;
+    if (added.ok() || added.is(Code::stale)) co_return added;
+    const bool full = added.is(Code::no_space) || added.is(Code::metadata_full);
+    if (full && !full_since) full_since = env_.now();
+    if (full ? env_.now() >= *full_since + client_.timeout() : !may_succeed(added.error())) co_return added;
     env_.log().warn("mount", "cannot store new files yet", Field("directory", directory.id),
                     Field("why", added.error()));
     note_failure(*directory.lease, added.error());
     changed_.notify_all();
     request.conditions.again = true;
-    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kEntriesAgain));
+    const Duration pause = full ? kEntriesAgainIfFull : kEntriesAgain;
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, pause));
   }
 }
 
@@ -172,9 +180,11 @@ Task<void> BufferedEntries::store_entries(MountedInode& directory) {
   while (!lease.due.empty()) {
     std::vector<MountedInode*> batch;
     net::AddEntriesRequest request = take_batch(directory, batch);
+    const Instant sent = env_.now();
     auto added = co_await send(directory, std::move(request));
     if (group_.cancelled()) co_return;
     const bool go_on = added.ok() && added->go_on;
+    if (go_on) lease.confirmed = sent;
     const Error why =
         added.ok() ? Error(Code::exists, "the write lease was lost, and the name is in use") : added.error();
     const std::uint64_t losses = losses_;
@@ -208,8 +218,6 @@ void BufferedEntries::note_stored(MountedInode& inode, net::AddedEntry added, bo
   stored.id = added.id;
   stored.version = added.version;
   names_ += directory.lease->stored.insert(hash_of(inode.buffered->name)).second;
-  // This is the last chance to find out that its lease may have been revoked already.
-  go_on = go_on && (!inode.directory() || is_leased(inode));
   remove(inode, Status());
   if (!inode.directory()) return;
   inode.handle = std::move(added.handle);

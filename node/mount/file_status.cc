@@ -2,11 +2,14 @@
 
 #include <algorithm>
 
+#include "base/endian.h"
+#include "node/schema/new_entry.h"
+
 namespace vnetfs::node {
 
 std::uint64_t inode_number(const Id& id) {
   if (id == kRootDirectory) return 1;
-  return std::max<std::uint64_t>(id.prefix(), 2);
+  return std::max<std::uint64_t>(load_le<std::uint64_t>(id.bytes.data() + kInodeNumberAt), 2);
 }
 
 FileStatus status_of(const Inode& inode) {

@@ -51,7 +51,7 @@ struct MountedInode {
   unsigned misses = 0;
   // Of a directory: names that were created in quick succession, and when it may get a write lease
   // (buffered_entries.h).
-  unsigned creations = 0;
+  unsigned creations = 0, leased_names = 0;  // the latter when it had the last one
   Instant created_at{}, lease_after{};
   std::unique_ptr<DirectoryLease> lease;
   std::shared_ptr<BufferedEntry> buffered;  // the cluster does not have it yet, and `id` is not final

@@ -14,9 +14,12 @@ constexpr Duration kDirectoryIdle = seconds(1), kDirectoriesChecked = millisecon
 constexpr std::size_t kLeasesInUseMax = 256;
 // How long a directory is not leased: after something else than making entries was done with it, and after a refusal.
 constexpr Duration kLeasedAgain = seconds(1), kAskedAgain = seconds(30);
+// A member lists so many names for a lease in the time that it takes to create one file.
+constexpr unsigned kNamesForCreation = 1000;
 // Programs wait for a lease for this time, and then go on without it.
 constexpr Duration kGrantAwaited = milliseconds(250);
-// Until the response arrives, recalls of a new directory are not understood. This is far from a revocation.
+// A lease is not used for longer without a sign that it exists: its recalls may get lost between the members, and those
+// of a new directory are not understood before its id is known.
 constexpr Duration kUnheardMax = seconds(5);
 static_assert(2 * kUnheardMax < kWriteLeaseRevoked);
 
@@ -26,14 +29,15 @@ bool BufferedEntries::is_leased(const MountedInode& directory) const {
   const DirectoryLease* lease = directory.lease.get();
   if (lease == nullptr || lease->state != DirectoryLease::State::held || lease->ended || !session_.valid())
     return false;
-  return !directory.buffered || !directory.buffered->sent || env_.now() < *directory.buffered->sent + kUnheardMax;
+  return (directory.buffered && !directory.buffered->sent) || env_.now() < lease->confirmed + kUnheardMax;
 }
 
 void BufferedEntries::note_created(MountedInode& directory, MountedInode& created) {
   if (options_.lease_after == 0) return;
   const Instant now = env_.now();
   if (now >= directory.created_at + options_.pause_max) directory.creations = 0;
-  directory.creations = std::min(directory.creations + 1, options_.lease_after);
+  const unsigned needed = options_.lease_after + directory.leased_names / kNamesForCreation;
+  directory.creations = std::min(directory.creations + 1, needed);
   directory.created_at = now;
   if (created.directory()) {
     // The program goes on in it. A quota that is the reason for a refusal applies there, too.
@@ -41,8 +45,8 @@ void BufferedEntries::note_created(MountedInode& directory, MountedInode& create
     created.created_at = now;
     if (directory.lease_after > now + kLeasedAgain) created.lease_after = directory.lease_after;
   }
-  const bool wanted = directory.creations == options_.lease_after && !directory.lease && !is_stuck();
-  if (!wanted || now < std::max(directory.lease_after, lease_after_) || group_.cancelled()) return;
+  const bool wanted = directory.creations == needed && !directory.lease && !is_stuck();
+  if (!wanted || now < directory.lease_after || group_.cancelled()) return;
   add_lease(directory);
   group_.spawn(acquire(directory));
 }
@@ -51,7 +55,7 @@ DirectoryLease& BufferedEntries::add_lease(MountedInode& directory) {
   if (leased_.size() >= kLeasesInUseMax) end_lease(*leased_.front());
   table_.pin(directory);
   directory.lease = std::make_unique<DirectoryLease>();
-  directory.lease->used = env_.now();
+  directory.lease->used = directory.lease->confirmed = env_.now();
   directory.lease->place = leased_.insert(leased_.end(), &directory);
   if (!std::exchange(ending_idle_, true)) group_.spawn(end_idle_leases());
   return *directory.lease;
@@ -62,6 +66,7 @@ void BufferedEntries::remove_lease(MountedInode& directory) {
   CHECK_MSG(lease.buffered.empty() && !directory.buffered, "a lease ends after its entries are stored or lost");
   (lease.ended ? ending_ : leased_).erase(lease.place);
   decrease(names_, lease.stored.size());
+  if (!lease.stored.empty()) directory.leased_names = static_cast<unsigned>(lease.stored.size());
   directory.lease.reset();
   table_.unpin(directory);
   changed_.notify_all();
@@ -175,10 +180,9 @@ void BufferedEntries::recalled(const Id& id) {
   end_lease(*directory);
 }
 
-Task<void> BufferedEntries::recall_all() {
-  lease_after_ = env_.now() + kLeasedAgain;
+Task<Status> BufferedEntries::end_leases() {
   while (!leased_.empty()) end_lease(*leased_.front());
-  (void)(co_await store_all()).ok();
+  co_return co_await store_all();
 }
 
 }  // namespace vnetfs::node

@@ -69,7 +69,7 @@ Mount::Mount(Env& env, RemoteMetadataClient& files, RemoteNamespace& names, Clie
       entries_(env, table_, client_, session, leases_, options_.entries),
       files_(env, table_, client_, directories_, entries_, session, leases_, holders, kernel, options_.files) {
   client_.store_buffered = [this](MountedInode& inode) { return entries_.store(inode); };
-  leases_.store_directories = [this] { return entries_.recall_all(); };
+  leases_.store_directories = [this] { return entries_.end_leases(); };
 }
 
 Task<Status> Mount::start() { return client_.find_root(); }
@@ -345,9 +345,12 @@ Task<Status> Mount::settle_rename(MountedInode& directory, std::string name, Mou
   // Such a rename needs no request once the directory is leased.
   if (&directory != &to_directory || table_.find(to_directory, to_name) != nullptr)
     directory.creations = to_directory.creations = 0;
-  // Like a file, a tree is durable before it gets its final name.
+  // Like a file, a tree is durable before it gets its final name. In another directory, a quota may apply to it.
   const MountedInode* moved = table_.find(directory, name);
-  if (moved != nullptr && moved->directory()) CO_RETURN_IF_ERROR(co_await entries_.store_all());
+  if (moved != nullptr && moved->directory()) {
+    Task<Status> stored = &directory == &to_directory ? entries_.store_all() : entries_.end_leases();
+    CO_RETURN_IF_ERROR(co_await std::move(stored));
+  }
   CO_RETURN_IF_ERROR(co_await settle(directory, std::move(name)));
   co_return co_await settle(to_directory, std::move(to_name));
 }

@@ -30,7 +30,7 @@ Id id_of(const NewEntry& entry, std::uint64_t salt, Id drawn) {
   ByteVector text;
   Encoder encoder(text);
   encoder(salt, entry.seed);
-  std::copy_n(sha256(text).bytes.begin(), sizeof(drawn.prefix()), drawn.bytes.begin());
+  std::copy_n(sha256(text).bytes.begin(), sizeof(std::uint64_t), drawn.bytes.begin() + kInodeNumberAt);
   return drawn;
 }
 

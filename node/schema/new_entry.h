@@ -20,9 +20,10 @@ struct NewEntry {
 // Fails if no member would store it.
 Status validate(const NewEntry& entry);
 
-// Programs see the beginning of an id as the inode number, before the entry is stored. So that follows from the seed
-// and from a salt of the access key: a client cannot imitate the files of another key. The member draws the rest, which
-// keeps ids unique whatever clients send.
+// Programs see the second 8 bytes of an id as the inode number, before the entry is stored. So these follow from the
+// seed and from a salt of the access key: a client cannot imitate the files of another key. The member draws the rest,
+// so that ids are unique and spread over hash tables whatever clients send.
+inline constexpr std::size_t kInodeNumberAt = 8;
 Id id_of(const NewEntry& entry, std::uint64_t salt, Id drawn);
 
 // Without id and version.

@@ -15,12 +15,16 @@ namespace {
 // How long a snapshot waits for clients to store their entries.
 constexpr Duration kDirectoriesStored = milliseconds(1500), kDirectoriesPoll = milliseconds(2);
 static_assert(kDirectoriesStored < kMembersAnswerWithin);
+// Meanwhile, the other members are awaited, a quota is set, and all are told.
+constexpr Duration kDirectoriesPaused = 2 * kMembersAnswerWithin + seconds(1);
+// Times that the members set otherwise are taken from the client, if its clock is about right.
+constexpr Duration kClientClockOff = std::chrono::minutes(10);
 // A client that holds leases asks for recalls again within this time.
 constexpr Duration kWatchesAgain = milliseconds(250);
 
 Error not_leased(const char* why) { return Error(Code::unsupported, std::string("no write lease is granted: ") + why); }
 
-Result<std::vector<NewEntry>> decode_new_entries(const std::vector<ByteVector>& encoded) {
+Result<std::vector<NewEntry>> decode_new_entries(const std::vector<ByteVector>& encoded, FileTime now) {
   if (encoded.size() > net::kAddedEntriesMax) return Code::too_large;
   std::vector<NewEntry> entries;
   std::set<std::string> names;
@@ -28,6 +32,8 @@ Result<std::vector<NewEntry>> decode_new_entries(const std::vector<ByteVector>& 
     ASSIGN_OR_RETURN(NewEntry entry, decode<NewEntry>(bytes));
     RETURN_IF_ERROR(validate(entry));
     if (!names.insert(entry.name).second) return Error(Code::invalid_argument, "two entries have the same name");
+    for (FileTime* time : {&entry.attributes.changed, &entry.attributes.born})
+      *time = std::clamp(*time, now - kClientClockOff.count(), now + kClientClockOff.count());
     entries.push_back(std::move(entry));
   }
   return entries;
@@ -74,6 +80,7 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
   // If these fail, the client returns the lease.
   CO_ASSIGN_OR_RETURN(response.names, co_await directory.names(net::kLeasedNamesMax));
   CO_ASSIGN_OR_RETURN(const Inode inode, co_await directory.inode());
+  if (env_.now() < directories_after_) co_return Error(Code::busy, "a quota is being set");
   client->answered = env_.now();
   response.inode = encode_record(inode);
   response.terms.inline_max = std::min(response.terms.inline_max, inline_max_of(inode.policy.value_or(FilePolicy())));
@@ -85,7 +92,8 @@ Task<Result<net::AddEntriesResponse>> WriteLeaseService::handle(net::RequestCont
   CopyThrottle::ClientRequest timed(files_->throttle(), RequestKind::write_name, context);
   CO_ASSIGN_OR_RETURN(const Caller caller, files_->caller_of(context));
   LeasedDirectory::Addition addition;
-  CO_ASSIGN_OR_RETURN(addition.entries, decode_new_entries(request.entries));
+  const FileTime now = env_.clock().wall_now().time_since_epoch().count();
+  CO_ASSIGN_OR_RETURN(addition.entries, decode_new_entries(request.entries, now));
   for (const NewEntry& entry : addition.entries) timed.received(entry.content.size());
   addition.salt = key_tag(caller.key);
   addition.modified = request.modified;
@@ -113,22 +121,24 @@ Task<Result<net::AddEntriesResponse>> WriteLeaseService::handle(net::RequestCont
 }
 
 Task<Result<net::RecallDirectoriesResponse>> WriteLeaseService::handle(net::RequestContext,
-                                                                       net::RecallDirectoriesRequest) {
-  co_await recall_own_directories();
+                                                                       net::RecallDirectoriesRequest request) {
+  co_await recall_own_directories(request.pause);
   co_return net::RecallDirectoriesResponse();
 }
 
-Task<void> WriteLeaseService::recall_directories(Instant deadline) {
+Task<void> WriteLeaseService::recall_directories(Instant deadline, bool pause) {
   TaskGroup own(env_.loop());
-  own.spawn(recall_own_directories());
-  const net::RecallDirectoriesRequest request;
+  own.spawn(recall_own_directories(pause));
+  net::RecallDirectoriesRequest request;
+  request.pause = pause;
   auto ignore = [](net::RecallDirectoriesResponse) {};
   co_await ask_members<net::RecallDirectories>(env_, membership_, request, deadline, ignore);
   co_await join_or_cancel(own);
 }
 
 // A recall without a file concerns all directories. The client returns it like a lease.
-Task<void> WriteLeaseService::recall_own_directories() {
+Task<void> WriteLeaseService::recall_own_directories(bool pause) {
+  if (pause) directories_after_ = env_.now() + kDirectoriesPaused;
   auto listens = [this](const LeaseClient& client) {
     return client.watching > 0 || env_.now() < client.answered + kWatchesAgain;
   };

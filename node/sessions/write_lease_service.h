@@ -26,9 +26,9 @@ class WriteLeaseService {
   void serve(net::Dispatcher& dispatcher, FileService& files);
   Task<void> stop() { return recalls_.stop(); }
   LeaseGuard& guard() { return recalls_; }
-  // Has the clients of all members store the entries that they buffer, and buffer none for a second. Clients and
-  // members that do not respond delay this by two seconds at most.
-  Task<void> recall_directories(Instant deadline);
+  // Has the clients of all members store the entries that they buffer, and with `pause` buffer none for some seconds.
+  // Clients and members that do not respond delay this by two seconds at most.
+  Task<void> recall_directories(Instant deadline, bool pause);
 
  private:
   // A session to which this member has granted leases. Shared with the requests that use it.
@@ -66,7 +66,7 @@ class WriteLeaseService {
   Task<Result<ClientPtr>> admit(Id session, std::string key, net::LeasedFile lease, Duration timeout);
   WriteLease lease_of(const Caller& caller, const Id& secret, const Id& hold) const;
   Task<Result<net::NewEntryTerms>> terms_for(const Caller& caller, Id directory, Duration timeout);
-  Task<void> recall_own_directories();
+  Task<void> recall_own_directories(bool pause);
   // Returns the version of the file.
   Task<Result<std::uint64_t>> grant(Id file, WriteLease lease, Duration timeout);
   Task<void> notify(Id file, WriteLease lease);
@@ -79,6 +79,7 @@ class WriteLeaseService {
   SessionRegistry sessions_;
   FileService* files_ = nullptr;
   std::map<Id, ClientPtr> clients_;  // by session id
+  Instant directories_after_{};      // none are leased before
   Counter &granted_, &buffered_;
   LeaseRecalls recalls_;
 };

@@ -4,6 +4,7 @@
 // The operations on each directory must be linearizable, each within its call. Only those of a burst whose leases may
 // have been revoked can happen later or never. A file that was closed must have its content for everyone who finds it.
 #include "tests/scenarios/check_history.h"
+#include "tests/scenarios/deep_check.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/name_history.h"
 #include "tests/scenarios/silent_client.h"

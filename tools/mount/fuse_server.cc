@@ -117,7 +117,7 @@ net::MountActivity FuseServer::activity() const {
   activity.waiting = running_.size();
   if (mount_ == nullptr) return activity;
   activity.total.losses = mount_->files().losses() + mount_->entries().losses();
-  activity.buffered = mount_->files().buffered();
+  activity.buffered = mount_->files().buffered() + mount_->entries().bytes();
   return activity;
 }
 

@@ -140,6 +140,7 @@ Status unmount_directory(const cli::Invocation& invocation, cli::Output& out) {
   Status done = mount::unmount(invocation.arguments[0], force);
   if (done.is(Code::in_use))
     out.hint("'fuser -vm " + invocation.arguments[0] + "' lists them; --force unmounts anyway");
+  if (!done.ok() && !stored.ok()) out.hint(stored.error().to_string());
   return done.ok() ? stored : done;
 }
 

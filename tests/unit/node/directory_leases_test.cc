@@ -133,6 +133,21 @@ Task<Status> meet_buffered_names(Env&, BufferingKernel& one, FakeKernel& two) {
   co_return Status();
 }
 
+// Each new lease ends the one that was not used for the longest time, and that is the parent's turn.
+Task<Status> lease_many(Env&, BufferingKernel& one, FakeKernel& two) {
+  std::vector<MountedInode*> directories;
+  for (int number = 0; number < 300; ++number) {
+    CO_ASSIGN_OR_RETURN(directories.emplace_back(),
+                        co_await one.make(one.mount.root(), std::to_string(number), FileType::directory));
+  }
+  CO_RETURN_IF_ERROR(co_await one.mount.entries().store_all());
+  for (std::size_t number = 45; number < 300; ++number)
+    CO_RETURN_IF_ERROR(co_await one.make(*directories[number], "below", FileType::directory));
+  for (const std::string path : {"/45/below", "/46/below", "/299/below"})
+    CO_RETURN_IF_ERROR(co_await two.client.names.stat(path, false, kPatience));
+  co_return Status();
+}
+
 Task<Status> sync_buffered(Env&, BufferingKernel& one, FakeKernel& two) {
   CO_ASSIGN_OR_RETURN(MountedInode * directory, co_await one.make(one.mount.root(), "new", FileType::directory));
   CO_ASSIGN_OR_RETURN(Mount::Created file, co_await one.mount.create(*directory, "synced", NewInode(), true));
@@ -166,7 +181,7 @@ Task<Status> limit_buffered(Env& env, BufferingKernel& one, FakeKernel& two) {
     CO_RETURN_IF_ERROR(co_await one.lease_root("empty " + name));
     auto refused = co_await one.put(one.mount.root(), name, "text");
     EXPECT((!refused.ok() && is_quota_exceeded(refused.error())));
-    CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(6)));
   }
   EXPECT_EQ(one.mount.entries().losses(), 0u);
   co_return Status();
@@ -265,6 +280,8 @@ TEST_CASE("a mount makes a tree without a request, and others find it as the mou
 TEST_CASE("changes and listings of other clients meet buffered names") {
   MountRig().run(with_buffering<meet_buffered_names>);
 }
+
+TEST_CASE("a mount makes more directories than it keeps leased") { MountRig().run(with_buffering<lease_many>); }
 
 TEST_CASE("a new file is stored with its directories by fsync(), or by close() if it is large") {
   MountRig().run(with_buffering<sync_buffered>);
