@@ -5,6 +5,7 @@
 
 #include "net/messages/access.h"
 #include "net/messages/admin.h"
+#include "net/messages/attempts.h"
 #include "net/messages/basic.h"
 #include "net/messages/chunk.h"
 #include "net/messages/file_parts.h"
@@ -57,6 +58,7 @@
   VORTEX_ACCESS_MESSAGES(X)        \
   VORTEX_REFERENCES_MESSAGES(X)    \
   VORTEX_NAMES_MESSAGES(X)         \
+  VORTEX_ATTEMPTS_MESSAGES(X)      \
   VORTEX_ADMIN_MESSAGES(X)         \
   VORTEX_READ_RECORDS_MESSAGES(X)  \
   VORTEX_METRICS_MESSAGES(X)       \
@@ -77,4 +79,4 @@
   VORTEX_MOUNT_REPORTS_MESSAGES(X) \
   VORTEX_SMALL_FILES_MESSAGES(X)
 
-#define VORTEX_RETIRED_MESSAGES(X) X(69) X(141) X(144) X(147)
+#define VORTEX_RETIRED_MESSAGES(X) X(69) X(141) X(144) X(147) X(153) X(154) X(155)

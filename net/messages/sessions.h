@@ -1,4 +1,4 @@
-// Client sessions, and what belongs to them: files that are open, and locks.
+// Client sessions. attempts.h has the messages for their locks, and for files that they keep open.
 //
 // `session` is a random secret of the client. The session's id is derived from it and the access key, so that no other
 // client can use the session (node/schema/session.h).
@@ -60,56 +60,12 @@ struct RemoveOpenFileRequest {
   VORTEX_FIELDS(session, path, replacement, conditions)
 };
 
-// Keeps a file for the session, whichever client removes its last name; or releases it.
-struct KeepOpenFileRequest {
-  Id session;
-  std::string handle;  // of the file to be kept; empty to release `file`
-  Id file;             // inode id
-  VORTEX_FIELDS(session, handle, file)
-};
-
-enum class LockOutcome : std::uint8_t {
-  granted = 0,
-  blocked = 1,    // by another lock
-  deadlock = 2,   // waiting would never end
-  withdrawn = 3,  // the client no longer waits for it
-};
-constexpr LockOutcome max_enum_value(LockOutcome) { return LockOutcome::withdrawn; }
-
-struct LockFileRequest {
-  Id session;
-  std::string handle;
-  ByteVector lock;            // fields of AdvisoryLock
-  bool test = false;          // only return the lock that would block it
-  std::uint64_t ticket = 0;   // identifies a request that waits, so that it can be withdrawn; 0: do not wait
-  std::uint32_t wait_ms = 0;  // until `blocked` is returned; then the client may ask again
-  VORTEX_FIELDS(session, handle, lock, test, ticket, wait_ms)
-};
-struct LockFileResponse {
-  LockOutcome outcome = LockOutcome::granted;
-  std::optional<ByteVector> blocked_by;  // fields of AdvisoryLock
-  std::string
-      handle;  // if granted: changes through it fail with `expired` once the owner has lost or released its locks
-  VORTEX_FIELDS(outcome, blocked_by, handle)
-};
-
-struct UnlockFileRequest {
-  Id session;
-  Id file;                   // inode id
-  ByteVector lock;           // fields of AdvisoryLock: owner and range
-  std::uint64_t ticket = 0;  // withdraw this waiting request instead
-  VORTEX_FIELDS(session, file, lock, ticket)
-};
-
 // clang-format off
 #define VORTEX_SESSIONS_MESSAGES(X) \
   X(149, RenewSession,   RenewSessionRequest,   SessionResponse,      8 * kKiB,      0, 0, frame, true,  client, normal) \
   X(150, EndSession,     EndSessionRequest,     SessionResponse,      1 * kKiB,      0, 0, frame, true,  client, normal) \
   X(151, ListSessions,   ListSessionsRequest,   ListSessionsResponse, kFrameBodyMax, 0, 0, frame, true,  client, normal) \
-  X(152, RemoveOpenFile, RemoveOpenFileRequest, SessionResponse,      64 * kKiB,     0, 0, frame, false, client, normal) \
-  X(153, KeepOpenFile,   KeepOpenFileRequest,   SessionResponse,      16 * kKiB,     0, 0, frame, true,  client, normal) \
-  X(154, LockFile,       LockFileRequest,       LockFileResponse,     16 * kKiB,     0, 0, frame, true,  client, normal) \
-  X(155, UnlockFile,     UnlockFileRequest,     SessionResponse,      1 * kKiB,      0, 0, frame, true,  client, normal)
+  X(152, RemoveOpenFile, RemoveOpenFileRequest, SessionResponse,      64 * kKiB,     0, 0, frame, false, client, normal)
 // clang-format on
 VORTEX_SESSIONS_MESSAGES(VORTEX_MESSAGE_TAG)
 

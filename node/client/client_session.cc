@@ -47,11 +47,6 @@ Error session_lost() {
   return Error(Code::expired, "the client session was lost, because the cluster could not be reached");
 }
 
-// Errors after which a lock request is repeated: only an answer tells whether the lock was acquired.
-bool unanswered(const Error& error) {
-  return code_info(error.code()).retry_may_help || error.is(Code::closed) || error.is(Code::outcome_unknown);
-}
-
 }  // namespace
 
 ClientSession::ClientSession(Env& env, Session& members, RemoteMetadataClient& files, ClientDescription client)
@@ -60,6 +55,7 @@ ClientSession::ClientSession(Env& env, Session& members, RemoteMetadataClient& f
       files_(files),
       client_(std::move(client)),
       one_renewal_(env.loop(), 1),
+      attempts_(env),
       tasks_(env.loop()) {}
 
 Task<void> ClientSession::stop() {
@@ -76,6 +72,7 @@ bool ClientSession::valid() const { return secret_.has_value() && env_.now() - r
 
 void ClientSession::lose() {
   secret_.reset();
+  attempts_.forget();
   if (on_lost_) on_lost_();
 }
 
@@ -170,13 +167,15 @@ Task<Status> ClientSession::keep(net::KeepOpenFileRequest request, Duration time
   const bool releases = request.handle.empty();
   if (releases && !secret_) co_return Status();
   CO_ASSIGN_OR_RETURN(request.session, co_await session(timeout));
-  auto done = co_await files_.call<net::KeepOpenFile>(std::move(request), true, timeout);
+  const Id file = request.file;
+  auto done = co_await attempts_.call<net::KeepOpenFile>(files_, file, std::move(request), timeout);
   if (!done.ok()) co_return done.error();
   co_return Status();
 }
 
-Task<Status> ClientSession::keep_open(std::string handle, Duration timeout) {
+Task<Status> ClientSession::keep_open(Id file, std::string handle, Duration timeout) {
   net::KeepOpenFileRequest request;
+  request.file = file;
   request.handle = std::move(handle);
   return keep(std::move(request), timeout);
 }
@@ -187,10 +186,12 @@ Task<Status> ClientSession::release_open(Id file, Duration timeout) {
   return keep(std::move(request), timeout);
 }
 
-Task<Result<LockAnswer>> ClientSession::ask(NodeSelector& member, net::LockFileRequest request, Duration timeout) {
+Task<Result<LockAnswer>> ClientSession::ask(NodeSelector& member, Id file, net::LockFileRequest request,
+                                            Duration timeout) {
   RemoteMetadataClient through(env_, members_.peers(), member);
-  CO_ASSIGN_OR_RETURN(net::LockFileResponse response,
-                      co_await through.call<net::LockFile>(std::move(request), true, timeout));
+  auto sent = request.test ? through.call<net::LockFile>(std::move(request), true, timeout)
+                           : attempts_.call<net::LockFile>(through, file, std::move(request), timeout);
+  CO_ASSIGN_OR_RETURN(net::LockFileResponse response, co_await std::move(sent));
   LockAnswer answer;
   answer.outcome = response.outcome;
   answer.handle = std::move(response.handle);
@@ -202,7 +203,8 @@ Task<Result<LockAnswer>> ClientSession::ask(NodeSelector& member, net::LockFileR
 
 Task<Status> ClientSession::ask(NodeSelector& member, net::UnlockFileRequest request, Duration timeout) {
   RemoteMetadataClient through(env_, members_.peers(), member);
-  auto done = co_await through.call<net::UnlockFile>(std::move(request), true, timeout);
+  const Id file = request.file;
+  auto done = co_await attempts_.call<net::UnlockFile>(through, file, std::move(request), timeout);
   if (!done.ok()) co_return done.error();
   co_return Status();
 }
@@ -244,7 +246,7 @@ Task<Result<LockAnswer>> ClientSession::lock(Id file, std::string handle, Adviso
   Result<LockAnswer> answer = session_lost();
   while (secret_ == secret) {
     net::LockFileRequest round = request;
-    answer = co_await ask(member, std::move(round), timeout);
+    answer = co_await ask(member, file, std::move(round), timeout);
     // Without an answer, the lock may have been granted.
     if (!answer.ok() && !answer.is(Code::cancelled) && unanswered(answer.error())) {
       Status slept = co_await sleep_for(env_, kAskAgain);
@@ -294,7 +296,7 @@ Task<Result<std::optional<AdvisoryLock>>> ClientSession::test_lock(Id file, std:
   request.lock = encode(wanted);
   request.test = true;
   FileMember member(members_, file);
-  CO_ASSIGN_OR_RETURN(LockAnswer answer, co_await ask(member, std::move(request), timeout));
+  CO_ASSIGN_OR_RETURN(LockAnswer answer, co_await ask(member, file, std::move(request), timeout));
   co_return std::move(answer.blocked_by);
 }
 

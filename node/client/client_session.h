@@ -9,6 +9,7 @@
 
 #include "base/semaphore.h"
 #include "base/task_group.h"
+#include "node/client/file_attempts.h"
 #include "node/client/remote_metadata_client.h"
 #include "node/client/session.h"
 #include "node/protocol/lock_answer.h"
@@ -46,7 +47,7 @@ class ClientSession {
   // Renames `path` to `to`, which is the name of a file that this client has open.
   Task<Status> rename_onto_open(std::string path, std::string to, Duration timeout);
   // Keeps an open file, whichever client removes its last name.
-  Task<Status> keep_open(std::string handle, Duration timeout);
+  Task<Status> keep_open(Id file, std::string handle, Duration timeout);
   Task<Status> release_open(Id file, Duration timeout);
 
   // -- locks --
@@ -78,7 +79,7 @@ class ClientSession {
   void lose();
   Task<Status> remove_open(std::string path, std::optional<std::string> replacement, Duration timeout);
   Task<Status> keep(net::KeepOpenFileRequest request, Duration timeout);
-  Task<Result<LockAnswer>> ask(NodeSelector& member, net::LockFileRequest request, Duration timeout);
+  Task<Result<LockAnswer>> ask(NodeSelector& member, Id file, net::LockFileRequest request, Duration timeout);
   Task<Status> ask(NodeSelector& member, net::UnlockFileRequest request, Duration timeout);
   Task<void> end_waiting(Ticket ticket, net::UnlockFileRequest withdrawal);
 
@@ -93,6 +94,7 @@ class ClientSession {
   FileTime opened_ = 0;
   bool renewing_ = false;  // keep_renewed() is running
   Semaphore one_renewal_;
+  FileAttempts attempts_;
   Ticket last_ticket_ = 0;
   std::map<Ticket, Waiting> waiting_;
   TaskGroup tasks_;

@@ -35,7 +35,7 @@ Task<Status> OpenFiles::keep_open(MountedInode& inode) {
   std::string handle = use->handle;
   const std::uint64_t session = sessions_lost_;
   use->may_be_kept = true;
-  CO_RETURN_IF_ERROR(co_await session_.keep_open(std::move(handle), client_.timeout()));
+  CO_RETURN_IF_ERROR(co_await session_.keep_open(inode.id, std::move(handle), client_.timeout()));
   if (session == sessions_lost_) use->kept = true;
   co_return Status();
 }

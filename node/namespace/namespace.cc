@@ -72,13 +72,15 @@ std::string Namespace::handle_under_lock(const Caller& caller, const std::string
   return handles_.issue(std::move(*taken), caller.key);
 }
 
-Task<Status> Namespace::keep_open(Caller caller, std::string handle, Id session, Duration timeout) {
+Task<Status> Namespace::keep_open(Caller caller, std::string handle, Id session, Duration timeout,
+                                  std::optional<Id> attempt) {
   CO_ASSIGN_OR_RETURN(Resolved at,
                       co_await resolve(caller, std::move(handle), Permission::read, FollowSymlinks::yes, timeout));
   if (at.root()) co_return Code::is_directory;
   Change change;
   change.timeout = timeout;
   change.only_if.inode = at.file;
+  change.attempt = attempt;
   const bool read_only = !caller.may(Permission::write, at.path);
   co_return co_await tree_.keep_open(at.directory, at.name, session, std::move(change), read_only);
 }

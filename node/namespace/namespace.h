@@ -89,7 +89,8 @@ class Namespace {
   // A handle for the same file, through which it can be changed only while this hold of locks exists.
   std::string handle_under_lock(const Caller& caller, const std::string& handle, const Id& hold) const;
   // Keeps a file for a client session that has it open: it stays when its last name is removed.
-  Task<Status> keep_open(Caller caller, std::string handle, Id session, Duration timeout);
+  Task<Status> keep_open(Caller caller, std::string handle, Id session, Duration timeout,
+                         std::optional<Id> attempt = std::nullopt);
   Task<Result<std::string>> readlink(Caller caller, std::string path, Duration timeout);
   Task<Result<SmallFile>> read_small(Caller caller, std::string path, Duration timeout);
   Task<Result<Listing>> list(Caller caller, std::string path, std::string after, std::size_t max, Duration timeout);

@@ -5,6 +5,7 @@
 #include "node/namespace/namespace.h"
 #include "node/namespace/run_with_retries.h"
 #include "node/namespace/trash_changes.h"
+#include "node/schema/attempt.h"
 #include "node/schema/path.h"
 #include "node/schema/session.h"
 
@@ -122,9 +123,11 @@ Task<Tree::Attempt> Tree::try_keep_open(const FoundDirectory& directory, std::st
   }
   auto open = co_await plan_open(plan, inode.id, linked, session, retry, read_only);
   if (!open.ok()) co_return open.error();
+  const std::optional<std::size_t> if_cancelled = require_not_cancelled(plan, inode.id, change.attempt);
   CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await commit(std::move(plan), change, retry));
-  if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
-  co_return inode;
+  if (outcome.kind != CommitOutcome::Kind::retry) co_return inode;
+  if (outcome.failed == if_cancelled) co_return attempt_cancelled();
+  co_return std::nullopt;
 }
 
 Task<Status> Tree::keep_open(FoundDirectory directory, std::string name, Id session, Change change, bool read_only) {
@@ -134,7 +137,7 @@ Task<Status> Tree::keep_open(FoundDirectory directory, std::string name, Id sess
   co_return Status();
 }
 
-Task<Status> Tree::release_open(Id file, std::vector<Id> sessions, Duration timeout) {
+Task<Status> Tree::release_open(Id file, std::vector<Id> sessions, Duration timeout, std::optional<Id> attempt) {
   const dht::Key open_key = key_of(file, RecordKind::open_file), inode_key = key_of(file, RecordKind::header);
   auto released = [&sessions](const Id& session) { return std::ranges::find(sessions, session) != sessions.end(); };
   const Change change;
@@ -146,6 +149,7 @@ Task<Status> Tree::release_open(Id file, std::vector<Id> sessions, Duration time
     if (std::erase_if(open.sessions, released) == 0) co_return Status();
     NamespacePlan plan;
     plan.require_version(open_key, found->version);
+    const std::optional<std::size_t> if_cancelled = require_not_cancelled(plan, file, attempt);
     if (!open.sessions.empty()) {
       plan.write(open_key, encode_record(open));
     } else {
@@ -170,6 +174,7 @@ Task<Status> Tree::release_open(Id file, std::vector<Id> sessions, Duration time
     auto outcome = co_await commit(std::move(plan), change, retry);
     if (!outcome.ok() && !outcome.is(Code::outcome_unknown)) co_return outcome.error();
     if (outcome.ok() && outcome->kind != CommitOutcome::Kind::retry) co_return Status();
+    if (outcome.ok() && outcome->failed == if_cancelled) co_return attempt_cancelled();
     CO_RETURN_IF_ERROR(co_await back_off(retry));
   }
 }

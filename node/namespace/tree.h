@@ -96,7 +96,7 @@ class Tree {
   // sessions to the others, which need a place in it to lock or remove the file.
   Task<Status> keep_open(FoundDirectory directory, std::string name, Id session, Change change, bool read_only = false);
   // Ends that for these sessions. Removes the file if it has no names and is not open any more.
-  Task<Status> release_open(Id file, std::vector<Id> sessions, Duration timeout);
+  Task<Status> release_open(Id file, std::vector<Id> these, Duration timeout, std::optional<Id> attempt = std::nullopt);
 
   // True when the operation that `change` names was executed on this name.
   Task<Result<bool>> was_executed(Id directory, std::string name, Change change);

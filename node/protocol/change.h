@@ -39,6 +39,8 @@ struct Change {
   // A client session that has the removed or replaced file open: if this was its last name, the file stays until the
   // session releases it.
   std::optional<Id> kept_for;
+  // Of keep_open(): it fails if its client has cancelled this attempt (node/schema/attempt.h).
+  std::optional<Id> attempt;
 
   Change() {}
 };

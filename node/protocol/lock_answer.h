@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "net/messages/sessions.h"
+#include "net/messages/attempts.h"
 #include "node/schema/session.h"
 
 namespace vnetfs::node {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/schema/attempt.h"
 #include "node/schema/batch_plan.h"
 #include "node/sessions/lock_rules.h"
 
@@ -57,7 +58,8 @@ Task<Result<LockManager::Known>> LockManager::read(Id file, Instant deadline) {
   co_return known;
 }
 
-Task<Result<bool>> LockManager::replace(Id file, Known before, FileLocks after, Instant deadline) {
+Task<Result<bool>> LockManager::replace(Id file, Known before, FileLocks after, Instant deadline,
+                                        std::optional<Id> attempt) {
   const std::vector<LockCount> counts = changed_counts(before.locks, after);
   for (const LockCount& now : counts) {
     if (!now.raised) continue;
@@ -68,6 +70,7 @@ Task<Result<bool>> LockManager::replace(Id file, Known before, FileLocks after, 
   dht::Key key = key_of(file, RecordKind::locks);
   BatchPlan plan;
   plan.require_version(key, before.version);
+  const std::optional<std::size_t> if_cancelled = require_not_cancelled(plan, file, attempt);
   plan.write(std::move(key), encode_record(after));
   const std::set<Id> old_holds = holds(before.locks), new_holds = holds(after);
   for (const Id& hold : old_holds)
@@ -79,20 +82,21 @@ Task<Result<bool>> LockManager::replace(Id file, Known before, FileLocks after, 
   // Read again: every change can be repeated.
   if (committed.is(Code::outcome_unknown)) co_return false;
   if (!committed.ok()) co_return committed.error();
+  if (!committed->done && committed->failed == if_cancelled) co_return attempt_cancelled();
   if (!committed->done) co_return false;
   for (const LockCount& now : counts) limit_.set(file, now.session, now.count);
   wake_waiting(file, before.locks, after);
   co_return true;
 }
 
-Task<Status> LockManager::change(Id file, Edit edit, Duration timeout) {
+Task<Status> LockManager::change(Id file, Edit edit, Duration timeout, std::optional<Id> attempt) {
   const Instant deadline = env_.now() + timeout;
   bool done = false;
   while (!done) {
     CO_ASSIGN_OR_RETURN(Known known, co_await read(file, deadline));
     FileLocks locks = known.locks;
     if (!edit(locks)) co_return Status();
-    CO_ASSIGN_OR_RETURN(done, co_await replace(file, std::move(known), std::move(locks), deadline));
+    CO_ASSIGN_OR_RETURN(done, co_await replace(file, std::move(known), std::move(locks), deadline, attempt));
   }
   co_return Status();
 }
@@ -113,7 +117,7 @@ Task<Result<std::optional<AdvisoryLock>>> LockManager::blocker_now(FileLocks& lo
 }
 
 Task<Result<LockAnswer>> LockManager::lock(Id file, AdvisoryLock wanted, std::uint64_t ticket, Duration wait,
-                                           Duration timeout) {
+                                           Duration timeout, std::optional<Id> attempt) {
   const Instant deadline = env_.now() + timeout, until = env_.now() + wait;
   Duration pause = kLockPollMin;
   bool registered = false;   // by this call
@@ -134,7 +138,7 @@ Task<Result<LockAnswer>> LockManager::lock(Id file, AdvisoryLock wanted, std::ui
       take(locks, wanted);
       answer.hold = locks.held.back().hold;
       if (locks.held.size() > FileLocks::kLocksMax) co_return too_many();
-      CO_ASSIGN_OR_RETURN(bool done, co_await replace(file, std::move(known), std::move(locks), deadline));
+      CO_ASSIGN_OR_RETURN(bool done, co_await replace(file, std::move(known), std::move(locks), deadline, attempt));
       if (done) co_return answer;
       registered = false;  // the lock may have been acquired, although the outcome is unknown
       continue;
@@ -144,7 +148,7 @@ Task<Result<LockAnswer>> LockManager::lock(Id file, AdvisoryLock wanted, std::ui
     const bool changed = std::exchange(checked, known.version) != known.version || checked == 0;
     if (changed && would_deadlock(locks, wanted)) {
       answer.outcome = net::LockOutcome::deadlock;
-      if (listed) CO_RETURN_IF_ERROR(co_await withdraw(file, wanted.session, ticket, deadline - env_.now()));
+      if (listed) CO_RETURN_IF_ERROR(co_await withdraw(file, wanted.session, ticket, deadline - env_.now(), attempt));
       co_return answer;
     }
     if (!listed) {
@@ -152,7 +156,7 @@ Task<Result<LockAnswer>> LockManager::lock(Id file, AdvisoryLock wanted, std::ui
       WaitingLock& waiting = locks.waiting.emplace_back();
       waiting.lock = wanted;
       waiting.ticket = ticket;
-      CO_ASSIGN_OR_RETURN(registered, co_await replace(file, std::move(known), std::move(locks), deadline));
+      CO_ASSIGN_OR_RETURN(registered, co_await replace(file, std::move(known), std::move(locks), deadline, attempt));
       if (!registered) continue;
     }
     registered = true;
@@ -171,7 +175,7 @@ Task<Result<LockAnswer>> LockManager::test(Id file, AdvisoryLock wanted, Duratio
   co_return answer;
 }
 
-Task<Status> LockManager::unlock(Id file, AdvisoryLock range, Duration timeout) {
+Task<Status> LockManager::unlock(Id file, AdvisoryLock range, Duration timeout, std::optional<Id> attempt) {
   // Releasing the middle of a lock leaves two.
   bool full = false;
   Edit edit = [range, &full](FileLocks& locks) {
@@ -180,14 +184,15 @@ Task<Status> LockManager::unlock(Id file, AdvisoryLock range, Duration timeout) 
     full = locks.held.size() > locks_max;
     return released && !full;
   };
-  CO_RETURN_IF_ERROR(co_await change(file, std::move(edit), timeout));
+  CO_RETURN_IF_ERROR(co_await change(file, std::move(edit), timeout, attempt));
   if (full) co_return too_many();
   co_return Status();
 }
 
-Task<Status> LockManager::withdraw(Id file, Id session, std::uint64_t ticket, Duration timeout) {
-  return change(
-      file, [session, ticket](FileLocks& locks) { return vnetfs::node::withdraw(locks, session, ticket); }, timeout);
+Task<Status> LockManager::withdraw(Id file, Id session, std::uint64_t ticket, Duration timeout,
+                                   std::optional<Id> attempt) {
+  Edit edit = [session, ticket](FileLocks& locks) { return vnetfs::node::withdraw(locks, session, ticket); };
+  return change(file, std::move(edit), timeout, attempt);
 }
 
 Task<Status> LockManager::release_sessions(Id file, std::vector<Id> sessions, Duration timeout) {
@@ -196,7 +201,7 @@ Task<Status> LockManager::release_sessions(Id file, std::vector<Id> sessions, Du
     for (const Id& session : sessions) release_session(locks, session);
     return locks.held.size() + locks.waiting.size() < before;
   };
-  return change(file, std::move(edit), timeout);
+  return change(file, std::move(edit), timeout, std::nullopt);
 }
 
 Task<Status> LockManager::wait_for_release(Id file, Duration limit) {

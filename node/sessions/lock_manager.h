@@ -17,14 +17,18 @@ class LockManager {
   // The arguments must outlive it. `of_key_max`: locks and waiting requests of one access key through this member.
   LockManager(Env& env, dht::Records& records, SessionRegistry& sessions, std::size_t of_key_max);
 
+  // A change fails if its client has cancelled the `attempt` (node/schema/attempt.h).
+  //
   // Without a ticket, returns at once if the lock is blocked. With one, waits for up to `wait`; call it again with the
   // same ticket to wait longer, or withdraw().
-  Task<Result<LockAnswer>> lock(Id file, AdvisoryLock wanted, std::uint64_t ticket, Duration wait, Duration timeout);
+  Task<Result<LockAnswer>> lock(Id file, AdvisoryLock wanted, std::uint64_t ticket, Duration wait, Duration timeout,
+                                std::optional<Id> attempt = std::nullopt);
   // Returns only whether the lock would be blocked.
   Task<Result<LockAnswer>> test(Id file, AdvisoryLock wanted, Duration timeout);
   // Releases the range for its owner.
-  Task<Status> unlock(Id file, AdvisoryLock range, Duration timeout);
-  Task<Status> withdraw(Id file, Id session, std::uint64_t ticket, Duration timeout);
+  Task<Status> unlock(Id file, AdvisoryLock range, Duration timeout, std::optional<Id> attempt = std::nullopt);
+  Task<Status> withdraw(Id file, Id session, std::uint64_t ticket, Duration timeout,
+                        std::optional<Id> attempt = std::nullopt);
   // Removes all locks of sessions that have ended.
   Task<Status> release_sessions(Id file, std::vector<Id> sessions, Duration timeout);
 
@@ -36,10 +40,10 @@ class LockManager {
   Task<Result<Known>> read(Id file, Instant deadline);
   Task<Result<std::size_t>> read_count(Id file, Id session, Duration timeout);
   // Replaces the locks unless they have changed. Returns whether it did. `too_large` if a key would have too many.
-  Task<Result<bool>> replace(Id file, Known before, FileLocks after, Instant deadline);
+  Task<Result<bool>> replace(Id file, Known before, FileLocks after, Instant deadline, std::optional<Id> attempt);
   // Applies `edit` until no other change interferes. It returns false if there is nothing to change.
   using Edit = std::function<bool(FileLocks&)>;
-  Task<Status> change(Id file, Edit edit, Duration timeout);
+  Task<Status> change(Id file, Edit edit, Duration timeout, std::optional<Id> attempt);
   // The lock that blocks `wanted`, if any. Removes locks of sessions that have ended.
   Task<Result<std::optional<AdvisoryLock>>> blocker_now(FileLocks& locks, const AdvisoryLock& wanted, Instant deadline);
   // Returns when a lock of the file was released through this member, at the latest after this time.

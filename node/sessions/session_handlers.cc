@@ -2,8 +2,10 @@
 #include <algorithm>
 
 #include "net/channel.h"
+#include "net/messages/attempts.h"
 #include "net/messages/sessions.h"
 #include "node/protocol/wire.h"
+#include "node/schema/attempt.h"
 #include "node/sessions/lock_rules.h"
 #include "node/sessions/session_service.h"
 
@@ -90,9 +92,10 @@ Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestCo
   CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
   const Id session = session_id(caller.key, request.session);
   Duration timeout = time_left(service.files().env(), context);
-  if (request.handle.empty()) co_return answer(co_await service.release_open(request.file, session, timeout));
+  const Id attempt = attempt_id(session, request.attempt);
+  if (request.handle.empty()) co_return answer(co_await service.release_open(request.file, session, timeout, attempt));
   CO_RETURN_IF_ERROR(co_await must_exist(service, session, timeout));
-  co_return answer(co_await service.keep_open(std::move(caller), session, std::move(request.handle), timeout));
+  co_return answer(co_await service.keep_open(std::move(caller), session, std::move(request.handle), timeout, attempt));
 }
 
 Task<Result<net::LockFileResponse>> serve(SessionService& service, net::RequestContext context,
@@ -105,6 +108,7 @@ Task<Result<net::LockFileResponse>> serve(SessionService& service, net::RequestC
   order.test = request.test;
   order.ticket = request.ticket;
   order.wait = std::min<Duration>(milliseconds(request.wait_ms), kWaitMax);
+  order.attempt = attempt_id(order.session, request.attempt);
   const Id session = order.session;
   Duration timeout = time_left(service.files().env(), context);
   if (!order.test) CO_RETURN_IF_ERROR(co_await must_exist(service, session, timeout));
@@ -128,9 +132,17 @@ Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestCo
   range.session = session_id(caller.key, request.session);
   CO_RETURN_IF_ERROR(complete(range));
   Duration timeout = time_left(service.files().env(), context);
+  const Id attempt = attempt_id(range.session, request.attempt);
   if (request.ticket != 0)
-    co_return answer(co_await service.locks().withdraw(request.file, range.session, request.ticket, timeout));
-  co_return answer(co_await service.locks().unlock(request.file, range, timeout));
+    co_return answer(co_await service.locks().withdraw(request.file, range.session, request.ticket, timeout, attempt));
+  co_return answer(co_await service.locks().unlock(request.file, range, timeout, attempt));
+}
+
+Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestContext context,
+                                         net::CancelAttemptRequest request) {
+  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+  const Id attempt = attempt_id(session_id(caller.key, request.session), request.attempt);
+  co_return answer(co_await service.cancel_attempt(request.file, attempt, time_left(service.files().env(), context)));
 }
 
 template <class Method>
@@ -151,6 +163,7 @@ void SessionService::serve(net::Dispatcher& dispatcher) {
   serve_with<net::KeepOpenFile>(dispatcher, *this);
   serve_with<net::LockFile>(dispatcher, *this);
   serve_with<net::UnlockFile>(dispatcher, *this);
+  serve_with<net::CancelAttempt>(dispatcher, *this);
 }
 
 }  // namespace vnetfs::node

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "dht/records_client/moment_keeper.h"
+#include "node/schema/attempt.h"
 #include "node/schema/batch_plan.h"
 #include "node/schema/snapshot.h"
 #include "node/sessions/lease_recalls.h"
@@ -34,6 +35,11 @@ Task<Result<std::size_t>> times_open(dht::Records& records, Id file, Id session,
   CO_ASSIGN_OR_RETURN(const OpenFileRecord open, decode_record<OpenFileRecord>(record->value));
   co_return std::size_t(std::ranges::count(open.sessions, session));
 }
+
+Task<Result<std::size_t>> times_cancelled(dht::Records& records, Id file, Id attempt, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(auto record, co_await records.get(cancelled_attempt_key(file, attempt), timeout));
+  co_return std::size_t(record.has_value());
+}
 }  // namespace
 
 SessionService::SessionService(FileService& files, dht::Records& records, std::size_t of_key_max)
@@ -41,25 +47,30 @@ SessionService::SessionService(FileService& files, dht::Records& records, std::s
       records_(records),
       registry_(files.env(), records),
       locks_(files.env(), records, registry_, of_key_max),
-      open_files_("open files", of_key_max, [&records](Id file, Id session, Duration timeout) {
-        return times_open(records, file, session, timeout);
+      open_files_(
+          "open files", of_key_max,
+          [&records](Id file, Id session, Duration timeout) { return times_open(records, file, session, timeout); }),
+      cancelled_("cancelled requests", of_key_max, [&records](Id file, Id attempt, Duration timeout) {
+        return times_cancelled(records, file, attempt, timeout);
       }) {}
 
-Task<Status> SessionService::keep_open(Caller caller, Id session, std::string handle, Duration timeout) {
+Task<Status> SessionService::keep_open(Caller caller, Id session, std::string handle, Duration timeout,
+                                       std::optional<Id> attempt) {
   // A path could lead to another file the second time.
   std::string_view rest = handle;
   if (!FileHandles::begins(rest) || FileHandles::size_of(rest) != rest.size())
     co_return Error(Code::invalid_argument, "a file is kept open by its handle");
   CO_ASSIGN_OR_RETURN(const Id file, co_await files_.names().file_id(caller, handle, Permission::read, timeout));
   CO_RETURN_IF_ERROR(co_await open_files_.raise(file, session, 1, timeout));
-  CO_RETURN_IF_ERROR(co_await files_.names().keep_open(std::move(caller), std::move(handle), session, timeout));
+  CO_RETURN_IF_ERROR(
+      co_await files_.names().keep_open(std::move(caller), std::move(handle), session, timeout, attempt));
   open_files_.set(file, session, 1);
   co_return Status();
 }
 
-Task<Status> SessionService::release_open(Id file, Id session, Duration timeout) {
+Task<Status> SessionService::release_open(Id file, Id session, Duration timeout, std::optional<Id> attempt) {
   std::vector<Id> sessions(1, session);
-  CO_RETURN_IF_ERROR(co_await files_.names().tree().release_open(file, std::move(sessions), timeout));
+  CO_RETURN_IF_ERROR(co_await files_.names().tree().release_open(file, std::move(sessions), timeout, attempt));
   open_files_.set(file, session, 0);
   co_return Status();
 }
@@ -83,10 +94,23 @@ Task<Result<LockAnswer>> SessionService::lock(Caller caller, LockOrder order, Du
   if (order.test) {
     CO_ASSIGN_OR_RETURN(answer, co_await locks_.test(file, wanted, timeout));
   } else {
-    CO_ASSIGN_OR_RETURN(answer, co_await locks_.lock(file, wanted, order.ticket, order.wait, timeout));
+    CO_ASSIGN_OR_RETURN(answer, co_await locks_.lock(file, wanted, order.ticket, order.wait, timeout, order.attempt));
     if (answer.granted()) answer.handle = files_.names().handle_under_lock(caller, order.handle, answer.hold);
   }
   co_return answer;
+}
+
+Task<Status> SessionService::cancel_attempt(Id file, Id attempt, Duration timeout) {
+  const Status counted = co_await cancelled_.raise(file, attempt, 1, timeout);
+  // The client has to repeat it: without this, it cannot release its locks.
+  if (counted.is(Code::too_large))
+    co_return Error(Code::busy, "too many requests of this access key were lost recently; try again");
+  if (!counted.ok()) co_return counted;
+  BatchPlan plan;
+  plan.write(cancelled_attempt_key(file, attempt), encode_record(CancelledAttempt()));
+  CO_RETURN_IF_ERROR(co_await records_.commit(plan.take(), timeout));
+  cancelled_.set(file, attempt, 1);
+  co_return Status();
 }
 
 Task<Status> SessionService::clean_up(SessionProperty property) {

@@ -21,8 +21,8 @@ from s3_client import S3
 
 BASE_PORT = 18700
 FIND_PARTITIONS, MAKE_DIRECTORY, OPEN_UPLOAD, RENEW_UPLOAD, ADD_COPIES, ABORT_UPLOAD = 116, 132, 138, 139, 140, 143
-RENEW_SESSION, LOCK_FILE, LOOK_UP_FILE, REFER_TO_CHUNKS, REPORT_METRICS, GET_QUOTAS = 149, 154, 163, 164, 187, 231
-END_SESSION, KEEP_OPEN_FILE, READ_CHUNK = 150, 153, 161
+RENEW_SESSION, LOCK_FILE, LOOK_UP_FILE, REFER_TO_CHUNKS, REPORT_METRICS, GET_QUOTAS = 149, 172, 163, 164, 187, 231
+END_SESSION, KEEP_OPEN_FILE, READ_CHUNK = 150, 171, 161
 NO_CONDITIONS = bytes(9)
 ATTRIBUTES = sized(struct.pack("<I44x", 0o644))
 # Paths outside /pub, each beside one that does not exist.
@@ -119,7 +119,7 @@ def moved_file(cluster, client):
     def lock():
         session = os.urandom(32)
         client.call(RENEW_SESSION, session + bytes(8 + 3 * 4 + 8 + 8))
-        return client.call(LOCK_FILE, session + handle + shared_lock + bytes(1 + 8 + 4)).code
+        return client.call(LOCK_FILE, session + handle + shared_lock + bytes(1 + 8 + 4 + 8)).code
 
     until("a reader cannot lock a file", lambda: lock() == OK)
     cluster.run("mv", "/pub/moved", "/secret/moved")
@@ -143,7 +143,7 @@ def kept_file(cluster, client):
     def kept_once():
         session = os.urandom(32)
         client.call(RENEW_SESSION, session + bytes(8) + 3 * sized("") + bytes(16))
-        kept = client.call(KEEP_OPEN_FILE, session + sized(handle) + bytes(32)).code == OK
+        kept = client.call(KEEP_OPEN_FILE, session + sized(handle) + bytes(32 + 8)).code == OK
         return client.call(END_SESSION, session).code == OK and kept
 
     until("the file is not kept open", kept_once)

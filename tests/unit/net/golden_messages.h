@@ -22,6 +22,7 @@ inline constexpr const char* kGoldenMessages =
 #include "tests/unit/net/golden_messages/access.inc"
 #include "tests/unit/net/golden_messages/references.inc"
 #include "tests/unit/net/golden_messages/names.inc"
+#include "tests/unit/net/golden_messages/attempts.inc"
 #include "tests/unit/net/golden_messages/admin.inc"
 #include "tests/unit/net/golden_messages/read_records.inc"
 #include "tests/unit/net/golden_messages/metrics.inc"

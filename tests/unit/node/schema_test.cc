@@ -1,6 +1,7 @@
 // The encoding of all file system records. If a line changes, existing data becomes unreadable.
 #include <sstream>
 
+#include "node/schema/attempt.h"
 #include "node/schema/chunk_record.h"
 #include "node/schema/keys.h"
 #include "node/schema/session.h"
@@ -128,6 +129,7 @@ TEST_CASE("all file system records have their specified bytes") {
   expect_golden<OpenFileRecord>("OpenFileRecord");
   expect_golden<FileLocks>("FileLocks");
   expect_golden<LockHold>("LockHold");
+  expect_golden<CancelledAttempt>("CancelledAttempt");
   expect_golden<WriteLease>("WriteLease");
   expect_golden<SnapshotRecord>("SnapshotRecord");
   expect_golden<TrashRecord>("TrashRecord");
