@@ -7,6 +7,7 @@
 #include "base/pool.h"
 #include "base/task_group.h"
 #include "chunker/form.h"
+#include "chunker/pack.h"
 #include "chunker/unpack.h"
 #include "node/access/chunk_tokens.h"
 #include "node/schema/manifest_walk.h"
@@ -18,6 +19,8 @@ namespace {
 // After a change of the cluster secret, a holder may refuse a new token until it knows the secret.
 constexpr unsigned kRenewalsMax = 20;
 constexpr Duration kRenewalPause = milliseconds(200);
+// Overwrites divide a chunk into many extents. So many chunks of such extents are kept, to fetch each only once.
+constexpr std::size_t kPlainKept = 4;
 
 // Copies of a chunk may differ in form when they were stored with different files.
 chunker::StoredForm form_of(const HeldBytes& held) {
@@ -34,6 +37,13 @@ ReadFile::ReadFile(const OpenedFile& file) : path(file.path) {
   if (file.inode.manifest) manifest = file.inode.manifest->etag;
   if (const auto known = FileLayout::of(file.inode, file.content)) layout = encode(*known);
 }
+
+struct ChunkReader::Plain {
+  Plain(Loop& loop, const ChunkId& id) : chunk(id), loading(loop, 1) {}
+  const ChunkId chunk;
+  Semaphore loading;
+  std::optional<Result<Buffer>> bytes;  // an error only for those who have waited for it
+};
 
 struct ChunkReader::Race {
   Race(Loop& loop, const Wanted& wanted)
@@ -275,13 +285,39 @@ Task<Result<Buffer>> ChunkReader::read_chunk(chunker::Extent extent, std::uint64
       co_return std::move(range->bytes);
     }
   }
+  CO_ASSIGN_OR_RETURN(Buffer plain, co_await read_plain(extent, file_offset + from));
+  if (plain.size() < extent.length || plain.size() - extent.length < extent.chunk_offset)
+    co_return Error(Code::damaged, "the chunk is shorter than its extent");
+  Buffer part = plain.slice(extent.chunk_offset + from, count);
+  if (extent.length * chunker::kSlackMax < plain.size()) part = Buffer::copy_of(part);
+  co_return part;
+}
+
+Task<Result<Buffer>> ChunkReader::read_plain(chunker::Extent extent, std::uint64_t file_offset) {
+  auto known = std::ranges::find(plain_, extent.chunk, &Plain::chunk);
+  if (known == plain_.end()) known = plain_.insert(known, std::make_shared<Plain>(env_.loop(), extent.chunk));
+  const std::shared_ptr<Plain> entry = *known;
+  plain_.splice(plain_.begin(), plain_, known);
+  if (plain_.size() > kPlainKept) plain_.pop_back();
+  CO_ASSIGN_OR_RETURN(Permit turn, co_await entry->loading.acquire(1));
+  if (entry->bytes) co_return *entry->bytes;
+  Result<Buffer> plain = co_await fetch_plain(extent, file_offset);
+  if (plain.is(Code::cancelled)) co_return plain;
+  if (!plain.ok() || plain->size() == extent.length) plain_.remove(entry);
+  entry->bytes.emplace(plain);
+  co_return plain;
+}
+
+Task<Result<Buffer>> ChunkReader::fetch_plain(chunker::Extent extent, std::uint64_t file_offset) {
   Wanted all;
   all.chunk = extent.chunk;
-  all.file_offset = file_offset + from;
+  all.file_offset = file_offset;
   CO_ASSIGN_OR_RETURN(HeldBytes held, co_await get(std::move(all)));
+  CO_ASSIGN_OR_RETURN(const chunker::ChunkHeader header, chunker::decode_header(held.bytes));
   chunker::FileExtent placed;
-  placed.offset = file_offset;
   placed.extent = extent;
+  placed.extent.chunk_offset = 0;
+  placed.extent.length = header.plain_size;
   if (!extent.sealed) {
     placed.extent.compressed = form_of(held).compressed;
     placed.extent.stored_size = held.length;
@@ -290,8 +326,7 @@ Task<Result<Buffer>> ChunkReader::read_chunk(chunker::Extent extent, std::uint64
   auto work = [placed, stored] {
     return chunker::unpack(placed, stored, nullptr, chunker::AlreadyVerified::checksums);
   };
-  CO_ASSIGN_OR_RETURN(Buffer plain, co_await env_.pool().run(std::move(work)));
-  co_return plain.slice(from, count);
+  co_return co_await env_.pool().run(std::move(work));
 }
 
 Result<ByteVector> ChunkReader::node_in(const Result<HeldBytes>& held, const ChunkId& node) {

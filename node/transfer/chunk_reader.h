@@ -3,7 +3,9 @@
 #pragma once
 
 #include <functional>
+#include <list>
 #include <map>
+#include <memory>
 #include <vector>
 
 #include "base/env.h"
@@ -62,6 +64,7 @@ class ChunkReader final : public chunker::NodeSource {
 
  private:
   struct Race;
+  struct Plain;
   class FreshNodes;
   struct Wanted {
     ChunkId chunk;
@@ -75,6 +78,9 @@ class ChunkReader final : public chunker::NodeSource {
   };
   Task<Result<Buffer>> read_chunk(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t from,
                                   std::uint64_t count);
+  // The whole content of the extent's chunk. It is kept if it is more than the extent.
+  Task<Result<Buffer>> read_plain(chunker::Extent extent, std::uint64_t file_offset);
+  Task<Result<Buffer>> fetch_plain(chunker::Extent extent, std::uint64_t file_offset);
   Task<Result<HeldBytes>> get(Wanted wanted);
   Task<Result<HeldBytes>> get_from_holders(Wanted wanted);
   // Opens the file again if there is no token for the chunk.
@@ -92,8 +98,9 @@ class ChunkReader final : public chunker::NodeSource {
   const ReadOptions options_;
   const ReadFile file_;
   Semaphore renewing_;
-  std::optional<ChunkId> refused_node_;  // the manifest node whose new token was refused
-  std::map<NodeId, Duration> usual_;     // moving average of the time of a read
+  std::optional<ChunkId> refused_node_;      // the manifest node whose new token was refused
+  std::map<NodeId, Duration> usual_;         // moving average of the time of a read
+  std::list<std::shared_ptr<Plain>> plain_;  // the most recently used first
   ReadStats stats_;
 };
 
