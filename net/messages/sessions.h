@@ -73,8 +73,9 @@ enum class LockOutcome : std::uint8_t {
   blocked = 1,    // by another lock
   deadlock = 2,   // waiting would never end
   withdrawn = 3,  // the client no longer waits for it
+  undecided = 4,  // blocked by a shared lock whose client may be dead: ask again
 };
-constexpr LockOutcome max_enum_value(LockOutcome) { return LockOutcome::withdrawn; }
+constexpr LockOutcome max_enum_value(LockOutcome) { return LockOutcome::undecided; }
 
 struct LockFileRequest {
   Id session;
@@ -82,7 +83,7 @@ struct LockFileRequest {
   ByteVector lock;            // fields of AdvisoryLock
   bool test = false;          // only return the lock that would block it
   std::uint64_t ticket = 0;   // identifies a request that waits, so that it can be withdrawn; 0: do not wait
-  std::uint32_t wait_ms = 0;  // until `blocked` is returned; then the client may ask again
+  std::uint32_t wait_ms = 0;  // until `blocked` is returned, or without a ticket `undecided`; then ask again
   VORTEX_FIELDS(session, handle, lock, test, ticket, wait_ms)
 };
 struct LockFileResponse {

@@ -384,7 +384,8 @@ class File {
   // locks on a file, it takes no write lease: others see its changes when it unlocks, or after a second. Changes under
   // an exclusive lock that was lost are dropped. `in_use` if waiting would cause a deadlock.
   Status lock(LockMode mode, Range range = {});
-  // False if another lock blocks it.
+  // False if another lock blocks it. If that is a shared lock of another session, this takes up to some seconds, until
+  // its client is known to be alive.
   Result<bool> try_lock(LockMode mode, Range range = {});
   Status unlock(Range range = {});
 

@@ -231,7 +231,7 @@ Task<Result<LockAnswer>> ClientSession::lock(Id file, std::string handle, Adviso
   request.handle = std::move(handle);
   request.lock = encode(wanted);
   request.ticket = ticket;
-  if (ticket != 0) request.wait_ms = static_cast<std::uint32_t>(to_ms(kWaitRound));
+  request.wait_ms = static_cast<std::uint32_t>(to_ms(kWaitRound));
   const Id secret = request.session;
   const Duration timeout = milliseconds(request.wait_ms) + kLockTimeout;
   net::UnlockFileRequest withdrawal;
@@ -250,6 +250,7 @@ Task<Result<LockAnswer>> ClientSession::lock(Id file, std::string handle, Adviso
       Status slept = co_await sleep_for(env_, kAskAgain);
       if (slept.ok()) continue;
     }
+    if (answer.ok() && answer->outcome == net::LockOutcome::undecided) continue;
     if (!answer.ok() || ticket == 0 || answer->outcome != net::LockOutcome::blocked) break;
     if (!waiting_[ticket].interrupted) continue;
     net::UnlockFileRequest last = withdrawal;
@@ -293,9 +294,13 @@ Task<Result<std::optional<AdvisoryLock>>> ClientSession::test_lock(Id file, std:
   request.handle = std::move(handle);
   request.lock = encode(wanted);
   request.test = true;
+  request.wait_ms = static_cast<std::uint32_t>(to_ms(std::min<Duration>(kWaitRound, timeout / 2)));
   FileMember member(members_, file);
-  CO_ASSIGN_OR_RETURN(LockAnswer answer, co_await ask(member, std::move(request), timeout));
-  co_return std::move(answer.blocked_by);
+  while (true) {
+    net::LockFileRequest round = request;
+    CO_ASSIGN_OR_RETURN(LockAnswer answer, co_await ask(member, std::move(round), timeout));
+    if (answer.outcome != net::LockOutcome::undecided) co_return std::move(answer.blocked_by);
+  }
 }
 
 Task<Status> ClientSession::unlock(Id file, AdvisoryLock range) {

@@ -51,7 +51,7 @@ class ClientSession {
 
   // -- locks --
   // The session of a lock is set by this class. `handle`: from LookUpFile.
-  // Returns at once if another lock blocks it.
+  // Does not wait for a lock that blocks it; for a shared one only until its client is known to be alive or dead.
   Task<Result<LockAnswer>> lock(Id file, std::string handle, AdvisoryLock wanted) {
     return lock(file, std::move(handle), wanted, 0);
   }
@@ -62,7 +62,7 @@ class ClientSession {
   Ticket new_ticket() { return ++last_ticket_; }
   Task<Result<LockAnswer>> lock(Id file, std::string handle, AdvisoryLock wanted, Ticket ticket);
   void interrupt(Ticket ticket);
-  // Returns the lock that would block this one, if any.
+  // Returns the lock that would block this one, if any. Waits like lock() without a ticket.
   Task<Result<std::optional<AdvisoryLock>>> test_lock(Id file, std::string handle, AdvisoryLock wanted,
                                                       Duration timeout);
   // Releases the range for its owner. Repeats this until a member has answered, or the session is lost.

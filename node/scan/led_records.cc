@@ -15,6 +15,13 @@ const dht::Partition* HostRecords::state(dht::PartitionNumber partition) const {
   return machine ? &machine->state() : nullptr;
 }
 
+const dht::Partition* HostRecords::followed(dht::PartitionNumber partition) const {
+  auto view = host_.view(partition);
+  if (!view || view->role != dht::raft::Role::follower || !view->leader) return nullptr;
+  const auto* machine = static_cast<const dht::PartitionMachine*>(host_.machine(partition));
+  return machine ? &machine->state() : nullptr;
+}
+
 std::vector<LedRecords::Newest> HostRecords::held() const {
   std::vector<Newest> held;
   for (dht::groups::GroupId group : host_.groups()) {

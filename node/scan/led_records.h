@@ -18,6 +18,8 @@ class LedRecords {
   // The state of a partition; null if this node does not lead it. Valid until the next co_await. It may be outdated, so
   // all changes that are based on it must be conditional.
   virtual const dht::Partition* state(dht::PartitionNumber partition) const = 0;
+  // The same for a replica that follows a known leader.
+  virtual const dht::Partition* followed(dht::PartitionNumber) const { return nullptr; }
   // All partitions of which this node has a replica, leading or not, with the latest version in each.
   using Newest = std::pair<dht::PartitionNumber, dht::Version>;
   virtual std::vector<Newest> held() const = 0;
@@ -28,6 +30,7 @@ class HostRecords final : public LedRecords {
   explicit HostRecords(dht::groups::Host& host) : host_(host) {}
   std::vector<dht::PartitionNumber> led() const override;
   const dht::Partition* state(dht::PartitionNumber partition) const override;
+  const dht::Partition* followed(dht::PartitionNumber partition) const override;
   std::vector<Newest> held() const override;
 
  private:

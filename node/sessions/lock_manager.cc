@@ -11,6 +11,9 @@ namespace {
 
 // How often a waiting request looks again, in case that the lock is released through another member.
 constexpr Duration kLockPollMin = milliseconds(10), kLockPollMax = milliseconds(250);
+// Clients that use a file at the same time do not wait for a renewal in each request.
+constexpr Duration kAliveFor = seconds(10);
+constexpr std::size_t kAliveMax = 16 * 1024;
 
 Error too_many() {
   return Error(Code::too_large,
@@ -169,6 +172,40 @@ Task<Result<LockAnswer>> LockManager::test(Id file, AdvisoryLock wanted, Duratio
   CO_ASSIGN_OR_RETURN(answer.blocked_by, co_await blocker_now(known.locks, wanted, deadline));
   if (answer.blocked_by) answer.outcome = net::LockOutcome::blocked;
   co_return answer;
+}
+
+Task<Result<bool>> LockManager::is_alive(Id file, Id session, std::map<Id, dht::Version>& first, Instant deadline) {
+  const std::pair<Id, Id> holder(file, session);
+  if (auto known = alive_.find(holder); known != alive_.end() && env_.now() < known->second + kAliveFor) co_return true;
+  const Duration left = std::max<Duration>(deadline - env_.now(), milliseconds(1));
+  CO_ASSIGN_OR_RETURN(const dht::Version version, co_await sessions_.version(session, left));
+  if (version == 0 || first.try_emplace(session, version).first->second == version) co_return false;
+  if (alive_.size() >= kAliveMax) alive_.clear();
+  alive_[holder] = env_.now();
+  co_return true;
+}
+
+// Programs conclude from a shared lock that another process uses the file and keeps it in order. SQLite, for example,
+// then trusts the index of its log, whose last changes a dead machine has not stored.
+Task<Result<LockAnswer>> LockManager::try_lock(Id file, AdvisoryLock wanted, bool only_test, Duration wait,
+                                               Duration timeout) {
+  const Instant deadline = env_.now() + timeout, until = env_.now() + wait;
+  std::map<Id, dht::Version> first;
+  for (Duration pause = kLockPollMin;; pause = std::min(2 * pause, kLockPollMax)) {
+    LockAnswer answer;
+    if (only_test) {
+      CO_ASSIGN_OR_RETURN(answer, co_await test(file, wanted, deadline - env_.now()));
+    } else {
+      CO_ASSIGN_OR_RETURN(answer, co_await lock(file, wanted, 0, Duration(0), deadline - env_.now()));
+    }
+    const std::optional<AdvisoryLock>& held = answer.blocked_by;
+    if (wait == Duration(0) || !held || held->exclusive || held->session == wanted.session) co_return answer;
+    CO_ASSIGN_OR_RETURN(const bool alive, co_await is_alive(file, held->session, first, deadline));
+    if (alive) co_return answer;
+    answer.outcome = net::LockOutcome::undecided;
+    if (env_.now() >= until) co_return answer;
+    CO_RETURN_IF_ERROR(co_await wait_for_release(file, std::min<Duration>(pause, until - env_.now())));
+  }
 }
 
 Task<Status> LockManager::unlock(Id file, AdvisoryLock range, Duration timeout) {

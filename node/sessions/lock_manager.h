@@ -22,6 +22,9 @@ class LockManager {
   Task<Result<LockAnswer>> lock(Id file, AdvisoryLock wanted, std::uint64_t ticket, Duration wait, Duration timeout);
   // Returns only whether the lock would be blocked.
   Task<Result<LockAnswer>> test(Id file, AdvisoryLock wanted, Duration timeout);
+  // Like lock() without a ticket, or like test(). A shared lock of another session counts only once that session has
+  // been renewed after the call began; `undecided` if it was neither renewed nor has ended within `wait`.
+  Task<Result<LockAnswer>> try_lock(Id file, AdvisoryLock wanted, bool only_test, Duration wait, Duration timeout);
   // Releases the range for its owner.
   Task<Status> unlock(Id file, AdvisoryLock range, Duration timeout);
   Task<Status> withdraw(Id file, Id session, std::uint64_t ticket, Duration timeout);
@@ -42,6 +45,8 @@ class LockManager {
   Task<Status> change(Id file, Edit edit, Duration timeout);
   // The lock that blocks `wanted`, if any. Removes locks of sessions that have ended.
   Task<Result<std::optional<AdvisoryLock>>> blocker_now(FileLocks& locks, const AdvisoryLock& wanted, Instant deadline);
+  // Whether the session was renewed since it had the version in `first`, to which it is added.
+  Task<Result<bool>> is_alive(Id file, Id session, std::map<Id, dht::Version>& first, Instant deadline);
   // Returns when a lock of the file was released through this member, at the latest after this time.
   Task<Status> wait_for_release(Id file, Duration limit);
   // Wakes the requests that wait for a lock of the file, if one was released.
@@ -52,6 +57,8 @@ class LockManager {
   SessionRegistry& sessions_;
   KeyLimit limit_;
   std::multimap<Id, WaitPoint*> waiting_;  // by file, in order of arrival; each lives in the frame of its wait
+  // By file and session: when is_alive() last saw a renewal.
+  std::map<std::pair<Id, Id>, Instant> alive_;
 };
 
 }  // namespace vnetfs::node

@@ -75,11 +75,16 @@ Task<Result<bool>> SessionRegistry::end_silent(Id session, dht::Version version,
 }
 
 Task<Result<bool>> SessionRegistry::exists(Id session, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const dht::Version now, co_await version(session, timeout));
+  co_return now != 0;
+}
+
+Task<Result<dht::Version>> SessionRegistry::version(Id session, Duration timeout) {
   const Instant asked = env_.now();
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(session_key(session), timeout));
   if (known_.size() >= kKnownMax) known_.clear();
   if (record) known_[session] = asked;
-  co_return record.has_value();
+  co_return record ? record->version : 0;
 }
 
 Task<Result<std::vector<Id>>> SessionRegistry::ended(std::vector<Id> sessions, Duration timeout) {

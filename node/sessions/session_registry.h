@@ -23,6 +23,8 @@ class SessionRegistry {
   // Ends the session unless it was renewed after this version. Returns whether it did.
   Task<Result<bool>> end_silent(Id session, dht::Version version, Duration timeout);
   Task<Result<bool>> exists(Id session, Duration timeout);
+  // Changes with each renewal; 0 when the session has ended.
+  Task<Result<dht::Version>> version(Id session, Duration timeout);
   // Those of the sessions that have ended, except for the last `kKnownFor`.
   Task<Result<std::vector<Id>>> ended(std::vector<Id> sessions, Duration timeout);
   static constexpr Duration kKnownFor = seconds(2);

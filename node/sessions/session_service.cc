@@ -80,12 +80,13 @@ Task<Result<LockAnswer>> SessionService::lock(Caller caller, LockOrder order, Du
   const Permission right = wanted.exclusive ? Permission::write : Permission::read;
   CO_ASSIGN_OR_RETURN(Id file, co_await files_.names().file_id(caller, order.handle, right, timeout));
   LockAnswer answer;
-  if (order.test) {
-    CO_ASSIGN_OR_RETURN(answer, co_await locks_.test(file, wanted, timeout));
+  if (order.test || order.ticket == 0) {
+    CO_ASSIGN_OR_RETURN(answer, co_await locks_.try_lock(file, wanted, order.test, order.wait, timeout));
   } else {
     CO_ASSIGN_OR_RETURN(answer, co_await locks_.lock(file, wanted, order.ticket, order.wait, timeout));
-    if (answer.granted()) answer.handle = files_.names().handle_under_lock(caller, order.handle, answer.hold);
   }
+  if (answer.granted() && !order.test)
+    answer.handle = files_.names().handle_under_lock(caller, order.handle, answer.hold);
   co_return answer;
 }
 

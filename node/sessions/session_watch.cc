@@ -1,6 +1,7 @@
 #include "node/sessions/session_watch.h"
 
 #include <algorithm>
+#include <array>
 
 #include "base/log.h"
 #include "dht/partition/key_space.h"
@@ -10,6 +11,9 @@ namespace vnetfs::node {
 namespace {
 constexpr Duration kSessionCheckPeriod = milliseconds(500);
 constexpr Duration kEndTimeout = seconds(5);
+// Followers count, too, so that the time does not begin again with a new leader. But clients may not have reached the
+// old one, and get some time to renew their sessions.
+constexpr Duration kFollowerSilentMax = kSessionSilent - kSessionRenewed;
 }  // namespace
 
 SessionWatch::SessionWatch(Env& env, const LedRecords& records, std::function<std::uint32_t()> partitions,
@@ -22,11 +26,16 @@ void SessionWatch::check_sessions() {
   const Duration passed = std::min<Duration>(now - checked_, 2 * kSessionCheckPeriod);
   checked_ = now;
   std::map<Id, Seen> seen;
+  std::array<bool, kSessionGroups> leads{}, visited{};
   const std::uint32_t partitions = partitions_();
   for (std::uint8_t group = 0; group < kSessionGroups && partitions > 0; ++group) {
     dht::Key from;
     from.partition_key = session_partition_key(group);
-    const dht::Partition* state = records_.state(dht::partition_of(from.partition_key, partitions));
+    const dht::PartitionNumber partition = dht::partition_of(from.partition_key, partitions);
+    const dht::Partition* led = records_.state(partition);
+    const dht::Partition* state = led ? led : records_.followed(partition);
+    leads[group] = led != nullptr;
+    visited[group] = state != nullptr;
     if (!state) continue;
     auto take = [&](const dht::PackedRecord& record) {
       if (record.key().partition_key != from.partition_key) return false;
@@ -41,6 +50,11 @@ void SessionWatch::check_sessions() {
     };
     state->records().visit(from, take);
   }
+  // Time without a leader does not count.
+  for (const auto& [id, entry] : seen_)
+    if (!visited[group_of(id)]) seen.emplace(id, entry);
+  for (auto& [id, entry] : seen)
+    if (!leads[group_of(id)]) entry.unchanged = std::min(entry.unchanged, kFollowerSilentMax);
   seen_ = std::move(seen);
 }
 

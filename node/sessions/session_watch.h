@@ -1,5 +1,5 @@
-// Ends the sessions of clients that do not renew them any more. Each node watches the records in the partitions that it
-// leads.
+// Ends the sessions of clients that do not renew them any more. Each node watches the records of its replicas, and
+// ends sessions in the partitions that it leads.
 #pragma once
 
 #include <functional>

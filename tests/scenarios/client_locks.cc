@@ -1,6 +1,6 @@
 // Clients lock files of a cluster of complete nodes, change them under the lock, and use files that they have removed,
 // while nodes and clients are killed, paused and disconnected. No two clients may succeed in the same change; the locks
-// of a client that is gone are released in time; and nothing is left of it.
+// of a client that is gone are released in time, its shared ones are never reported; and nothing is left of it.
 #include <charconv>
 #include <map>
 #include <set>
@@ -26,7 +26,7 @@ std::string path_of(std::size_t file) { return "/counter-" + std::to_string(file
 // Lives outside the world.
 struct LockResults {
   std::map<std::size_t, std::set<std::uint64_t>> written;  // acknowledged values by file
-  std::uint64_t locked = 0, refused = 0, lost = 0, removed = 0, interrupted = 0;
+  std::uint64_t locked = 0, refused = 0, lost = 0, removed = 0, interrupted = 0, others_found = 0;
   std::string first_error;
   bool ready = false, over = false;
 };
@@ -128,6 +128,29 @@ Task<Status> use_removed(Client& client, Dice& dice, LockResults& results, std::
   co_return co_await client.session.release_open(opened.id, kLockPatience);
 }
 
+// Like SQLite, all clients show by a shared lock that they use a file. It does not affect the locks of ranges.
+node::AdvisoryLock lock_of_users(bool exclusive) {
+  node::AdvisoryLock lock;
+  lock.kind = node::LockKind::whole;
+  lock.exclusive = exclusive;
+  return lock;
+}
+
+Task<Result<bool>> has_other_users(Client& client) {
+  CO_ASSIGN_OR_RETURN(Client::Opened opened, co_await client.open(path_of(0)));
+  CO_ASSIGN_OR_RETURN(auto held,
+                      co_await client.session.test_lock(opened.id, opened.handle, lock_of_users(true), kLockPatience));
+  co_return held.has_value();
+}
+
+Task<Status> join_users(Client& client, LockResults& results) {
+  CO_ASSIGN_OR_RETURN(const bool others, co_await has_other_users(client));
+  results.others_found += others;
+  CO_ASSIGN_OR_RETURN(Client::Opened opened, co_await client.open(path_of(0)));
+  CO_RETURN_IF_ERROR(co_await client.session.lock(opened.id, opened.handle, lock_of_users(false)));
+  co_return Status();
+}
+
 // Works until it is killed, or until the scenario is over.
 Task<void> use_locks(Env& env, World* world, ClusterPlan plan, node::AccessKeyText key, std::uint64_t number,
                      LockResults* results) {
@@ -135,6 +158,7 @@ Task<void> use_locks(Env& env, World* world, ClusterPlan plan, node::AccessKeyTe
   Dice dice = world->dice("client", number * 1000 + static_cast<std::uint64_t>(world->now().count()) % 1000);
   client.session.on_lost([results] { ++results->lost; });
   Status status = co_await client.base.session.connect(kLockPatience);
+  if (status.ok()) status = co_await join_users(client, *results);
   std::uint64_t turn = 0;
   while (!results->over && !status.is(Code::cancelled)) {
     ++turn;
@@ -165,6 +189,9 @@ Task<void> create_files(Env& env, ClusterPlan plan, node::AccessKeyText key, Loc
 Task<void> lock_all(Env& env, ClusterPlan plan, node::AccessKeyText key, LockResults* results) {
   Client client(env, plan, key);
   Status status = co_await client.base.session.connect(seconds(30));
+  const Result<bool> used = co_await has_other_users(client);
+  if (status.ok() && !used.ok()) status = used.error();
+  if (used.ok() && *used) results->first_error = "the shared lock of a dead client was reported";
   for (std::size_t file = 0; file < kCounters && status.ok(); ++file) {
     auto opened = co_await client.open(path_of(file));
     if (!opened.ok()) status = opened.error();
@@ -218,12 +245,13 @@ void client_locks(Run& run) {
   run.inject_faults(faults);
   world.run_for(seconds(90));
   run.stop_faults();
-  world.run_for(seconds(20));
+  world.run_for(seconds(35));  // members also forget which clients they have found alive
   run.measure("locked", results.locked);
   run.measure("changes refused", results.refused);
   run.measure("sessions lost", results.lost);
   run.measure("removed files used", results.removed);
   run.measure("interrupted", results.interrupted);
+  run.measure("other users found", results.others_found);
   std::size_t written = 0;
   for (const auto& [file, numbers] : results.written) written += numbers.size();
   run.expect(written >= 20, FailureKind::liveness, "only " + std::to_string(written) + " changes under locks");

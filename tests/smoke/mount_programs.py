@@ -2,7 +2,6 @@
 
 import contextlib
 import ctypes
-import fcntl
 import mmap
 import os
 import random
@@ -11,7 +10,7 @@ import sqlite3
 import subprocess
 import sys
 
-from mounts import expect, read, write
+from mounts import expect, kill_mount, mounted, read, write
 
 FILE_MAX = 300_000  # small files are stored with their inodes, larger ones in chunks
 KEEP_SIZE, PUNCH_HOLE = 1, 2
@@ -30,6 +29,21 @@ while True:
     number = base.execute("insert into log(note) values (?)", (os.urandom(100),)).lastrowid
     base.execute("commit")
     print(number, flush=True)
+"""
+
+# The index of the log is stored with the first of two rows. Closing it would release the locks of SQLite.
+WAL_WRITER = """
+import os, sqlite3, sys
+base = sqlite3.connect(sys.argv[1], isolation_level=None)
+base.executescript("pragma journal_mode=wal; pragma synchronous=full; create table log(id); insert into log values (1)")
+os.fsync(os.open(sys.argv[1] + "-shm", os.O_RDWR))
+base.execute("insert into log values (2)")
+print(flush=True)
+sys.stdin.readline()
+"""
+WAL_READER = """
+import sqlite3, sys
+print(*sqlite3.connect(sys.argv[1], timeout=300).execute("select count(*) from log").fetchone())
 """
 
 
@@ -108,16 +122,31 @@ def sqlite_killed(here, there, rounds, journal="delete", kill=None):
             finally:
                 writer.kill()
             committed += map(int, writer.stdout.read().split())
-        if journal == "wal":
-            # While the locks of a killed mount are left, SQLite would trust the index in its shared memory, which is outdated.
-            with open(there + name + "-shm", "r+b") as index:
-                fcntl.lockf(index, fcntl.LOCK_EX)
         with contextlib.closing(sqlite3.connect(there + name, timeout=300)) as base:
             expect(base.execute("pragma integrity_check").fetchall() == [("ok",)], "an intact database")
             expect(base.execute("select sum(money) from accounts").fetchone() == (0,), "whole transactions only")
             (count,) = base.execute("select count(*) from log").fetchone()
             expect(count - committed[-1] in (0, 1), f"{committed[-1]} transactions, not {count}")
     return count
+
+
+def open_after_kill(cluster, directory, there):
+    """Kills a mount in which a database is open in WAL mode, and opens that in another one at once. Returns a function
+    that waits for the result, which takes until the locks of the killed mount are gone."""
+    with mounted(cluster, directory), subprocess.Popen([sys.executable, "-c", WAL_WRITER, directory + "/orphan.sqlite"],
+                                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE) as writer:
+        try:
+            expect(writer.stdout.readline() == b"\n", "two commits")
+            kill_mount(directory)
+        finally:
+            writer.kill()
+    reader = subprocess.Popen([sys.executable, "-c", WAL_READER, there + "/orphan.sqlite"], stdout=subprocess.PIPE)
+
+    def check():
+        rows = reader.communicate()[0]
+        expect(rows == b"2\n", f"both commits after the mount was killed, not {rows}")
+
+    return check
 
 
 def rsync_twice(here, there, source):

@@ -29,6 +29,7 @@ int code_of(net::LockOutcome outcome) {
     case net::LockOutcome::granted:
       return 0;
     case net::LockOutcome::blocked:
+    case net::LockOutcome::undecided:
       return EAGAIN;
     case net::LockOutcome::deadlock:
       return EDEADLK;

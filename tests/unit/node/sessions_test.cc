@@ -72,6 +72,45 @@ Task<Result<std::size_t>> open_at_once(Env& env, SessionRegistry& sessions, std:
   co_return opened;
 }
 
+// The replicas of a node whose role the test chooses.
+struct ChangingRole final : LedRecords {
+  explicit ChangingRole(const LedRecords& of) : all(of) {}
+  std::vector<dht::PartitionNumber> led() const override { return {}; }
+  const dht::Partition* state(dht::PartitionNumber partition) const override {
+    return role == dht::raft::Role::leader ? all.state(partition) : nullptr;
+  }
+  const dht::Partition* followed(dht::PartitionNumber partition) const override {
+    return role == dht::raft::Role::follower ? all.state(partition) : nullptr;
+  }
+  std::vector<Newest> held() const override { return {}; }
+
+  const LedRecords& all;
+  dht::raft::Role role = dht::raft::Role::follower;
+};
+
+Task<Status> start_watch(Env&, SessionWatch* watch) {
+  watch->start();
+  co_return Status();
+}
+
+Task<Status> stop_watch(Env&, SessionWatch* watch) {
+  co_await watch->stop();
+  co_return Status();
+}
+
+// The holder renews its session meanwhile.
+Task<Result<LockAnswer>> test_beside_renewals(Env& env, SessionService* sessions, Id file, Id holder) {
+  auto renew = [](Env& on, SessionRegistry* registry, Id session) -> Task<void> {
+    (void)(co_await sleep_for(on, seconds(2))).ok();
+    (void)(co_await renew_for(on, registry, session, seconds(1))).ok();
+  };
+  TaskGroup group(env.loop());
+  group.spawn(renew(env, &sessions->registry(), holder));
+  auto answer = co_await sessions->locks().try_lock(file, exclusive_lock(2), true, seconds(5), seconds(8));
+  co_await group.stop();
+  co_return answer;
+}
+
 }  // namespace
 
 TEST_CASE("an access key cannot exceed its number of sessions by opening them at the same time") {
@@ -209,14 +248,10 @@ TEST_CASE("a session lasts as long as its client renews it, and ends soon afterw
   const Id busy = rig.open_session(1), silent = rig.open_session(2);
   SessionWatch watch(
       rig.machine.env(), rig.led, [&rig] { return rig.partitions.count(); }, rig.sessions.registry());
-  auto start = [](Env&, SessionWatch* of) -> Task<Status> {
-    of->start();
-    co_return Status();
-  };
   auto exists = [&](const Id& id) {
     return *rig.run([&](Env&) { return rig.sessions.registry().exists(id, seconds(1)); });
   };
-  REQUIRE(rig.world.run(rig.machine, start, &watch).ok());
+  REQUIRE(rig.world.run(rig.machine, start_watch, &watch).ok());
   REQUIRE(rig.world.run(rig.machine, renew_for, &rig.sessions.registry(), busy, seconds(12)).ok());
   EXPECT(exists(silent));
   REQUIRE(rig.world.run(rig.machine, renew_for, &rig.sessions.registry(), busy, seconds(6)).ok());
@@ -233,11 +268,60 @@ TEST_CASE("a session lasts as long as its client renews it, and ends soon afterw
   SessionRecord late;
   late.renewals = 5;
   EXPECT(rig.run([&](Env&) { return rig.sessions.registry().renew(busy, late, seconds(1)); }).is(Code::expired));
-  auto stop = [](Env&, SessionWatch* of) -> Task<Status> {
-    co_await of->stop();
-    co_return Status();
+  REQUIRE(rig.world.run(rig.machine, stop_watch, &watch).ok());
+}
+
+TEST_CASE("a new leader continues to count how long a session has been silent, except for the time without a leader") {
+  SessionRig rig;
+  const Id silent = rig.open_session(1);
+  ChangingRole replicas(rig.led);
+  SessionWatch watch(
+      rig.machine.env(), replicas, [&rig] { return rig.partitions.count(); }, rig.sessions.registry());
+  auto exists_after = [&](dht::raft::Role role, Duration time) {
+    replicas.role = role;
+    rig.world.run_for(time);
+    return *rig.run([&](Env&) { return rig.sessions.registry().exists(silent, seconds(1)); });
   };
-  REQUIRE(rig.world.run(rig.machine, stop, &watch).ok());
+  REQUIRE(rig.world.run(rig.machine, start_watch, &watch).ok());
+  SUBCASE("after an election") {
+    EXPECT(exists_after(dht::raft::Role::follower, seconds(8)));
+    EXPECT(exists_after(dht::raft::Role::candidate, seconds(60)));
+    EXPECT(exists_after(dht::raft::Role::leader, seconds(6)));
+  }
+  SUBCASE("the client gets time to reach it") {
+    EXPECT(exists_after(dht::raft::Role::follower, seconds(60)));
+    EXPECT(exists_after(dht::raft::Role::leader, seconds(2)));
+  }
+  EXPECT(!exists_after(dht::raft::Role::leader, seconds(3)));
+  REQUIRE(rig.world.run(rig.machine, stop_watch, &watch).ok());
+}
+
+TEST_CASE("a request that does not wait is refused for a shared lock only when its client is known to be alive") {
+  SessionRig rig;
+  const Id holder = rig.open_session(1), file = SessionRig::id_of(9);
+  auto try_lock = [&](const AdvisoryLock& wanted) {
+    auto answer =
+        rig.run([&](Env&) { return rig.sessions.locks().try_lock(file, wanted, false, seconds(5), seconds(8)); });
+    REQUIRE(answer.ok());
+    return answer->outcome;
+  };
+  AdvisoryLock shared = exclusive_lock(1, 0, 10), of_holder = exclusive_lock(1);
+  shared.exclusive = false;
+  of_holder.owner = 7;
+  REQUIRE(try_lock(shared) == net::LockOutcome::granted);
+  REQUIRE(try_lock(exclusive_lock(1, 10, 20)) == net::LockOutcome::granted);
+  EXPECT(try_lock(of_holder) == net::LockOutcome::blocked);
+  EXPECT(try_lock(exclusive_lock(2, 10, 20)) == net::LockOutcome::blocked);
+  EXPECT(try_lock(exclusive_lock(2)) == net::LockOutcome::undecided);
+  auto tested = rig.world.run(rig.machine, test_beside_renewals, &rig.sessions, file, holder);
+  REQUIRE(tested.ok());
+  EXPECT(tested->outcome == net::LockOutcome::blocked);
+  // That is known for some time.
+  EXPECT(try_lock(exclusive_lock(2)) == net::LockOutcome::blocked);
+  rig.world.run_for(seconds(10));
+  EXPECT(try_lock(exclusive_lock(2)) == net::LockOutcome::undecided);
+  rig.end_session(holder);
+  EXPECT(try_lock(exclusive_lock(2)) == net::LockOutcome::granted);
 }
 
 TEST_CASE("all sessions can be listed in pages") {
