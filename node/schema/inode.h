@@ -36,7 +36,6 @@ struct Xattr {
   VORTEX_FIELDS(name, value)
 };
 
-inline constexpr std::size_t kXattrsBytesMax = 32 * kKiB;
 inline constexpr std::uint32_t kModeMask = 07777;
 inline constexpr std::uint32_t kLinksMax = 65'000;
 

@@ -15,6 +15,8 @@ namespace {
 constexpr std::size_t kSmallFilesAtOnce = 16;
 // The result of a change must not wait for long for what only comes with it.
 constexpr Duration kDirectoryAfterTimeout = milliseconds(100);
+// It must fit the response together with the inode of a file.
+constexpr std::size_t kDirectoryAfterMax = 32 * kKiB;
 
 Result<std::string> path_of_name(const std::string& directory, const std::string& name) {
   RETURN_IF_ERROR(check_name(name));
@@ -25,7 +27,9 @@ Task<ByteVector> directory_after(FileService& service, Caller caller, std::strin
   auto inode =
       co_await service.names().stat(std::move(caller), std::move(path), FollowSymlinks::yes, kDirectoryAfterTimeout);
   if (!inode.ok()) co_return ByteVector();
-  co_return encode_record(*inode);
+  ByteVector record = encode_record(*inode);
+  if (record.size() > kDirectoryAfterMax) record.clear();
+  co_return record;
 }
 
 Task<Result<net::CreateFileResponse>> create_file(FileService& service, net::RequestContext context,

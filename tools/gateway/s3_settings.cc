@@ -106,7 +106,7 @@ Task<Reply> set_attribute_of(S3Request& at, ObjectFile holder, std::string_view 
       if (refused.error) co_return refused;
       continue;
     }
-    if (set.is(Code::too_large)) co_return refuse(s3::kEntityTooLarge, "all settings together can have 32 KiB");
+    if (set.is(Code::too_large)) co_return refuse(s3::kEntityTooLarge, "all settings together can have 68 KiB");
     if (at.key.empty() && name != kTagsAttribute) co_return co_await spread(at, std::move(set), status);
     if (!set.ok()) co_return explain(set.error(), s3::kNoSuchKey);
     Reply reply(status);
