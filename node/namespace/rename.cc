@@ -92,6 +92,7 @@ Task<Status> Tree::plan_directory_move(NamespacePlan& plan, Id directory, EntryL
   CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await parts_of(loaded, retry));
   loaded.header.parent = to.directory;
   loaded.header.name = to.name;
+  loaded.header.attributes.changed = wall_now();
   plan.require_version(loaded.key, loaded.version);
   plan.write(loaded.key, encode_record(loaded.header));
   plan.renew_parts(directory, parts);
