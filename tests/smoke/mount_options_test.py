@@ -233,6 +233,13 @@ def by_user(cluster, installed):
     finally:
         run("vortex", "unmount", home)
     expect(os.listdir(home) == [], "the directory after unmounting")
+    # What mount(8) does for a line in /etc/fstab with the option "user".
+    run(installed + "/sbin/mount.vortex", "none:/user", home, "-o", "rw,noexec,nosuid,nodev,user=someone")
+    try:
+        flags = [line.split()[3] for line in read("/proc/self/mounts").decode().splitlines() if f" {home} " in line]
+        expect(len(flags) == 1 and "noexec" in flags[0].split(","), f"noexec for an ordinary user: {flags}")
+    finally:
+        run("vortex", "unmount", home)
 
 
 def main():

@@ -94,6 +94,7 @@ Status FuseServer::mount() {
   std::string settings = "fsname=" + escaped(options_.source) + ",subtype=vortex,default_permissions";
   if (::geteuid() == 0) settings += ",allow_other";
   if (options_.read_only) settings += ",ro";
+  if (!options_.executes) settings += ",noexec";
   if (!options_.access_times) settings += ",noatime";
   Arguments arguments({"vortex", "-o", settings});
   session_ = fuse_session_new(arguments.get(), &fuse_operations(), sizeof(fuse_lowlevel_ops), this);

@@ -88,6 +88,7 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
   options.location =
       mount::location_text(remote.session.members().cluster.hex(), invocation.text("--path").value_or("/"));
   options.read_only = invocation.has("--read-only");
+  options.executes = !invocation.has("--noexec");
   options.access_times = !options.read_only && !invocation.has("--noatime");
   options.space = [&space] { return space.read(); };
   auto server = std::make_unique<mount::FuseServer>(remote.env, std::move(options));
@@ -155,6 +156,7 @@ std::vector<cli::Command> mount_commands() {
       {"--path", "PATH", "mount this directory of the cluster (default: /)"},
       {"--read-only", "", "refuse all changes"},
       {"--noatime", "", "do not update the time of access when a file is read"},
+      {"--noexec", "", "do not allow starting programs from the mount"},
       {"--sync", "WHEN", "make written data durable at this call at the latest (default and only value: close)"},
       {"--source", "NAME", "the device that 'mount' and 'df' show (default: vortex)"},
       {"--foreground", "", "do not continue in the background; print log messages"}};
