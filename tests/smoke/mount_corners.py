@@ -7,6 +7,7 @@ import os
 import stat
 import struct
 
+from mount_programs import KEEP_SIZE, PUNCH_HOLE, allocate
 from mounts import expect, fails, read, write
 
 
@@ -61,7 +62,36 @@ def too_large(here, there):
         fails(errno.EFBIG, os.pwrite, file.fileno(), b"x", 1 << 62)
         fails(errno.EFBIG, os.ftruncate, file.fileno(), (1 << 62) + 1)
         fails(errno.EFBIG, os.posix_fallocate, file.fileno(), 1 << 62, 1)
+        write(here + "/source", bytes(100_000))
+        with open(here + "/source", "rb") as source:
+            fails(errno.EFBIG, os.copy_file_range, source.fileno(), file.fileno(), 100_000, 0, (1 << 62) - 1)
     expect(read(there + "/largest") == b"kept", "what was written before")
+
+
+def largest_attributes(here, there):
+    """The largest value that Linux allows, on a directory and on a file in it that has many small changes."""
+    value, content = os.urandom(65_536), bytearray(os.urandom(1_000_000))
+    os.mkdir(here + "/long")
+    os.setxattr(here + "/long", "user.long", value)
+    write(here + "/long/file", content)
+    os.setxattr(here + "/long/file", "user.long", value)
+    fails(errno.ENOSPC, os.setxattr, here + "/long/file", "user.more", bytes(5000))
+    with open(here + "/long/file", "r+b", buffering=0) as file:
+        for offset in range(0, 800_000, 100_000):
+            content[offset:offset + 20_000] = os.urandom(20_000)
+            os.pwrite(file.fileno(), content[offset:offset + 20_000], offset)
+            os.fsync(file.fileno())
+    os.rename(here + "/long/file", here + "/long/renamed")
+    expect(os.listdir(there + "/long") == ["renamed"] and read(there + "/long/renamed") == content, "a file with long attributes")
+    expect(all(os.getxattr(there + name, "user.long") == value for name in ("/long", "/long/renamed")), "values of 64 KiB")
+
+
+def renamed_directory(here, there):
+    os.mkdir(here + "/before")
+    before = os.stat(here + "/before")
+    os.rename(here + "/before", here + "/after")
+    after = os.stat(there + "/after")
+    expect(after.st_ctime_ns > before.st_ctime_ns and after.st_mtime_ns == before.st_mtime_ns, "the times of a renamed directory")
 
 
 def unlocked_by_close(here, _there):
@@ -73,7 +103,7 @@ def unlocked_by_close(here, _there):
 def positions(here, _there):
     """In a directory that does not change, a position means the same after a rewind, and for another descriptor."""
     os.mkdir(here + "/positions")
-    for i in range(300):
+    for i in range(1200):  # more than are fetched at once
         os.mkfifo(f"{here}/positions/{i}")
     first, second = (os.open(here + "/positions", os.O_RDONLY) for _ in range(2))
     entries(first)
@@ -81,12 +111,40 @@ def positions(here, _there):
     following = entries(first)
     os.lseek(second, position, os.SEEK_SET)
     expect(following and following.keys() & entries(second).keys(), "the same names behind a position")
+    os.lseek(first, 0, os.SEEK_SET)
+    names = list(entries(first))
+    while more := entries(first):
+        names += more
+    os.lseek(first, position, os.SEEK_SET)
+    rest = []
+    while more := entries(first):
+        rest += more
+    expect(len(names) == 1202 and len(rest) > 1000 and names[-len(rest):] == rest, "all names after going back")
     for directory in (first, second):
         os.close(directory)
+
+
+def divided_chunk(cluster, here, there):
+    """A compressed chunk that many holes divide is not fetched again for each of its parts."""
+    def sent():
+        lines = (line.split() for node in (1, 2, 3) for line in cluster.run("metrics", node=node).splitlines())
+        return sum(float(line[-1]) for line in lines if line and line[0].startswith(b"vortex_net_sent_bytes_total"))
+
+    content = bytearray(b"".join(os.urandom(100) * 3 for _ in range(10_000)))
+    write(here + "/divided", content)
+    with open(here + "/divided", "r+b") as file:
+        for offset in range(0, len(content), 15_000):
+            allocate(file.fileno(), KEEP_SIZE | PUNCH_HOLE, offset, 5000)
+            content[offset:offset + 5000] = bytes(5000)
+    before = sent()
+    expect(read(there + "/divided") == content, "a file with 200 holes")
+    needed = sent() - before
+    expect(0 < needed < 20 * len(content), f"{needed} bytes were sent for a file of {len(content)}")
 
 
 def check(here, there):
     """The arguments are a new directory in two mounts."""
     os.mkdir(here)
-    for part in (removed_while_open, dots, positions, distant_times, too_large, unlocked_by_close):
+    for part in (removed_while_open, dots, positions, distant_times, too_large, largest_attributes, renamed_directory,
+                 unlocked_by_close):
         part(here, there)

@@ -330,6 +330,7 @@ def main():
                 print(f"skipped: {failure}")
                 return SKIPPED
             cluster.run("mount", two)
+            after_kill = mount_programs.open_after_kill(cluster, cluster.file("four"), two)
             for name, part in (("names", lambda: (os.mkdir(one + "/names"), names(one + "/names"))),
                                ("exchanged names", lambda: exchange(one)),
                                ("attributes", lambda: attributes(one)),
@@ -345,8 +346,10 @@ def main():
                                ("list of mounts", lambda: listed(cluster, one, two)),
                                ("fstab", lambda: by_fstab(cluster, sys.argv[1], cluster.file("three"))),
                                ("corner cases", lambda: mount_corners.check(one + "/corners", two + "/corners")),
+                               ("a divided chunk", lambda: mount_corners.divided_chunk(cluster, one, two)),
                                ("rsync", lambda: mount_programs.rsync_twice(one, two, cluster.file("synced"))),
                                ("SQLite", lambda: mount_programs.sqlite_killed(one, two, rounds=3)),
+                               ("SQLite in WAL mode", after_kill),
                                ("a node dies", lambda: node_dies(cluster, one)),
                                ("random operations", lambda: mount_programs.random_operations(cluster, one, two)),
                                ("no node answers", lambda: mount_trouble.nodes_away(cluster, cluster.file("three"), timeout=2)),
