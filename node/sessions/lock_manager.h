@@ -25,6 +25,10 @@ class LockManager {
                                 std::optional<Id> attempt = std::nullopt);
   // Returns only whether the lock would be blocked.
   Task<Result<LockAnswer>> test(Id file, AdvisoryLock wanted, Duration timeout);
+  // Like lock() without a ticket, or like test(). A shared lock of another session counts only once that session has
+  // been renewed after the call began; `undecided` if it was neither renewed nor has ended within `wait`.
+  Task<Result<LockAnswer>> try_lock(Id file, AdvisoryLock wanted, bool only_test, Duration wait, Duration timeout,
+                                    std::optional<Id> attempt = std::nullopt);
   // Releases the range for its owner.
   Task<Status> unlock(Id file, AdvisoryLock range, Duration timeout, std::optional<Id> attempt = std::nullopt);
   Task<Status> withdraw(Id file, Id session, std::uint64_t ticket, Duration timeout,
@@ -46,6 +50,8 @@ class LockManager {
   Task<Status> change(Id file, Edit edit, Duration timeout, std::optional<Id> attempt);
   // The lock that blocks `wanted`, if any. Removes locks of sessions that have ended.
   Task<Result<std::optional<AdvisoryLock>>> blocker_now(FileLocks& locks, const AdvisoryLock& wanted, Instant deadline);
+  // Whether the session was renewed since it had the version in `first`, to which it is added.
+  Task<Result<bool>> is_alive(Id file, Id session, std::map<Id, dht::Version>& first, Instant deadline);
   // Returns when a lock of the file was released through this member, at the latest after this time.
   Task<Status> wait_for_release(Id file, Duration limit);
   // Wakes the requests that wait for a lock of the file, if one was released.
@@ -56,6 +62,8 @@ class LockManager {
   SessionRegistry& sessions_;
   KeyLimit limit_;
   std::multimap<Id, WaitPoint*> waiting_;  // by file, in order of arrival; each lives in the frame of its wait
+  // By file and session: when is_alive() last saw a renewal.
+  std::map<std::pair<Id, Id>, Instant> alive_;
 };
 
 }  // namespace vnetfs::node
