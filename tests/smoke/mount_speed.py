@@ -77,6 +77,14 @@ def in_parallel(directories, orders, seconds, action):
     return sum(counts) / (max(ends) - min(begins)), [order[:count] for order, count in zip(orders, counts)]
 
 
+def use_memory(mebibytes):
+    """In a virtual machine, the first use of free memory can cost more than storing data in it."""
+    with tempfile.TemporaryFile(dir="/dev/shm", buffering=0) as file:
+        block = bytes(MIB)
+        for _ in range(mebibytes):
+            file.write(block)
+
+
 def shuffled(orders):
     return [random.sample(order, len(order)) for order in orders]
 
@@ -144,6 +152,7 @@ class Workloads:
         """Each block begins with its number, so that none can be stored by reference."""
         block, megabytes = bytearray(self.large_block), self.mebibytes * MIB / 1e6
         first = random.getrandbits(62)
+        use_memory(6 * self.mebibytes)  # three copies, and the pages of two mounts
         began = time.monotonic()
         with open(here + "/large", "wb", buffering=0) as file:
             for number in range(first, first + self.mebibytes):
@@ -199,7 +208,7 @@ def main():
     parser.add_argument("--rounds", type=int, default=5, help="(default: 5)")
     parser.add_argument("--parts", default=",".join(PARTS), help="(default: %(default)s)")
     parser.add_argument("--seconds", type=float, default=1, help="for each workload with small files (default: 1)")
-    parser.add_argument("--files", type=int, default=500, help="in the tree for tar and cp (default: 500)")
+    parser.add_argument("--files", type=int, default=10_000, help="in the tree for tar and cp (default: 10000)")
     parser.add_argument("--mebibytes", type=int, default=1024, help="of the large file (default: 1024)")
     parser.add_argument("--results", metavar="FILE", help="add the rounds to this file, and report all that it has")
     options = parser.parse_args()
