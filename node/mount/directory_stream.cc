@@ -7,8 +7,7 @@
 namespace vnetfs::node {
 
 namespace {
-// A program that seeks may need only a few entries. Then the pages grow.
-constexpr std::size_t kPage = 1000, kPageAfterSeek = 64;
+constexpr std::uint32_t kPage = 1000;
 }  // namespace
 
 std::string DirectoryStream::name_before(std::uint64_t position) const {
@@ -24,10 +23,8 @@ void DirectoryStream::remember(const std::string& name) {
 
 Task<Status> DirectoryStream::fetch(std::uint64_t position) {
   const std::string after = name_before(position);
-  const std::size_t last = position == page_at_ + page_.entries.size() ? page_.entries.size() : 0;
-  const auto max = static_cast<std::uint32_t>(position == 0 ? kPage : std::clamp(2 * last, kPageAfterSeek, kPage));
-  MountClient::Request<RemoteNamespace::Listing> request = [this, after, max](std::string path) {
-    return client_.names().list(std::move(path), after, max, client_.timeout());
+  MountClient::Request<RemoteNamespace::Listing> request = [this, after](std::string path) {
+    return client_.names().list(std::move(path), after, kPage, client_.timeout());
   };
   CO_ASSIGN_OR_RETURN(page_, co_await client_.at<RemoteNamespace::Listing>(directory_, std::move(request)));
   std::vector<RemoteNamespace::Named>& entries = page_.entries;
