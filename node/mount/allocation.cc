@@ -30,7 +30,7 @@ Task<Result<std::uint64_t>> bytes_without_data(OpenFiles& files, OpenFiles::Use&
 }  // namespace
 
 Task<Result<std::uint64_t>> Mount::copies_of(MountedInode& file) {
-  MountedInode& directory = file.names != nullptr ? *file.names->directory : root();
+  MountedInode& directory = file.directory() ? file : file.names != nullptr ? *file.names->directory : root();
   const InodePin stays(table_, directory);
   CO_ASSIGN_OR_RETURN(const LookedUp found, co_await client_.find(directory, false));
   const std::size_t wanted = found.inode.policy.value_or(FilePolicy()).replicas;

@@ -90,6 +90,8 @@ class Mount {
   };
   // Extends the file to the end of the range. `no_space` if data in the range would not fit the cluster or a quota.
   Task<Status> allocate(OpenFiles::Use& use, Allocation wanted);
+  // The number of copies that new chunks of the file, or of files in the directory, get.
+  Task<Result<std::uint64_t>> copies_of(MountedInode& file);
 
   AccessTimes& access_times() { return access_times_; }
   MountedInode& root() { return table_.root(); }
@@ -106,8 +108,6 @@ class Mount {
 
  private:
   Attributes attributes_of(const MountedInode& directory, const NewInode& made) const;
-  // The number of copies that new chunks of the file get.
-  Task<Result<std::uint64_t>> copies_of(MountedInode& file);
   // Remembers for a short time that the inode has no extended attributes, if so.
   void note_xattrs(MountedInode& inode, const Inode& found);
   Entry tell(MountedInode& directory, const std::string& name, const Inode& inode);

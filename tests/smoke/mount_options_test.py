@@ -117,11 +117,12 @@ def access_times(cluster, here, there):
 def allocation(cluster, here):
     keep_size, zero_range = 1, 16
     space = os.statvfs(here)
-    too_much = space.f_blocks * space.f_frsize // 2  # with three copies
+    too_much = space.f_blocks * space.f_frsize * 3 // 2  # it would fit with one copy
     with opened(here + "/allocated", os.O_CREAT | os.O_RDWR) as file:
         for mode in (0, keep_size, zero_range):
             fails(errno.ENOSPC, fallocate, file, mode, 0, too_much)
         expect(os.fstat(file).st_size == 0, "the size after a refused allocation")
+        fallocate(file, keep_size, 0, space.f_bavail * space.f_frsize // 2)
         os.ftruncate(file, too_much)
         fails(errno.ENOSPC, fallocate, file, 0, 0, too_much)
         fallocate(file, 0, too_much, MIB)

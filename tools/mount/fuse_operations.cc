@@ -489,10 +489,13 @@ Task<void> read_space(FuseServer& server, fuse_req_t request, MountedInode& inod
   if (!space.ok()) co_return fail(request, space.error());
   auto quotas = co_await server.files().quotas().room_at(inode);
   const node::QuotaRoom room = quotas.ok() ? *quotas : node::QuotaRoom();
-  const std::uint64_t left = space->capacity - std::min(space->capacity, space->used);
+  // Programs compare it with the sizes of files.
+  auto known = co_await server.files().copies_of(inode);
+  const std::uint64_t copies = known.ok() ? *known : node::FilePolicy().replicas;
+  const std::uint64_t left = (space->capacity - std::min(space->capacity, space->used)) / copies;
   struct statvfs out {};
   out.f_bsize = out.f_frsize = 4 * kKiB;
-  out.f_blocks = space->capacity / out.f_frsize;
+  out.f_blocks = space->capacity / copies / out.f_frsize;
   out.f_bfree = out.f_bavail = left / out.f_frsize;
   if (room.limit.bytes != node::kUnlimited) {
     out.f_blocks = room.limit.bytes / out.f_frsize;
