@@ -131,6 +131,9 @@ def divided_chunk(cluster, here, there):
     expect(read(there + "/divided") == content, "a file with 200 holes")
     needed = sent() - before
     expect(0 < needed < 20 * len(content), f"{needed} bytes were sent for a file of {len(content)}")
+    # A member reads the parts for a key that may not read everything.
+    reader = cluster.json("key", "create", "r:/divided")["key"]
+    expect(cluster.run("cat", "/divided", "--key", reader) == content, "the same file with a restricted key")
 
 
 def check(here, there):
