@@ -11,6 +11,8 @@ namespace vnetfs::node {
 namespace {
 
 constexpr Duration kPatience = seconds(30);
+// Until the partitions of a new cluster have their replicas, no content is stored beside an inode.
+constexpr Duration kReplicated = seconds(30);
 
 // Its entries stay in the buffer until they are needed, or their lease is idle.
 struct BufferingKernel {
@@ -56,6 +58,7 @@ Task<Status> with_buffering(Env& env, MountedCluster cluster) {
   FakeKernel two(env, cluster);
   CO_RETURN_IF_ERROR(co_await one.kernel.start());
   CO_RETURN_IF_ERROR(co_await two.start());
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, kReplicated));
   Status done = co_await one.lease_root("first");
   if (done.ok()) done = co_await test(env, one, two);
   const Status stopped = co_await one.kernel.stop();
@@ -177,6 +180,9 @@ Task<Status> snapshot_buffered(Env&, BufferingKernel& one, FakeKernel& two) {
 Task<Status> limit_buffered(Env& env, BufferingKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await one.put(one.mount.root(), "before", std::string(2000, 'x')));
   CO_RETURN_IF_ERROR(co_await set_quota(two.client.files, "/", 1000, std::nullopt, kPatience));
+  const std::string text = co_await content_at(two, "/before");
+  EXPECT_EQ(text.size(), 2000u);
+  CO_RETURN_IF_ERROR(co_await set_quota(two.client.files, "/", 2001, std::nullopt, kPatience));
   for (const std::string name : {"at once", "later"}) {
     CO_RETURN_IF_ERROR(co_await one.lease_root("empty " + name));
     auto refused = co_await one.put(one.mount.root(), name, "text");
