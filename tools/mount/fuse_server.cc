@@ -13,6 +13,7 @@
 #include "base/yield.h"
 #include "tools/mount/inode_pruner.h"
 #include "tools/mount/mount_point.h"
+#include "tools/mount/request_polling.h"
 
 namespace vnetfs::mount {
 
@@ -191,9 +192,15 @@ Task<void> FuseServer::watch_interrupted(std::uint64_t number) {
 Task<Status> FuseServer::receive() {
   Readable device(env_.loop(), fuse_session_fd(session_));
   fuse_buf buffer{};
+  RequestPolling polling;
   Status status;
   while (status.ok() && fuse_session_exited(session_) == 0) {
-    status = co_await device.wait();
+    if (running_.empty() && polling.polls(env_.now())) {
+      co_await yield(env_.loop());
+    } else {
+      status = co_await device.wait();
+    }
+    const std::uint64_t before = counts_.operations;
     for (int i = 0; status.ok() && i < kRequestsAtOnce; ++i) {
       const int got = fuse_session_receive_buf(session_, &buffer);
       if (got == -EAGAIN || got == 0) break;
@@ -202,6 +209,7 @@ Task<Status> FuseServer::receive() {
       if (got < 0 && got != -EINTR)
         status = Error(Code::io_error, std::string("cannot read requests of the kernel: ") + std::strerror(-got));
     }
+    if (counts_.operations != before) polling.note_requests(env_.now());
   }
   std::free(buffer.mem);
   co_return status;

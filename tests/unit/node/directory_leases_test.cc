@@ -112,9 +112,12 @@ Task<Status> buffer_tree(Env& env, BufferingKernel& one, FakeKernel& two) {
 
 Task<Status> meet_buffered_names(Env&, BufferingKernel& one, FakeKernel& two) {
   RemoteNamespace& names = two.client.names;
+  std::map<std::string, MountedInode*> directories;
   for (const std::string name : {"a", "b", "c", "d", "e"}) {
-    CO_ASSIGN_OR_RETURN(MountedInode * directory, co_await one.make(one.mount.root(), name, FileType::directory));
-    CO_RETURN_IF_ERROR(co_await one.mount.sync(*directory));
+    CO_ASSIGN_OR_RETURN(directories[name], co_await one.make(one.mount.root(), name, FileType::directory));
+  }
+  CO_RETURN_IF_ERROR(co_await one.mount.entries().store_all());
+  for (const auto& [name, directory] : directories) {
     CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*directory, "file", name));
     EXPECT(file->buffered != nullptr);
     const Attributes usual;
