@@ -17,7 +17,8 @@ ROOT = os.path.dirname(os.path.dirname(HERE))
 SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old-disks", 4)],
              "removal": [("evictions", 20), ("administrators", 4)], "access": [("chunk-access", 1)],
              "recovery": [("recovery", 10)], "names": [("names", 20)], "edits": [("shared-files", 4)],
-             "leases": [("write-leases", 10)], "mounts": [("mount-histories", 10)]}
+             "leases": [("write-leases", 10)], "mounts": [("mount-histories", 10)],
+             "directories": [("directory-leases", 10)]}
 ROUNDS = int(os.environ.get("VORTEX_MUTANT_ROUNDS", "50"))
 
 

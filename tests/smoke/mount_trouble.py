@@ -92,6 +92,13 @@ def work(here, there, stop):
         timed(os.rename, here + directory + "/new", here + directory + "/done")
         expect(timed(os.listdir, there + directory) == ["done"], "a renamed file")
         expect(timed(read, there + directory + "/done") == content, "the content in the other mount")
+        # Enough for the mount to buffer some.
+        names = [f"{directory}/{number}" for number in range(12 if rounds % 4 == 0 else 0)]
+        for name in names:
+            timed(write, here + name, name.encode())
+        for name in reversed(names):
+            expect(timed(read, there + name) == name.encode(), "a new file in the other mount")
+            timed(os.unlink, here + name)
         timed(os.unlink, here + directory + "/done")
         timed(os.rmdir, here + directory)
     return rounds, longest
