@@ -20,4 +20,7 @@ FileStatus status_of(const Inode& inode);
 // The number of an inode: the same on all machines.
 std::uint64_t inode_number(const Id& id);
 
+// False for the result of a repeated request whose file was not found again: it has only id, version, size and ETag.
+inline bool has_attributes(const Inode& result) { return result.attributes.changed != 0; }
+
 }  // namespace vnetfs::node

@@ -223,7 +223,12 @@ Task<Result<Mount::Entry>> Mount::add(MountedInode& directory, std::string name,
     if (buffered.ok()) co_return tell(directory, name, created = **buffered);
     if (!buffered.is(Code::unsupported)) co_return buffered.error();
   }
-  CO_ASSIGN_OR_RETURN(created, co_await request_new(directory, name, std::move(made)));
+  CO_ASSIGN_OR_RETURN(created, co_await request_new(directory, name, made));
+  if (!has_attributes(created)) {
+    created.type = made.type;
+    created.attributes = attributes_of(directory, made);
+    created.device = made.device;
+  }
   Entry entry = tell(directory, name, created);
   entries_.note_created(directory, *entry.inode);
   co_return entry;
@@ -259,6 +264,10 @@ Task<Result<Mount::Entry>> Mount::link(MountedInode& inode, MountedInode& direct
     return client_.names().link(from, std::move(path), options_.timeout);
   };
   CO_ASSIGN_OR_RETURN(Inode linked, co_await client_.in<Inode>(directory, name, std::move(request)));
+  if (!has_attributes(linked)) {
+    CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, false));
+    linked = std::move(found.inode);
+  }
   if (inode.file && linked.id == inode.id) {
     inode.file->inode.links = linked.links;
     inode.file->inode.version = linked.version;
@@ -465,6 +474,10 @@ Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange
     CO_ASSIGN_OR_RETURN(set, co_await client_.at<Inode>(inode, std::move(request)));
   }
   if (set.id != inode.id) co_return Error(Code::stale, "the file was replaced by another one");
+  if (!has_attributes(set)) {
+    CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, false));
+    set = std::move(found.inode);
+  }
   inode.mode = set.attributes.mode;
   inode.gid = set.attributes.gid;
   inode.shown = set.version;

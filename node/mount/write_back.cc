@@ -193,6 +193,7 @@ Task<Status> OpenFiles::send_content(MountedInode& inode, bool conflict) {
   }
   if (!stored->ok()) co_return stored->error();
   Inode& now = **stored;
+  if (!has_attributes(now)) now.attributes = file.inode.attributes;
   if (!small) file.content.reset();
   if (leased || (!conflict && file.inode.etag == file.lease.etag)) file.lease.etag = now.etag;
   const std::uint64_t shown = inode.shown;

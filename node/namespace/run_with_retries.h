@@ -5,6 +5,10 @@
 
 namespace vnetfs::node {
 
+// The result of an operation that was executed before on this name. Its record has id, version, size and ETag; type and
+// attributes are the present ones, if the file can be found.
+Task<Inode> earlier_result(Tree& tree, Id directory, std::string name, OperationRecord operation, Duration timeout);
+
 // `attempt` receives references to objects in this coroutine's frame.
 template <class... Params, class... Args>
 Task<Result<Inode>> Tree::run_with_retries(FoundDirectory directory, std::string name, Change change,
@@ -33,11 +37,7 @@ Task<Result<Inode>> Tree::run_with_retries(FoundDirectory directory, std::string
       }
       if (!before && !outcome.ok()) co_return std::move(outcome).error();
     }
-    if (before) {
-      Inode inode;
-      take_result(inode, *before);
-      co_return inode;
-    }
+    if (before) co_return co_await earlier_result(*this, directory.id, std::move(name), *before, time_left(retry));
     CO_RETURN_IF_ERROR(co_await back_off(retry));
   }
 }

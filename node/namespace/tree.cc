@@ -15,6 +15,7 @@ namespace {
 constexpr unsigned kAttemptsWithoutDelay = 3;
 constexpr Duration kBackoffMax = milliseconds(50);
 constexpr Duration kMaintenanceTimeout = seconds(60);
+constexpr Duration kAttributesTimeout = seconds(1);
 constexpr std::size_t kMaintainedMax = 64;
 
 // False if the batch may be a transaction.
@@ -195,13 +196,41 @@ void take_result(Inode& inode, const OperationRecord& operation) {
   inode.etag = operation.etag;
 }
 
+Task<Inode> earlier_result(Tree& tree, Id directory, std::string name, OperationRecord operation, Duration timeout) {
+  Inode inode;
+  take_result(inode, operation);
+  // A name was removed or moved.
+  if (operation.version == 0) co_return inode;
+  timeout = std::min(timeout / 3, kAttributesTimeout);
+  Result<Inode> now = Code::not_found;
+  if (name.empty()) {
+    now = co_await tree.directory(directory, timeout);
+  } else {
+    now = co_await tree.lookup(directory, name, timeout);
+  }
+  const bool named = now.ok() && now->id == inode.id;
+  if (!named && (now.ok() || now.is(Code::not_found)))
+    now = co_await tree.lookup(directory, std::move(name), timeout, std::nullopt, operation.id);
+  if (now.ok() && now->id == inode.id && now->version == inode.version) co_return std::move(*now);
+  // The caller may have no access to where the file is now.
+  if (!named) co_return inode;
+  // A change of attributes records no content.
+  if (inode.etag == chunker::Etag()) inode.size = now->size;
+  inode.type = now->type;
+  inode.links = now->links;
+  inode.attributes = std::move(now->attributes);
+  inode.target = std::move(now->target);
+  inode.device = now->device;
+  inode.policy = now->policy;
+  co_return inode;
+}
+
 Task<Result<std::optional<Inode>>> Tree::result_of(Id directory, std::string name, Change change) {
   std::optional<Inode> result;
   if (!change.operation) co_return result;
   RetryState retry = begin(change.timeout);
-  CO_ASSIGN_OR_RETURN(std::optional<OperationRecord> operation,
-                      co_await executed(directory, std::move(name), change, retry));
-  if (operation) take_result(result.emplace(), *operation);
+  CO_ASSIGN_OR_RETURN(std::optional<OperationRecord> operation, co_await executed(directory, name, change, retry));
+  if (operation) result = co_await earlier_result(*this, directory, std::move(name), *operation, time_left(retry));
   co_return result;
 }
 

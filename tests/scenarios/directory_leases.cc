@@ -127,6 +127,8 @@ class Burst {
       if (entry.ok()) made_ = now();
     }
     if (!entry.ok()) co_return entry.error();
+    if (entry->status.type != node::FileType::directory)
+      bursts_.world.violation(FailureKind::safety, "a directory is shown as a file");
     directory_ = entry->inode;
     co_return Status();
   }
@@ -320,6 +322,8 @@ void directory_leases(Run& run) {
   const Status read = world.run(world.add_machine("reader"), read_bursts, plan, key, &bursts);
   if (!run.expect(read.ok(), FailureKind::liveness, read.ok() ? "" : read.error().to_string())) return;
   check_bursts(run, bursts);
+  // The partitions are read one after the other, while nothing must be released.
+  world.run_for(seconds(20));
   auto report = world.run(world.add_machine("auditor"), deep_check, plan, key);
   if (!run.expect(report.ok(), FailureKind::liveness, report.ok() ? "" : report.error().to_string())) return;
   run.expect(report->sound(), FailureKind::safety, report->findings.empty() ? "" : report->findings.front());

@@ -473,6 +473,20 @@ TEST_CASE("creating a deep path takes a constant number of requests for each dir
   EXPECT(rig.run([&](Env&) { return TreeRig::stopped(tree); }).ok());
 }
 
+TEST_CASE("a repeated operation returns the type and the attributes of its file") {
+  TreeRig rig;
+  Attributes attributes;
+  attributes.mode = 0711;
+  Change named;
+  named.operation.emplace().fill(7);
+  auto make = [&] { return rig.run([&](Env&) { return rig.names.mkdir(rig.root, "/d", attributes, named); }); };
+  const Result<Inode> first = make();
+  named.again = true;
+  const Result<Inode> again = make();
+  REQUIRE((first.ok() && again.ok()));
+  EXPECT((again->id == first->id && again->type == FileType::directory && again->attributes == first->attributes));
+}
+
 TEST_CASE("a change of a directory with an operation id is executed once") {
   TreeRig rig;
   REQUIRE(rig.mkdir("/d").ok());
