@@ -32,9 +32,13 @@ Task<Result<std::uint64_t>> bytes_without_data(OpenFiles& files, OpenFiles::Use&
 Task<Result<std::uint64_t>> Mount::copies_of(MountedInode& file) {
   MountedInode& directory = file.directory() ? file : file.names != nullptr ? *file.names->directory : root();
   const InodePin stays(table_, directory);
-  CO_ASSIGN_OR_RETURN(const LookedUp found, co_await client_.find(directory, false));
-  const std::size_t wanted = found.inode.policy.value_or(FilePolicy()).replicas;
-  co_return std::max<std::size_t>(session_.members().ring().owners(file.id, wanted).size(), 1);
+  if (replicas_.directory != directory.id || env_.now() >= replicas_.until) {
+    CO_ASSIGN_OR_RETURN(const LookedUp found, co_await client_.find(directory, false));
+    replicas_.directory = directory.id;
+    replicas_.wanted = found.inode.policy.value_or(FilePolicy()).replicas;
+    replicas_.until = env_.now() + options_.files.valid;
+  }
+  co_return std::max<std::size_t>(session_.members().ring().owners(file.id, replicas_.wanted).size(), 1);
 }
 
 Task<Status> Mount::allocate(OpenFiles::Use& use, Allocation wanted) {

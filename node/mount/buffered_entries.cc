@@ -121,7 +121,6 @@ MountedInode& BufferedEntries::insert(MountedInode& directory, NewEntry entry) {
   buffered.content = std::move(entry.content);
   buffered.number = ++last_;
   buffered.made = env_.now();
-  // First: the new lease may end the one that was not used for the longest time.
   note_change(directory, now);
   if (inode.directory()) {
     DirectoryLease& own = add_lease(inode);
@@ -134,6 +133,7 @@ MountedInode& BufferedEntries::insert(MountedInode& directory, NewEntry entry) {
   entries_.emplace_hint(entries_.end(), buffered.number, &inode);
   waiting_.emplace_hint(waiting_.end(), buffered.number, &inode);
   if (!std::exchange(timing_, true)) group_.spawn(store_in_time());
+  limit_leases();
   return inode;
 }
 

@@ -97,6 +97,8 @@ class BufferedEntries {
   void remove(MountedInode& inode, Status result);
 
   DirectoryLease& add_lease(MountedInode& directory);
+  // May end any lease.
+  void limit_leases();
   void remove_lease(MountedInode& directory);
   Task<void> acquire(MountedInode& directory);
   Task<Status> await_grant(MountedInode& directory);

@@ -258,7 +258,10 @@ void BufferedEntries::remove(MountedInode& inode, Status result) {
 }
 
 Task<Status> BufferedEntries::stop() {
-  Status stored = co_await sync_all();
+  const Instant until = env_.now() + client_.timeout();
+  Status stored = co_await store_all();
+  while (!stored.ok() && !stored.is(Code::cancelled) && env_.now() < until) stored = co_await store_all();
+  if (stored.ok()) stored = loss_;
   co_await group_.stop();
   const Error why = stored.ok() ? Error(Code::cancelled) : stored.error();
   while (!entries_.empty()) give_up(*entries_.begin()->second, why);

@@ -49,10 +49,14 @@ void BufferedEntries::note_created(MountedInode& directory, MountedInode& create
   if (!wanted || now < directory.lease_after || group_.cancelled()) return;
   add_lease(directory);
   group_.spawn(acquire(directory));
+  limit_leases();
+}
+
+void BufferedEntries::limit_leases() {
+  if (leased_.size() > kLeasesInUseMax) end_lease(*leased_.front());
 }
 
 DirectoryLease& BufferedEntries::add_lease(MountedInode& directory) {
-  if (leased_.size() >= kLeasesInUseMax) end_lease(*leased_.front());
   table_.pin(directory);
   directory.lease = std::make_unique<DirectoryLease>();
   directory.lease->used = directory.lease->confirmed = env_.now();

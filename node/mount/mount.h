@@ -145,6 +145,11 @@ class Mount {
   const MountOptions options_;
   InodeTable table_;
   std::map<Id, InodePin> passed_;  // directories on the paths of find_kept()
+  struct {
+    Id directory;
+    std::size_t wanted = 0;
+    Instant until;
+  } replicas_;  // of the last call of copies_of()
   ChangedDirectories changed_{env_};
   MountClient client_;
   QuotaReader quotas_{env_, table_, client_};

@@ -109,6 +109,13 @@ Task<Result<net::AddEntriesResponse>> WriteLeaseService::handle(net::RequestCont
   CO_ASSIGN_OR_RETURN(const LeasedDirectory::Added added, co_await directory.add(addition));
   net::AddEntriesResponse response;
   response.go_on = added.held && !added.limited && has_room_();
+  // The metadata may have too few replicas for contents by now.
+  if (std::ranges::any_of(addition.entries, [](const NewEntry& entry) {
+        return entry.type == FileType::regular && !entry.content.empty();
+      })) {
+    auto inline_max = co_await files_->inline_max(at.directory.id, std::string(), time_left(env_, context));
+    response.go_on = response.go_on && inline_max.ok() && *inline_max > 0;
+  }
   for (std::size_t i = 0; i < added.entries.size(); ++i) {
     net::AddedEntry& entry = response.entries.emplace_back();
     entry.id = added.entries[i].id;

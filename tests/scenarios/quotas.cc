@@ -106,7 +106,8 @@ Task<Status> churn_files(FullClient& client, QuotaRun* run) {
       done = co_await write_sized(client, path, kAddedMax.bytes - random.below(2) * random.below(2000), false);
     }
     run->churned += done.ok() ? 1 : 0;
-    if (done.is(Code::no_space))
+    // A full disk refuses it, too.
+    if (!done.ok() && node::is_quota_exceeded(done.error()))
       run->world->violation(FailureKind::safety, path + " fits: " + done.error().to_string());
     CO_RETURN_IF_ERROR(co_await sleep_for(client.env, milliseconds(random.below(500))));
   }

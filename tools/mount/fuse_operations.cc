@@ -496,6 +496,9 @@ Task<void> read_space(FuseServer& server, fuse_req_t request, MountedInode& inod
   auto space = co_await server.options().space();
   if (!space.ok()) co_return fail(request, space.error());
   auto quotas = co_await server.files().quotas().room_at(inode);
+  // The program must not wait a second time for nodes that cannot be reached.
+  if (quotas.is(Code::cancelled) || quotas.is(Code::timed_out) || quotas.is(Code::unreachable))
+    co_return fail(request, quotas.error());
   const node::QuotaRoom room = quotas.ok() ? *quotas : node::QuotaRoom();
   // Programs compare it with the sizes of files.
   auto known = co_await server.files().copies_of(inode);

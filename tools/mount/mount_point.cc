@@ -77,7 +77,9 @@ Status store_files(const std::string& directory) {
   }
   int status = 0;
   ::waitpid(child, &status, 0);
-  errno = WIFEXITED(status) ? WEXITSTATUS(status) : 0;
+  if (!WIFEXITED(status))
+    return Error(Code::timed_out, "files of " + directory + " may not be stored yet; its process goes on trying");
+  errno = WEXITSTATUS(status);
   if (errno == 0 || errno == ENOTCONN || errno == EINVAL) return Status();
   return system_error("not all files of " + directory + " could be stored");
 }

@@ -16,7 +16,7 @@ Status unmount(const std::string& directory, bool force);
 
 // Has the kernel read 1 MiB ahead in a new mount instead of 128 KiB. Only root may do that.
 void raise_read_ahead(const std::string& directory);
-// Waits some seconds until the mount has stored its files. Fails if it reports that it cannot.
+// Waits some seconds until the mount has stored its files. Fails if it cannot, or does not answer.
 Status store_files(const std::string& directory);
 
 }  // namespace vnetfs::mount

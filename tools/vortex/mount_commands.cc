@@ -172,8 +172,7 @@ std::vector<cli::Command> mount_commands() {
   unmount.arguments = "MOUNTPOINT";
   unmount.arguments_min = unmount.arguments_max = 1;
   unmount.summary = "unmount a directory";
-  unmount.details =
-      "Waits up to 5 s until its files are stored; after that, the process of the mount goes on storing them.";
+  unmount.details = "Waits up to 5 s until its files are stored; otherwise it unmounts, too, but fails.";
   unmount.flags = {{"--force", "", "end all calls in progress, and unmount even if programs use the directory"}};
   unmount.run = unmount_directory;
   return {mount, unmount};

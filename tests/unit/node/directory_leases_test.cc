@@ -154,6 +154,19 @@ Task<Status> lease_many(Env&, BufferingKernel& one, FakeKernel& two) {
   co_return Status();
 }
 
+// All leases are on one path.
+Task<Status> lease_deep(Env&, BufferingKernel& one, FakeKernel& two) {
+  MountedInode* directory = &one.mount.root();
+  std::string path;
+  for (int level = 0; level < 300; ++level) {
+    CO_ASSIGN_OR_RETURN(directory, co_await one.make(*directory, "d", FileType::directory));
+    CO_RETURN_IF_ERROR(co_await one.mount.sync(*directory));
+    path += "/d";
+  }
+  CO_RETURN_IF_ERROR(co_await two.client.names.stat(path, false, kPatience));
+  co_return Status();
+}
+
 Task<Status> sync_buffered(Env&, BufferingKernel& one, FakeKernel& two) {
   CO_ASSIGN_OR_RETURN(MountedInode * directory, co_await one.make(one.mount.root(), "new", FileType::directory));
   CO_ASSIGN_OR_RETURN(Mount::Created file, co_await one.mount.create(*directory, "synced", NewInode(), true));
@@ -290,7 +303,10 @@ TEST_CASE("changes and listings of other clients meet buffered names") {
   MountRig().run(with_buffering<meet_buffered_names>);
 }
 
-TEST_CASE("a mount makes more directories than it keeps leased") { MountRig().run(with_buffering<lease_many>); }
+TEST_CASE("a mount makes more directories than it keeps leased") {
+  MountRig().run(with_buffering<lease_many>);
+  MountRig().run(with_buffering<lease_deep>);
+}
 
 TEST_CASE("a new file is stored with its directories by fsync(), or by close() if it is large") {
   MountRig().run(with_buffering<sync_buffered>);

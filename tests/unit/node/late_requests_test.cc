@@ -41,7 +41,7 @@ struct LateClient {
     co_await client.session.stop();
   }
   // For longer than an attempt to lock may take, but the session continues.
-  void lose_next_attempt() { sim::cut_off(world, world.machine(world.machines()), seconds(4)); }
+  void lose_next_attempt() { sim::cut_off(world, world.machine(world.machines()), seconds(9)); }
 
   template <class Method>
   Task<Status> deliver(typename Method::Request request, std::uint64_t attempt) {
