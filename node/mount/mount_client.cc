@@ -98,6 +98,12 @@ Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
     // Another client has moved or removed the file.
     if (table_.find(directory, name) == &inode) table_.remove(directory, name);
   }
+  // It may be the working directory of a program.
+  if (inode.directory() && !inode.snapshot && !inode.handle.empty() && env_.now() < inode.handle_until) {
+    std::string handle = inode.handle;
+    auto found = co_await ask(files_, std::move(handle), content);
+    if (!found.is(Code::not_found) && !found.is(Code::expired)) co_return found;
+  }
   co_return Error(Code::stale, "the file was moved or removed");
 }
 

@@ -50,8 +50,8 @@ class MountClient {
   // expired and its path belongs to another directory.
   Task<Status> find_root();
   Task<Result<LookedUp>> look_up(MountedInode& directory, std::string name, bool content);
-  // Looks the inode up by one of its names, or by its handle if the cluster keeps the file. `stale` when it has no name
-  // any more, or only names that this mount does not know.
+  // Looks the inode up by one of its names, or by its handle if it is a directory or the cluster keeps the file.
+  // `stale` when it has no name any more, or only names that this mount does not know.
   Task<Result<LookedUp>> find(MountedInode& inode, bool content);
 
   Task<Result<Inode>> make_special(std::string path, FileType type, std::uint64_t device, Attributes attributes);

@@ -126,6 +126,10 @@ Task<Tree::Attempt> Tree::set_directory_at(Id id, EntryLocation location, const 
   plan.operation(location, change, id, header.version, now);
   CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await commit(std::move(plan), change, retry));
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
+  if (!attributes.modified) {
+    auto with_times = co_await directory(id, time_left(retry));
+    if (with_times.ok() && with_times->version == header.version) co_return std::move(*with_times);
+  }
   co_return to_inode(header);
 }
 

@@ -3,6 +3,7 @@
 
 #include "node/namespace/tree.h"
 #include "node/schema/patches.h"
+#include "node/schema/snapshot.h"
 
 namespace vnetfs::node {
 
@@ -14,7 +15,8 @@ Task<Status> Tree::await_lease(Id directory, std::optional<WriteLease> lease, Re
 }
 
 Task<Result<Slot>> Tree::find(Id directory, std::string name, RetryState& retry) {
-  bool recalled = options_.leases == nullptr;  // what clients had buffered when this call began is stored
+  // What clients had buffered when this call began is stored, or cannot have this name.
+  bool recalled = options_.leases == nullptr || name == kSnapshotsName;
   while (true) {
     Slot slot;
     slot.location = parts_.locate(directory, name);

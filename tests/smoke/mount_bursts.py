@@ -2,6 +2,7 @@
 
 import errno
 import os
+import signal
 import threading
 
 from cluster import until
@@ -73,7 +74,7 @@ def same_names(here, there):
 
 
 def durable(cluster, there):
-    """What fsync(), unmounting or --sync close have acknowledged survives the process of the mount."""
+    """What fsync(), ending the mount or --sync close have acknowledged survives the process of the mount."""
     third = cluster.file("bursts")
     with mounted(cluster, third, "--path", "/many", "--sync", "close"):
         before = buffered(cluster)
@@ -85,6 +86,17 @@ def durable(cluster, there):
         made = make_tree(third + "/unmounted", 3)
         cluster.run("unmount", third)
     expect_tree(there + "/unmounted", made)
+    with cluster.start("mount", "--foreground", "--path", "/many", third) as process:
+        try:
+            until("the cluster is not mounted", lambda: os.path.ismount(third))
+            made = make_tree(third + "/hung-up", 3)
+        finally:
+            process.send_signal(signal.SIGHUP)
+            # It is ignored if this test runs under nohup.
+            if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:
+                process.terminate()
+            process.communicate()
+    expect_tree(there + "/hung-up", made)
     with mounted(cluster, third, "--path", "/many"):
         os.makedirs(third + "/synced/" + "/".join("abcdefghijklmnopqrst"))
         path = "/synced/" + "/".join("abcdefghijklmnopqrst") + "/file"

@@ -138,6 +138,23 @@ def two_mounts(here, there):
         os.unlink(second + "/lock")
 
 
+def renamed_meanwhile(here, there):
+    """A directory that a program works in stays usable when another machine renames it."""
+    os.mkdir(here + "/working")
+    write(here + "/working/file", b"x")
+    directory = os.open(here + "/working", os.O_RDONLY)
+    try:
+        os.rename(there + "/working", there + "/renamed")
+        os.chmod(there + "/renamed", 0o711)
+        until("the mode of a renamed directory", lambda: os.fstat(directory).st_mode & 0o777 == 0o711)
+        expect(os.listdir(directory) == ["file"], "the names in a renamed directory")
+        before = os.fstat(directory).st_mtime_ns
+        os.chown(directory, -1, os.getgid())
+        expect(os.fstat(directory).st_mtime_ns == before, "chown() keeps the time of modification")
+    finally:
+        os.close(directory)
+
+
 def opened_again(here, there):
     """A program that opens a file sees what others have closed, although the kernel has just asked for its size."""
     write(here + "/growing", b"")
@@ -339,6 +356,7 @@ def main():
                                ("tree", lambda: tree(one, two, cluster.file("tree"))),
                                ("many new files", lambda: mount_bursts.check(cluster, one + "/many", two + "/many")),
                                ("two mounts", lambda: two_mounts(one, two)),
+                               ("a renamed directory", lambda: renamed_meanwhile(one, two)),
                                ("files opened again", lambda: opened_again(one, two)),
                                ("files that stay open", lambda: still_open(cluster, one, two)),
                                ("a mount inside", lambda: mounted_inside(one, two, cluster.file("inside"))),

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <csignal>
 #include <cstring>
 #include <iostream>
 #include <utility>
@@ -53,6 +54,15 @@ void Background::ready() {
   const char byte = 1;
   (void)!::write(pipe_, &byte, 1);
   ::close(std::exchange(pipe_, -1));
+}
+
+void end_on_hangup() {
+  auto end = [](int) {
+    // A second signal would end the process at once, and a shell sends one of its own.
+    std::signal(SIGHUP, SIG_IGN);
+    ::kill(::getpid(), SIGTERM);
+  };
+  if (std::signal(SIGHUP, end) == SIG_IGN) std::signal(SIGHUP, SIG_IGN);
 }
 
 void return_memory() {

@@ -24,5 +24,7 @@ class Background {
 
 // Returns unused memory to the system, unlike other commands, which end soon.
 void return_memory();
+// Has SIGHUP act like SIGTERM, unless it is ignored: the mount stores its files when its terminal is closed.
+void end_on_hangup();
 
 }  // namespace vnetfs::mount

@@ -129,6 +129,7 @@ Status mount_directory(const cli::Invocation& invocation, cli::Output& out) {
     if (!child) return Status();
   }
   mount::return_memory();
+  mount::end_on_hangup();
   auto body = [&](Remote& remote, const cli::Invocation& given, cli::Output&) {
     return serve(remote, directory, given, background);
   };
