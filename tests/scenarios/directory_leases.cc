@@ -322,6 +322,7 @@ void directory_leases(Run& run) {
   const Status read = world.run(world.add_machine("reader"), read_bursts, plan, key, &bursts);
   if (!run.expect(read.ok(), FailureKind::liveness, read.ok() ? "" : read.error().to_string())) return;
   check_bursts(run, bursts);
+  if (world.failure() != FailureKind::none) return;
   // The partitions are read one after the other, while nothing must be released.
   world.run_for(seconds(20));
   auto report = world.run(world.add_machine("auditor"), deep_check, plan, key);
