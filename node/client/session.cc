@@ -77,7 +77,8 @@ Task<Status> Session::connect(Duration timeout) {
   while (true) {
     found = co_await search(nodes, deadline - env_.now());
     // A node that does not answer may be busy; one that refuses connections is not running.
-    if (!found.is(Code::timed_out) || env_.now() + kConnectAgain >= deadline) break;
+    const bool may_answer = found.is(Code::timed_out) || found.is(Code::busy);
+    if (!may_answer || env_.now() + kConnectAgain >= deadline) break;
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kConnectAgain));
   }
   CO_RETURN_IF_ERROR(std::move(found));
