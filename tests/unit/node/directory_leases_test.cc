@@ -150,8 +150,7 @@ Task<Status> lease_many(Env&, BufferingKernel& one, FakeKernel& two) {
   for (std::size_t number = 45; number < 300; ++number)
     CO_RETURN_IF_ERROR(co_await one.make(*directories[number], "below", FileType::directory));
   const std::vector<std::string> paths = {"/45/below", "/46/below", "/299/below"};
-  for (const std::string& path : paths)
-    CO_RETURN_IF_ERROR(co_await two.client.names.stat(path, false, kPatience));
+  for (const std::string& path : paths) CO_RETURN_IF_ERROR(co_await two.client.names.stat(path, false, kPatience));
   co_return Status();
 }
 
