@@ -323,7 +323,7 @@ std::vector<net::WaitingNode> StartCheck::waiting_nodes() const {
   };
   for (const auto& [node, said] : old_disks_)
     if (env_.now() < said.first + kOldDiskReported) add(node, said.second);
-  if (survey_ && !node_.takes_part()) add(node_.id(), survey_->needed_for());
+  if (!node_.takes_part()) add(node_.id(), survey_ ? survey_->needed_for() : 0);
   return nodes;
 }
 

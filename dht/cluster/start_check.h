@@ -66,7 +66,7 @@ class StartCheck {
 
   // Why the node does not take part yet, for administrators; empty if it does.
   const std::string& reason() const { return reason_; }
-  // Nodes that do not take part because their disks are old, as far as known here.
+  // This node if it does not take part yet, and others that do not because their disks are old, as far as known here.
   std::vector<net::WaitingNode> waiting_nodes() const;
 
  private:

@@ -45,10 +45,10 @@ struct DamagedReplicas {
   std::vector<std::uint32_t> groups;  // the first of them
   VORTEX_FIELDS(node, count, groups)
 };
-// A node that does not take part because its disk is old.
+// A node that does not take part yet.
 struct WaitingNode {
   NodeId node;
-  std::uint32_t needed_for = 0;  // number of groups that have no leader without it
+  std::uint32_t needed_for = 0;  // groups that have no leader without its old disk; 0 if its start is being confirmed
   bool operator==(const WaitingNode&) const = default;
   VORTEX_FIELDS(node, needed_for)
 };

@@ -47,6 +47,9 @@ def restore_one(cluster):
     cluster.run("dev", "start", "2", "--data", cluster.data)
     cluster.run("dev", "start", "3", "--data", cluster.data)
     cluster.wait_healthy()
+    # An administrator may now stop another node.
+    status = cluster.json("status")
+    must(not [text for text in status["warnings"] if "outdated" in text or "restored" in text], f"healthy too early: {status}")
     for number, (path, content) in enumerate(contents.items()):
         must(cluster.run("cat", path, node=1 + number % 3) == content, f"{path} is not what was stored")
     kinds = lambda: {event["kind"] for event in cluster.json("events", "--count", "1000")["events"]}

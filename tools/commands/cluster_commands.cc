@@ -247,10 +247,9 @@ std::vector<cli::Command> cluster_commands() {
   cli::Command waiting =
       monitoring_command("wait healthy", "wait until the cluster is healthy", remote::without_connection(wait_healthy));
   waiting.details =
-      "A cluster is healthy when all nodes are alive, all partitions have a leader and enough replicas, and no chunk "
-      "is\n"
-      "under-replicated or misplaced. Copies that are missing only because there are too few nodes do not count. Fails "
-      "if that takes longer than --timeout.";
+      "A cluster is healthy when all nodes are alive, all partitions have a leader and enough replicas, no replica is\n"
+      "outdated or damaged, and no chunk is under-replicated or misplaced. Copies that are missing only because there\n"
+      "are too few nodes do not count. Fails if that takes longer than --timeout.";
   cli::Command space = monitoring_command("df", "show used and free space", remote::with_cluster(df));
   space.arguments = "[PATH]";
   space.arguments_max = 1;

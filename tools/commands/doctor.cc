@@ -239,11 +239,17 @@ class Doctor {
                " that are not replaced yet (partitions " + partitions + ")",
            "they are replaced as soon as most of the other replicas of these partitions are running: start dead nodes");
     }
-    for (const net::WaitingNode& waiting : state_.old_disks.waiting)
+    for (const net::WaitingNode& waiting : state_.old_disks.waiting) {
+      if (waiting.needed_for == 0) {
+        find(Severity::note,
+             name_of_id(waiting.node) + " does not take part until other nodes have confirmed its start");
+        continue;
+      }
       find(Severity::critical,
            name_of_id(waiting.node) + " does not take part: its disk was restored to an earlier state, and " +
                counted(waiting.needed_for, "partition has", "partitions have") + " no majority without it",
            "start the other nodes; if most of them have old disks too, restart all nodes with --accept-old-data");
+    }
   }
 
   void check_addresses() {

@@ -102,6 +102,11 @@ std::string ClusterState::problem() const {
   if (without_leader > 0) return counted(without_leader, "partition has", "partitions have") + " no leader";
   if (short_of_replicas > 0)
     return counted(short_of_replicas, "partition has", "partitions have") + " too few replicas";
+  // Their partitions still list these replicas as voters.
+  if (!old_disks.waiting.empty())
+    return counted(old_disks.waiting.size(), "node does", "nodes do") + " not take part yet";
+  if (!old_disks.damaged.empty())
+    return counted(old_disks.damaged.size(), "node has", "nodes have") + " outdated or damaged metadata replicas";
   if (nodes.nodes.size() < nodes_total) return "not all nodes respond";
   if (partitions_unscanned > 0)
     return counted(partitions_unscanned, "partition is", "partitions are") + " not scanned yet";
@@ -128,20 +133,21 @@ Task<Result<ClusterState>> read_cluster_state(Remote& from) {
   net::ReportReplicationRequest replication;
   replication.everywhere = true;
   auto replicated = co_await from.session.ask<net::ReportReplication>(replication, from.timeout);
-  // Older nodes do not know this request.
+  // Older nodes do not know this request, nor those about disks.
   if (!replicated.ok() && !replicated.is(Code::unknown_method)) co_return std::move(replicated).error();
   if (replicated.ok()) state.replication = std::move(*replicated);
+  // Before the partitions: a damaged replica is deleted after it has lost its vote, so one of the two reports shows it.
+  net::ReportOldDisksRequest old_disks;
+  old_disks.everywhere = true;
+  auto reported = co_await from.session.ask<net::ReportOldDisks>(old_disks, from.timeout);
+  if (!reported.ok() && !reported.is(Code::unknown_method)) co_return std::move(reported).error();
+  if (reported.ok()) state.old_disks = std::move(*reported);
   net::ReportPartitionsRequest partitions;
   partitions.everywhere = true;
   CO_ASSIGN_OR_RETURN(state.partitions, co_await from.session.ask<net::ReportPartitions>(partitions, from.timeout));
   net::ReportMaintenanceRequest maintenance;
   maintenance.everywhere = true;
   CO_ASSIGN_OR_RETURN(state.maintenance, co_await from.session.ask<net::ReportMaintenance>(maintenance, from.timeout));
-  net::ReportOldDisksRequest old_disks;
-  old_disks.everywhere = true;
-  // Nodes of earlier versions do not know this request and the next one.
-  auto reported = co_await from.session.ask<net::ReportOldDisks>(old_disks, from.timeout);
-  if (reported.ok()) state.old_disks = std::move(*reported);
   net::ReportDisksRequest disks;
   disks.everywhere = true;
   auto disk_reports = co_await from.session.ask<net::ReportDisks>(disks, from.timeout);

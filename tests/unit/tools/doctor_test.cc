@@ -191,6 +191,17 @@ TEST_CASE("replicas that are not replaced yet are listed, and so are nodes that 
               "--accept-old-data"));
 }
 
+TEST_CASE("a cluster is not healthy while replicas on an old disk are listed as voters") {
+  remote::ClusterState state = well(3);
+  EXPECT(state.healthy());
+  state.old_disks.waiting.emplace_back();
+  EXPECT_EQ(state.problem(), "1 node does not take part yet");
+  EXPECT(says(diagnose(state, {}), Finding::Severity::note, "until other nodes have confirmed its start", ""));
+  state.old_disks.waiting.clear();
+  state.old_disks.damaged.emplace_back().count = 16;
+  EXPECT_EQ(state.problem(), "1 node has outdated or damaged metadata replicas");
+}
+
 TEST_CASE("missing copies, paused repair and full disks are reported, and shown by every command") {
   remote::ClusterState state = well(3);
   state.counts.chunks = 10;
