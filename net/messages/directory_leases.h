@@ -64,7 +64,8 @@ struct RecallDirectoriesRequest {
   VORTEX_FIELDS(pause)
 };
 struct RecallDirectoriesResponse {
-  VORTEX_FIELDS()
+  bool storing = false;  // a client is still storing entries; the caller may ask again
+  VORTEX_FIELDS(storing)
 };
 
 // clang-format off

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "base/join_or_cancel.h"
+#include "base/log.h"
 #include "node/admin/ask_members.h"
 #include "node/namespace/leased_directory.h"
 #include "node/protocol/wire.h"
@@ -12,9 +13,11 @@ namespace vnetfs::node {
 
 namespace {
 
-// How long a snapshot waits for clients to store their entries.
+// How long a member waits for its clients to store their entries before it responds.
 constexpr Duration kDirectoriesStored = milliseconds(1500), kDirectoriesPoll = milliseconds(2);
 static_assert(kDirectoriesStored < kMembersAnswerWithin);
+// How long the members are asked again: longer than a client waits when a node fails.
+constexpr Duration kSlowClientsAwaited = seconds(10);
 // Meanwhile, the other members are awaited, a quota is set, and all are told.
 constexpr Duration kDirectoriesPaused = 2 * kMembersAnswerWithin + seconds(1);
 // Times that the members set otherwise are taken from the client, if its clock is about right.
@@ -129,22 +132,30 @@ Task<Result<net::AddEntriesResponse>> WriteLeaseService::handle(net::RequestCont
 
 Task<Result<net::RecallDirectoriesResponse>> WriteLeaseService::handle(net::RequestContext,
                                                                        net::RecallDirectoriesRequest request) {
-  co_await recall_own_directories(request.pause);
-  co_return net::RecallDirectoriesResponse();
+  net::RecallDirectoriesResponse response;
+  co_await recall_own_directories(request.pause, response.storing);
+  co_return response;
 }
 
 Task<void> WriteLeaseService::recall_directories(Instant deadline, bool pause) {
-  TaskGroup own(env_.loop());
-  own.spawn(recall_own_directories(pause));
+  const Instant until = env_.now() + std::min(kSlowClientsAwaited, (deadline - env_.now()) / 2);
   net::RecallDirectoriesRequest request;
   request.pause = pause;
-  auto ignore = [](net::RecallDirectoriesResponse) {};
-  co_await ask_members<net::RecallDirectories>(env_, membership_, request, deadline, ignore);
-  co_await join_or_cancel(own);
+  bool storing = false;
+  auto take = [&storing](net::RecallDirectoriesResponse response) { storing = storing || response.storing; };
+  do {
+    storing = false;
+    TaskGroup own(env_.loop());
+    own.spawn(recall_own_directories(pause, storing));
+    co_await ask_members<net::RecallDirectories>(env_, membership_, request, deadline, take);
+    co_await join_or_cancel(own);
+    if (own.cancelled()) co_return;
+  } while (storing && env_.now() + kDirectoriesStored < until);
+  if (storing) env_.log().warn("sessions", "a snapshot or a new quota lacks files that a mount has not stored in time");
 }
 
 // A recall without a file concerns all directories. The client returns it like a lease.
-Task<void> WriteLeaseService::recall_own_directories(bool pause) {
+Task<void> WriteLeaseService::recall_own_directories(bool pause, bool& storing) {
   if (pause) directories_after_ = env_.now() + kDirectoriesPaused;
   auto listens = [this](const LeaseClient& client) {
     return client.watching > 0 || env_.now() < client.answered + kWatchesAgain;
@@ -167,6 +178,7 @@ Task<void> WriteLeaseService::recall_own_directories(bool pause) {
   Status slept;
   while (slept.ok() && env_.now() < until && std::ranges::any_of(asked, is_awaited))
     slept = co_await sleep_for(env_, kDirectoriesPoll);
+  storing = storing || std::ranges::any_of(asked, is_awaited);
   for (const ClientPtr& client : asked) {
     client->awaited.erase(all.hold);
     std::erase(client->recalled, all);

@@ -27,7 +27,8 @@ class WriteLeaseService {
   Task<void> stop() { return recalls_.stop(); }
   LeaseGuard& guard() { return recalls_; }
   // Has the clients of all members store the entries that they buffer, and with `pause` buffer none for some seconds.
-  // Clients and members that do not respond delay this by two seconds at most.
+  // Clients and members that do not respond delay this by two seconds, and clients that are slow by ten, or by half of
+  // the time until the deadline.
   Task<void> recall_directories(Instant deadline, bool pause);
 
  private:
@@ -66,7 +67,8 @@ class WriteLeaseService {
   Task<Result<ClientPtr>> admit(Id session, std::string key, net::LeasedFile lease, Duration timeout);
   WriteLease lease_of(const Caller& caller, const Id& secret, const Id& hold) const;
   Task<Result<net::NewEntryTerms>> terms_for(const Caller& caller, Id directory, Duration timeout);
-  Task<void> recall_own_directories(bool pause);
+  // Sets `storing` if a client has not finished in time.
+  Task<void> recall_own_directories(bool pause, bool& storing);
   // Returns the version of the file.
   Task<Result<std::uint64_t>> grant(Id file, WriteLease lease, Duration timeout);
   Task<void> notify(Id file, WriteLease lease);

@@ -193,6 +193,30 @@ Task<Status> snapshot_buffered(Env&, BufferingKernel& one, FakeKernel& two) {
   co_return Status();
 }
 
+// Each level of directories takes a round trip, so that storing them takes longer than a member waits before it
+// responds.
+Task<Status> snapshot_slow_mount(Env& env, MountedCluster cluster) {
+  BufferingKernel one(env, cluster);
+  CO_RETURN_IF_ERROR(co_await one.kernel.start());
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, kReplicated));
+  CO_RETURN_IF_ERROR(co_await one.lease_root("first"));
+  MountedInode* directory = &one.mount.root();
+  std::string path = "/.snapshots/now";
+  for (int level = 0; level < 15; ++level) {
+    CO_ASSIGN_OR_RETURN(directory, co_await one.make(*directory, "d", FileType::directory));
+    path += "/d";
+  }
+  CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*directory, "file", "text"));
+  EXPECT(file->buffered != nullptr);
+  sim::World& world = *cluster.world;
+  for (std::size_t node = 1; node <= cluster.plan.nodes; ++node)
+    world.network().slow(world.machine(world.machines()), world.machine(node), milliseconds(200), 0);
+  CO_RETURN_IF_ERROR(co_await one.kernel.client.names.create_snapshot("/", "now", kPatience));
+  const std::string text = co_await content_at(one.kernel, path + "/file");
+  EXPECT_EQ(text, "text");
+  co_return co_await one.kernel.stop();
+}
+
 Task<Status> limit_buffered(Env& env, BufferingKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await one.put(one.mount.root(), "before", std::string(2000, 'x')));
   CO_RETURN_IF_ERROR(co_await set_quota(two.client.files, "/", 1000, std::nullopt, kPatience));
@@ -313,6 +337,8 @@ TEST_CASE("a new file is stored with its directories by fsync(), or by close() i
 }
 
 TEST_CASE("a snapshot has the files that a mount has buffered") { MountRig().run(with_buffering<snapshot_buffered>); }
+
+TEST_CASE("a snapshot waits for a mount that takes seconds to store its files") { MountRig().run(snapshot_slow_mount); }
 
 TEST_CASE("under a quota, a mount buffers no entries") { MountRig().run(with_buffering<limit_buffered>); }
 
