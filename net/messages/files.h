@@ -79,7 +79,7 @@ struct StoreFilesRequest {
 struct StoredFileResult {
   std::uint16_t code = 0;  // error code; 0: stored
   std::string message;
-  ByteVector inode;
+  ByteVector inode;  // without extended attributes: a replaced file keeps its own, which might not fit the response
   VORTEX_FIELDS(code, message, inode)
 };
 struct StoreFilesResponse {

@@ -155,6 +155,7 @@ Task<void> store_into(FileService& service, Caller caller, net::StoreFileRequest
   auto stored = co_await store_one(service, std::move(caller), std::move(request), timeout, &directory);
   if (service.throttle()) service.throttle()->clients().requests.record(service.env().now() - begun);
   if (stored.ok()) {
+    stored->attributes.xattrs.clear();
     out.inode = encode_record(*stored);
   } else {
     out.code = static_cast<std::uint16_t>(stored.error().code());

@@ -193,7 +193,31 @@ Task<Status> read_with_limited_key(Env& env, MountedCluster cluster) {
   co_return co_await root.stop();
 }
 
+// A file keeps its extended attributes when it is replaced.
+Task<Status> replace_many_with_attributes(Env&, FakeKernel& kernel) {
+  const Duration timeout = seconds(30);
+  Attributes large;
+  large.xattrs.emplace_back().name = "user.large";
+  large.xattrs.back().value.resize(64 * kKiB);
+  std::vector<RemoteMetadataClient::SmallFile> files(20);
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    files[i].path = "/" + std::to_string(i);
+    files[i].change = kernel.client.names.change(timeout);
+    const Change change = kernel.client.names.change(timeout);
+    CO_RETURN_IF_ERROR(co_await kernel.client.files.store_small(files[i].path, ByteVector(), large, change));
+  }
+  CO_ASSIGN_OR_RETURN(const auto results, co_await kernel.client.files.store_many(std::move(files), timeout));
+  for (const Result<Inode>& result : results) EXPECT(result.ok());
+  CO_ASSIGN_OR_RETURN(const Inode replaced, co_await kernel.client.names.stat("/19", false, timeout));
+  EXPECT_EQ(replaced.attributes.xattrs.size(), 1u);
+  co_return Status();
+}
+
 }  // namespace
+
+TEST_CASE("one request replaces files whose extended attributes together exceed a message") {
+  MountRig().run(replace_many_with_attributes);
+}
 
 TEST_CASE("a mount knows the attributes of a directory in which it has just created or removed a file") {
   MountRig().run(show_changed_directory);
