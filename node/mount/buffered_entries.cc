@@ -162,13 +162,8 @@ void BufferedEntries::replace(MountedInode& inode, ByteVector content) {
 
 const Inode& BufferedEntries::set(MountedInode& inode, const AttributeChange& change, FileTime changed) {
   Inode& buffered = inode_of(inode);
-  Attributes& attributes = buffered.attributes;
-  attributes.mode = change.mode.value_or(attributes.mode) & kModeMask;
-  attributes.uid = change.uid.value_or(attributes.uid);
-  attributes.gid = change.gid.value_or(attributes.gid);
-  attributes.accessed = change.accessed.value_or(attributes.accessed);
-  attributes.modified = change.modified.value_or(attributes.modified);
-  attributes.changed = changed;
+  set_mode_owner_and_times(buffered.attributes, change);
+  buffered.attributes.changed = changed;
   ++buffered.version;
   ++changes_;
   return buffered;

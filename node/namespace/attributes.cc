@@ -28,11 +28,7 @@ Status set_xattr(std::vector<Xattr>& xattrs, const Xattr& xattr, const Attribute
 }
 
 Status apply(const AttributeChange& change, Attributes& attributes, FileTime now) {
-  attributes.mode = change.mode.value_or(attributes.mode) & kModeMask;
-  attributes.uid = change.uid.value_or(attributes.uid);
-  attributes.gid = change.gid.value_or(attributes.gid);
-  attributes.accessed = change.accessed.value_or(attributes.accessed);
-  attributes.modified = change.modified.value_or(attributes.modified);
+  set_mode_owner_and_times(attributes, change);
   attributes.changed = now;
   for (const std::string& name : change.xattrs_gone) {
     auto same = [&name](const Xattr& xattr) { return xattr.name == name; };

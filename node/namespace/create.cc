@@ -25,14 +25,6 @@ void stamp(Attributes& attributes, FileTime now) {
   attributes.mode &= kModeMask;
 }
 
-void set_with_content(Attributes& attributes, const AttributeChange& change) {
-  attributes.mode = change.mode.value_or(attributes.mode) & kModeMask;
-  attributes.uid = change.uid.value_or(attributes.uid);
-  attributes.gid = change.gid.value_or(attributes.gid);
-  attributes.accessed = change.accessed.value_or(attributes.accessed);
-  attributes.modified = change.modified.value_or(attributes.modified);
-}
-
 Status check_content(const NewContent& content) {
   if (content.manifest) {
     RETURN_IF_ERROR(chunker::validate(*content.manifest));
@@ -183,7 +175,7 @@ Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryStat
     inode.version = next_version(inode.version, now) + content.steps.size();
     inode.attributes.changed = now;
     inode.attributes.modified = attributes.modified != 0 ? attributes.modified : now;
-    if (content.attributes) set_with_content(inode.attributes, *content.attributes);
+    if (content.attributes) set_mode_owner_and_times(inode.attributes, *content.attributes);
     if (!attributes.xattrs.empty() && !content.copied)
       CO_RETURN_IF_ERROR(replace_xattrs(inode.attributes.xattrs, attributes.xattrs));
     remove_other_name(inode.attributes);

@@ -13,4 +13,12 @@ Status check(const Precondition& only_if, const Inode& inode) {
   return Status();
 }
 
+void set_mode_owner_and_times(Attributes& attributes, const AttributeChange& change) {
+  attributes.mode = change.mode.value_or(attributes.mode) & kModeMask;
+  attributes.uid = change.uid.value_or(attributes.uid);
+  attributes.gid = change.gid.value_or(attributes.gid);
+  attributes.accessed = change.accessed.value_or(attributes.accessed);
+  attributes.modified = change.modified.value_or(attributes.modified);
+}
+
 }  // namespace vnetfs::node

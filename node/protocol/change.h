@@ -61,4 +61,7 @@ struct AttributeChange {
   VORTEX_FIELDS(mode, uid, gid, accessed, modified, xattrs, xattrs_gone, xattrs_new, xattrs_there, policy)
 };
 
+// Applies the mode, owner, group, access time and modification time of a change: the parts that cannot fail.
+void set_mode_owner_and_times(Attributes& attributes, const AttributeChange& change);
+
 }  // namespace vnetfs::node
