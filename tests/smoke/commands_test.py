@@ -409,6 +409,8 @@ def keeping(cluster):
     cluster.wait_healthy()
     extents = cluster.json("where", "/kept/below/small")["extents"]
     expect(len(extents) == 1 and len(extents[0]["holders"]) == 2, f"a chunk on two nodes: {extents}")
+    for words in (["cat", "/kept/below/small"], ["fetch", "/kept/below/small", "-"]):
+        expect(cluster.run("--json", *words) == b"small", f"--json adds nothing to the output of {words[0]}")
     cluster.run("xattr", "set", "/kept/below/small", "user.note", "cold")
     expect(cluster.json("xattr", "list", "/kept/below/small")["xattrs"] == {"user.note": "cold"}, "an attribute")
     cluster.run("xattr", "remove", "/kept/below/small", "user.note")

@@ -46,7 +46,8 @@ int Output::finish(const Status& status) {
     }
   }
   // File names may not be valid UTF-8.
-  if (json_) out_ << object_->dump(2, ' ', false, nlohmann::json::error_handler_t::replace) << "\n";
+  if (json_ && !(contents_ && status.ok()))
+    out_ << object_->dump(2, ' ', false, nlohmann::json::error_handler_t::replace) << "\n";
   out_.flush();
   if (!out_.good()) {
     err_ << "vortex: cannot write to standard output\n";

@@ -28,6 +28,8 @@ class Output {
   void put(const std::string& name, nlohmann::json value);
   // Adds all members of an object that is given as JSON text.
   void put_all(std::string_view json_object);
+  // The command writes the contents of files to standard output: with --json, only a failure prints an object.
+  void reserve_for_contents() { contents_ = true; }
   // Sets the next step for the user, printed below the error that the command returns.
   void hint(std::string text) { hint_ = std::move(text); }
   bool has_hint() const { return !hint_.empty(); }
@@ -37,6 +39,7 @@ class Output {
 
  private:
   bool json_;
+  bool contents_ = false;
   std::ostream& out_;
   std::ostream& err_;
   std::string hint_;

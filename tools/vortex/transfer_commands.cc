@@ -218,12 +218,16 @@ Task<Status> fetch(Remote& from, const cli::Invocation& invocation, cli::Output&
     if (!fetched.ok()) co_return fetched;
   }
   progress.end();
-  // Standard output has the file contents.
-  if (target != "-") report(done, out);
+  if (target == "-") {
+    out.reserve_for_contents();
+  } else {
+    report(done, out);
+  }
   co_return Status();
 }
 
-Task<Status> cat(Remote& from, const cli::Invocation& invocation, cli::Output&) {
+Task<Status> cat(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
+  out.reserve_for_contents();
   Transfer done;
   for (const std::string& path : invocation.arguments)
     CO_RETURN_IF_ERROR(co_await remote::fetch_file(from, path, "-", remote::FetchParameters(), done));
