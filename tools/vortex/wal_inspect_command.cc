@@ -55,7 +55,11 @@ void put(const wal::RecoveryReport& report, cli::Output& out) {
 }
 
 Task<Status> inspect_wal(Env& env, std::string directory, cli::Output& out) {
-  CO_ASSIGN_OR_RETURN(wal::RecoveryReport report, co_await wal::inspect(env, std::move(directory)));
+  CO_ASSIGN_OR_RETURN(wal::RecoveryReport report, co_await wal::inspect(env, directory));
+  if (report.intact() && report.segments.empty() && report.spares.empty()) {
+    out.hint("the log of a node is in meta/wal below its data directory");
+    co_return Error(Code::not_found, "there is no write-ahead log in " + directory);
+  }
   out.text(wal::to_text(report));
   put(report, out);
   if (report.intact()) co_return Status();

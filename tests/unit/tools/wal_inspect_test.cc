@@ -53,4 +53,5 @@ TEST_CASE("an intact log is summarized, a damaged one exits with status 7, a mis
   EXPECT_EQ(damaged.json.at("hurt")[0].at("owner"), 7);
 
   EXPECT_EQ(run_json(wal_inspect_command(), {"wal", "inspect", directory / "nowhere"}).status, 3);
+  EXPECT_EQ(run_json(wal_inspect_command(), {"wal", "inspect", directory / "."}).status, 3);
 }
