@@ -315,10 +315,7 @@ void directory_leases(Run& run) {
   world.run_until([&bursts] { return bursts.ended.size() == kBurstMounts; }, seconds(300));
   if (!run.expect(bursts.ended.size() == kBurstMounts, FailureKind::liveness, "a mount does not end")) return;
 
-  for (std::size_t number = 1; number <= plan.nodes; ++number) world.machine(number).power_cut();
-  for (std::size_t number = 1; number <= plan.nodes; ++number)
-    if (!world.machine(number).running()) world.machine(number).start();
-  world.run_until([&world] { return is_ready(world, 1) && is_ready(world, 2) && is_ready(world, 3); }, seconds(60));
+  cut_power_and_restart(world, plan);
   const Status read = world.run(world.add_machine("reader"), read_bursts, plan, key, &bursts);
   if (!run.expect(read.ok(), FailureKind::liveness, read.ok() ? "" : read.error().to_string())) return;
   check_bursts(run, bursts);

@@ -68,6 +68,18 @@ bool is_ready(World& world, std::size_t number) {
   return program != nullptr && program->node() != nullptr;
 }
 
+void cut_power_and_restart(World& world, const ClusterPlan& plan) {
+  for (std::size_t number = 1; number <= plan.nodes; ++number) world.machine(number).power_cut();
+  for (std::size_t number = 1; number <= plan.nodes; ++number)
+    if (!world.machine(number).running()) world.machine(number).start();
+  auto all_ready = [&] {
+    for (std::size_t number = 1; number <= plan.nodes; ++number)
+      if (!is_ready(world, number)) return false;
+    return true;
+  };
+  world.run_until(all_ready, seconds(60));
+}
+
 bool takes_part(World& world, std::size_t number) {
   return is_ready(world, number) &&
          dynamic_cast<FullNode&>(*world.machine(number).program()).node()->waits_for().empty();

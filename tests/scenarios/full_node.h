@@ -64,6 +64,8 @@ node::AccessKeyText start_cluster(World& world, const ClusterPlan& plan);
 // Adds the next machine, with a node that joins by this token. is_ready() tells whether a node is in service.
 void add_node(World& world, const ClusterPlan& plan, std::string token);
 bool is_ready(World& world, std::size_t number);
+// Cuts the power of all nodes at once, starts them, and runs until they are ready, for a minute at most.
+void cut_power_and_restart(World& world, const ClusterPlan& plan);
 // False for a node that is ready but waits, for example because its disk is old.
 bool takes_part(World& world, std::size_t number);
 

@@ -468,10 +468,7 @@ void mount_histories(Run& run) {
   world.run_until([&histories] { return histories.ended.size() == kHistoryMounts; }, seconds(300));
   if (!run.expect(histories.ended.size() == kHistoryMounts, FailureKind::liveness, "a mount does not end")) return;
 
-  for (std::size_t number = 1; number <= plan.nodes; ++number) world.machine(number).power_cut();
-  for (std::size_t number = 1; number <= plan.nodes; ++number)
-    if (!world.machine(number).running()) world.machine(number).start();
-  world.run_until([&world] { return is_ready(world, 1) && is_ready(world, 2) && is_ready(world, 3); }, seconds(60));
+  cut_power_and_restart(world, plan);
   if (!succeeds("reader", read_histories)) return;
   run.measure("changes under leases", histories.leased);
   run.measure("leases or changes lost", histories.losses);
