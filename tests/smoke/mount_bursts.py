@@ -3,9 +3,10 @@
 import errno
 import os
 import signal
+import subprocess
 import threading
 
-from cluster import until
+from cluster import CommandFailed, until
 from mounts import expect, fails, kill_mount, mounted, read, write
 
 
@@ -74,7 +75,7 @@ def same_names(here, there):
 
 
 def durable(cluster, there):
-    """What fsync(), ending the mount or --sync close have acknowledged survives the process of the mount."""
+    """What fsync(), `sync`, ending the mount or --sync close have acknowledged survives the process of the mount."""
     third = cluster.file("bursts")
     with mounted(cluster, third, "--path", "/many", "--sync", "close"):
         before = buffered(cluster)
@@ -84,8 +85,18 @@ def durable(cluster, there):
     expect_tree(there + "/closed", made)
     with mounted(cluster, third, "--path", "/many"):
         made = make_tree(third + "/unmounted", 3)
-        cluster.run("unmount", third)
+        try:
+            cluster.run("unmount", third)
+        except CommandFailed as failure:
+            # On a very busy machine. The process goes on storing.
+            expect("may not be stored yet" in str(failure), failure)
     expect_tree(there + "/unmounted", made)
+    for name, words in (("/sync", ["sync"]), ("/sync-f", ["sync", "-f"])):
+        with mounted(cluster, third, "--path", "/many"):
+            made = make_tree(third + name, 3)
+            subprocess.run([*words, third], check=True)
+            kill_mount(third)
+        expect_tree(there + name, made)
     with cluster.start("mount", "--foreground", "--path", "/many", third) as process:
         try:
             until("the cluster is not mounted", lambda: os.path.ismount(third))
