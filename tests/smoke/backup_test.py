@@ -189,6 +189,7 @@ def changed_meanwhile(cluster):
     for i in range(300):
         write(cluster.file(f"moment/{i // 100}/{i}"), os.urandom(100))
     cluster.run("store", "-r", cluster.file("moment"), "/moment")
+    cluster.wait_healthy()
     wanted, there = fetched(cluster, "/moment"), cluster.file("moment-backup")
     process = cluster.start("--json", "backup", "create", "--rate", "10000", "/moment", there)
     until("the backup saves nothing", lambda: glob.glob(there + "/incoming/*") or process.poll() is not None)

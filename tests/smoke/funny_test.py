@@ -78,6 +78,7 @@ def main(programs):
         say("Every byte came out of every other node, in the right order, combed.")
 
         victim = 4
+        cluster.wait_healthy()  # until then, it may have the only vote in a partition
         reading = cluster.start("cat", "/sea/whale.bin", node=5)
         cluster.run("dev", "kill", str(victim), "--data", cluster.data)
         got, errors = reading.communicate()

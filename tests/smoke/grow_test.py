@@ -202,6 +202,7 @@ def main(programs, strict):
                 file.write(content)
         cluster.run("store", "-r", folder, "/all")
         contents = {"/all" + path: content for path, content in contents.items()}
+        cluster.wait_healthy()
         until("the new cluster is not in order", lambda: in_order(cluster))
         with Clients(cluster, contents) as clients:
             clients.complete(AMPLE)

@@ -303,6 +303,7 @@ def by_fstab(cluster, programs, directory):
 
 def node_dies(cluster, here):
     """Writes and reads continue, and nothing is lost."""
+    cluster.wait_healthy()
     sums = {}
     for i in range(60):
         if i == 20:

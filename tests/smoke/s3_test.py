@@ -367,6 +367,7 @@ def main(programs):
         ranges_and_gzip(s3)
         signatures_v2(s3)
         monitoring(s3)
+        cluster.wait_healthy()
         exclusive_creation(nodes, s3)
     print("keys, versions, lifecycle rules, forms and public buckets work")
 
