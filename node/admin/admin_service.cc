@@ -79,10 +79,11 @@ net::ReportPartitionsResponse AdminService::partitions() const {
     report.term = view->term;
     report.applied = view->applied;
     report.bytes = view->state_bytes;
+    const std::vector<dht::raft::Replica> lost = host.lost_members(group);
     for (const dht::raft::Replica& replica : view->configuration.members()) {
       net::PartitionReplica& member = report.members.emplace_back();
       member.node = replica.node;
-      member.voter = votes(view->decided, replica);
+      member.voter = votes(view->decided, replica) && std::ranges::count(lost, replica) == 0;
       report.lag = std::max(report.lag, host.lag_of(group, replica).value_or(0));
     }
     const auto* machine = static_cast<const dht::PartitionMachine*>(host.machine(group));

@@ -23,6 +23,11 @@ net::ReportOldDisksResponse AdminService::old_disks() const {
   }
   if (damaged.count > 0) response.damaged.push_back(std::move(damaged));
   response.waiting = membership_.start_check().waiting_nodes();
+  // Nodes that are not dead are asked themselves: they may take part by now.
+  std::erase_if(response.waiting, [this](const net::WaitingNode& waiting) {
+    const auto member = membership_.directory().find(waiting.node);
+    return waiting.node != membership_.id() && member && member->health != dht::Health::dead;
+  });
   return response;
 }
 

@@ -102,7 +102,7 @@ std::string ClusterState::problem() const {
   if (without_leader > 0) return counted(without_leader, "partition has", "partitions have") + " no leader";
   if (short_of_replicas > 0)
     return counted(short_of_replicas, "partition has", "partitions have") + " too few replicas";
-  // Their partitions still list these replicas as voters.
+  // The leaders of their partitions may still take these replicas for voters.
   if (!old_disks.waiting.empty())
     return counted(old_disks.waiting.size(), "node does", "nodes do") + " not take part yet";
   if (!old_disks.damaged.empty())
