@@ -111,7 +111,10 @@ void HeldLeases::recall_all() {
 }
 
 Task<void> HeldLeases::confirm_stored(HeldLease recall) {
-  if (store_directories) (void)(co_await store_directories()).ok();
+  Status stored;
+  if (store_directories) stored = co_await store_directories();
+  // The entries are sent again, and the member repeats its recall.
+  if (!stored.ok()) co_return;
   (void)(co_await send_return(Id(), recall, kLeaseRequestTimeout)).ok();
 }
 

@@ -16,7 +16,7 @@ namespace {
 // How long a member waits for its clients to store their entries before it responds.
 constexpr Duration kDirectoriesStored = milliseconds(1500), kDirectoriesPoll = milliseconds(2);
 static_assert(kDirectoriesStored < kMembersAnswerWithin);
-// How long the members are asked again: longer than a client waits when a node fails.
+// How long the members are asked again: longer than a commit waits when the leader of its partition fails.
 constexpr Duration kSlowClientsAwaited = seconds(10);
 // Meanwhile, the other members are awaited, a quota is set, and all are told.
 constexpr Duration kDirectoriesPaused = 2 * kMembersAnswerWithin + seconds(1);

@@ -4,6 +4,7 @@
 #include "node/client/remote_quotas.h"
 #include "node/protocol/wire.h"
 #include "tests/scenarios/access_keys.h"
+#include "tests/sim/fabric.h"
 #include "tests/unit/node/mount_rig.h"
 
 namespace vnetfs::node {
