@@ -3,6 +3,7 @@
 #include "net/messages/admin.h"
 #include "net/messages/basic.h"
 #include "net/messages/metrics.h"
+#include "net/messages/old_disks.h"
 #include "net/messages/recovery.h"
 #include "net/messages/repair.h"
 #include "net/messages/replication.h"
@@ -22,6 +23,7 @@ bool is_diagnostic(std::uint16_t method) {
     case ReportMaintenance::kInfo.number:
     case ListEvents::kInfo.number:
     case ReportDisks::kInfo.number:
+    case ReportOldDisks::kInfo.number:
     // These require an administration key.
     case ReportRecovery::kInfo.number:
     case RecoverPartitions::kInfo.number:

@@ -25,8 +25,7 @@ net::ReportOldDisksResponse AdminService::old_disks() const {
   response.waiting = membership_.start_check().waiting_nodes();
   // Nodes that are not dead are asked themselves: they may take part by now.
   std::erase_if(response.waiting, [this](const net::WaitingNode& waiting) {
-    const auto member = membership_.directory().find(waiting.node);
-    return waiting.node != membership_.id() && member && member->health != dht::Health::dead;
+    return waiting.node != membership_.id() && membership_.directory().health(waiting.node) != dht::Health::dead;
   });
   return response;
 }

@@ -99,6 +99,7 @@ def restore_majority(cluster, programs):
         before = times_waited(cluster, node)
         cluster.run("dev", "start", str(node), "--data", cluster.data)
         until(f"node {node} does not say why it waits", lambda: times_waited(cluster, node) > before)
+    until("doctor does not suggest --accept-old-data", lambda: b"--accept-old-data" in cluster.start("doctor", node=3).communicate()[0])
     direct = []
     for node in backups:
         cluster.run("dev", "kill", str(node), "--data", cluster.data)

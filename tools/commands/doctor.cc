@@ -91,6 +91,8 @@ class Doctor {
                  member.address.host);
       return;
     }
+    // It is running, and check_old_disks() tells why it sends no heartbeats.
+    if (std::ranges::count(state_.old_disks.waiting, member.id, &net::WaitingNode::node) > 0) return;
     auto failure = failures_.find(member.id);
     const std::string why = failure == failures_.end() ? "" : " (" + failure->second + ")";
     std::string restart =

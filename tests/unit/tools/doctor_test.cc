@@ -189,6 +189,8 @@ TEST_CASE("replicas that are not replaced yet are listed, and so are nodes that 
   waiting.needed_for = 1;
   EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "1 partition has no majority without it",
               "--accept-old-data"));
+  state.members.members[2].health = net::Health::dead;
+  EXPECT(!says(diagnose(state, {}), Finding::Severity::critical, "is dead", ""));
 }
 
 TEST_CASE("a cluster is not healthy while replicas on an old disk are listed as voters") {
