@@ -550,7 +550,7 @@ def examined(cluster):
     """The deep check finds no defects in a healthy cluster, and a file whose only copy is lost."""
     cluster.run("store", "--replicas", "1", "-", "/alone", stdin=os.urandom(100_000))
     cluster.wait_healthy()
-    report = cluster.check_deeply()
+    report = cluster.json("doctor", "--deep")
     expect(report["defects"] == 0 and report["files"] > 700 and report["chunks"] > 0, f"no defects: {report}")
     holder = cluster.json("where", "/alone")["extents"][0]["holders"][0]
     nodes = {node["id"]: node["address"] for node in cluster.json("nodes")["nodes"]}

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import threading
 
-from cluster import CommandFailed, until
+from cluster import until
 from mounts import expect, fails, kill_mount, mounted, read, write
 
 
@@ -85,11 +85,7 @@ def durable(cluster, there):
     expect_tree(there + "/closed", made)
     with mounted(cluster, third, "--path", "/many"):
         made = make_tree(third + "/unmounted", 3)
-        try:
-            cluster.run("unmount", third)
-        except CommandFailed as failure:
-            # On a very busy machine. The process goes on storing.
-            expect("may not be stored yet" in str(failure), failure)
+        cluster.run("unmount", third)
     expect_tree(there + "/unmounted", made)
     for name, words in (("/sync", ["sync"]), ("/sync-f", ["sync", "-f"])):
         with mounted(cluster, third, "--path", "/many"):
