@@ -5,6 +5,7 @@ endif()
 
 set(VORTEX_PRESET "" CACHE STRING "name of the preset; prefix of the test names, so that several builds can be tested together")
 set(VORTEX_SANITIZE "" CACHE STRING "value of -fsanitize, for example address,undefined")
+option(VORTEX_CHECK_POINTERS "with -fsanitize=undefined: also check every pointer for null, alignment and overflow" OFF)
 option(VORTEX_FUZZ "build the fuzz targets and nothing else; needs clang" OFF)
 option(VORTEX_PCH "precompile cmake/precompiled.h" OFF)
 
@@ -34,6 +35,13 @@ set(CMAKE_CXX_FLAGS_DEBUG "-Og -g1 -D_GLIBCXX_ASSERTIONS")
 if(VORTEX_SANITIZE)
   add_compile_options(-fsanitize=${VORTEX_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${VORTEX_SANITIZE})
+  # The sanitizers describe each check with pointers, which a position-independent program relocates at every start.
+  add_compile_options(-fno-pie)
+  add_link_options(-no-pie)
+endif()
+if(VORTEX_SANITIZE MATCHES "undefined" AND NOT VORTEX_CHECK_POINTERS)
+  # These three double the size of the code. The address sanitizer reports accesses through null and stray pointers.
+  add_compile_options(-fno-sanitize=null,alignment,pointer-overflow)
 endif()
 if(VORTEX_SANITIZE STREQUAL "thread")
   # Asio uses fences in addition to its locks; the sanitizer understands the locks.
