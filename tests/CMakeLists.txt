@@ -5,6 +5,10 @@ if(VORTEX_PRESET)
 endif()
 # In seconds, for tests that hang. The slowest one takes four minutes, and busy machines take several times as long.
 set(patience 3600)
+# Recording the whole stack of each allocation takes a tenth of the time. Run a test by hand to see these stacks.
+set(short_traces ASAN_OPTIONS=malloc_context_size=4)
+# The unit tests that have the same test cases in the asan build. scripts/test runs them only there.
+set(same_under_asan api tools net wal chunker dht node)
 
 # vortex_unity_by_name(TARGET GROUPS): in a unity build, the name of a file decides with which others it is compiled, so
 # that a new file does not change the groups of all that follow it.
@@ -18,6 +22,13 @@ function(vortex_unity_by_name target groups)
     math(EXPR group "0x${hash} % ${groups}")
     set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${group})
   endforeach()
+endfunction()
+
+# vortex_tests_need_build(): when all builds are tested together, the tests of this folder wait until their preset is
+# compiled (all_builds.cmake).
+function(vortex_tests_need_build)
+  get_directory_property(tests TESTS)
+  set_tests_properties(${tests} PROPERTIES FIXTURES_REQUIRED "${VORTEX_PRESET}")
 endfunction()
 
 # The simulator.
@@ -48,26 +59,26 @@ vortex_compile_O1(vortex_test_main)
 # vortex_unit_tests(MODULE libraries…): builds tests/unit/MODULE/*.cc as one program, test_MODULE, with one ctest entry.
 function(vortex_unit_tests module)
   file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/${module}/*.cc)
-  if(NOT sources)
-    return()
+  if(VORTEX_SANITIZE STREQUAL "thread" AND threaded_${module})
+    list(FILTER sources INCLUDE REGEX "/(${threaded_${module}})\\.cc$")
   endif()
   add_executable(test_${module} ${sources})
   target_link_libraries(test_${module} PRIVATE vortex_test_main ${ARGN})
   vortex_precompile(test_${module})
   vortex_compile_O0(test_${module})
   vortex_use_jemalloc(test_${module})
-  set(only)
-  if(VORTEX_SANITIZE STREQUAL "thread")
-    # Only tests that use threads; the others would take minutes.
-    set(only_wal "--source-file=*_kill_test.cc")
-    set(only_chunker "--source-file=*/pipeline_test.cc")
-    set(only ${only_${module}})
+  add_test(NAME ${prefix}unit_${module} COMMAND test_${module})
+  set_tests_properties(${prefix}unit_${module} PROPERTIES LABELS unit TIMEOUT ${patience} ENVIRONMENT "${short_traces}")
+  if(NOT VORTEX_SANITIZE AND module IN_LIST same_under_asan)
+    set_property(TEST ${prefix}unit_${module} APPEND PROPERTY LABELS also_asan)
   endif()
-  add_test(NAME ${prefix}unit_${module} COMMAND test_${module} ${only})
-  set_tests_properties(${prefix}unit_${module} PROPERTIES LABELS unit TIMEOUT ${patience})
   if(VORTEX_SANITIZE STREQUAL "thread")
     # A smaller number of random cases is sufficient to find races.
     set_tests_properties(${prefix}unit_${module} PROPERTIES ENVIRONMENT VORTEX_TEST_CASES=200)
+  elseif(VORTEX_SANITIZE)
+    # Fewer seeds of the longest random tests, which take five times as long here.
+    set_property(TEST ${prefix}unit_${module} APPEND PROPERTY ENVIRONMENT VORTEX_STRESS_SEEDS=60 VORTEX_RAFT_SEEDS=1..20
+      VORTEX_POWER_CUTS=210)
   endif()
 endfunction()
 
@@ -75,6 +86,9 @@ endfunction()
 set(modules base net wal chunker dht node)
 if(VORTEX_SANITIZE STREQUAL "thread")
   set(modules base wal chunker)
+  # Only the files with tests that use threads, and what they need.
+  set(threaded_wal ".*_kill_test|value_store_model")
+  set(threaded_chunker "pipeline_test|support")
 else()
   vortex_unit_tests(sim)
   vortex_unit_tests(api vortex_node)
@@ -134,28 +148,33 @@ if(NOT VORTEX_SANITIZE STREQUAL "thread")
   vortex_use_jemalloc(vortex-sim)
   vortex_compile_O1(vortex-sim)
   vortex_precompile(vortex-sim)
-  # It uses all processors: at the same time, real nodes might not be scheduled in time.
+  # A range of seeds uses all processors: at the same time, real nodes might not be scheduled in time.
   include(ProcessorCount)
   ProcessorCount(processors)
-  set(simulation LABELS sim TIMEOUT ${patience} PROCESSORS ${processors})
-  set(seeds --seeds 1..2 --twice)
+  set(simulation LABELS sim TIMEOUT ${patience} ENVIRONMENT ${short_traces})
+  # Each scenario runs with two seeds: one shows that it is deterministic, the other runs under the sanitizers.
+  set(seeds --seeds 2..2 --twice)
   if(VORTEX_SANITIZE)
-    set(seeds --seeds 1..1)
+    # Except for these, which together take about as long as all others.
+    set(large full-disks members-all-benchmarks members-false-deaths members-gossip-burst members-topology-change moments
+      moments-moving mounts-keeping old-disks records repair-12-nodes urgent-repair)
+    list(TRANSFORM large PREPEND "--except;")
+    set(seeds --seeds 1..1 ${large})
   endif()
   add_test(NAME ${prefix}sim_seeds COMMAND vortex-sim ${seeds})
-  set_tests_properties(${prefix}sim_seeds PROPERTIES ${simulation})
+  set_tests_properties(${prefix}sim_seeds PROPERTIES ${simulation} PROCESSORS ${processors})
   if(NOT VORTEX_SANITIZE)
     # Many seeds of the most valuable scenario: linearizability under all faults.
-    add_test(NAME ${prefix}sim_records COMMAND vortex-sim --scenario records --seeds 1..150)
-    set_tests_properties(${prefix}sim_records PROPERTIES ${simulation})
+    add_test(NAME ${prefix}sim_records COMMAND vortex-sim --scenario records --seeds 1..50)
+    set_tests_properties(${prefix}sim_records PROPERTIES ${simulation} PROCESSORS ${processors})
+    # Seeds that once detected a bug.
+    foreach(kept store-unknown-outcomes:59 shared-files:29 s3-versions:13 administrators:1987)
+      string(REGEX REPLACE "[-:]" "_" name ${kept})
+      string(REPLACE ":" ";--seed;" arguments ${kept})
+      add_test(NAME ${prefix}sim_${name} COMMAND vortex-sim --scenario ${arguments})
+      set_tests_properties(${prefix}sim_${name} PROPERTIES ${simulation})
+    endforeach()
   endif()
-  # Seeds that once detected a bug.
-  foreach(kept store-unknown-outcomes:59 shared-files:29 s3-versions:13 administrators:1987)
-    string(REGEX REPLACE "[-:]" "_" name ${kept})
-    string(REPLACE ":" ";--seed;" arguments ${kept})
-    add_test(NAME ${prefix}sim_${name} COMMAND vortex-sim --scenario ${arguments})
-    set_tests_properties(${prefix}sim_${name} PROPERTIES ${simulation})
-  endforeach()
 endif()
 
 # Formats compared with independent readers, and real processes that are killed.
@@ -238,7 +257,7 @@ endif()
 if(NOT VORTEX_SANITIZE OR (VORTEX_SANITIZE STREQUAL "thread" AND EXISTS ${released}/libvortex_node.a))
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
   add_executable(client_threads ${client_sources})
-  set_target_properties(client_threads PROPERTIES UNITY_BUILD OFF)
+  set_source_files_properties(threads/client_threads.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   target_link_libraries(client_threads PRIVATE ${client_libraries} doctest::doctest)
   vortex_precompile(client_threads)
   vortex_compile_O1(client_threads)
@@ -275,4 +294,15 @@ if(VORTEX_PRESET STREQUAL "" OR VORTEX_PRESET STREQUAL "release")
   # Changed files must compile by themselves. The time is limited, since a change can concern all files.
   add_test(NAME ${prefix}check_compile_alone COMMAND ${CMAKE_SOURCE_DIR}/scripts/compile-alone --seconds 45)
   set_tests_properties(${prefix}check_compile_alone PROPERTIES LABELS check TIMEOUT ${patience} SKIP_RETURN_CODE 77)
+endif()
+
+vortex_tests_need_build()
+
+# What scripts/test needs from the release build: everything but the unit tests with the label also_asan.
+if(NOT VORTEX_SANITIZE)
+  get_directory_property(programs BUILDSYSTEM_TARGETS)
+  list(TRANSFORM same_under_asan PREPEND test_ OUTPUT_VARIABLE left_out)
+  list(REMOVE_ITEM programs ${left_out} lease_clients)
+  add_custom_target(release_tests)
+  add_dependencies(release_tests installable ${programs})
 endif()

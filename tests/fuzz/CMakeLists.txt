@@ -1,14 +1,22 @@
 # Each NAME_fuzz.cc is one program; the folder NAME beside it, where there is one, holds its seeds.
 set(VORTEX_FUZZ_SECONDS 10 CACHE STRING "how long ctest runs each fuzz target")
 
-# Of node/, only the parts that parse something: the rest would take longer to compile than everything else.
-set_target_properties(vortex_node PROPERTIES EXCLUDE_FROM_ALL ON)
+# Of dht/ and node/, only the parts that parse something: the rest would take longer to compile than everything else.
+set_target_properties(vortex_dht vortex_node PROPERTIES EXCLUDE_FROM_ALL ON)
+file(GLOB format_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/dht/members/*.cc ${CMAKE_SOURCE_DIR}/dht/partition/*.cc)
+foreach(name cluster/node_state groups/recoveries groups/starts)
+  list(APPEND format_sources ${CMAKE_SOURCE_DIR}/dht/${name}.cc)
+endforeach()
+add_library(vortex_dht_formats STATIC ${format_sources})
+target_link_libraries(vortex_dht_formats PUBLIC vortex_net vortex_wal)
+vortex_precompile(vortex_dht_formats)
+
 file(GLOB format_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/node/schema/*.cc)
 foreach(name chunks/receipt mount/posix_acl protocol/edit_order transfer/stream)
   list(APPEND format_sources ${CMAKE_SOURCE_DIR}/node/${name}.cc)
 endforeach()
 add_library(vortex_node_formats STATIC ${format_sources})
-target_link_libraries(vortex_node_formats PUBLIC vortex_dht vortex_chunker)
+target_link_libraries(vortex_node_formats PUBLIC vortex_dht_formats vortex_chunker)
 vortex_precompile(vortex_node_formats)
 
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*_fuzz.cc)
@@ -21,6 +29,7 @@ foreach(source ${sources})
   add_test(NAME ${prefix}${name} COMMAND ${CMAKE_SOURCE_DIR}/scripts/fuzz --no-build ${VORTEX_FUZZ_SECONDS} ${name})
   set_tests_properties(${prefix}${name} PROPERTIES LABELS fuzz TIMEOUT 3600)
 endforeach()
+vortex_tests_need_build()
 
 # The tools are not built for fuzzing.
 foreach(name aws_chunks cors dates digest http_message http_parser if_header object_checksum object_metadata signature
