@@ -29,7 +29,7 @@ constexpr int kWrongUsage = 2;
 constexpr const char* kUsage =
     "usage: vortex-sim --scenario NAME --seed N [--trace] [--faults PLAN.json] [--save-faults FILE] [--twice] "
     "[--json]\n"
-    "       vortex-sim --seeds A..B [--scenario NAME | --except NAME...] [--faults PLAN.json] [--twice] [--jobs N]\n"
+    "       vortex-sim --seeds A..B [--scenario NAME | [--except NAME]...] [--faults PLAN.json] [--twice] [--jobs N]\n"
     "                  [--limit S] [--json]\n"
     "       vortex-sim --list [--json]\n"
     "exit status: 0 clean, 10 safety violation, 11 liveness failure, 12 crash, 2 wrong usage\n";
@@ -105,6 +105,7 @@ std::string parse(Options& options, int argc, char** argv) {
     return "no scenario \"" + *options.scenario + "\"; see --list";
   if (options.seed.has_value() == options.first.has_value()) return "specify either --seed N or --seeds A..B";
   if (options.seed && !options.scenario) return "--seed requires --scenario";
+  if (options.scenario && !options.except.empty()) return "specify either --scenario or --except";
   return {};
 }
 
