@@ -15,7 +15,6 @@ sys.path.insert(0, os.path.join(HERE, "..", "smoke"))
 from cluster import PATIENCE, Cluster
 from picture import moon
 
-BASE_PORT = 18110
 MODULES = os.path.normpath(os.path.join(HERE, "..", "..", "build", "browser", "node_modules"))
 SKIPPED = 77
 
@@ -25,7 +24,7 @@ def main(programs, script="console_test.js", *arguments):
     if not (chromium and shutil.which("node") and shutil.which("rclone") and os.path.isdir(MODULES)):
         print("skipped: Chromium, Node.js, rclone or playwright-core is missing; 'scripts/setup browser' installs them")
         return SKIPPED
-    with Cluster(programs, 5, BASE_PORT, flags=("--partitions", "16", "--rereplicate-after", "4s")) as cluster:
+    with Cluster(programs, 5, flags=("--partitions", "16", "--rereplicate-after", "4s")) as cluster:
         cluster.wait_healthy()
         with open(cluster.file("moon.png"), "wb") as file:
             file.write(moon(200))

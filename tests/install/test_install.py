@@ -14,8 +14,6 @@ import tempfile
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "smoke"))
 from cluster import Cluster  # noqa: E402
 
-BASE_PORT = 17650
-
 
 def run(*words, stdin=None, **options):
     done = subprocess.run(words, input=stdin, capture_output=True, timeout=1200, check=False, **options)
@@ -87,7 +85,7 @@ def check_service(prefix):
 
 
 def use_examples(prefix, scratch):
-    with Cluster(f"{prefix}/bin", 3, BASE_PORT) as cluster:
+    with Cluster(f"{prefix}/bin", 3) as cluster:
         key = os.path.join(cluster.data, "node-1", "root.key")
         where = (cluster.address(2), key)
         said = run(f"{scratch}/hello", *where).decode()
@@ -104,9 +102,9 @@ def use_examples(prefix, scratch):
         cluster.run("rm", "/piped")
         expect(run(f"{scratch}/pipe", *where, "get", "/.snapshots/then/piped") == content, "a file of a snapshot")
         token = cluster.json("token", "create", node=1)["token"]
-        joined = run(f"{scratch}/embedded", f"{scratch}/fourth", f"127.0.0.1:{BASE_PORT + 3}", token, stdin=b"\n")
+        joined = run(f"{scratch}/embedded", f"{scratch}/fourth", cluster.address(4), token, stdin=b"\n")
         expect(b"listens on" in joined, "a fourth node inside a process")
-    alone = run(f"{scratch}/embedded", f"{scratch}/alone", f"127.0.0.1:{BASE_PORT}", stdin=b"\n").decode()
+    alone = run(f"{scratch}/embedded", f"{scratch}/alone", cluster.address(1), stdin=b"\n").decode()
     expect("listens on" in alone and "mine" in alone, "a cluster inside a process")
 
 

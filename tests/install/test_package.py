@@ -11,6 +11,10 @@ import subprocess
 import sys
 import tempfile
 
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "smoke"))
+
+from ports import reserve_ports  # noqa: E402
+
 # Runs inside the copy; the first command that fails ends it.
 INSIDE = r"""
 set -eux
@@ -26,14 +30,14 @@ if command -v systemd-analyze >/dev/null; then systemd-analyze verify --man=no /
 grep -q Type=vortex /lib/systemd/system/mnt-vortex.mount
 
 cat >/etc/vortex/node.json <<JSON
-{"data": "/var/lib/vortex", "listen": "127.0.0.1:17690", "partitions": 4, "log-file": "/var/lib/vortex/log"}
+{"data": "/var/lib/vortex", "listen": "$ADDRESS", "partitions": 4, "log-file": "/var/lib/vortex/log"}
 JSON
 node="setpriv --reuid=vortex --regid=vortex --clear-groups vortex-node --config /etc/vortex/node.json"
 $node --create >/tmp/ready &
 pid=$!
 for i in $(seq 3000); do grep -q ready /tmp/ready && break; sleep 0.1; done
 grep ready /tmp/ready
-client="vortex --connect 127.0.0.1:17690 --key /var/lib/vortex/root.key"
+client="vortex --connect $ADDRESS --key /var/lib/vortex/root.key"
 echo installed | $client store - /it
 test "$($client cat /it)" = installed
 mv /var/lib/vortex/log /var/lib/vortex/log.1
@@ -85,6 +89,7 @@ def main(build):
             print(f"expected one package, not {packages}")
             return 1
         os.mkdir(f"{base}/copy")
+        os.environ["ADDRESS"] = f"127.0.0.1:{reserve_ports()}"
         done = subprocess.run(["unshare", "-m", "sh", "-c", OUTSIDE, "sh", f"{base}/copy", f"{base}/made/{packages[0]}",
                                INSIDE], check=False, timeout=1500, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         if done.returncode not in (0, 77):

@@ -15,7 +15,6 @@ import tempfile
 
 from cluster import Cluster, CommandFailed, until
 
-BASE_PORT = 18650
 SKIPPED = 77
 ROOT, OWNER, NAMED, MEMBER, OTHER = (0, 0, []), (1001, 1001, []), (1002, 1002, []), (1003, 1003, [2000]), (1004, 1004, [])
 EVERYTHING = "getfacl -n $(find . | sort); stat -c '%n %a %u %g' $(find . | sort)"
@@ -89,7 +88,7 @@ def main(programs, count):
         if not possible or shell(local, ROOT, "setfacl -m u:1002:r . && setfacl -b .") != "status 0":
             print("skipped: this needs root, /dev/fuse, setfacl, and a local file system with access control lists")
             return SKIPPED
-        with Cluster(programs, 1, BASE_PORT, flags=("--partitions", "4")) as cluster:
+        with Cluster(programs, 1, flags=("--partitions", "4")) as cluster:
             one, two = cluster.file("one"), cluster.file("two")
             os.chmod(cluster.base, 0o711)  # other users pass through it
             try:

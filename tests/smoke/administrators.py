@@ -18,7 +18,6 @@ from cluster import Cluster, CommandFailed, until
 from torture import Client, Tally, attempt
 
 NODES, NODES_MAX = 7, 9
-BASE_PORT = 17800
 CLIENTS = 3
 BUSY, PRECONDITION, NOT_FOUND = 8, 4, 3  # not found: the other administrator has evicted it
 
@@ -63,7 +62,7 @@ class Administrator:
     def evict(self):
         node = self.dice.choice(self.nodes())
         if self.command("evict", node["id"]):
-            number = int(node["address"].rsplit(":", 1)[1]) - BASE_PORT + 1
+            number = self.cluster.index_of(node["address"])
             self.cluster.run("dev", "kill", str(number), "--data", self.cluster.data)
 
     def add(self):
@@ -90,7 +89,7 @@ def main(programs, minutes=10.0, seed=None):
     seed = random.randrange(10**9) if seed is None else seed
     print(f"seed {seed}, {minutes:g} minutes", flush=True)
     tally, log, over = Tally(), collections.Counter(), threading.Event()
-    with Cluster(programs, NODES, BASE_PORT) as cluster:
+    with Cluster(programs, NODES) as cluster:
         cluster.run("mkdir", "/torture")
         cluster.wait_healthy()
         clients = [Client(cluster, number, seed, tally) for number in range(CLIENTS)]

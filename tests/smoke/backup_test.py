@@ -14,7 +14,6 @@ import sys
 from cluster import Cluster, until
 from sample_tree import MIB, expect, expect_same, fetched, flip, store_sample, write
 
-BASE_PORT = 18300
 FLAGS = ["--partitions", "16"]
 
 
@@ -203,7 +202,7 @@ def changed_meanwhile(cluster):
 
 
 def main(programs):
-    with Cluster(programs, 3, BASE_PORT, flags=FLAGS) as cluster:
+    with Cluster(programs, 3, flags=FLAGS) as cluster:
         running = start_stuck(cluster, "/interrupted", cluster.file("interrupted"))
         try:
             left = killed(cluster)
@@ -214,7 +213,7 @@ def main(programs):
             complete_and_incremental(cluster, plain, sample)
             parts_and_existing_files(cluster, plain)
             damaged_and_pruned(cluster, plain)
-            with Cluster(programs, 1, BASE_PORT + 10, flags=FLAGS) as new:
+            with Cluster(programs, 1, flags=FLAGS) as new:
                 new.run("restore", sealed, "/", "--passphrase-file", secret)
                 expect_same(fetched(new, "/"), sample, "the new cluster")
                 policies(cluster, new)

@@ -25,7 +25,6 @@ from real_clients import CLIENTS, Rclone, contents
 from s3_client import S3
 from sample_tree import MIB, expect_same, write
 
-BASE_PORT = 18950
 QUICK = ("rclone", "s3cmd", "restic")
 SKIPPED = 77
 NAMES = ["a b+c%20&=?#.txt", "ümläut/日本 語/🌙", "quote'\"<>&", "x" * 200, "a-b", "a/b", "a0", "a/b c/d", ".hidden", "-dash", "dot.",
@@ -144,7 +143,7 @@ def main():
     if missing:
         print("not installed:", *missing)
         sys.exit(SKIPPED)
-    with Cluster(os.path.abspath(options.programs), 3, BASE_PORT) as cluster:
+    with Cluster(os.path.abspath(options.programs), 3) as cluster:
         nodes = cluster.json("dev", "status")["nodes"]
         key = cluster.json("key", "create", "rw:/")
         s3 = S3(nodes[0]["http"], key["s3_access_key_id"], key["s3_secret_access_key"])

@@ -8,6 +8,8 @@ import subprocess
 import tempfile
 import time
 
+from ports import reserve_ports
+
 # After this many seconds a test gives up. Clusters that work need a small part of it, also on a busy machine.
 PATIENCE = 300
 
@@ -31,14 +33,14 @@ class CommandFailed(Exception):
 class Cluster:
     """A context manager: the cluster runs inside the with-block, and nothing is left behind."""
 
-    def __init__(self, programs, nodes, base_port, topology="all-to-all", transport="tls", flags=(), folder=None):
+    def __init__(self, programs, nodes, topology="all-to-all", transport="tls", flags=(), folder=None):
         self.vortex_program = os.path.join(programs, "vortex")
         if folder is None and os.access("/dev/shm", os.W_OK):
             folder = "/dev/shm"
         self.base = tempfile.mkdtemp(prefix="vortex-", dir=folder)
         self.data = os.path.join(self.base, "cluster")
-        self.base_port = base_port
-        self.up = ["dev", "up", "--data", self.data, "--nodes", str(nodes), "--base-port", str(base_port),
+        self.base_port = reserve_ports()
+        self.up = ["dev", "up", "--data", self.data, "--nodes", str(nodes), "--base-port", str(self.base_port),
                    "--topology", topology, "--transport", transport, "--", *flags]
         self.environment = {k: v for k, v in os.environ.items() if not k.startswith("VORTEX_")}
         self.environment["VORTEX_CONFIG"] = os.path.join(self.data, "client.json")
@@ -75,6 +77,9 @@ class Cluster:
 
     def address(self, index):
         return f"127.0.0.1:{self.base_port + index - 1}"
+
+    def index_of(self, address):
+        return int(address.rsplit(":", 1)[1]) - self.base_port + 1
 
     def start(self, *words, node=None, **options):
         """Starts `vortex` without waiting for it, optionally through a certain node."""

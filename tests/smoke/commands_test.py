@@ -19,8 +19,6 @@ import time
 
 from cluster import PATIENCE, Cluster, CommandFailed, until
 
-BASE_PORT = 17550
-
 
 def expect(what, wanted):
     if not what:
@@ -570,7 +568,7 @@ def examined(cluster):
 
 def main(programs):
     failures = 0
-    with Cluster(programs, 3, BASE_PORT) as cluster:
+    with Cluster(programs, 3) as cluster:
         for part in (trees, synchronized, modes, resumed, interrupted, links, keys, secrets, way_back, versions,
                      snapshots, parts, long_names, places, metrics, keeping, looking_around, truth, started_together,
                      fields, on_a_terminal, figures, examined):

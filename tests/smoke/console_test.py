@@ -14,7 +14,6 @@ import urllib.parse
 
 from cluster import PATIENCE, Cluster, until
 
-BASE_PORT = 18100
 OWN = {"X-Vortex-Console": "1"}
 PAGE_BYTES_MAX = 150_000
 STREAMS_OF_KEY = 128
@@ -197,7 +196,7 @@ def check_streams(cluster, node, admin):
 
 
 def main(programs):
-    with Cluster(programs, 3, BASE_PORT, flags=("--partitions", "16")) as cluster:
+    with Cluster(programs, 3, flags=("--partitions", "16")) as cluster:
         cluster.wait_healthy()
         cluster.run("store", "-", "/secret", stdin=os.urandom(1 << 20))
         first = cluster.json("dev", "status")["nodes"][0]

@@ -12,7 +12,6 @@ import time
 from cluster import Cluster
 from console_test import Api, next_event
 
-BASE_PORT = 18120
 HISTORY_EVERY = 10  # seconds, as the page asks
 
 
@@ -31,7 +30,7 @@ def view(session):
 
 
 def main(programs, seconds):
-    with Cluster(programs, 5, BASE_PORT) as cluster:
+    with Cluster(programs, 5) as cluster:
         cluster.wait_healthy()
         nodes = cluster.json("dev", "status")["nodes"]
         key = cluster.json("key", "create", "r:/")["key"]

@@ -33,7 +33,6 @@ from cluster import Cluster, CommandFailed, until
 from salvage_test import kill_all
 from sample_tree import MIB, describe, expect, expect_same, flip, write
 
-BASE_PORT = 18340
 CLIENTS = 8
 FILE_MIB = 16
 BLOCK = 4096
@@ -157,7 +156,7 @@ def working_clients(cluster):
 
 
 def consistent(options):
-    with Cluster(options.programs, 5, BASE_PORT, folder=options.folder, flags=["--partitions", "16"]) as cluster:
+    with Cluster(options.programs, 5, folder=options.folder, flags=["--partitions", "16"]) as cluster:
         here, there = cluster.file("live"), cluster.file("backup")
         for number in range(CLIENTS):
             for name in (f"a/counter-{number}", f"z/counter-{number}", f"a/token-{number}"):
@@ -189,7 +188,7 @@ def consistent(options):
 
 
 def incremental(options):
-    with Cluster(options.programs, 3, BASE_PORT, folder=options.folder) as cluster:
+    with Cluster(options.programs, 3, folder=options.folder) as cluster:
         store_large(cluster, options.mib)
         store_small(cluster, options.files, 4096)
 
@@ -235,7 +234,7 @@ def damage_blocks(paths, share):
 
 
 def salvage(options):
-    with Cluster(options.programs, 3, BASE_PORT, folder=options.folder) as cluster:
+    with Cluster(options.programs, 3, folder=options.folder) as cluster:
         store_large(cluster, options.mib)
         store_small(cluster, options.files, 4096)
         cluster.wait_healthy()
@@ -291,7 +290,7 @@ def gauge(cluster, name):
 
 
 def space(options):
-    with Cluster(options.programs, 3, BASE_PORT, folder=options.folder, flags=["--trash", "0", "--reclaim-grace", "1s"]) as cluster:
+    with Cluster(options.programs, 3, folder=options.folder, flags=["--trash", "0", "--reclaim-grace", "1s"]) as cluster:
         def usage():
             return gauge(cluster, "vortex_metadata_kept_bytes") / MIB, cluster.json("df")["bytes_stored"] / MIB
 
@@ -313,7 +312,7 @@ def space(options):
 
 
 def restart(options):
-    with Cluster(options.programs, 5, BASE_PORT, folder=options.folder) as cluster:
+    with Cluster(options.programs, 5, folder=options.folder) as cluster:
         store_small(cluster, options.files, 100)
         snapshot(cluster, options.files)
         kill_all(cluster)

@@ -16,7 +16,6 @@ import mount_trouble
 from cluster import Cluster, CommandFailed, until
 
 NODES = 3
-BASE_PORT = 17860
 DISK_MIB = 128
 FILE_BYTES = 3_000_000
 NO_SPACE = 10
@@ -96,7 +95,7 @@ def run(cluster):
 def main(programs):
     # A node that has not noticed the full disks yet would put files into the trash, and keep them once there is space.
     flags = ("--partitions", "16", "--reclaim-grace", "5s", "--trash", "0")
-    cluster = Cluster(programs, NODES, BASE_PORT, transport="plain", flags=flags)
+    cluster = Cluster(programs, NODES, transport="plain", flags=flags)
     try:
         if os.geteuid() != 0 or not mount_disks(cluster):
             print("full disks: skipped, file systems cannot be mounted")

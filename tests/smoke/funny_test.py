@@ -13,7 +13,6 @@ from cluster import Cluster
 from picture import moon
 
 NODES = 5
-BASE_PORT = 17400
 WHALE_BYTES = 48 << 20
 FISH = 120
 
@@ -45,7 +44,7 @@ def same(cluster, path, content, node):
 
 
 def main(programs):
-    with Cluster(programs, NODES, BASE_PORT) as cluster:
+    with Cluster(programs, NODES) as cluster:
         say(f"{NODES} nodes hold hands. There is no boss, so meetings are short.")
 
         picture = moon()

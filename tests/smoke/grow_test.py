@@ -18,7 +18,6 @@ import time
 from cluster import PATIENCE, Cluster, CommandFailed, until
 
 NODES = 5
-BASE_PORT = 17700
 CLIENTS = 8
 FILES = 160
 FILE_BYTES = 768 << 10
@@ -191,7 +190,7 @@ def leaves(cluster, clients):
 
 
 def main(programs, strict):
-    with Cluster(programs, NODES, BASE_PORT, transport="plain") as cluster:
+    with Cluster(programs, NODES, transport="plain") as cluster:
         contents = {}
         for number in range(FILES):
             contents[f"/file-{number}"] = os.urandom(FILE_BYTES + number)

@@ -12,7 +12,6 @@ import sys
 from cluster import Cluster, until
 
 NODES = 5
-BASE_PORT = 17500
 FILES = 24
 FILE_BYTES = 3 << 20
 
@@ -59,7 +58,7 @@ def flip(path, every):
 
 def main(programs):
     flags = ("--rereplicate-after", "4s", "--reclaim-grace", "2s", "--trash", "2s")
-    with Cluster(programs, NODES, BASE_PORT, flags=flags) as cluster:
+    with Cluster(programs, NODES, flags=flags) as cluster:
         contents = {}
         for number in range(FILES):
             path = f"/file-{number}"

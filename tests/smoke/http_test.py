@@ -23,7 +23,6 @@ from cluster import Cluster, until
 from http_server_checks import access_log, graceful_stop, hostile_requests
 from s3_client import S3, Connection
 
-BASE_PORT = 18150
 AWKWARD = ["a b+c%20&=?#.txt", "ümläut/日本 語", "quote'\"<>&", "x" * 255, "a-b", "a/b", "a0", "a/b c/d", ".hidden", "tab\tnew"]
 LARGE = 11 * 1024 * 1024 + 17
 PART = 5 * 1024 * 1024
@@ -443,7 +442,7 @@ def encrypted(programs):
     """The certificate is read again after a signal, and connections are accepted before and after it."""
     certificate = os.path.join(os.path.dirname(os.path.abspath(__file__)), "localhost.pem")
     flags = ("--http-cert", certificate, "--http-key", certificate)
-    with Cluster(programs, 1, BASE_PORT + 10, flags=flags) as cluster:
+    with Cluster(programs, 1, flags=flags) as cluster:
         (node,) = cluster.json("dev", "status", "--data", cluster.data)["nodes"]
         trust = ssl.create_default_context(cafile=certificate)
         for _ in range(2):
@@ -495,7 +494,7 @@ def plain_http(cluster, s3, other):
 
 def main(programs):
     with (tempfile.TemporaryDirectory() as logs,
-          Cluster(programs, 3, BASE_PORT, flags=("--http-domain", "s3.test", "--http-access-log", logs + "/access")) as cluster):
+          Cluster(programs, 3, flags=("--http-domain", "s3.test", "--http-access-log", logs + "/access")) as cluster):
         nodes = cluster.json("dev", "status", "--data", cluster.data)["nodes"]
         with open(os.path.join(cluster.data, "s3.env"), encoding="utf-8") as file:
             settings = dict(line[len("export ") :].strip().split("=", 1) for line in file)

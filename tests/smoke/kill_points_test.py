@@ -17,7 +17,6 @@ import time
 from cluster import Cluster, CommandFailed, until
 
 NODES = 3
-BASE_PORT = 17980
 LARGE, SMALL = 300_000, 700
 RECLAIMED_WITHIN = 900  # unfinished uploads are kept for 2 minutes
 # Error codes that are useless or misleading for a user.
@@ -141,7 +140,7 @@ def sound(cluster):
 def main(programs, library):
     names = all_points()
     must({name.split(":")[0] for name in names} == {"member", "client"}, f"the list of kill points is incomplete: {names}")
-    cluster = Cluster(programs, NODES, BASE_PORT, topology="ring", flags=("--log-level", "debug", "--reclaim-grace", "1s", "--trash", "0"))
+    cluster = Cluster(programs, NODES, topology="ring", flags=("--log-level", "debug", "--reclaim-grace", "1s", "--trash", "0"))
     trap = cluster.file("trap")
     cluster.environment.update(LD_PRELOAD=library, END_AT_POINT=trap)
     with cluster:

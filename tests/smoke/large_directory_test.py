@@ -11,7 +11,6 @@ import time
 
 from cluster import Cluster
 
-BASE_PORT = 17650
 CLIENTS = 10
 
 
@@ -44,7 +43,7 @@ class Changer(threading.Thread):
 
 
 def main(programs, entries):
-    with Cluster(programs, 3, BASE_PORT, transport="plain", flags=("--partitions", "16")) as cluster:
+    with Cluster(programs, 3, transport="plain", flags=("--partitions", "16")) as cluster:
         make_local(cluster.file("d"), entries)
         begun = time.monotonic()
         cluster.run("store", "-r", cluster.file("d"), "/d")

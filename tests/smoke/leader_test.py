@@ -17,7 +17,6 @@ import time
 from cluster import Cluster, CommandFailed, until
 
 NODES = 5
-BASE_PORT = 17600
 WRITERS = 3
 AMPLE = 60  # stores that show how writers fare
 KILL_WITHIN, SILENCE_WITHIN = 2.0, 5.0
@@ -97,7 +96,7 @@ def leader_of_load(cluster):
     while not (leader := cluster.json("where", "/load/first")["partition"]["leader"]):
         time.sleep(0.2)
     address = next(node["address"] for node in cluster.json("nodes")["nodes"] if node["id"] == leader)
-    return int(address.rsplit(":", 1)[1]) - BASE_PORT + 1
+    return cluster.index_of(address)
 
 
 def pid_of(cluster, index):
@@ -112,7 +111,7 @@ def check(took, within, what):
 
 
 def main(programs, strict):
-    with Cluster(programs, NODES, BASE_PORT, transport="plain") as cluster:
+    with Cluster(programs, NODES, transport="plain") as cluster:
         cluster.wait_healthy()
         cluster.run("mkdir", "/load")
         cluster.run("store", "-", "/load/first", stdin=b"first")

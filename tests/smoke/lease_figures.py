@@ -13,7 +13,6 @@ import time
 
 from cluster import Cluster, until
 
-BASE_PORT = 19050
 NODES = 3
 
 
@@ -77,7 +76,7 @@ def killed(cluster):
 
 def main(programs, names):
     # Without a trash, the removed file disappears with the session.
-    with Cluster(programs, NODES, BASE_PORT, flags=("--partitions", "16", "--trash", "0")) as cluster:
+    with Cluster(programs, NODES, flags=("--partitions", "16", "--trash", "0")) as cluster:
         cluster.wait_healthy()
         for part in (cached, shared, killed):
             if not names or part.__name__ in names:

@@ -15,7 +15,8 @@ import sys
 import tempfile
 import time
 
-BASE_PORT = 17520
+from ports import reserve_ports
+
 WITHIN = 300.0
 PARTITIONS = 16
 PATIENCE = 15
@@ -76,9 +77,10 @@ class Test:
         self.programs, self.base = programs, base
         self.nodes = []
         self.key = None
+        self.base_port = reserve_ports()
 
     def node(self, name):
-        node = Node(self.programs, self.base, name, BASE_PORT + len(self.nodes))
+        node = Node(self.programs, self.base, name, self.base_port + len(self.nodes))
         self.nodes.append(node)
         return node
 

@@ -17,7 +17,6 @@ from cluster import PATIENCE, Cluster, until
 from native_client import OK, Fields, NativeClient, sized
 
 NODES = 3
-BASE_PORT = 17960
 CLIENTS, FILE_BYTES = 2, 160 << 20
 AT_REST_KIB = 32 * 1024  # including caches for the next clients a node uses 50 to 125 MiB
 FILES, CLIENT_KIB = 40_000, 320 * 1024  # usual: 175 MiB, however many files there are
@@ -63,7 +62,7 @@ def read_at_once(cluster, pid):
 
 
 def main(programs):
-    with Cluster(programs, NODES, BASE_PORT, transport="plain", folder=tempfile.gettempdir()) as cluster:
+    with Cluster(programs, NODES, transport="plain", folder=tempfile.gettempdir()) as cluster:
         cluster.wait_healthy()
         content = os.urandom(FILE_BYTES)
         with ThreadPoolExecutor(CLIENTS) as clients:

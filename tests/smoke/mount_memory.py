@@ -16,7 +16,6 @@ from concurrent.futures import ThreadPoolExecutor
 from cluster import Cluster, until
 from memory_test import memory_kib
 
-BASE_PORT = 19520
 AT_REST_MIB, BUSY_MIB = 64, 512
 MIB = 1 << 20
 FILES_AT_ONCE = 100_000
@@ -86,7 +85,7 @@ def main():
     parser.add_argument("--rest", type=int, default=160, help="seconds to wait afterwards (default: 160)")
     parser.add_argument("--folder", default="/var/tmp", help="for the data of the cluster (default: /var/tmp)")
     options = parser.parse_args()
-    with Cluster(options.programs, 1, BASE_PORT, folder=options.folder) as cluster:
+    with Cluster(options.programs, 1, folder=options.folder) as cluster:
         for first in range(0, options.files, FILES_AT_ONCE):
             create_files(cluster, range(first, min(first + FILES_AT_ONCE, options.files)))
         mounted = cluster.file("mounted")

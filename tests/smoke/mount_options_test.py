@@ -21,7 +21,6 @@ from cluster import Cluster, until
 from mount_test import SKIPPED
 from mounts import expect, fails, read, write
 
-BASE_PORT = 19300
 ORDINARY_USER = 65534
 MIB = 1 << 20
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -250,7 +249,7 @@ def main():
         print("skipped: needs /dev/fuse and a mount namespace")
         return SKIPPED
     begun = time.monotonic()
-    with Cluster(sys.argv[1], 3, BASE_PORT) as cluster, mounted(cluster, "one") as one, mounted(cluster, "two") as two:
+    with Cluster(sys.argv[1], 3) as cluster, mounted(cluster, "one") as one, mounted(cluster, "two") as two:
         installed = install(cluster, sys.argv[1])
         try:
             for part, *arguments in ((synchronous, one, two), (overwritten, one, two), (access_times, cluster, one, two),

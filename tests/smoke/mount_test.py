@@ -25,7 +25,6 @@ import mount_trouble
 from cluster import Cluster, CommandFailed, until
 from mounts import expect, fails, kill_mount, read, write
 
-BASE_PORT = 17850
 SKIPPED = 77
 
 
@@ -336,7 +335,7 @@ def main():
         print("skipped: /dev/fuse is not available")
         return SKIPPED
     begun = time.monotonic()
-    with Cluster(sys.argv[1], 3, BASE_PORT) as cluster:
+    with Cluster(sys.argv[1], 3) as cluster:
         one, two = cluster.file("one"), cluster.file("two")
         os.mkdir(one)
         os.mkdir(two)

@@ -20,7 +20,6 @@ import mount_programs
 from cluster import PATIENCE, Cluster, CommandFailed, until
 from mounts import expect, fails, kill_mount, mounted, read, write
 
-BASE_PORT = 19410
 WORKERS = 4
 
 # Holds a lock, and has written to the file. Then it waits in fsync(), once it reads a line.
@@ -231,7 +230,7 @@ def fill(cluster, directory, size, syncs):
 
 def main(programs, *parts):
     parts = parts or ("dies", "silent", "away", "killed", "sqlite")
-    with Cluster(programs, 3, BASE_PORT, transport="plain") as cluster, \
+    with Cluster(programs, 3, transport="plain") as cluster, \
             mounted(cluster, cluster.file("one")) as one, mounted(cluster, cluster.file("two")) as two:
         for part in ("dies", "silent"):
             for index in (1, 2, 3) if part in parts else ():

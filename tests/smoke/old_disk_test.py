@@ -14,7 +14,6 @@ import sys
 
 from cluster import PATIENCE, Cluster, until
 
-BASE_PORT = 17620
 FILES = 40
 
 
@@ -119,7 +118,7 @@ def restore_majority(cluster, programs):
 def refuse_copy(cluster, programs):
     data = copy_of(cluster, 1, "copy")
     cluster.wait_healthy()  # it was paused, and must be known to run
-    address = f"127.0.0.1:{BASE_PORT + 10}"
+    address = cluster.address(10)
     ended = subprocess.run([os.path.join(programs, "vortex-node"), "--data", data, "--listen", address, "--transport", "plain"],
                            capture_output=True, text=True, timeout=PATIENCE, check=False)
     must(ended.returncode != 0 and "ready" not in ended.stdout, "a copy of a running node was accepted")
@@ -129,7 +128,7 @@ def refuse_copy(cluster, programs):
 
 
 def main(programs):
-    with Cluster(programs, 3, BASE_PORT, transport="plain", flags=("--partitions", "16")) as cluster:
+    with Cluster(programs, 3, transport="plain", flags=("--partitions", "16")) as cluster:
         cluster.wait_healthy()
         restore_one(cluster)
         restore_majority(cluster, programs)

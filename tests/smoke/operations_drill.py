@@ -16,7 +16,6 @@ import sys
 from cluster import Cluster, until
 from sample_tree import expect
 
-BASE_PORT = 18900
 FILES = {"/photos/2026/small": b"The moon is up.", "/photos/2026/large": os.urandom(3_000_000), "/photos/other": os.urandom(200_000)}
 
 
@@ -30,7 +29,7 @@ def show(cluster, *words, statuses=(0,), stdin=None):
 
 @contextlib.contextmanager
 def filled(programs, count, *flags):
-    with Cluster(programs, count, BASE_PORT, flags=("--partitions", "16", *flags)) as cluster:
+    with Cluster(programs, count, flags=("--partitions", "16", *flags)) as cluster:
         cluster.run("mkdir", "-p", "/photos/2026")
         for path, content in FILES.items():
             cluster.run("store", "-", path, stdin=content)
@@ -169,7 +168,7 @@ def new_machines(programs):
     with filled(programs, 3) as cluster:
         old = [id_of(cluster, number) for number in (1, 2, 3)]
         show(cluster, "backup", "create", "/", cluster.file("move"))
-        with Cluster(programs, 1, BASE_PORT + 10, flags=("--partitions", "16")) as other:
+        with Cluster(programs, 1, flags=("--partitions", "16")) as other:
             show(other, "restore", cluster.file("move"), "/")
             expect_files(other)
         for _ in old:

@@ -17,7 +17,6 @@ import time
 
 from cluster import Cluster, until
 
-BASE_PORT = 18100
 PAUSE = 5.0
 ALL_PAUSED = 3.0  # seconds
 TOO_FEW_NODES, REFUSED, TIMED_OUT = 5, 6, 8  # exit statuses
@@ -155,7 +154,7 @@ def diagnostics(cluster):
 
 
 def main(programs, strict):
-    with Cluster(programs, 3, BASE_PORT) as cluster:
+    with Cluster(programs, 3) as cluster:
         cluster.wait_healthy()
         diagnostics(cluster)
         clients_continue(cluster, strict)

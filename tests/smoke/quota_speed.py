@@ -10,12 +10,11 @@ import time
 
 from cluster import Cluster
 
-BASE_PORT = 18670
 COUNTS = 10
 
 
 def main(programs, files):
-    with Cluster(programs, 3, BASE_PORT, transport="plain", flags=("--partitions", "16")) as cluster:
+    with Cluster(programs, 3, transport="plain", flags=("--partitions", "16")) as cluster:
         cluster.wait_healthy()
         pids = [node["pid"] for node in cluster.json("dev", "status", "--data", cluster.data)["nodes"]]
 

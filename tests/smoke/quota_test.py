@@ -13,7 +13,6 @@ from cluster import Cluster, CommandFailed, until
 from mount_test import expect, fails, read, write
 from s3_client import S3
 
-BASE_PORT = 18600
 KIB = 1024
 PARENTS_CACHED_S = 2
 NOT_FOUND, WRONG_USAGE, DENIED, NO_SPACE = 3, 2, 6, 10
@@ -160,7 +159,7 @@ def nodes_die(cluster):
 
 
 def main(programs):
-    with Cluster(programs, 3, BASE_PORT, flags=("--partitions", "16")) as cluster:
+    with Cluster(programs, 3, flags=("--partitions", "16")) as cluster:
         command_line(cluster)
         other_keys(cluster)
         over_http(cluster)

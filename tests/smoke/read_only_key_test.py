@@ -19,7 +19,6 @@ from http_test import LOCK_INFO, expect
 from native_client import EXPIRED, NOT_FOUND, OK, PERMISSION_DENIED, Fields, NativeClient, sized
 from s3_client import S3
 
-BASE_PORT = 18700
 FIND_PARTITIONS, MAKE_DIRECTORY, OPEN_UPLOAD, RENEW_UPLOAD, ADD_COPIES, ABORT_UPLOAD = 116, 132, 138, 139, 140, 143
 RENEW_SESSION, LOCK_FILE, LOOK_UP_FILE, REFER_TO_CHUNKS, REPORT_METRICS, GET_QUOTAS = 149, 172, 163, 164, 187, 231
 END_SESSION, KEEP_OPEN_FILE, READ_CHUNK = 150, 171, 161
@@ -309,7 +308,7 @@ def create_key(cluster, *rules):
 
 
 def main(programs):
-    with Cluster(programs, 3, BASE_PORT, transport="plain", flags=("--partitions", "4")) as cluster:
+    with Cluster(programs, 3, transport="plain", flags=("--partitions", "4")) as cluster:
         prepare(cluster)
         key, credentials = create_key(cluster, "r:/pub")
         other_key, _ = create_key(cluster, "rw:/secret")

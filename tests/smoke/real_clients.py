@@ -10,9 +10,8 @@ import urllib.error
 import urllib.request
 
 from cluster import PATIENCE, until
+from ports import reserve_ports
 from sample_tree import write
-
-REGISTRY = "127.0.0.1:18959"
 
 
 def read(path):
@@ -239,8 +238,9 @@ class Registry(Client):
     def configure(self):
         s3 = {"region": "us-east-1", "regionendpoint": self.url, "bucket": self.bucket, "secure": False, "chunksize": 5 << 20,
               "accesskey": self.s3.key, "secretkey": self.s3.secret, "multipartcopythresholdsize": 8 << 20}
+        self.address = f"127.0.0.1:{reserve_ports()}"
         storage = {"s3": s3, "delete": {"enabled": True}, "maintenance": {"uploadpurging": {"enabled": False}}}
-        self.file = self.settings("registry.yml", json.dumps({"version": "0.1", "storage": storage, "http": {"addr": REGISTRY}}))
+        self.file = self.settings("registry.yml", json.dumps({"version": "0.1", "storage": storage, "http": {"addr": self.address}}))
         self.manifests = set()
 
     @contextlib.contextmanager
@@ -257,7 +257,7 @@ class Registry(Client):
                 server.terminate()
 
     def ask(self, method, path, body=None, kind="application/octet-stream"):
-        url = path if path.startswith("http:") else f"http://{REGISTRY}/v2/{path}"
+        url = path if path.startswith("http:") else f"http://{self.address}/v2/{path}"
         request = urllib.request.Request(url, body, {"Content-Type": kind, "Accept": self.MANIFEST}, method=method)
         try:
             with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE) as response:

@@ -14,7 +14,6 @@ import sys
 from cluster import Cluster, until
 from salvage_test import kill_all
 
-BASE_PORT = 18400
 PARTITIONS = 16
 USAGE, REFUSED, DENIED = 2, 4, 6  # exit statuses
 
@@ -83,7 +82,7 @@ def expect_files(cluster, files, node):
 
 
 def main(programs):
-    with Cluster(programs, 3, BASE_PORT, flags=("--partitions", str(PARTITIONS))) as cluster:
+    with Cluster(programs, 3, flags=("--partitions", str(PARTITIONS))) as cluster:
         cluster.wait_healthy()
         files = {"/photos/small": b"The moon is up.", "/photos/large": os.urandom(300_000), "/removed": b"soon"}
         cluster.run("mkdir", "/photos")

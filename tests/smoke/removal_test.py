@@ -12,7 +12,6 @@ import time
 from cluster import PATIENCE, Cluster, CommandFailed, until
 
 NODES = 7
-BASE_PORT = 17900
 SMALL, LARGE = 150, 40
 LARGE_BYTES = 50_000
 PRECONDITION = 4
@@ -100,7 +99,7 @@ def force_says_what_is_lost(cluster, node_id):
 
 
 def main(programs):
-    with Cluster(programs, NODES, BASE_PORT, transport="plain") as cluster:
+    with Cluster(programs, NODES, transport="plain") as cluster:
         cluster.wait_healthy(node=1)
         contents = store_all(cluster)
         ids = {node["address"]: node["id"] for node in cluster.json("nodes", node=1)["nodes"]}

@@ -20,7 +20,6 @@ from cluster import Cluster
 from repair_speed import FILE_BYTES, PATIENCE, in_order, until
 
 NODES = 5
-BASE_PORT = 17950
 STREAMS = 2  # concurrent rounds, so that clients are always active
 REQUESTS = 100  # per round
 REQUEST_BYTES = "256KiB"  # too large for a directory entry, so that chunks are stored and fetched
@@ -62,7 +61,7 @@ def main():
     parser.add_argument("--mib", type=int, default=1024)
     parser.add_argument("--rounds", type=int, default=10)
     arguments = parser.parse_args()
-    with Cluster(os.path.abspath(arguments.programs), NODES, BASE_PORT, flags=("--rereplicate-after", "4s"),
+    with Cluster(os.path.abspath(arguments.programs), NODES, flags=("--rereplicate-after", "4s"),
                  folder=arguments.folder) as cluster:
         files = cluster.file("files")
         os.makedirs(files)

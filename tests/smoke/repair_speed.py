@@ -19,7 +19,6 @@ import time
 from cluster import Cluster
 
 NODES = 5
-BASE_PORT = 17900
 FILE_BYTES = 16 << 20
 PATIENCE = 120
 
@@ -101,7 +100,7 @@ def main():
     parser.add_argument("--mib", type=int, default=1024)
     parser.add_argument("--transport", default="tls")
     arguments = parser.parse_args()
-    with Cluster(os.path.abspath(arguments.programs), NODES, BASE_PORT, transport=arguments.transport,
+    with Cluster(os.path.abspath(arguments.programs), NODES, transport=arguments.transport,
                  flags=("--rereplicate-after", "4s"), folder=arguments.folder) as cluster:
         files = cluster.file("files")
         os.makedirs(files)

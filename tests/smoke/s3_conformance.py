@@ -16,7 +16,6 @@ import xml.etree.ElementTree
 
 from cluster import Cluster
 
-BASE_PORT = 18250
 DAY_S = 8
 FILES = ("s3tests/functional/test_s3.py", "s3tests/functional/test_headers.py")
 # It expects that there are no other buckets.
@@ -66,7 +65,7 @@ def configuration(cluster):
 def main(programs, suite, options):
     selected, reasons = select(suite)
     print("left out:", ", ".join(f"{count} for {reason}" for reason, count in reasons.items()), flush=True)
-    with Cluster(programs, 3, BASE_PORT, flags=("--http-lifecycle-day", f"{DAY_S}s")) as cluster:
+    with Cluster(programs, 3, flags=("--http-lifecycle-day", f"{DAY_S}s")) as cluster:
         with open(cluster.file("s3tests.conf"), "w", encoding="utf-8") as file:
             file.write(configuration(cluster))
         report, cases = cluster.file("report.xml"), []

@@ -23,7 +23,6 @@ from http_test import expect, expect_status
 from s3_client import S3, encoded
 from sample_tree import MIB, write
 
-BASE_PORT = 18970
 CONNECTIONS = 64
 SMALL = 4096
 # Fewer than any server stores in a run.
@@ -128,7 +127,7 @@ def clients_of(cluster):
 def speeds(options):
     results = collections.defaultdict(list)
     for _ in range(options.rounds):
-        with Cluster(options.programs, 3, BASE_PORT, transport="plain") as cluster:
+        with Cluster(options.programs, 3, transport="plain") as cluster:
             servers = {"S3": clients_of(cluster)[0], **({"peer": S3(*options.peer)} if options.peer else {})}
             for what, name, result in one_round(cluster, servers, options):
                 results[what, name].append(result)
@@ -172,7 +171,7 @@ def fill(cluster, s3, options):
 
 
 def listing(options):
-    with Cluster(options.programs, 3, BASE_PORT, transport="plain") as cluster:
+    with Cluster(options.programs, 3, transport="plain") as cluster:
         clients, began = clients_of(cluster), time.monotonic()
         wanted = sorted(key.encode() for key in fill(cluster, clients[0], options))
         print(f"stored in {time.monotonic() - began:.0f} s; processor time of the nodes: {processor_seconds(cluster):.0f} s", flush=True)

@@ -22,7 +22,6 @@ from cluster import Cluster, until
 from http_test import connect, expect, expect_refusal, expect_status, list_keys
 from s3_client import NAMESPACE, S3
 
-BASE_PORT = 18200
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 MONITORING = os.path.join(SOURCE, "scripts", "package.d", "monitoring")
 NO_PATHS = ["a", "a/b", "a/b/c", "a-", "d/e", "d", "/", "/lead", "x//y", "x/", ".", "..", "../up", "x/./y", "x/../../up", "y" * 256,
@@ -353,7 +352,7 @@ def exclusive_creation(nodes, s3):
 
 
 def main(programs):
-    with Cluster(programs, 3, BASE_PORT, flags=("--http-lifecycle-day", "1s")) as cluster:
+    with Cluster(programs, 3, flags=("--http-lifecycle-day", "1s")) as cluster:
         nodes = cluster.json("dev", "status", "--data", cluster.data)["nodes"]
         made = cluster.json("key", "create", "rwa:/")
         clients = [S3(node["http"], made["s3_access_key_id"], made["s3_secret_access_key"]) for node in nodes]

@@ -19,7 +19,6 @@ import sys
 from cluster import Cluster, until
 from sample_tree import MIB, describe, expect, expect_same, fetched, flip, store_sample, write
 
-BASE_PORT = 18320
 BLOCK = 4096
 REMOVED = random.Random(3).randbytes(100_000)
 
@@ -195,7 +194,7 @@ def without_metadata(cluster, disks, large):
 
 
 def main(programs):
-    with Cluster(programs, 3, BASE_PORT, flags=["--partitions", "2"]) as cluster:
+    with Cluster(programs, 3, flags=["--partitions", "2"]) as cluster:
         disks = [f"{cluster.data}/node-{i}" for i in (1, 2, 3)]
         fill(cluster, disks)
         wanted, large = fetched(cluster, "/"), cluster.run("cat", "/data/large")

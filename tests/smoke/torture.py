@@ -27,7 +27,6 @@ from concurrent.futures import ThreadPoolExecutor
 from cluster import Cluster, CommandFailed
 
 NODES = 5
-BASE_PORT = 17900
 CLIENTS = 3
 NAMES = 6  # per client
 HEALTHY_WITHIN = 180
@@ -222,7 +221,7 @@ def settle(cluster, clients, tally):
 
 
 def torture(programs, minutes, seed, tally):
-    with Cluster(programs, NODES, BASE_PORT) as cluster:
+    with Cluster(programs, NODES) as cluster:
         cluster.run("mkdir", "/torture")
         clients = [Client(cluster, number, seed, tally) for number in range(CLIENTS)]
         chaos = Chaos(cluster, seed, tally)

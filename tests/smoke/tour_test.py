@@ -12,12 +12,12 @@ import sys
 import tempfile
 
 from cluster import PATIENCE
+from ports import reserve_ports
 
 README = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "README.md")
 HEADING = "## A minute's tour"
 # The page's directory and ports may be in use: the test replaces them.
 FOLDER = "/tmp/moon"
-BASE_PORT = 17750
 END_OF_COMMAND = "--- exit status"
 
 
@@ -61,7 +61,7 @@ def walk(steps, programs, folder):
     for command, _ in steps:
         command = command.replace(FOLDER, folder)
         if "dev up" in command:
-            command += f" --base-port {BASE_PORT}"
+            command += f" --base-port {reserve_ports()}"
         if command == "vortex wait healthy":
             command += f" --timeout {PATIENCE}"
         script += f"{command}\necho '{END_OF_COMMAND}' $?\n"

@@ -10,7 +10,6 @@ import time
 
 from cluster import Cluster
 
-BASE_PORT = 18520
 IN_DIRECTORY = 100
 
 
@@ -23,7 +22,7 @@ def processor_seconds(pids):
 
 
 def main(programs, files):
-    with Cluster(programs, 3, BASE_PORT) as cluster:
+    with Cluster(programs, 3) as cluster:
         cluster.wait_healthy()
         pids = [node["pid"] for node in cluster.json("dev", "status", "--data", cluster.data)["nodes"]]
         tree = cluster.file("tree")

@@ -18,7 +18,6 @@ from console_test import Api
 from http_test import connect
 from mount_test import expect, fails, read, write
 
-BASE_PORT = 18500
 LARGE = os.urandom(300_000)
 
 
@@ -212,7 +211,7 @@ def emptied(cluster):
 
 
 def main(programs):
-    with Cluster(programs, 3, BASE_PORT, flags=("--partitions", "16")) as cluster:
+    with Cluster(programs, 3, flags=("--partitions", "16")) as cluster:
         cluster.wait_healthy()
         trees(cluster)
         versions(cluster)

@@ -25,15 +25,14 @@ from cluster import Cluster, until
 from memory_test import memory_kib
 from trash_speed import processor_seconds
 
-BASE_PORT = int(os.environ.get("BASE_PORT", "19100"))
 FILES, DIRECTORIES = 6100, 1100
 FILE_BYTES, BLOCK = 1 << 30, 4096
 IN_FLIGHT = 32
 
 
 class Measured(Cluster):
-    def __init__(self, programs, bench_programs, number=0, flags=()):
-        super().__init__(programs, 3, BASE_PORT + 10 * number, transport="plain", flags=flags)
+    def __init__(self, programs, bench_programs, flags=()):
+        super().__init__(programs, 3, transport="plain", flags=flags)
         self.bench_program = os.path.join(bench_programs, "vortex")
         self.figures = collections.defaultdict(list)  # name: [(per second, CPU microseconds of the nodes for each)]
 
@@ -62,7 +61,7 @@ def in_turns(arguments, prepare, one_round):
     builds = [arguments.programs] + ([arguments.before] if arguments.before else [])
     flags = ["--reclaim-grace", arguments.grace]
     with contextlib.ExitStack() as stack:
-        clusters = [stack.enter_context(Measured(build, builds[0], i, flags)) for i, build in enumerate(builds)]
+        clusters = [stack.enter_context(Measured(build, builds[0], flags)) for build in builds]
         for cluster in clusters:
             prepare(cluster)
         # Ctrl-C ends the rounds, and the medians of those so far are printed.

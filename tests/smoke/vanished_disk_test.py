@@ -13,7 +13,6 @@ import sys
 from cluster import Cluster, CommandFailed, until
 
 # The file system is the mount of another cluster.
-DISK_PORT, BASE_PORT = 17870, 17875
 VICTIM = 2
 SKIPPED = 77
 
@@ -50,10 +49,10 @@ def main(programs):
     if not os.access("/dev/fuse", os.R_OK | os.W_OK):
         print("skipped: /dev/fuse is not available")
         return SKIPPED
-    cluster = Cluster(programs, 3, BASE_PORT, transport="plain", flags=("--partitions", "16"))
+    cluster = Cluster(programs, 3, transport="plain", flags=("--partitions", "16"))
     mounted = os.path.join(cluster.data, f"node-{VICTIM}")
     os.makedirs(mounted)
-    with Cluster(programs, 1, DISK_PORT, transport="plain", flags=("--partitions", "4")) as disk:
+    with Cluster(programs, 1, transport="plain", flags=("--partitions", "4")) as disk:
         try:
             disk.run("mount", mounted)
         except CommandFailed as failure:

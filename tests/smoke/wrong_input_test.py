@@ -16,8 +16,6 @@ from cluster import PATIENCE, Cluster
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "formats"))
 from xxh3 import xxh3  # noqa: E402
 
-BASE_PORT = 17450
-
 
 class Table:
     def __init__(self, cluster):
@@ -165,7 +163,7 @@ def full(table, cluster, programs):
     os.mkdir(small)
     node = os.path.join(programs, "vortex-node")
     start = (f"mount -t tmpfs -o size=448m tmpfs {small} || exit 77; exec {node} --create --data {small}/node "
-             "--listen 127.0.0.1:17490 --partitions 1 --replicas 1 --min-replicas 1")
+             f"--listen {cluster.address(10)} --partitions 1 --replicas 1 --min-replicas 1")
     process = subprocess.Popen(["unshare", "-m", "sh", "-c", start], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
     if not process.stdout.readline().startswith(b"ready"):
         if process.wait() in (1, 77):
@@ -175,7 +173,7 @@ def full(table, cluster, programs):
     key = cluster.file("small.key")
     with open(f"/proc/{process.pid}/root{small}/node/root.key", "rb") as inside, open(key, "wb") as outside:
         outside.write(inside.read())
-    way = ["--connect", "127.0.0.1:17490", "--key", key]
+    way = ["--connect", cluster.address(10), "--key", key]
     table.expect(0, *way, "store", "-", "/kept", stdin=b"k" * 200_000)
     stored = 0
     while stored < 40:
@@ -242,7 +240,7 @@ def daemon(table, cluster, programs):
 
 
 def main(programs):
-    with Cluster(programs, 3, BASE_PORT) as cluster:
+    with Cluster(programs, 3) as cluster:
         table = Table(cluster)
         cluster.run("mkdir", "/full")
         cluster.run("store", "-", "/full/file", stdin=b"content")

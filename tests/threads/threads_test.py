@@ -15,12 +15,11 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from cluster import Cluster  # noqa: E402
 
 NODES = 4
-BASE_PORT = 17800
 
 
 def main():
     programs, client_threads = sys.argv[1:]
-    with Cluster(programs, NODES, BASE_PORT) as cluster:
+    with Cluster(programs, NODES) as cluster:
         cluster.wait_healthy()
         key = os.path.join(cluster.data, "node-1", "root.key")
         addresses = [cluster.address(index) for index in range(1, NODES + 1)]
