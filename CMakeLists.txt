@@ -34,6 +34,7 @@ foreach(module wal dht node)
   vortex_compile_O1_inline(vortex_${module})
 endforeach()
 
+set(CTEST_RESOURCE_SPEC_FILE ${CMAKE_BINARY_DIR}/test_slots.json)  # written by tests/register.cmake
 include(CTest)
 if(VORTEX_SANITIZE STREQUAL "thread")
   add_subdirectory(tools EXCLUDE_FROM_ALL)

@@ -7,7 +7,7 @@ import sys
 
 from tree import Tree
 
-CHECKS = ["layers", "coroutines", "formatting", "sizes", "leftovers", "readmes"]
+CHECKS = ["layers", "coroutines", "formatting", "sizes", "leftovers", "readmes", "mutants"]
 
 
 def main():

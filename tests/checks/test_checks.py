@@ -12,6 +12,7 @@ import folder_circles
 import formatting
 import layers
 import leftovers
+import mutants
 import readmes
 import sizes
 from tree import Tree
@@ -296,6 +297,13 @@ class Garbage(unittest.TestCase):
 
     def test_empty_files(self):
         self.assertEqual(len(Project({"a.txt": "", "b.txt": "x\n"}).found(leftovers)), 1)
+
+
+class Mutants(unittest.TestCase):
+    def test_a_patch_that_no_longer_applies_is_found(self):
+        patch = "--- a/a.cc\n+++ b/a.cc\n@@ -1 +1 @@\n-right();\n+wrong();\n"
+        self.assertEqual(Project({"a.cc": "right();\n", "bug.patch": patch}).found(mutants), [])
+        self.assertEqual(len(Project({"a.cc": "renamed();\n", "bug.patch": patch}).found(mutants)), 1)
 
 
 class Readmes(unittest.TestCase):

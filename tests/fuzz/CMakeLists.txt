@@ -26,10 +26,8 @@ foreach(source ${sources})
   target_link_libraries(${name} PRIVATE vortex_node_formats vortex_simulation)
   target_link_options(${name} PRIVATE -fsanitize=fuzzer)
   vortex_precompile(${name})
-  add_test(NAME ${prefix}${name} COMMAND ${CMAKE_SOURCE_DIR}/scripts/fuzz --no-build ${VORTEX_FUZZ_SECONDS} ${name})
-  set_tests_properties(${prefix}${name} PROPERTIES LABELS fuzz TIMEOUT 3600)
+  vortex_test(fuzz ${name} ${CMAKE_SOURCE_DIR}/scripts/fuzz --no-build ${VORTEX_FUZZ_SECONDS} ${name})
 endforeach()
-vortex_tests_need_build()
 
 # The tools are not built for fuzzing.
 foreach(name aws_chunks cors dates digest http_message http_parser if_header object_checksum object_metadata signature

@@ -9,7 +9,6 @@
 #include <iterator>
 #include <map>
 #include <nlohmann/json.hpp>
-#include <set>
 #include <thread>
 
 #ifdef __SANITIZE_ADDRESS__
@@ -29,15 +28,13 @@ constexpr int kWrongUsage = 2;
 constexpr const char* kUsage =
     "usage: vortex-sim --scenario NAME --seed N [--trace] [--faults PLAN.json] [--save-faults FILE] [--twice] "
     "[--json]\n"
-    "       vortex-sim --seeds A..B [--scenario NAME | [--except NAME]...] [--faults PLAN.json] [--twice] [--jobs N]\n"
-    "                  [--limit S] [--json]\n"
+    "       vortex-sim --seeds A..B [--scenario NAME] [--faults PLAN.json] [--twice] [--jobs N] [--limit S] [--json]\n"
     "       vortex-sim --list [--json]\n"
     "exit status: 0 clean, 10 safety violation, 11 liveness failure, 12 crash, 2 wrong usage\n";
 
 struct Options {
   std::string program = "vortex-sim";
   std::optional<std::string> scenario, faults, save_faults;
-  std::set<std::string_view> except;
   std::optional<std::uint64_t> seed, first, last;
   std::size_t jobs = std::max(1u, std::thread::hardware_concurrency());
   std::uint64_t limit_seconds = 600;
@@ -65,8 +62,6 @@ bool take_value(Options& options, std::string_view flag, const std::string& valu
   auto number = parse_number(value);
   if (flag == "--scenario") {
     options.scenario = value;
-  } else if (flag == "--except" && find_scenario(value)) {
-    options.except.insert(find_scenario(value)->name);
   } else if (flag == "--faults") {
     options.faults = value;
   } else if (flag == "--save-faults") {
@@ -105,7 +100,6 @@ std::string parse(Options& options, int argc, char** argv) {
     return "no scenario \"" + *options.scenario + "\"; see --list";
   if (options.seed.has_value() == options.first.has_value()) return "specify either --seed N or --seeds A..B";
   if (options.seed && !options.scenario) return "--seed requires --scenario";
-  if (options.scenario && !options.except.empty()) return "specify either --scenario or --except";
   return {};
 }
 
@@ -278,7 +272,7 @@ int run_single(const Options& options) {
 int run_many(const Options& options) {
   CampaignOptions campaign;
   for (const Scenario& scenario : scenarios()) {
-    const bool wanted = scenario.kind == ScenarioKind::check && !options.except.contains(scenario.name);
+    const bool wanted = scenario.kind == ScenarioKind::check;
     if (options.scenario ? scenario.name == *options.scenario : wanted) campaign.scenarios.push_back(scenario);
   }
   campaign.first = *options.first;

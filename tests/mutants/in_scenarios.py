@@ -1,7 +1,4 @@
-#!/usr/bin/env python3
-"""run_records.py BUILD [NAME…]: introduces the bugs of the folders beside it, one at a time, into a
-separate copy of the simulator, and prints the first seed and scenario that detect each. Exits with 1 if one is not
-detected. BUILD contains vortex-sim, built by ninja."""
+"""Plants bugs in a copy of the simulator, and runs scenarios."""
 
 import os
 import re
@@ -20,6 +17,8 @@ SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old
              "leases": [("write-leases", 10)], "mounts": [("mount-histories", 10)],
              "directories": [("directory-leases", 10)]}
 ROUNDS = int(os.environ.get("VORTEX_MUTANT_ROUNDS", "50"))
+# {name: folder}
+PATCHES = {file[:-6]: folder for folder in SCENARIOS for file in sorted(os.listdir(os.path.join(HERE, folder)))}
 
 
 def commands_of(build):
@@ -96,25 +95,8 @@ def hunt(program, scenarios):
     return None
 
 
-def main():
-    if len(sys.argv) < 2:
-        sys.exit(__doc__)
-    build, wanted = os.path.abspath(sys.argv[1]), sys.argv[2:]
-    missed = 0
-    patches = [(folder, file[:-6]) for folder in SCENARIOS for file in sorted(os.listdir(os.path.join(HERE, folder)))]
-    for folder, name in patches:
-        if wanted and name not in wanted:
-            continue
+def plant_each(build, names):
+    for name in names:
+        folder = PATCHES[name]
         with tempfile.TemporaryDirectory() as scratch:
-            found = hunt(build_mutant(build, os.path.join(HERE, folder, name + ".patch"), scratch), SCENARIOS[folder])
-        if found is None:
-            missed += 1
-            print(f"{name}: NOT DETECTED in {ROUNDS} rounds", flush=True)
-        else:
-            print(f"{name}: seed {found[0]} of {found[1]} after {found[2]:.1f} s: {found[3]}", flush=True)
-    if missed:
-        sys.exit(f"{missed} bugs were not detected")
-
-
-if __name__ == "__main__":
-    main()
+            yield name, hunt(build_mutant(build, os.path.join(HERE, folder, name + ".patch"), scratch), SCENARIOS[folder])
