@@ -65,7 +65,7 @@ Task<Status> FetchWalk::run(std::string path, std::string target) {
   for (const auto& link : links_.take())
     CO_RETURN_IF_ERROR(fetch_hard_link(from_.env.random(), link.existing, link.path));
   for (; !directories_.empty(); directories_.pop_back())
-    CO_RETURN_IF_ERROR(set_attributes(directories_.back().path, directories_.back().attributes));
+    CO_RETURN_IF_ERROR(set_attributes(directories_.back().path, directories_.back().attributes, done_.xattrs_left_out));
   co_return Status();
 }
 
@@ -100,7 +100,7 @@ Task<Result<bool>> FetchWalk::directory(std::string path, std::string target, no
 Status FetchWalk::write_small(const std::string& target, const node::Inode& inode, ByteView content) {
   ASSIGN_OR_RETURN(std::unique_ptr<FileSink> sink, FileSink::create(from_.env, target));
   RETURN_IF_ERROR(sink->write_whole(content));
-  RETURN_IF_ERROR(sink->finish(inode.attributes));
+  RETURN_IF_ERROR(sink->finish(inode.attributes, done_.xattrs_left_out));
   ++done_.files;
   done_.bytes += inode.size;
   if (done_.progress) done_.progress->moved(inode.size);

@@ -1,10 +1,15 @@
 #include "tools/remote/local_attributes.h"
 
 #include <fcntl.h>
+#include <linux/limits.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <ranges>
 
+#include "node/mount/posix_acl.h"
 #include "tools/remote/local_io.h"
 
 namespace vnetfs::remote {
@@ -22,6 +27,33 @@ node::Attributes attributes_of(const struct stat& about) {
   if (attributes.modified == 0) attributes.modified = 1;  // 0 stands for the current time
   attributes.accessed = attributes.changed = attributes.born = attributes.modified;
   return attributes;
+}
+
+bool is_transferred(const node::Xattr& xattr) {
+  return xattr.name.starts_with("user.") || node::is_acl_name(xattr.name);
+}
+
+Result<std::vector<node::Xattr>> xattrs_of(const std::string& path) {
+  std::vector<node::Xattr> xattrs;
+  ssize_t size = ::listxattr(path.c_str(), nullptr, 0);
+  if (size == 0 || (size < 0 && errno == ENOTSUP)) return xattrs;
+  std::string names(XATTR_LIST_MAX, '\0');
+  ByteVector value(XATTR_SIZE_MAX);
+  size = ::listxattr(path.c_str(), names.data(), names.size());
+  if (size < 0) return local_error(errno, "read the extended attributes of", local_file(path));
+  names.resize(static_cast<std::size_t>(size));
+  for (std::size_t at = 0; at < names.size(); at = names.find('\0', at) + 1) {
+    node::Xattr xattr;
+    xattr.name = names.c_str() + at;
+    if (!is_transferred(xattr)) continue;
+    size = ::getxattr(path.c_str(), xattr.name.c_str(), value.data(), value.size());
+    if (size < 0 && errno == ENODATA) continue;  // removed meanwhile
+    if (size < 0) return local_error(errno, "read the extended attributes of", local_file(path));
+    xattr.value.assign(value.begin(), value.begin() + size);
+    xattrs.push_back(std::move(xattr));
+  }
+  std::ranges::sort(xattrs, {}, &node::Xattr::name);
+  return xattrs;
 }
 
 node::Attributes new_attributes(Env& env, std::uint32_t mode) {
@@ -85,8 +117,16 @@ Status set_owner(const std::string& path, const node::Attributes& attributes) {
   return local_error(errno, "set the owner of", local_file(path));
 }
 
-Status set_attributes(const std::string& path, const node::Attributes& attributes) {
-  // First the owner, since changing it resets special permission bits.
+Status set_attributes(const std::string& path, const node::Attributes& attributes, std::uint64_t& incomplete) {
+  bool all = true;
+  // Access control lists come last, since they may forbid writing.
+  for (const node::Xattr& xattr : std::views::reverse(attributes.xattrs)) {
+    const bool set = is_transferred(xattr) &&
+                     ::lsetxattr(path.c_str(), xattr.name.c_str(), xattr.value.data(), xattr.value.size(), 0) == 0;
+    all = all && set;
+  }
+  if (!all) ++incomplete;
+  // The owner before the mode, since changing it resets special permission bits.
   RETURN_IF_ERROR(set_owner(path, attributes));
   timespec times[2];
   times[0].tv_nsec = UTIME_OMIT;

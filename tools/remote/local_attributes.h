@@ -5,13 +5,19 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/env.h"
 #include "node/schema/inode.h"
 
 namespace vnetfs::remote {
 
+// Without extended attributes.
 node::Attributes attributes_of(const struct stat& about);
+// The extended attributes that are transferred in both directions: `user.*` and access control lists. Others would give
+// privileges on the machine that gets them. Symbolic links are followed.
+Result<std::vector<node::Xattr>> xattrs_of(const std::string& path);
+bool is_transferred(const node::Xattr& xattr);
 // Of a file that is created now by this user, for example from standard input.
 node::Attributes new_attributes(Env& env, std::uint32_t mode);
 std::optional<node::FileType> type_of(const struct stat& about);
@@ -25,8 +31,9 @@ bool same_owner_and_mode(const node::Attributes& a, const node::Attributes& b);
 
 // `modified`: nanoseconds since 1970, negative before.
 timespec time_spec(std::int64_t modified);
-// Sets mode, time and, for the superuser, the owner of a local file. Not for symbolic links.
-Status set_attributes(const std::string& path, const node::Attributes& attributes);
+// Sets mode, time, extended attributes and, for the superuser, the owner of a local file. Not for symbolic links.
+// `incomplete` is incremented if an extended attribute is left out; many file systems have little space for them.
+Status set_attributes(const std::string& path, const node::Attributes& attributes, std::uint64_t& incomplete);
 // The same for the owner alone, of a link itself.
 Status set_owner(const std::string& path, const node::Attributes& attributes);
 

@@ -198,10 +198,10 @@ Status FileSink::write_whole(ByteView bytes) {
   return write_all_at(descriptor_, 0, bytes);
 }
 
-Status FileSink::finish(const node::Attributes& attributes) {
+Status FileSink::finish(const node::Attributes& attributes, std::uint64_t& incomplete) {
   if (::ftruncate(descriptor_.number(), static_cast<off_t>(end_)) != 0)
     return local_error(errno, "write", descriptor_.name());
-  RETURN_IF_ERROR(set_attributes(temporary_, attributes));
+  RETURN_IF_ERROR(set_attributes(temporary_, attributes, incomplete));
   if (::rename(temporary_.c_str(), path_.c_str()) != 0) return local_error(errno, "write", descriptor_.name());
   finished_ = true;
   return Status();

@@ -86,7 +86,8 @@ class FileSink final : public node::ByteSink {
   Task<Status> hole(std::uint64_t offset, std::uint64_t length) override;
   // Writes all the content of a small file, for which a thread of the pool would take longer.
   Status write_whole(ByteView bytes);
-  Status finish(const node::Attributes& attributes);
+  // `incomplete`: as for set_attributes().
+  Status finish(const node::Attributes& attributes, std::uint64_t& incomplete);
 
  private:
   FileSink(Env& env, std::string path, std::string temporary, Descriptor descriptor);

@@ -34,8 +34,15 @@ Result<std::optional<ByteVector>> read_small(const std::string& source, std::uin
 }  // namespace
 
 Task<bool> SmallFiles::add(std::string source, std::string path, const struct stat& about) {
-  bytes_ += static_cast<std::size_t>(about.st_size) + kPerFile;
+  auto xattrs = xattrs_of(source);
+  if (!xattrs.ok()) {
+    Status skipped = done_.unreadable(xattrs.error());
+    if (!skipped.ok()) transfers_.fail(skipped.error());
+    co_return skipped.ok();
+  }
+  bytes_ += static_cast<std::size_t>(about.st_size) + kPerFile + encode(*xattrs).size();
   File& file = pending_.emplace_back();
+  file.xattrs = std::move(*xattrs);
   file.source = std::move(source);
   file.path = std::move(path);
   file.about = about;
@@ -73,6 +80,7 @@ Task<Status> SmallFiles::store(Pending files, Permit) {
     node::RemoteMetadataClient::SmallFile& file = request.emplace_back();
     file.path = each.path;
     file.attributes = attributes_of(each.about);
+    file.attributes.xattrs = std::move(each.xattrs);
     file.change = to_.names.change(to_.timeout);
     file.change.only_if.absent = parameters_.if_absent;
     file.content = std::move(*content);

@@ -37,6 +37,7 @@ class SmallFiles {
   struct File {
     std::string source, path;
     struct stat about {};
+    std::vector<node::Xattr> xattrs;
   };
   using Pending = std::vector<File>;
   static constexpr std::size_t kFilesInRequest = 256;

@@ -69,7 +69,7 @@ Status fetch_special(Random& random, const node::Inode& inode, const std::string
     done.last_special_file = here;
     return Status();
   }
-  Status set = set_attributes(temporary, inode.attributes);
+  Status set = set_attributes(temporary, inode.attributes, done.xattrs_left_out);
   if (set.ok() && ::rename(temporary.c_str(), here.c_str()) != 0) set = local_error(errno, "create", local_file(here));
   if (!set.ok()) ::unlink(temporary.c_str());
   if (set.ok()) ++done.files;

@@ -33,6 +33,11 @@ Result<std::vector<std::string>> names_in(const std::string& directory) {
   return names;
 }
 
+// Such as the versioning of a bucket, and locks. Local files normally lack them, which is no reason to remove them.
+bool belongs_to_gateway(const node::Xattr& xattr) {
+  return xattr.name.starts_with("user.s3.") || xattr.name.starts_with("user.dav.");
+}
+
 // Stores one local directory tree.
 class StoreWalk {
  public:
@@ -66,6 +71,8 @@ class StoreWalk {
   // Attributes are set at the end, since each new entry changes the time.
   Task<Status> finish_directories();
   Task<Status> set_attributes(std::string path, node::Attributes attributes);
+  // Gives a stored file or directory, which has `present`, the extended attributes of the local one.
+  Task<Status> update_xattrs(std::string source, std::string path, std::vector<node::Xattr> present);
 
   Remote& to_;
   const StoreParameters parameters_;
@@ -88,6 +95,7 @@ Task<Status> StoreWalk::run(std::string source, std::string path) {
   } else {
     auto made = co_await to_.names.make_directory(path, true, attributes_of(about), to_.timeout);
     if (!made.ok()) co_return to_.failed(Attempt::create, path, made.error());
+    CO_RETURN_IF_ERROR(co_await update_xattrs(source, path, std::move(made->attributes.xattrs)));
     exists = true;
   }
   auto walked = co_await directory(std::move(source), std::move(path), about, exists, 0);
@@ -112,6 +120,23 @@ Task<Status> StoreWalk::set_attributes(std::string path, node::Attributes attrib
   change.uid = attributes.uid;
   change.gid = attributes.gid;
   change.modified = attributes.modified;
+  change.xattrs = std::move(attributes.xattrs);
+  auto set = co_await to_.names.set(path, false, std::move(change), to_.timeout);
+  if (!set.ok()) co_return to_.failed(Attempt::change, path, set.error());
+  co_return Status();
+}
+
+Task<Status> StoreWalk::update_xattrs(std::string source, std::string path, std::vector<node::Xattr> present) {
+  auto wanted = xattrs_of(source);
+  if (!wanted.ok()) co_return done_.unreadable(wanted.error());
+  node::AttributeChange change;
+  for (const node::Xattr& xattr : *wanted)
+    if (std::ranges::count(present, xattr) == 0) change.xattrs.push_back(xattr);
+  for (const node::Xattr& xattr : present) {
+    const bool gone = is_transferred(xattr) && std::ranges::count(*wanted, xattr.name, &node::Xattr::name) == 0;
+    if (gone && parameters_.remove_others && !belongs_to_gateway(xattr)) change.xattrs_gone.push_back(xattr.name);
+  }
+  if (change.xattrs.empty() && change.xattrs_gone.empty()) co_return Status();
   auto set = co_await to_.names.set(path, false, std::move(change), to_.timeout);
   if (!set.ok()) co_return to_.failed(Attempt::change, path, set.error());
   co_return Status();
@@ -165,6 +190,8 @@ Task<Result<bool>> StoreWalk::directory(std::string source, std::string path, st
     Directory& one = directories_.emplace_back();
     one.path = path;
     one.attributes = attributes_of(about);
+    // A directory that cannot be read is reported below.
+    if (auto xattrs = xattrs_of(source); xattrs.ok() && !exists) one.attributes.xattrs = std::move(*xattrs);
     ++done_.directories;
   }
   auto names = names_in(source);
@@ -208,6 +235,9 @@ Task<Result<bool>> StoreWalk::entry(std::string source, std::string path, Known 
     CO_RETURN_IF_ERROR(co_await remove(path, known->type));
     known.reset();
   }
+  const bool has_xattrs = S_ISDIR(about.st_mode) || S_ISREG(about.st_mode);
+  if (known && known->type == type_of(about) && has_xattrs && !parameters_.preview && !parameters_.if_absent)
+    CO_RETURN_IF_ERROR(co_await update_xattrs(source, path, known->attributes.xattrs));
   if (S_ISDIR(about.st_mode))
     co_return co_await directory(std::move(source), std::move(path), about, known.has_value(), depth + 1);
   if (known && unchanged(*known, about, link)) {

@@ -71,7 +71,12 @@ Task<Status> store_file(Remote& to, std::string source, std::string path, StoreP
   node::StoreOptions options;
   options.attributes = new_attributes(to.env, kNewFileMode);
   struct stat about {};
-  if (source != "-" && ::fstat(descriptor->number(), &about) == 0) options.attributes = attributes_of(about);
+  if (source != "-" && ::fstat(descriptor->number(), &about) == 0) {
+    auto xattrs = xattrs_of(source);
+    if (!xattrs.ok()) co_return done.unreadable(xattrs.error());
+    options.attributes = attributes_of(about);
+    options.attributes.xattrs = std::move(*xattrs);
+  }
   DescriptorSource file(to.env, std::move(*descriptor));
   CountedSource bytes(file, done.progress);
   options.replicas = parameters.replicas;
@@ -133,7 +138,7 @@ Task<Status> fetch_rest(Remote& from, std::string path, std::string target, node
     sink->discard();
     co_return Error(Code::stale, "cannot fetch " + printable(path) + ": it has changed meanwhile; try again");
   }
-  CO_RETURN_IF_ERROR(sink->finish(fetched.attributes));
+  CO_RETURN_IF_ERROR(sink->finish(fetched.attributes, done.xattrs_left_out));
   ++done.files;
   done.bytes += fetched.size - rest.offset;
   if (done.progress) done.progress->file(target, fetched.size);
@@ -162,7 +167,7 @@ Task<Status> fetch_file(Remote& from, std::string path, std::string target, Fetc
   CO_ASSIGN_OR_RETURN(std::unique_ptr<FileSink> sink, FileSink::create(from.env, target));
   sink->begin_at(range.offset);
   CO_ASSIGN_OR_RETURN(node::Inode fetched, co_await fetch_to(from, path, *sink, range, done.progress));
-  CO_RETURN_IF_ERROR(sink->finish(fetched.attributes));
+  CO_RETURN_IF_ERROR(sink->finish(fetched.attributes, done.xattrs_left_out));
   ++done.files;
   done.bytes += fetched.size;
   if (done.progress) done.progress->file(target, fetched.size);

@@ -18,8 +18,9 @@ struct Transfer {
   std::uint64_t removed = 0;        // entries that only the target had
   std::uint64_t special_files = 0;  // devices and other special files that could not be transferred
   std::string last_special_file;
-  std::uint64_t bytes_sent = 0;    // of chunks, to all holders
-  std::uint64_t copies_found = 0;  // copies of chunks that the cluster already had
+  std::uint64_t xattrs_left_out = 0;  // local files that did not get all their extended attributes
+  std::uint64_t bytes_sent = 0;       // of chunks, to all holders
+  std::uint64_t copies_found = 0;     // copies of chunks that the cluster already had
   std::optional<node::Inode> last;
   Progress* progress = nullptr;
 

@@ -2,15 +2,12 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <array>
 #include <cerrno>
 #include <filesystem>
-#include <ranges>
 
-#include "node/mount/posix_acl.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/special_file.h"
 
@@ -45,15 +42,8 @@ Result<remote::Descriptor> OutputTree::create_file(const std::string& path) cons
 }
 
 void OutputTree::set_attributes(const std::string& local_path, const node::Attributes& attributes) {
-  bool all = true;
-  // Others would give privileges on this machine. Access control lists come last, since they may forbid writing.
-  for (const node::Xattr& xattr : std::views::reverse(attributes.xattrs)) {
-    const bool set =
-        (xattr.name.starts_with("user.") || node::is_acl_name(xattr.name)) &&
-        ::lsetxattr(local_path.c_str(), xattr.name.c_str(), xattr.value.data(), xattr.value.size(), 0) == 0;
-    all = all && set;
-  }
-  if (!remote::set_attributes(local_path, attributes).ok() || !all) ++report_.attributes_lost;
+  std::uint64_t incomplete = 0;
+  if (!remote::set_attributes(local_path, attributes, incomplete).ok() || incomplete > 0) ++report_.attributes_lost;
 }
 
 Status OutputTree::finish_file(const std::string& path, const remote::Descriptor& file, const node::Inode& inode,

@@ -64,6 +64,10 @@ void report(const Transfer& done, cli::Output& out) {
     out.text("skipped " + counted(done.special_files, "special file", "special files") +
              " that need other rights, such as " + remote::printable(done.last_special_file) + "\n");
   out.put("left_out", done.special_files);
+  if (done.xattrs_left_out > 0)
+    out.warn("extended attributes were left out of " + counted(done.xattrs_left_out, "file", "files") +
+             ": the local file system has refused them, or they are neither user.* nor access control lists");
+  out.put("xattrs_left_out", done.xattrs_left_out);
   out.put("bytes_sent", done.bytes_sent);
   out.put("copies_found", done.copies_found);
   out.put("bytes", done.bytes);
@@ -288,9 +292,8 @@ std::vector<cli::Command> transfer_commands() {
                   {"--append", "", "append to an existing file"},
                   {"--offset", "SIZE", "overwrite an existing file from this offset on"}};
   all[0].details =
-      "If DST is a directory, each SRC is stored in it under its own name. Modes, owners and times are kept, and with "
-      "-r\n"
-      "also links and special files. Extended attributes are not; 'cp -a' into a mount keeps them.\n"
+      "If DST is a directory, each SRC is stored in it under its own name. Modes, owners, times, access control\n"
+      "lists and the extended attributes user.* are kept, and with -r also links and special files.\n"
       "With -r, local files that cannot be read are listed at the end, and the exit status is 1.\n"
       "Chunks of 64 KiB and more that the cluster already has are not sent again, so repeating an interrupted store\n"
       "is fast.";
@@ -298,10 +301,12 @@ std::vector<cli::Command> transfer_commands() {
                   {"--range", "FIRST-LAST", "fetch only these bytes; also FIRST- and -COUNT, as in HTTP"},
                   {"--resume", "", "skip files that exist with the same size and time, and continue interrupted ones"}};
   all[1].details =
-      "Modes and times are kept, and the superuser also gets the owners. With --resume, what was fetched of an\n"
-      "interrupted file is kept beside it under a name that begins with .vortex-part-.";
+      "Modes, times, access control lists and the extended attributes user.* are kept, and the superuser also gets "
+      "the\n"
+      "owners. With --resume, what was fetched of an interrupted file is kept beside it under a name that begins with\n"
+      ".vortex-part-.";
   all[2].arguments_max = 2;
-  all[2].flags = {{"--delete", "", "remove files below PATH that DIR does not have"},
+  all[2].flags = {{"--delete", "", "remove files and extended attributes below PATH that DIR does not have"},
                   {"--dry-run", "", "show what would be done", 'n'}};
   all[2].details =
       "Stores the files of DIR, and of all directories below, that PATH does not have with the same size and time.\n"
