@@ -24,7 +24,7 @@ inline constexpr std::size_t kSessionWindow = 1024;
 inline constexpr std::size_t kTransactionsMax = 4096;
 inline constexpr std::size_t kParticipantsMax = 1024;
 // Moments that a partition keeps.
-inline constexpr std::size_t kMomentsInPartitionMax = 256;
+inline constexpr std::size_t kMomentsInPartitionMax = 1024;
 // Blocking transactions named in one outcome.
 inline constexpr std::size_t kBlockersMax = 16;
 

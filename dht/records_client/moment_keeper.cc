@@ -1,6 +1,7 @@
 #include "dht/records_client/moment_keeper.h"
 
 #include <algorithm>
+#include <limits>
 
 #include "base/hash.h"
 #include "base/join_or_cancel.h"
@@ -15,25 +16,48 @@ constexpr Duration kRegistryTimeout = seconds(5), kForgetTimeout = seconds(2), k
 // The keeper of a moment that is neither confirmed nor given up after this time has failed.
 constexpr Duration kKeeperFailed = 2 * MomentKeeper::kConfirmedWithin;
 
-constexpr std::string_view kPendingName = "pending", kKeptName = "kept";
+constexpr std::string_view kPendingName = "pending", kHoldName = "hold";
+// Small, since the other holds of a shared moment are skipped.
+constexpr std::uint32_t kHoldsInPage = 32;
 
 const Id& registry() {
   static const Id partition_key = sha256(as_bytes("vortex moments"));
   return partition_key;
 }
 
-Key kept_key(MomentId moment) {
+// The holds of a moment have names from this one to first_hold(moment - 1), so that later moments come first.
+ByteVector first_hold(MomentId moment) {
+  ByteVector name = to_vector(as_bytes(kHoldName));
+  for (int shift = 56; shift >= 0; shift -= 8) name.push_back(static_cast<std::uint8_t>(~moment >> shift));
+  return name;
+}
+ByteVector holds_begin() { return first_hold(std::numeric_limits<MomentId>::max()); }
+ByteVector holds_end() { return first_hold(0); }
+
+Key hold_key(MomentId moment, const Key& owner) {
   Key key;
   key.partition_key = registry();
-  key.name = to_vector(as_bytes(kKeptName));
-  for (int shift = 56; shift >= 0; shift -= 8) key.name.push_back(static_cast<std::uint8_t>(moment >> shift));
+  key.name = first_hold(moment);
+  const Id hash = sha256(encode(owner));
+  key.name.insert(key.name.end(), hash.bytes.begin(), hash.bytes.end());
   return key;
 }
 
-MomentId moment_in(const Key& key) {
-  MomentId moment = 0;
-  for (std::size_t i = kKeptName.size(); i < key.name.size(); ++i) moment = moment << 8 | key.name[i];
-  return moment;
+void write_hold(Batch& batch, const MomentHold& hold) {
+  Write& write = batch.writes.emplace_back();
+  write.key = hold_key(hold.moment, hold.owner);
+  write.value = encode(hold);
+}
+
+Task<Result<Page>> scan_holds(Records& records, ByteVector from, ByteVector end, std::size_t count, Duration timeout) {
+  ScanLimits limits;
+  limits.records = static_cast<std::uint32_t>(std::min<std::size_t>(count, limits.records));
+  return records.scan(registry(), std::move(from), std::move(end), limits, timeout);
+}
+
+Task<Result<bool>> is_held(Records& records, MomentId moment, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Page page, co_await scan_holds(records, first_hold(moment), first_hold(moment - 1), 1, timeout));
+  co_return !page.records.empty();
 }
 
 Condition is_pending(MomentId moment) {
@@ -69,24 +93,55 @@ Key MomentKeeper::pending_key() {
   return key;
 }
 
-void MomentKeeper::confirm(Batch& batch, MomentId moment) {
-  conclude(batch, moment);
-  Write& kept = batch.writes.emplace_back();
-  kept.key = kept_key(moment);
-  kept.value.emplace();
+void MomentKeeper::confirm(Batch& batch, const MomentHold& hold) {
+  conclude(batch, hold.moment);
+  write_hold(batch, hold);
 }
 
-void MomentKeeper::release(Batch& batch, MomentId moment) { erase(batch, kept_key(moment)); }
+void MomentKeeper::share(Batch& batch, const MomentHold& existing, Key owner) {
+  Condition& held = batch.conditions.emplace_back();
+  held.key = hold_key(existing.moment, existing.owner);
+  held.must = Must::exist;
+  MomentHold hold = existing;
+  hold.owner = std::move(owner);
+  write_hold(batch, hold);
+}
+
+void MomentKeeper::release(Batch& batch, MomentId moment, const Key& owner) { erase(batch, hold_key(moment, owner)); }
+
+Condition MomentKeeper::is_latest(MomentId moment) {
+  Condition none_later;
+  none_later.key.partition_key = registry();
+  none_later.key.name = holds_begin();
+  none_later.must = Must::range_empty;
+  none_later.end = first_hold(moment);
+  return none_later;
+}
+
+Task<Result<std::vector<MomentHold>>> MomentKeeper::holds(std::size_t count, Duration timeout) {
+  std::vector<MomentHold> found;
+  for (ByteVector from = holds_begin(); !from.empty() && found.size() < count;) {
+    CO_ASSIGN_OR_RETURN(Page page, co_await scan_holds(records_, from, holds_end(), count - found.size(), timeout));
+    for (const Record& record : page.records) {
+      CO_ASSIGN_OR_RETURN(MomentHold hold, decode<MomentHold>(record.value));
+      found.push_back(std::move(hold));
+    }
+    from = std::move(page.next);
+  }
+  co_return found;
+}
 
 Task<Result<MomentId>> MomentKeeper::begin(const std::vector<Condition>& conditions, Instant deadline) {
   ByteVector mine(Id::kSize);
   env_.random().fill(mine);
   while (true) {
-    CO_ASSIGN_OR_RETURN(std::set<MomentId> there, co_await needed(deadline - env_.now()));
-    if (there.size() >= kMomentsMax)
-      co_return Error(Code::failed, "there are " + std::to_string(kMomentsMax) +
-                                        " snapshots already, which is the most that a cluster keeps; delete some");
+    CO_RETURN_IF_ERROR(co_await read_pending(deadline - env_.now()));
     if (pending_ == 0) {
+      CO_ASSIGN_OR_RETURN(std::set<MomentId> there, co_await needed(deadline - env_.now()));
+      if (there.size() >= kMomentsMax)
+        co_return Error(Code::failed,
+                        "there are snapshots of " + std::to_string(kMomentsMax) +
+                            " points in time already, which is the most that a cluster keeps; delete some");
       Batch batch;
       batch.conditions = conditions;
       batch.conditions.push_back(is_pending(0));
@@ -112,7 +167,7 @@ Task<Result<bool>> MomentKeeper::end(MomentId moment, Duration timeout) {
   auto ended = co_await records_.commit(std::move(batch), timeout);
   if (!ended.ok()) co_return ended.error();
   if (ended->done) co_return true;
-  CO_ASSIGN_OR_RETURN(std::optional<Record> confirmed, co_await records_.get(kept_key(moment), timeout));
+  CO_ASSIGN_OR_RETURN(const bool confirmed, co_await is_held(records_, moment, timeout));
   co_return !confirmed;
 }
 
@@ -127,27 +182,34 @@ Task<Status> MomentKeeper::remove_pending(Duration timeout) {
   co_return Status();
 }
 
-Task<Result<std::set<MomentId>>> MomentKeeper::needed(Duration timeout) {
-  const ByteVector from = to_vector(as_bytes(kKeptName));
-  CO_ASSIGN_OR_RETURN(Page page, co_await records_.scan(registry(), from, ByteVector(), ScanLimits(), timeout));
-  std::set<MomentId> moments;
-  MomentId pending = 0;
-  bool concluded = false;
-  for (const Record& record : page.records) {
-    if (as_text(record.key.name) != kPendingName) {
-      moments.insert(moment_in(record.key));
-      continue;
-    }
-    pending = record.version;
-    concluded = record.value.empty();
-    if (!concluded) moments.insert(pending);
-  }
+Task<Result<MomentId>> MomentKeeper::read_pending(Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const std::optional<Record> record, co_await records_.get(pending_key(), timeout));
+  const MomentId pending = record ? record->version : 0;
+  const bool concluded = record && record->value.empty();
   if (pending != pending_) {
     pending_ = pending;
     pending_since_ = env_.now();
   }
   const Duration stays = concluded ? kMomentsApart : kKeeperFailed;
   if (pending != 0 && env_.now() - pending_since_ >= stays) CO_RETURN_IF_ERROR(co_await remove_pending(timeout));
+  co_return concluded ? 0 : pending;
+}
+
+Task<Result<std::set<MomentId>>> MomentKeeper::needed(Duration timeout) {
+  std::set<MomentId> moments;
+  // First, since a moment gets its first hold when it ceases to be pending.
+  CO_ASSIGN_OR_RETURN(const MomentId pending, co_await read_pending(timeout));
+  if (pending != 0) moments.insert(pending);
+  // Each page begins with all holds of a moment. Between two pages, one hold may be released and another one added.
+  for (ByteVector from = holds_begin(); from < holds_end();) {
+    CO_ASSIGN_OR_RETURN(Page page, co_await scan_holds(records_, from, holds_end(), kHoldsInPage, timeout));
+    for (const Record& record : page.records) {
+      CO_ASSIGN_OR_RETURN(const MomentHold hold, decode<MomentHold>(record.value));
+      moments.insert(hold.moment);
+      from = first_hold(hold.moment - 1);
+    }
+    if (page.next.empty()) break;
+  }
   co_return moments;
 }
 
@@ -243,6 +305,11 @@ Task<Result<bool>> MomentKeeper::give_up(MomentId moment) {
   CO_ASSIGN_OR_RETURN(bool ended, co_await end(moment, kRegistryTimeout));
   if (ended) co_await forget(moment, kForgetTimeout);
   co_return ended;
+}
+
+Task<void> MomentKeeper::forget_if_released(MomentId moment, Duration timeout) {
+  auto held = co_await is_held(records_, moment, timeout);
+  if (held.ok() && !*held) co_await forget(moment, timeout);
 }
 
 Task<void> MomentKeeper::forget(MomentId moment, Duration timeout) {

@@ -15,7 +15,7 @@
 namespace vnetfs::dht {
 
 // Moments that a cluster keeps.
-inline constexpr std::size_t kMomentsMax = 64;
+inline constexpr std::size_t kMomentsMax = 512;
 static_assert(kMomentsMax < kMomentsInPartitionMax);
 // Changes of records are paused for at most this time, even if the node that keeps the moment fails.
 inline constexpr Duration kPauseMax = milliseconds(500);
@@ -23,6 +23,14 @@ inline constexpr Duration kPauseMax = milliseconds(500);
 // After each attempt to keep a moment, all changes can be made for at least this time, so that pauses take up at most a
 // fifth of the time, whatever clients request.
 inline constexpr Duration kMomentsApart = 4 * kPauseMax;
+
+// A moment is kept as long as it has a hold. Any number of snapshots can share one moment, each with a hold of its own.
+struct MomentHold {
+  MomentId moment = 0;
+  Key owner;               // the record that needs the moment; it is written and erased together with the hold
+  std::int64_t taken = 0;  // when the moment was kept, in nanoseconds since 1970
+  VORTEX_FIELDS(moment, owner, taken)
+};
 
 class MomentKeeper {
  public:
@@ -38,12 +46,18 @@ class MomentKeeper {
   // Returns false if a batch has confirmed the moment, which resolves an unknown outcome. After an error that is still
   // not known; what is not needed is forgotten later.
   Task<Result<bool>> give_up(MomentId moment);
-  // Adds to the batch that the moment stays until another batch releases it. The batch is refused if it comes too late.
-  static void confirm(Batch& batch, MomentId moment);
-  static void release(Batch& batch, MomentId moment);
-  // To be called when a batch has released the moment: removes what was kept for it. Partitions that cannot be reached
-  // do that later.
-  Task<void> forget(MomentId moment, Duration timeout);
+  // Adds the first hold of a moment to the batch, which is refused if it comes too late.
+  static void confirm(Batch& batch, const MomentHold& hold);
+  // Adds another hold of the same moment. The batch is refused if `existing` has been released.
+  static void share(Batch& batch, const MomentHold& existing, Key owner);
+  static void release(Batch& batch, MomentId moment, const Key& owner);
+  // To be called when a batch has released a hold: if it was the last one, removes what was kept for the moment.
+  // Partitions that cannot be reached do that later.
+  Task<void> forget_if_released(MomentId moment, Duration timeout);
+  // At most `count` holds, those of later moments first.
+  Task<Result<std::vector<MomentHold>>> holds(std::size_t count, Duration timeout);
+  // No moment after this one has a hold.
+  static Condition is_latest(MomentId moment);
   // Exists from the beginning of each attempt until `kMomentsApart` after its end. If its keeper fails, needed()
   // removes it, provided that it is called again and again.
   static Key pending_key();
@@ -67,6 +81,9 @@ class MomentKeeper {
   // ends, the record becomes empty, and stays for `kMomentsApart`.
   Task<Result<MomentId>> begin(const std::vector<Condition>& conditions, Instant deadline);
   Task<Result<bool>> end(MomentId moment, Duration timeout);
+  Task<void> forget(MomentId moment, Duration timeout);
+  // The moment that is being kept, or 0. Removes the record `pending` when its time is over.
+  Task<Result<MomentId>> read_pending(Duration timeout);
   Task<Status> remove_pending(Duration timeout);
 
   Env& env_;

@@ -28,11 +28,10 @@ struct ListFileRecordsRequest {
 };
 struct ListFileRecordsResponse {
   std::vector<FileRecordKey> files;
-  std::vector<std::uint64_t> moments;  // of the snapshots among the records
   bool more = false;
   Id next_partition_key;
   ByteVector next_name;
-  VORTEX_FIELDS(files, moments, more, next_partition_key, next_name)
+  VORTEX_FIELDS(files, more, next_partition_key, next_name)
 };
 
 // clang-format off

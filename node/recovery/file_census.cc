@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "node/namespace/tree_types.h"
 #include "node/schema/batch_plan.h"
+#include "node/schema/snapshot.h"
 
 namespace vnetfs::node {
 
@@ -30,7 +31,6 @@ bool keeps_id_rather(const FileRecord& a, const FileRecord& b) {
 }  // namespace
 
 Task<Status> FileCensus::run(std::uint64_t& repaired) {
-  CO_ASSIGN_OR_RETURN(nameless_, co_await confirmed_moments());
   for (std::uint64_t first = 0, last = 0; last != UINT64_MAX; first = last + 1) {
     last = UINT64_MAX;
     CO_ASSIGN_OR_RETURN(const std::set<std::uint64_t> suspects, co_await find_suspects(first, last));
@@ -48,22 +48,25 @@ Task<Status> FileCensus::run(std::uint64_t& repaired) {
       if (!done.ok() && !done.is(Code::stale)) co_return done;
     }
   }
-  for (const dht::MomentId moment : nameless_) {
-    dht::Batch batch;
-    dht::MomentKeeper::release(batch, moment);
+  co_return co_await release_lost_holds();
+}
+
+Task<Status> FileCensus::release_lost_holds() {
+  CO_ASSIGN_OR_RETURN(const std::vector<dht::MomentHold> holds,
+                      co_await metadata_.moments().holds(SIZE_MAX, kCensusTimeout));
+  for (const dht::MomentHold& hold : holds) {
+    CO_ASSIGN_OR_RETURN(const auto record, co_await metadata_.records().get(hold.owner, kCensusTimeout));
+    if (record) {
+      const auto snapshot = decode_record<SnapshotRecord>(record->value);
+      if (!snapshot.ok() || snapshot->moment == hold.moment) continue;
+    }
+    BatchPlan plan;
+    plan.require_version(hold.owner, record ? record->version : 0);
+    dht::Batch batch = plan.take();
+    dht::MomentKeeper::release(batch, hold.moment, hold.owner);
     CO_RETURN_IF_ERROR(co_await metadata_.records().commit(std::move(batch), kCensusTimeout));
   }
   co_return Status();
-}
-
-// A moment is confirmed in the batch that writes its snapshot. So one that is not pending any more has a snapshot
-// before the listing begins, or never gets one.
-Task<Result<std::set<dht::MomentId>>> FileCensus::confirmed_moments() {
-  CO_ASSIGN_OR_RETURN(std::set<dht::MomentId> moments, co_await metadata_.moments().needed(kCensusTimeout));
-  CO_ASSIGN_OR_RETURN(const auto pending,
-                      co_await metadata_.records().get(dht::MomentKeeper::pending_key(), kCensusTimeout));
-  if (pending) moments.erase(pending->version);
-  co_return moments;
 }
 
 Task<Status> FileCensus::list_all(Take take) {
@@ -73,7 +76,6 @@ Task<Status> FileCensus::list_all(Take take) {
     for (bool more = true; more;) {
       CO_ASSIGN_OR_RETURN(net::ListFileRecordsResponse page, co_await list_(request));
       for (net::FileRecordKey& listed : page.files) take(listed);
-      for (const dht::MomentId moment : page.moments) nameless_.erase(moment);
       more = page.more;
       request.partition_key = page.next_partition_key;
       request.name = std::move(page.next_name);

@@ -3,7 +3,7 @@
 // - An inode in two places, after a move or a link. Removing either would release the chunks of both. So all but one
 //   become files of their own, without references: a pass of the check must follow, which restores these.
 // - An inode with more names than its count of links. It would be removed while it has a name.
-// - A moment without a snapshot. It could not be deleted, and would keep all deleted data.
+// - The hold of a moment without its snapshot. It could not be released, and would keep all deleted data.
 #pragma once
 
 #include <functional>
@@ -42,13 +42,12 @@ class FileCensus {
   Task<Status> separate(FileRecord copy, const FileRecord& kept);
   Task<Status> raise_links(FileRecord file, const std::vector<FileRecord>& names);
   Task<Status> commit(dht::Batch batch, const char* what, Id file);
-  Task<Result<std::set<dht::MomentId>>> confirmed_moments();
+  Task<Status> release_lost_holds();
 
   Env& env_;
   Metadata& metadata_;
   const std::uint32_t partitions_;
   const List list_;
-  std::set<dht::MomentId> nameless_;  // no snapshot was found for them so far
 };
 
 }  // namespace vnetfs::node

@@ -2,7 +2,6 @@
 
 #include "dht/partition/limits.h"
 #include "node/scan/led_records.h"
-#include "node/schema/snapshot.h"
 
 namespace vnetfs::node {
 
@@ -13,16 +12,10 @@ constexpr std::size_t kFileRecordsInResponse = 768;
 static_assert(kFileRecordsInResponse * (dht::kRecordNameMax + 256) < kFrameBodyMax);
 
 bool may_be_listed(ByteView name) {
-  return name_in(name, RecordKind::entry) || name_in(name, RecordKind::header) || name_in(name, RecordKind::trash) ||
-         name_in(name, RecordKind::snapshot);
+  return name_in(name, RecordKind::entry) || name_in(name, RecordKind::header) || name_in(name, RecordKind::trash);
 }
 
 void add_file_record(dht::Record record, net::ListFileRecordsResponse& response) {
-  if (name_in(record.key, RecordKind::snapshot)) {
-    const auto snapshot = decode_record<SnapshotRecord>(record.value);
-    if (snapshot.ok()) response.moments.push_back(snapshot->moment);
-    return;
-  }
   std::optional<FileRecord> found = FileRecord::of(std::move(record));
   if (!found) return;
   net::FileRecordKey& listed = response.files.emplace_back();
@@ -31,16 +24,6 @@ void add_file_record(dht::Record record, net::ListFileRecordsResponse& response)
   if (found->is_inode_record()) listed.links = found->inode->links;
   listed.partition_key = found->record.key.partition_key;
   listed.name = std::move(found->record.key.name);
-}
-
-// A snapshot whose transaction is committed may not be among the records yet. Its moment must stay.
-void add_prepared_snapshots(const dht::Partition& state, net::ListFileRecordsResponse& response) {
-  for (const auto& prepared : state.intents().prepared())
-    for (const dht::Write& write : prepared.second.batch.writes) {
-      if (!write.value || !name_in(write.key, RecordKind::snapshot)) continue;
-      const auto snapshot = decode_record<SnapshotRecord>(*write.value);
-      if (snapshot.ok()) response.moments.push_back(snapshot->moment);
-    }
 }
 
 }  // namespace
@@ -77,7 +60,7 @@ Task<Result<net::ListFileRecordsResponse>> list_file_records(Env& env, Metadata&
     if (!may_be_listed(packed.key().name)) return true;
     dht::Record record;
     record.key = packed.key().copy();
-    response.more = response.files.size() + response.moments.size() + on_disk.size() >= kFileRecordsInResponse;
+    response.more = response.files.size() + on_disk.size() >= kFileRecordsInResponse;
     if (response.more) {
       response.next_partition_key = record.key.partition_key;
       response.next_name = std::move(record.key.name);
@@ -90,9 +73,7 @@ Task<Result<net::ListFileRecordsResponse>> list_file_records(Env& env, Metadata&
     return !response.more;
   };
   const HostRecords led(metadata.host());
-  const dht::Partition* state = led.state(request.partition);
-  if (state == nullptr) co_return Code::not_leader;
-  add_prepared_snapshots(*state, response);
+  if (led.state(request.partition) == nullptr) co_return Code::not_leader;
   dht::Key from;
   from.partition_key = request.partition_key;
   from.name = std::move(request.name);

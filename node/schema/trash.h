@@ -75,9 +75,9 @@ struct RetentionPolicy {
 
 inline constexpr Duration kTrashTimeMax = std::chrono::hours(24 * 365);
 inline constexpr Duration kSnapshotIntervalMin = seconds(10), kSnapshotIntervalMax = std::chrono::hours(24 * 365);
-// Of all schedules of a cluster together. The other moments are for snapshots that are taken by hand, and for the new
-// one that exists before the oldest is deleted.
-inline constexpr std::uint64_t kScheduledSnapshotsMax = 56;
+// For all schedules of a cluster together; those with the same interval share their moments. The other moments are for
+// snapshots that are taken by hand, the first ones of new schedules, and the new one before the oldest is deleted.
+inline constexpr std::uint64_t kScheduledMomentsMax = 400;
 
 // Fails with `bad_config`, naming the setting and its valid values.
 Status validate(const RetentionPolicy& policy);

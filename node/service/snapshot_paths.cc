@@ -121,7 +121,8 @@ Task<Result<std::optional<Inode>>> FileService::make_snapshot(Caller caller, std
   CO_RETURN_IF_ERROR(may_create(caller));
   const Id directory = place->directory.id;
   const std::string name = place->name;
-  CO_ASSIGN_OR_RETURN(SnapshotRecord made, co_await options_.snapshots->create(std::move(*place), change));
+  CO_ASSIGN_OR_RETURN(SnapshotRecord made,
+                      co_await options_.snapshots->create(std::move(*place), change, std::nullopt));
   co_return std::optional<Inode>(snapshot_inode(directory, name, made.created));
 }
 

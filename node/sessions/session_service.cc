@@ -23,7 +23,7 @@ Task<Status> delete_temporary_snapshot(dht::Records& records, dht::Key key) {
   plan.require_version(key, record->version);
   plan.erase(key);
   dht::Batch batch = plan.take();
-  dht::MomentKeeper::release(batch, snapshot.moment);
+  dht::MomentKeeper::release(batch, snapshot.moment, key);
   CO_RETURN_IF_ERROR(co_await records.commit(std::move(batch), kCleanUpTimeout));
   co_return Status();
 }

@@ -17,6 +17,15 @@ void require_free(BatchPlan& plan, const Snapshots::Location& place) {
   CHECK(plan.require_absent(snapshot_key(place.directory.id, place.name)) == kNameIsFree);
 }
 
+dht::Batch naming_batch(const Snapshots::Location& place, const SnapshotRecord& snapshot) {
+  BatchPlan plan;
+  require_free(plan, place);
+  plan.write(snapshot_key(place.directory.id, place.name), encode_record(snapshot));
+  return plan.take();
+}
+
+Error directory_removed() { return Error(Code::not_found, "the directory was removed meanwhile"); }
+
 Error missing(const Snapshots::Location& place) {
   return Error(Code::not_found, "the directory has no snapshot named " + place.name);
 }
@@ -52,30 +61,34 @@ Task<Result<std::optional<SnapshotRecord>>> Snapshots::created_before(const Loca
   co_return Error(Code::exists, "the directory has a snapshot named " + place.name + " already");
 }
 
-Task<Result<SnapshotRecord>> Snapshots::create(Location place, Change change) {
+Task<Result<SnapshotRecord>> Snapshots::create(Location place, Change change, std::optional<dht::MomentId> latest) {
   auto created = std::make_shared<PendingResult<SnapshotRecord>>(env_.loop());
-  tasks_.spawn(create_for(std::move(place), std::move(change), created));
+  tasks_.spawn(create_for(std::move(place), std::move(change), latest, created));
   co_return co_await created->wait();
 }
 
-Task<void> Snapshots::create_for(Location place, Change change,
+Task<void> Snapshots::create_for(Location place, Change change, std::optional<dht::MomentId> latest,
                                  std::shared_ptr<PendingResult<SnapshotRecord>> waiting) {
-  auto created = co_await keep_and_name(std::move(place), std::move(change));
+  auto created = co_await keep_and_name(std::move(place), std::move(change), latest);
   waiting->set(std::move(created));
 }
 
-Task<Result<SnapshotRecord>> Snapshots::keep_and_name(Location place, Change change) {
+Task<Result<SnapshotRecord>> Snapshots::keep_and_name(Location place, Change change,
+                                                      std::optional<dht::MomentId> latest) {
   CO_RETURN_IF_ERROR(check_name(place.name));
   CO_ASSIGN_OR_RETURN(std::optional<SnapshotRecord> earlier, co_await created_before(place, change));
   if (earlier) co_return std::move(*earlier);
   if (store_buffered) co_await store_buffered(env_.now() + change.timeout);
   BatchPlan plan;
   require_free(plan, place);
-  auto moment = co_await moments_.keep(plan.take().conditions, change.timeout);
+  std::vector<dht::Condition> conditions = plan.take().conditions;
+  if (latest) conditions.push_back(dht::MomentKeeper::is_latest(*latest));
+  auto moment = co_await moments_.keep(std::move(conditions), change.timeout);
   if (moment.is(Code::precondition_failed)) {
     CO_ASSIGN_OR_RETURN(earlier, co_await created_before(place, change));
     if (earlier) co_return std::move(*earlier);
-    co_return Error(Code::not_found, "the directory was removed meanwhile");
+    if (latest) co_return Error(Code::stale, "another snapshot was taken meanwhile");
+    co_return directory_removed();
   }
   if (!moment.ok()) co_return moment.error();
   SnapshotRecord snapshot;
@@ -88,20 +101,48 @@ Task<Result<SnapshotRecord>> Snapshots::keep_and_name(Location place, Change cha
 
 // The snapshot exists from this commit on. If that fails, the moment is given up.
 Task<Result<SnapshotRecord>> Snapshots::name(const Location& place, SnapshotRecord snapshot) {
-  BatchPlan plan;
-  require_free(plan, place);
-  plan.write(snapshot_key(place.directory.id, place.name), encode_record(snapshot));
-  dht::Batch batch = plan.take();
-  dht::MomentKeeper::confirm(batch, snapshot.moment);
+  dht::Batch batch = naming_batch(place, snapshot);
+  dht::MomentHold hold;
+  hold.moment = snapshot.moment;
+  hold.owner = snapshot_key(place.directory.id, place.name);
+  hold.taken = snapshot.created;
+  dht::MomentKeeper::confirm(batch, hold);
   auto committed = co_await names_.tree().records().commit(std::move(batch), kNamedWithin);
   if (committed.ok() && committed->done) co_return snapshot;
   CO_ASSIGN_OR_RETURN(bool given_up, co_await moments_.give_up(snapshot.moment));
   // The commit has taken effect although no response arrived.
   if (!given_up) co_return snapshot;
   if (!committed.ok()) co_return committed.error();
-  if (committed->failed == kDirectoryExists) co_return Error(Code::not_found, "the directory was removed meanwhile");
+  if (committed->failed == kDirectoryExists) co_return directory_removed();
   if (committed->failed == kNameIsFree) co_return Code::exists;
   co_return Error(Code::busy, "creating the snapshot took too long");
+}
+
+Task<Result<SnapshotRecord>> Snapshots::share(Location place, dht::MomentHold existing) {
+  SnapshotRecord snapshot;
+  snapshot.moment = existing.moment;
+  snapshot.created = existing.taken;
+  dht::Batch batch = naming_batch(place, snapshot);
+  dht::MomentKeeper::share(batch, existing, snapshot_key(place.directory.id, place.name));
+  CO_ASSIGN_OR_RETURN(const dht::Commit commit,
+                      co_await names_.tree().records().commit(std::move(batch), kNamedWithin));
+  if (commit.done) co_return snapshot;
+  if (commit.failed == kDirectoryExists) co_return directory_removed();
+  if (commit.failed == kNameIsFree) co_return Code::exists;
+  co_return Error(Code::stale, "another snapshot was deleted meanwhile");
+}
+
+Task<Result<dht::MomentHold>> Snapshots::latest(Duration timeout) {
+  CO_ASSIGN_OR_RETURN(std::vector<dht::MomentHold> holds, co_await moments_.holds(1, timeout));
+  co_return holds.empty() ? dht::MomentHold() : std::move(holds.front());
+}
+
+Task<Result<bool>> Snapshots::existed_at(dht::MomentId moment, dht::Key key, dht::Version version, Duration timeout) {
+  dht::MomentRecords then(env_, partitions_, moment);
+  auto record = co_await then.get(std::move(key), timeout);
+  if (record.is(Code::expired)) co_return false;
+  if (!record.ok()) co_return record.error();
+  co_return record->has_value() && (*record)->version == version;
 }
 
 // Successful if this operation has deleted it before.
@@ -127,11 +168,11 @@ Task<Status> Snapshots::remove(Location place, Change change) {
     plan.write(std::move(key), encode_record(operation));
   }
   dht::Batch batch = plan.take();
-  dht::MomentKeeper::release(batch, snapshot.moment);
+  dht::MomentKeeper::release(batch, snapshot.moment, there->key);
   auto removed = co_await names_.tree().records().commit(std::move(batch), change.timeout);
   if (!removed.ok()) co_return removed.error();
   if (!removed->done) co_return co_await removed_before(place, std::move(change));
-  tasks_.spawn(moments_.forget(snapshot.moment, kForgottenWithin));
+  tasks_.spawn(moments_.forget_if_released(snapshot.moment, kForgottenWithin));
   co_return Status();
 }
 

@@ -47,8 +47,15 @@ class Snapshots {
   // Nothing for the path of an ordinary file, also if it was stored under this name before it was reserved.
   Task<Result<std::optional<Location>>> find(Caller caller, std::string path, Permission right, Duration timeout);
 
-  // Continues when the caller is cancelled, so that no moment is left half kept.
-  Task<Result<SnapshotRecord>> create(Location place, Change change);
+  // Continues when the caller is cancelled, so that no moment is left half kept. With `latest`, it fails with `stale`,
+  // before changes are paused, if a snapshot has a later moment than that.
+  Task<Result<SnapshotRecord>> create(Location place, Change change, std::optional<dht::MomentId> latest);
+  // Creates a snapshot with the moment of another one, which pauses nothing. `stale` if that has been deleted.
+  Task<Result<SnapshotRecord>> share(Location place, dht::MomentHold existing);
+  // A hold of the latest moment; its moment is 0 if there are no snapshots.
+  Task<Result<dht::MomentHold>> latest(Duration timeout);
+  // Whether the record had this version at the moment.
+  Task<Result<bool>> existed_at(dht::MomentId moment, dht::Key key, dht::Version version, Duration timeout);
   Task<Status> remove(Location place, Change change);
   struct Named {
     std::string name;
@@ -63,8 +70,9 @@ class Snapshots {
   // The snapshot with this name if the same operation has created it, nothing if there is none, otherwise `exists`.
   Task<Result<std::optional<SnapshotRecord>>> created_before(const Location& place, const Change& change);
   Task<Status> removed_before(const Location& place, Change change);
-  Task<void> create_for(Location place, Change change, std::shared_ptr<PendingResult<SnapshotRecord>> waiting);
-  Task<Result<SnapshotRecord>> keep_and_name(Location place, Change change);
+  Task<void> create_for(Location place, Change change, std::optional<dht::MomentId> latest,
+                        std::shared_ptr<PendingResult<SnapshotRecord>> waiting);
+  Task<Result<SnapshotRecord>> keep_and_name(Location place, Change change, std::optional<dht::MomentId> latest);
   Task<Result<SnapshotRecord>> name(const Location& place, SnapshotRecord snapshot);
 
   Env& env_;

@@ -1,6 +1,7 @@
 // Takes and deletes snapshots as the retention policies ask, for the directories in the partitions that this node
 // leads. The name of a snapshot follows from its interval and the time, and a name is created only once, so it does not
-// matter if two nodes work on one directory, or if one fails at any step.
+// matter if two nodes work on one directory, or if one fails at any step. Snapshots that are due together share one
+// moment, so the pauses and the number of moments do not grow with the number of directories.
 #pragma once
 
 #include <map>
@@ -26,21 +27,32 @@ class SnapshotSchedule {
   Task<void> stop() { return tasks_.stop(); }
 
  private:
+  // A directory with a schedule.
+  struct Scheduled {
+    Id directory;
+    dht::Version version = 0;  // of its policy
+    // Between these times no snapshot is due, and none is to be deleted.
+    FileTime idle_from = 0, idle_until = 0;
+    unsigned failures = 0;
+    Instant next_attempt;
+  };
+
   Task<void> run();
+  Task<Status> find_schedules();
   Task<Status> round();
-  Task<Status> follow(Id directory);
-  Task<Status> follow_rule(Id directory, SnapshotRule rule);
+  Task<Status> follow(Scheduled& scheduled);
+  // Returns whether there was nothing to do.
+  Task<Result<bool>> follow_rule(const Scheduled& scheduled, SnapshotRule rule, FileTime now);
+  // With the latest moment of the cluster if that is after `previous` and fit for the interval, otherwise a new one.
+  Task<Result<SnapshotRecord>> take(const Scheduled& scheduled, SnapshotRule rule, FileTime now,
+                                    dht::MomentId previous);
 
   Env& env_;
   const LedRecords& records_;
   TrashPolicies& policies_;
   Snapshots& snapshots_;
   EventLog& events_;
-  struct Failing {
-    unsigned failures = 0;
-    Instant next;  // attempt
-  };
-  std::map<Id, Failing> failing_;  // by directory, among those of the last round
+  std::map<Id, Scheduled> schedules_;  // of the last round
   TaskGroup tasks_;
 };
 

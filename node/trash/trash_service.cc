@@ -187,7 +187,12 @@ Task<Result<net::RetentionResponse>> TrashService::answer(Caller caller, net::Ge
 Task<Status> TrashService::check_schedules(Id directory, RetentionPolicy policy, Duration timeout) {
   if (policy.snapshots.empty()) co_return Status();
   const dht::Key own = policies_.retention_key(directory);
-  std::uint64_t others = 0;
+  std::map<std::uint32_t, std::uint32_t> most_kept;  // by interval
+  auto count = [&most_kept](const RetentionPolicy& each) {
+    for (const SnapshotRule& rule : each.snapshots)
+      most_kept[rule.every_s] = std::max(most_kept[rule.every_s], rule.kept);
+  };
+  count(policy);
   for (const Id& bin : policies_.bins()) {
     ByteVector from = begin_of(RecordKind::retention);
     while (!from.empty()) {
@@ -195,14 +200,18 @@ Task<Status> TrashService::check_schedules(Id directory, RetentionPolicy policy,
                                                                         dht::ScanLimits(), timeout));
       for (const dht::Record& record : page.records) {
         auto other = decode_record<RetentionPolicy>(record.value);
-        if (other.ok() && record.key != own) others += other->snapshots_kept();
+        if (other.ok() && record.key != own) count(*other);
       }
       from = std::move(page.next);
     }
   }
-  if (others + policy.snapshots_kept() <= kScheduledSnapshotsMax) co_return Status();
-  co_return Error(Code::bad_config, "snapshots: a cluster keeps at most " + std::to_string(kScheduledSnapshotsMax) +
-                                        " by schedule, and other directories keep " + std::to_string(others));
+  std::uint64_t moments = 0;
+  for (const auto& interval : most_kept) moments += interval.second;
+  if (moments <= kScheduledMomentsMax) co_return Status();
+  co_return Error(Code::bad_config, "snapshots: the schedules of all directories would keep " +
+                                        std::to_string(moments) + " points in time, and the limit is " +
+                                        std::to_string(kScheduledMomentsMax) +
+                                        "; keep fewer, or use an interval that other directories use");
 }
 
 Task<Result<bool>> TrashService::try_set(Id directory, const net::SetRetentionRequest& request, Duration timeout) {

@@ -106,7 +106,7 @@ void forget_moments(Run& run, World& world, RecordsSetup& shared, RecordsWorkloa
     auto needed = co_await user.moments().needed(seconds(20));
     Status status = needed.ok() ? Status() : Status(needed.error());
     if (needed.ok())
-      for (dht::MomentId moment : *needed) dht::MomentKeeper::release(batch, moment);
+      for (dht::MomentId moment : *needed) dht::MomentKeeper::release(batch, moment, dht::Key());
     auto committed = co_await user.records().commit(std::move(batch), seconds(20));
     if (!committed.ok()) status = committed.error();
     co_await user.finish();

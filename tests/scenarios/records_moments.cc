@@ -109,7 +109,9 @@ Task<void> RecordsWorkload::moments_client(Env& env, dht::Records& records, dht:
       kept.before = before;
       kept.after = pairs_;
       dht::Batch batch;
-      dht::MomentKeeper::confirm(batch, *moment);
+      dht::MomentHold hold;
+      hold.moment = *moment;
+      dht::MomentKeeper::confirm(batch, hold);
       auto confirmed = co_await records.commit(std::move(batch), kMomentTimeout);
       const bool known = confirmed.ok() && confirmed->done;
       if (confirmed.is(Code::cancelled)) co_return;
@@ -135,10 +137,10 @@ Task<void> RecordsWorkload::moments_client(Env& env, dht::Records& records, dht:
     const dht::MomentId old = open[which].id;
     open.erase(open.begin() + static_cast<std::ptrdiff_t>(which));
     dht::Batch batch;
-    dht::MomentKeeper::release(batch, old);
+    dht::MomentKeeper::release(batch, old, dht::Key());
     auto released = co_await records.commit(std::move(batch), kMomentTimeout);
     if (released.is(Code::cancelled)) co_return;
-    if (released.ok()) co_await keeper.forget(old, seconds(1));
+    if (released.ok()) co_await keeper.forget_if_released(old, seconds(1));
   }
 }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "node/client/remote_trash.h"
 #include "tests/scenarios/deep_check.h"
@@ -318,6 +319,88 @@ void scheduled_snapshots(Run& run) {
 const Registration scheduled_snapshots_registration("scheduled-snapshots",
                                                     "a schedule takes each snapshot once, and keeps the latest",
                                                     scheduled_snapshots);
+
+// --- many directories with schedules ---
+
+constexpr std::size_t kSharingDirectories = 40;
+
+// The directories keep different numbers, so some release a moment that others still need.
+std::uint32_t kept_by(std::size_t directory) { return static_cast<std::uint32_t>(1 + directory % 4); }
+std::string sharing_path(std::size_t directory) { return "/" + std::to_string(directory); }
+
+Task<Status> schedule_many(TrashClient& client, World*, Dump*) {
+  const node::Attributes attributes;
+  // From before the directories, so its moment is not fit for them.
+  CO_RETURN_IF_ERROR(co_await client.names.create_snapshot("/", kManualSnapshot, seconds(30)));
+  for (std::size_t directory = 0; directory < kSharingDirectories; ++directory) {
+    const std::string path = sharing_path(directory);
+    CO_RETURN_IF_ERROR(co_await client.names.make_directory(path + "/before", true, attributes, kTrashTimeout));
+    node::RetentionPolicy policy;
+    policy.snapshots.emplace_back().every_s = kScheduledEvery;
+    policy.snapshots.back().kept = kept_by(directory);
+    CO_RETURN_IF_ERROR(co_await client.trash.set_policy(path, policy, false, true));
+  }
+  co_return Status();
+}
+
+// Every snapshot that is listed must be readable. Adds the times at which they were taken.
+Task<Result<std::size_t>> read_snapshots(TrashClient& client, World* world, std::string list,
+                                         std::set<node::FileTime>* times) {
+  CO_ASSIGN_OR_RETURN(const auto listing, co_await client.names.list(list, std::string(), 100, kTrashTimeout));
+  for (const auto& entry : listing.entries) {
+    times->insert(entry.inode.attributes.modified);
+    auto read = co_await client.names.stat(list + "/" + entry.name + "/before", false, kTrashTimeout);
+    if (!read.is(Code::expired) && !read.is(Code::not_found)) continue;
+    CO_ASSIGN_OR_RETURN(const auto again, co_await client.names.list(list, std::string(), 100, kTrashTimeout));
+    for (const auto& still : again.entries)
+      if (still.name == entry.name)
+        world->violation(FailureKind::safety, list + "/" + entry.name + " cannot be read: " + read.error().to_string());
+  }
+  co_return listing.entries.size();
+}
+
+// `dump->read` counts the directories that have all their snapshots, and `dump->trees` the points in time.
+Task<void> watch_many(Env& env, World* world, Dump* dump) {
+  TrashClient client(env, *dump);
+  Status status = co_await client.session.connect(seconds(30));
+  while (!status.is(Code::cancelled)) {
+    std::set<node::FileTime> times;
+    std::uint64_t complete = 0;
+    for (std::size_t directory = 0; directory < kSharingDirectories; ++directory) {
+      auto found = co_await read_snapshots(client, world, sharing_path(directory) + "/.snapshots", &times);
+      complete += found.ok() && *found == kept_by(directory);
+    }
+    dump->read = complete;
+    dump->trees = times.size();
+    status = co_await sleep_for(env, seconds(3));
+  }
+  co_await client.session.stop();
+}
+
+void shared_snapshots(Run& run) {
+  Dump dump;
+  if (!start_dump(run, dump)) return;
+  World& world = run.world();
+  KilledAtEnd killed(world);
+  if (!run_at_dump(run, schedule_many, dump)) return;
+  world.add_machine().start(program(watch_many, &world, &dump));
+  FaultInjectorOptions faults = dump_faults(world, dump);
+  faults.wall_jump = 0;
+  run.inject_faults(faults);
+  world.run_for(seconds(30));
+  run.stop_faults();
+  // Clocks that differ make a leader take a moment of its own, but no directory does.
+  auto shared = [&] { return dump.read == kSharingDirectories && dump.trees <= kept_by(3) * dump.plan.nodes; };
+  const bool reached = world.run_until(shared, seconds(400));
+  run.expect(
+      reached, FailureKind::liveness,
+      std::to_string(dump.read) + " directories have their snapshots, of " + std::to_string(dump.trees) + " times");
+  run.measure("moments", dump.trees);
+}
+
+const Registration shared_snapshots_registration("shared-snapshots",
+                                                 "the scheduled snapshots of many directories share their moments",
+                                                 shared_snapshots);
 
 // --- a schedule whose snapshots fill the memory ---
 

@@ -92,15 +92,18 @@ def policies(cluster):
     cluster.run("store", "-", "/scratch/below/gone", stdin=b"x")
     cluster.run("rm", "/scratch/below/gone", node=2)
     expect(trashed(cluster, "/scratch") == [], "the policy applies to existing subdirectories")
-    for wrong in ("trash=soon", "trash=400d", "snapshots=1h", "snapshots=1s:3", "snapshots=1h:0", "snapshots=1h:99"):
+    for wrong in ("trash=soon", "trash=400d", "snapshots=1h", "snapshots=1s:3", "snapshots=1h:0", "snapshots=1h:401"):
         refused(cluster, 2, "policy", "set", "/scratch", wrong)
 
 
 def schedule(cluster):
     plant(cluster, "/album")
     before = described(cluster, "/album")
-    cluster.run("policy", "set", "/album", "snapshots=365d:30")
-    refused(cluster, 2, "policy", "set", "/scratch", "snapshots=365d:30")
+    cluster.run("policy", "set", "/album", "snapshots=365d:300")
+    refused(cluster, 2, "policy", "set", "/scratch", "snapshots=364d:300")
+    cluster.run("mkdir", "/second-album")
+    cluster.run("policy", "set", "/second-album", "snapshots=365d:300")
+    cluster.run("policy", "set", "/second-album", "snapshots=none")
     until("no snapshot is taken", lambda: cluster.json("snapshot", "list", "/album")["snapshots"])
     cluster.run("policy", "set", "/album", "snapshots=none")
     snapshot = cluster.json("snapshot", "list", "/album")["snapshots"][0]["path"]

@@ -195,7 +195,7 @@ std::vector<cli::Command> policy_commands() {
       "\n"
       "trash=1d             keep what is removed from now on for this time; 0: not at all; inherit: as above\n"
       "snapshots=1h:24,1d:7 take a snapshot in each interval, and keep so many of them; none: take no more.\n"
-      "                     Needs an administration key. A cluster keeps at most 56 snapshots by schedule";
+      "                     Needs an administration key. Any number of directories can have the same intervals";
   return all;
 }
 
