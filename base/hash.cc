@@ -2,15 +2,19 @@
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
+#include <xxhash.h>
+#ifdef __x86_64__
+// Replaces the XXH3 functions by those that use the best instructions of the processor.
 #include <xxh_x86dispatch.h>
+#endif
 
 #include "base/check.h"
 
 namespace vnetfs {
 
-std::uint64_t xxh3(ByteView bytes) { return XXH3_64bits_dispatch(bytes.data(), bytes.size()); }
+std::uint64_t xxh3(ByteView bytes) { return XXH3_64bits(bytes.data(), bytes.size()); }
 std::uint64_t xxh3(ByteView bytes, std::uint64_t seed) {
-  return XXH3_64bits_withSeed_dispatch(bytes.data(), bytes.size(), seed);
+  return XXH3_64bits_withSeed(bytes.data(), bytes.size(), seed);
 }
 
 struct Xxh3::State {
@@ -25,7 +29,7 @@ Xxh3::Xxh3() : state_(std::make_unique<State>()) { reset(); }
 Xxh3::~Xxh3() = default;
 Xxh3::Xxh3(Xxh3&&) noexcept = default;
 Xxh3& Xxh3::operator=(Xxh3&&) noexcept = default;
-void Xxh3::update(ByteView bytes) { XXH3_64bits_update_dispatch(state_->state, bytes.data(), bytes.size()); }
+void Xxh3::update(ByteView bytes) { XXH3_64bits_update(state_->state, bytes.data(), bytes.size()); }
 std::uint64_t Xxh3::digest() const { return XXH3_64bits_digest(state_->state); }
 void Xxh3::reset() { XXH3_64bits_reset(state_->state); }
 

@@ -7,7 +7,7 @@ namespace vnetfs::node {
 std::optional<Growth> growth_by_rename(const Slot& from, const Slot& to, bool exchange) {
   if (from.location.directory == to.location.directory) return std::nullopt;
   Growth growth = Growth::of(to.location.directory, 0, 0);
-  Growth::Move& move = growth.move.emplace();
+  Growth::Move& move = growth.move.emplace(Growth::Move());
   move.from = from.location.directory;
   move.moved = NamedUsage::of(from.entry);
   if (to.exists()) move.replaced = NamedUsage::of(to.entry);
@@ -19,7 +19,7 @@ std::optional<Growth> growth_by_rename(const Slot& from, const Slot& to, bool ex
 
 Growth growth_by_link(const Slot& from, const Slot& to, const Inode& inode) {
   Growth growth = Growth::of(to.location.directory, 0, 1);
-  Growth::Move& move = growth.move.emplace();
+  Growth::Move& move = growth.move.emplace(Growth::Move());
   move.from = from.location.directory;
   move.moved.known.bytes = inode.size;
   return growth;
