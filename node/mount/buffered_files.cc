@@ -36,18 +36,15 @@ bool OpenFiles::change_entry(MountedInode& inode) {
 Task<Status> OpenFiles::sync(Use& use) {
   Status stored = co_await store(use.inode());
   if (stored.ok()) stored = co_await entries_.store(use.inode());
-  co_return or_loss(use, std::move(stored));
+  if (stored.is(Code::cancelled) || std::exchange(use.losses_, use->losses) == use->losses) co_return stored;
+  co_return use->loss;
 }
 
+// Each copy of a descriptor is closed, also by child processes that ignore the result. So a loss stays to be reported.
 Task<Status> OpenFiles::flush(Use& use) {
   Status stored = co_await store(use.inode());
-  co_return or_loss(use, std::move(stored));
-}
-
-Status OpenFiles::or_loss(Use& use, Status stored) {
-  if (stored.is(Code::cancelled) || use.losses_ == use->losses) return stored;
-  use.losses_ = use->losses;
-  return use->loss;
+  if (stored.is(Code::cancelled) || use.losses_ == use->losses) co_return stored;
+  co_return use->loss;
 }
 
 }  // namespace vnetfs::node

@@ -43,7 +43,7 @@ Task<Result<Inode>> write_by_reference(Env& env, MountClient& client, ChunkHolde
 }  // namespace
 
 Task<Status> OpenFiles::prepare_copy(Use& use) {
-  CO_RETURN_IF_ERROR(co_await store_all(use.inode()));
+  CO_RETURN_IF_ERROR(co_await store(use.inode()));
   // The requests would recall it.
   CO_RETURN_IF_ERROR(co_await await_no_lease(use));
   if (lost_locks(*use)) co_return locks_lost();

@@ -19,8 +19,7 @@ Task<void> OpenFiles::keep_open_files() {
     const Instant before = env_.now() - options_.keep_after;
     auto due = [this, before](const MountedInode* inode) {
       const OpenFile& file = *inode->file;
-      return !inode->snapshot && !file.kept && !file.removed && file.looked <= before &&
-             !releasing_.contains(inode->id);
+      return !inode->snapshot && !file.kept && file.looked <= before && !releasing_.contains(inode->id);
     };
     for (auto next = std::ranges::find_if(open_, due); next != open_.end(); next = std::ranges::find_if(open_, due))
       (void)(co_await keep_open(**next)).ok();
@@ -54,7 +53,8 @@ Task<Status> OpenFiles::wait_for_release(Id file) {
 }
 
 Task<Result<bool>> OpenFiles::keep_removed(MountedInode* inode) {
-  if (inode == nullptr || !inode->file || inode->file->descriptors == 0) co_return false;
+  if (inode == nullptr || !inode->file) co_return false;
+  if (inode->file->descriptors == 0 && !inode->file->unsaved()) co_return false;
   CO_RETURN_IF_ERROR(co_await wait_for_release(inode->id));
   Status found;
   if (inode->file->handle.empty()) found = co_await refresh(*inode);
@@ -76,12 +76,7 @@ Task<void> OpenFiles::name_gone(MountedInode& inode, bool kept) {
   }
   // Another client may have renamed the file, so that the name belonged to another one.
   Status found = co_await refresh(inode, DropPages::later);
-  if (found.ok() || !last) co_return;
-  if (use->kept) {
-    use->removed = true;
-  } else {
-    discard(inode);
-  }
+  if (!found.ok() && last && use->kept) use->inode.links = 0;
 }
 
 // If no node can be reached for long, the session ends, and the file is released with it.

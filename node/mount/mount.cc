@@ -272,7 +272,6 @@ Task<Result<Mount::Entry>> Mount::link(MountedInode& inode, MountedInode& direct
     inode.file->inode.links = linked.links;
     inode.file->inode.version = linked.version;
     inode.file->inode.attributes.changed = linked.attributes.changed;
-    inode.file->removed = false;
   }
   co_return tell(directory, name, linked);
 }

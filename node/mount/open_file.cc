@@ -19,7 +19,6 @@ FileStatus OpenFile::status() const {
     status.modified = attributes->modified.value_or(status.modified);
     status.changed = std::max(status.changed, touched);
   }
-  if (removed) status.links = 0;
   return status;
 }
 

@@ -97,7 +97,6 @@ struct OpenFile {
   // The cluster keeps the file for this mount's session: its handle is valid whatever happens to its names.
   bool kept = false;
   bool may_be_kept = false;  // the cluster was asked to: the file must be released
-  bool removed = false;      // has no name any more: its changes are stored only to free memory
   std::size_t uses = 0, descriptors = 0;
   std::list<MountedInode*>::iterator place;  // among the open files, if there are descriptors
   Instant opened{};                          // since when there are descriptors

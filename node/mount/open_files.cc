@@ -62,8 +62,7 @@ FileUse::~FileUse() {
 
 void OpenFiles::drop_if_unused(MountedInode& inode) {
   const OpenFile& file = *inode.file;
-  if (file.uses > 0 || file.busy || (file.stored < file.changes && !file.removed)) return;
-  std::erase(changed_, &inode);
+  if (file.uses > 0 || file.busy || file.unsaved()) return;
   const bool releases = file.may_be_kept && !group_.cancelled() && releasing_.insert(inode.id).second;
   if (releases) group_.spawn(release_kept(inode.id));
   note_closed(inode);
@@ -73,7 +72,7 @@ void OpenFiles::drop_if_unused(MountedInode& inode) {
 
 void OpenFiles::note_closed(MountedInode& inode) {
   OpenFile& file = *inode.file;
-  if (!file.known() || !file.readable() || file.removed || file.may_be_kept || inode.names == nullptr) return;
+  if (!file.known() || !file.readable() || file.may_be_kept || inode.names == nullptr) return;
   if (inode.buffered) return;
   LookedUp known;
   known.inode = std::move(file.inode);
@@ -119,13 +118,10 @@ bool OpenFiles::learn(MountedInode& inode, LookedUp found, Instant asked) {
   if (!first && found.inode.version < file.inode.version) return false;
   // A compaction changes only the manifest, and the content record with it.
   const bool other = first || found.inode.etag != file.inode.etag || found.inode.manifest != file.inode.manifest;
-  // It was restored from the trash.
-  if (found.inode.links > 0 && found.inode.version > file.inode.version) file.removed = false;
   if (other || found.content) file.content = std::move(found.content);
   file.inode = std::move(found.inode);
   inode.mode = file.inode.attributes.mode;
   inode.gid = file.inode.attributes.gid;
-  if (file.inode.links == 0) file.removed = true;
   if (other) {
     file.reader.reset();
     ++file.states;
@@ -305,10 +301,10 @@ bool OpenFiles::try_write(Use& use, WritePosition place, ByteView bytes) {
 
 Task<Status> OpenFiles::write(Use& use, WritePosition place, ByteVector bytes) {
   // An error such as a full cluster is reported early, and not when all buffers are full.
-  if (use->failing || use->fresh.pieces().size() >= kPiecesMax) CO_RETURN_IF_ERROR(co_await store_all(use.inode()));
+  if (use->failing || use->fresh.pieces().size() >= kPiecesMax) CO_RETURN_IF_ERROR(co_await store(use.inode()));
   std::optional<Permit> room = room_.try_acquire(bytes.size());
   if (!room) {
-    make_room();
+    store_changed(env_.now());
     auto freed = co_await with_timeout<Permit>(env_, client_.timeout(), room_.acquire(bytes.size()));
     if (freed.is(Code::timed_out) && use->failing) co_return use->failure;
     if (!freed.ok()) co_return freed.error();
@@ -380,7 +376,7 @@ bool OpenFiles::set_later(MountedInode& inode, const AttributeChange& change) {
 }
 
 Task<Result<std::uint64_t>> OpenFiles::find(Use& use, std::uint64_t offset, bool hole) {
-  CO_RETURN_IF_ERROR(co_await store_all(use.inode()));
+  CO_RETURN_IF_ERROR(co_await store(use.inode()));
   if (!use->readable()) CO_RETURN_IF_ERROR(co_await refresh(use.inode()));
   OpenedFile opened;
   opened.inode = use->inode;

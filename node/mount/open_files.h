@@ -59,7 +59,7 @@ class OpenFiles {
   Task<Status> publish(MountedInode& inode);
   // Returns when all changes made before are stored, or are a part of the file's entry if that is buffered.
   Task<Status> store(MountedInode& inode);
-  // For close(): also fails if changes were given up since the file was opened, or since this has said so.
+  // For close(): also fails if changes were given up since the file was opened, unless sync() has said so.
   Task<Status> flush(Use& use);
   // For fsync(): the same, and the entry is stored, too.
   Task<Status> sync(Use& use);
@@ -102,7 +102,7 @@ class OpenFiles {
   // Keeps changes from being stored while the file's name changes. `cancelled` if the task is cancelled.
   Task<Status> hold(MountedInode& inode);
   void release(MountedInode& inode);
-  // True if the file must outlive its last name, because a program has it open. Its handle is known then.
+  // True if the file must outlive its last name, because it is open or has changes. Its handle is known then.
   Task<Result<bool>> keep_removed(MountedInode* inode);
   // After a file that is held has lost a name. `kept`: by a request that keeps it.
   Task<void> name_gone(MountedInode& inode, bool kept);
@@ -188,7 +188,6 @@ class OpenFiles {
   void discard(MountedInode& inode);
   // Does so although programs count on them.
   void give_up(MountedInode& inode, const Error& why);
-  static Status or_loss(Use& use, Status stored);
   Task<Status> send(MountedInode& inode);
   // Puts the changes that are being stored into the buffered entry, if possible.
   bool change_entry(MountedInode& inode);
@@ -200,11 +199,8 @@ class OpenFiles {
   Task<Status> send_attributes(MountedInode& inode);
   static void end_attributes(OpenFile& file, AttributeChange rest);
   Task<void> store_old_changes();
-  // Begins to store the changes of files that have names, if they have changed before this time.
-  void store_named(Instant before);
-  // Begins to store all changes.
-  void make_room();
-  Task<Status> store_all(MountedInode& inode);
+  // Begins to store the changes of files that have had some since this time.
+  void store_changed(Instant before);
 
   Task<Result<std::vector<Buffer>>> read_stored(MountedInode& inode, std::uint64_t offset, std::uint64_t length);
   std::shared_ptr<ReadAhead> make_reader(const OpenFile& file);

@@ -18,7 +18,7 @@ void OpenFiles::watch(Use& use) {
 
 Duration OpenFiles::watched_age(MountedInode& inode) {
   OpenFile& file = *inode.file;
-  if (!file.watch.wanted || file.removed) return Duration(0);
+  if (!file.watch.wanted) return Duration(0);
   if (has_lease(file) || is_current(inode)) file.watch.leased_at = env_.now();
   return env_.now() - std::max(file.known_at, file.watch.leased_at);
 }

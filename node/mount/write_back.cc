@@ -248,12 +248,7 @@ Task<Status> OpenFiles::send_attributes(MountedInode& inode) {
 }
 
 Task<Status> OpenFiles::store(MountedInode& inode) {
-  // A file without a name need not survive this process.
-  if (!inode.file || inode.file->removed) co_return Status();
-  co_return co_await store_all(inode);
-}
-
-Task<Status> OpenFiles::store_all(MountedInode& inode) {
+  if (!inode.file) co_return Status();
   Use use(*this, inode);
   const std::uint64_t wanted = use->changes, failures = use->failures;
   while (use->stored < wanted) {
@@ -272,7 +267,7 @@ Task<Status> OpenFiles::store_all(MountedInode& inode) {
 Task<Status> OpenFiles::sync_all() {
   std::vector<Descriptor> files;
   for (MountedInode* inode : changed_) files.push_back(std::make_unique<Use>(*this, *inode));
-  store_named(env_.now());
+  store_changed(env_.now());
   Status last;
   for (const Descriptor& file : files) {
     Status stored = co_await sync(*file);
@@ -287,21 +282,16 @@ Task<void> OpenFiles::store_old_changes() {
   while (true) {
     Status slept = co_await sleep_for(env_, options_.store_after / kStoreChecksPerPeriod);
     if (!slept.ok()) co_return;
-    store_named(env_.now() - options_.store_after);
+    store_changed(env_.now() - options_.store_after);
     end_idle_leases();
     closed_.remove_old();
   }
 }
 
-void OpenFiles::store_named(Instant before) {
+void OpenFiles::store_changed(Instant before) {
   const std::vector<MountedInode*> all(changed_.begin(), changed_.end());
   for (MountedInode* inode : all)
-    if (!inode->file->removed && inode->file->dirty_since <= before) begin_storing(*inode);
-}
-
-void OpenFiles::make_room() {
-  const std::vector<MountedInode*> all(changed_.begin(), changed_.end());
-  for (MountedInode* inode : all) begin_storing(*inode);
+    if (inode->file->dirty_since <= before) begin_storing(*inode);
 }
 
 void OpenFiles::discard(MountedInode& inode) {
@@ -341,13 +331,8 @@ void OpenFiles::release(MountedInode& inode) {
 
 Task<Status> OpenFiles::stop() {
   Status last;
-  store_named(env_.now());
-  while (true) {
-    auto waiting = [](const MountedInode* inode) { return !inode->file->removed; };
-    auto next = std::ranges::find_if(changed_, waiting);
-    if (next == changed_.end() || !last.ok()) break;
-    last = co_await store(**next);
-  }
+  store_changed(env_.now());
+  while (!changed_.empty() && last.ok()) last = co_await store(*changed_.front());
   session_.on_lost({});
   co_await group_.stop();
   leased_.clear();

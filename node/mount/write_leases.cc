@@ -19,7 +19,7 @@ bool OpenFiles::has_lease(const OpenFile& file) const {
 }
 
 bool OpenFiles::may_buffer(const OpenFile& file) const {
-  if (file.descriptors == 0 || file.removed || !file.lock_owners.empty()) return true;
+  if (file.descriptors == 0 || !file.lock_owners.empty()) return true;
   return has_lease(file) || env_.now() < file.opened + options_.lease_after;
 }
 
@@ -115,12 +115,12 @@ Task<Status> OpenFiles::await_no_lease(Use& use) {
 Task<void> OpenFiles::return_lease(MountedInode& inode) {
   Use use(*this, inode);
   FileLease& lease = use->lease;
-  // Later changes do not count on the lease. No program can read a removed file that is closed.
-  const std::uint64_t covered = use->removed && use->descriptors == 0 ? 0 : use->changes;
+  // Later changes do not count on the lease.
+  const std::uint64_t covered = use->changes;
   const Instant until = env_.now() + kWriteLeaseRevoked;
   Status stored;
   while (!lease.handle.empty() && use->stored < covered && stored.ok()) {
-    stored = co_await store_all(inode);
+    stored = co_await store(inode);
     const bool again = !stored.ok() && may_succeed(stored.error()) && env_.now() < until;
     if (again) stored = co_await sleep_for(env_, kFlushAgain);
   }

@@ -1,0 +1,115 @@
+// What programs have written to a mount is stored, or they are told: when files are removed and restored, and when the
+// cluster is in trouble.
+#include "node/client/remote_trash.h"
+#include "tests/scenarios/access_keys.h"
+#include "tests/unit/node/mount_rig.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kTroubleTimeout = seconds(30);
+
+Task<Status> enable_trash(Env& env, FakeKernel& kernel) {
+  RemoteTrash trash(env, kernel.client.files, kernel.client.names, kTroubleTimeout);
+  RetentionPolicy policy;
+  policy.trash_s = 3600;
+  CO_RETURN_IF_ERROR(co_await trash.set_policy("/", policy, true, false));
+  co_return Status();
+}
+
+Task<Status> restore_from_trash(Env& env, FakeKernel& kernel, std::string path) {
+  RemoteTrash trash(env, kernel.client.files, kernel.client.names, kTroubleTimeout);
+  const TrashFilter all;
+  CO_RETURN_IF_ERROR(co_await trash.restore(std::move(path), all, ""));
+  co_return Status();
+}
+
+Task<Result<MountedInode*>> make_mounted_directory(Mount& mount, std::string name) {
+  NewInode made;
+  made.type = FileType::directory;
+  CO_ASSIGN_OR_RETURN(const Mount::Entry entry, co_await mount.make(mount.root(), std::move(name), made));
+  co_return entry.inode;
+}
+
+Task<Status> write_restored(Env& env, FakeKernel& one, FakeKernel& two) {
+  CO_RETURN_IF_ERROR(co_await enable_trash(env, two));
+  for (const std::string name : {"open", "closed"}) {
+    CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await one.create(name));
+    CO_RETURN_IF_ERROR(co_await one.write(*file, 0, "named "));
+    CO_RETURN_IF_ERROR(co_await one.mount.remove(one.mount.root(), name, net::RemoveWhat::file));
+    CO_RETURN_IF_ERROR(co_await one.write(*file, 6, "removed "));
+    if (name == "open") CO_RETURN_IF_ERROR(co_await restore_from_trash(env, two, "/open"));
+    CO_RETURN_IF_ERROR(co_await one.write(*file, 14, "synced"));
+    CO_RETURN_IF_ERROR(co_await one.store(*file));
+    file.reset();
+    if (name == "closed") CO_RETURN_IF_ERROR(co_await restore_from_trash(env, two, "/closed"));
+    CO_ASSIGN_OR_RETURN(const std::string text, co_await two.read_all(name));
+    EXPECT_EQ(text, "named removed synced");
+  }
+  co_return Status();
+}
+
+// A mount of /home, with a key for nothing else.
+Task<Result<std::unique_ptr<FakeKernel>>> mount_home(Env& env, MountedCluster cluster, FakeKernel& root) {
+  CO_RETURN_IF_ERROR(co_await root.start());
+  CO_RETURN_IF_ERROR(co_await make_mounted_directory(root.mount, "home"));
+  CO_ASSIGN_OR_RETURN(cluster.key, co_await sim::make_key(root.client, "rw:/home"));
+  MountOptions options;
+  options.path = "/home";
+  auto home = std::make_unique<FakeKernel>(env, cluster, options);
+  CO_RETURN_IF_ERROR(co_await home->start());
+  co_return home;
+}
+
+Task<Status> outlive_directory(Env& env, MountedCluster cluster) {
+  FakeKernel root(env, cluster);
+  CO_ASSIGN_OR_RETURN(const std::unique_ptr<FakeKernel> home, co_await mount_home(env, cluster, root));
+  Mount& mount = home->mount;
+  CO_ASSIGN_OR_RETURN(MountedInode * directory, co_await make_mounted_directory(mount, "temporary"));
+  CO_ASSIGN_OR_RETURN(Mount::Created file, co_await mount.create(*directory, "file", NewInode(), true));
+  CO_RETURN_IF_ERROR(co_await mount.remove(*directory, "file", net::RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await mount.remove(mount.root(), "temporary", net::RemoveWhat::directory));
+  for (const std::size_t size : {10u, 200'000u, 20u}) {
+    const std::string written(size, char('a' + size % 26));
+    CO_RETURN_IF_ERROR(co_await home->write(*file.descriptor, 0, written));
+    CO_RETURN_IF_ERROR(co_await home->store(*file.descriptor));
+    CO_ASSIGN_OR_RETURN(const std::string text, co_await home->read(*file.descriptor, 0, size));
+    EXPECT(text == written);
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
+  }
+  file.descriptor.reset();
+  CO_RETURN_IF_ERROR(co_await home->stop());
+  co_return co_await root.stop();
+}
+
+// The file is renamed elsewhere before it is kept, and the name that is removed here belongs to another one.
+Task<Status> report_loss(Env&, FakeKernel& one, FakeKernel& two) {
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await one.create("log"));
+  CO_RETURN_IF_ERROR(co_await one.write(*file, 0, "text"));
+  CO_RETURN_IF_ERROR(co_await two.client.names.rename("/log", "/log.1", true, kTroubleTimeout));
+  CO_RETURN_IF_ERROR(co_await two.create("log"));
+  CO_RETURN_IF_ERROR(co_await one.mount.remove(one.mount.root(), "log", net::RemoveWhat::file));
+  // Child processes close their copies of the descriptor.
+  for (int copy = 0; copy < 3; ++copy) {
+    const Status closed = co_await one.mount.files().flush(*file);
+    EXPECT(closed.is(Code::stale));
+  }
+  const Status synced = co_await one.store(*file);
+  EXPECT(synced.is(Code::stale));
+  co_return co_await one.mount.files().flush(*file);
+}
+
+}  // namespace
+
+TEST_CASE("a mounted file that is restored from the trash has what was written after its removal") {
+  MountRig().run(write_restored);
+}
+
+TEST_CASE("a mounted file can be written after it and its directory were removed") {
+  MountRig().run(outlive_directory);
+}
+
+TEST_CASE("each close() of a mounted file reports lost changes until fsync() has") { MountRig().run(report_loss); }
+
+}  // namespace vnetfs::node
