@@ -20,6 +20,7 @@ import time
 
 import mount_bursts
 import mount_corners
+import mount_kills
 import mount_programs
 import mount_trouble
 from cluster import Cluster, CommandFailed, until
@@ -374,7 +375,8 @@ def main():
                                ("a node dies", lambda: node_dies(cluster, one)),
                                ("random operations", lambda: mount_programs.random_operations(cluster, one, two)),
                                ("no node answers", lambda: mount_trouble.nodes_away(cluster, cluster.file("three"), timeout=2)),
-                               ("the mount is killed", lambda: killed(cluster, one))):
+                               ("the mount is killed", lambda: killed(cluster, one)),
+                               ("a busy mount is killed", lambda: mount_kills.check(cluster, one, two, kills=4))):
                 part()
                 print(f"{time.monotonic() - begun:5.1f} s  {name}", flush=True)
             cluster.run("unmount", two)

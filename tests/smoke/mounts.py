@@ -42,13 +42,20 @@ def mounted(cluster, directory, *flags):
         cluster.start("unmount", "--force", directory).communicate()
 
 
-def kill_mount(directory):
-    """Kills the process that serves the mount, and returns when programs notice it."""
+def mount_processes(directory):
+    found = []
     for process in filter(str.isdigit, os.listdir("/proc")):
         with contextlib.suppress(OSError):
             words = read(f"/proc/{process}/cmdline").split(b"\0")
             if b"mount" in words and os.fsencode(directory) in words:
-                os.kill(int(process), signal.SIGKILL)
+                found.append(int(process))
+    return found
+
+
+def kill_mount(directory):
+    """Kills the process that serves the mount, and returns when programs notice it."""
+    for process in mount_processes(directory):
+        os.kill(process, signal.SIGKILL)
 
     def gone():
         try:

@@ -9,6 +9,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "base/log.h"
 #include "base/real/readable.h"
 #include "base/yield.h"
 #include "tools/mount/inode_pruner.h"
@@ -104,6 +105,9 @@ Status FuseServer::mount() {
   if (fuse_session_mount(session_, options_.mountpoint.c_str()) != 0)
     return Error(Code::failed, "cannot mount at " + options_.mountpoint);
   mounted_ = true;
+  if (const Status guarded = guard_.start(options_.mountpoint); !guarded.ok())
+    env_.log().warn("mount", "if this process is killed, programs may wait until 'vortex unmount --force'",
+                    Field("why", guarded.error()));
   const int device = fuse_session_fd(session_);
   ::fcntl(device, F_SETFL, ::fcntl(device, F_GETFL) | O_NONBLOCK);
   return Status();
@@ -111,6 +115,7 @@ Status FuseServer::mount() {
 
 void FuseServer::unmount() {
   if (std::exchange(mounted_, false)) fuse_session_unmount(session_);
+  guard_.abort();
 }
 
 net::MountActivity FuseServer::activity() const {
@@ -232,8 +237,11 @@ Task<Status> FuseServer::serve(node::Mount& mount, std::function<void()> ready) 
   ready_ = std::move(ready);
   group_.spawn(watch_closes());
   Status received = co_await receive();
+  if (fuse_session_exited(session_) != 0) received = Status();
+  // Tasks may wait for pages that are locked by requests which are not read any more.
+  fuse_session_exit(session_);
+  unmount();
   co_await group_.stop();
-  if (fuse_session_exited(session_) != 0) co_return Status();
   co_return received;
 }
 

@@ -11,6 +11,7 @@
 #include "base/task_group.h"
 #include "net/messages/mount_reports.h"
 #include "node/mount/mount.h"
+#include "tools/mount/connection_guard.h"
 #include "tools/mount/notifier.h"
 
 namespace vnetfs::mount {
@@ -44,12 +45,9 @@ class FuseServer final : public node::KernelCache {
 
   // Fails if FUSE is not available, or if the caller may not mount there.
   Status mount();
-  // Serves requests until the file system is unmounted, or the task is cancelled. `ready` is called once the kernel has
-  // accepted the mount.
+  // Serves requests until the file system is unmounted, or the task is cancelled; then it unmounts. `ready` is called
+  // once the kernel has accepted the mount.
   Task<Status> serve(node::Mount& mount, std::function<void()> ready);
-
-  // Programs that still use the mount get errors.
-  void unmount();
 
   Task<void> drop_pages(node::MountedInode& inode) override;
   Task<void> drop_attributes(node::MountedInode& inode) override;
@@ -94,11 +92,14 @@ class FuseServer final : public node::KernelCache {
   Task<void> notify(node::MountedInode& inode, off_t offset);
   Task<Status> receive();
   Task<void> begin_serving();
+  // Programs that still use the mount get errors.
+  void unmount();
 
   Env& env_;
   const FuseOptions options_;
   fuse_session* session_ = nullptr;
   bool mounted_ = false;
+  ConnectionGuard guard_;
   node::Mount* mount_ = nullptr;
   std::function<void()> ready_;
   net::MountCounts counts_;

@@ -111,7 +111,6 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
     done = co_await server->serve(mounted, std::move(ready));
     co_await listing.stop();
   }
-  server->unmount();
   Status stored = co_await complete(remote.env.loop(), stop(mounted, session));
   if (!stored.ok()) remote.env.log().error("mount", "changes are lost", Field("why", stored.error()));
   if (done.is(Code::cancelled)) co_return stored;
