@@ -24,6 +24,8 @@ class FileUse {
   // True if locks that were acquired through it may be left.
   bool has_locks() const;
 
+  bool direct = false;  // its writes bypass the kernel's pages
+
  private:
   friend class OpenFiles;
   OpenFiles& files_;

@@ -46,7 +46,8 @@ struct FileLease {
 // Of a file that programs may read from the kernel's pages (watched_files.cc).
 struct FileWatch {
   bool wanted = false;
-  bool has_pages = false;  // the kernel may have some
+  bool has_pages = false;                    // the kernel may have some
+  std::uint64_t uncached_from = UINT64_MAX;  // it has none from this offset on
   bool asking = false;
   Instant leased_at{};  // when a lease showed last that the file had not changed
 };

@@ -9,8 +9,10 @@ import ctypes
 import errno
 import fcntl
 import hashlib
+import mmap
 import os
 import random
+import re
 import shutil
 import stat
 import struct
@@ -250,12 +252,39 @@ def locks(here, there):
 
 def appends(here, there):
     """Lines that programs on both mounts append to one file."""
-    add = "import sys\nfor i in range(40):\n with open(sys.argv[1], 'a') as file: file.write(f'{sys.argv[2]} {i}\\n')\n"
+    # Most lines cross the end of a page. Two programs keep the file open for long enough to store each write.
+    add = """
+import os, sys, time
+path, number = sys.argv[1], int(sys.argv[2])
+kept = open(path, "a+b", buffering=0)
+time.sleep(1 if number < 2 else 0)
+for i in range(40):
+    with open(os.dup(kept.fileno()) if number < 2 else path, "ab", buffering=0) as file:
+        file.write(f"{number} {i}".ljust(3000).encode() + b"\\n")
+"""
     writers = [subprocess.Popen([sys.executable, "-c", add, mount + "/log", str(number)])
                for number, mount in enumerate((here, there, here, there))]
     expect([writer.wait() for writer in writers] == [0] * 4, "programs that append")
     lines = read(here + "/log").decode().splitlines()
-    expect(sorted(lines) == sorted(f"{number} {i}" for number in range(4) for i in range(40)), f"every line once: {len(lines)}")
+    expect(sorted(lines) == sorted(f"{number} {i}".ljust(3000) for number in range(4) for i in range(40)), "every line once, in one piece")
+
+
+def appends_beside_pages(cluster, here):
+    """Appends bypass the kernel's pages, and behave like other writes all the same."""
+    with open(here + "/tail", "a+b", buffering=0) as log, open(here + "/tail", "rb", buffering=0) as reader:
+        for line in (b"one\n", b"two\n", b"three\n"):
+            log.write(line)
+            expect(reader.read() == line, "what was appended to a page that has been read")
+        if tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) >= (6, 6):
+            with mmap.mmap(log.fileno(), 0) as pages:
+                expect(pages[:] == b"one\ntwo\nthree\n", "a shared mapping of a file that is open for appending")
+    with open(os.open(here + "/tail", os.O_WRONLY | os.O_APPEND | os.O_DSYNC), "wb", buffering=0) as log:
+        log.write(b"synced\n")
+        expect(cluster.run("cat", "/tail").endswith(b"synced\n"), "an append with O_DSYNC")
+        if os.geteuid() == 0:
+            os.chmod(here + "/tail", 0o6777)
+            subprocess.run(["echo"], stdout=log, user=65534, check=True)
+            expect(os.stat(here + "/tail").st_mode & 0o7777 == 0o777, "an append of another user removes the set-user-ID bit")
 
 
 def ranges(here):
@@ -364,6 +393,7 @@ def main():
                                ("a mount inside", lambda: mounted_inside(one, two, cluster.file("inside"))),
                                ("locks", lambda: locks(one, two)),
                                ("appends", lambda: appends(one, two)),
+                               ("appends beside pages", lambda: appends_beside_pages(cluster, one)),
                                ("ranges", lambda: ranges(one)),
                                ("list of mounts", lambda: listed(cluster, one, two)),
                                ("fstab", lambda: by_fstab(cluster, sys.argv[1], cluster.file("three"))),

@@ -267,6 +267,7 @@ Task<void> open(FuseServer& server, fuse_req_t request, MountedInode& inode, fus
   auto opened = co_await server.files().files().open(inode, (info.flags & O_TRUNC) != 0);
   if (!opened.ok()) co_return fail(request, opened.error());
   info.keep_cache = opened->keep_pages ? 1 : 0;
+  choose_direct(info, *opened->descriptor);
   if ((info.flags & O_ACCMODE) != O_WRONLY) server.files().files().watch(*opened->descriptor);
   // The kernel does not tell when it reads from its pages.
   if ((info.flags & O_ACCMODE) == O_RDONLY && opened->keep_pages) note_read(server, *opened->descriptor, info.flags);
@@ -286,6 +287,7 @@ Task<void> create(FuseServer& server, fuse_req_t request, MountedInode& parent, 
   if (!created.ok()) co_return fail(request, created.error());
   info.fh = reinterpret_cast<std::uint64_t>(created->descriptor.get());
   info.keep_cache = 1;
+  choose_direct(info, *created->descriptor);
   if ((info.flags & O_ACCMODE) != O_WRONLY) server.files().files().watch(*created->descriptor);
   const fuse_entry_param entry = entry_of(server, created->entry);
   if (fuse_reply_create(request, &entry, &info) == 0) {
@@ -325,30 +327,8 @@ Task<void> read(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, std
 void on_read(fuse_req_t request, fuse_ino_t, std::size_t size, off_t offset, fuse_file_info* info) {
   FuseServer& server = server_of(request);
   note_read(server, use_of(*info), info->flags);
+  use_of(*info)->watch.uncached_from = UINT64_MAX;
   server.start(request, read(server, request, use_of(*info), static_cast<std::uint64_t>(offset), size));
-}
-
-Task<void> write(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, OpenFiles::WritePosition place,
-                 ByteVector bytes) {
-  const std::size_t size = bytes.size();
-  Status written = co_await server.files().files().write(use, place, std::move(bytes));
-  if (!written.ok()) co_return fail(request, written.error());
-  server.counts().bytes_written += size;
-  fuse_reply_write(request, size);
-}
-void on_write(fuse_req_t request, fuse_ino_t, const char* data, std::size_t size, off_t offset, fuse_file_info* info) {
-  if (too_large(request, offset, size)) return;
-  FuseServer& server = server_of(request);
-  const ByteView bytes = as_bytes(std::string_view(data, size));
-  OpenFiles::WritePosition place;
-  place.offset = static_cast<std::uint64_t>(offset);
-  place.append = (info->flags & O_APPEND) != 0 && info->writepage == 0;
-  if (server.files().files().try_write(use_of(*info), place, bytes)) {
-    server.counts().bytes_written += size;
-    fuse_reply_write(request, size);
-  } else {
-    server.start(request, write(server, request, use_of(*info), place, to_vector(bytes)));
-  }
 }
 
 Task<void> sync(FuseServer& server, fuse_req_t request, OpenFiles::Use& use) {
@@ -565,7 +545,7 @@ const fuse_lowlevel_ops& fuse_operations() {
     all.create = on_create;
     all.release = on_release;
     all.read = on_read;
-    all.write = on_write;
+    add_write_operation(all);
     all.flush = on_flush;
     all.fsync = on_fsync;
     add_space_operations(all);

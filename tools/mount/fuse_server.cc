@@ -1,6 +1,8 @@
 #include "tools/mount/fuse_server.h"
 
 #include <fcntl.h>
+#include <linux/fuse.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -28,6 +30,8 @@ constexpr Duration kExpireAgain = milliseconds(1);
 constexpr Duration kReplyMax = milliseconds(50);
 // How long a program that was killed waits until each of its files is stored. That continues without it.
 constexpr Duration kKilledCloseMax = seconds(1);
+// FUSE_DIRECT_IO_ALLOW_MMAP of protocol 7.39, as a bit of `flags2`. libfuse 3.14 cannot set it.
+constexpr std::uint32_t kDirectFilesMapped = 1 << 4;
 
 // True if the thread has a pending SIGKILL. The kernel adds it for every signal that ends the process.
 bool is_being_killed(int thread) {
@@ -110,7 +114,19 @@ Status FuseServer::mount() {
                     Field("why", guarded.error()));
   const int device = fuse_session_fd(session_);
   ::fcntl(device, F_SETFL, ::fcntl(device, F_GETFL) | O_NONBLOCK);
+  fuse_custom_io io{};
+  io.read = [](int from, void* bytes, std::size_t size, void*) { return ::read(from, bytes, size); };
+  io.writev = write_reply;
+  if (fuse_session_custom_io(session_, &io, device) != 0) return Error(Code::failed, "cannot initialize FUSE");
   return Status();
+}
+
+ssize_t FuseServer::write_reply(int device, iovec* parts, int count, void* server) {
+  bool& to_init = static_cast<FuseServer*>(server)->replies_to_init_;
+  if (to_init && count == 2 && parts[1].iov_len == sizeof(fuse_init_out))
+    static_cast<fuse_init_out*>(parts[1].iov_base)->flags2 |= kDirectFilesMapped;
+  if (to_init) to_init = false;  // other threads read it later
+  return ::writev(device, parts, count);
 }
 
 void FuseServer::unmount() {
@@ -221,6 +237,7 @@ Task<Status> FuseServer::receive() {
 }
 
 void FuseServer::initialized() {
+  replies_to_init_ = true;
   if (ready_) group_.spawn(begin_serving());
 }
 

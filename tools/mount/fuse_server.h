@@ -50,6 +50,7 @@ class FuseServer final : public node::KernelCache {
   Task<Status> serve(node::Mount& mount, std::function<void()> ready);
 
   Task<void> drop_pages(node::MountedInode& inode) override;
+  Task<void> drop_pages_from(node::MountedInode& inode, off_t offset) { return notify(inode, offset); }
   Task<void> drop_attributes(node::MountedInode& inode) override;
   Task<void> expire(std::vector<node::MountedInode*> inodes) override;
 
@@ -85,6 +86,7 @@ class FuseServer final : public node::KernelCache {
     std::function<void()> interrupt;
     Instant closes_since{};  // set by start_close()
   };
+  static ssize_t write_reply(int device, iovec* parts, int count, void* server);
   Task<void> run(std::uint64_t number, Task<void> task);
   static void on_interrupt(fuse_req_t request, void* number);
   Task<void> watch_interrupted(std::uint64_t number);
@@ -99,6 +101,7 @@ class FuseServer final : public node::KernelCache {
   const FuseOptions options_;
   fuse_session* session_ = nullptr;
   bool mounted_ = false;
+  bool replies_to_init_ = false;
   ConnectionGuard guard_;
   node::Mount* mount_ = nullptr;
   std::function<void()> ready_;

@@ -1,0 +1,90 @@
+// Writing. The kernel splits a write that goes through its pages at the end of a page that it has not read, and another
+// machine could append between the parts. So files that are opened for appending bypass the pages. For such a direct
+// write, the mount does what the kernel does for others: it keeps the pages current, removes privileges, and syncs.
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include "tools/mount/fuse_requests.h"
+
+namespace vnetfs::mount {
+
+namespace {
+
+constexpr std::string_view kCapabilitiesXattr = "security.capability";
+
+struct KernelWrite {
+  node::OpenFiles::WritePosition place;
+  bool direct = false;
+  bool syncs = false;
+  std::optional<node::AttributeChange> unprivileged;  // to be made first
+};
+
+std::optional<node::AttributeChange> without_privileges(const node::OpenFile& file, uid_t writer) {
+  node::AttributeChange change;
+  const std::uint32_t mode = file.status().mode;
+  const std::uint32_t privileges = S_ISUID | ((mode & S_IXGRP) != 0 ? S_ISGID : 0);
+  if (writer != 0 && (mode & privileges) != 0) change.mode = mode & ~privileges;
+  for (const node::Xattr& xattr : file.inode.attributes.xattrs)
+    if (xattr.name == kCapabilitiesXattr) change.xattrs_gone.push_back(xattr.name);
+  if (!change.mode && change.xattrs_gone.empty()) return std::nullopt;
+  return change;
+}
+
+bool outdates_pages(const node::OpenFile& file, const KernelWrite& write) {
+  return write.direct && write.place.offset < file.watch.uncached_from;
+}
+
+void reply_written(fuse_req_t request, std::size_t size) {
+  server_of(request).counts().bytes_written += size;
+  fuse_reply_write(request, size);
+}
+
+Task<void> write_slowly(FuseServer& server, fuse_req_t request, node::OpenFiles::Use& use, KernelWrite write,
+                        ByteVector bytes) {
+  if (write.unprivileged) {
+    auto set = co_await server.files().set(use.inode(), std::move(*write.unprivileged), std::nullopt);
+    if (!set.ok()) co_return fail(request, set.error());
+    co_await server.drop_attributes(use.inode());
+  }
+  const std::size_t size = bytes.size();
+  Status written = co_await server.files().files().write(use, write.place, std::move(bytes));
+  // The bytes may be buffered although the write fails.
+  if (outdates_pages(*use, write)) {
+    use->watch.uncached_from = write.place.offset;
+    co_await server.drop_pages_from(use.inode(), static_cast<off_t>(write.place.offset));
+  }
+  if (written.ok() && write.syncs) written = co_await server.files().files().sync(use);
+  if (!written.ok()) co_return fail(request, written.error());
+  reply_written(request, size);
+}
+
+void on_write(fuse_req_t request, fuse_ino_t, const char* data, std::size_t size, off_t offset, fuse_file_info* info) {
+  if (too_large(request, offset, size)) return;
+  FuseServer& server = server_of(request);
+  node::OpenFiles::Use& use = use_of(*info);
+  const ByteView bytes = as_bytes(std::string_view(data, size));
+  KernelWrite write;
+  write.place.offset = static_cast<std::uint64_t>(offset);
+  write.place.append = (info->flags & O_APPEND) != 0 && info->writepage == 0;
+  write.direct = use.direct && info->writepage == 0;
+  if (write.direct) {
+    write.syncs = (info->flags & O_DSYNC) != 0;
+    write.unprivileged = without_privileges(*use, fuse_req_ctx(request)->uid);
+  } else {
+    use->watch.uncached_from = UINT64_MAX;
+  }
+  const bool waits = write.syncs || write.unprivileged || outdates_pages(*use, write);
+  if (!waits && server.files().files().try_write(use, write.place, bytes)) return reply_written(request, size);
+  server.start(request, write_slowly(server, request, use, std::move(write), to_vector(bytes)));
+}
+
+}  // namespace
+
+void choose_direct(fuse_file_info& info, node::OpenFiles::Use& use) {
+  use.direct = (info.flags & O_APPEND) != 0 && (info.flags & O_ACCMODE) != O_RDONLY;
+  info.direct_io = use.direct ? 1 : 0;
+}
+
+void add_write_operation(fuse_lowlevel_ops& operations) { operations.write = on_write; }
+
+}  // namespace vnetfs::mount
