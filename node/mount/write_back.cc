@@ -104,7 +104,7 @@ void OpenFiles::end_sending(OpenFile& file) {
 
 Task<Status> OpenFiles::send(MountedInode& inode) {
   OpenFile& file = *inode.file;
-  Status stored;
+  const Instant deadline = env_.now() + client_.timeout();
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     const std::string locked = file.locked_handle();
     if (lost_locks(file)) co_return locks_lost();
@@ -112,13 +112,18 @@ Task<Status> OpenFiles::send(MountedInode& inode) {
     const bool late = file.lease.lost && !file.sending_appends;
     if (late && file.inode.etag != file.lease.etag) co_return changed_after_lease();
     const bool leased = !file.lease.handle.empty();
+    Status stored;
     if (!file.sending.empty()) stored = co_await send_content(inode, tries > 0 && !late);
     if (stored.ok() && file.attributes) stored = co_await send_attributes(inode);
+    // A request got no answer, and its repetition met a change of another client. The operation id decides it.
+    if (stored.is(Code::outcome_unknown) && env_.now() < deadline) {
+      file.repeated = true;
+      continue;
+    }
     if (stored.ok() || !is_outdated(stored.error())) co_return stored;
     if (stored.is(Code::expired) && leased) lose_lease(inode);
     if (stored.is(Code::expired) && !locked.empty()) CO_RETURN_IF_ERROR(co_await check_locks(file, locked));
     CO_RETURN_IF_ERROR(co_await refresh(inode, DropPages::later));
-    stored = Status();
   }
   co_return Error(Code::busy, "other clients keep changing the file");
 }

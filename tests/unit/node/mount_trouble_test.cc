@@ -100,6 +100,34 @@ Task<Status> report_loss(Env&, FakeKernel& one, FakeKernel& two) {
   co_return co_await one.mount.files().flush(*file);
 }
 
+// The node to which the first mount sends its append is suspended, and the second mount appends meanwhile.
+Task<Status> append_past_silent_node(Env& env, MountedCluster cluster) {
+  FakeKernel one(env, cluster), two(env, cluster);
+  CO_RETURN_IF_ERROR(co_await one.start());
+  CO_RETURN_IF_ERROR(co_await two.start());
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor here, co_await two.create("log"));
+  CO_ASSIGN_OR_RETURN(here, co_await one.open("log"));
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor there, co_await two.open("log"));
+  CO_RETURN_IF_ERROR(co_await one.write(*here, 0, "one\n", true));
+  CO_RETURN_IF_ERROR(co_await two.write(*there, 0, "two\n", true));
+  CO_RETURN_IF_ERROR(co_await two.store(*there));
+  const net::Target gateway = one.client.session.next();
+  one.client.session.ended(gateway);
+  std::size_t number = 1;
+  while (cluster.world->machine(number).host() != gateway.address.host) ++number;
+  cluster.world->machine(number).pause();
+  const Status stored = co_await one.store(*here);
+  EXPECT(stored.ok());
+  cluster.world->machine(number).resume();
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
+  CO_ASSIGN_OR_RETURN(const std::string text, co_await two.read_all("log"));
+  EXPECT_EQ(text, "two\none\n");
+  here.reset();
+  there.reset();
+  CO_RETURN_IF_ERROR(co_await one.stop());
+  co_return co_await two.stop();
+}
+
 }  // namespace
 
 TEST_CASE("a mounted file that is restored from the trash has what was written after its removal") {
@@ -111,5 +139,7 @@ TEST_CASE("a mounted file can be written after it and its directory were removed
 }
 
 TEST_CASE("each close() of a mounted file reports lost changes until fsync() has") { MountRig().run(report_loss); }
+
+TEST_CASE("a contended append succeeds while a node is suspended") { MountRig().run(append_past_silent_node); }
 
 }  // namespace vnetfs::node
