@@ -54,9 +54,11 @@ Task<Status> MountClient::find_root() {
   MountedInode& root = table_.root();
   CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(files_, root_, false));
   if (found.inode.type != FileType::directory) co_return Code::not_directory;
-  if (root.id != Id() && found.inode.id != root.id)
+  const bool replaceable = root.id == Id() || (root_removed_ && !root.lease);
+  if (found.inode.id != root.id && !replaceable)
     co_return Error(Code::stale, root_ + " is another directory now: mount it again");
   root.id = found.inode.id;
+  root_removed_ = false;
   if (found.in_snapshot) {
     const std::optional<SnapshotPath> parts = snapshot_path_in(root_, 0);
     root.snapshot = root.id;
@@ -83,7 +85,14 @@ Task<Result<LookedUp>> MountClient::look_up(MountedInode& directory, std::string
 
 Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
   if (inode.buffered) CO_RETURN_IF_ERROR(co_await store_buffered(inode));
-  if (&inode == &table_.root()) co_return co_await at(inode, asking(inode, content));
+  if (&inode == &table_.root()) {
+    auto found = co_await at(inode, asking(inode, content));
+    if (!found.is(Code::not_found) || inode.snapshot || inode.handle.empty()) co_return found;
+    // A directory that is restored from the trash has a new id.
+    root_removed_ = true;
+    inode.handle.clear();
+    co_return co_await at(inode, asking(inode, content));
+  }
   if (is_kept(inode)) {
     auto found = co_await ask_open(inode, content);
     if (!found.is(Code::expired)) co_return found;

@@ -47,7 +47,7 @@ class MountClient {
   Duration timeout() const { return timeout_; }
 
   // Looks up the directory that is mounted. It stays the same one when it is renamed; `stale` when its handle has
-  // expired and its path belongs to another directory.
+  // expired and its path belongs to another directory. After it was removed, the next one at its path takes its place.
   Task<Status> find_root();
   Task<Result<LookedUp>> look_up(MountedInode& directory, std::string name, bool content);
   // Looks the inode up by one of its names, or by its handle if it is a directory or the cluster keeps the file.
@@ -104,6 +104,7 @@ class MountClient {
   LeaderRoutes routes_;
   const std::string root_;
   const Duration timeout_;
+  bool root_removed_ = false;
 };
 
 template <class T>

@@ -128,6 +128,28 @@ Task<Status> append_past_silent_node(Env& env, MountedCluster cluster) {
   co_return co_await two.stop();
 }
 
+Task<Status> restore_mounted_directory(Env& env, MountedCluster cluster) {
+  FakeKernel root(env, cluster);
+  CO_ASSIGN_OR_RETURN(const std::unique_ptr<FakeKernel> home, co_await mount_home(env, cluster, root));
+  CO_RETURN_IF_ERROR(co_await enable_trash(env, root));
+  CO_RETURN_IF_ERROR(co_await home->create("file"));
+  for (const bool noticed : {true, false}) {
+    CO_RETURN_IF_ERROR(co_await root.client.names.remove("/home/file", net::RemoveWhat::file, kTroubleTimeout));
+    CO_RETURN_IF_ERROR(co_await root.client.names.remove("/home", net::RemoveWhat::directory, kTroubleTimeout));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
+    if (noticed) {
+      auto missing = co_await home->mount.status(home->mount.root());
+      EXPECT(missing.is(Code::not_found));
+    }
+    CO_RETURN_IF_ERROR(co_await restore_from_trash(env, root, "/home"));
+    // The kernel asks for the attributes of a directory before it looks up a name.
+    CO_RETURN_IF_ERROR(co_await home->mount.status(home->mount.root()));
+    CO_RETURN_IF_ERROR(co_await home->read_all("file"));
+  }
+  CO_RETURN_IF_ERROR(co_await home->stop());
+  co_return co_await root.stop();
+}
+
 }  // namespace
 
 TEST_CASE("a mounted file that is restored from the trash has what was written after its removal") {
@@ -141,5 +163,9 @@ TEST_CASE("a mounted file can be written after it and its directory were removed
 TEST_CASE("each close() of a mounted file reports lost changes until fsync() has") { MountRig().run(report_loss); }
 
 TEST_CASE("a contended append succeeds while a node is suspended") { MountRig().run(append_past_silent_node); }
+
+TEST_CASE("a mount works again when its directory is restored from the trash") {
+  MountRig().run(restore_mounted_directory);
+}
 
 }  // namespace vnetfs::node
