@@ -329,6 +329,11 @@ def by_fstab(cluster, programs, directory):
         subprocess.run([helper, "none", directory, "-o", "remount,ro,user_id=0"], check=True)
         fails(errno.EROFS, os.rmdir, directory + "/new")
     cluster.run("unmount", directory)
+    with mount_trouble.paused(mount_trouble.pids(cluster, 1, 2, 3)):
+        subprocess.run([helper, "none:/names", directory, "-o", f"_netdev,timeout=1,config={config}"], check=True)
+        fails(errno.ETIMEDOUT, os.listdir, directory)
+    expect("c" in mount_trouble.succeeds(os.listdir, directory), "a mount that was made before the nodes responded")
+    cluster.run("unmount", "--force", directory)
 
 
 def node_dies(cluster, here):
@@ -396,7 +401,6 @@ def main():
                                ("appends beside pages", lambda: appends_beside_pages(cluster, one)),
                                ("ranges", lambda: ranges(one)),
                                ("list of mounts", lambda: listed(cluster, one, two)),
-                               ("fstab", lambda: by_fstab(cluster, sys.argv[1], cluster.file("three"))),
                                ("corner cases", lambda: mount_corners.check(one + "/corners", two + "/corners")),
                                ("a divided chunk", lambda: mount_corners.divided_chunk(cluster, one, two)),
                                ("rsync", lambda: mount_programs.rsync_twice(one, two, cluster.file("synced"))),
@@ -404,6 +408,7 @@ def main():
                                ("SQLite in WAL mode", after_kill),
                                ("a node dies", lambda: node_dies(cluster, one)),
                                ("random operations", lambda: mount_programs.random_operations(cluster, one, two)),
+                               ("fstab", lambda: by_fstab(cluster, sys.argv[1], cluster.file("three"))),
                                ("no node answers", lambda: mount_trouble.nodes_away(cluster, cluster.file("three"), timeout=2)),
                                ("the mount is killed", lambda: killed(cluster, one)),
                                ("a busy mount is killed", lambda: mount_kills.check(cluster, one, two, kills=4))):

@@ -204,7 +204,7 @@ void on_getxattr(fuse_req_t request, fuse_ino_t number, const char* name, std::s
   if (start_get_acl(request, number, name, room)) return;
   FuseServer& server = server_of(request);
   if (number == FUSE_ROOT_ID && name == kLocationXattr)
-    return reply_bytes(request, as_bytes(server.options().location), room);
+    return reply_bytes(request, as_bytes(server.options().location()), room);
   server.start(request, get_xattr(server, request, server.inode(number), name, room));
 }
 

@@ -26,12 +26,12 @@ struct Space {
 struct FuseOptions {
   std::string mountpoint;         // an absolute path
   std::string source = "vortex";  // shown as the device in the list of mounts
-  std::string location;           // of the mounted directory; see mounted_path.h
   bool read_only = false;
   bool executes = true;      // programs may be started from it
   bool access_times = true;  // reading updates them
   // How long the kernel may use names and attributes without asking again.
   Duration valid = seconds(1);
+  std::function<std::string()> location;  // of the mounted directory; see mounted_path.h
   std::function<Task<Result<Space>>()> space;
   TrashView* trash = nullptr;  // must be set, and outlive the server
 

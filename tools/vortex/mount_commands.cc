@@ -22,6 +22,7 @@ namespace {
 using remote::Remote;
 
 constexpr Duration kSpaceValid = seconds(5);
+constexpr Duration kMountConnectsAgain = milliseconds(250);
 // Files that are created in quick succession, before further ones are buffered.
 constexpr unsigned kBufferedAfter = 8;
 
@@ -78,39 +79,64 @@ Task<Status> stop(node::Mount& mounted, node::ClientSession& session) {
   co_return stored;
 }
 
-Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation& invocation,
+Task<void> keep_connecting(Remote& remote) {
+  while (true) {
+    const Status connected = co_await remote.session.connect(remote.timeout);
+    if (connected.ok() || connected.is(Code::cancelled)) co_return;
+    const Status slept = co_await sleep_for(remote.env, kMountConnectsAgain);
+    if (!slept.ok()) co_return;
+  }
+}
+
+// With --retry, the session is not connected yet. If the cluster is away, a task of `background` connects it later, and
+// the first request of the kernel finds the directory.
+Task<Status> start_mount(Remote& remote, node::Mount& mounted, const cli::Invocation& invocation, cli::Output& out,
+                         TaskGroup& background) {
+  const bool retries = invocation.has("--retry");
+  Status connected;
+  if (retries) connected = co_await remote.connect(remote.timeout);
+  Status started = connected;
+  if (connected.ok()) started = co_await mounted.start();
+  if (started.ok()) co_return started;
+  if (connected.ok())
+    started = remote.failed(remote::Attempt::read, invocation.text("--path").value_or("/"), started.error());
+  if (!retries || !node::may_succeed(started.error())) co_return started;
+  out.warn(std::string(started.error().message()) + "; the files are accessible as soon as the cluster responds");
+  if (!connected.ok()) background.spawn(keep_connecting(remote));
+  co_return Status();
+}
+
+Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation& invocation, cli::Output& out,
                    mount::Background& background) {
+  const std::string path = invocation.text("--path").value_or("/");
   SpaceReader space(remote);
-  mount::TrashView trash(remote.env, remote.files, remote.names, invocation.text("--path").value_or("/"),
-                         remote.timeout);
+  mount::TrashView trash(remote.env, remote.files, remote.names, path, remote.timeout);
   mount::FuseOptions options;
   options.trash = &trash;
   options.mountpoint = directory;
   options.source = invocation.text("--source").value_or(options.source);
-  options.location =
-      mount::location_text(remote.session.members().cluster.hex(), invocation.text("--path").value_or("/"));
+  options.location = [&remote, &path] { return mount::location_text(remote.session.members().cluster.hex(), path); };
   options.read_only = invocation.has("--read-only");
   options.executes = !invocation.has("--noexec");
   options.access_times = !options.read_only && !invocation.has("--noatime");
   options.space = [&space] { return space.read(); };
   auto server = std::make_unique<mount::FuseServer>(remote.env, std::move(options));
   node::MountOptions files;
-  files.path = invocation.text("--path").value_or("/");
+  files.path = path;
   files.timeout = remote.timeout;
   if (invocation.text("--sync") != "close") files.entries.lease_after = kBufferedAfter;
   node::ClientSession session(remote.env, remote.session, remote.files, description_of(directory));
   node::Mount mounted(remote.env, remote.files, remote.names, session, remote.holders, *server, std::move(files));
-  Status done = co_await mounted.start();
-  if (!done.ok()) done = remote.failed(remote::Attempt::read, invocation.text("--path").value_or("/"), done.error());
+  TaskGroup tasks(remote.env.loop());
+  Status done = co_await start_mount(remote, mounted, invocation, out, tasks);
   if (done.ok()) done = server->mount();
   if (done.ok()) {
-    TaskGroup listing(remote.env.loop());
     std::function<net::MountActivity()> activity = [&server] { return server->activity(); };
-    listing.spawn(node::report_activity(remote.env, session, description_of(directory), std::move(activity)));
+    tasks.spawn(node::report_activity(remote.env, session, description_of(directory), std::move(activity)));
     std::function<void()> ready = [&background] { background.ready(); };
     done = co_await server->serve(mounted, std::move(ready));
-    co_await listing.stop();
   }
+  co_await tasks.stop();
   Status stored = co_await complete(remote.env.loop(), stop(mounted, session));
   if (!stored.ok()) remote.env.log().error("mount", "changes are lost", Field("why", stored.error()));
   if (done.is(Code::cancelled)) co_return stored;
@@ -129,9 +155,10 @@ Status mount_directory(const cli::Invocation& invocation, cli::Output& out) {
   }
   mount::return_memory();
   mount::end_on_hangup();
-  auto body = [&](Remote& remote, const cli::Invocation& given, cli::Output&) {
-    return serve(remote, directory, given, background);
+  auto body = [&](Remote& remote, const cli::Invocation& given, cli::Output& to) {
+    return serve(remote, directory, given, to, background);
   };
+  if (invocation.has("--retry")) return remote::without_connection(body)(invocation, out);
   return remote::run_with_cluster(invocation, out, body, remote::Subject::files);
 }
 
@@ -164,6 +191,7 @@ std::vector<cli::Command> mount_commands() {
                  {"--noexec", "", "do not allow starting programs from the mount"},
                  {"--sync", "WHEN", "the call that waits until files are durable: fsync or close (default: fsync)"},
                  {"--source", "NAME", "the device that 'mount' and 'df' show (default: vortex)"},
+                 {"--retry", "", "mount also if no node responds yet, and keep trying to connect"},
                  {"--foreground", "", "do not continue in the background; print log messages"}};
   mount.run = mount_directory;
   cli::Command unmount;
