@@ -145,17 +145,15 @@ net::AddEntriesRequest BufferedEntries::take_batch(MountedInode& directory, std:
   return request;
 }
 
-// Repeats the request until the cluster has executed or refused it. A lack of space is not final at once, but must
-// become so: until then, no program can remove files of the directory.
+// Repeats the request until the cluster has executed or refused it. A lack of space is not final: programs have closed
+// these files, and cannot be told.
 Task<Result<net::AddEntriesResponse>> BufferedEntries::send(MountedInode& directory, net::AddEntriesRequest request) {
-  std::optional<Instant> full_since;
   while (true) {
     auto added = co_await client_.add_entries(directory, request);
     if (added.ok() && added->entries.size() != request.entries.size()) co_return Code::bad_message;
     if (added.ok() || added.is(Code::stale)) co_return added;
-    const bool full = added.is(Code::no_space) || added.is(Code::metadata_full);
-    if (full && !full_since) full_since = env_.now();
-    if (full ? env_.now() >= *full_since + client_.timeout() : !may_succeed(added.error())) co_return added;
+    const bool full = lacks_space(added.error());
+    if (!full && !may_succeed(added.error())) co_return added;
     env_.log().warn("mount", "cannot store new files yet", Field("directory", directory.id),
                     Field("why", added.error()));
     note_failure(*directory.lease, added.error());

@@ -308,8 +308,12 @@ Task<Status> Mount::request_remove(MountedInode& directory, std::string name, ne
 Task<Status> Mount::remove(MountedInode& directory, std::string name, net::RemoveWhat what) {
   CO_RETURN_IF_ERROR(check_writable(directory));
   directory.creations = 0;
-  CO_RETURN_IF_ERROR(co_await settle(directory, name));
+  const Status settled = co_await settle(directory, name);
   MountedInode* inode = table_.find(directory, name);
+  // Removing a stored file makes room for the buffered ones. The request waits until the lease is revoked.
+  const bool makes_room =
+      !settled.ok() && lacks_space(settled.error()) && inode != nullptr && !inode->buffered && !inode->directory();
+  if (!makes_room) CO_RETURN_IF_ERROR(settled);
   changes(directory);
   // While the request is answered, others may notice that the name is gone.
   const InodePin stays(table_, inode != nullptr ? *inode : root());

@@ -118,6 +118,8 @@ struct OpenFile {
 
 // True if the same changes may be stored later.
 bool may_succeed(const Error& error);
+// True if a quota, the disks or the memory for metadata have no room for them.
+inline bool lacks_space(const Error& error) { return error.is(Code::no_space) || error.is(Code::metadata_full); }
 
 // Adds a later change of mode, owner and times.
 void merge(AttributeChange& change, const AttributeChange& later);

@@ -318,6 +318,29 @@ Task<Status> list_behind_snapshots(Env&, FakeKernel& kernel) {
   co_return Status();
 }
 
+// The directory is moved under a quota that is used up.
+Task<Status> wait_for_room(Env& env, BufferingKernel& one, FakeKernel& two) {
+  Mount& mount = one.mount;
+  CO_ASSIGN_OR_RETURN(MountedInode * limited, co_await one.make(mount.root(), "limited", FileType::directory));
+  CO_RETURN_IF_ERROR(co_await one.make(*limited, "filler", FileType::regular));
+  CO_RETURN_IF_ERROR(co_await set_quota(two.client.files, "/limited", 1000, std::nullopt, kPatience));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(40)));
+  CO_ASSIGN_OR_RETURN(MountedInode * moved, co_await one.make(mount.root(), "moved", FileType::directory));
+  CO_RETURN_IF_ERROR(co_await one.put(*moved, "old", std::string(800, 'o')));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(100)));
+  CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*moved, "new", std::string(800, 'n')));
+  CO_RETURN_IF_ERROR(co_await two.client.names.rename("/moved", "/limited/moved", true, kPatience));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * kPatience));
+  EXPECT(file->buffered != nullptr);
+  const Status refused = co_await mount.sync(*moved);
+  EXPECT((!refused.ok() && is_quota_exceeded(refused.error())));
+  CO_RETURN_IF_ERROR(co_await mount.remove(*moved, "old", net::RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, kPatience));
+  const std::string text = co_await content_at(two, "/limited/moved/new");
+  EXPECT(text == std::string(800, 'n'));
+  co_return Status();
+}
+
 }  // namespace
 
 TEST_CASE("a mount makes a tree without a request, and others find it as the mount has shown it") {
@@ -350,5 +373,9 @@ TEST_CASE("entries of a revoked lease are stored if their names are free, and re
 TEST_CASE("a member checks the entries that a client has buffered") { MountRig().run(send_hostile_entries); }
 
 TEST_CASE("a short page of a directory with many snapshots has an entry") { MountRig().run(list_behind_snapshots); }
+
+TEST_CASE("buffered entries that a quota refuses are stored when there is room") {
+  MountRig().run(with_buffering<wait_for_room>);
+}
 
 }  // namespace vnetfs::node
