@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/namespace/other_name_check.h"
+#include "node/schema/last_batch.h"
 #include "node/schema/session.h"
 
 namespace vnetfs::node {
@@ -96,10 +97,11 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
   CO_ASSIGN_OR_RETURN(const LoadedHeader loaded, co_await load());
   const std::optional<WriteLease>& lease = loaded.root.lease;
   added.held = lease && is_own(*lease);
+  const dht::Key batch_key = last_batch_key(id_, lease_.hold);
+  const ByteVector batch = encode_record(LastBatch{*addition.change.operation});
   if (addition.change.again) {
-    dht::Key operation = key_of(id_, RecordKind::operation, *addition.change.operation);
-    CO_ASSIGN_OR_RETURN(const dht::Version executed, co_await tree_.version_of(std::move(operation), retry_));
-    if (executed != 0) co_return Outcome::executed_before;
+    CO_ASSIGN_OR_RETURN(const auto last, co_await tree_.records_.get(batch_key, tree_.time_left(retry_)));
+    if (last && last->value == batch) co_return Outcome::executed_before;
   }
   if (lease && !added.held) {
     CO_RETURN_IF_ERROR(co_await tree_.await_lease(id_, lease, retry_));
@@ -125,6 +127,7 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
     growth.added.bytes += entry.content.size();
     ++growth.added.files;
   }
+  plan.write(batch_key, batch);
   if (addition.modified != 0) plan.write_modified(id_, addition.modified);
   std::unique_ptr<QuotaGuard::Reservation> room;
   if (QuotaGuard* quotas = tree_.quotas()) {

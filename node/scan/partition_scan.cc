@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/schema/last_batch.h"
 #include "node/schema/session.h"
 #include "node/schema/temporary_snapshot.h"
 #include "node/schema/write_lease.h"
@@ -214,7 +215,8 @@ class PartitionScanner {
   }
 
   void operation(const dht::PackedRecord& record) {
-    if (!unchanged_for(record.version(), terms_.operations_kept)) return;
+    const Duration kept = is_last_batch(record.key().name) ? kLastBatchKept : terms_.operations_kept;
+    if (!unchanged_for(record.version(), kept)) return;
     VersionedKey old;
     old.key = record.key().copy();
     old.version = record.version();

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "node/schema/batch_plan.h"
+#include "node/schema/last_batch.h"
 
 namespace vnetfs::node {
 
@@ -17,20 +18,42 @@ constexpr Duration kRecallAgain = milliseconds(250);
 // If a round takes longer, this member was suspended or had no majority. The holder may have suffered the same.
 constexpr Duration kRecallRoundMax = seconds(1);
 
-}  // namespace
-
-Task<Status> end_write_lease(dht::Records& records, Id file, Id session, std::optional<Id> hold, Duration timeout) {
+// Commits the plan together with the end of the lease. Returns false if there is no such lease.
+Task<Result<bool>> erase_lease(dht::Records& records, BatchPlan plan, Id file, Id session, std::optional<Id> hold,
+                               Duration timeout) {
   const dht::Key key = key_of(file, kWriteLeaseKind);
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records.get(key, timeout));
-  if (!record) co_return Status();
+  if (!record) co_return false;
   CO_ASSIGN_OR_RETURN(const WriteLease lease, decode_record<WriteLease>(record->value));
-  if (lease.session != session || lease.hold != hold.value_or(lease.hold)) co_return Status();
-  BatchPlan plan;
+  if (lease.session != session || lease.hold != hold.value_or(lease.hold)) co_return false;
   plan.require_version(key, record->version);
   plan.erase(key);
   plan.erase(lock_hold_key(file, lease.hold));
   // The record never changes: if the condition fails, the lease has ended already.
-  CO_RETURN_IF_ERROR(co_await records.commit(plan.take(), timeout));
+  CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await records.commit(plan.take(), timeout));
+  co_return commit.done;
+}
+
+BatchPlan erasure_of(const dht::Key& key) {
+  BatchPlan plan;
+  plan.erase(key);
+  return plan;
+}
+
+}  // namespace
+
+Task<Status> end_write_lease(dht::Records& records, Id file, Id session, std::optional<Id> hold, Duration timeout) {
+  CO_RETURN_IF_ERROR(co_await erase_lease(records, BatchPlan(), file, session, hold, timeout));
+  co_return Status();
+}
+
+Task<Status> return_write_lease(dht::Records& records, Id file, Id session, Id hold, Duration timeout) {
+  const dht::Key last_batch = last_batch_key(file, hold);
+  CO_ASSIGN_OR_RETURN(const bool held,
+                      co_await erase_lease(records, erasure_of(last_batch), file, session, hold, timeout));
+  if (held) co_return Status();
+  CO_ASSIGN_OR_RETURN(const std::optional<dht::Record> left, co_await records.get(last_batch, timeout));
+  if (left) CO_RETURN_IF_ERROR(co_await records.commit(erasure_of(last_batch).take(), timeout));
   co_return Status();
 }
 

@@ -155,7 +155,8 @@ Task<Result<net::WriteLeaseResponse>> WriteLeaseService::handle(net::RequestCont
   const Id session = session_id(caller.key, request.session);
   const net::LeasedFile& lease = request.lease;
   if (!lease.file.is_zero())
-    CO_RETURN_IF_ERROR(co_await end_write_lease(records_, lease.file, session, lease.hold, time_left(env_, context)));
+    CO_RETURN_IF_ERROR(
+        co_await return_write_lease(records_, lease.file, session, lease.hold, time_left(env_, context)));
   if (const ClientPtr client = find(session)) {
     std::erase(client->leases, lease);
     client->awaited.erase(lease.hold);

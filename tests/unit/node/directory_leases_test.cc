@@ -341,6 +341,20 @@ Task<Status> wait_for_room(Env& env, BufferingKernel& one, FakeKernel& two) {
   co_return Status();
 }
 
+Task<Status> repeat_batch_late(Env& env, FakeKernel& kernel) {
+  std::vector<NewEntry> entries(1);
+  entries[0].name = "removed";
+  Change change = kernel.client.names.change(kPatience);
+  CO_RETURN_IF_ERROR(co_await send_entries(kernel, entries, change));
+  CO_RETURN_IF_ERROR(co_await kernel.client.names.remove("/removed", net::RemoveWhat::file, kPatience));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, kOperationsKept * 5 / 4));
+  change.again = true;
+  CO_RETURN_IF_ERROR(co_await send_entries(kernel, entries, change));
+  auto found = co_await kernel.find("removed");
+  EXPECT(found.is(Code::not_found));
+  co_return Status();
+}
+
 }  // namespace
 
 TEST_CASE("a mount makes a tree without a request, and others find it as the mount has shown it") {
@@ -376,6 +390,10 @@ TEST_CASE("a short page of a directory with many snapshots has an entry") { Moun
 
 TEST_CASE("buffered entries that a quota refuses are stored when there is room") {
   MountRig().run(with_buffering<wait_for_room>);
+}
+
+TEST_CASE("a batch of entries that is repeated after a long outage brings back no removed file") {
+  MountRig().run(repeat_batch_late);
 }
 
 }  // namespace vnetfs::node
