@@ -7,6 +7,7 @@
 #include "node/admin/ask_members.h"
 #include "node/namespace/leased_directory.h"
 #include "node/protocol/wire.h"
+#include "node/schema/session.h"
 #include "node/sessions/write_lease_service.h"
 
 namespace vnetfs::node {
@@ -15,6 +16,7 @@ namespace {
 
 // How long a member waits for its clients to store their entries before it responds.
 constexpr Duration kDirectoriesStored = milliseconds(1500), kDirectoriesPoll = milliseconds(2);
+constexpr Duration kSilentLeasesPoll = milliseconds(100);
 static_assert(kDirectoriesStored < kMembersAnswerWithin);
 // How long the members are asked again: longer than a commit waits when the leader of its partition fails.
 constexpr Duration kSlowClientsAwaited = seconds(10);
@@ -40,6 +42,17 @@ Result<std::vector<NewEntry>> decode_new_entries(const std::vector<ByteVector>& 
     entries.push_back(std::move(entry));
   }
   return entries;
+}
+
+// Forgets leases that have ended through other members, until it finds one that may not have.
+Task<bool> has_leases_left(dht::Records& records, std::deque<net::LeasedFile>& leases, Duration timeout) {
+  while (!leases.empty()) {
+    const net::LeasedFile lease = leases.front();
+    auto hold = co_await records.get(lock_hold_key(lease.file, lease.hold), timeout);
+    if (!hold.ok() || *hold) co_return true;
+    std::erase(leases, lease);
+  }
+  co_return false;
 }
 
 }  // namespace
@@ -161,8 +174,9 @@ Task<void> WriteLeaseService::recall_own_directories(bool pause, bool& storing) 
     return client.watching > 0 || env_.now() < client.answered + kWatchesAgain;
   };
   net::LeasedFile all;
-  std::vector<ClientPtr> asked;
+  std::vector<ClientPtr> asked, holders;
   for (const auto& [session, client] : clients_) {
+    if (client->directories) holders.push_back(client);
     if (!client->directories || !listens(*client) || client->recalled.size() >= WriteLease::kOfSessionMax) continue;
     if (asked.empty()) all.hold = env_.random().id();
     asked.push_back(client);
@@ -182,6 +196,16 @@ Task<void> WriteLeaseService::recall_own_directories(bool pause, bool& storing) 
   for (const ClientPtr& client : asked) {
     client->awaited.erase(all.hold);
     std::erase(client->recalled, all);
+  }
+  // A client that has lost contact with this member stores its entries through others, and returns its leases there.
+  for (const ClientPtr& client : holders) {
+    bool left = !storing && !listens(*client);
+    while (left && slept.ok()) {
+      left = co_await has_leases_left(records_, client->leases, kMembersAnswerWithin - kDirectoriesStored);
+      if (!left || env_.now() + kSilentLeasesPoll >= until) break;
+      slept = co_await sleep_for(env_, kSilentLeasesPoll);
+    }
+    storing = storing || left;
   }
 }
 

@@ -27,7 +27,7 @@ class WriteLeaseService {
   Task<void> stop() { return recalls_.stop(); }
   LeaseGuard& guard() { return recalls_; }
   // Has the clients of all members store the entries that they buffer, and with `pause` buffer none for some seconds.
-  // Clients and members that do not respond delay this by two seconds, and clients that are slow by ten, or by half of
+  // Members that do not respond delay this by two seconds, and clients that are slow or silent by ten, or by half of
   // the time until the deadline.
   Task<void> recall_directories(Instant deadline, bool pause);
 

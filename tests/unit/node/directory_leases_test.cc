@@ -355,6 +355,38 @@ Task<Status> repeat_batch_late(Env& env, FakeKernel& kernel) {
   co_return Status();
 }
 
+Task<void> take_snapshot(FakeKernel* kernel) {
+  auto taken = co_await kernel->client.names.create_snapshot("/", "now", kPatience);
+  EXPECT(taken.ok());
+}
+
+// The holder does not ask for recalls, as if it could not reach the member that has granted the lease.
+Task<Status> snapshot_silent_mount(Env& env, FakeKernel& one, FakeKernel& two) {
+  net::LeaseDirectoryRequest lease;
+  CO_ASSIGN_OR_RETURN(lease.session, co_await one.session.session(kPatience));
+  lease.directory = "/";
+  CO_RETURN_IF_ERROR(co_await one.client.files.call<net::LeaseDirectory>(lease, true, kPatience));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
+  TaskGroup snapshot(env.loop());
+  snapshot.spawn(take_snapshot(&two));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(3)));
+  NewEntry entry;
+  entry.name = "file";
+  net::AddEntriesRequest batch;
+  batch.session = lease.session;
+  batch.directory = "/";
+  batch.entries.push_back(encode(entry));
+  batch.conditions = terms_of(one.client.names.change(kPatience));
+  CO_RETURN_IF_ERROR(co_await one.client.files.call<net::AddEntries>(batch, true, kPatience));
+  net::ReturnWriteLeaseRequest end;
+  end.session = lease.session;
+  end.lease.file = one.mount.root().id;
+  CO_RETURN_IF_ERROR(co_await one.client.files.call<net::ReturnWriteLease>(end, true, kPatience));
+  co_await snapshot.join();
+  CO_RETURN_IF_ERROR(co_await two.client.names.stat("/.snapshots/now/file", false, kPatience));
+  co_return Status();
+}
+
 }  // namespace
 
 TEST_CASE("a mount makes a tree without a request, and others find it as the mount has shown it") {
@@ -394,6 +426,10 @@ TEST_CASE("buffered entries that a quota refuses are stored when there is room")
 
 TEST_CASE("a batch of entries that is repeated after a long outage brings back no removed file") {
   MountRig().run(repeat_batch_late);
+}
+
+TEST_CASE("a snapshot waits for a mount that has lost contact with its member") {
+  MountRig().run(snapshot_silent_mount);
 }
 
 }  // namespace vnetfs::node
