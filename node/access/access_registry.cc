@@ -21,7 +21,8 @@ struct KeyRecord {
   std::string label;
   std::vector<AccessRule> rules;
   std::int64_t created_ns = 0;
-  VORTEX_FIELDS(format, secret, label, rules, created_ns)
+  Id handle_secret;
+  VORTEX_FIELDS(format, secret, label, rules, created_ns, handle_secret)
 };
 
 struct TokenRecord {
@@ -65,7 +66,7 @@ Result<T> read_record(const dht::Record& record) {
 net::AccessKey key_in(KeyRecord record) {
   net::AccessKey key;
   key.secret = record.secret;
-  key.rights = std::make_shared<const Rights>(std::move(record.rules), std::move(record.label));
+  key.rights = std::make_shared<const Rights>(std::move(record.rules), std::move(record.label), record.handle_secret);
   return key;
 }
 
@@ -158,6 +159,7 @@ Task<Result<net::Secret>> AccessRegistry::create_key(std::vector<AccessRule> rul
   CO_RETURN_IF_ERROR(check_rules(rules, label));
   KeyRecord record;
   record.secret = net::Secret::random(env_.random());
+  record.handle_secret = env_.random().id();
   record.label = std::move(label);
   record.rules = std::move(rules);
   record.created_ns = wall_now();
@@ -231,6 +233,7 @@ dht::Write AccessRegistry::restoring(const net::AccessKey& key) const {
   const auto& rights = dynamic_cast<const Rights&>(*key.rights);
   KeyRecord record;
   record.secret = key.secret;
+  record.handle_secret = rights.handle_secret();
   record.label = rights.label();
   record.rules = rights.rules();
   record.created_ns = wall_now();

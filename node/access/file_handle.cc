@@ -6,8 +6,6 @@
 
 namespace vnetfs::node {
 
-Id FileHandles::key_of(ByteView secret) { return hmac_sha256(secret, as_bytes("vortex file handle 1")); }
-
 std::size_t FileHandles::size_of(std::string_view path) {
   CHECK(begins(path));
   Decoder decoder(as_bytes(path.substr(1)));
@@ -17,36 +15,31 @@ std::size_t FileHandles::size_of(std::string_view path) {
   return path.size() - decoder.left();
 }
 
-FileHandles::Seal FileHandles::seal_of(const FileHandle& handle, const std::string& access_key, const Id& key) {
-  ByteVector message = encode(handle);
-  Encoder encoder(message);
-  encoder.put(access_key);
+FileHandles::Seal FileHandles::seal_of(const FileHandle& handle, const Id& key) {
+  const ByteVector message = encode(handle);
   const Id mac = hmac_sha256(key.bytes, message);
   Seal seal{};
   std::copy_n(mac.bytes.begin(), seal.size(), seal.begin());
   return seal;
 }
 
-std::string FileHandles::issue(FileHandle handle, const std::string& access_key) const {
-  std::vector<Id> keys;
-  if (keys_) keys = keys_();
-  if (keys.empty()) return {};
+std::string FileHandles::issue(FileHandle handle, const Id& key) const {
+  if (clock_ == nullptr) return {};
   const std::int64_t latest = (clock_->wall_now() + kFileHandleLife).time_since_epoch().count();
   handle.expires = handle.expires == 0 ? latest : std::min(latest, handle.expires);
   ByteVector bytes(1, 0);
   Encoder encoder(bytes);
-  encoder(seal_of(handle, access_key, keys.front()), handle);
+  encoder(seal_of(handle, key), handle);
   return std::string(as_text(bytes));
 }
 
-Result<FileHandle> FileHandles::take(std::string_view& path, const std::string& access_key) const {
+Result<FileHandle> FileHandles::take(std::string_view& path, const Id& key) const {
   CHECK(begins(path));
   Decoder decoder(as_bytes(path.substr(1)));
   Seal seal{};
   FileHandle handle;
   decoder(seal, handle);
-  auto fits = [&](const Id& key) { return equal_constant_time(seal_of(handle, access_key, key), seal); };
-  const bool valid = decoder.ok() && keys_ && std::ranges::any_of(keys_(), fits);
+  const bool valid = decoder.ok() && clock_ != nullptr && equal_constant_time(seal_of(handle, key), seal);
   if (!valid || clock_->wall_now().time_since_epoch().count() >= handle.expires)
     return Error(Code::expired, "the file handle is not valid any more");
   path.remove_prefix(path.size() - decoder.left());

@@ -6,11 +6,9 @@
 #pragma once
 
 #include <array>
-#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "base/clock.h"
 #include "base/codec.h"
@@ -32,32 +30,28 @@ struct FileHandle {
 // So long that the clocks of the members may differ by days.
 inline constexpr Duration kFileHandleLife = std::chrono::hours(30 * 24);
 
-// Signs handles for an access key, and verifies them, with keys that only members know.
+// Signs handles and verifies them. Each access key has a signing key of its own, which only members know. It does not
+// depend on the cluster secret: a removed file that is open cannot be looked up again when that is replaced.
 class FileHandles {
  public:
-  // The current keys, newest first: the first signs, all of them verify.
-  using Keys = std::function<std::vector<Id>()>;
-  // Without keys, no handle is issued or accepted.
+  // Without a clock, no handle is issued or accepted.
   FileHandles() = default;
-  FileHandles(const Clock& clock, Keys keys) : clock_(&clock), keys_(std::move(keys)) {}
-  // Derives a key from the cluster secret.
-  static Id key_of(ByteView secret);
+  explicit FileHandles(const Clock& clock) : clock_(&clock) {}
 
   static bool begins(std::string_view path) { return path.starts_with('\0'); }
   // The size of the handle at the front of a path, which may be invalid.
   static std::size_t size_of(std::string_view path);
   // If it was looked up through another handle, it expires with that one; otherwise `expires` is 0 and is set here.
   // Empty when no handle can be issued.
-  std::string issue(FileHandle handle, const std::string& access_key) const;
-  // Removes the handle from the front of a path. `expired` when it is not valid (any more) for this access key.
-  Result<FileHandle> take(std::string_view& path, const std::string& access_key) const;
+  std::string issue(FileHandle handle, const Id& key) const;
+  // Removes the handle from the front of a path. `expired` when it is not valid (any more) for this key.
+  Result<FileHandle> take(std::string_view& path, const Id& key) const;
 
  private:
   using Seal = std::array<std::uint8_t, 16>;
-  static Seal seal_of(const FileHandle& handle, const std::string& access_key, const Id& key);
+  static Seal seal_of(const FileHandle& handle, const Id& key);
 
   const Clock* clock_ = nullptr;
-  Keys keys_;
 };
 
 }  // namespace vnetfs::node

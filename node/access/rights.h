@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/codec.h"
+#include "base/id.h"
 #include "base/result.h"
 #include "net/handshaker.h"
 
@@ -31,8 +32,8 @@ struct AccessRule {
 
 class Rights final : public net::AccessRights {
  public:
-  explicit Rights(std::vector<AccessRule> rules, std::string label = std::string())
-      : rules_(std::move(rules)), label_(std::move(label)) {}
+  explicit Rights(std::vector<AccessRule> rules, std::string label = std::string(), Id handle_secret = Id())
+      : rules_(std::move(rules)), label_(std::move(label)), handle_secret_(handle_secret) {}
   static Rights everything();
 
   // True when a rule grants the permission for this path, which must be absolute and normalized.
@@ -45,10 +46,13 @@ class Rights final : public net::AccessRights {
   bool administrator() const override { return administer(); }
   const std::vector<AccessRule>& rules() const { return rules_; }
   const std::string& label() const { return label_; }  // of the access key; may be empty
+  // Signs the file handles of the access key. Only members know it.
+  const Id& handle_secret() const { return handle_secret_; }
 
  private:
   std::vector<AccessRule> rules_;
   std::string label_;
+  Id handle_secret_;
 };
 
 // Parses rules like "rw:/photos", "r:/" or "rwa:/". The error says what is wrong.

@@ -1,5 +1,7 @@
 #include "node/namespace/caller.h"
 
+#include "base/hash.h"
+
 #include <algorithm>
 
 namespace vnetfs::node {
@@ -45,6 +47,11 @@ Error Caller::denied(std::string_view action, const Path& path) const {
 void Caller::own(Attributes& attributes) const {
   if (attributes.uid == 0) attributes.uid = uid;
   if (attributes.gid == 0) attributes.gid = gid;
+}
+
+Id Caller::handle_key() const {
+  const Id secret = rights ? rights->handle_secret() : Id();
+  return hmac_sha256(secret.bytes, as_bytes(key));
 }
 
 }  // namespace vnetfs::node

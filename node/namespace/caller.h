@@ -36,6 +36,8 @@ struct Caller {
   Error denied(std::string_view action, const Path& path) const;
   // Sets the owner of a new file, unless the request names one.
   void own(Attributes& attributes) const;
+  // Signs and verifies its file handles.
+  Id handle_key() const;
 };
 
 }  // namespace vnetfs::node

@@ -45,7 +45,7 @@ Task<Result<Namespace::Found>> Namespace::look_up(Caller caller, std::string pat
   }
   handle.id = found.inode.id;
   handle.directory = found.inode.type == FileType::directory;
-  found.handle = handles_.issue(std::move(handle), caller.key);
+  found.handle = handles_.issue(std::move(handle), caller.handle_key());
   co_return found;
 }
 
@@ -66,10 +66,10 @@ Task<Result<Id>> Namespace::file_id(Caller caller, std::string path, Permission 
 std::string Namespace::handle_under_lock(const Caller& caller, const std::string& handle, const Id& hold) const {
   std::string_view text = handle;
   if (!FileHandles::begins(text)) return std::string();
-  auto taken = handles_.take(text, caller.key);
+  auto taken = handles_.take(text, caller.handle_key());
   if (!taken.ok() || taken->directory || !text.empty()) return std::string();
   taken->lock_hold = hold;
-  return handles_.issue(std::move(*taken), caller.key);
+  return handles_.issue(std::move(*taken), caller.handle_key());
 }
 
 std::string Namespace::handle_below(const Caller& caller, const Resolved& parent, const std::string& name,
@@ -82,7 +82,7 @@ std::string Namespace::handle_below(const Caller& caller, const Resolved& parent
   handle.directory = true;
   handle.path = path.to_string();
   handle.expires = parent.expires;
-  return handles_.issue(std::move(handle), caller.key);
+  return handles_.issue(std::move(handle), caller.handle_key());
 }
 
 Task<Status> Namespace::keep_open(Caller caller, std::string handle, Id session, Duration timeout,

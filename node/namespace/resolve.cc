@@ -170,7 +170,7 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
   if (base_) walk.begin_at(base_->id, base_->path);
   std::string_view rest = text;
   if (FileHandles::begins(text)) {
-    CO_ASSIGN_OR_RETURN(FileHandle handle, handles_.take(rest, caller.key));
+    CO_ASSIGN_OR_RETURN(FileHandle handle, handles_.take(rest, caller.handle_key()));
     CO_ASSIGN_OR_RETURN(Path found, Path::parse(handle.path));
     CO_ASSIGN_OR_RETURN(Path present, co_await paths_.present_path(caller, handle, found, right, timeout));
     expires = handle.expires;

@@ -37,7 +37,7 @@ FilesStack::FilesStack(Env& env, net::Dispatcher& dispatcher, dht::Membership& m
       others_(env, membership.peers(), view_),
       holders_(membership.id(), chunks, chunk_service_, others_),
       tree_(env, records, std::move(tree)),
-      names_(tree_, FileHandles(env.clock(), member_keys(membership, FileHandles::key_of))),
+      names_(tree_, FileHandles(env.clock())),
       snapshots_(env, names_, partitions, moments),
       locator_(chunk_records_),
       reader_(env, locator_, holders_),

@@ -92,11 +92,6 @@ dht::Ring ring_of(const ClusterFacts& facts) {
   return dht::Ring(std::move(members));
 }
 
-node::FileHandles file_handles(Env& env, const ClusterFacts& facts) {
-  const Id key = sha256(as_bytes("handles of " + std::to_string(facts.seed)));
-  return node::FileHandles(env.clock(), [key] { return std::vector<Id>(1, key); });
-}
-
 node::FileServiceOptions service_options(const ClusterFacts& facts, node::ChunkHolders& holders) {
   node::FileServiceOptions options;
   std::size_t nodes = facts.nodes;
@@ -134,7 +129,7 @@ StorageNode::StorageNode(Env& env, const ClusterFacts& facts, std::size_t number
       sealer_(as_bytes("receipts of " + std::to_string(facts.seed))),
       records_(env, *facts.partitions, facts.records),
       tree_(env, records_),
-      names_(tree_, file_handles(env, facts)),
+      names_(tree_, node::FileHandles(env.clock())),
       chunk_records_(env, records_),
       files_(file_service_, node::Caller::root()),
       reader_(env, files_, holders_),

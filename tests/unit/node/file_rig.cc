@@ -218,7 +218,7 @@ FileRig::FileRig(std::size_t nodes, FilePolicy policy, std::uint64_t seed)
       sealer([this] { return seal_keys; }),
       holders(machine.env(), sealer, nodes),
       tree(machine.env(), records),
-      names(tree, FileHandles(machine.env().clock(), [] { return std::vector<Id>(1); })),
+      names(tree, FileHandles(machine.env().clock())),
       // Without delays, moments are kept at once: nothing else happens during a pause.
       network(partitions, [](Duration, UniqueFunction<void()> action) { action(); }),
       partition_client(machine.env(), network, immediate()),

@@ -1,5 +1,6 @@
 // What programs have written to a mount is stored, or they are told: when files are removed and restored, and when the
 // cluster is in trouble.
+#include "net/messages/members.h"
 #include "node/client/remote_trash.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/unit/node/mount_rig.h"
@@ -113,8 +114,7 @@ Task<Status> append_past_silent_node(Env& env, MountedCluster cluster) {
   CO_RETURN_IF_ERROR(co_await two.store(*there));
   const net::Target gateway = one.client.session.next();
   one.client.session.ended(gateway);
-  std::size_t number = 1;
-  while (cluster.world->machine(number).host() != gateway.address.host) ++number;
+  const auto number = static_cast<std::size_t>(gateway.address.host.back() - '0');
   cluster.world->machine(number).pause();
   const Status stored = co_await one.store(*here);
   EXPECT(stored.ok());
@@ -150,6 +150,24 @@ Task<Status> restore_mounted_directory(Env& env, MountedCluster cluster) {
   co_return co_await root.stop();
 }
 
+// Each eviction replaces the secret.
+Task<Status> outlive_secrets(Env& env, MountedCluster cluster) {
+  FakeKernel root(env, cluster);
+  CO_ASSIGN_OR_RETURN(const std::unique_ptr<FakeKernel> home, co_await mount_home(env, cluster, root));
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await home->create("removed"));
+  CO_RETURN_IF_ERROR(co_await home->mount.remove(home->mount.root(), "removed", net::RemoveWhat::file));
+  const net::ReplaceSecretRequest replace;
+  for (int secret = 0; secret < 2; ++secret) {
+    CO_RETURN_IF_ERROR(co_await root.client.session.ask<net::ReplaceSecret>(replace, kTroubleTimeout));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, kTroubleTimeout));
+  }
+  CO_RETURN_IF_ERROR(co_await home->write(*file, 0, "text"));
+  CO_RETURN_IF_ERROR(co_await home->store(*file));
+  file.reset();
+  CO_RETURN_IF_ERROR(co_await home->stop());
+  co_return co_await root.stop();
+}
+
 }  // namespace
 
 TEST_CASE("a mounted file that is restored from the trash has what was written after its removal") {
@@ -166,6 +184,10 @@ TEST_CASE("a contended append succeeds while a node is suspended") { MountRig().
 
 TEST_CASE("a mount works again when its directory is restored from the trash") {
   MountRig().run(restore_mounted_directory);
+}
+
+TEST_CASE("a removed file that is open stays usable when the cluster secret is replaced twice") {
+  MountRig().run(outlive_secrets);
 }
 
 }  // namespace vnetfs::node

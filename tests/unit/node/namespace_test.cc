@@ -565,6 +565,8 @@ TEST_CASE("a handle reaches its directory after a rename, and its file only whil
   rig.root.key = "another key";
   EXPECT(rig.stat(directory).is(Code::expired));
   rig.root.key.clear();
-  rig.handle_key.bytes[0] = 1;
+  Id other_secret;
+  other_secret.bytes[0] = 1;
+  rig.root.rights = std::make_shared<const Rights>(Rights::everything().rules(), "", other_secret);
   EXPECT(rig.stat(directory).is(Code::expired));
 }

@@ -20,7 +20,7 @@ struct TreeRig {
         machine(world.add_machine()),
         records(machine.env(), partitions),
         tree(machine.env(), records, options),
-        names(tree, FileHandles(machine.env().clock(), [this] { return std::vector<Id>(1, handle_key); })) {
+        names(tree, FileHandles(machine.env().clock())) {
     REQUIRE(run([&](Env&) { return tree.create_root(Attributes(), FilePolicy(), seconds(1)); }).ok());
   }
   ~TreeRig() {
@@ -88,7 +88,6 @@ struct TreeRig {
   dht::LocalPartitions partitions;
   dht::LocalRecords records;
   Tree tree;
-  Id handle_key;
   Namespace names;
   Caller root = Caller::root();
 };
