@@ -46,7 +46,8 @@ struct FileLease {
 // Of a file that programs may read from the kernel's pages (watched_files.cc).
 struct FileWatch {
   bool wanted = false;
-  bool has_pages = false;  // the kernel may have some
+  bool has_pages = false;                    // the kernel may have some
+  std::uint64_t uncached_from = UINT64_MAX;  // it has none from this offset on
   bool asking = false;
   Instant leased_at{};  // when a lease showed last that the file had not changed
 };
@@ -97,7 +98,6 @@ struct OpenFile {
   // The cluster keeps the file for this mount's session: its handle is valid whatever happens to its names.
   bool kept = false;
   bool may_be_kept = false;  // the cluster was asked to: the file must be released
-  bool removed = false;      // has no name any more: its changes are stored only to free memory
   std::size_t uses = 0, descriptors = 0;
   std::list<MountedInode*>::iterator place;  // among the open files, if there are descriptors
   Instant opened{};                          // since when there are descriptors
@@ -118,6 +118,8 @@ struct OpenFile {
 
 // True if the same changes may be stored later.
 bool may_succeed(const Error& error);
+// True if a quota, the disks or the memory for metadata have no room for them.
+inline bool lacks_space(const Error& error) { return error.is(Code::no_space) || error.is(Code::metadata_full); }
 
 // Adds a later change of mode, owner and times.
 void merge(AttributeChange& change, const AttributeChange& later);

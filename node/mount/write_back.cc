@@ -104,7 +104,7 @@ void OpenFiles::end_sending(OpenFile& file) {
 
 Task<Status> OpenFiles::send(MountedInode& inode) {
   OpenFile& file = *inode.file;
-  Status stored;
+  const Instant deadline = env_.now() + client_.timeout();
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     const std::string locked = file.locked_handle();
     if (lost_locks(file)) co_return locks_lost();
@@ -112,13 +112,18 @@ Task<Status> OpenFiles::send(MountedInode& inode) {
     const bool late = file.lease.lost && !file.sending_appends;
     if (late && file.inode.etag != file.lease.etag) co_return changed_after_lease();
     const bool leased = !file.lease.handle.empty();
+    Status stored;
     if (!file.sending.empty()) stored = co_await send_content(inode, tries > 0 && !late);
     if (stored.ok() && file.attributes) stored = co_await send_attributes(inode);
+    // A request got no answer, and its repetition met a change of another client. The operation id decides it.
+    if (stored.is(Code::outcome_unknown) && env_.now() < deadline) {
+      file.repeated = true;
+      continue;
+    }
     if (stored.ok() || !is_outdated(stored.error())) co_return stored;
     if (stored.is(Code::expired) && leased) lose_lease(inode);
     if (stored.is(Code::expired) && !locked.empty()) CO_RETURN_IF_ERROR(co_await check_locks(file, locked));
     CO_RETURN_IF_ERROR(co_await refresh(inode, DropPages::later));
-    stored = Status();
   }
   co_return Error(Code::busy, "other clients keep changing the file");
 }
@@ -248,12 +253,7 @@ Task<Status> OpenFiles::send_attributes(MountedInode& inode) {
 }
 
 Task<Status> OpenFiles::store(MountedInode& inode) {
-  // A file without a name need not survive this process.
-  if (!inode.file || inode.file->removed) co_return Status();
-  co_return co_await store_all(inode);
-}
-
-Task<Status> OpenFiles::store_all(MountedInode& inode) {
+  if (!inode.file) co_return Status();
   Use use(*this, inode);
   const std::uint64_t wanted = use->changes, failures = use->failures;
   while (use->stored < wanted) {
@@ -272,7 +272,7 @@ Task<Status> OpenFiles::store_all(MountedInode& inode) {
 Task<Status> OpenFiles::sync_all() {
   std::vector<Descriptor> files;
   for (MountedInode* inode : changed_) files.push_back(std::make_unique<Use>(*this, *inode));
-  store_named(env_.now());
+  store_changed(env_.now());
   Status last;
   for (const Descriptor& file : files) {
     Status stored = co_await sync(*file);
@@ -287,21 +287,16 @@ Task<void> OpenFiles::store_old_changes() {
   while (true) {
     Status slept = co_await sleep_for(env_, options_.store_after / kStoreChecksPerPeriod);
     if (!slept.ok()) co_return;
-    store_named(env_.now() - options_.store_after);
+    store_changed(env_.now() - options_.store_after);
     end_idle_leases();
     closed_.remove_old();
   }
 }
 
-void OpenFiles::store_named(Instant before) {
+void OpenFiles::store_changed(Instant before) {
   const std::vector<MountedInode*> all(changed_.begin(), changed_.end());
   for (MountedInode* inode : all)
-    if (!inode->file->removed && inode->file->dirty_since <= before) begin_storing(*inode);
-}
-
-void OpenFiles::make_room() {
-  const std::vector<MountedInode*> all(changed_.begin(), changed_.end());
-  for (MountedInode* inode : all) begin_storing(*inode);
+    if (inode->file->dirty_since <= before) begin_storing(*inode);
 }
 
 void OpenFiles::discard(MountedInode& inode) {
@@ -341,13 +336,8 @@ void OpenFiles::release(MountedInode& inode) {
 
 Task<Status> OpenFiles::stop() {
   Status last;
-  store_named(env_.now());
-  while (true) {
-    auto waiting = [](const MountedInode* inode) { return !inode->file->removed; };
-    auto next = std::ranges::find_if(changed_, waiting);
-    if (next == changed_.end() || !last.ok()) break;
-    last = co_await store(**next);
-  }
+  store_changed(env_.now());
+  while (!changed_.empty() && last.ok()) last = co_await store(*changed_.front());
   session_.on_lost({});
   co_await group_.stop();
   leased_.clear();

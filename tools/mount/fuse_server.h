@@ -11,6 +11,7 @@
 #include "base/task_group.h"
 #include "net/messages/mount_reports.h"
 #include "node/mount/mount.h"
+#include "tools/mount/connection_guard.h"
 #include "tools/mount/notifier.h"
 
 namespace vnetfs::mount {
@@ -25,12 +26,12 @@ struct Space {
 struct FuseOptions {
   std::string mountpoint;         // an absolute path
   std::string source = "vortex";  // shown as the device in the list of mounts
-  std::string location;           // of the mounted directory; see mounted_path.h
   bool read_only = false;
   bool executes = true;      // programs may be started from it
   bool access_times = true;  // reading updates them
   // How long the kernel may use names and attributes without asking again.
   Duration valid = seconds(1);
+  std::function<std::string()> location;  // of the mounted directory; see mounted_path.h
   std::function<Task<Result<Space>>()> space;
   TrashView* trash = nullptr;  // must be set, and outlive the server
 
@@ -44,14 +45,12 @@ class FuseServer final : public node::KernelCache {
 
   // Fails if FUSE is not available, or if the caller may not mount there.
   Status mount();
-  // Serves requests until the file system is unmounted, or the task is cancelled. `ready` is called once the kernel has
-  // accepted the mount.
+  // Serves requests until the file system is unmounted, or the task is cancelled; then it unmounts. `ready` is called
+  // once the kernel has accepted the mount.
   Task<Status> serve(node::Mount& mount, std::function<void()> ready);
 
-  // Programs that still use the mount get errors.
-  void unmount();
-
   Task<void> drop_pages(node::MountedInode& inode) override;
+  Task<void> drop_pages_from(node::MountedInode& inode, off_t offset) { return notify(inode, offset); }
   Task<void> drop_attributes(node::MountedInode& inode) override;
   Task<void> expire(std::vector<node::MountedInode*> inodes) override;
 
@@ -87,6 +86,7 @@ class FuseServer final : public node::KernelCache {
     std::function<void()> interrupt;
     Instant closes_since{};  // set by start_close()
   };
+  static ssize_t write_reply(int device, iovec* parts, int count, void* server);
   Task<void> run(std::uint64_t number, Task<void> task);
   static void on_interrupt(fuse_req_t request, void* number);
   Task<void> watch_interrupted(std::uint64_t number);
@@ -94,11 +94,15 @@ class FuseServer final : public node::KernelCache {
   Task<void> notify(node::MountedInode& inode, off_t offset);
   Task<Status> receive();
   Task<void> begin_serving();
+  // Programs that still use the mount get errors.
+  void unmount();
 
   Env& env_;
   const FuseOptions options_;
   fuse_session* session_ = nullptr;
   bool mounted_ = false;
+  bool replies_to_init_ = false;
+  ConnectionGuard guard_;
   node::Mount* mount_ = nullptr;
   std::function<void()> ready_;
   net::MountCounts counts_;
