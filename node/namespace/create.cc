@@ -6,6 +6,7 @@
 #include "node/namespace/other_name_check.h"
 #include "node/namespace/quota_checks.h"
 #include "node/namespace/run_with_retries.h"
+#include "node/schema/content_attributes.h"
 #include "node/schema/patches.h"
 #include "node/schema/path.h"
 #include "node/schema/upload_series.h"
@@ -56,6 +57,15 @@ Status replace_xattrs(std::vector<Xattr>& present, std::vector<Xattr> given) {
   for (Xattr& xattr : present)
     if (is_list(xattr)) given.insert(std::ranges::lower_bound(given, xattr.name, {}, &Xattr::name), std::move(xattr));
   present = std::move(given);
+  return check_xattrs(present);
+}
+
+// The target of a copy keeps its extended attributes, except those that describe the content.
+Status copy_description(std::vector<Xattr>& present, const std::vector<Xattr>& source) {
+  if (std::ranges::none_of(source, describes_content)) return Status();
+  std::erase_if(present, describes_content);
+  std::ranges::copy_if(source, std::back_inserter(present), describes_content);
+  std::ranges::sort(present, {}, &Xattr::name);
   return check_xattrs(present);
 }
 
@@ -146,6 +156,7 @@ Task<Tree::Attempt> Tree::try_put(const FoundDirectory& directory, std::string n
     if (planned.is(Code::not_found) || planned.is(Code::stale)) co_return std::nullopt;
     CO_RETURN_IF_ERROR(std::move(planned));
   }
+  attach_description(inode);
   if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(plan, *content.copied, retry));
   if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(plan, content, inode, retry));
   write_content(plan, slot.location.partition_key, inode, content);
@@ -176,9 +187,12 @@ Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryStat
     inode.attributes.changed = now;
     inode.attributes.modified = attributes.modified != 0 ? attributes.modified : now;
     if (content.attributes) set_mode_owner_and_times(inode.attributes, *content.attributes);
+    if (inode.etag != loaded->inode.etag) forget_description(inode.attributes.xattrs);
+    if (content.copied) CO_RETURN_IF_ERROR(copy_description(inode.attributes.xattrs, attributes.xattrs));
     if (!attributes.xattrs.empty() && !content.copied)
       CO_RETURN_IF_ERROR(replace_xattrs(inode.attributes.xattrs, attributes.xattrs));
     remove_other_name(inode.attributes);
+    attach_description(inode);
   }
   NamespacePlan plan;
   // Changes that free space are possible on a full disk.

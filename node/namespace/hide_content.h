@@ -2,6 +2,7 @@
 #pragma once
 
 #include "node/namespace/caller.h"
+#include "node/schema/content_attributes.h"
 
 namespace vnetfs::node {
 
@@ -11,6 +12,7 @@ inline void hide_content(const Caller& caller, const Path& path, Inode& inode) {
   inode.manifest.reset();
   inode.etag = chunker::Etag();
   inode.uploads.clear();
+  std::erase_if(inode.attributes.xattrs, describes_content);
 }
 
 }  // namespace vnetfs::node

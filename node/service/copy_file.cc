@@ -1,5 +1,6 @@
 // Copying files by reference.
 #include "node/protocol/refer_time.h"
+#include "node/schema/content_attributes.h"
 #include "node/schema/patches.h"
 #include "node/service/file_service.h"
 #include "node/service/local_metadata_client.h"
@@ -99,6 +100,7 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
   }
   Attributes attributes = source.inode.attributes;
   attributes.modified = attributes.accessed = 0;
+  attributes.xattrs = xattrs_for_copy(source.inode);
   caller.own(attributes);
   if (!source.inode.manifest) {
     NewContent small = NewContent::of(ByteView(source.content));

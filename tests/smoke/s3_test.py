@@ -229,15 +229,67 @@ def forms_and_parts(s3):
     expect(list_keys(s3, "site")[0] == [], "nothing of that is stored")
     expect_status(form(s3, name, content, allowed), 204, "upload with a form")
     expect(s3.ask("GET", "/site/up/moon.jpg").body == content, "its file")
-    upload = {"uploadId": s3.ask("POST", "/site/parts", {"uploads": ""}).texts("UploadId")[0]}
-    listed = ""
-    for number, part in ((2, bytes(5 << 20)), (7, b"end")):
-        etag = s3.ask("PUT", "/site/parts", {"partNumber": str(number), **upload}, body=part).headers["etag"]
-        listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"
-    expect_status(s3.ask("POST", "/site/parts", upload, body=f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode()), 200, "complete")
+    upload, listed = upload_in_parts(s3, "/site/parts", {2: (bytes(5 << 20), {}), 7: (b"end", {})})
+    expect_status(s3.ask("POST", "/site/parts", upload, body=listed), 200, "complete")
     answer = s3.ask("GET", "/site/parts", {"partNumber": "2"})
     expect((answer.status, answer.body, answer.headers["x-amz-mp-parts-count"]) == (206, b"end", "2"), "a part of an object")
     expect(s3.ask("GET", "/site/parts", {"attributes": ""}).texts("Size") == [str(5 << 20), "3"], "the sizes of its parts")
+
+
+def upload_in_parts(s3, path, parts, **headers):
+    """Returns the query of the upload, and the list with which it can be completed."""
+    begun = expect_status(s3.ask("POST", path, {"uploads": ""}, headers), 200, f"begin to upload {path}")
+    upload, listed = {"uploadId": begun.texts("UploadId")[0]}, ""
+    for number, (part, checksum) in parts.items():
+        stored = expect_status(s3.ask("PUT", path, {"partNumber": str(number), **upload}, checksum, part), 200, f"part {number}")
+        listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{stored.headers['etag']}</ETag></Part>"
+    return upload, f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode()
+
+
+def checksum(algorithm, content):
+    return {"x-amz-checksum-" + algorithm: base64.b64encode(hashlib.new(algorithm, content).digest()).decode()}
+
+
+def descriptions_of_content(cluster, s3):
+    def described(key, agent="test"):
+        headers = s3.ask("HEAD", "/described/" + key, headers={"x-amz-checksum-mode": "ENABLED", "user-agent": agent}).headers
+        return {name: value for name, value in headers.items() if name.startswith(("etag", "x-amz-meta-", "x-amz-checksum-"))}
+
+    put(s3, "/described")
+    cluster.run("mkdir", "/described/in-chunks")
+    cluster.run("policy", "set", "/described/in-chunks", "inline-max=0")
+    metadata = {"x-amz-meta-md5chksum": "old", "x-amz-meta-s3cmd-attrs": "md5:old", "content-type": "text/plain"}
+    first = bytes(5 << 20)
+    contents = {"small": b"old", "parts": first + b"old"}
+    put(s3, "/described/in/small", b"old", **metadata, **checksum("sha1", b"old"))
+    parts = {1: (first, checksum("sha1", first)), 2: (b"old", checksum("sha1", b"old"))}
+    upload, listed = upload_in_parts(s3, "/described/in/parts", parts, **metadata, **{"x-amz-checksum-algorithm": "SHA1"})
+    expect_status(s3.ask("POST", "/described/in/parts", upload, body=listed), 200, "complete")
+    cluster.run("backup", "create", "/described/in", cluster.file("backup"))
+    cluster.run("restore", cluster.file("backup"), "/described/restored")
+    cluster.run("cp", "-r", "/described/in", "/described/in-chunks/tree")
+    put(s3, "/described/existing", b"other", **{"x-amz-meta-other": "1"})
+    for key, content in contents.items():
+        path, before = "/described/in/" + key, described("in/" + key)
+        expect(len(before) == 5, f"the ETag, the checksum and the metadata: {before}")
+        cluster.run("cp", path, "/described/existing")
+        for copy in ("restored/" + key, "in-chunks/tree/" + key, "existing"):
+            expect(described(copy) == before, f"{copy} is described like its source: {described(copy)}")
+        label = cluster.json("xattr", "list", path)["xattrs"]["user.s3.etag"]
+        changed = content[:-3] + b"new"
+        cluster.run("store", "-", path, stdin=changed)
+        after = described("in/" + key)
+        expect(list(after) == ["etag"] and after["etag"] != before["etag"], f"nothing describes the old content: {after}")
+        left = cluster.json("xattr", "list", path)["xattrs"]
+        expect(left == {"user.s3.content-type": "text/plain", "user.s3.etag": ""}, f"nor in the attributes: {left}")
+        md5 = hashlib.md5(changed)
+        expect(described("in/" + key, "rclone/v1")["x-amz-meta-md5chksum"] == base64.b64encode(md5.digest()).decode(), "the MD5 for rclone")
+        expect(described("in/" + key, "")["x-amz-meta-s3cmd-attrs"] == "md5:" + md5.hexdigest(), "and for s3cmd")
+        # As an editor does that saves to a new file.
+        cluster.run("xattr", "set", path, "user.s3.etag", label)
+        cluster.run("xattr", "set", path, "user.s3.x-amz-meta-md5chksum", "old")
+        put(s3, "/described/copy", **{"x-amz-copy-source": path})
+        expect(described("in/" + key) == after == described("copy"), "attributes that were copied from another content do not count")
 
 
 def public_buckets(cluster, s3, other):
@@ -363,6 +415,7 @@ def main(programs):
         racing_versions(cluster, clients)
         lifecycle(cluster, s3)
         forms_and_parts(s3)
+        descriptions_of_content(cluster, s3)
         public_buckets(cluster, s3, other)
         ranges_and_gzip(s3)
         signatures_v2(s3)

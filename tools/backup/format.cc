@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "chunker/aead.h"
 #include "chunker/compress.h"
+#include "node/schema/content_attributes.h"
 #include "node/schema/patches.h"
 #include "node/schema/path.h"
 #include "node/schema/xattrs.h"
@@ -146,6 +147,7 @@ Result<std::vector<Extent>> decode_extents(ByteView bytes) {
 node::Inode portable(node::Inode inode) {
   if (inode.type == node::FileType::directory) inode.links = 1;
   if (inode.links <= 1) inode.id = Id();
+  inode.attributes.xattrs = node::xattrs_for_copy(inode);
   if (!inode.small()) inode.etag = chunker::Etag();
   inode.version = 0;
   inode.attributes.changed = inode.attributes.born = 0;

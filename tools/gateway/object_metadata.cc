@@ -4,7 +4,9 @@
 #include <array>
 #include <utility>
 
+#include "node/schema/content_attributes.h"
 #include "tools/gateway/dates.h"
+#include "tools/gateway/digest.h"
 #include "tools/gateway/tags.h"
 
 namespace vnetfs::gateway {
@@ -13,20 +15,17 @@ namespace {
 
 constexpr std::string_view kPrefix = "user.s3.";
 constexpr std::string_view kUserMetadata = "x-amz-meta-";
-constexpr std::string_view kEtag = "user.s3.etag";
-constexpr std::string_view kChecksum = "user.s3.checksum";
-constexpr std::string_view kParts = "user.s3.parts";
 constexpr std::string_view kImplied = "user.s3.implied";
 constexpr std::size_t kMetadataMax = 8 * kKiB;
 constexpr std::array<std::string_view, 6> kKeptHeaders = {"cache-control",    "content-disposition", "content-encoding",
                                                           "content-language", "content-type",        "expires"};
 
-// What an attribute says about the present content of the file.
-std::optional<std::string_view> label_in(const node::Inode& file, std::string_view name) {
+// What an attribute says about the present content of the file; empty if nothing.
+std::string_view label_in(const node::Inode& file, std::string_view name) {
   const std::string content = to_hex(file.etag) + " ";
-  const std::string_view text = text_in(file.attributes.xattrs, name);
-  if (!text.starts_with(content)) return std::nullopt;
-  return text.substr(content.size());
+  const std::string_view etag = text_in(file.attributes.xattrs, node::kEtagAttribute);
+  if (!etag.starts_with(content)) return std::string_view();
+  return name == node::kEtagAttribute ? etag.substr(content.size()) : text_in(file.attributes.xattrs, name);
 }
 
 // The encoding of the transfer is not one of the object.
@@ -88,31 +87,44 @@ Result<std::vector<node::Xattr>> metadata_in(const HttpRequest& request) {
   return attributes;
 }
 
+void remove_labels(std::vector<node::Xattr>& attributes) {
+  std::erase_if(attributes, [](const node::Xattr& one) {
+    return one.name == node::kEtagAttribute || one.name == node::kChecksumAttribute ||
+           one.name == node::kPartsAttribute;
+  });
+}
+
 void set_labels(std::vector<node::Xattr>& attributes, const chunker::Etag& content, const ContentLabels& labels) {
-  const std::string valid_for = to_hex(content) + " ";
-  set_attribute(attributes, text_attribute(kEtag, valid_for + labels.etag));
-  std::erase_if(attributes, [](const node::Xattr& one) { return one.name == kChecksum || one.name == kParts; });
-  if (!labels.parts.empty()) set_attribute(attributes, text_attribute(kParts, valid_for + labels.parts));
+  remove_labels(attributes);
+  set_attribute(attributes, text_attribute(node::kEtagAttribute, to_hex(content) + " " + labels.etag));
+  if (!labels.parts.empty()) set_attribute(attributes, text_attribute(node::kPartsAttribute, labels.parts));
   if (!labels.checksum) return;
   const std::string text = labels.checksum->algorithm + " " + labels.checksum->value;
-  set_attribute(attributes, text_attribute(kChecksum, valid_for + text));
+  set_attribute(attributes, text_attribute(node::kChecksumAttribute, text));
 }
 
 std::string etag_of(const node::Inode& file) {
-  const auto known = label_in(file, kEtag);
-  return known && !known->empty() ? std::string(*known) : to_hex(file.etag) + "-1";
+  const std::string_view known = label_in(file, node::kEtagAttribute);
+  return known.empty() ? to_hex(file.etag) + "-1" : std::string(known);
+}
+
+bool has_derived_etag(const node::Inode& file) {
+  return etag_of(file).ends_with("-1") && label_in(file, node::kPartsAttribute).empty();
+}
+
+bool was_object(const node::Inode& file) {
+  return std::ranges::count(file.attributes.xattrs, node::kEtagAttribute, &node::Xattr::name) > 0;
 }
 
 std::optional<ObjectChecksum> checksum_of(const node::Inode& file) {
-  const auto known = label_in(file, kChecksum);
-  const std::size_t space = known ? known->find(' ') : std::string_view::npos;
+  const std::string_view known = label_in(file, node::kChecksumAttribute);
+  const std::size_t space = known.find(' ');
   if (space == std::string_view::npos) return std::nullopt;
   ObjectChecksum checksum;
-  checksum.algorithm = std::string(known->substr(0, space));
-  checksum.value = std::string(known->substr(space + 1));
+  checksum.algorithm = std::string(known.substr(0, space));
+  checksum.value = std::string(known.substr(space + 1));
   // Others can set any attribute of the file.
-  auto plain = [](char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'); };
-  if (!std::ranges::all_of(checksum.algorithm, plain)) return std::nullopt;
+  if (!make_checksum("x-amz-checksum-" + checksum.algorithm)) return std::nullopt;
   return checksum;
 }
 
@@ -120,7 +132,7 @@ ContentLabels labels_of(const node::Inode& file) {
   ContentLabels labels;
   labels.etag = etag_of(file);
   labels.checksum = checksum_of(file);
-  labels.parts = label_in(file, kParts).value_or("");
+  labels.parts = label_in(file, node::kPartsAttribute);
   return labels;
 }
 
@@ -130,7 +142,7 @@ bool lists_etag(std::string_view list, const std::string& etag) {
 
 void describe(const node::Inode& file, HttpResponse& response) {
   bool typed = false;
-  for (const node::Xattr& xattr : file.attributes.xattrs) {
+  for (const node::Xattr& xattr : node::valid_xattrs(file)) {
     if (!xattr.name.starts_with(kPrefix)) continue;
     const std::string name = xattr.name.substr(kPrefix.size());
     // Others can set any attribute of the file.

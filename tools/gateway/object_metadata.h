@@ -31,12 +31,17 @@ struct ContentLabels {
 };
 // Stores them as attributes that are valid while the file has the content with this inner ETag.
 void set_labels(std::vector<node::Xattr>& attributes, const chunker::Etag& content, const ContentLabels& labels);
+void remove_labels(std::vector<node::Xattr>& attributes);
 // Adds the attribute, or replaces the one with the same name.
 void set_attribute(std::vector<node::Xattr>& attributes, node::Xattr attribute);
 
 // Without quotes: the MD5 of an object that was stored in one piece. A file that was changed by other means has another
 // ETag, with a hyphen, so that clients do not take it for an MD5.
 std::string etag_of(const node::Inode& file);
+// True for such a file and its copies.
+bool has_derived_etag(const node::Inode& file);
+// Whether the file was stored over HTTP, with this content or an earlier one.
+bool was_object(const node::Inode& file);
 std::optional<ObjectChecksum> checksum_of(const node::Inode& file);
 ContentLabels labels_of(const node::Inode& file);
 // Whether the value of a condition, a list of ETags or "*", contains this one.

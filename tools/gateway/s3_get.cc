@@ -240,7 +240,11 @@ Task<Reply> get_object(S3Request& at) {
   const bool verifies = at.request.header("x-amz-checksum-mode") == "ENABLED" && !ranged && !options.part;
   const auto checksum = checksum_of(file.inode);
   if (verifies && checksum) describe(*checksum, response);
-  if (!at.anonymous) override_headers(at.request, response);
+  if (!at.anonymous) {
+    override_headers(at.request, response);
+    const Status added = co_await at.sync_metadata.add(at.request, at.client, at.limits, file, response);
+    if (!added.ok()) co_return explain(added.error(), s3::kNoSuchKey);
+  }
   co_return co_await send_file(at.http, at.client, at.limits, std::move(file), std::move(response), options);
 }
 

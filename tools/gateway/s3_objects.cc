@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "node/schema/content_attributes.h"
 #include "tools/gateway/dates.h"
 #include "tools/gateway/download.h"
 #include "tools/gateway/implied_directories.h"
@@ -37,7 +38,8 @@ Result<std::vector<node::Xattr>> copied_metadata(const HttpRequest& request, con
   const bool replaces = request.header("x-amz-metadata-directive") == "REPLACE";
   const bool replaces_tags = request.header("x-amz-tagging-directive") == "REPLACE";
   ASSIGN_OR_RETURN(const std::vector<node::Xattr> requested, metadata_in(request));
-  std::vector<node::Xattr> metadata = replaces ? requested : source.attributes.xattrs;
+  std::vector<node::Xattr> metadata = replaces ? requested : node::valid_xattrs(source);
+  remove_labels(metadata);
   std::erase_if(metadata, [](const node::Xattr& one) {
     return one.name == kTagsAttribute || one.name == kAclAttribute || one.name == kVersionAttribute;
   });

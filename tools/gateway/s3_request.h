@@ -10,19 +10,27 @@
 #include "tools/gateway/bucket_cache.h"
 #include "tools/gateway/http_connection.h"
 #include "tools/gateway/reply.h"
+#include "tools/gateway/sync_metadata.h"
 #include "tools/gateway/transfer_limits.h"
 
 namespace vnetfs::gateway {
 
 struct S3Request {
-  S3Request(HttpConnection& connection, node::ClientParts& parts, TransferLimits& transfers, BucketCache& cache)
-      : http(connection), request(connection.request()), client(parts), limits(transfers), buckets(cache) {}
+  S3Request(HttpConnection& connection, node::ClientParts& parts, TransferLimits& transfers, BucketCache& cache,
+            SyncMetadata& sync)
+      : http(connection),
+        request(connection.request()),
+        client(parts),
+        limits(transfers),
+        buckets(cache),
+        sync_metadata(sync) {}
 
   HttpConnection& http;
   const HttpRequest& request;
   node::ClientParts& client;  // with the rights of the key that signed the request
   TransferLimits& limits;
   BucketCache& buckets;
+  SyncMetadata& sync_metadata;
   BucketCache::Settings
       settings;        // of the bucket when the request began; the client need not have the right to see them
   std::string signer;  // id of the access key

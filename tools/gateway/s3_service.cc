@@ -147,7 +147,7 @@ Task<Reply> S3Service::perform(HttpConnection& http, Caller caller, TransferLimi
   if (!client.ok()) co_return explain(client.error(), s3::kInvalidAccessKeyId);
   auto settings = co_await buckets_.find(name.bucket);
   if (!settings.ok()) co_return explain(settings.error(), s3::kNoSuchBucket);
-  S3Request at(http, (*client)->parts, limits, buckets_);
+  S3Request at(http, (*client)->parts, limits, buckets_, sync_metadata_);
   http.set_user(caller.id);
   at.settings = std::move(*settings);
   at.signer = std::move(caller.id);

@@ -53,6 +53,7 @@ class S3Service {
   TransferLimits& limits_;
   BucketCache& buckets_;
   const std::string domain_;
+  SyncMetadata sync_metadata_;
   // Clients without credentials cannot use up what the others need.
   TransferLimits anonymous_limits_;
   Semaphore anonymous_requests_;

@@ -5,6 +5,7 @@
 #include "net/messages/mounts.h"
 #include "node/mount/posix_acl.h"
 #include "node/protocol/wire.h"
+#include "node/schema/content_attributes.h"
 #include "node/schema/path.h"
 #include "node/schema/snapshot.h"
 #include "tools/remote/file_text.h"
@@ -104,6 +105,8 @@ Task<Status> TreeCopy::copy_file(std::string from, std::string to, node::Inode i
   auto made = co_await make(from, to, inode);
   if (!made.ok()) co_return at_.failed(Attempt::copy, from + " to " + to, made.error());
   if (!regular) co_return Status();
+  // They were copied together with the content, which may be a newer one.
+  std::erase_if(inode.attributes.xattrs, node::describes_content);
   std::vector<std::string> gone = acls_to_remove(made->attributes, inode.attributes);
   co_return co_await set_attributes(std::move(to), std::move(inode.attributes), std::move(gone));
 }
