@@ -292,6 +292,14 @@ def descriptions_of_content(cluster, s3):
         expect(described("in/" + key) == after == described("copy"), "attributes that were copied from another content do not count")
 
 
+def copy_sources(s3):
+    for key in ("a b", "a+b"):
+        put(s3, "/site/" + key, key.encode())
+    for source, key in (("a+b", b"a b"), ("a%20b", b"a b"), ("a%2Bb", b"a+b")):
+        put(s3, "/site/copy", **{"x-amz-copy-source": "site/" + source})
+        expect(s3.ask("GET", "/site/copy").body == key, f"the source {source} is {key}")
+
+
 def public_buckets(cluster, s3, other):
     def status(path, method="GET", **query):
         return other.send(method, path, query, {}, None).status
@@ -415,6 +423,7 @@ def main(programs):
         racing_versions(cluster, clients)
         lifecycle(cluster, s3)
         forms_and_parts(s3)
+        copy_sources(s3)
         descriptions_of_content(cluster, s3)
         public_buckets(cluster, s3, other)
         ranges_and_gzip(s3)

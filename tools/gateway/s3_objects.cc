@@ -168,7 +168,7 @@ Result<NamedObject> copied_object(const HttpRequest& request) {
     source.version = text.substr(at + kVersion.size());
     text = text.substr(0, at);
   }
-  auto decoded = uri_decode(text);
+  auto decoded = decode_parameter(text);
   if (decoded && decoded->starts_with('/')) decoded->erase(0, 1);
   const std::size_t slash = decoded ? decoded->find('/') : std::string::npos;
   if (slash == std::string::npos) return Error(Code::invalid_argument, "x-amz-copy-source must be BUCKET/KEY");

@@ -22,13 +22,6 @@ int value_of(char digit) {
   return -1;
 }
 
-// In a query, a plus sign is a space.
-std::optional<std::string> decode_parameter(std::string_view text) {
-  std::string spaced(text);
-  std::ranges::replace(spaced, '+', ' ');
-  return uri_decode(spaced);
-}
-
 Error bad_target(const std::string& what) { return Error(Code::bad_message, "malformed HTTP request: " + what); }
 
 }  // namespace
@@ -64,6 +57,12 @@ std::optional<std::string> uri_decode(std::string_view text) {
     i += 2;
   }
   return out;
+}
+
+std::optional<std::string> decode_parameter(std::string_view text) {
+  std::string spaced(text);
+  std::ranges::replace(spaced, '+', ' ');
+  return uri_decode(spaced);
 }
 
 Status parse_query(std::string_view text, HttpFields& into) {

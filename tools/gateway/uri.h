@@ -18,6 +18,8 @@ enum class Slashes { encode, keep };
 std::string uri_encode(std::string_view text, Slashes slashes);
 // Nothing if an escape sequence is invalid.
 std::optional<std::string> uri_decode(std::string_view text);
+// The same for a query, where a plus sign is a space.
+std::optional<std::string> decode_parameter(std::string_view text);
 // Adds the decoded parameters of a query. Fails with `bad_message`.
 Status parse_query(std::string_view text, HttpFields& into);
 // Sets the path and the query from the target. Fails with `bad_message`.
