@@ -67,14 +67,16 @@ class S3:
     def signature(self, method, path, query, headers, payload, now):
         names = ";".join(sorted(headers))
         lines = "".join(f"{name}:{headers[name]}\n" for name in sorted(headers))
-        wanted = "&".join(f"{encoded(n)}={encoded(v)}" for n, v in sorted(query.items()))
+        # Like minio-go, it does not sort a list of values.
+        values = [(n, one) for n, v in sorted(query.items()) for one in (v if isinstance(v, list) else [v])]
+        wanted = "&".join(f"{encoded(n)}={encoded(v)}" for n, v in values)
         canonical = "\n".join((method, encoded(path, "/-._~"), wanted, lines, names, payload))
         scope = f"{now[:8]}/us-east-1/s3/aws4_request"
         text = "\n".join(("AWS4-HMAC-SHA256", now, scope, digest(canonical.encode())))
         return scope, names, hmac.new(self.signing_key(now[:8]), text.encode(), hashlib.sha256).hexdigest()
 
     def send(self, method, path, query, headers, body):
-        target = encoded(path, "/-._~") + "?" + urllib.parse.urlencode(query, quote_via=urllib.parse.quote)
+        target = encoded(path, "/-._~") + "?" + urllib.parse.urlencode(query, doseq=True, quote_via=urllib.parse.quote)
         self.connection.request(method, target, body=body, headers=headers)
         return Answer(self.connection.getresponse())
 

@@ -300,6 +300,30 @@ def copy_sources(s3):
         expect(s3.ask("GET", "/site/copy").body == key, f"the source {source} is {key}")
 
 
+def checksums_and_habits_of_minio(s3):
+    def put_with_trailer(announced, trailer):
+        body = b"1\r\nx\r\n0\r\n" + "".join(f"{name}:{value}\n" for name, value in trailer.items()).encode() + b"\r\n\r\n"
+        return s3.ask("PUT", "/site/sum", headers={"x-amz-trailer": announced}, body=body, payload="STREAMING-UNSIGNED-PAYLOAD-TRAILER")
+
+    right, wrong, unknown = checksum("sha1", b"x"), checksum("sha1", b"y"), {"x-amz-checksum-xxhash64": "AAAAAAAAAAA="}
+    expect_status(put_with_trailer(*right, right), 200, "a trailer that ends with a line feed")
+    expect_refusal(put_with_trailer(*wrong, wrong), "BadDigest", "a wrong one")
+    expect_refusal(put_with_trailer(*unknown, unknown), "InvalidRequest", "one with an unknown algorithm")
+    expect_refusal(put_with_trailer("", wrong), "InvalidRequest", "one that was not announced")
+    for algorithm in ("md5", "sha512"):
+        put(s3, "/site/sum", b"x", **checksum(algorithm, b"x"))
+        expect_refusal(s3.ask("PUT", "/site/sum", headers=checksum(algorithm, b"y"), body=b"x"), "BadDigest", f"a wrong {algorithm}")
+    for headers in (unknown, {**wrong, **checksum("md5", b"x")}):
+        expect_refusal(s3.ask("PUT", "/site/sum", headers=headers, body=b"x"), "InvalidRequest", f"the checksums {headers}")
+    expect_refusal(form(s3, {"key": "sum", **unknown}, b"x", [{"bucket": "site"}, {"key": "sum"}, unknown]), "InvalidRequest", "in a form")
+    upload, listed = upload_in_parts(s3, "/site/sum", {1: (b"x", right)}, **{"x-amz-checksum-algorithm": "SHA1"})
+    expect_refusal(s3.ask("POST", "/site/sum", upload, wrong, listed), "BadDigest", "a wrong checksum of the parts' checksums")
+    composite = checksum("sha1", hashlib.sha1(b"x").digest())
+    expect_status(s3.ask("POST", "/site/sum", upload, composite, listed), 200, "the right one, without the number of parts")
+    events = {"events": ["s3:ObjectRemoved:*", "s3:ObjectAccessed:*"]}
+    expect_refusal(s3.ask("GET", "/site", events), "NotImplemented", "notifications")
+
+
 def public_buckets(cluster, s3, other):
     def status(path, method="GET", **query):
         return other.send(method, path, query, {}, None).status
@@ -424,6 +448,7 @@ def main(programs):
         lifecycle(cluster, s3)
         forms_and_parts(s3)
         copy_sources(s3)
+        checksums_and_habits_of_minio(s3)
         descriptions_of_content(cluster, s3)
         public_buckets(cluster, s3, other)
         ranges_and_gzip(s3)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <utility>
 
 namespace vnetfs::gateway {
 
@@ -35,8 +36,12 @@ Result<AwsChunks::Step> AwsChunks::decode(ByteView bytes) {
   }
   std::string_view line = text.substr(0, end);
   step.used = end + 1;
-  if (!line.ends_with('\r')) return bad_chunks("a line does not end with CR LF");
-  line.remove_suffix(1);
+  // minio-go ends each trailer with LF, and then all of them with CR LF.
+  const bool continues_trailer = std::exchange(bare_line_feed_, !line.ends_with('\r'));
+  if (bare_line_feed_ && (state_ != State::trailers || line.empty()))
+    return bad_chunks("a line does not end with CR LF");
+  if (!bare_line_feed_) line.remove_suffix(1);
+  if (continues_trailer && line.empty()) return step;
   switch (state_) {
     case State::size:
       RETURN_IF_ERROR(read_size(line));

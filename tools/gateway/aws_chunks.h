@@ -48,6 +48,7 @@ class AwsChunks {
   std::string signature_;   // of the chunk
   Sha256 digest_;           // of the chunk
   HttpFields trailers_;
+  bool bare_line_feed_ = false;  // the last line has ended without CR
 };
 
 }  // namespace vnetfs::gateway

@@ -115,7 +115,14 @@ std::unique_ptr<Digest> make_checksum(std::string_view header) {
     if (header == kCrcs[i].header) return std::make_unique<Crc>(tables[i], kCrcs[i].bytes);
   if (header == "x-amz-checksum-sha1") return std::make_unique<OpensslDigest>(EVP_sha1());
   if (header == "x-amz-checksum-sha256") return std::make_unique<OpensslDigest>(EVP_sha256());
+  if (header == "x-amz-checksum-sha512") return std::make_unique<OpensslDigest>(EVP_sha512());
+  if (header == "x-amz-checksum-md5") return make_md5();
   return nullptr;
+}
+
+bool is_checksum(std::string_view header) {
+  return header.starts_with("x-amz-checksum-") && header != "x-amz-checksum-algorithm" &&
+         header != "x-amz-checksum-mode" && header != "x-amz-checksum-type";
 }
 
 ByteVector join_crcs(std::string_view header, ByteView first, ByteView second, std::uint64_t second_size) {

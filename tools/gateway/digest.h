@@ -22,6 +22,8 @@ class Digest {
 std::unique_ptr<Digest> make_md5();
 // For a header such as "x-amz-checksum-crc32"; null if the algorithm is unknown.
 std::unique_ptr<Digest> make_checksum(std::string_view header);
+// Whether the header has a checksum as its value, of a known algorithm or not.
+bool is_checksum(std::string_view header);
 // The CRC of two pieces of data, one after another, from the CRCs of both. Empty if the header names another algorithm,
 // or a CRC has a wrong size.
 ByteVector join_crcs(std::string_view header, ByteView first, ByteView second, std::uint64_t second_size);

@@ -34,11 +34,16 @@ ObjectBody::ObjectBody(HttpConnection& connection, const ChunkSignatures& signat
 }
 
 void ObjectBody::expect_checksum(const HttpRequest& request) {
-  const std::string_view trailer = request.header("x-amz-trailer");
-  if (trailer.starts_with(kChecksumPrefix)) checksum_expected_.name = std::string(trailer);
-  for (const HttpField& field : request.headers)
-    if (field.name.starts_with(kChecksumPrefix) && make_checksum(field.name)) checksum_expected_ = field;
-  checksum_ = make_checksum(checksum_expected_.name);
+  HttpFields sent = request.headers;
+  sent.emplace_back().name = lower_case(request.header("x-amz-trailer"));
+  for (const HttpField& field : sent) {
+    if (!is_checksum(field.name)) continue;
+    if (field.name == checksum_expected_.name && field.value.empty()) continue;
+    if (checksum_) refused_ = &s3::kUnverifiableChecksum;
+    checksum_expected_ = field;
+    checksum_ = make_checksum(field.name);
+    if (!checksum_) refused_ = &s3::kUnverifiableChecksum;
+  }
 }
 
 std::optional<std::uint64_t> ObjectBody::size() const {
@@ -126,11 +131,13 @@ Status ObjectBody::check_end() {
     if (!expected || expected->size() != md5.size()) return refuse(s3::kInvalidDigest);
     if (*expected != md5) return refuse(s3::kBadDigest);
   }
-  if (!checksum_) return Status();
   std::string expected = checksum_expected_.value;
-  if (expected.empty() && chunks_)
-    for (const HttpField& field : chunks_->trailers())
-      if (field.name == checksum_expected_.name) expected = field.value;
+  for (const HttpField& field : chunks_ ? chunks_->trailers() : HttpFields()) {
+    if (!is_checksum(field.name)) continue;
+    if (field.name != checksum_expected_.name) return refuse(s3::kUnverifiableChecksum);
+    if (expected.empty()) expected = field.value;
+  }
+  if (!checksum_) return Status();
   ObjectChecksum& checksum = labels_.checksum.emplace();
   checksum.algorithm = checksum_expected_.name.substr(kChecksumPrefix.size());
   checksum.value = to_base64(checksum_->finish());

@@ -53,6 +53,8 @@ inline constexpr S3Error kRequestTimeTooSkewed{"RequestTimeTooSkewed", 403, "The
 inline constexpr S3Error kSignatureDoesNotMatch{"SignatureDoesNotMatch", 403, "The signature does not match"};
 inline constexpr S3Error kSlowDown{"SlowDown", 503, "The cluster is busy; try again"};
 inline constexpr S3Error kStorageFull{"StorageFull", 507, "The cluster has no space left"};
+inline constexpr S3Error kUnverifiableChecksum{
+    "InvalidRequest", 400, "Send a single checksum: CRC32, CRC32C, CRC64NVME, MD5, SHA1, SHA256 or SHA512"};
 inline constexpr S3Error kContentSha256Mismatch{"XAmzContentSHA256Mismatch", 400,
                                                 "The x-amz-content-sha256 that was sent does not match the body"};
 }  // namespace s3

@@ -73,7 +73,8 @@ Operation operation_for(const HttpRequest& request, const ObjectName& name) {
   const std::string* version = request.parameter("versionId");
   if (version && !is_version_id(*version)) return invalid_version;
   if (names_setting(request)) return setting_operation(request.method);
-  if (demands_protection(request)) return not_implemented;
+  // With "events", clients of MinIO wait for notifications.
+  if (demands_protection(request) || request.parameter("events")) return not_implemented;
   const std::string_view owner = request.header("x-amz-expected-bucket-owner");
   if (!owner.empty() && owner != kOwner) return belongs_to_another;
   if (name.bucket.empty()) return request.method == "GET" ? list_buckets : not_allowed;

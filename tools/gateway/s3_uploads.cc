@@ -192,7 +192,9 @@ Reply check_whole(const HttpRequest& request, const Parts& parts, Completion& ob
       return refuse(s3::kInvalidRequest,
                     "the checksum of the object cannot be verified: announce its algorithm when the upload begins, and "
                     "send that of each part");
-    if (field.value != object.labels.checksum->value) return refuse(s3::kBadDigest);
+    // The number of parts may be left out.
+    const std::string& right = object.labels.checksum->value;
+    if (field.value != right && field.value != right.substr(0, right.find('-'))) return refuse(s3::kBadDigest);
   }
   return Reply();
 }

@@ -62,19 +62,24 @@ std::string canonical_value(const HttpRequest& request, const std::string& name)
   return out;
 }
 
-std::string canonical_query(const HttpRequest& request) {
+// The values of a parameter that is repeated must be sorted, but minio-go signs them as it sends them.
+enum class ValueOrder { sorted, as_sent };
+
+std::string canonical_query(const HttpRequest& request, ValueOrder order) {
   std::vector<std::pair<std::string, std::string>> parts;
   for (const HttpField& field : request.query)
     if (field.name != "X-Amz-Signature")
       parts.emplace_back(uri_encode(field.name, Slashes::encode), uri_encode(field.value, Slashes::encode));
-  std::ranges::sort(parts);
+  if (order == ValueOrder::sorted) std::ranges::sort(parts);
+  std::ranges::stable_sort(parts, {}, &std::pair<std::string, std::string>::first);
   std::string out;
   for (const auto& [name, value] : parts) out.append(out.empty() ? "" : "&").append(name).append("=").append(value);
   return out;
 }
 
-std::string canonical_request(const HttpRequest& request, const Signature& signature) {
-  std::string out = request.method + "\n" + uri_encode(request.path, Slashes::keep) + "\n" + canonical_query(request);
+std::string canonical_request(const HttpRequest& request, const Signature& signature, ValueOrder order) {
+  std::string out =
+      request.method + "\n" + uri_encode(request.path, Slashes::keep) + "\n" + canonical_query(request, order);
   std::string names;
   out.append("\n");
   for (const std::string& name : signature.headers) {
@@ -82,6 +87,13 @@ std::string canonical_request(const HttpRequest& request, const Signature& signa
     names.append(names.empty() ? "" : ";").append(name);
   }
   return out.append("\n").append(names).append("\n").append(signature.payload);
+}
+
+std::string sign_in_order(const HttpRequest& request, const Signature& signature, const Id& key, ValueOrder order) {
+  const Id digest = sha256(as_bytes(canonical_request(request, signature, order)));
+  const std::string text =
+      std::string(kAlgorithm) + "\n" + signature.time + "\n" + signature.scope + "\n" + to_hex(digest.bytes);
+  return to_hex(hmac_sha256(key.bytes, as_bytes(text)).bytes);
 }
 
 Status check_headers(const HttpRequest& request, const Signature& signature) {
@@ -180,10 +192,7 @@ Id signing_key(std::string_view secret, std::string_view scope) {
 }
 
 std::string sign(const HttpRequest& request, const Signature& signature, const Id& key) {
-  const Id digest = sha256(as_bytes(canonical_request(request, signature)));
-  const std::string text =
-      std::string(kAlgorithm) + "\n" + signature.time + "\n" + signature.scope + "\n" + to_hex(digest.bytes);
-  return to_hex(hmac_sha256(key.bytes, as_bytes(text)).bytes);
+  return sign_in_order(request, signature, key, ValueOrder::sorted);
 }
 
 Status verify(const HttpRequest& request, const Signature& signature, const Id& key, std::int64_t now_s) {
@@ -193,7 +202,10 @@ Status verify(const HttpRequest& request, const Signature& signature, const Id& 
   const std::int64_t valid = signature.valid_s ? static_cast<std::int64_t>(*signature.valid_s) : kClockDifferenceMax;
   if (now_s > *time + valid || valid == 0) return Error(Code::expired, "the request has expired");
   RETURN_IF_ERROR(check_headers(request, signature));
-  if (equal_constant_time(as_bytes(sign(request, signature, key)), as_bytes(signature.value))) return Status();
+  for (const ValueOrder order : {ValueOrder::sorted, ValueOrder::as_sent}) {
+    const std::string right = sign_in_order(request, signature, key, order);
+    if (equal_constant_time(as_bytes(right), as_bytes(signature.value))) return Status();
+  }
   return Error(Code::unauthenticated, "the signature does not match: check the secret key and the method of signing");
 }
 

@@ -32,10 +32,12 @@ Result<HttpRequest> as_headers(const HttpFields& fields) {
   return request;
 }
 
-ObjectChecksum checksum_among(const HttpFields& fields) {
+// Nothing if there are several, or its algorithm is unknown.
+std::optional<ObjectChecksum> checksum_among(const HttpFields& fields) {
   ObjectChecksum checksum;
   for (const HttpField& field : fields) {
-    if (!make_checksum(field.name)) continue;
+    if (!is_checksum(field.name)) continue;
+    if (!make_checksum(field.name) || !checksum.algorithm.empty()) return std::nullopt;
     checksum.algorithm = field.name.substr(kChecksumField.size());
     checksum.value = field.value;
   }
@@ -156,7 +158,9 @@ Task<Reply> UploadForm::store(S3Request& at) {
   if (!outside.ok()) co_return explain(outside.error(), s3::kNoSuchBucket);
   node::StoreOptions options = object_options(at.client, at.request.length);
   options.attributes.xattrs = std::move(*metadata);
-  HashedSource hashed(*this, checksum_among(fields));
+  const auto checksum = checksum_among(fields);
+  if (!checksum) co_return refuse(s3::kUnverifiableChecksum);
+  HashedSource hashed(*this, *checksum);
   ObjectTarget target = target_of(at, std::move(*paths), ObjectConditions());
   ObjectWriter writer(at.client, at.limits.uploads, [&hashed] { return hashed.labels(); });
   writer.use_target(target);
