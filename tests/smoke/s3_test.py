@@ -324,6 +324,30 @@ def checksums_and_habits_of_minio(s3):
     expect_refusal(s3.ask("GET", "/site", events), "NotImplemented", "notifications")
 
 
+def copied_parts(cluster, s3):
+    def copies_ended():
+        metrics = connect(s3.address)("GET", "/_/metrics", **password(s3))[1].decode()
+        return sum(map(float, re.findall(r'^vortex_http_requests_total{.*method="PUT".*} (.*)', metrics, re.MULTILINE)))
+
+    put(s3, "/site/sparse")
+    cluster.run("truncate", "/site/sparse", "6GiB")
+    upload, _ = upload_in_parts(s3, "/site/huge", {})
+    part, source = {"partNumber": "1", **upload}, {"x-amz-copy-source": "/site/sparse"}
+    expect_refusal(s3.ask("PUT", "/site/huge", part, source), "InvalidRequest", "a part of more than 5 GiB")
+    before = copies_ended()
+    leaving = http.client.HTTPConnection(s3.address)
+    leaving.request("PUT", s3.presigned("PUT", "/site/huge", 3600, query={**part, **source, "x-amz-copy-source-range": f"bytes=1-{5 << 30}"}))
+    expect(leaving.getresponse().status == 200, "the response to a long copy begins at once")
+    leaving.close()
+    until("the copy does not end", lambda: copies_ended() > before)
+    expect(s3.ask("GET", "/site/huge", upload).texts("PartNumber") == [], "a copy ends with its client")
+    size = (64 << 20) + 1
+    answer = s3.ask("PUT", "/site/huge", part, {**source, "x-amz-copy-source-range": f"bytes=1-{size}"})
+    expect(answer.texts("ETag") == [f'"{hashlib.md5(bytes(size)).hexdigest()}"'], "the result of a long copy")
+    expect_status(s3.ask("DELETE", "/site/huge", upload), 204, "abort the upload")
+    expect_status(s3.ask("DELETE", "/site/sparse"), 204, "delete the source")
+
+
 def public_buckets(cluster, s3, other):
     def status(path, method="GET", **query):
         return other.send(method, path, query, {}, None).status
@@ -448,6 +472,7 @@ def main(programs):
         lifecycle(cluster, s3)
         forms_and_parts(s3)
         copy_sources(s3)
+        copied_parts(cluster, s3)
         checksums_and_habits_of_minio(s3)
         descriptions_of_content(cluster, s3)
         public_buckets(cluster, s3, other)

@@ -6,7 +6,7 @@
 #include <map>
 
 #include "base/hash.h"
-#include "base/task_group.h"
+#include "base/yield.h"
 #include "node/transfer/joined_ranges.h"
 #include "tools/gateway/dates.h"
 #include "tools/gateway/download.h"
@@ -17,13 +17,14 @@
 #include "tools/gateway/object_parts.h"
 #include "tools/gateway/object_writer.h"
 #include "tools/gateway/s3_objects.h"
+#include "tools/gateway/slow_response.h"
 #include "tools/gateway/xml.h"
 
 namespace vnetfs::gateway {
 
 namespace {
 
-constexpr std::uint64_t kPartSizeMin = 5 * kMiB;
+constexpr std::uint64_t kPartSizeMin = 5 * kMiB, kCopiedPartMax = 5 * kGiB;
 constexpr std::size_t kPartListMax = 4 * kMiB;
 constexpr std::uint32_t kUploadPage = 1000;
 constexpr std::size_t kUploadIdBytes = 16;
@@ -31,9 +32,10 @@ constexpr std::size_t kUploadIdBytes = 16;
 constexpr std::string_view kAnnouncedAttribute = "user.s3.announced-checksum";
 constexpr std::string_view kWhole = "FULL_OBJECT", kComposite = "COMPOSITE";
 constexpr std::string_view kPartName = "part-";
-// Joining more than this can take so long that the client needs a sign of life.
-constexpr std::uint64_t kLongJoin = 4 * kGiB;
-constexpr Duration kSignOfLife = seconds(5);
+// Joining or copying more than this gets a slow response.
+constexpr std::uint64_t kLongJoin = 4 * kGiB, kLongCopy = 64 * kMiB;
+// Of a part that is copied, before other requests are served again.
+constexpr std::size_t kCopiedAtOnce = 256 * kKiB;
 // How often joining begins again because a part was replaced meanwhile.
 constexpr unsigned kJoinTries = 3;
 
@@ -241,14 +243,6 @@ Task<Reply> find_ranges(S3Request& at, Completion& object) {
   co_return co_await find_completed(at, object.labels.etag, std::move(refused));
 }
 
-Task<void> show_signs_of_life(HttpConnection& http, Env& env) {
-  Status alive = co_await sleep_for(env, kSignOfLife);
-  while (alive.ok()) {
-    alive = co_await http.write(as_bytes(" "));
-    if (alive.ok()) alive = co_await sleep_for(env, kSignOfLife);
-  }
-}
-
 // Requests to complete an upload with the same parts are one operation, so that the object is stored once: not again
 // when the first response was lost, and the object has been replaced since. With other parts it is another object.
 void name_operation(const std::string& upload_id, const std::vector<PartClaim>& claims, node::Change& change) {
@@ -294,27 +288,6 @@ Task<Reply> join_parts(S3Request& at, Completion object, ObjectTarget& target) {
   co_return reply;
 }
 
-// Sends the header of a successful response before the work begins, as AWS does, and white space until it is done. An
-// error follows in the body.
-Task<Reply> join_slowly(S3Request& at, Completion object, ObjectTarget& target) {
-  HttpResponse response;
-  response.add("Content-Type", "application/xml");
-  Status begun = co_await at.http.begin_response(std::move(response), std::nullopt);
-  const std::string declaration = XmlWriter::declaration();
-  if (begun.ok()) begun = co_await at.http.write(as_bytes(declaration));
-  if (!begun.ok()) co_return already_sent();
-  TaskGroup signs(at.client.env.loop());
-  signs.spawn(show_signs_of_life(at.http, at.client.env));
-  Reply reply = co_await join_parts(at, std::move(object), target);
-  co_await signs.stop();
-  if (reply.error) reply.body = error_xml(reply, at.request.path, std::string());
-  const std::string_view body = std::string_view(reply.body).substr(declaration.size());
-  Status sent = co_await at.http.write(as_bytes(body));
-  if (sent.ok()) sent = co_await at.http.end_body();
-  if (!sent.ok()) at.http.close();
-  co_return already_sent();
-}
-
 // Finds the range of the object that x-amz-copy-source names, for a part. Without it, the reply says why.
 Task<Reply> find_copied_range(S3Request& at, node::SourceRange& into) {
   auto name = copied_object(at.request);
@@ -340,13 +313,27 @@ Task<Reply> find_copied_range(S3Request& at, node::SourceRange& into) {
   co_return Reply();
 }
 
-Task<Reply> copy_part(S3Request& at, std::string path, std::string algorithm) {
-  std::vector<node::SourceRange> ranges(1);
-  Reply refused = co_await find_copied_range(at, ranges.front());
-  if (refused.error) co_return refused;
-  const std::uint64_t size = ranges.front().length;
-  node::ClientParts& client = at.client;
-  node::JoinedRanges content(client.env, client.files, client.holders, std::move(ranges), client.timeout);
+// Reads at the pace of other requests, since holes arrive without any wait, and only while the client is there.
+class CopiedContent final : public node::ByteSource {
+ public:
+  CopiedContent(node::ClientParts& client, node::SourceRange range, const SlowResponse& response)
+      : loop_(client.env.loop()),
+        ranges_(client.env, client.files, client.holders, std::vector(1, std::move(range)), client.timeout),
+        response_(response) {}
+  Task<Result<node::Piece>> read(MutableBytes room) override {
+    co_await yield(loop_);
+    if (response_.client_gone()) co_return Error(Code::closed, "the client closed the connection");
+    co_return co_await ranges_.read(room.first(std::min(room.size(), kCopiedAtOnce)));
+  }
+
+ private:
+  Loop& loop_;
+  node::JoinedRanges ranges_;
+  const SlowResponse& response_;
+};
+
+Task<Reply> store_copy(S3Request& at, std::string path, std::string algorithm, CopiedContent& content,
+                       std::uint64_t size) {
   ObjectChecksum announced;
   announced.algorithm = std::move(algorithm);
   HashedSource hashed(content, std::move(announced));
@@ -357,6 +344,19 @@ Task<Reply> copy_part(S3Request& at, std::string path, std::string algorithm) {
   xml.add("LastModified", iso_date(stored->attributes.modified)).add("ETag", "\"" + hashed.labels().etag + "\"");
   if (const auto& checksum = hashed.labels().checksum) xml.add(checksum->element(), checksum->value);
   co_return xml_reply(xml.finish());
+}
+
+Task<Reply> copy_part(S3Request& at, std::string path, std::string algorithm) {
+  node::SourceRange range;
+  Reply refused = co_await find_copied_range(at, range);
+  if (refused.error) co_return refused;
+  if (range.length > kCopiedPartMax)
+    co_return refuse(s3::kInvalidRequest, "a copied part can have at most 5 GiB; use x-amz-copy-source-range");
+  SlowResponse response(at.client.env, at.http);
+  CopiedContent content(at.client, range, response);
+  Task<Reply> copy = store_copy(at, std::move(path), std::move(algorithm), content, range.length);
+  if (range.length > kLongCopy) co_return co_await response.send(std::move(copy));
+  co_return co_await std::move(copy);
 }
 
 }  // namespace
@@ -439,8 +439,10 @@ Task<Reply> complete_upload(S3Request& at) {
   if (object.ranges.empty()) co_return found;
   std::uint64_t size = 0;
   for (const node::SourceRange& range : object.ranges) size += range.length;
-  if (size > kLongJoin) co_return co_await join_slowly(at, std::move(object), target);
-  co_return co_await join_parts(at, std::move(object), target);
+  Task<Reply> join = join_parts(at, std::move(object), target);
+  if (size <= kLongJoin) co_return co_await std::move(join);
+  SlowResponse response(at.client.env, at.http);
+  co_return co_await response.send(std::move(join));
 }
 
 Task<Reply> abort_upload(S3Request& at) {
