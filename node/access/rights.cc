@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "node/access/unfinished_uploads.h"
 #include "node/schema/path.h"
 
 namespace vnetfs::node {
@@ -37,7 +38,8 @@ Rights Rights::everything() {
 
 bool Rights::allow(Permission permission, std::string_view path) const {
   auto permits = [&](const AccessRule& rule) { return has(rule, permission) && covers(rule.prefix, path); };
-  return std::ranges::any_of(rules_, permits);
+  if (std::ranges::any_of(rules_, permits)) return true;
+  return permission == Permission::read && !uploads_directory_above(path).empty() && allow(Permission::write, path);
 }
 
 bool Rights::allow_traversal(std::string_view path) const {
@@ -49,7 +51,7 @@ bool Rights::allow_traversal(std::string_view path) const {
 
 bool Rights::reveal(std::string_view from, std::string_view to) const {
   if (allow(Permission::read, from)) return false;
-  if (allow(Permission::read, to)) return true;
+  if (allow(Permission::read, to) || is_uploads_directory(to)) return true;
   // Neither is readable as a whole: check each part below `to` that would be readable.
   auto reveals = [&](const AccessRule& rule) {
     if (!has(rule, Permission::read) || !covers(to, rule.prefix)) return false;

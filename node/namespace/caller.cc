@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "node/access/unfinished_uploads.h"
+
 namespace vnetfs::node {
 
 Caller Caller::root() {
@@ -17,10 +19,15 @@ bool Caller::may(Permission permission, const Path& path) const {
 
 bool Caller::has_same_rights_everywhere() const {
   auto at_root = [](const AccessRule& rule) { return rule.prefix == "/"; };
-  return !rights || std::ranges::all_of(rights->rules(), at_root);
+  // A key that may only write can read unfinished uploads.
+  return !rights || (std::ranges::all_of(rights->rules(), at_root) && rights->allow(Permission::read, "/"));
 }
 
 Status Caller::check_exposure(const Path& from, const Path& to) const {
+  // Through its name in the upload, the key could read what others store under the new name.
+  const std::string source = from.to_string();
+  const std::string_view uploads = uploads_directory_above(source);
+  if (rights && !uploads.empty() && !rights->allow(Permission::read, uploads)) return denied("move or link", from);
   if (rights && !rights->reveal(from.to_string(), to.to_string())) return Status();
   return Error(Code::permission_denied, "permission denied: key \"" + name + "\" cannot read " + from.to_string() +
                                             ", and would be able to read it as " + to.to_string());

@@ -1,6 +1,7 @@
 // Resolving paths to directories and names.
 #include <algorithm>
 
+#include "node/access/unfinished_uploads.h"
 #include "node/namespace/namespace.h"
 #include "node/schema/snapshot.h"
 
@@ -14,6 +15,11 @@ Status check_links_stay_inside(const Resolved& at) {
   if (std::ranges::none_of(at.link_directories, leaves)) return Status();
   return Error(Code::invalid_path,
                "a symbolic link leads out of its directory; if this is intended, use " + at.path.to_string());
+}
+
+// A key that may only write could read what others store through its link.
+bool leads_into_upload(const Path& named, const Path& found) {
+  return !uploads_directory_above(found.to_string()).empty() && uploads_directory_above(named.to_string()).empty();
 }
 
 }  // namespace
@@ -208,6 +214,7 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
   Resolved resolved = walk.resolved();
   resolved.expires = expires;
   if (!caller.may(right, resolved.path)) co_return denied(whole);
+  if (walk.links > 0 && leads_into_upload(whole, resolved.path)) co_return denied(whole);
   co_return resolved;
 }
 

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 
+#include "node/access/unfinished_uploads.h"
+
 namespace vnetfs::node {
 
 namespace {
 constexpr std::size_t kTrashPoliciesCached = 16'384;
 constexpr int kAscents = 3;
-// The S3 gateway has the parts of unfinished uploads there, and removes them when it has joined them.
-constexpr std::string_view kUnfinishedUploads = ".vortex-uploads";
 }  // namespace
 
 const std::vector<Id>& TrashPolicies::bins() {
@@ -99,7 +99,8 @@ Task<Result<std::optional<TrashTerms>>> TrashPolicies::terms(Id directory, Path 
   std::vector<std::string>& names = terms->directory.names;
   // Headers of the first format have no name.
   if (!by_handle || std::ranges::find(names, std::string()) != names.end()) names = std::move(path.names);
-  if (std::ranges::find(names, kUnfinishedUploads) != names.end()) terms.reset();
+  // The S3 gateway removes the parts of an upload when it has joined them.
+  if (std::ranges::find(names, kUploadsDirectory) != names.end()) terms.reset();
   co_return terms;
 }
 

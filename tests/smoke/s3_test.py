@@ -26,7 +26,8 @@ BASE_PORT = 18200
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 MONITORING = os.path.join(SOURCE, "scripts", "package.d", "monitoring")
 NO_PATHS = ["a", "a/b", "a/b/c", "a-", "d/e", "d", "/", "/lead", "x//y", "x/", ".", "..", "../up", "x/./y", "x/../../up", "y" * 256,
-            "é" * 512, "z" * 700 + "/below", ".snapshots/s/f", ".vortex-uploads/u", ".vortex-keys/=a", "x/.vortex-versions"]
+            "é" * 512, "z" * 700 + "/below", ".snapshots/s/f", ".vortex-uploads/u", "q/.vortex-uploads/u",
+            ".vortex-keys/=a", "x/.vortex-versions"]
 
 
 def with_key(cluster, s3, *rules):
@@ -171,6 +172,8 @@ def lifecycle(cluster, s3):
         put(s3, "/aging/" + key, b"1")
     for key in ("logs/upload", "other"):
         s3.ask("POST", "/aging/" + key, {"uploads": ""})
+    upload_in_parts(with_key(cluster, s3, "w:/aging/logs/ann"), "/aging/logs/ann/upload", {})
+    expect(len(s3.ask("GET", "/aging", {"uploads": "", "prefix": "logs/ann/"}).texts("Key")) == 1, "the upload of a limited key")
     noncurrent = "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays>{}</NoncurrentVersionExpiration>"
     rules = f"""<LifecycleConfiguration>
       <Rule><ID>logs</ID><Status>Enabled</Status><Filter><Prefix>logs/</Prefix></Filter><Expiration><Days>1</Days></Expiration>
@@ -183,6 +186,7 @@ def lifecycle(cluster, s3):
     expect('rule-id="logs"' in s3.ask("PUT", "/aging/logs/3").headers["x-amz-expiration"], "when an object expires")
     until("objects, versions and markers expire", lambda: [one[0] for one in versions(s3, "aging")] == ["kept", "kept", "other", "other"])
     until("an upload expires", lambda: s3.ask("GET", "/aging", {"uploads": ""}).texts("Key") == ["other"])
+    until("so does the limited key's", lambda: s3.ask("GET", "/aging", {"uploads": "", "prefix": "logs/ann/"}).texts("Key") == [])
     # A client that can set attributes cannot have the key delete in another bucket.
     put(s3, "/forged")
     put(s3, "/forged/logs/1")
@@ -329,8 +333,9 @@ def copied_parts(cluster, s3):
         metrics = connect(s3.address)("GET", "/_/metrics", **password(s3))[1].decode()
         return sum(map(float, re.findall(r'^vortex_http_requests_total{.*method="PUT".*} (.*)', metrics, re.MULTILINE)))
 
-    put(s3, "/site/sparse")
-    cluster.run("truncate", "/site/sparse", "6GiB")
+    with open(cluster.file("sparse"), "wb") as file:
+        file.truncate(6 << 30)
+    cluster.run("store", file.name, "/site/sparse")
     upload, _ = upload_in_parts(s3, "/site/huge", {})
     part, source = {"partNumber": "1", **upload}, {"x-amz-copy-source": "/site/sparse"}
     expect_refusal(s3.ask("PUT", "/site/huge", part, source), "InvalidRequest", "a part of more than 5 GiB")
@@ -346,6 +351,30 @@ def copied_parts(cluster, s3):
     expect(answer.texts("ETag") == [f'"{hashlib.md5(bytes(size)).hexdigest()}"'], "the result of a long copy")
     expect_status(s3.ask("DELETE", "/site/huge", upload), 204, "abort the upload")
     expect_status(s3.ask("DELETE", "/site/sparse"), 204, "delete the source")
+
+
+def uploads_of_limited_keys(cluster, s3):
+    put(s3, "/home")
+    parts = {1: (os.urandom(5 << 20), {}), 2: (b"end", {})}
+    for rule, path in (("rw:/home/ann", "/home/ann/a/large"), ("w:/home/drop", "/home/drop/large"), ("w:/", "/home/large")):
+        limited = with_key(cluster, s3, rule)
+        upload, listed = upload_in_parts(limited, path, parts)
+        expect(limited.ask("GET", path, upload).texts("PartNumber") == ["1", "2"], f"{rule} lists its parts")
+        expect(list_keys(s3, "home")[0] == [], "they are no objects")
+        uploads = limited.ask("GET", "/home", {"uploads": ""})
+        expect(uploads.texts("UploadId") == ([upload["uploadId"]] if "r" in rule[:2] else []), f"the uploads that {rule} sees")
+        expect_status(limited.ask("POST", path, upload, body=listed), 200, f"{rule} completes its upload")
+        expect(s3.ask("GET", path).body == parts[1][0] + b"end", "the object")
+        upload, _ = upload_in_parts(limited, path, {})
+        if rule.startswith("w"):
+            copied = limited.ask("PUT", path, {"partNumber": "1", **upload}, {"x-amz-copy-source": path})
+            expect_refusal(copied, "AccessDenied", "a part that it could read")
+        expect_status(limited.ask("DELETE", path, upload), 204, f"{rule} aborts an upload")
+        expect_status(s3.ask("DELETE", path), 204, "delete the object")
+    ann = with_key(cluster, s3, "rw:/home/ann")
+    expect_refusal(ann.ask("POST", "/home/bob/large", {"uploads": ""}), "AccessDenied", "an upload to another directory")
+    upload_in_parts(ann, "/home/ann/abandoned", {1: (b"1", {})})
+    expect_status(s3.ask("DELETE", "/home"), 204, "an unfinished upload does not keep its bucket")
 
 
 def public_buckets(cluster, s3, other):
@@ -472,6 +501,7 @@ def main(programs):
         lifecycle(cluster, s3)
         forms_and_parts(s3)
         copy_sources(s3)
+        uploads_of_limited_keys(cluster, s3)
         copied_parts(cluster, s3)
         checksums_and_habits_of_minio(s3)
         descriptions_of_content(cluster, s3)

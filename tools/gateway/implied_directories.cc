@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/access/unfinished_uploads.h"
 #include "tools/gateway/file_changes.h"
 #include "tools/gateway/object_metadata.h"
 #include "tools/gateway/object_path.h"
@@ -125,7 +126,12 @@ Task<Status> remove_empty_bucket(node::ClientParts& client, std::string path) {
     CO_ASSIGN_OR_RETURN(auto page, co_await client.names.list(path, after, kRemovalPage, client.timeout));
     for (const node::RemoteNamespace::Named& named : page.entries) {
       if (named.inode.type != node::FileType::directory) co_return Code::not_empty;
-      CO_RETURN_IF_ERROR(co_await remove_empty_bucket(client, path + "/" + named.name));
+      const std::string below = path + "/" + named.name;
+      if (named.name == node::kUploadsDirectory) {
+        CO_RETURN_IF_ERROR(co_await client.names.remove_tree(below, client.timeout));
+      } else {
+        CO_RETURN_IF_ERROR(co_await remove_empty_bucket(client, below));
+      }
     }
     if (!page.more || page.entries.empty()) break;
     after = page.entries.back().name;

@@ -75,7 +75,7 @@ Task<Status> KeyWalk::find_passed(Level& level, std::string name, bool resumes) 
     const bool whole = length == name.size();
     if (!whole && !(resumes && static_cast<unsigned char>(name[length]) < '/')) continue;
     std::string candidate = name.substr(0, length);
-    if (!is_natural(candidate, level.prefix.empty())) continue;
+    if (!is_natural(candidate)) continue;
     auto inode = co_await directories_.find(level.prefix + candidate);
     if (!inode.ok() && is_absent(inode.error())) continue;
     if (!inode.ok()) co_return inode.error();
@@ -165,7 +165,7 @@ WalkedKey KeyWalk::take(Level& level, const std::string& rest) {
   }
   if (level.at == level.page.size() || level.page[level.at].name != rest) return found;
   node::Inode inode = std::move(level.page[level.at++].inode);
-  if (!is_natural(rest, level.prefix.empty())) return found;
+  if (!is_natural(rest)) return found;
   if (inode.type == node::FileType::directory) {
     level.directories.emplace(rest + "/", std::move(inode));
   } else if (inode.type == node::FileType::regular) {

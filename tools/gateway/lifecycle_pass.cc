@@ -1,9 +1,9 @@
 #include "tools/gateway/lifecycle_pass.h"
 
 #include <algorithm>
-#include <array>
 
 #include "net/messages/access.h"
+#include "node/access/unfinished_uploads.h"
 #include "node/schema/path.h"
 #include "tools/gateway/implied_directories.h"
 #include "tools/gateway/object_metadata.h"
@@ -140,8 +140,27 @@ Task<Status> LifecyclePass::expire_key(const WalkedKey& found) {
   co_return Status();
 }
 
-Task<Status> LifecyclePass::expire_uploads() {
-  const std::string directory = uploads_of(bucket_);
+Task<Status> LifecyclePass::expire_uploads_below(std::string prefix) {
+  auto concerns = [&prefix](const LifecycleRule& rule) {
+    return rule.enabled && rule.upload_days && (rule.prefix.starts_with(prefix) || prefix.starts_with(rule.prefix));
+  };
+  if (prefix.size() > kKeyMax || std::ranges::none_of(rules_, concerns)) co_return Status();
+  for (std::string after;;) {
+    CO_RETURN_IF_ERROR(co_await confirm_());
+    auto page = co_await client_.names.list("/" + bucket_ + "/" + prefix, after, kExpiryPage, client_.timeout);
+    if (!page.ok()) co_return is_absent(page.error()) ? Status() : page.error();
+    for (const node::RemoteNamespace::Named& entry : page->entries) {
+      if (entry.inode.type != node::FileType::directory) continue;
+      if (entry.name == node::kUploadsDirectory)
+        CO_RETURN_IF_ERROR(co_await expire_uploads(uploads_of(bucket_, prefix)));
+      if (is_natural(entry.name)) CO_RETURN_IF_ERROR(co_await expire_uploads_below(prefix + entry.name + "/"));
+    }
+    if (!page->more || page->entries.empty()) co_return Status();
+    after = page->entries.back().name;
+  }
+}
+
+Task<Status> LifecyclePass::expire_uploads(std::string directory) {
   for (std::string after;;) {
     auto page = co_await client_.names.list(directory, after, kExpiryPage, client_.timeout);
     if (!page.ok()) co_return is_absent(page.error()) ? Status() : page.error();
@@ -151,8 +170,7 @@ Task<Status> LifecyclePass::expire_uploads() {
         return is_due(upload.inode.attributes.born, rule.upload_days) && rule.applies_to(key, upload.inode);
       };
       // A tree is removed without a condition, so its name must be one that only an upload has.
-      std::array<std::uint8_t, 16> id;
-      if (key.empty() || !from_hex(upload.name, id) || !std::ranges::any_of(rules_, expires)) continue;
+      if (key.empty() || !node::is_upload_id(upload.name) || !std::ranges::any_of(rules_, expires)) continue;
       CO_RETURN_IF_ERROR(co_await confirm_());
       const std::string path = directory + "/" + upload.name;
       CO_RETURN_IF_ERROR(co_await version_in_bucket(client_, path));
@@ -168,7 +186,7 @@ Task<Status> LifecyclePass::expire_uploads() {
 }
 
 Task<Status> LifecyclePass::run() {
-  Status first = co_await expire_uploads();
+  Status first = co_await expire_uploads_below(std::string());
   const auto prefix = common_prefix(rules_);
   if (!prefix || first.is(Code::cancelled)) co_return first;
   // The walk would follow a symbolic link in its prefix.

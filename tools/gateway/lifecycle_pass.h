@@ -29,7 +29,9 @@ class LifecyclePass {
   Task<Status> expire_key(const WalkedKey& found);
   Task<Status> expire_noncurrent(const WalkedKey& found, const NoncurrentVersions& versions);
   Task<Status> remove_version(const ObjectFile& file);
-  Task<Status> expire_uploads();
+  // In the directory of this prefix of keys and in all below it.
+  Task<Status> expire_uploads_below(std::string prefix);
+  Task<Status> expire_uploads(std::string directory);
 
   node::ClientParts& client_;
   const std::string bucket_;

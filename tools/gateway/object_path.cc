@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "node/access/unfinished_uploads.h"
 #include "node/schema/path.h"
 #include "node/schema/snapshot.h"
 #include "tools/gateway/escaped_name.h"
@@ -22,19 +23,27 @@ std::string path_in(const std::string& directory, std::string_view reserved, std
 
 }  // namespace
 
-bool is_natural(std::string_view name, bool top) {
+bool is_natural(std::string_view name) {
   const bool reserved = name == kEscapedDirectory || name == kVersionsDirectory || name == node::kSnapshotsName ||
-                        (top && name == kUploadsDirectory);
+                        name == node::kUploadsDirectory;
   return !reserved && node::check_name(name).ok();
 }
 
 std::string natural_directories(std::string_view key) {
   std::size_t begin = 0;
   for (std::size_t end = key.find('/'); end != std::string_view::npos; end = key.find('/', begin)) {
-    if (!is_natural(key.substr(begin, end - begin), begin == 0)) break;
+    if (!is_natural(key.substr(begin, end - begin))) break;
     begin = end + 1;
   }
   return std::string(key.substr(0, begin));
+}
+
+std::vector<std::string> natural_prefixes(std::string_view key) {
+  const std::string longest = natural_directories(key);
+  std::vector<std::string> prefixes(1);
+  while (prefixes.back() != longest)
+    prefixes.push_back(longest.substr(0, longest.find('/', prefixes.back().size()) + 1));
+  return prefixes;
 }
 
 std::string snapshots_prefix(std::string_view key) {
@@ -62,12 +71,16 @@ Result<KeyPaths> paths_of(const std::string& bucket, const std::string& key) {
   if (key.empty()) return Error(Code::invalid_path, "a key must not be empty");
   const std::string above = natural_directories(key), directory = paths.bucket + "/" + above;
   const std::string rest = key.substr(above.size());
-  if (is_natural(rest, above.empty())) paths.natural = directory + rest;
+  if (is_natural(rest)) paths.natural = directory + rest;
   if (rest.empty()) paths.directory = directory.substr(0, directory.size() - 1);
   paths.escaped = path_in(directory, kEscapedDirectory, rest);
   paths.versions = path_in(directory, kVersionsDirectory, rest);
   if (paths.versions.size() + kVersionNameRoom > kPathMax) return Error(Code::too_large, "the key is too long");
   return paths;
+}
+
+std::string uploads_of(const std::string& bucket, std::string_view prefix) {
+  return ("/" + bucket + "/").append(prefix).append(node::kUploadsDirectory);
 }
 
 std::string escaped_path_of(const std::string& natural) {

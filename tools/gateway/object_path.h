@@ -3,13 +3,12 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
 
 namespace vnetfs::gateway {
 
-// Holds the parts of unfinished uploads, in each bucket that has any.
-inline constexpr std::string_view kUploadsDirectory = ".vortex-uploads";
 // An attribute of the directory of an upload: the key of its object.
 inline constexpr std::string_view kUploadKeyAttribute = "user.s3.key";
 // In any directory: the objects that cannot have their natural path in it, and the noncurrent versions of its objects.
@@ -33,14 +32,17 @@ struct KeyPaths {
 Result<KeyPaths> paths_of(const std::string& bucket, const std::string& key);
 // The same for a bucket that exists or may exist.
 Result<std::string> path_of_bucket(const std::string& bucket);
-inline std::string uploads_of(const std::string& bucket) { return "/" + bucket + "/" + std::string(kUploadsDirectory); }
+// Holds the parts of unfinished uploads. `prefix`: the natural directories of their keys up to it; may be empty.
+std::string uploads_of(const std::string& bucket, std::string_view prefix);
 // The escaped path for the file that has this natural one.
 std::string escaped_path_of(const std::string& natural);
 
-// Whether a part of a key between slashes is its own name. `top`: it is the first one.
-bool is_natural(std::string_view name, bool top);
+// Whether a part of a key between slashes is its own name.
+bool is_natural(std::string_view name);
 // The beginning of a key that consists of natural names of directories, each with its slash.
 std::string natural_directories(std::string_view key);
+// That and its own such beginnings, from the empty one on.
+std::vector<std::string> natural_prefixes(std::string_view key);
 // The beginning of a key up to ".snapshots/", if that follows its natural directories; otherwise empty.
 std::string snapshots_prefix(std::string_view key);
 // Whether S3 allows to create a bucket with this name.

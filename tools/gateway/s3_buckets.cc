@@ -160,9 +160,6 @@ Task<Reply> delete_bucket(S3Request& at) {
   Status empty = co_await check_empty(at, *path);
   if (empty.is(Code::not_empty)) co_return refuse(s3::kBucketNotEmpty);
   if (!empty.ok()) co_return explain(empty.error(), s3::kNoSuchBucket);
-  auto abandoned = co_await at.client.names.remove_tree(uploads_of(at.bucket), at.client.timeout);
-  const bool none = abandoned.is(Code::not_found) || abandoned.is(Code::not_directory);
-  if (!abandoned.ok() && !none) co_return explain(abandoned.error(), s3::kNoSuchBucket);
   Status removed = co_await remove_empty_bucket(at.client, std::move(*path));
   if (removed.is(Code::not_empty)) co_return refuse(s3::kBucketNotEmpty);
   if (!removed.ok()) co_return explain(removed.error(), s3::kNoSuchBucket);

@@ -1,7 +1,10 @@
 // Listing unfinished uploads in the order of their keys. They are stored by their ids, so each page reads all of them.
 #include <algorithm>
 #include <map>
+#include <set>
 
+#include "node/access/rights.h"
+#include "tools/gateway/bucket_directories.h"
 #include "tools/gateway/dates.h"
 #include "tools/gateway/object_metadata.h"
 #include "tools/gateway/object_path.h"
@@ -58,15 +61,30 @@ void consider_upload(const UploadQuery& query, const node::RemoteNamespace::Name
   if (listed.size() > query.max + 1) listed.erase(std::prev(listed.end()));
 }
 
-Task<Result<ListedUploads>> find_uploads(S3Request& at, const UploadQuery& query) {
-  ListedUploads listed;
+// The readable directories of uploads on the way to the prefix, and those that the client's own uploads are in.
+std::set<std::string> upload_directories(const S3Request& at, const UploadQuery& query) {
+  const auto* rights = dynamic_cast<const node::Rights*>(at.access.rights.get());
+  std::set<std::string> directories;
+  if (!rights) return directories;
+  for (const std::string& prefix : natural_prefixes(query.prefix.substr(0, kKeyMax)))
+    directories.insert(uploads_of(at.bucket, prefix));
+  const std::string bucket = "/" + at.bucket + "/";
+  for (const node::AccessRule& rule : rights->rules())
+    if (rule.prefix.starts_with(bucket))
+      directories.insert(uploads_of(at.bucket, rule.prefix.substr(bucket.size()) + "/"));
+  std::erase_if(directories,
+                [rights](const std::string& path) { return !rights->allow(node::Permission::read, path); });
+  return directories;
+}
+
+Task<Status> find_uploads(S3Request& at, const UploadQuery& query, std::string directory, ListedUploads& listed) {
   std::string after;
   while (true) {
-    auto page = co_await at.client.names.list(uploads_of(at.bucket), after, kUploadsListedMax, at.client.timeout);
-    if (page.is(Code::not_found)) co_return listed;
+    auto page = co_await at.client.names.list(directory, after, kUploadsListedMax, at.client.timeout);
+    if (!page.ok() && is_absent(page.error())) co_return Status();
     if (!page.ok()) co_return page.error();
     for (const node::RemoteNamespace::Named& upload : page->entries) consider_upload(query, upload, listed);
-    if (!page->more || page->entries.empty()) co_return listed;
+    if (!page->more || page->entries.empty()) co_return Status();
     after = page->entries.back().name;
   }
 }
@@ -99,12 +117,17 @@ std::string uploads_xml(const std::string& bucket, const UploadQuery& query, Lis
 
 Task<Reply> list_uploads(S3Request& at) {
   auto bucket = co_await head_bucket(at);
-  if (bucket.error) co_return bucket;
+  if (bucket.error && bucket.error != &s3::kAccessDenied) co_return bucket;
   const auto query = read_upload_query(at.request);
   if (!query.ok()) co_return refuse(s3::kInvalidArgument, std::string(query.error().message()));
-  auto listed = co_await find_uploads(at, *query);
-  if (!listed.ok()) co_return explain(listed.error(), s3::kNoSuchBucket);
-  co_return xml_reply(uploads_xml(at.bucket, *query, std::move(*listed)));
+  const std::set<std::string> directories = upload_directories(at, *query);
+  if (directories.empty()) co_return refuse(s3::kAccessDenied);
+  ListedUploads listed;
+  for (const std::string& directory : directories) {
+    const Status found = co_await find_uploads(at, *query, directory, listed);
+    if (!found.ok()) co_return explain(found.error(), s3::kNoSuchBucket);
+  }
+  co_return xml_reply(uploads_xml(at.bucket, *query, std::move(listed)));
 }
 
 }  // namespace vnetfs::gateway

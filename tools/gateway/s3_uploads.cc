@@ -1,5 +1,5 @@
-// Multipart uploads. Their parts are files in a directory of the bucket until the object is complete:
-//   /BUCKET/.vortex-uploads/ID/part-00001
+// Multipart uploads. Their parts are files until the object is complete, in the first directory on the way to the
+// object that the client may write to: /BUCKET/[PREFIX/].vortex-uploads/ID/part-00001
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -7,6 +7,8 @@
 
 #include "base/hash.h"
 #include "base/yield.h"
+#include "node/access/rights.h"
+#include "node/access/unfinished_uploads.h"
 #include "node/transfer/joined_ranges.h"
 #include "tools/gateway/dates.h"
 #include "tools/gateway/download.h"
@@ -27,7 +29,6 @@ namespace {
 constexpr std::uint64_t kPartSizeMin = 5 * kMiB, kCopiedPartMax = 5 * kGiB;
 constexpr std::size_t kPartListMax = 4 * kMiB;
 constexpr std::uint32_t kUploadPage = 1000;
-constexpr std::size_t kUploadIdBytes = 16;
 // The algorithm of the checksums that the client has announced, and the type of that of the object.
 constexpr std::string_view kAnnouncedAttribute = "user.s3.announced-checksum";
 constexpr std::string_view kWhole = "FULL_OBJECT", kComposite = "COMPOSITE";
@@ -44,23 +45,46 @@ std::string text_parameter(const HttpRequest& request, std::string_view name) {
   return value ? *value : std::string();
 }
 
-// It begins with the time, so that the uploads of one key are listed in the order in which they began.
-std::string new_upload_id(Env& env) {
-  constexpr std::size_t kTimeBytes = 6;
-  std::array<std::uint8_t, kUploadIdBytes> bytes;
+// The time, so that the uploads of one key are listed in the order in which they began; the length of the prefix whose
+// directory has the parts; and random bytes.
+using UploadId = std::array<std::uint8_t, node::kUploadIdDigits / 2>;
+constexpr std::size_t kUploadTimeBytes = 6;
+
+std::string new_upload_id(Env& env, std::size_t prefix_length) {
+  UploadId bytes;
   env.random().fill(bytes);
   auto now_ms = static_cast<std::uint64_t>(env.clock().wall_now().time_since_epoch() / milliseconds(1));
-  for (std::size_t i = kTimeBytes; i > 0; --i, now_ms >>= 8) bytes[i - 1] = static_cast<std::uint8_t>(now_ms);
+  for (std::size_t i = kUploadTimeBytes; i > 0; --i, now_ms >>= 8) bytes[i - 1] = static_cast<std::uint8_t>(now_ms);
+  bytes[kUploadTimeBytes] = static_cast<std::uint8_t>(prefix_length >> 8);
+  bytes[kUploadTimeBytes + 1] = static_cast<std::uint8_t>(prefix_length);
   return to_hex(bytes);
+}
+
+// For a new upload.
+Result<std::string> first_writable_prefix(const S3Request& at) {
+  const auto* rights = dynamic_cast<const node::Rights*>(at.access.rights.get());
+  for (const std::string& prefix : natural_prefixes(at.key))
+    if (rights && rights->allow(node::Permission::write, uploads_of(at.bucket, prefix))) return prefix;
+  return Error(Code::permission_denied, "an upload in parts requires the right to write to the object's directory");
 }
 
 // The directory of the upload that the request names.
 Result<std::string> upload_directory(const S3Request& at) {
   const std::string id = text_parameter(at.request, "uploadId");
-  std::array<std::uint8_t, kUploadIdBytes> bytes;
+  UploadId bytes;
   RETURN_IF_ERROR(path_of_bucket(at.bucket));
   if (!from_hex(id, bytes)) return Error(Code::not_found, "there is no such upload");
-  return uploads_of(at.bucket) + "/" + id;
+  const std::size_t length = std::size_t(bytes[kUploadTimeBytes]) << 8 | bytes[kUploadTimeBytes + 1];
+  for (const std::string& prefix : natural_prefixes(at.key))
+    if (prefix.size() == length) return uploads_of(at.bucket, prefix) + "/" + id;
+  return Error(Code::not_found, "the upload is for another key");
+}
+
+Task<Status> remove_upload(node::ClientParts& client, std::string directory) {
+  CO_RETURN_IF_ERROR(co_await client.names.remove_tree(directory, client.timeout));
+  // The last upload removes the directory of all.
+  (void)(co_await client.names.remove(parent_of(directory), net::RemoveWhat::directory, client.timeout)).ok();
+  co_return Status();
 }
 
 unsigned part_number(std::string_view text) {
@@ -277,10 +301,7 @@ Task<Reply> join_parts(S3Request& at, Completion object, ObjectTarget& target) {
   }
   if (stored.is(Code::not_found)) co_return co_await find_completed(at, object.labels.etag, refuse(s3::kNoSuchUpload));
   if (!stored.ok()) co_return explain_store(stored.error(), target);
-  auto removed = co_await at.client.names.remove_tree(object.upload.directory, at.client.timeout);
-  // The last upload removes the directory of all.
-  if (removed.ok())
-    (void)(co_await at.client.names.remove(uploads_of(at.bucket), net::RemoveWhat::directory, at.client.timeout)).ok();
+  (void)(co_await remove_upload(at.client, object.upload.directory)).ok();
   Reply reply = xml_reply(completed_xml(at, object.labels));
   // Without attributes, this is the result of an earlier attempt, which may have had another id for its version.
   if (stored->attributes.xattrs.empty()) co_return co_await find_completed(at, object.labels.etag, std::move(reply));
@@ -370,7 +391,10 @@ Task<Reply> create_upload(S3Request& at) {
   if (!checksum.ok()) co_return refuse(s3::kInvalidRequest, std::string(checksum.error().message()));
   set_attribute(*metadata, text_attribute(kUploadKeyAttribute, at.key));
   if (!checksum->empty()) set_attribute(*metadata, text_attribute(kAnnouncedAttribute, *checksum));
-  const std::string id = new_upload_id(at.client.env), directory = uploads_of(at.bucket) + "/" + id;
+  const auto prefix = first_writable_prefix(at);
+  if (!prefix.ok()) co_return explain(prefix.error(), s3::kNoSuchKey);
+  const std::string id = new_upload_id(at.client.env, prefix->size());
+  const std::string directory = uploads_of(at.bucket, *prefix) + "/" + id;
   node::Attributes attributes;
   attributes.mode = 0755;
   attributes.xattrs = std::move(*metadata);
@@ -448,9 +472,8 @@ Task<Reply> complete_upload(S3Request& at) {
 Task<Reply> abort_upload(S3Request& at) {
   auto upload = co_await find_upload(at);
   if (!upload.ok()) co_return explain(upload.error(), s3::kNoSuchUpload);
-  auto removed = co_await at.client.names.remove_tree(upload->directory, at.client.timeout);
+  const Status removed = co_await remove_upload(at.client, upload->directory);
   if (!removed.ok()) co_return explain(removed.error(), s3::kNoSuchUpload);
-  (void)(co_await at.client.names.remove(uploads_of(at.bucket), net::RemoveWhat::directory, at.client.timeout)).ok();
   co_return Reply(204);
 }
 

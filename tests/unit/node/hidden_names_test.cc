@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "node/access/access_registry.h"
+#include "node/access/unfinished_uploads.h"
 #include "node/schema/batch_plan.h"
 #include "tests/unit/node/tree_rig.h"
 
@@ -80,6 +81,41 @@ TEST_CASE("a handle has the permissions of the path to which its directory was m
   // The member remembers the former path, but refuses nothing because of it.
   REQUIRE(rig.rename("/secret/c", "/pub/in/d").ok());
   EXPECT(put(look_up("/pub/in/d/b")->handle + "/g").ok());
+}
+
+TEST_CASE("a key that may only write reads the parts of an upload, and nothing else through them") {
+  TreeRig rig;
+  const std::string id(kUploadIdDigits, 'a'), uploads = "/in/.vortex-uploads", upload = uploads + "/" + id;
+  for (const std::string& directory : {std::string("/in"), uploads, upload, std::string("/in/d"), "/in/d/" + id})
+    REQUIRE(rig.mkdir(directory).ok());
+  for (const std::string& file : {upload + "/part", "/in/d/" + id + "/secret"}) REQUIRE(rig.put(file, "s").ok());
+  Caller caller;
+  caller.name = caller.key = "writer";
+  caller.rights = std::make_shared<const Rights>(std::vector<AccessRule>(1, *parse_access_rule("w:/")));
+  auto look_up = [&](const std::string& path) {
+    return rig.run([&](Env&) { return rig.names.look_up(caller, path, FollowSymlinks::no, seconds(1)); });
+  };
+  auto rename = [&](const std::string& from, const std::string& to) {
+    return rig.run([&](Env&) { return rig.names.rename(caller, from, to, RenameOptions(), Change()); });
+  };
+  auto link = [&](const std::string& from, const std::string& to) {
+    return rig.run([&](Env&) { return rig.names.link(caller, from, to, Change()); });
+  };
+  EXPECT(look_up(upload + "/part").ok());
+  for (const std::string& path : {uploads, uploads + "/.snapshots", upload + "0", "/in/x.vortex-uploads/" + id})
+    EXPECT(look_up(path).is(Code::permission_denied));
+  EXPECT(rename("/in/d/" + id + "/secret", upload + "/secret").is(Code::permission_denied));
+  EXPECT(rename("/in/d", "/.vortex-uploads").is(Code::permission_denied));
+  EXPECT(link("/in/d/" + id + "/secret", upload + "/secret").is(Code::permission_denied));
+  // Others would store their files there.
+  EXPECT(link(upload + "/part", "/in/report").is(Code::permission_denied));
+  EXPECT(!rename(uploads, "/in/inbox").ok());
+  REQUIRE(rig.run([&](Env&) { return rig.names.symlink(rig.root, upload, "/in/l", Attributes(), Change()); }).ok());
+  EXPECT(rig.put("/in/l/report", "s").is(Code::permission_denied));
+  const std::string handle = look_up(upload)->handle;
+  REQUIRE(rig.rename(upload, "/in/moved").ok());
+  rig.world.run_for(DirectoryPaths::kKnownFor);
+  EXPECT(!look_up(handle + "/part").ok());
 }
 
 TEST_CASE("a handle cannot be renewed by itself") {
