@@ -60,7 +60,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto boundary = form_boundary(text)) CHECK(!boundary->empty());
   const HttpFields fields = {{"bucket", "b"}, {"key", "k"}};
   (void)check_form_policy(text, fields, 0).ok();
-  CHECK(!check_public_policy(text, "a").ok() || !check_public_policy(text, "b").ok());
+  CHECK(!read_public_policy(text, "a").ok() || !read_public_policy(text, "b").ok());
   if (const auto rules = read_lifecycle_rules(text); rules.ok()) {
     CHECK(read_lifecycle_rules(lifecycle_xml(*rules)).ok());
     node::Inode file;

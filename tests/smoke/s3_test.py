@@ -400,10 +400,15 @@ def public_buckets(cluster, s3, other):
                status("/site/page", "PUT"), status("/site/page", "DELETE"), status("/private/secret")]
     expect(set(refused) == {401}, f"and nothing else: {refused}")
     expect(status("/site/.vortex-versions/=page/" + old) == 404, "noncurrent versions have no key")
+    listing = {**statement, "Action": ["s3:GetBucketLocation", "s3:ListBucket"], "Resource": ["arn:aws:s3:::site"]}
+    for statements, wanted in (([listing, statement], 200), ([statement], 401), ([statement, listing], 200)):
+        expect_status(s3.ask("PUT", "/site", {"policy": ""}, body=json.dumps({"Statement": statements}).encode()), 204, "another policy")
+        shown = json.loads(s3.ask("GET", "/site", {"policy": ""}).body)["Statement"]
+        expect((status("/site"), len(shown)) == (wanted, len(statements)), f"the list is public if the policy says so: {shown}")
     cluster.run("snapshot", "create", "/site", "then")
     expect(status("/site/.snapshots/then/page") == 404, "snapshots are not public")
     expect_status(s3.ask("DELETE", "/site", {"policy": ""}), 204, "withdraw the policy")
-    expect(status("/site/page") == 401, "the objects are private at once")
+    expect(status("/site/page") == status("/site") == 401, "the objects are private at once")
     expect(not [key for key in cluster.json("key", "list")["keys"] if "public" in key["label"]], "the key of the bucket is revoked")
     expect_status(s3.ask("PUT", "/site", {"acl": ""}, headers={"x-amz-acl": "public-read"}), 200, "publish with a list")
     expect([status("/site"), status("/site/marked"), status("/site/page"), status("/site", versions="")] == [200, 200, 401, 401],

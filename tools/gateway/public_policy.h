@@ -1,4 +1,4 @@
-// The only policy that a bucket can have: everyone may fetch its objects.
+// The only policies that a bucket can have: everyone may fetch its objects, and perhaps list them.
 #pragma once
 
 #include <string>
@@ -8,8 +8,10 @@
 
 namespace vnetfs::gateway {
 
+enum class PublicAccess { objects, objects_and_list };
+
 // Fails with `bad_message` if the policy is malformed, and with `unsupported` if it has another meaning.
-Status check_public_policy(std::string_view json, const std::string& bucket);
-std::string public_policy(const std::string& bucket);
+Result<PublicAccess> read_public_policy(std::string_view json, const std::string& bucket);
+std::string public_policy(const std::string& bucket, PublicAccess access);
 
 }  // namespace vnetfs::gateway

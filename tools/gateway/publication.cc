@@ -7,14 +7,16 @@ namespace vnetfs::gateway {
 
 namespace {
 
-std::string publication_attribute(Publication kind) {
-  return kind == Publication::acl ? "user.s3.public-acl" : "user.s3.public-policy";
+std::string publication_name(Publication kind) {
+  if (kind == Publication::acl) return "acl";
+  return kind == Publication::policy ? "policy" : "listing";
 }
+
+std::string publication_attribute(Publication kind) { return "user.s3.public-" + publication_name(kind); }
 
 // With the id, so that a new bucket with the same name is private.
 std::string publication_label(const std::string& bucket, const node::Inode& directory, Publication kind) {
-  return "public bucket " + bucket + (kind == Publication::acl ? " (acl, " : " (policy, ") +
-         directory.id.hex().substr(0, 16) + ")";
+  return "public bucket " + bucket + " (" + publication_name(kind) + ", " + directory.id.hex().substr(0, 16) + ")";
 }
 
 Task<Result<std::vector<std::string>>> keys_labelled(node::ClientParts& client, std::string label) {

@@ -11,8 +11,9 @@
 namespace vnetfs::gateway {
 
 enum class Publication {
-  acl,     // everyone may list the objects, and fetch those that are marked as public
-  policy,  // everyone may fetch all objects
+  acl,      // everyone may list the objects, and fetch those that are marked as public
+  policy,   // everyone may fetch all objects
+  listing,  // the policy also permits everyone to list them
 };
 
 // The id of the key that the bucket names; empty if there is none.

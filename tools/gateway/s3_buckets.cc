@@ -1,5 +1,6 @@
 // Operations on buckets, except listing their objects.
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <set>
 
@@ -88,10 +89,9 @@ Task<void> forget_bucket(S3Request& at) {
   node::Inode gone;
   gone.id = directory.id;
   // A key that stays because the client may not revoke it cannot be used for another bucket.
-  if (!published_key(directory, Publication::acl).empty())
-    (void)(co_await withdraw(at.client, at.bucket, gone, Publication::acl)).ok();
-  if (!published_key(directory, Publication::policy).empty())
-    (void)(co_await withdraw(at.client, at.bucket, gone, Publication::policy)).ok();
+  static constexpr std::array kKinds = {Publication::acl, Publication::policy, Publication::listing};
+  for (const Publication kind : kKinds)
+    if (!published_key(directory, kind).empty()) (void)(co_await withdraw(at.client, at.bucket, gone, kind)).ok();
   (void)(co_await at.buckets.wait_for_all_nodes()).ok();
 }
 

@@ -240,9 +240,8 @@ Task<Reply> S3Service::answer_anonymous(HttpConnection& http) {
   const ObjectName name = object_in(http.request(), domain_);
   const Operation operation = operation_for(http.request(), name);
   if (!is_public_operation(http.request(), operation)) co_return refuse(s3::kAccessDenied);
-  Publication kind = Publication::policy;
-  Result<Caller> caller(Code::permission_denied);
-  if (operation == get_object) caller = co_await find_publisher(http, name.bucket, kind);
+  Publication kind = operation == get_object ? Publication::policy : Publication::listing;
+  Result<Caller> caller = co_await find_publisher(http, name.bucket, kind);
   if (caller.is(Code::permission_denied)) {
     kind = Publication::acl;
     caller = co_await find_publisher(http, name.bucket, kind);

@@ -161,10 +161,12 @@ Task<Reply> put_versioning(S3Request& at, ObjectFile bucket, std::string text) {
 }
 
 Task<Reply> put_policy(S3Request& at, ObjectFile bucket, std::string text) {
-  const Status possible = check_public_policy(text, at.bucket);
+  const auto possible = read_public_policy(text, at.bucket);
   if (possible.is(Code::unsupported)) co_return refuse(s3::kNotImplemented, std::string(possible.error().message()));
   if (!possible.ok()) co_return refuse(s3::kMalformedPolicy, std::string(possible.error().message()));
-  Status published = co_await publish(at.client, at.bucket, std::move(bucket.inode), Publication::policy);
+  const auto change_listing = *possible == PublicAccess::objects_and_list ? publish : withdraw;
+  Status published = co_await change_listing(at.client, at.bucket, bucket.inode, Publication::listing);
+  if (published.ok()) published = co_await publish(at.client, at.bucket, std::move(bucket.inode), Publication::policy);
   co_return co_await spread(at, std::move(published), 204);
 }
 
@@ -232,7 +234,8 @@ Reply bucket_setting(const S3Request& at, const SettingName& setting, const node
   if (name == "policy" && !published_key(directory, Publication::policy).empty()) {
     Reply reply;
     reply.head.add("Content-Type", "application/json");
-    reply.body = public_policy(at.bucket);
+    const bool listed = !published_key(directory, Publication::listing).empty();
+    reply.body = public_policy(at.bucket, listed ? PublicAccess::objects_and_list : PublicAccess::objects);
     return reply;
   }
   // An empty location is that of us-east-1.
@@ -294,7 +297,8 @@ Task<Reply> delete_setting(S3Request& at) {
   Reply refused = co_await find_holder(at, holder);
   if (refused.error) co_return refused;
   if (!policy) co_return co_await set_attribute_of(at, std::move(holder), attribute, std::string(), 204);
-  Status withdrawn = co_await withdraw(at.client, at.bucket, std::move(holder.inode), Publication::policy);
+  Status withdrawn = co_await withdraw(at.client, at.bucket, holder.inode, Publication::listing);
+  if (withdrawn.ok()) withdrawn = co_await withdraw(at.client, at.bucket, std::move(holder.inode), Publication::policy);
   co_return co_await spread(at, std::move(withdrawn), 204);
 }
 

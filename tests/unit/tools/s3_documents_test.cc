@@ -122,11 +122,11 @@ TEST_CASE("the policy of a form must permit each field") {
 }
 
 TEST_CASE("a policy that restricts what is public is refused") {
-  std::string policy = public_policy("b");
-  EXPECT(check_public_policy(policy, "b").ok());
-  EXPECT(check_public_policy(policy, "c").is(Code::unsupported));
-  EXPECT(check_public_policy(policy.insert(policy.size() - 3, R"(,"Condition":{})"), "b").is(Code::unsupported));
-  EXPECT(check_public_policy("[", "b").is(Code::bad_message));
+  std::string policy = public_policy("b", PublicAccess::objects);
+  EXPECT(read_public_policy(policy, "b").ok());
+  EXPECT(read_public_policy(policy, "c").is(Code::unsupported));
+  EXPECT(read_public_policy(policy.insert(policy.size() - 3, R"(,"Condition":{})"), "b").is(Code::unsupported));
+  EXPECT(read_public_policy("[", "b").is(Code::bad_message));
 }
 
 TEST_CASE("ranges that would multiply a file are ignored") {
