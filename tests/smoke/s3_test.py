@@ -302,6 +302,10 @@ def copy_sources(s3):
     for source, key in (("a+b", b"a b"), ("a%20b", b"a b"), ("a%2Bb", b"a+b")):
         put(s3, "/site/copy", **{"x-amz-copy-source": "site/" + source})
         expect(s3.ask("GET", "/site/copy").body == key, f"the source {source} is {key}")
+    answer = s3.ask("PUT", "/site/summed", headers={"x-amz-copy-source": "site/copy", "x-amz-checksum-algorithm": "SHA1"})
+    again = s3.ask("PUT", "/site/copy", headers={"x-amz-copy-source": "site/summed"})
+    wanted = list(checksum("sha1", b"a+b").values())
+    expect(answer.texts("ChecksumSHA1") == again.texts("ChecksumSHA1") == wanted, "a copy gets the checksum that it asks for")
 
 
 def checksums_and_habits_of_minio(s3):

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "node/schema/content_attributes.h"
+#include "tools/gateway/copied_content.h"
 #include "tools/gateway/dates.h"
 #include "tools/gateway/download.h"
 #include "tools/gateway/implied_directories.h"
@@ -21,9 +22,11 @@ namespace {
 // How often a copy begins again because its source has changed.
 constexpr unsigned kCopyTries = 5;
 
-Reply copy_result(const std::string& etag, std::int64_t modified) {
+Reply copy_result(const ContentLabels& labels, std::int64_t modified) {
   XmlWriter xml("CopyObjectResult");
-  xml.add("LastModified", iso_date(modified)).add("ETag", "\"" + etag + "\"");
+  xml.add("LastModified", iso_date(modified)).add("ETag", "\"" + labels.etag + "\"");
+  if (labels.checksum)
+    xml.add(labels.checksum->element(), labels.checksum->value).add("ChecksumType", labels.checksum->type());
   return xml_reply(xml.finish());
 }
 
@@ -50,32 +53,47 @@ Result<std::vector<node::Xattr>> copied_metadata(const HttpRequest& request, con
   return metadata;
 }
 
-// Content by reference, and attributes, in one step. Nothing if the source has changed.
+node::SourceRange whole_range(const ObjectFile& source) {
+  node::SourceRange whole;
+  whole.path = source.path;
+  whole.version = source.inode.version;
+  whole.length = source.inode.size;
+  return whole;
+}
+
+// Content and attributes in one step; by reference unless there is `content`. Nothing if the source has changed.
 Task<std::optional<Reply>> copy_file(S3Request& at, const ObjectFile& source, KeyPaths to, bool itself,
-                                     std::vector<node::Xattr> metadata) {
+                                     std::vector<node::Xattr> metadata, HashedSource* content) {
   ObjectConditions conditions = conditions_in(at.request);
   // Content that is newer than the source must not be replaced by it.
   const bool guarded = itself && !conditions.any();
   if (guarded) conditions.match = etag_of(source.inode);
   ObjectTarget target = target_of(at, std::move(to), std::move(conditions));
-  node::StoreOptions options = object_options(at.client, 0);
+  node::StoreOptions options = object_options(at.client, content ? source.inode.size : 0);
   const std::int64_t modified = options.attributes.modified;
   options.attributes.xattrs = std::move(metadata);
-  std::vector<node::SourceRange> ranges(source.inode.size > 0 ? 1 : 0);
-  for (node::SourceRange& whole : ranges) {
-    whole.path = source.path;
-    whole.version = source.inode.version;
-    whole.length = source.inode.size;
-  }
-  ObjectWriter writer(at.client, at.limits.uploads, [&source] { return labels_of(source.inode); });
+  std::vector<node::SourceRange> ranges(source.inode.size > 0 ? 1 : 0, whole_range(source));
+  auto labels = [&source, content] { return content ? content->labels() : labels_of(source.inode); };
+  ObjectWriter writer(at.client, at.limits.uploads, labels);
   writer.use_target(target);
-  auto copied = co_await writer.join(target.path(), std::move(ranges), std::move(options));
+  auto copy = content ? writer.store(target.path(), *content, std::move(options))
+                      : writer.join(target.path(), std::move(ranges), std::move(options));
+  auto copied = co_await std::move(copy);
   if (copied.is(Code::stale) || (guarded && copied.is(Code::precondition_failed))) co_return std::nullopt;
   if (!copied.ok()) co_return explain_store(copied.error(), target);
-  Reply reply = copy_result(etag_of(source.inode), modified);
+  Reply reply = copy_result(labels(), modified);
   describe_stored(at, target, *copied, reply.head);
   if (label_of(source.inode)) reply.head.add("x-amz-copy-source-version-id", version_id_of(source.inode));
   co_return reply;
+}
+
+Reply refuse_changing_source() {
+  return refuse(s3::kSlowDown, "other clients change the object while it is copied; try again");
+}
+
+Task<Reply> without_repetition(Task<std::optional<Reply>> copy) {
+  std::optional<Reply> reply = co_await std::move(copy);
+  co_return reply ? std::move(*reply) : refuse_changing_source();
 }
 
 Task<std::optional<Reply>> copy_once(S3Request& at, NamedObject name, KeyPaths to) {
@@ -92,10 +110,18 @@ Task<std::optional<Reply>> copy_once(S3Request& at, NamedObject name, KeyPaths t
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
   bool directory = source.inode.size == 0 && !to.directory.empty();
   if (directory) directory = co_await becomes_directory(at, to);
-  if (!directory) co_return co_await copy_file(at, source, std::move(to), itself, std::move(*metadata));
+  const std::string algorithm = lower_case(at.request.header("x-amz-checksum-algorithm"));
+  if (!algorithm.empty() && !make_checksum("x-amz-checksum-" + algorithm)) co_return refuse(s3::kUnverifiableChecksum);
+  if (!directory && !algorithm.empty() && algorithm != checksum_of(source.inode).value_or(ObjectChecksum()).algorithm) {
+    StoreCopy store = [&](HashedSource& content) {
+      return without_repetition(copy_file(at, source, to, itself, *metadata, &content));
+    };
+    co_return co_await copy_content(at, whole_range(source), algorithm, std::move(store));
+  }
+  if (!directory) co_return co_await copy_file(at, source, std::move(to), itself, std::move(*metadata), nullptr);
   auto made = co_await make_directory_key(at.client, to.directory, std::move(*metadata));
   if (!made.ok()) co_return explain(made.error(), s3::kNoSuchBucket);
-  co_return copy_result(etag_of(*made), made->attributes.modified);
+  co_return copy_result(labels_of(*made), made->attributes.modified);
 }
 
 }  // namespace
@@ -186,7 +212,7 @@ Task<Reply> copy_object(S3Request& at) {
     std::optional<Reply> reply = co_await copy_once(at, *source, *to);
     if (reply) co_return std::move(*reply);
   }
-  co_return refuse(s3::kSlowDown, "other clients change the object while it is copied; try again");
+  co_return refuse_changing_source();
 }
 
 }  // namespace vnetfs::gateway

@@ -6,10 +6,9 @@
 #include <map>
 
 #include "base/hash.h"
-#include "base/yield.h"
 #include "node/access/rights.h"
 #include "node/access/unfinished_uploads.h"
-#include "node/transfer/joined_ranges.h"
+#include "tools/gateway/copied_content.h"
 #include "tools/gateway/dates.h"
 #include "tools/gateway/download.h"
 #include "tools/gateway/hashed_source.h"
@@ -26,17 +25,15 @@ namespace vnetfs::gateway {
 
 namespace {
 
-constexpr std::uint64_t kPartSizeMin = 5 * kMiB, kCopiedPartMax = 5 * kGiB;
+constexpr std::uint64_t kPartSizeMin = 5 * kMiB;
 constexpr std::size_t kPartListMax = 4 * kMiB;
 constexpr std::uint32_t kUploadPage = 1000;
 // The algorithm of the checksums that the client has announced, and the type of that of the object.
 constexpr std::string_view kAnnouncedAttribute = "user.s3.announced-checksum";
 constexpr std::string_view kWhole = "FULL_OBJECT", kComposite = "COMPOSITE";
 constexpr std::string_view kPartName = "part-";
-// Joining or copying more than this gets a slow response.
-constexpr std::uint64_t kLongJoin = 4 * kGiB, kLongCopy = 64 * kMiB;
-// Of a part that is copied, before other requests are served again.
-constexpr std::size_t kCopiedAtOnce = 256 * kKiB;
+// Joining more than this gets a slow response.
+constexpr std::uint64_t kLongJoin = 4 * kGiB;
 // How often joining begins again because a part was replaced meanwhile.
 constexpr unsigned kJoinTries = 3;
 
@@ -334,30 +331,7 @@ Task<Reply> find_copied_range(S3Request& at, node::SourceRange& into) {
   co_return Reply();
 }
 
-// Reads at the pace of other requests, since holes arrive without any wait, and only while the client is there.
-class CopiedContent final : public node::ByteSource {
- public:
-  CopiedContent(node::ClientParts& client, node::SourceRange range, const SlowResponse& response)
-      : loop_(client.env.loop()),
-        ranges_(client.env, client.files, client.holders, std::vector(1, std::move(range)), client.timeout),
-        response_(response) {}
-  Task<Result<node::Piece>> read(MutableBytes room) override {
-    co_await yield(loop_);
-    if (response_.client_gone()) co_return Error(Code::closed, "the client closed the connection");
-    co_return co_await ranges_.read(room.first(std::min(room.size(), kCopiedAtOnce)));
-  }
-
- private:
-  Loop& loop_;
-  node::JoinedRanges ranges_;
-  const SlowResponse& response_;
-};
-
-Task<Reply> store_copy(S3Request& at, std::string path, std::string algorithm, CopiedContent& content,
-                       std::uint64_t size) {
-  ObjectChecksum announced;
-  announced.algorithm = std::move(algorithm);
-  HashedSource hashed(content, std::move(announced));
+Task<Reply> store_copied_part(S3Request& at, std::string path, HashedSource& hashed, std::uint64_t size) {
   ObjectWriter writer(at.client, at.limits.uploads, [&hashed] { return hashed.labels(); });
   auto stored = co_await writer.store(std::move(path), hashed, object_options(at.client, size));
   if (!stored.ok()) co_return explain(stored.error(), s3::kNoSuchUpload);
@@ -371,13 +345,8 @@ Task<Reply> copy_part(S3Request& at, std::string path, std::string algorithm) {
   node::SourceRange range;
   Reply refused = co_await find_copied_range(at, range);
   if (refused.error) co_return refused;
-  if (range.length > kCopiedPartMax)
-    co_return refuse(s3::kInvalidRequest, "a copied part can have at most 5 GiB; use x-amz-copy-source-range");
-  SlowResponse response(at.client.env, at.http);
-  CopiedContent content(at.client, range, response);
-  Task<Reply> copy = store_copy(at, std::move(path), std::move(algorithm), content, range.length);
-  if (range.length > kLongCopy) co_return co_await response.send(std::move(copy));
-  co_return co_await std::move(copy);
+  StoreCopy store = [&](HashedSource& content) { return store_copied_part(at, path, content, range.length); };
+  co_return co_await copy_content(at, range, std::move(algorithm), std::move(store));
 }
 
 }  // namespace
