@@ -59,7 +59,8 @@ class Client:
     def run(self, *words, **options):
         ended = subprocess.run([*self.command, *words], env=self.environment, capture_output=True, timeout=PATIENCE, check=False, **options)
         if ended.returncode != 0:
-            raise AssertionError(f"{self.program} {' '.join(words)} ended with {ended.returncode}: {ended.stderr[-2000:].decode()}")
+            raise AssertionError(f"{self.program} {' '.join(words)} ended with {ended.returncode}: {(ended.stdout[-1000:] + ended.stderr[-2000:]).decode(errors='replace')}")
+        return ended.stdout
 
 
 class Rclone(Client):
