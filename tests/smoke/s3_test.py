@@ -25,7 +25,8 @@ from s3_client import NAMESPACE, S3
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 MONITORING = os.path.join(SOURCE, "scripts", "package.d", "monitoring")
 NO_PATHS = ["a", "a/b", "a/b/c", "a-", "d/e", "d", "/", "/lead", "x//y", "x/", ".", "..", "../up", "x/./y", "x/../../up", "y" * 256,
-            "é" * 512, "z" * 700 + "/below", ".snapshots/s/f", ".vortex-uploads/u", ".vortex-keys/=a", "x/.vortex-versions"]
+            "é" * 512, "z" * 700 + "/below", ".snapshots/s/f", ".vortex-uploads/u", "q/.vortex-uploads/u",
+            ".vortex-keys/=a", "x/.vortex-versions"]
 
 
 def with_key(cluster, s3, *rules):
@@ -170,6 +171,8 @@ def lifecycle(cluster, s3):
         put(s3, "/aging/" + key, b"1")
     for key in ("logs/upload", "other"):
         s3.ask("POST", "/aging/" + key, {"uploads": ""})
+    upload_in_parts(with_key(cluster, s3, "w:/aging/logs/ann"), "/aging/logs/ann/upload", {})
+    expect(len(s3.ask("GET", "/aging", {"uploads": "", "prefix": "logs/ann/"}).texts("Key")) == 1, "the upload of a limited key")
     noncurrent = "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays>{}</NoncurrentVersionExpiration>"
     rules = f"""<LifecycleConfiguration>
       <Rule><ID>logs</ID><Status>Enabled</Status><Filter><Prefix>logs/</Prefix></Filter><Expiration><Days>1</Days></Expiration>
@@ -182,6 +185,7 @@ def lifecycle(cluster, s3):
     expect('rule-id="logs"' in s3.ask("PUT", "/aging/logs/3").headers["x-amz-expiration"], "when an object expires")
     until("objects, versions and markers expire", lambda: [one[0] for one in versions(s3, "aging")] == ["kept", "kept", "other", "other"])
     until("an upload expires", lambda: s3.ask("GET", "/aging", {"uploads": ""}).texts("Key") == ["other"])
+    until("so does the limited key's", lambda: s3.ask("GET", "/aging", {"uploads": "", "prefix": "logs/ann/"}).texts("Key") == [])
     # A client that can set attributes cannot have the key delete in another bucket.
     put(s3, "/forged")
     put(s3, "/forged/logs/1")
@@ -228,15 +232,152 @@ def forms_and_parts(s3):
     expect(list_keys(s3, "site")[0] == [], "nothing of that is stored")
     expect_status(form(s3, name, content, allowed), 204, "upload with a form")
     expect(s3.ask("GET", "/site/up/moon.jpg").body == content, "its file")
-    upload = {"uploadId": s3.ask("POST", "/site/parts", {"uploads": ""}).texts("UploadId")[0]}
-    listed = ""
-    for number, part in ((2, bytes(5 << 20)), (7, b"end")):
-        etag = s3.ask("PUT", "/site/parts", {"partNumber": str(number), **upload}, body=part).headers["etag"]
-        listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"
-    expect_status(s3.ask("POST", "/site/parts", upload, body=f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode()), 200, "complete")
+    upload, listed = upload_in_parts(s3, "/site/parts", {2: (bytes(5 << 20), {}), 7: (b"end", {})})
+    expect_status(s3.ask("POST", "/site/parts", upload, body=listed), 200, "complete")
     answer = s3.ask("GET", "/site/parts", {"partNumber": "2"})
     expect((answer.status, answer.body, answer.headers["x-amz-mp-parts-count"]) == (206, b"end", "2"), "a part of an object")
     expect(s3.ask("GET", "/site/parts", {"attributes": ""}).texts("Size") == [str(5 << 20), "3"], "the sizes of its parts")
+
+
+def upload_in_parts(s3, path, parts, **headers):
+    """Returns the query of the upload, and the list with which it can be completed."""
+    begun = expect_status(s3.ask("POST", path, {"uploads": ""}, headers), 200, f"begin to upload {path}")
+    upload, listed = {"uploadId": begun.texts("UploadId")[0]}, ""
+    for number, (part, checksum) in parts.items():
+        stored = expect_status(s3.ask("PUT", path, {"partNumber": str(number), **upload}, checksum, part), 200, f"part {number}")
+        listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{stored.headers['etag']}</ETag></Part>"
+    return upload, f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode()
+
+
+def checksum(algorithm, content):
+    return {"x-amz-checksum-" + algorithm: base64.b64encode(hashlib.new(algorithm, content).digest()).decode()}
+
+
+def descriptions_of_content(cluster, s3):
+    def described(key, agent="test"):
+        headers = s3.ask("HEAD", "/described/" + key, headers={"x-amz-checksum-mode": "ENABLED", "user-agent": agent}).headers
+        return {name: value for name, value in headers.items() if name.startswith(("etag", "x-amz-meta-", "x-amz-checksum-"))}
+
+    put(s3, "/described")
+    cluster.run("mkdir", "/described/in-chunks")
+    cluster.run("policy", "set", "/described/in-chunks", "inline-max=0")
+    metadata = {"x-amz-meta-md5chksum": "old", "x-amz-meta-s3cmd-attrs": "md5:old", "content-type": "text/plain"}
+    first = bytes(5 << 20)
+    contents = {"small": b"old", "parts": first + b"old"}
+    put(s3, "/described/in/small", b"old", **metadata, **checksum("sha1", b"old"))
+    parts = {1: (first, checksum("sha1", first)), 2: (b"old", checksum("sha1", b"old"))}
+    upload, listed = upload_in_parts(s3, "/described/in/parts", parts, **metadata, **{"x-amz-checksum-algorithm": "SHA1"})
+    expect_status(s3.ask("POST", "/described/in/parts", upload, body=listed), 200, "complete")
+    cluster.run("backup", "create", "/described/in", cluster.file("backup"))
+    cluster.run("restore", cluster.file("backup"), "/described/restored")
+    cluster.run("cp", "-r", "/described/in", "/described/in-chunks/tree")
+    put(s3, "/described/existing", b"other", **{"x-amz-meta-other": "1"})
+    for key, content in contents.items():
+        path, before = "/described/in/" + key, described("in/" + key)
+        expect(len(before) == 5, f"the ETag, the checksum and the metadata: {before}")
+        cluster.run("cp", path, "/described/existing")
+        for copy in ("restored/" + key, "in-chunks/tree/" + key, "existing"):
+            expect(described(copy) == before, f"{copy} is described like its source: {described(copy)}")
+        label = cluster.json("xattr", "list", path)["xattrs"]["user.s3.etag"]
+        changed = content[:-3] + b"new"
+        cluster.run("store", "-", path, stdin=changed)
+        after = described("in/" + key)
+        expect(list(after) == ["etag"] and after["etag"] != before["etag"], f"nothing describes the old content: {after}")
+        left = cluster.json("xattr", "list", path)["xattrs"]
+        expect(left == {"user.s3.content-type": "text/plain", "user.s3.etag": ""}, f"nor in the attributes: {left}")
+        md5 = hashlib.md5(changed)
+        expect(described("in/" + key, "rclone/v1")["x-amz-meta-md5chksum"] == base64.b64encode(md5.digest()).decode(), "the MD5 for rclone")
+        expect(described("in/" + key, "")["x-amz-meta-s3cmd-attrs"] == "md5:" + md5.hexdigest(), "and for s3cmd")
+        # As an editor does that saves to a new file.
+        cluster.run("xattr", "set", path, "user.s3.etag", label)
+        cluster.run("xattr", "set", path, "user.s3.x-amz-meta-md5chksum", "old")
+        put(s3, "/described/copy", **{"x-amz-copy-source": path})
+        expect(described("in/" + key) == after == described("copy"), "attributes that were copied from another content do not count")
+
+
+def copy_sources(s3):
+    for key in ("a b", "a+b"):
+        put(s3, "/site/" + key, key.encode())
+    for source, key in (("a+b", b"a b"), ("a%20b", b"a b"), ("a%2Bb", b"a+b")):
+        put(s3, "/site/copy", **{"x-amz-copy-source": "site/" + source})
+        expect(s3.ask("GET", "/site/copy").body == key, f"the source {source} is {key}")
+    answer = s3.ask("PUT", "/site/summed", headers={"x-amz-copy-source": "site/copy", "x-amz-checksum-algorithm": "SHA1"})
+    again = s3.ask("PUT", "/site/copy", headers={"x-amz-copy-source": "site/summed"})
+    wanted = list(checksum("sha1", b"a+b").values())
+    expect(answer.texts("ChecksumSHA1") == again.texts("ChecksumSHA1") == wanted, "a copy gets the checksum that it asks for")
+
+
+def checksums_and_habits_of_minio(s3):
+    def put_with_trailer(announced, trailer):
+        body = b"1\r\nx\r\n0\r\n" + "".join(f"{name}:{value}\n" for name, value in trailer.items()).encode() + b"\r\n\r\n"
+        return s3.ask("PUT", "/site/sum", headers={"x-amz-trailer": announced}, body=body, payload="STREAMING-UNSIGNED-PAYLOAD-TRAILER")
+
+    right, wrong, unknown = checksum("sha1", b"x"), checksum("sha1", b"y"), {"x-amz-checksum-xxhash64": "AAAAAAAAAAA="}
+    expect_status(put_with_trailer(*right, right), 200, "a trailer that ends with a line feed")
+    expect_refusal(put_with_trailer(*wrong, wrong), "BadDigest", "a wrong one")
+    expect_refusal(put_with_trailer(*unknown, unknown), "InvalidRequest", "one with an unknown algorithm")
+    expect_refusal(put_with_trailer("", wrong), "InvalidRequest", "one that was not announced")
+    for algorithm in ("md5", "sha512"):
+        put(s3, "/site/sum", b"x", **checksum(algorithm, b"x"))
+        expect_refusal(s3.ask("PUT", "/site/sum", headers=checksum(algorithm, b"y"), body=b"x"), "BadDigest", f"a wrong {algorithm}")
+    for headers in (unknown, {**wrong, **checksum("md5", b"x")}):
+        expect_refusal(s3.ask("PUT", "/site/sum", headers=headers, body=b"x"), "InvalidRequest", f"the checksums {headers}")
+    expect_refusal(form(s3, {"key": "sum", **unknown}, b"x", [{"bucket": "site"}, {"key": "sum"}, unknown]), "InvalidRequest", "in a form")
+    upload, listed = upload_in_parts(s3, "/site/sum", {1: (b"x", right)}, **{"x-amz-checksum-algorithm": "SHA1"})
+    expect_refusal(s3.ask("POST", "/site/sum", upload, wrong, listed), "BadDigest", "a wrong checksum of the parts' checksums")
+    composite = checksum("sha1", hashlib.sha1(b"x").digest())
+    expect_status(s3.ask("POST", "/site/sum", upload, composite, listed), 200, "the right one, without the number of parts")
+    events = {"events": ["s3:ObjectRemoved:*", "s3:ObjectAccessed:*"]}
+    expect_refusal(s3.ask("GET", "/site", events), "NotImplemented", "notifications")
+
+
+def copied_parts(cluster, s3):
+    def copies_ended():
+        metrics = connect(s3.address)("GET", "/_/metrics", **password(s3))[1].decode()
+        return sum(map(float, re.findall(r'^vortex_http_requests_total{.*method="PUT".*} (.*)', metrics, re.MULTILINE)))
+
+    with open(cluster.file("sparse"), "wb") as file:
+        file.truncate(6 << 30)
+    cluster.run("store", file.name, "/site/sparse")
+    upload, _ = upload_in_parts(s3, "/site/huge", {})
+    part, source = {"partNumber": "1", **upload}, {"x-amz-copy-source": "/site/sparse"}
+    expect_refusal(s3.ask("PUT", "/site/huge", part, source), "InvalidRequest", "a part of more than 5 GiB")
+    before = copies_ended()
+    leaving = http.client.HTTPConnection(s3.address)
+    leaving.request("PUT", s3.presigned("PUT", "/site/huge", 3600, query={**part, **source, "x-amz-copy-source-range": f"bytes=1-{5 << 30}"}))
+    expect(leaving.getresponse().status == 200, "the response to a long copy begins at once")
+    leaving.close()
+    until("the copy does not end", lambda: copies_ended() > before)
+    expect(s3.ask("GET", "/site/huge", upload).texts("PartNumber") == [], "a copy ends with its client")
+    size = (64 << 20) + 1
+    answer = s3.ask("PUT", "/site/huge", part, {**source, "x-amz-copy-source-range": f"bytes=1-{size}"})
+    expect(answer.texts("ETag") == [f'"{hashlib.md5(bytes(size)).hexdigest()}"'], "the result of a long copy")
+    expect_status(s3.ask("DELETE", "/site/huge", upload), 204, "abort the upload")
+    expect_status(s3.ask("DELETE", "/site/sparse"), 204, "delete the source")
+
+
+def uploads_of_limited_keys(cluster, s3):
+    put(s3, "/home")
+    parts = {1: (os.urandom(5 << 20), {}), 2: (b"end", {})}
+    for rule, path in (("rw:/home/ann", "/home/ann/a/large"), ("w:/home/drop", "/home/drop/large"), ("w:/", "/home/large")):
+        limited = with_key(cluster, s3, rule)
+        upload, listed = upload_in_parts(limited, path, parts)
+        expect(limited.ask("GET", path, upload).texts("PartNumber") == ["1", "2"], f"{rule} lists its parts")
+        expect(list_keys(s3, "home")[0] == [], "they are no objects")
+        uploads = limited.ask("GET", "/home", {"uploads": ""})
+        expect(uploads.texts("UploadId") == ([upload["uploadId"]] if "r" in rule[:2] else []), f"the uploads that {rule} sees")
+        expect_status(limited.ask("POST", path, upload, body=listed), 200, f"{rule} completes its upload")
+        expect(s3.ask("GET", path).body == parts[1][0] + b"end", "the object")
+        upload, _ = upload_in_parts(limited, path, {})
+        if rule.startswith("w"):
+            copied = limited.ask("PUT", path, {"partNumber": "1", **upload}, {"x-amz-copy-source": path})
+            expect_refusal(copied, "AccessDenied", "a part that it could read")
+        expect_status(limited.ask("DELETE", path, upload), 204, f"{rule} aborts an upload")
+        expect_status(s3.ask("DELETE", path), 204, "delete the object")
+    ann = with_key(cluster, s3, "rw:/home/ann")
+    expect_refusal(ann.ask("POST", "/home/bob/large", {"uploads": ""}), "AccessDenied", "an upload to another directory")
+    upload_in_parts(ann, "/home/ann/abandoned", {1: (b"1", {})})
+    expect_status(s3.ask("DELETE", "/home"), 204, "an unfinished upload does not keep its bucket")
 
 
 def public_buckets(cluster, s3, other):
@@ -262,10 +403,15 @@ def public_buckets(cluster, s3, other):
                status("/site/page", "PUT"), status("/site/page", "DELETE"), status("/private/secret")]
     expect(set(refused) == {401}, f"and nothing else: {refused}")
     expect(status("/site/.vortex-versions/=page/" + old) == 404, "noncurrent versions have no key")
+    listing = {**statement, "Action": ["s3:GetBucketLocation", "s3:ListBucket"], "Resource": ["arn:aws:s3:::site"]}
+    for statements, wanted in (([listing, statement], 200), ([statement], 401), ([statement, listing], 200)):
+        expect_status(s3.ask("PUT", "/site", {"policy": ""}, body=json.dumps({"Statement": statements}).encode()), 204, "another policy")
+        shown = json.loads(s3.ask("GET", "/site", {"policy": ""}).body)["Statement"]
+        expect((status("/site"), len(shown)) == (wanted, len(statements)), f"the list is public if the policy says so: {shown}")
     cluster.run("snapshot", "create", "/site", "then")
     expect(status("/site/.snapshots/then/page") == 404, "snapshots are not public")
     expect_status(s3.ask("DELETE", "/site", {"policy": ""}), 204, "withdraw the policy")
-    expect(status("/site/page") == 401, "the objects are private at once")
+    expect(status("/site/page") == status("/site") == 401, "the objects are private at once")
     expect(not [key for key in cluster.json("key", "list")["keys"] if "public" in key["label"]], "the key of the bucket is revoked")
     expect_status(s3.ask("PUT", "/site", {"acl": ""}, headers={"x-amz-acl": "public-read"}), 200, "publish with a list")
     expect([status("/site"), status("/site/marked"), status("/site/page"), status("/site", versions="")] == [200, 200, 401, 401],
@@ -362,6 +508,11 @@ def main(programs):
         racing_versions(cluster, clients)
         lifecycle(cluster, s3)
         forms_and_parts(s3)
+        copy_sources(s3)
+        uploads_of_limited_keys(cluster, s3)
+        copied_parts(cluster, s3)
+        checksums_and_habits_of_minio(s3)
+        descriptions_of_content(cluster, s3)
         public_buckets(cluster, s3, other)
         ranges_and_gzip(s3)
         signatures_v2(s3)

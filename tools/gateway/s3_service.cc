@@ -73,7 +73,8 @@ Operation operation_for(const HttpRequest& request, const ObjectName& name) {
   const std::string* version = request.parameter("versionId");
   if (version && !is_version_id(*version)) return invalid_version;
   if (names_setting(request)) return setting_operation(request.method);
-  if (demands_protection(request)) return not_implemented;
+  // With "events", clients of MinIO wait for notifications.
+  if (demands_protection(request) || request.parameter("events")) return not_implemented;
   const std::string_view owner = request.header("x-amz-expected-bucket-owner");
   if (!owner.empty() && owner != kOwner) return belongs_to_another;
   if (name.bucket.empty()) return request.method == "GET" ? list_buckets : not_allowed;
@@ -147,7 +148,7 @@ Task<Reply> S3Service::perform(HttpConnection& http, Caller caller, TransferLimi
   if (!client.ok()) co_return explain(client.error(), s3::kInvalidAccessKeyId);
   auto settings = co_await buckets_.find(name.bucket);
   if (!settings.ok()) co_return explain(settings.error(), s3::kNoSuchBucket);
-  S3Request at(http, (*client)->parts, limits, buckets_);
+  S3Request at(http, (*client)->parts, limits, buckets_, sync_metadata_);
   http.set_user(caller.id);
   at.settings = std::move(*settings);
   at.signer = std::move(caller.id);
@@ -239,9 +240,8 @@ Task<Reply> S3Service::answer_anonymous(HttpConnection& http) {
   const ObjectName name = object_in(http.request(), domain_);
   const Operation operation = operation_for(http.request(), name);
   if (!is_public_operation(http.request(), operation)) co_return refuse(s3::kAccessDenied);
-  Publication kind = Publication::policy;
-  Result<Caller> caller(Code::permission_denied);
-  if (operation == get_object) caller = co_await find_publisher(http, name.bucket, kind);
+  Publication kind = operation == get_object ? Publication::policy : Publication::listing;
+  Result<Caller> caller = co_await find_publisher(http, name.bucket, kind);
   if (caller.is(Code::permission_denied)) {
     kind = Publication::acl;
     caller = co_await find_publisher(http, name.bucket, kind);

@@ -1,13 +1,14 @@
-// Multipart uploads. Their parts are files in a directory of the bucket until the object is complete:
-//   /BUCKET/.vortex-uploads/ID/part-00001
+// Multipart uploads. Their parts are files until the object is complete, in the first directory on the way to the
+// object that the client may write to: /BUCKET/[PREFIX/].vortex-uploads/ID/part-00001
 #include <algorithm>
 #include <array>
 #include <charconv>
 #include <map>
 
 #include "base/hash.h"
-#include "base/task_group.h"
-#include "node/transfer/joined_ranges.h"
+#include "node/access/rights.h"
+#include "node/access/unfinished_uploads.h"
+#include "tools/gateway/copied_content.h"
 #include "tools/gateway/dates.h"
 #include "tools/gateway/download.h"
 #include "tools/gateway/hashed_source.h"
@@ -17,6 +18,7 @@
 #include "tools/gateway/object_parts.h"
 #include "tools/gateway/object_writer.h"
 #include "tools/gateway/s3_objects.h"
+#include "tools/gateway/slow_response.h"
 #include "tools/gateway/xml.h"
 
 namespace vnetfs::gateway {
@@ -26,14 +28,12 @@ namespace {
 constexpr std::uint64_t kPartSizeMin = 5 * kMiB;
 constexpr std::size_t kPartListMax = 4 * kMiB;
 constexpr std::uint32_t kUploadPage = 1000;
-constexpr std::size_t kUploadIdBytes = 16;
 // The algorithm of the checksums that the client has announced, and the type of that of the object.
 constexpr std::string_view kAnnouncedAttribute = "user.s3.announced-checksum";
 constexpr std::string_view kWhole = "FULL_OBJECT", kComposite = "COMPOSITE";
 constexpr std::string_view kPartName = "part-";
-// Joining more than this can take so long that the client needs a sign of life.
+// Joining more than this gets a slow response.
 constexpr std::uint64_t kLongJoin = 4 * kGiB;
-constexpr Duration kSignOfLife = seconds(5);
 // How often joining begins again because a part was replaced meanwhile.
 constexpr unsigned kJoinTries = 3;
 
@@ -42,23 +42,46 @@ std::string text_parameter(const HttpRequest& request, std::string_view name) {
   return value ? *value : std::string();
 }
 
-// It begins with the time, so that the uploads of one key are listed in the order in which they began.
-std::string new_upload_id(Env& env) {
-  constexpr std::size_t kTimeBytes = 6;
-  std::array<std::uint8_t, kUploadIdBytes> bytes;
+// The time, so that the uploads of one key are listed in the order in which they began; the length of the prefix whose
+// directory has the parts; and random bytes.
+using UploadId = std::array<std::uint8_t, node::kUploadIdDigits / 2>;
+constexpr std::size_t kUploadTimeBytes = 6;
+
+std::string new_upload_id(Env& env, std::size_t prefix_length) {
+  UploadId bytes;
   env.random().fill(bytes);
   auto now_ms = static_cast<std::uint64_t>(env.clock().wall_now().time_since_epoch() / milliseconds(1));
-  for (std::size_t i = kTimeBytes; i > 0; --i, now_ms >>= 8) bytes[i - 1] = static_cast<std::uint8_t>(now_ms);
+  for (std::size_t i = kUploadTimeBytes; i > 0; --i, now_ms >>= 8) bytes[i - 1] = static_cast<std::uint8_t>(now_ms);
+  bytes[kUploadTimeBytes] = static_cast<std::uint8_t>(prefix_length >> 8);
+  bytes[kUploadTimeBytes + 1] = static_cast<std::uint8_t>(prefix_length);
   return to_hex(bytes);
+}
+
+// For a new upload.
+Result<std::string> first_writable_prefix(const S3Request& at) {
+  const auto* rights = dynamic_cast<const node::Rights*>(at.access.rights.get());
+  for (const std::string& prefix : natural_prefixes(at.key))
+    if (rights && rights->allow(node::Permission::write, uploads_of(at.bucket, prefix))) return prefix;
+  return Error(Code::permission_denied, "an upload in parts requires the right to write to the object's directory");
 }
 
 // The directory of the upload that the request names.
 Result<std::string> upload_directory(const S3Request& at) {
   const std::string id = text_parameter(at.request, "uploadId");
-  std::array<std::uint8_t, kUploadIdBytes> bytes;
+  UploadId bytes;
   RETURN_IF_ERROR(path_of_bucket(at.bucket));
   if (!from_hex(id, bytes)) return Error(Code::not_found, "there is no such upload");
-  return uploads_of(at.bucket) + "/" + id;
+  const std::size_t length = std::size_t(bytes[kUploadTimeBytes]) << 8 | bytes[kUploadTimeBytes + 1];
+  for (const std::string& prefix : natural_prefixes(at.key))
+    if (prefix.size() == length) return uploads_of(at.bucket, prefix) + "/" + id;
+  return Error(Code::not_found, "the upload is for another key");
+}
+
+Task<Status> remove_upload(node::ClientParts& client, std::string directory) {
+  CO_RETURN_IF_ERROR(co_await client.names.remove_tree(directory, client.timeout));
+  // The last upload removes the directory of all.
+  (void)(co_await client.names.remove(parent_of(directory), net::RemoveWhat::directory, client.timeout)).ok();
+  co_return Status();
 }
 
 unsigned part_number(std::string_view text) {
@@ -192,7 +215,9 @@ Reply check_whole(const HttpRequest& request, const Parts& parts, Completion& ob
       return refuse(s3::kInvalidRequest,
                     "the checksum of the object cannot be verified: announce its algorithm when the upload begins, and "
                     "send that of each part");
-    if (field.value != object.labels.checksum->value) return refuse(s3::kBadDigest);
+    // The number of parts may be left out.
+    const std::string& right = object.labels.checksum->value;
+    if (field.value != right && field.value != right.substr(0, right.find('-'))) return refuse(s3::kBadDigest);
   }
   return Reply();
 }
@@ -239,14 +264,6 @@ Task<Reply> find_ranges(S3Request& at, Completion& object) {
   co_return co_await find_completed(at, object.labels.etag, std::move(refused));
 }
 
-Task<void> show_signs_of_life(HttpConnection& http, Env& env) {
-  Status alive = co_await sleep_for(env, kSignOfLife);
-  while (alive.ok()) {
-    alive = co_await http.write(as_bytes(" "));
-    if (alive.ok()) alive = co_await sleep_for(env, kSignOfLife);
-  }
-}
-
 // Requests to complete an upload with the same parts are one operation, so that the object is stored once: not again
 // when the first response was lost, and the object has been replaced since. With other parts it is another object.
 void name_operation(const std::string& upload_id, const std::vector<PartClaim>& claims, node::Change& change) {
@@ -281,36 +298,12 @@ Task<Reply> join_parts(S3Request& at, Completion object, ObjectTarget& target) {
   }
   if (stored.is(Code::not_found)) co_return co_await find_completed(at, object.labels.etag, refuse(s3::kNoSuchUpload));
   if (!stored.ok()) co_return explain_store(stored.error(), target);
-  auto removed = co_await at.client.names.remove_tree(object.upload.directory, at.client.timeout);
-  // The last upload removes the directory of all.
-  if (removed.ok())
-    (void)(co_await at.client.names.remove(uploads_of(at.bucket), net::RemoveWhat::directory, at.client.timeout)).ok();
+  (void)(co_await remove_upload(at.client, object.upload.directory)).ok();
   Reply reply = xml_reply(completed_xml(at, object.labels));
   // Without attributes, this is the result of an earlier attempt, which may have had another id for its version.
   if (stored->attributes.xattrs.empty()) co_return co_await find_completed(at, object.labels.etag, std::move(reply));
   describe_stored(at, target, *stored, reply.head);
   co_return reply;
-}
-
-// Sends the header of a successful response before the work begins, as AWS does, and white space until it is done. An
-// error follows in the body.
-Task<Reply> join_slowly(S3Request& at, Completion object, ObjectTarget& target) {
-  HttpResponse response;
-  response.add("Content-Type", "application/xml");
-  Status begun = co_await at.http.begin_response(std::move(response), std::nullopt);
-  const std::string declaration = XmlWriter::declaration();
-  if (begun.ok()) begun = co_await at.http.write(as_bytes(declaration));
-  if (!begun.ok()) co_return already_sent();
-  TaskGroup signs(at.client.env.loop());
-  signs.spawn(show_signs_of_life(at.http, at.client.env));
-  Reply reply = co_await join_parts(at, std::move(object), target);
-  co_await signs.stop();
-  if (reply.error) reply.body = error_xml(reply, at.request.path, std::string());
-  const std::string_view body = std::string_view(reply.body).substr(declaration.size());
-  Status sent = co_await at.http.write(as_bytes(body));
-  if (sent.ok()) sent = co_await at.http.end_body();
-  if (!sent.ok()) at.http.close();
-  co_return already_sent();
 }
 
 // Finds the range of the object that x-amz-copy-source names, for a part. Without it, the reply says why.
@@ -338,16 +331,7 @@ Task<Reply> find_copied_range(S3Request& at, node::SourceRange& into) {
   co_return Reply();
 }
 
-Task<Reply> copy_part(S3Request& at, std::string path, std::string algorithm) {
-  std::vector<node::SourceRange> ranges(1);
-  Reply refused = co_await find_copied_range(at, ranges.front());
-  if (refused.error) co_return refused;
-  const std::uint64_t size = ranges.front().length;
-  node::ClientParts& client = at.client;
-  node::JoinedRanges content(client.env, client.files, client.holders, std::move(ranges), client.timeout);
-  ObjectChecksum announced;
-  announced.algorithm = std::move(algorithm);
-  HashedSource hashed(content, std::move(announced));
+Task<Reply> store_copied_part(S3Request& at, std::string path, HashedSource& hashed, std::uint64_t size) {
   ObjectWriter writer(at.client, at.limits.uploads, [&hashed] { return hashed.labels(); });
   auto stored = co_await writer.store(std::move(path), hashed, object_options(at.client, size));
   if (!stored.ok()) co_return explain(stored.error(), s3::kNoSuchUpload);
@@ -355,6 +339,14 @@ Task<Reply> copy_part(S3Request& at, std::string path, std::string algorithm) {
   xml.add("LastModified", iso_date(stored->attributes.modified)).add("ETag", "\"" + hashed.labels().etag + "\"");
   if (const auto& checksum = hashed.labels().checksum) xml.add(checksum->element(), checksum->value);
   co_return xml_reply(xml.finish());
+}
+
+Task<Reply> copy_part(S3Request& at, std::string path, std::string algorithm) {
+  node::SourceRange range;
+  Reply refused = co_await find_copied_range(at, range);
+  if (refused.error) co_return refused;
+  StoreCopy store = [&](HashedSource& content) { return store_copied_part(at, path, content, range.length); };
+  co_return co_await copy_content(at, range, std::move(algorithm), std::move(store));
 }
 
 }  // namespace
@@ -368,7 +360,10 @@ Task<Reply> create_upload(S3Request& at) {
   if (!checksum.ok()) co_return refuse(s3::kInvalidRequest, std::string(checksum.error().message()));
   set_attribute(*metadata, text_attribute(kUploadKeyAttribute, at.key));
   if (!checksum->empty()) set_attribute(*metadata, text_attribute(kAnnouncedAttribute, *checksum));
-  const std::string id = new_upload_id(at.client.env), directory = uploads_of(at.bucket) + "/" + id;
+  const auto prefix = first_writable_prefix(at);
+  if (!prefix.ok()) co_return explain(prefix.error(), s3::kNoSuchKey);
+  const std::string id = new_upload_id(at.client.env, prefix->size());
+  const std::string directory = uploads_of(at.bucket, *prefix) + "/" + id;
   node::Attributes attributes;
   attributes.mode = 0755;
   attributes.xattrs = std::move(*metadata);
@@ -437,16 +432,17 @@ Task<Reply> complete_upload(S3Request& at) {
   if (object.ranges.empty()) co_return found;
   std::uint64_t size = 0;
   for (const node::SourceRange& range : object.ranges) size += range.length;
-  if (size > kLongJoin) co_return co_await join_slowly(at, std::move(object), target);
-  co_return co_await join_parts(at, std::move(object), target);
+  Task<Reply> join = join_parts(at, std::move(object), target);
+  if (size <= kLongJoin) co_return co_await std::move(join);
+  SlowResponse response(at.client.env, at.http);
+  co_return co_await response.send(std::move(join));
 }
 
 Task<Reply> abort_upload(S3Request& at) {
   auto upload = co_await find_upload(at);
   if (!upload.ok()) co_return explain(upload.error(), s3::kNoSuchUpload);
-  auto removed = co_await at.client.names.remove_tree(upload->directory, at.client.timeout);
+  const Status removed = co_await remove_upload(at.client, upload->directory);
   if (!removed.ok()) co_return explain(removed.error(), s3::kNoSuchUpload);
-  (void)(co_await at.client.names.remove(uploads_of(at.bucket), net::RemoveWhat::directory, at.client.timeout)).ok();
   co_return Reply(204);
 }
 
