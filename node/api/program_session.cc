@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "node/access/link_rights.h"
+
 namespace vnetfs::node {
 
 namespace {
@@ -19,10 +21,12 @@ MountOptions mount_options(const Path& directory, Duration timeout) {
 
 }  // namespace
 
-// Resolves a path as the kernel does for a mount. Its inodes stay known as long as it exists.
+// Resolves a path as the kernel does for a mount, but observes the rights of symbolic links as nodes do. Its inodes
+// stay known as long as it exists.
 class ProgramSession::Walk {
  public:
-  explicit Walk(ProgramSession& session) : session_(session), mount_(session.mount_), directories_(1, &mount_.root()) {}
+  explicit Walk(ProgramSession& session)
+      : session_(session), mount_(session.mount_), directories_(1, &mount_.root()), path_(session.directory_) {}
   ~Walk() {
     for (MountedInode* inode : known_) mount_.forget(*inode, 1);
   }
@@ -32,18 +36,26 @@ class ProgramSession::Walk {
   // Null if only the last name is missing.
   Task<Result<MountedInode*>> find(std::vector<std::string> names) {
     todo_.assign(names.rbegin(), names.rend());
+    Path requested = path_;
+    requested.names.insert(requested.names.end(), names.begin(), names.end());
     while (!todo_.empty()) {
       name_ = std::move(todo_.back());
       todo_.pop_back();
       if (name_ == "..") {
         if (directories_.size() == 1 && !session_.directory_.root()) co_return outside();
-        if (directories_.size() > 1) directories_.pop_back();
+        CO_RETURN_IF_ERROR(co_await leave_directories(std::max<std::size_t>(directories_.size() - 1, 1)));
         continue;
       }
+      if (!rights_.may_enter(named())) co_return LinkRights::denied(requested);
       auto entry = co_await mount_.look_up(directory(), name_);
+      // An open file can be read and changed.
+      const bool ends = todo_.empty() && (!entry.ok() || entry->inode->type != FileType::symlink);
+      const bool permitted = rights_.permit(Permission::read, named()) && rights_.permit(Permission::write, named());
+      if (entry.ok()) known_.push_back(entry->inode);
+      if (ends && !permitted) co_return LinkRights::denied(requested);
       if (entry.is(Code::not_found) && todo_.empty()) co_return static_cast<MountedInode*>(nullptr);
       if (!entry.ok()) co_return entry.error();
-      MountedInode* inode = known_.emplace_back(entry->inode);
+      MountedInode* inode = entry->inode;
       if (inode->type == FileType::symlink) {
         CO_RETURN_IF_ERROR(co_await follow(*inode));
         continue;
@@ -51,6 +63,7 @@ class ProgramSession::Walk {
       if (todo_.empty()) co_return inode;
       if (!inode->directory()) co_return Code::not_directory;
       directories_.push_back(inode);
+      path_.names.push_back(name_);
     }
     co_return &directory();
   }
@@ -64,13 +77,30 @@ class ProgramSession::Walk {
 
  private:
   MountedInode& directory() { return *directories_.back(); }
+  Path named() const {
+    Path path = path_;
+    path.names.push_back(name_);
+    return path;
+  }
+  Task<Status> leave_directories(std::size_t depth) {
+    for (; directories_.size() > depth; directories_.pop_back()) {
+      Attributes attributes;
+      CO_ASSIGN_OR_RETURN(attributes.xattrs, co_await mount_.xattrs(directory()));
+      rights_.leave(path_, attributes);
+      path_.names.pop_back();
+    }
+    co_return Status();
+  }
   Task<Status> follow(MountedInode& link) {
     if (++links_ > kLinksFollowed) co_return Error(Code::invalid_path, "too many levels of symbolic links");
     CO_ASSIGN_OR_RETURN(const std::string text, co_await mount_.read_link(link));
     CO_ASSIGN_OR_RETURN(LinkTarget target, LinkTarget::parse(text));
+    Attributes attributes;
+    CO_ASSIGN_OR_RETURN(attributes.xattrs, co_await mount_.xattrs(link));
+    CO_RETURN_IF_ERROR(rights_.follow(named(), attributes, target));
     if (target.absolute) {
       CO_RETURN_IF_ERROR(session_.enter(target.names));
-      directories_.resize(1);
+      CO_RETURN_IF_ERROR(co_await leave_directories(1));
     }
     todo_.insert(todo_.end(), target.names.rbegin(), target.names.rend());
     co_return Status();
@@ -79,6 +109,8 @@ class ProgramSession::Walk {
   ProgramSession& session_;
   Mount& mount_;
   std::vector<MountedInode*> directories_, known_;
+  Path path_;  // of the last of `directories_`
+  LinkRights rights_;
   std::vector<std::string> todo_;  // in reverse order
   std::string name_;
   unsigned links_ = 0;

@@ -1,6 +1,7 @@
 // Changing modes, owners, times, extended attributes and policies.
 #include <algorithm>
 
+#include "node/access/link_rights.h"
 #include "node/namespace/run_with_retries.h"
 #include "node/protocol/access_time.h"
 #include "node/schema/xattrs.h"
@@ -19,7 +20,9 @@ Status set_xattr(std::vector<Xattr>& xattrs, const Xattr& xattr, const Attribute
     return Error(Code::exists, "the extended attribute \"" + xattr.name + "\" already exists");
   if (!there && change.xattrs_there)
     return Error(Code::not_found, "there is no extended attribute \"" + xattr.name + "\"");
-  if (there) {
+  if (xattr.name == kLinkRightsAttribute) {
+    narrow_link_rights(xattrs, decode_link_rights(xattr.value));
+  } else if (there) {
     position->value = xattr.value;
   } else {
     xattrs.insert(position, xattr);

@@ -32,11 +32,6 @@ Status Caller::check_replicas(std::uint32_t replicas) const {
                                             " copies require an administration key");
 }
 
-Status Caller::check_directory(Path path) const {
-  path.names.pop_back();
-  return may(Permission::write, path) ? Status() : Status(denied("write", path));
-}
-
 Error Caller::denied(std::string_view action, const Path& path) const {
   return Error(Code::permission_denied,
                "permission denied: key \"" + name + "\" cannot " + std::string(action) + " " + path.to_string());

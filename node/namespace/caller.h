@@ -29,9 +29,6 @@ struct Caller {
   // permission does not imply read permission.
   Status check_exposure(const Path& from, const Path& to) const;
   Status check_replicas(std::uint32_t replicas) const;
-  // `permission_denied` unless the caller may write to the directory of this path. A name that may be a symbolic link
-  // requires this: other callers follow it to any place in its directory.
-  Status check_directory(Path path) const;
   // The error for a request that is not permitted; `action` is a verb: "read".
   Error denied(std::string_view action, const Path& path) const;
   // Sets the owner of a new file, unless the request names one.

@@ -1,4 +1,5 @@
 // Hard links. With a file's second name, its inode moves from the entry to a record of its own.
+#include "node/access/link_rights.h"
 #include "node/namespace/quota_checks.h"
 #include "node/namespace/run_with_retries.h"
 #include "node/schema/path.h"
@@ -7,7 +8,7 @@ namespace vnetfs::node {
 
 Task<Tree::Attempt> Tree::try_link(const FoundDirectory& directory, std::string name, const Change& change,
                                    RetryState& retry, const FoundDirectory& from_directory,
-                                   const std::string& from_name) {
+                                   const std::string& from_name, const MoverRights& mover) {
   CO_ASSIGN_OR_RETURN(Slot from, co_await find_to_change(from_directory, from_name, retry));
   if (!from.exists()) co_return Code::not_found;
   CO_ASSIGN_OR_RETURN(Slot to, co_await find_to_change(directory, name, retry));
@@ -26,6 +27,7 @@ Task<Tree::Attempt> Tree::try_link(const FoundDirectory& directory, std::string 
   Inode inode = loaded->inode;
   if (inode.links >= kLinksMax) co_return Error(Code::too_large, "the file has the maximum number of hard links");
   ++inode.links;
+  if (mover && inode.type == FileType::symlink) narrow_link_rights(inode.attributes.xattrs, *mover);
   inode.attributes.changed = now;
   inode.version = next_version(inode.version, now);
   NamespacePlan plan;
@@ -46,11 +48,11 @@ Task<Tree::Attempt> Tree::try_link(const FoundDirectory& directory, std::string 
 }
 
 Task<Result<Inode>> Tree::link(FoundDirectory directory, std::string name, FoundDirectory to_directory,
-                               std::string to_name, Change change) {
+                               std::string to_name, Change change, MoverRights mover) {
   CO_RETURN_IF_ERROR(check_name(name));
   CO_RETURN_IF_ERROR(check_name(to_name));
   co_return co_await run_with_retries(std::move(to_directory), std::move(to_name), std::move(change), &Tree::try_link,
-                                      std::move(directory), std::move(name));
+                                      std::move(directory), std::move(name), std::move(mover));
 }
 
 }  // namespace vnetfs::node

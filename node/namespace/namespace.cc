@@ -45,7 +45,10 @@ Task<Result<Namespace::Found>> Namespace::look_up(Caller caller, std::string pat
   }
   handle.id = found.inode.id;
   handle.directory = found.inode.type == FileType::directory;
-  found.handle = handles_.issue(std::move(handle), caller.key);
+  // Changes through a handle do not pass the links again.
+  const bool gains =
+      at.links && caller.may(Permission::write, at.path) && !at.links->permit(Permission::write, at.path);
+  if (!gains) found.handle = handles_.issue(std::move(handle), caller.key);
   co_return found;
 }
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "node/access/file_handle.h"
+#include "node/access/link_rights.h"
 #include "node/namespace/caller.h"
 #include "node/namespace/directory_paths.h"
 #include "node/namespace/tree.h"
@@ -20,11 +21,11 @@ struct Resolved {
   FoundDirectory directory;  // contains the name
   std::string name;          // empty if the path names `directory` itself: the root, or the directory of a handle
   bool wants_directory = false;
-  std::optional<Slot> slot;            // the entry, if it was read on the way
-  std::vector<Path> link_directories;  // where the symbolic links were that were followed
-  std::optional<Id> file;              // the file's id, if its handle was given instead of a path
-  std::optional<Id> lock_hold;         // as in the handle
-  std::int64_t expires = 0;            // of the handle; 0: the path began at the root
+  std::optional<Slot> slot;         // the entry, if it was read on the way
+  std::optional<LinkRights> links;  // if symbolic links were followed
+  std::optional<Id> file;           // the file's id, if its handle was given instead of a path
+  std::optional<Id> lock_hold;      // as in the handle
+  std::int64_t expires = 0;         // of the handle; 0: the path began at the root
 
   bool root() const { return name.empty(); }
   // Changes made through a handle only apply to its file, not to another one that has its name now.
@@ -66,12 +67,11 @@ class Namespace {
   Tree& tree() { return tree_; }
 
   // Resolves a path; the last component need not exist. `permission_denied` unless the caller has the permission both
-  // on the path as given and on the resolved path.
+  // on the path as given and on the resolved path, and the symbolic links on the way permit it (LinkRights).
   Task<Result<Resolved>> resolve(Caller caller, std::string path, Permission right, FollowSymlinks follow,
                                  Duration timeout);
 
-  // Resolves the path of a file to be written. For a client, symbolic links may only lead to places in their own
-  // directory: another client may have created them to redirect this one.
+  // Resolves the path of a file to be written.
   Task<Result<Resolved>> resolve_file(Caller caller, std::string path, FollowSymlinks follow, Duration timeout);
 
   // Resolves a path to the directory that it names.
@@ -155,6 +155,9 @@ class Namespace {
   struct Walk;
   Task<Result<Slot>> next_slot(Walk& walk, const std::string& name, Duration timeout);
   Task<Status> step(Walk& walk, std::string name, bool last, FollowSymlinks follow, Duration timeout);
+  Task<Status> follow_link(Walk& walk, std::string name, Entry entry, bool last, Duration timeout);
+  // Leaves all directories but the first `depth`, as the target of a symbolic link demands.
+  Task<Status> leave_directories(Walk& walk, std::size_t depth, Duration timeout);
   // The error if the inode found for this path is not the one that a handle names, or not a directory as required.
   static Status check_found(const Resolved& at, const Inode& inode);
   // Resolves a name to be created, moved or removed: a trailing slash does not follow a symbolic link.

@@ -1,4 +1,5 @@
 // Changes by path: each resolves its path, and does so again if the directory was renamed before the change.
+#include <algorithm>
 #include <functional>
 
 #include "node/namespace/hide_content.h"
@@ -55,7 +56,6 @@ Task<Result<Inode>> Namespace::try_symlink(const Caller& caller, std::string pat
                                            const std::string& target, const Attributes& attributes) {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, std::move(path), change.timeout));
   if (at.root()) co_return Code::exists;
-  CO_RETURN_IF_ERROR(caller.check_directory(at.path));
   if (at.wants_directory) co_return co_await missing(at, change.timeout);
   co_return co_await tree_.symlink(at.directory, at.name, target, attributes, change);
 }
@@ -63,6 +63,7 @@ Task<Result<Inode>> Namespace::try_symlink(const Caller& caller, std::string pat
 Task<Result<Inode>> Namespace::symlink(Caller caller, std::string target, std::string path, Attributes attributes,
                                        Change change) {
   caller.own(attributes);
+  if (caller.rights) narrow_link_rights(attributes.xattrs, *caller.rights);
   co_return co_await repeat_if_moved(&Namespace::try_symlink, std::move(caller), std::move(path), std::move(change),
                                      std::cref(target), std::cref(attributes));
 }
@@ -96,11 +97,10 @@ Task<Result<Inode>> Namespace::try_link(const Caller& caller, std::string path, 
   }
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, to, change.timeout));
   if (at.root()) co_return Code::exists;
-  CO_RETURN_IF_ERROR(caller.check_directory(at.path));
   CO_RETURN_IF_ERROR(caller.check_exposure(from.path, at.path));
   if (at.wants_directory) co_return co_await missing(at, change.timeout);
   if (from.root()) co_return Error(Code::is_directory, "directories cannot have hard links");
-  auto linked = co_await tree_.link(from.directory, from.name, at.directory, at.name, change);
+  auto linked = co_await tree_.link(from.directory, from.name, at.directory, at.name, change, caller.rights);
   if (linked.ok()) hide_content(caller, from.path, *linked);
   co_return linked;
 }
@@ -130,6 +130,11 @@ Task<Result<Inode>> Namespace::try_set(const Caller& caller, std::string path, c
 Task<Result<Inode>> Namespace::set(Caller caller, std::string path, FollowSymlinks follow, AttributeChange attributes,
                                    Change change) {
   if (attributes.policy) CO_RETURN_IF_ERROR(caller.check_replicas(attributes.policy->replicas));
+  const Path everything;
+  const bool unrestricted = caller.may(Permission::read, everything) && caller.may(Permission::write, everything);
+  if (!unrestricted && std::ranges::count(attributes.xattrs_gone, kLinkRightsAttribute) > 0)
+    co_return Error(Code::permission_denied,
+                    "permission denied: removing " + std::string(kLinkRightsAttribute) + " requires a key with rw:/");
   co_return co_await repeat_if_moved(&Namespace::try_set, std::move(caller), std::move(path), std::move(change), follow,
                                      std::cref(attributes));
 }
@@ -173,19 +178,17 @@ Task<Status> Namespace::try_rename(const Caller& caller, std::string path, const
   CO_ASSIGN_OR_RETURN(Resolved from, co_await resolve_name(caller, std::move(path), change.timeout));
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, to, change.timeout));
   if (from.root() || at.root()) co_return Error(Code::in_use, "the root directory cannot be moved");
-  CO_RETURN_IF_ERROR(caller.check_directory(at.path));
   CO_RETURN_IF_ERROR(caller.check_exposure(from.path, at.path));
   CO_RETURN_IF_ERROR(co_await check_quota_stays(tree_, caller, from, change.timeout));
+  CO_RETURN_IF_ERROR(co_await check_quota_stays(tree_, caller, at, change.timeout));
+  options.mover = caller.rights;
   // Files that are open keep the permissions of the path where they were looked up, and for a moment so do the handles
   // of a directory. What others store in it after a move must not become readable through them.
   const Status exposed = caller.check_exposure(at.path, from.path);
   options.files_only = !exposed.ok();
   if (!options.other_name.empty() && !permits_other_name(caller, at.path, options.other_name))
     options.other_name.clear();
-  if (options.exchange) {
-    CO_RETURN_IF_ERROR(caller.check_directory(from.path));
-    CO_RETURN_IF_ERROR(exposed);
-  }
+  if (options.exchange) CO_RETURN_IF_ERROR(exposed);
   if (from.wants_directory || at.wants_directory) {
     CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree_.entry(from.directory.id, from.name, change.timeout));
     if (!entry) co_return Code::not_found;

@@ -49,7 +49,9 @@ Task<Result<dht::Commit>> commit_within_quotas(Tree& tree, QuotaGuard& quotas, G
 
 Task<Status> check_quota_stays(Tree& tree, const Caller& caller, const Resolved& at, Duration timeout) {
   QuotaGuard* quotas = tree.quotas();
-  if (quotas == nullptr || caller.check_directory(at.path).ok()) co_return Status();
+  Path above = at.path;
+  above.names.pop_back();
+  if (quotas == nullptr || caller.may(Permission::write, above)) co_return Status();
   CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree.entry(at.directory.id, at.name, timeout));
   if (!entry || entry->kind != EntryKind::directory) co_return Status();
   CO_ASSIGN_OR_RETURN(const bool limited, co_await quotas->has_quota(entry->id, timeout));

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "dht/partition/limits.h"
+#include "node/access/link_rights.h"
 #include "node/namespace/other_name_check.h"
 #include "node/namespace/quota_checks.h"
 #include "node/namespace/run_with_retries.h"
@@ -20,6 +21,11 @@ bool is_directory(const Slot& slot) { return slot.exists() && slot.entry.kind ==
 
 bool contains(const std::vector<Ancestor>& directories, const Id& id) {
   return std::ranges::find(directories, id, &Ancestor::id) != directories.end();
+}
+
+void adjust_to_new_name(Inode& inode, const RenameOptions& options) {
+  std::vector<Xattr>& xattrs = inode.attributes.xattrs;
+  if (options.mover && inode.type == FileType::symlink) narrow_link_rights(xattrs, *options.mover);
 }
 
 }  // namespace
@@ -87,12 +93,14 @@ Status Tree::check_rename(const Slot& from, const Slot& to, const MovePaths& pat
   return Status();
 }
 
-Task<Status> Tree::plan_directory_move(NamespacePlan& plan, Id directory, EntryLocation to, RetryState& retry) {
+Task<Status> Tree::plan_directory_move(NamespacePlan& plan, Id directory, EntryLocation to, const MoverRights& mover,
+                                       RetryState& retry) {
   CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await load_header(directory, retry));
   CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await parts_of(loaded, retry));
   loaded.header.parent = to.directory;
   loaded.header.name = to.name;
   loaded.header.attributes.changed = wall_now();
+  if (mover) narrow_link_rights(loaded.header.attributes.xattrs, *mover);
   plan.require_version(loaded.key, loaded.version);
   plan.write(loaded.key, encode_record(loaded.header));
   plan.renew_parts(directory, parts);
@@ -100,18 +108,25 @@ Task<Status> Tree::plan_directory_move(NamespacePlan& plan, Id directory, EntryL
   co_return Status();
 }
 
-Task<Status> Tree::plan_file_move(NamespacePlan& plan, Slot from, EntryLocation to, RetryState& retry) {
-  Inode& inode = *from.entry.inode;
-  inode.attributes.changed = wall_now();
+Task<Status> Tree::plan_move(NamespacePlan& plan, Slot from, EntryLocation to, const RenameOptions& options,
+                             RetryState& retry) {
+  if (from.entry.kind == EntryKind::inode) {
+    Inode& inode = *from.entry.inode;
+    inode.attributes.changed = wall_now();
+    adjust_to_new_name(inode, options);
+    plan.write(to.key(), encode_record(from.entry));
+    co_return co_await plan_content_move(plan, inode, from.location.partition_key, to.partition_key, retry);
+  }
   plan.write(to.key(), encode_record(from.entry));
-  co_return co_await plan_content_move(plan, inode, from.location.partition_key, to.partition_key, retry);
-}
-
-Task<Status> Tree::plan_move(NamespacePlan& plan, Slot from, EntryLocation to, RetryState& retry) {
-  if (from.entry.kind == EntryKind::inode) co_return co_await plan_file_move(plan, std::move(from), to, retry);
-  plan.write(to.key(), encode_record(from.entry));
-  if (from.entry.kind == EntryKind::linked) co_return Status();
-  co_return co_await plan_directory_move(plan, from.entry.id, std::move(to), retry);
+  if (is_directory(from))
+    co_return co_await plan_directory_move(plan, from.entry.id, std::move(to), options.mover, retry);
+  CO_ASSIGN_OR_RETURN(const LoadedInode loaded, co_await load_inode(std::move(from), retry));
+  Inode inode = loaded.inode;
+  adjust_to_new_name(inode, options);
+  if (inode.attributes == loaded.inode.attributes) co_return Status();
+  plan.require_version(loaded.key, loaded.version);
+  plan.write(loaded.key, encode_record(inode));
+  co_return Status();
 }
 
 Task<Status> Tree::plan_rename(NamespacePlan& plan, const Slot& from, const Slot& to, RenameOptions options,
@@ -121,8 +136,8 @@ Task<Status> Tree::plan_rename(NamespacePlan& plan, const Slot& from, const Slot
   plan.require_version(from.location.key(), from.version);
   if (options.exchange) {
     plan.require_version(to.location.key(), to.version);
-    CO_RETURN_IF_ERROR(co_await plan_move(plan, to, from.location, retry));
-    co_return co_await plan_move(plan, from, to.location, retry);
+    CO_RETURN_IF_ERROR(co_await plan_move(plan, to, from.location, options, retry));
+    co_return co_await plan_move(plan, from, to.location, options, retry);
   }
   if (to.exists()) {
     const Precondition none;
@@ -131,7 +146,7 @@ Task<Status> Tree::plan_rename(NamespacePlan& plan, const Slot& from, const Slot
   } else {
     plan.name_free(to.location);
   }
-  CO_RETURN_IF_ERROR(co_await plan_move(plan, from, to.location, retry));
+  CO_RETURN_IF_ERROR(co_await plan_move(plan, from, to.location, options, retry));
   plan.erase(from.location.key());
   co_return Status();
 }

@@ -6,18 +6,6 @@
 
 namespace vnetfs::node {
 
-namespace {
-
-// A client with few rights can plant a link that would redirect the changes of one with more.
-Status check_links_stay_inside(const Resolved& at) {
-  auto leaves = [&at](const Path& directory) { return !directory.covers(at.path); };
-  if (std::ranges::none_of(at.link_directories, leaves)) return Status();
-  return Error(Code::invalid_path,
-               "a symbolic link leads out of its directory; if this is intended, use " + at.path.to_string());
-}
-
-}  // namespace
-
 // The state of a path resolution: the directories passed, and the components to come. The first directory is the root
 // or that of a handle.
 struct Namespace::Walk {
@@ -32,16 +20,18 @@ struct Namespace::Walk {
   bool wants_directory = false;
   std::optional<std::string> last;  // the last component, unless it is a directory that was entered
   std::optional<Slot> slot;         // the last component's entry, if it was read
-  std::vector<Path> link_directories;
-  std::vector<Slot> ahead;  // of the next names, in reverse order
+  LinkRights link_rights;
+  bool link_refuses = false;  // the reason for `permission_denied` is a link, not the caller
+  std::vector<Slot> ahead;    // of the next names, in reverse order
   std::shared_ptr<const Rights> rights;
 
   // After a symbolic link, the path may lead anywhere. Whether names exist there must not be revealed.
-  bool may_enter(const std::string& name) const {
+  bool may_enter(const std::string& name) {
     if (links == 0) return true;
     Path next = path();
     next.names.push_back(name);
-    return rights && rights->allow_traversal(next.to_string());
+    link_refuses = !link_rights.may_enter(next);
+    return !link_refuses && rights && rights->allow_traversal(next.to_string());
   }
 
   bool is_ahead(const std::string& name) const {
@@ -54,7 +44,6 @@ struct Namespace::Walk {
     directories.assign(1, first);
     base = std::move(path);
   }
-  void go_to_root() { begin_at(kRootDirectory, Path()); }
   void enter(const Id& id, std::string name) {
     Directory directory;
     directory.id = id;
@@ -75,7 +64,7 @@ struct Namespace::Walk {
     Resolved out;
     out.wants_directory = wants_directory;
     out.slot = std::move(slot);
-    out.link_directories = std::move(link_directories);
+    if (links > 0) out.links = std::move(link_rights);
     out.path = path();
     if (last) {
       out.path.names.push_back(*last);
@@ -104,18 +93,38 @@ Task<Result<Slot>> Namespace::next_slot(Walk& walk, const std::string& name, Dur
   co_return slot;
 }
 
+Task<Status> Namespace::leave_directories(Walk& walk, std::size_t depth, Duration timeout) {
+  if (depth == 0 && !walk.base.root()) {
+    if (base_) co_return Error(Code::invalid_path, "a symbolic link leads out of the snapshot");
+    // The directory may have been moved since its handle was issued, to where the caller may not look around.
+    co_return Error(Code::invalid_path, "a symbolic link leads above the directory of the handle");
+  }
+  for (; walk.directories.size() > std::max<std::size_t>(depth, 1); walk.directories.pop_back()) {
+    CO_ASSIGN_OR_RETURN(const Inode left, co_await tree_.directory(walk.directories.back().id, timeout));
+    walk.link_rights.leave(walk.path(), left.attributes);
+  }
+  co_return Status();
+}
+
+Task<Status> Namespace::follow_link(Walk& walk, std::string name, Entry entry, bool last, Duration timeout) {
+  if (++walk.links > kLinksFollowedMax) co_return Error(Code::invalid_path, "too many levels of symbolic links");
+  if (!entry.inode) {
+    CO_ASSIGN_OR_RETURN(entry.inode, co_await tree_.lookup(walk.directories.back().id, name, timeout));
+  }
+  CO_ASSIGN_OR_RETURN(LinkTarget target, LinkTarget::parse(entry.inode->target));
+  Path link = walk.path();
+  link.names.push_back(std::move(name));
+  CO_RETURN_IF_ERROR(walk.link_rights.follow(link, entry.inode->attributes, target));
+  if (target.absolute && base_) co_return Error(Code::invalid_path, "a symbolic link leads out of the snapshot");
+  if (target.absolute) CO_RETURN_IF_ERROR(co_await leave_directories(walk, 0, timeout));
+  if (last) walk.wants_directory = walk.wants_directory || target.directory;
+  walk.todo.insert(walk.todo.end(), target.names.rbegin(), target.names.rend());
+  co_return Status();
+}
+
 Task<Status> Namespace::step(Walk& walk, std::string name, bool last, FollowSymlinks follow, Duration timeout) {
   walk.slot.reset();
-  if (name == "..") {
-    if (walk.directories.size() > 1) {
-      walk.directories.pop_back();
-    } else if (!walk.base.root()) {
-      if (base_) co_return Error(Code::invalid_path, "a symbolic link leads out of the snapshot");
-      // The directory may have been moved since its handle was issued, to where the caller may not look around.
-      co_return Error(Code::invalid_path, "a symbolic link leads above the directory of the handle");
-    }
-    co_return Status();
-  }
+  if (name == "..") co_return co_await leave_directories(walk, walk.directories.size() - 1, timeout);
   if (!walk.may_enter(name)) co_return Code::permission_denied;
   // A link with a trailing slash is followed.
   if (last && follow == FollowSymlinks::no && !walk.wants_directory) {
@@ -130,31 +139,15 @@ Task<Status> Namespace::step(Walk& walk, std::string name, bool last, FollowSyml
     walk.slot = std::move(slot);
     co_return Status();
   }
-  bool link = slot.exists() && entry.type == FileType::symlink;
-  if (!link) {
-    // Reading finds snapshots before it comes here.
-    const bool in_snapshot = !last && !slot.exists() && name == kSnapshotsName && !base_;
-    if (in_snapshot) co_return snapshots_are_read_only();
-    if (!last && !slot.exists()) co_return Code::not_found;
-    if (!last) co_return Code::not_directory;
-    walk.last = std::move(name);
-    walk.slot = std::move(slot);
-    co_return Status();
-  }
-  if (++walk.links > kLinksFollowedMax) co_return Error(Code::invalid_path, "too many levels of symbolic links");
-  walk.link_directories.push_back(walk.path());
-  std::string text;
-  if (entry.inode) {
-    text = entry.inode->target;
-  } else {
-    CO_ASSIGN_OR_RETURN(Inode inode, co_await tree_.lookup(walk.directories.back().id, name, timeout));
-    text = inode.target;
-  }
-  CO_ASSIGN_OR_RETURN(LinkTarget target, LinkTarget::parse(text));
-  if (target.absolute && base_) co_return Error(Code::invalid_path, "a symbolic link leads out of the snapshot");
-  if (target.absolute) walk.go_to_root();
-  if (last) walk.wants_directory = walk.wants_directory || target.directory;
-  walk.todo.insert(walk.todo.end(), target.names.rbegin(), target.names.rend());
+  if (slot.exists() && entry.type == FileType::symlink)
+    co_return co_await follow_link(walk, std::move(name), std::move(slot.entry), last, timeout);
+  // Reading finds snapshots before it comes here.
+  const bool in_snapshot = !last && !slot.exists() && name == kSnapshotsName && !base_;
+  if (in_snapshot) co_return snapshots_are_read_only();
+  if (!last && !slot.exists()) co_return Code::not_found;
+  if (!last) co_return Code::not_directory;
+  walk.last = std::move(name);
+  walk.slot = std::move(slot);
   co_return Status();
 }
 
@@ -166,7 +159,7 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
   std::int64_t expires = 0;
   Walk walk;
   walk.rights = caller.rights;
-  walk.go_to_root();
+  walk.begin_at(kRootDirectory, Path());
   if (base_) walk.begin_at(base_->id, base_->path);
   std::string_view rest = text;
   if (FileHandles::begins(text)) {
@@ -202,23 +195,22 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
     walk.todo.pop_back();
     bool last = walk.todo.empty();
     Status stepped = co_await step(walk, std::move(name), last, follow, timeout);
-    if (stepped.is(Code::permission_denied)) co_return denied(whole);
+    if (stepped.is(Code::permission_denied)) co_return walk.link_refuses ? LinkRights::denied(whole) : denied(whole);
     CO_RETURN_IF_ERROR(std::move(stepped));
   }
   Resolved resolved = walk.resolved();
   resolved.expires = expires;
+  if (resolved.links && !resolved.links->permit(right, resolved.path)) co_return LinkRights::denied(whole);
   if (!caller.may(right, resolved.path)) co_return denied(whole);
   co_return resolved;
 }
 
 Task<Result<Resolved>> Namespace::resolve_name(Caller caller, std::string path, Duration timeout) {
-  const bool client = !caller.key.empty();
   bool slash = path.size() > 1 && path.ends_with('/');
   while (path.size() > 1 && path.ends_with('/')) path.pop_back();
   CO_ASSIGN_OR_RETURN(Resolved resolved, co_await resolve(std::move(caller), std::move(path), Permission::write,
                                                           FollowSymlinks::no, timeout));
   if (resolved.file) co_return Error(Code::invalid_argument, "a file handle has no name that could be changed");
-  if (client) CO_RETURN_IF_ERROR(check_links_stay_inside(resolved));
   CO_RETURN_IF_ERROR(co_await check_reserved(resolved, timeout));
   resolved.wants_directory = slash;
   co_return resolved;
@@ -233,7 +225,6 @@ Task<Status> Namespace::check_reserved(const Resolved& at, Duration timeout) {
 
 Task<Result<Resolved>> Namespace::resolve_file(Caller caller, std::string path, FollowSymlinks follow,
                                                Duration timeout) {
-  const bool client = !caller.key.empty();
   Resolved at;
   if (FileHandles::begins(path)) {
     CO_ASSIGN_OR_RETURN(at, co_await resolve(caller, path, Permission::write, FollowSymlinks::no, timeout));
@@ -247,7 +238,6 @@ Task<Result<Resolved>> Namespace::resolve_file(Caller caller, std::string path, 
     CO_RETURN_IF_ERROR(co_await check_reserved(at, timeout));
   }
   if (at.root() || at.wants_directory) co_return Code::is_directory;
-  if (client) CO_RETURN_IF_ERROR(check_links_stay_inside(at));
   co_return at;
 }
 

@@ -4,6 +4,7 @@
 #include <functional>
 #include <iterator>
 
+#include "node/access/link_rights.h"
 #include "node/namespace/run_with_retries.h"
 
 namespace vnetfs::node {
@@ -93,7 +94,8 @@ Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, Entry& 
   return to_inode(std::move(header));
 }
 
-Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, Entry& entry, const EntryLocation& to) {
+Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, Entry& entry, const EntryLocation& to,
+                                          const MoverRights& mover) {
   if (entry.kind == EntryKind::directory) {
     const dht::Key kept = trashed_quota_key(tree_, record.partition_key, entry.id);
     CO_ASSIGN_OR_RETURN(auto quota, co_await tree_.records_.get(kept, tree_.time_left(retry_)));
@@ -111,6 +113,7 @@ Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, Entry& entr
   Inode& inode = loaded.inode;
   inode.attributes.changed = now;
   inode.version = next_version(inode.version, now);
+  if (mover && inode.type == FileType::symlink) narrow_link_rights(inode.attributes.xattrs, *mover);
   if (entry.kind == EntryKind::inode) {
     entry = entry_with(inode);
     CO_RETURN_IF_ERROR(co_await tree_.plan_content_move(plan_, inode, record.partition_key, to.partition_key, retry_));
@@ -175,7 +178,7 @@ Task<Result<std::size_t>> TrashChanges::purge_all(Tree& tree, std::vector<dht::R
 }
 
 Task<Tree::Attempt> Tree::try_restore(const FoundDirectory& directory, std::string name, const Change& change,
-                                      RetryState& retry, const dht::Record& trashed) {
+                                      RetryState& retry, const dht::Record& trashed, const MoverRights& mover) {
   if (retry.seen) co_return Code::exists;
   CO_ASSIGN_OR_RETURN(const TrashRecord record, decode_record<TrashRecord>(trashed.value));
   CO_ASSIGN_OR_RETURN(Entry entry, decode_entry(record.entry));
@@ -184,7 +187,7 @@ Task<Tree::Attempt> Tree::try_restore(const FoundDirectory& directory, std::stri
   plan.require_version(trashed.key, trashed.version);
   plan.erase(trashed.key);
   TrashChanges changes(*this, plan, retry);
-  auto inode = co_await changes.restore(record, entry, location);
+  auto inode = co_await changes.restore(record, entry, location, mover);
   if (retry.attempts > 0 || inode.is(Code::stale)) {
     CO_ASSIGN_OR_RETURN(dht::Version version, co_await version_of(trashed.key, retry));
     if (version != trashed.version) co_return Error(Code::expired, "it is not in the trash any more");
@@ -194,10 +197,11 @@ Task<Tree::Attempt> Tree::try_restore(const FoundDirectory& directory, std::stri
   co_return co_await try_make(std::move(plan), std::move(location), std::move(entry), std::move(*inode), change, retry);
 }
 
-Task<Result<Inode>> Tree::restore(dht::Record trashed, FoundDirectory directory, std::string name, Change change) {
+Task<Result<Inode>> Tree::restore(dht::Record trashed, FoundDirectory directory, std::string name, Change change,
+                                  MoverRights mover) {
   CO_RETURN_IF_ERROR(check_name(name));
   co_return co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_restore,
-                                      std::cref(trashed));
+                                      std::cref(trashed), std::move(mover));
 }
 
 Task<Result<std::size_t>> Tree::purge(std::vector<dht::Record> trashed, Duration timeout) {

@@ -20,7 +20,8 @@ class TrashChanges {
   Task<Result<bool>> count_names(Id file, int added);
 
   // Adds all but the new entry, which `entry` becomes. `stale` when a record of the file is missing.
-  Task<Result<Inode>> restore(const TrashRecord& record, Entry& entry, const EntryLocation& to);
+  Task<Result<Inode>> restore(const TrashRecord& record, Entry& entry, const EntryLocation& to,
+                              const MoverRights& mover);
   Task<Status> purge(const dht::Record& trashed);
   // Purges them in one batch. Returns how many were still there.
   static Task<Result<std::size_t>> purge_all(Tree& tree, std::vector<dht::Record> batch, Duration timeout);

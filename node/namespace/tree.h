@@ -82,11 +82,12 @@ class Tree {
   Task<Status> unlink(FoundDirectory directory, std::string name, Change change, Trash trash = std::nullopt);
   Task<Status> rmdir(FoundDirectory directory, std::string name, Change change, Trash trash = std::nullopt);
   // Gives what this record of the trash has a new name. `expired` when the record is gone.
-  Task<Result<Inode>> restore(dht::Record trashed, FoundDirectory directory, std::string name, Change change);
+  Task<Result<Inode>> restore(dht::Record trashed, FoundDirectory directory, std::string name, Change change,
+                              MoverRights mover = nullptr);
   // Removes records of the trash for good, and returns how many were still there. `timeout` is for each batch.
   Task<Result<std::size_t>> purge(std::vector<dht::Record> trashed, Duration timeout);
   Task<Result<Inode>> link(FoundDirectory directory, std::string name, FoundDirectory to_directory, std::string to_name,
-                           Change change);
+                           Change change, MoverRights mover = nullptr);
   Task<Status> rename(FoundDirectory directory, std::string name, FoundDirectory to_directory, std::string to_name,
                       RenameOptions options, Change change);
 
@@ -162,9 +163,9 @@ class Tree {
   Task<Attempt> try_rmdir(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
                           const Trash& trash);
   Task<Attempt> try_restore(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
-                            const dht::Record& trashed);
+                            const dht::Record& trashed, const MoverRights& mover);
   Task<Attempt> try_link(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
-                         const FoundDirectory& from_directory, const std::string& from_name);
+                         const FoundDirectory& from_directory, const std::string& from_name, const MoverRights& mover);
   Task<Attempt> try_rename(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
                            const FoundDirectory& to_directory, const std::string& to_name,
                            const RenameOptions& options);
@@ -224,10 +225,11 @@ class Tree {
   Task<Attempt> commit_rename(Slot from, Slot to, const MovePaths& paths, const Change& change, RetryState& retry,
                               RenameOptions options);
   // Writes the entry to its new location.
-  Task<Status> plan_move(NamespacePlan& plan, Slot from, EntryLocation to, RetryState& retry);
+  Task<Status> plan_move(NamespacePlan& plan, Slot from, EntryLocation to, const RenameOptions& options,
+                         RetryState& retry);
   // The directory gets a new place in its header, and its parts get new versions.
-  Task<Status> plan_directory_move(NamespacePlan& plan, Id directory, EntryLocation to, RetryState& retry);
-  Task<Status> plan_file_move(NamespacePlan& plan, Slot from, EntryLocation to, RetryState& retry);
+  Task<Status> plan_directory_move(NamespacePlan& plan, Id directory, EntryLocation to, const MoverRights& mover,
+                                   RetryState& retry);
 
   // Changes the end of a random id, so that the new directory is in the partition of its entry if possible.
   Id new_directory(const EntryLocation& entry, Id id);

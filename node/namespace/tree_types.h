@@ -2,10 +2,12 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "node/access/rights.h"
 #include "node/schema/inode.h"
 
 namespace vnetfs::node {
@@ -19,11 +21,16 @@ struct Listing {
   bool more = false;            // continue after the last name
 };
 
+// The rights of the client that gives something a new name, which restrict links from then on (LinkRights). May be
+// null.
+using MoverRights = std::shared_ptr<const Rights>;
+
 struct RenameOptions {
   bool no_replace = false;
   bool exchange = false;    // the two names exchange their files
   bool files_only = false;  // the caller may not move a directory to this target
   std::string other_name;   // no file may have it (node/protocol/other_name.h); empty: no such condition
+  MoverRights mover;
   RenameOptions() {}
 };
 

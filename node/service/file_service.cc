@@ -233,7 +233,7 @@ Task<Result<Inode>> FileService::store_small_in(SharedDirectory& directory, Call
   // A name such as "." leads to another directory.
   if (usual && !std::exchange(directory.asked, true)) {
     auto at = co_await names_.resolve_file(caller, path, FollowSymlinks::no, change.timeout);
-    if (at.ok() && at->link_directories.empty() && !FileHandles::begins(path)) {
+    if (at.ok() && !at->links && !FileHandles::begins(path)) {
       // This reads the policy once for all.
       (void)(co_await inline_max(at->directory.id, at->name, change.timeout)).ok();
       at->slot.reset();

@@ -152,9 +152,8 @@ Task<Result<Inode>> TrashService::try_restore(const Caller& caller, const net::R
   CO_ASSIGN_OR_RETURN(Path from, Path::parse(trashed.path));
   if (!caller.may(Permission::read, from)) co_return missing;
   if (!caller.may(Permission::write, from)) co_return caller.denied("write", from);
-  CO_ASSIGN_OR_RETURN(Entry entry, decode_entry(trashed.entry));
-  if (entry.type == FileType::symlink) CO_RETURN_IF_ERROR(caller.check_directory(at.path));
-  co_return co_await tree_.restore(std::move(*record), std::move(at.directory), std::move(at.name), std::move(change));
+  co_return co_await tree_.restore(std::move(*record), std::move(at.directory), std::move(at.name), std::move(change),
+                                   caller.rights);
 }
 
 Task<Result<net::FileResponse>> TrashService::answer(Caller caller, net::RestoreFromTrashRequest request,

@@ -247,6 +247,7 @@ def public_buckets(cluster, s3, other):
     put(s3, "/private")
     put(s3, "/private/secret", b"secret")
     cluster.run("ln", "-s", "/private/secret", "/site/link")
+    cluster.run("ln", "-s", ".vortex-versions/=page", "/site/earlier")
     set_versioning(s3, "site", "Enabled")
     old = put(s3, "/site/page", b"old")
     put(s3, "/site/page", b"new")
@@ -263,6 +264,7 @@ def public_buckets(cluster, s3, other):
                status("/site/page", "PUT"), status("/site/page", "DELETE"), status("/private/secret")]
     expect(set(refused) == {401}, f"and nothing else: {refused}")
     expect(status("/site/.vortex-versions/=page/" + old) == 404, "noncurrent versions have no key")
+    expect(status("/site/earlier/" + old) == 404, "and no link leads to them")
     cluster.run("snapshot", "create", "/site", "then")
     expect(status("/site/.snapshots/then/page") == 404, "snapshots are not public")
     expect_status(s3.ask("DELETE", "/site", {"policy": ""}), 204, "withdraw the policy")
@@ -271,6 +273,36 @@ def public_buckets(cluster, s3, other):
     expect_status(s3.ask("PUT", "/site", {"acl": ""}, headers={"x-amz-acl": "public-read"}), 200, "publish with a list")
     expect([status("/site"), status("/site/marked"), status("/site/page"), status("/site", versions="")] == [200, 200, 401, 401],
            "the list and the marked objects are public")
+
+
+def as_key(cluster, *rules):
+    """Returns the options of a command for a new access key."""
+    path = cluster.file("limited.key")
+    with open(path, "wb") as file:
+        file.write(cluster.run("key", "create", *rules))
+    return "--key", path
+
+
+def links_of_limited_keys(cluster, s3):
+    ask, tenant = connect(s3.address), as_key(cluster, "rw:/tenant")
+    cluster.run("mkdir", "-p", "/tenant/d")
+    put(s3, "/tenant/own", b"own")
+    shared = s3.presigned("GET", "/tenant/d/report")
+    cluster.run(*tenant, "ln", "-s", "/private/secret", "/tenant/d/report")
+    cluster.run(*tenant, "ln", "-s", "../own", "/tenant/d/inside")
+    expect(s3.ask("GET", "/tenant/d/inside").body == b"own", "a link within the rights of its key")
+    expect(ask("GET", shared)[0] == 403, "a shared link")
+    expect_refusal(s3.ask("PUT", "/tenant/loot", headers={"x-amz-copy-source": "/tenant/d/report"}), "AccessDenied", "CopyObject")
+    expect(ask("COPY", "/tenant/d/report", Destination="/tenant/loot", **password(s3))[0] == 403, "COPY")
+    expect(ask("COPY", "/tenant/d/", Destination="/tenant/dav", **password(s3))[0] == 201, "copy the directory")
+    cluster.run("cp", "-r", "/tenant/d", "/tenant/copy")
+    cluster.run("backup", "create", "--no-snapshot", "/tenant/d", cluster.file("links"))
+    cluster.run("restore", cluster.file("links"), "/tenant/restored")
+    cluster.run("rm", "-r", "/tenant/d")
+    cluster.run("trash", "restore", "/tenant/d")
+    for directory in ("dav", "copy", "restored", "d"):
+        expect_refusal(s3.ask("GET", f"/tenant/{directory}/report"), "AccessDenied", f"the link in {directory}")
+        expect(s3.ask("GET", f"/tenant/{directory}/inside").body == b"own", f"the other link in {directory}")
 
 
 def ranges_and_gzip(s3):
@@ -364,6 +396,7 @@ def main(programs):
         lifecycle(cluster, s3)
         forms_and_parts(s3)
         public_buckets(cluster, s3, other)
+        links_of_limited_keys(cluster, s3)
         ranges_and_gzip(s3)
         signatures_v2(s3)
         monitoring(s3)

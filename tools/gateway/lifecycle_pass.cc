@@ -4,7 +4,6 @@
 #include <array>
 
 #include "net/messages/access.h"
-#include "node/schema/path.h"
 #include "tools/gateway/implied_directories.h"
 #include "tools/gateway/object_metadata.h"
 
@@ -25,35 +24,16 @@ std::optional<std::string> common_prefix(const std::vector<LifecycleRule>& rules
   return common;
 }
 
-// The version of what has this path in a bucket; 0 if nothing has. Fails at a symbolic link, with which a client that
-// may write to the bucket could have the key of the rules remove files elsewhere. Each name is looked up through the
-// handle of its directory, so a link cannot be put in between two steps.
-Task<Result<std::uint64_t>> version_in_bucket(node::ClientParts& client, std::string text) {
-  CO_ASSIGN_OR_RETURN(const node::Path path, node::Path::parse(text));
-  std::string directory;
-  std::uint64_t version = 0;
-  for (std::size_t i = 0; i < path.names.size(); ++i) {
-    if (i > 0 && directory.empty()) co_return Error(Code::internal, "the node has issued no handle for a directory");
-    net::LookUpFileRequest request;
-    request.path = directory + "/" + path.names[i];
-    request.follow = i == 0;
-    auto found = co_await client.files.look_up(std::move(request), client.timeout);
-    if (!found.ok() && is_absent(found.error())) co_return std::uint64_t(0);
-    if (!found.ok()) co_return found.error();
-    CO_ASSIGN_OR_RETURN(const node::Inode inode, node::decode_record<node::Inode>(found->inode));
-    if (inode.type == node::FileType::symlink)
-      co_return Error(Code::invalid_path, "nothing expires behind a symbolic link, as in " + text);
-    if (inode.type != node::FileType::directory && i + 1 < path.names.size()) co_return std::uint64_t(0);
-    directory = std::move(found->handle);
-    version = inode.version;
+// Listings do not enter symbolic links, except for those in their prefix.
+Task<Status> check_no_links(node::ClientParts& client, std::string bucket, std::string prefix) {
+  const std::string directories = natural_directories(prefix);
+  for (std::size_t end = directories.find('/'); end != std::string::npos; end = directories.find('/', end + 1)) {
+    const std::string path = "/" + bucket + "/" + directories.substr(0, end);
+    auto inode = co_await client.names.stat(path, false, client.timeout);
+    if (!inode.ok()) co_return is_absent(inode.error()) ? Status() : inode.error();
+    if (inode->type == node::FileType::symlink)
+      co_return Error(Code::invalid_path, "nothing expires behind a symbolic link, as in " + path);
   }
-  co_return version;
-}
-
-// Versions differ between files. So a removal on condition of this one cannot hit a file outside the bucket.
-Task<Status> check_in_bucket(node::ClientParts& client, std::string path, std::uint64_t version) {
-  CO_ASSIGN_OR_RETURN(const std::uint64_t found, co_await version_in_bucket(client, std::move(path)));
-  if (found != version) co_return Error(Code::precondition_failed, "another client has changed the object");
   co_return Status();
 }
 
@@ -74,7 +54,6 @@ bool LifecyclePass::is_due(node::FileTime since, const std::optional<std::uint64
 
 Task<Status> LifecyclePass::remove_version(const ObjectFile& file) {
   CO_RETURN_IF_ERROR(co_await confirm_());
-  CO_RETURN_IF_ERROR(co_await check_in_bucket(client_, file.path, file.inode.version));
   CO_RETURN_IF_ERROR(co_await remove_unchanged(client_, file));
   ++counts_.versions;
   co_return Status();
@@ -120,19 +99,11 @@ Task<Status> LifecyclePass::expire_noncurrent(const WalkedKey& found, const Nonc
 Task<Status> LifecyclePass::expire_key(const WalkedKey& found) {
   CO_ASSIGN_OR_RETURN(KeyPaths paths, paths_of(bucket_, found.key));
   ObjectVersions versions(client_, paths);
-  if (found.has_versions) {
-    CO_RETURN_IF_ERROR(co_await version_in_bucket(client_, paths.versions));
-    CO_RETURN_IF_ERROR(co_await expire_noncurrent(found, versions.noncurrent()));
-  }
+  if (found.has_versions) CO_RETURN_IF_ERROR(co_await expire_noncurrent(found, versions.noncurrent()));
   if (!found.inode || found.inode->type != node::FileType::regular) co_return Status();
   const auto expiry = expiry_of(rules_, found.key, *found.inode, day_);
   if (!expiry || expiry->at > now_) co_return Status();
   CO_ASSIGN_OR_RETURN(const Versioning versioning, co_await confirm_());
-  Status inside = Error(Code::precondition_failed, "the key has no natural path");
-  if (!paths.natural.empty()) inside = co_await check_in_bucket(client_, paths.natural, found.inode->version);
-  if (inside.is(Code::precondition_failed))
-    inside = co_await check_in_bucket(client_, paths.escaped, found.inode->version);
-  CO_RETURN_IF_ERROR(std::move(inside));
   ObjectConditions unchanged;
   unchanged.file_version = found.inode->version;
   CO_RETURN_IF_ERROR(co_await versions.remove_current(versioning, std::move(unchanged)));
@@ -155,7 +126,6 @@ Task<Status> LifecyclePass::expire_uploads() {
       if (key.empty() || !from_hex(upload.name, id) || !std::ranges::any_of(rules_, expires)) continue;
       CO_RETURN_IF_ERROR(co_await confirm_());
       const std::string path = directory + "/" + upload.name;
-      CO_RETURN_IF_ERROR(co_await version_in_bucket(client_, path));
       auto removed = co_await client_.names.remove_tree(path, client_.timeout);
       if (!removed.ok() && !removed.is(Code::not_found)) co_return removed.error();
       if (removed.ok()) ++counts_.uploads;
@@ -171,8 +141,7 @@ Task<Status> LifecyclePass::run() {
   Status first = co_await expire_uploads();
   const auto prefix = common_prefix(rules_);
   if (!prefix || first.is(Code::cancelled)) co_return first;
-  // The walk would follow a symbolic link in its prefix.
-  CO_RETURN_IF_ERROR(co_await version_in_bucket(client_, "/" + bucket_ + "/" + natural_directories(*prefix)));
+  CO_RETURN_IF_ERROR(co_await check_no_links(client_, bucket_, *prefix));
   BucketReader directories(client_, "/" + bucket_);
   KeyWalk::Terms terms;
   terms.prefix = *prefix;

@@ -72,20 +72,10 @@ Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::find(std::string 
   }
 }
 
-// A symbolic link in place of one of the directories could lead to where other keys may read.
 Task<Status> NoncurrentVersions::make_directory() const {
-  bool missing = false;
-  std::size_t end = directory_.find("/" + std::string(kVersionsDirectory) + "/", 1);
-  while (!missing && end < directory_.size()) {
-    end = std::min(directory_.find('/', end + 1), directory_.size());
-    const std::string path = directory_.substr(0, end);
-    auto inode = co_await client_.names.stat(path, false, client_.timeout);
-    missing = !inode.ok();
-    if (missing && !is_absent(inode.error())) co_return inode.error();
-    if (!missing && inode->type != node::FileType::directory)
-      co_return Error(Code::invalid_path, "cannot keep the version: " + path + " is not a directory");
-  }
-  if (!missing) co_return Status();
+  auto inode = co_await client_.names.stat(directory_ + "/", true, client_.timeout);
+  if (inode.ok()) co_return Status();
+  if (!is_absent(inode.error())) co_return inode.error();
   co_return co_await make_directories_above(client_, directory_ + "/version", 0);
 }
 

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "node/schema/object_names.h"
 
 namespace vnetfs::gateway {
 
@@ -12,8 +13,7 @@ namespace vnetfs::gateway {
 inline constexpr std::string_view kUploadsDirectory = ".vortex-uploads";
 // An attribute of the directory of an upload: the key of its object.
 inline constexpr std::string_view kUploadKeyAttribute = "user.s3.key";
-// In any directory: the objects that cannot have their natural path in it, and the noncurrent versions of its objects.
-inline constexpr std::string_view kEscapedDirectory = ".vortex-keys", kVersionsDirectory = ".vortex-versions";
+using node::kEscapedDirectory, node::kVersionsDirectory;
 // Of a new key. Longer ones, which other interfaces can create, can be read and deleted.
 inline constexpr std::size_t kKeyMax = 1024;
 

@@ -7,13 +7,14 @@
 #include <string_view>
 
 #include "node/schema/inode.h"
+#include "node/schema/object_names.h"
 
 namespace vnetfs::gateway {
 
 enum class Versioning { off, enabled, suspended };
 // Of a bucket: "Enabled" or "Suspended".
 inline constexpr std::string_view kVersioningAttribute = "user.s3.versioning";
-inline constexpr std::string_view kVersionAttribute = "user.s3.version";
+using node::kVersionAttribute;
 // The id of the version that was stored while versioning was not enabled.
 inline constexpr std::string_view kNullVersion = "null";
 

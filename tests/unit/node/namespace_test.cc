@@ -372,35 +372,6 @@ TEST_CASE("files in a write-only directory cannot be read through a link or a re
   EXPECT(link("/inbox/open/f", "/mine/f").ok());
 }
 
-TEST_CASE("a store follows no symbolic link that another client can have planted to redirect it") {
-  TreeRig rig;
-  for (const char* directory : {"/inbox", "/inbox/d", "/secret"}) REQUIRE(rig.mkdir(directory).ok());
-  REQUIRE(rig.put("/secret/f", "s").ok());
-  Caller attacker = with_rules({*parse_access_rule("rw:/inbox")});
-  attacker.key = "attacker";
-  auto symlink = [&](const char* target, const char* path) {
-    return rig.run([&](Env&) { return rig.names.symlink(attacker, target, path, Attributes(), Change()); });
-  };
-  Caller victim = Caller::root();
-  victim.key = "victim";
-  auto store = [&](const char* path) {
-    return rig.run([&](Env&) { return rig.names.resolve_file(victim, path, FollowSymlinks::yes, seconds(1)); });
-  };
-  REQUIRE(symlink("/secret/f", "/inbox/file").ok());
-  REQUIRE(symlink("../../secret", "/inbox/d/up").ok());
-  REQUIRE(symlink("d/up", "/inbox/chain").ok());
-  REQUIRE(symlink("d", "/inbox/inside").ok());
-  for (const char* path : {"/inbox/file", "/inbox/d/up/f", "/inbox/chain/f", "/inbox/inside/up/new"})
-    EXPECT(store(path).is(Code::invalid_path));
-  EXPECT(store("/inbox/inside/new").ok());
-  // Links in the root directory may lead anywhere, so the key must not be able to create one there.
-  EXPECT(symlink("/secret", "/inbox").is(Code::permission_denied));
-  auto move = [&](Env&) { return rig.names.rename(attacker, "/inbox/file", "/inbox", RenameOptions(), Change()); };
-  EXPECT(rig.run(move).is(Code::permission_denied));
-  auto link = [&](Env&) { return rig.names.link(attacker, "/inbox/file", "/inbox", Change()); };
-  EXPECT(rig.run(link).is(Code::permission_denied));
-}
-
 TEST_CASE("creating parent directories reveals nothing that the client may not read") {
   TreeRig rig;
   for (const char* directory : {"/secret", "/secret/hr", "/mine", "/drop", "/drop/there", "/shown"})

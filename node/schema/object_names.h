@@ -1,0 +1,13 @@
+// The names of directories and attributes of the S3 gateway (tools/gateway/README.md) that nodes and mounts observe.
+#pragma once
+
+#include <string_view>
+
+namespace vnetfs::node {
+
+// In any directory: the objects that cannot have their natural path in it, and the noncurrent versions of its objects.
+inline constexpr std::string_view kEscapedDirectory = ".vortex-keys", kVersionsDirectory = ".vortex-versions";
+
+inline constexpr std::string_view kVersionAttribute = "user.s3.version";
+
+}  // namespace vnetfs::node
