@@ -118,8 +118,13 @@ struct RenameFileResponse {
   VORTEX_FIELDS()
 };
 
-enum class RemoveWhat : std::uint8_t { file = 0, directory = 1, tree = 2 };
-constexpr RemoveWhat max_enum_value(RemoveWhat) { return RemoveWhat::tree; }
+enum class RemoveWhat : std::uint8_t {
+  file = 0,
+  directory = 1,
+  tree = 2,
+  plain_directory = 3,  // `in_use` if it has a quota, or policies of its own
+};
+constexpr RemoveWhat max_enum_value(RemoveWhat) { return RemoveWhat::plain_directory; }
 struct RemoveFileRequest {
   std::string path;
   RemoveWhat what = RemoveWhat::file;

@@ -1,6 +1,7 @@
 #include "node/mount/mount.h"
 
 #include "node/mount/snapshot_inodes.h"
+#include "node/schema/object_names.h"
 
 namespace vnetfs::node {
 
@@ -72,7 +73,18 @@ Mount::Mount(Env& env, RemoteMetadataClient& files, RemoteNamespace& names, Clie
   leases_.store_directories = [this] { return entries_.end_leases(); };
 }
 
-Task<Status> Mount::start() { return client_.find_root(); }
+Task<Status> Mount::start() {
+  CO_RETURN_IF_ERROR(co_await client_.find_root());
+  if (options_.path == "/") co_return Status();
+  CO_ASSIGN_OR_RETURN(const std::vector<Xattr> present, co_await xattrs(root()));
+  auto has = [&present](std::string_view name) { return std::ranges::count(present, name, &Xattr::name) > 0; };
+  if (!has(kImpliedAttribute) || has(kMountedAttribute)) co_return Status();
+  // S3 would remove the directory with its last object. A key that may only read cannot prevent that.
+  AttributeChange change;
+  change.xattrs.emplace_back().name = kMountedAttribute;
+  (void)(co_await client_.names().set(options_.path, true, std::move(change), options_.timeout)).ok();
+  co_return Status();
+}
 
 Task<Status> Mount::stop() {
   Status stored = co_await files_.stop();

@@ -118,6 +118,8 @@ class Namespace {
                           Change change);
   Task<Status> unlink(Caller caller, std::string path, Change change);
   Task<Status> rmdir(Caller caller, std::string path, Change change);
+  // The same, but `in_use` if the directory has a quota, or policies that it has not inherited.
+  Task<Status> rmdir_plain(Caller caller, std::string path, Change change);
   Task<Status> rename(Caller caller, std::string path, std::string to, RenameOptions options, Change change);
   // Removes a file, or a directory with its contents, about `max` entries in one call. Any caller can continue at any
   // time. The operation id stands for the whole removal: after it was completed, a retry does not remove what was
@@ -143,6 +145,7 @@ class Namespace {
                               const AttributeChange& attributes);
   Task<Status> try_unlink(const Caller& caller, std::string path, const Change& change);
   Task<Status> try_rmdir(const Caller& caller, std::string path, const Change& change);
+  Task<Status> try_rmdir_plain(const Caller& caller, std::string path, const Change& change);
   Task<Status> try_rename(const Caller& caller, std::string path, const Change& change, const std::string& to,
                           RenameOptions options);
 

@@ -6,8 +6,23 @@
 #include "node/namespace/other_name_check.h"
 #include "node/namespace/quota_checks.h"
 #include "node/namespace/repeat_if_moved.h"
+#include "node/schema/quota.h"
 
 namespace vnetfs::node {
+
+namespace {
+
+Task<Result<bool>> has_own_settings(Tree& tree, Id parent, Id directory, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const Inode own, co_await tree.directory(directory, timeout));
+  CO_ASSIGN_OR_RETURN(const Inode above, co_await tree.directory(parent, timeout));
+  if (own.policy != above.policy) co_return true;
+  CO_ASSIGN_OR_RETURN(const auto quota, co_await tree.records().get(quota_key(directory), timeout));
+  if (quota || tree.trash().bins().empty()) co_return quota.has_value();
+  CO_ASSIGN_OR_RETURN(const RetentionPolicy retention, co_await tree.trash().read(directory, timeout));
+  co_return retention.trash_s || !retention.snapshots.empty();
+}
+
+}  // namespace
 
 Task<Result<Inode>> Namespace::try_put(const Caller& caller, std::string path, const Change& change,
                                        const NewContent& content, const Attributes& attributes) {
@@ -171,6 +186,24 @@ Task<Status> Namespace::try_rmdir(const Caller& caller, std::string path, const 
 
 Task<Status> Namespace::rmdir(Caller caller, std::string path, Change change) {
   co_return co_await repeat_if_moved(&Namespace::try_rmdir, std::move(caller), std::move(path), std::move(change));
+}
+
+Task<Status> Namespace::try_rmdir_plain(const Caller& caller, std::string path, const Change& change) {
+  CO_ASSIGN_OR_RETURN(const Resolved at, co_await resolve_name(caller, path, change.timeout));
+  std::optional<Entry> entry;
+  if (!at.root()) {
+    CO_ASSIGN_OR_RETURN(entry, co_await tree_.entry(at.directory.id, at.name, change.timeout));
+  }
+  if (entry && entry->kind == EntryKind::directory) {
+    CO_ASSIGN_OR_RETURN(const bool own, co_await has_own_settings(tree_, at.directory.id, entry->id, change.timeout));
+    if (own) co_return Error(Code::in_use, "the directory has a quota or policies");
+  }
+  co_return co_await try_rmdir(caller, std::move(path), change);
+}
+
+Task<Status> Namespace::rmdir_plain(Caller caller, std::string path, Change change) {
+  co_return co_await repeat_if_moved(&Namespace::try_rmdir_plain, std::move(caller), std::move(path),
+                                     std::move(change));
 }
 
 Task<Status> Namespace::try_rename(const Caller& caller, std::string path, const Change& change, const std::string& to,

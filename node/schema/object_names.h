@@ -9,5 +9,9 @@ namespace vnetfs::node {
 inline constexpr std::string_view kEscapedDirectory = ".vortex-keys", kVersionsDirectory = ".vortex-versions";
 
 inline constexpr std::string_view kVersionAttribute = "user.s3.version";
+// Of a directory that exists only because keys name it.
+inline constexpr std::string_view kImpliedAttribute = "user.s3.implied";
+// Of such a directory that has been mounted, and therefore outlives its last object.
+inline constexpr std::string_view kMountedAttribute = "system.vortex.mounted";
 
 }  // namespace vnetfs::node

@@ -282,6 +282,9 @@ Task<Result<net::RemoveFileResponse>> serve(FileService& service, net::RequestCo
                                                  std::move(caller), std::move(request.path), max, std::move(change)));
     response.entries = removed.entries;
     response.done = removed.done;
+  } else if (request.what == net::RemoveWhat::plain_directory) {
+    CO_RETURN_IF_ERROR(
+        co_await service.names().rmdir_plain(std::move(caller), std::move(request.path), std::move(change)));
   } else if (directory) {
     CO_RETURN_IF_ERROR(co_await service.names().rmdir(std::move(caller), std::move(request.path), std::move(change)));
   } else {

@@ -305,6 +305,23 @@ def links_of_limited_keys(cluster, s3):
         expect(s3.ask("GET", f"/tenant/{directory}/inside").body == b"own", f"the other link in {directory}")
 
 
+def directories_with_settings(cluster, s3):
+    put(s3, "/homes")
+    settings = {"quota": ("quota", "set", "/homes/quota", "--files", "100"), "trash": ("policy", "set", "/homes/trash", "trash=1h"),
+                "copies": ("policy", "set", "/homes/copies", "replicas=2"), "marked": ("xattr", "set", "/homes/marked", "user.a", "1"),
+                "snapshot": ("snapshot", "create", "/homes/snapshot", "then")}
+    for name in (*settings, "plain"):
+        put(s3, f"/homes/{name}/below/o")
+    put(s3, "/homes/quota/")
+    for words in settings.values():
+        cluster.run(*words)
+    for key in (*(name + "/below/o" for name in (*settings, "plain")), "quota/"):
+        expect_status(s3.ask("DELETE", "/homes/" + key), 204, f"delete {key}")
+    left = {os.path.basename(entry["path"]) for entry in cluster.json("ls", "/homes")["entries"]}
+    expect(left == set(settings), f"directories with settings outlive their objects: {left}")
+    expect(list_keys(s3, "homes", delimiter="/") == ([], []), "and are not listed")
+
+
 def ranges_and_gzip(s3):
     ask, text = connect(s3.address), b"".join(b"line %d\n" % i for i in range(50_000))
     expect(ask("PUT", "/private/log.txt", text, **password(s3))[0] == 201, "store a text")
@@ -397,6 +414,7 @@ def main(programs):
         forms_and_parts(s3)
         public_buckets(cluster, s3, other)
         links_of_limited_keys(cluster, s3)
+        directories_with_settings(cluster, s3)
         ranges_and_gzip(s3)
         signatures_v2(s3)
         monitoring(s3)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/access/link_rights.h"
 #include "tools/gateway/file_changes.h"
 #include "tools/gateway/object_metadata.h"
 #include "tools/gateway/object_path.h"
@@ -14,6 +15,18 @@ constexpr std::uint32_t kRemovalPage = 1000;
 constexpr unsigned kDirectoryTries = 10;
 
 std::string bucket_in(const std::string& path) { return path.substr(0, path.find('/', 1)); }
+
+// Removes an empty directory. `in_use` if that would lose something that was set by other means than S3.
+Task<Status> remove_plain_directory(node::ClientParts& client, std::string path, const node::Inode& directory) {
+  auto of_s3 = [](const node::Xattr& xattr) {
+    return xattr.name.starts_with("user.s3.") || xattr.name == node::kLinkRightsAttribute;
+  };
+  if (!std::ranges::all_of(directory.attributes.xattrs, of_s3)) co_return Code::in_use;
+  Status removed = co_await client.names.remove(std::move(path), net::RemoveWhat::plain_directory, client.timeout);
+  // It has snapshots.
+  if (removed.is(Code::precondition_failed)) co_return Code::in_use;
+  co_return removed;
+}
 
 // Frees the name for a directory, if an object has it.
 Task<Status> move_aside(node::ClientParts& client, std::string path) {
@@ -88,7 +101,7 @@ Task<void> remove_implied(node::ClientParts& client, std::string directory) {
     if (!content.ok() || !content->entries.empty()) co_return;
     auto inode = co_await client.names.stat(directory, false, client.timeout);
     if (!inode.ok() || !is_implied(*inode)) co_return;
-    Status removed = co_await client.names.remove(directory, net::RemoveWhat::directory, client.timeout);
+    Status removed = co_await remove_plain_directory(client, directory, *inode);
     if (!removed.ok()) co_return;
     directory = parent_of(directory);
   }
@@ -110,8 +123,8 @@ Task<Status> remove_directory_key(node::ClientParts& client, std::string path) {
     if (inode.ok() || inode.is(Code::not_found) || inode.is(Code::not_directory)) co_return Status();
     co_return inode.error();
   }
-  Status removed = co_await client.names.remove(path, net::RemoveWhat::directory, client.timeout);
-  if (!removed.is(Code::not_empty)) co_return removed;
+  Status removed = co_await remove_plain_directory(client, path, *inode);
+  if (!removed.is(Code::not_empty) && !removed.is(Code::in_use)) co_return removed;
   node::AttributeChange change;
   change.xattrs = implied_directory();
   auto set = co_await client.names.set(std::move(path), false, std::move(change), client.timeout);

@@ -12,8 +12,8 @@ namespace vnetfs::gateway {
 // operation was repeated. `not_found` if the bucket does not exist, and `busy` if other clients remove the directories
 // again and again, with the last objects in them.
 Task<Status> make_directories_above(node::ClientParts& client, std::string path, unsigned tries);
-// Removes this directory and those above it in its bucket, as far as they are empty and were not created on purpose. A
-// directory that stays for another reason does no harm.
+// Removes this directory and those above it in its bucket, as far as they are empty, were not created on purpose, and
+// have nothing but what S3 has given them. A directory that stays for another reason does no harm.
 Task<void> remove_implied(node::ClientParts& client, std::string directory);
 
 // Creates a directory on purpose, or makes an existing one such a directory.

@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "node/schema/object_names.h"
 #include "tools/gateway/dates.h"
 #include "tools/gateway/tags.h"
 
@@ -16,7 +17,6 @@ constexpr std::string_view kUserMetadata = "x-amz-meta-";
 constexpr std::string_view kEtag = "user.s3.etag";
 constexpr std::string_view kChecksum = "user.s3.checksum";
 constexpr std::string_view kParts = "user.s3.parts";
-constexpr std::string_view kImplied = "user.s3.implied";
 constexpr std::size_t kMetadataMax = 8 * kKiB;
 constexpr std::array<std::string_view, 6> kKeptHeaders = {"cache-control",    "content-disposition", "content-encoding",
                                                           "content-language", "content-type",        "expires"};
@@ -152,8 +152,10 @@ void describe(const ContentLabels& labels, HttpResponse& response) {
   if (labels.checksum) describe(*labels.checksum, response);
 }
 
-std::vector<node::Xattr> implied_directory() { return {text_attribute(kImplied, "1")}; }
+std::vector<node::Xattr> implied_directory() { return {text_attribute(node::kImpliedAttribute, "1")}; }
 
-bool is_implied(const node::Inode& directory) { return !text_in(directory.attributes.xattrs, kImplied).empty(); }
+bool is_implied(const node::Inode& directory) {
+  return !text_in(directory.attributes.xattrs, node::kImpliedAttribute).empty();
+}
 
 }  // namespace vnetfs::gateway
