@@ -322,6 +322,18 @@ def directories_with_settings(cluster, s3):
     expect(list_keys(s3, "homes", delimiter="/") == ([], []), "and are not listed")
 
 
+def move_onto_snapshots(cluster, s3):
+    ask = connect(s3.address)
+    put(s3, "/moving")
+    files = ("from/new", "to/old", "to/below/old")
+    for key in files:
+        put(s3, "/moving/" + key)
+    cluster.run("snapshot", "create", "/moving/to/below", "then")
+    for method in ("MOVE", "COPY"):
+        expect(ask(method, "/moving/from/", Destination="/moving/to", **password(s3))[0] == 409, f"{method} onto snapshots")
+        expect(set(list_keys(s3, "moving")[0]) == set(files), "changes nothing")
+
+
 def ranges_and_gzip(s3):
     ask, text = connect(s3.address), b"".join(b"line %d\n" % i for i in range(50_000))
     expect(ask("PUT", "/private/log.txt", text, **password(s3))[0] == 201, "store a text")
@@ -415,6 +427,7 @@ def main(programs):
         public_buckets(cluster, s3, other)
         links_of_limited_keys(cluster, s3)
         directories_with_settings(cluster, s3)
+        move_onto_snapshots(cluster, s3)
         ranges_and_gzip(s3)
         signatures_v2(s3)
         monitoring(s3)

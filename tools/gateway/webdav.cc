@@ -4,6 +4,8 @@
 #include <array>
 
 #include "node/schema/path.h"
+#include "node/schema/snapshot.h"
+#include "tools/gateway/bucket_directories.h"
 #include "tools/gateway/dav_properties.h"
 #include "tools/gateway/file_changes.h"
 #include "tools/gateway/object_path.h"
@@ -79,6 +81,22 @@ Task<Status> remove_any(node::ClientParts& client, std::string path, const node:
   co_return Status();
 }
 
+// `in_use` if this directory or one below it has snapshots, which keep it from being removed.
+Task<Status> check_no_snapshots(node::ClientParts& client, std::string directory) {
+  const std::string snapshots = directory + "/" + std::string(node::kSnapshotsName);
+  auto taken = co_await client.names.list(snapshots, std::string(), 1, client.timeout);
+  if (!taken.ok()) co_return is_absent(taken.error()) ? Status() : taken.error();
+  if (!taken->entries.empty()) co_return Error(Code::in_use, directory + " has snapshots; delete them first");
+  for (std::string after;;) {
+    CO_ASSIGN_OR_RETURN(auto page, co_await client.names.list(directory, after, kDavPage, client.timeout));
+    for (const auto& named : page.entries)
+      if (is_collection(named.inode))
+        CO_RETURN_IF_ERROR(co_await check_no_snapshots(client, directory + "/" + named.name));
+    if (!page.more || page.entries.empty()) co_return Status();
+    after = page.entries.back().name;
+  }
+}
+
 // Gives a file or directory another name. What it replaces is removed last, so that a failure does not lose anything.
 // Returns whether there was something; `exists` if there is and `overwrite` is false.
 Task<Result<bool>> move_to(node::ClientParts& client, std::string from, std::string to, bool overwrite) {
@@ -89,10 +107,16 @@ Task<Result<bool>> move_to(node::ClientParts& client, std::string from, std::str
   moved = co_await client.names.rename(from, to, false, client.timeout);
   if (moved.ok()) co_return true;
   const bool directory = moved.is(Code::is_directory) || moved.is(Code::not_directory) || moved.is(Code::not_empty);
-  if (!directory) co_return moved.error();
+  if (!directory && !moved.is(Code::precondition_failed)) co_return moved.error();
+  CO_ASSIGN_OR_RETURN(const node::Inode replaced, co_await client.names.stat(to, false, client.timeout));
+  if (is_collection(replaced)) CO_RETURN_IF_ERROR(co_await check_no_snapshots(client, to));
   CO_RETURN_IF_ERROR(co_await client.names.exchange(from, to, client.timeout));
   CO_ASSIGN_OR_RETURN(node::Inode old, co_await client.names.stat(from, false, client.timeout));
-  CO_RETURN_IF_ERROR(co_await remove_any(client, from, old));
+  Status removed = co_await remove_any(client, from, old);
+  // This must not look like a refusal.
+  if (!removed.ok())
+    co_return Error(Code::outcome_unknown, "the destination was replaced, but its former content stays in " + from +
+                                               ": " + std::string(removed.error().message()));
   co_return true;
 }
 
@@ -151,6 +175,7 @@ Task<Reply> transfer(HttpConnection& http, node::ClientParts& client, DavGuard& 
     replaced = co_await copy_to(client, file, destination, deep, overwrite);
   }
   if (replaced.is(Code::exists)) co_return text_reply(412, "the destination exists");
+  if (replaced.is(Code::in_use)) co_return text_reply(409, std::string(replaced.error().message()));
   if (!replaced.ok()) co_return explain_change(replaced.error());
   co_return Reply(*replaced ? 204 : 201);
 }
