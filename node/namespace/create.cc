@@ -6,6 +6,7 @@
 #include "node/namespace/other_name_check.h"
 #include "node/namespace/quota_checks.h"
 #include "node/namespace/run_with_retries.h"
+#include "node/schema/object_names.h"
 #include "node/schema/patches.h"
 #include "node/schema/path.h"
 #include "node/schema/upload_series.h"
@@ -120,7 +121,8 @@ Task<Status> Tree::plan_copied(NamespacePlan& plan, const CopiedFile& copied, Re
 }
 
 Task<Tree::Attempt> Tree::try_put(const FoundDirectory& directory, std::string name, const Change& change,
-                                  RetryState& retry, const NewContent& content, const Attributes& attributes) {
+                                  RetryState& retry, const NewContent& content, const Attributes& attributes,
+                                  bool only_this_name) {
   Slot slot;
   bool may_be_new = !change.only_if.version && !change.only_if.etag && !change.only_if.inode;
   if (retry.seen) {
@@ -131,7 +133,8 @@ Task<Tree::Attempt> Tree::try_put(const FoundDirectory& directory, std::string n
   } else {
     CO_ASSIGN_OR_RETURN(slot, co_await find_file_to_change(directory, name, change.only_if.inode, retry));
   }
-  if (slot.exists()) co_return co_await try_replace(std::move(slot), change, retry, content, attributes);
+  if (slot.exists())
+    co_return co_await try_replace(std::move(slot), change, retry, content, attributes, only_this_name);
   if (!may_be_new) co_return Code::not_found;
   NamespacePlan plan;
   Inode inode;
@@ -155,7 +158,7 @@ Task<Tree::Attempt> Tree::try_put(const FoundDirectory& directory, std::string n
 }
 
 Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryState& retry, const NewContent& content,
-                                      const Attributes& attributes) {
+                                      const Attributes& attributes, bool only_this_name) {
   if (change.only_if.absent) co_return Code::exists;
   if (slot.entry.type == FileType::directory) co_return Code::is_directory;
   if (slot.entry.type == FileType::symlink) co_return Error(Code::exists, "the name is a symbolic link");
@@ -169,7 +172,14 @@ Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryStat
     co_return Error(Code::precondition_failed, "the file was compacted meanwhile");
   FileTime now = wall_now();
   Inode inode = loaded->inode;
-  const Id partition_key = loaded->key.partition_key;
+  // The name gets a file of its own, which takes over the attributes.
+  const bool separates = only_this_name && inode.links > 1 && !change.only_if.inode && !content.keeps_uploads;
+  if (separates) {
+    inode.id = env_.random().id();
+    inode.links = 1;
+    inode.version = first_version();
+  }
+  const Id partition_key = separates ? slot.location.partition_key : loaded->key.partition_key;
   fill(inode, content);
   if (!content.same) {
     inode.version = next_version(inode.version, now) + content.steps.size();
@@ -191,9 +201,19 @@ Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryStat
   if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(plan, content, inode, retry));
   std::optional<chunker::Manifest> kept;
   if (content.keeps_uploads) kept = content.manifest;
-  plan.release_content(partition_key, loaded->inode, kept, now, env_.random().id());
+  if (separates) {
+    const Precondition none;
+    const Trash not_kept;
+    plan.growth = Growth::of(slot.location.directory, inode.size, 0);
+    Status removed = co_await plan_removal(plan, slot, none, std::nullopt, not_kept, retry);
+    if (removed.is(Code::stale)) co_return std::nullopt;
+    CO_RETURN_IF_ERROR(std::move(removed));
+    plan.modified(slot.location, now);
+  } else {
+    plan.release_content(partition_key, loaded->inode, kept, now, env_.random().id());
+  }
   write_content(plan, partition_key, inode, content);
-  if (slot.entry.kind == EntryKind::inode) {
+  if (slot.entry.kind == EntryKind::inode || separates) {
     plan.write(slot.location.key(), encode_record(entry_with(inode)));
   } else {
     plan.write(loaded->key, encode_record(inode));
@@ -284,12 +304,14 @@ Task<Tree::Attempt> Tree::try_mkdir(const FoundDirectory& directory, std::string
 Task<Result<Inode>> Tree::put(FoundDirectory directory, std::string name, const NewContent& content,
                               Attributes attributes, Change change) {
   CO_RETURN_IF_ERROR(check_name(name));
+  auto directive = [](const Xattr& xattr) { return xattr.name == kOnlyThisNameAttribute; };
+  const bool only_this_name = std::erase_if(attributes.xattrs, directive) > 0;
   CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
   CO_RETURN_IF_ERROR(check_content(content));
   if (content.keeps_uploads && !change.only_if.etag)
     co_return Error(Code::invalid_argument, "an edit must name the ETag of the content that it changes");
   co_return co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_put,
-                                      std::cref(content), std::move(attributes));
+                                      std::cref(content), std::move(attributes), only_this_name);
 }
 
 Task<Result<Inode>> Tree::symlink(FoundDirectory directory, std::string name, std::string target, Attributes attributes,

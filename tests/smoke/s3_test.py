@@ -334,6 +334,19 @@ def move_onto_snapshots(cluster, s3):
         expect(set(list_keys(s3, "moving")[0]) == set(files), "changes nothing")
 
 
+def hard_links(cluster, s3):
+    put(s3, "/twins")
+    for old, new in ((b"old", bytes(100_000)), (os.urandom(100_000), b"new")):
+        put(s3, "/twins/a", old)
+        for name in "bc":
+            cluster.run("ln", "/twins/a", "/twins/" + name)
+        put(s3, "/twins/b", new)
+        expect(connect(s3.address)("PUT", "/twins/c", new, **password(s3))[0] == 204, "replace a name with plain HTTP")
+        expect([cluster.run("cat", "/twins/" + name) for name in "abc"] == [old, new, new], "the other name keeps its content")
+        cluster.check_deeply()
+        cluster.run("rm", "/twins/b", "/twins/c")
+
+
 def ranges_and_gzip(s3):
     ask, text = connect(s3.address), b"".join(b"line %d\n" % i for i in range(50_000))
     expect(ask("PUT", "/private/log.txt", text, **password(s3))[0] == 201, "store a text")
@@ -428,6 +441,7 @@ def main(programs):
         links_of_limited_keys(cluster, s3)
         directories_with_settings(cluster, s3)
         move_onto_snapshots(cluster, s3)
+        hard_links(cluster, s3)
         ranges_and_gzip(s3)
         signatures_v2(s3)
         monitoring(s3)
