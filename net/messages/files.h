@@ -123,8 +123,9 @@ enum class RemoveWhat : std::uint8_t {
   directory = 1,
   tree = 2,
   plain_directory = 3,  // `in_use` if it has a quota, or policies of its own
+  file_without_trash = 4,
 };
-constexpr RemoveWhat max_enum_value(RemoveWhat) { return RemoveWhat::plain_directory; }
+constexpr RemoveWhat max_enum_value(RemoveWhat) { return RemoveWhat::file_without_trash; }
 struct RemoveFileRequest {
   std::string path;
   RemoveWhat what = RemoveWhat::file;

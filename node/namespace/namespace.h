@@ -36,6 +36,7 @@ struct Resolved {
 };
 
 enum class FollowSymlinks : std::uint8_t { no, yes };
+enum class UseTrash : std::uint8_t { no, yes };
 
 struct ListedInode {
   std::string name;
@@ -116,7 +117,7 @@ class Namespace {
   Task<Result<Inode>> link(Caller caller, std::string path, std::string to, Change change);
   Task<Result<Inode>> set(Caller caller, std::string path, FollowSymlinks follow, AttributeChange attributes,
                           Change change);
-  Task<Status> unlink(Caller caller, std::string path, Change change);
+  Task<Status> unlink(Caller caller, std::string path, Change change, UseTrash use = UseTrash::yes);
   Task<Status> rmdir(Caller caller, std::string path, Change change);
   // The same, but `in_use` if the directory has a quota, or policies that it has not inherited.
   Task<Status> rmdir_plain(Caller caller, std::string path, Change change);
@@ -143,7 +144,7 @@ class Namespace {
   Task<Result<Inode>> try_link(const Caller& caller, std::string path, const Change& change, const std::string& to);
   Task<Result<Inode>> try_set(const Caller& caller, std::string path, const Change& change, FollowSymlinks follow,
                               const AttributeChange& attributes);
-  Task<Status> try_unlink(const Caller& caller, std::string path, const Change& change);
+  Task<Status> try_unlink(const Caller& caller, std::string path, const Change& change, UseTrash use);
   Task<Status> try_rmdir(const Caller& caller, std::string path, const Change& change);
   Task<Status> try_rmdir_plain(const Caller& caller, std::string path, const Change& change);
   Task<Status> try_rename(const Caller& caller, std::string path, const Change& change, const std::string& to,

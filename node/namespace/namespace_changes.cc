@@ -6,11 +6,18 @@
 #include "node/namespace/other_name_check.h"
 #include "node/namespace/quota_checks.h"
 #include "node/namespace/repeat_if_moved.h"
+#include "node/schema/object_names.h"
 #include "node/schema/quota.h"
 
 namespace vnetfs::node {
 
 namespace {
+
+// The S3 gateway moves the versions of one key to and from these directories.
+bool is_place_of_gateway(const Path& path) {
+  auto reserved = [](const std::string& name) { return name == kVersionsDirectory || name == kEscapedDirectory; };
+  return std::ranges::any_of(path.names, reserved);
+}
 
 Task<Result<bool>> has_own_settings(Tree& tree, Id parent, Id directory, Duration timeout) {
   CO_ASSIGN_OR_RETURN(const Inode own, co_await tree.directory(directory, timeout));
@@ -160,7 +167,7 @@ Task<Result<Tree::Trash>> Namespace::trash_for(const Resolved& at, Duration time
   return tree_.trash().terms(at.directory.id, std::move(directory), at.expires != 0, timeout);
 }
 
-Task<Status> Namespace::try_unlink(const Caller& caller, std::string path, const Change& change) {
+Task<Status> Namespace::try_unlink(const Caller& caller, std::string path, const Change& change, UseTrash use) {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, std::move(path), change.timeout));
   if (at.root()) co_return Code::is_directory;
   if (at.wants_directory) {
@@ -169,11 +176,13 @@ Task<Status> Namespace::try_unlink(const Caller& caller, std::string path, const
     if (entry->type != FileType::directory) co_return Code::not_directory;
   }
   CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(at, change.timeout));
+  if (use == UseTrash::no) trash.reset();
   co_return co_await tree_.unlink(at.directory, at.name, change, std::move(trash));
 }
 
-Task<Status> Namespace::unlink(Caller caller, std::string path, Change change) {
-  co_return co_await repeat_if_moved(&Namespace::try_unlink, std::move(caller), std::move(path), std::move(change));
+Task<Status> Namespace::unlink(Caller caller, std::string path, Change change, UseTrash use) {
+  co_return co_await repeat_if_moved(&Namespace::try_unlink, std::move(caller), std::move(path), std::move(change),
+                                     use);
 }
 
 Task<Status> Namespace::try_rmdir(const Caller& caller, std::string path, const Change& change) {
@@ -215,6 +224,7 @@ Task<Status> Namespace::try_rename(const Caller& caller, std::string path, const
   CO_RETURN_IF_ERROR(co_await check_quota_stays(tree_, caller, from, change.timeout));
   CO_RETURN_IF_ERROR(co_await check_quota_stays(tree_, caller, at, change.timeout));
   options.mover = caller.rights;
+  options.keeps_version = is_place_of_gateway(from.path) || is_place_of_gateway(at.path);
   // Files that are open keep the permissions of the path where they were looked up, and for a moment so do the handles
   // of a directory. What others store in it after a move must not become readable through them.
   const Status exposed = caller.check_exposure(at.path, from.path);

@@ -6,6 +6,7 @@
 #include "node/namespace/other_name_check.h"
 #include "node/namespace/quota_checks.h"
 #include "node/namespace/run_with_retries.h"
+#include "node/schema/object_names.h"
 #include "node/schema/path.h"
 
 namespace vnetfs::node {
@@ -26,6 +27,7 @@ bool contains(const std::vector<Ancestor>& directories, const Id& id) {
 void adjust_to_new_name(Inode& inode, const RenameOptions& options) {
   std::vector<Xattr>& xattrs = inode.attributes.xattrs;
   if (options.mover && inode.type == FileType::symlink) narrow_link_rights(xattrs, *options.mover);
+  if (!options.keeps_version) std::erase_if(xattrs, [](const Xattr& xattr) { return xattr.name == kVersionAttribute; });
 }
 
 }  // namespace

@@ -27,9 +27,10 @@ using MoverRights = std::shared_ptr<const Rights>;
 
 struct RenameOptions {
   bool no_replace = false;
-  bool exchange = false;    // the two names exchange their files
-  bool files_only = false;  // the caller may not move a directory to this target
-  std::string other_name;   // no file may have it (node/protocol/other_name.h); empty: no such condition
+  bool exchange = false;      // the two names exchange their files
+  bool files_only = false;    // the caller may not move a directory to this target
+  std::string other_name;     // no file may have it (node/protocol/other_name.h); empty: no such condition
+  bool keeps_version = true;  // kVersionAttribute stays
   MoverRights mover;
   RenameOptions() {}
 };

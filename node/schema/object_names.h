@@ -8,6 +8,7 @@ namespace vnetfs::node {
 // In any directory: the objects that cannot have their natural path in it, and the noncurrent versions of its objects.
 inline constexpr std::string_view kEscapedDirectory = ".vortex-keys", kVersionsDirectory = ".vortex-versions";
 
+// The place of a file among the versions of its key. A file that is renamed to another key loses it.
 inline constexpr std::string_view kVersionAttribute = "user.s3.version";
 // Of a directory that exists only because keys name it.
 inline constexpr std::string_view kImpliedAttribute = "user.s3.implied";

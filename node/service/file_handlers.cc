@@ -288,7 +288,9 @@ Task<Result<net::RemoveFileResponse>> serve(FileService& service, net::RequestCo
   } else if (directory) {
     CO_RETURN_IF_ERROR(co_await service.names().rmdir(std::move(caller), std::move(request.path), std::move(change)));
   } else {
-    CO_RETURN_IF_ERROR(co_await service.names().unlink(std::move(caller), std::move(request.path), std::move(change)));
+    const UseTrash trash = request.what == net::RemoveWhat::file ? UseTrash::yes : UseTrash::no;
+    CO_RETURN_IF_ERROR(
+        co_await service.names().unlink(std::move(caller), std::move(request.path), std::move(change), trash));
   }
   co_return response;
 }

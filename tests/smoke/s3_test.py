@@ -347,6 +347,24 @@ def hard_links(cluster, s3):
         cluster.run("rm", "/twins/b", "/twins/c")
 
 
+def versions_and_other_clients(cluster, s3):
+    put(s3, "/mixed")
+    set_versioning(s3, "mixed", "Enabled")
+    for key, body in (("early", b"3"), ("o", b"1"), ("o", b"2"), ("o", b"overwritten"), ("deleted", b"1"), ("undeleted", b"1")):
+        put(s3, "/mixed/" + key, body)
+    cluster.run("mv", "/mixed/early", "/mixed/o")
+    put(s3, "/mixed/o", b"4")
+    contents = [s3.ask("GET", "/mixed/o", {"versionId": one[1]}).body for one in versions(s3, "mixed", prefix="o")]
+    expect(contents == [b"4", b"3", b"2", b"1"], f"a renamed file is the latest version of its new key: {contents}")
+    s3.ask("DELETE", "/mixed/deleted")
+    s3.ask("DELETE", "/mixed/undeleted", {"versionId": s3.ask("DELETE", "/mixed/undeleted").headers["x-amz-version-id"]})
+    before = versions(s3, "mixed")
+    cluster.run("rm", "-r", "/mixed")
+    cluster.run("trash", "restore", "/mixed")
+    expect(list_keys(s3, "mixed")[0] == ["o", "undeleted"], "a deleted object stays deleted in a restored bucket")
+    expect(versions(s3, "mixed") == before, f"with the same versions: {versions(s3, 'mixed')}")
+
+
 def ranges_and_gzip(s3):
     ask, text = connect(s3.address), b"".join(b"line %d\n" % i for i in range(50_000))
     expect(ask("PUT", "/private/log.txt", text, **password(s3))[0] == 201, "store a text")
@@ -442,6 +460,7 @@ def main(programs):
         directories_with_settings(cluster, s3)
         move_onto_snapshots(cluster, s3)
         hard_links(cluster, s3)
+        versions_and_other_clients(cluster, s3)
         ranges_and_gzip(s3)
         signatures_v2(s3)
         monitoring(s3)

@@ -3,6 +3,7 @@
 #include "net/messages/names.h"
 #include "node/protocol/refer_time.h"
 #include "node/protocol/wire.h"
+#include "tools/gateway/version_label.h"
 
 namespace vnetfs::gateway {
 
@@ -40,8 +41,12 @@ Task<Status> remove_file(node::ClientParts& client, std::string path, node::Prec
   co_return Status();
 }
 
-Task<Status> remove_unchanged(node::ClientParts& client, const ObjectFile& file) {
-  return send_change<net::RemoveFile>(client, request_for<net::RemoveFileRequest>(file), client.timeout);
+Task<Status> remove_unchanged(node::ClientParts& client, const ObjectFile& file, RemovedContent content) {
+  auto request = request_for<net::RemoveFileRequest>(file);
+  // Nor must a restored marker hide an object again.
+  if (content == RemovedContent::kept_as_version || is_delete_marker(file.inode))
+    request.what = net::RemoveWhat::file_without_trash;
+  return send_change<net::RemoveFile>(client, std::move(request), client.timeout);
 }
 
 Task<Status> set_unchanged(node::ClientParts& client, const ObjectFile& file, node::AttributeChange attributes) {

@@ -19,8 +19,12 @@ struct ObjectFile {
 // Removes a file, if the condition holds.
 Task<Status> remove_file(node::ClientParts& client, std::string path, node::Precondition only_if);
 
+// A file whose content stays as a version does not go to the trash: restoring it would undo a deletion.
+enum class RemovedContent { given_up, kept_as_version };
+
 // These fail with `precondition_failed` if the file has changed or is gone.
-Task<Status> remove_unchanged(node::ClientParts& client, const ObjectFile& file);
+Task<Status> remove_unchanged(node::ClientParts& client, const ObjectFile& file,
+                              RemovedContent content = RemovedContent::given_up);
 Task<Status> set_unchanged(node::ClientParts& client, const ObjectFile& file, node::AttributeChange attributes);
 // And these also if the directory of `to` is missing, or `to` is not as they need it.
 enum class MoveKind { to_free_name, replace, exchange };

@@ -79,9 +79,10 @@ Task<Result<node::OpenedFile>> open_object(node::ClientParts& client, const KeyP
   co_return Code::not_found;
 }
 
-Task<Status> remove_object_file(node::ClientParts& client, const KeyPaths& paths, const ObjectFile& file) {
+Task<Status> remove_object_file(node::ClientParts& client, const KeyPaths& paths, const ObjectFile& file,
+                                RemovedContent content) {
   if (file.path == paths.natural) CO_RETURN_IF_ERROR(co_await remove_hidden(client, paths, file));
-  CO_RETURN_IF_ERROR(co_await remove_unchanged(client, file));
+  CO_RETURN_IF_ERROR(co_await remove_unchanged(client, file, content));
   co_await remove_implied(client, parent_of(file.path));
   co_return Status();
 }

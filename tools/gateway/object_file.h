@@ -23,7 +23,8 @@ Task<Result<ObjectPlace>> locate_object(node::ClientParts& client, const KeyPath
 Task<Result<node::OpenedFile>> open_object(node::ClientParts& client, const KeyPaths& paths);
 
 // Removes the file if it has not changed, and otherwise fails with `precondition_failed`.
-Task<Status> remove_object_file(node::ClientParts& client, const KeyPaths& paths, const ObjectFile& file);
+Task<Status> remove_object_file(node::ClientParts& client, const KeyPaths& paths, const ObjectFile& file,
+                                RemovedContent content = RemovedContent::given_up);
 // The same, but the file gets the free name `to`.
 Task<Status> move_object_file(node::ClientParts& client, const KeyPaths& paths, const ObjectFile& file, std::string to);
 // Removes whatever file the key has, which needs no right to read. False if there was none.

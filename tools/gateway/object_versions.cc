@@ -21,6 +21,11 @@ std::uint64_t sequence_of(const ObjectFile& file) {
   return label ? label->sequence : UINT64_MAX;
 }
 
+// While versioning is suspended, the null version is not kept.
+bool is_replaced(const ObjectFile& current, Versioning versioning) {
+  return versioning == Versioning::suspended && version_id_of(current.inode) == kNullVersion;
+}
+
 }  // namespace
 
 VersionLabel ObjectVersions::new_label(std::uint64_t sequence, bool null) {
@@ -54,8 +59,7 @@ Task<Result<std::uint64_t>> ObjectVersions::keep_current(const std::optional<Obj
   if (!current) co_return sequence;
   const auto label = label_of(current->inode);
   const std::uint64_t greatest = std::max(sequence, label ? label->sequence : 0);
-  // While versioning is suspended, the null version is replaced.
-  if (versioning == Versioning::suspended && version_id_of(current->inode) == kNullVersion) co_return greatest;
+  if (is_replaced(*current, versioning)) co_return greatest;
   if (label && !label->marker) {
     Status kept = co_await noncurrent_.keep(*current, *label);
     if (kept.ok()) co_return greatest;
@@ -73,7 +77,9 @@ Task<Result<std::uint64_t>> ObjectVersions::retire_current(const std::optional<O
   auto greatest = co_await keep_current(current, versioning);
   if (!current) co_return greatest;
   if (greatest.ok()) {
-    CO_RETURN_IF_ERROR(co_await remove_object_file(client_, paths_, *current));
+    const RemovedContent content =
+        is_replaced(*current, versioning) ? RemovedContent::given_up : RemovedContent::kept_as_version;
+    CO_RETURN_IF_ERROR(co_await remove_object_file(client_, paths_, *current, content));
     co_return greatest;
   }
   const auto label = label_of(current->inode);
