@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "node/namespace/namespace.h"
+#include "node/protocol/directory_address.h"
 #include "node/schema/snapshot.h"
 
 namespace vnetfs::node {
@@ -183,6 +184,16 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
     }
     if (rest.empty()) rest = "/";
     walk.begin_at(handle.id, std::move(present));
+  } else if (rest.starts_with(kDirectoryIdPrefix)) {
+    Path unknown;
+    Id directory;
+    const std::string_view digits = rest.substr(kDirectoryIdPrefix.size(), 2 * Id::kSize);
+    if (!caller.may(Permission::read, unknown) || !caller.may(right, unknown) || !from_hex(digits, directory.bytes))
+      co_return Error(Code::invalid_path,
+                      "a path of more than " + std::to_string(kPathMax) + " bytes requires a key for /");
+    rest.remove_prefix(kDirectoryIdPrefix.size() + digits.size());
+    unknown.names.push_back("(directory " + directory.short_hex() + ")");
+    walk.begin_at(directory, std::move(unknown));
   }
   CO_ASSIGN_OR_RETURN(Path path, Path::parse(rest));
   Path whole = walk.base;

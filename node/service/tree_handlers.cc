@@ -27,7 +27,7 @@ Task<Result<net::ListTreeResponse>> serve_tree_listing(FileService& service, Res
                                                        net::RequestContext context, net::ListTreeRequest request) {
   CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
   auto too_long = [](const std::string& name) { return name.size() > kNameMax; };
-  if (request.after.size() > kPathMax / 2 || std::ranges::any_of(request.after, too_long))
+  if (request.after.size() > kPathMax / 2 + 1 || std::ranges::any_of(request.after, too_long))
     co_return Error(Code::invalid_path, "the tree is too deep to be listed");
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve_listing(caller.key, kTreeEntriesInMemory));
   TreeQuery query;

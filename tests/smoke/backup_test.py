@@ -184,6 +184,22 @@ def policies(cluster, new):
     expect([one["path"] for one in done["problems"]] == ["/ruled/in/two"] and done["files"] == 2, f"with fewer copies: {done}")
 
 
+def long_paths(cluster):
+    """Renames have made a path of 7,500 bytes."""
+    half, there, content = ("/" + "d" * 249) * 15, cluster.file("long-backup"), os.urandom(100_000)
+    cluster.run("mkdir", "-p", "/long/upper" + half, "/long/lower" + half)
+    cluster.run("store", "-", "/long/lower" + half + "/large", stdin=content)
+    cluster.run("store", "-", "/long/lower" + half + "/small", stdin=b"small")
+    cluster.run("mv", "/long/lower", "/long/upper" + half)
+    expect(cluster.json("verify", "/long")["checked"] == 2, "its files are verified")
+    for flags in (("--no-snapshot",), ()):
+        expect(cluster.json("backup", "create", *flags, "/long", there)["files"] == 2, "and saved")
+    cluster.run("restore", there, "/long-restored")
+    cluster.run("mv", "/long-restored/upper" + half + "/lower", "/long-restored")
+    restored = [cluster.run("cat", f"/long-restored/lower{half}/{name}") for name in ("large", "small")]
+    expect(restored == [content, b"small"], "and restored")
+
+
 def changed_meanwhile(cluster):
     """Files are changed while the backup waits, and a node dies. Only the first files have been read by then."""
     for i in range(300):
@@ -218,6 +234,7 @@ def main(programs):
                 new.run("restore", sealed, "/", "--passphrase-file", secret)
                 expect_same(fetched(new, "/"), sample, "the new cluster")
                 policies(cluster, new)
+                long_paths(new)
             changed_meanwhile(cluster)
             until("the snapshot of the killed backup stays", lambda: left not in snapshots(cluster, "/killed"))
             expect(len(snapshots(cluster, "/interrupted")) == 1, "the snapshot of a running backup stays")

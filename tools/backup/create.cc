@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/pending_result.h"
+#include "node/protocol/directory_address.h"
 #include "tools/backup/entry_reader.h"
 #include "tools/backup/file_saver.h"
 #include "tools/backup/policies.h"
@@ -42,14 +43,15 @@ class TreeSaver {
   struct Slot {
     explicit Slot(Loop& loop) : saved(loop) {}
     std::string path;  // below the top directory
+    std::string address;
     Entry entry;
     std::uint8_t usual_replicas = 0;  // of its directory
     PendingResult<> saved;
   };
 
   Task<Status> walk();
-  Task<Status> add(std::string path, std::uint32_t depth, node::RemoteNamespace::Named named, std::uint8_t replicas);
-  Task<Status> add_entries(std::string path, std::uint32_t depth, std::uint8_t replicas);
+  Task<Status> add(std::string address, std::uint32_t depth, node::RemoteNamespace::Named named, std::uint8_t replicas);
+  Task<Status> add_entries(std::string address, Id directory, std::uint32_t depth, std::uint8_t replicas);
   Task<void> save(Slot& slot);
   Task<Status> write_first();
   // Fails unless the backup can continue without this file or directory.
@@ -65,6 +67,7 @@ class TreeSaver {
   FileSaver files_;
   std::map<Id, DirectoryPolicies> policies_;
   std::deque<std::unique_ptr<Slot>> slots_;
+  std::string path_;  // of the entry that is being added, below the top directory
   ByteVector page_;
   unsigned unreachable_in_row_ = 0;
   TaskGroup tasks_;
@@ -90,7 +93,7 @@ Task<Status> TreeSaver::walk() {
   if (policies.ok()) policies_ = std::move(*policies);
   node::RemoteNamespace::Named named;
   named.inode = std::move(*top);
-  CO_RETURN_IF_ERROR(co_await add(std::string(), 0, std::move(named), 0));
+  CO_RETURN_IF_ERROR(co_await add(options_.read_at, 0, std::move(named), 0));
   while (!slots_.empty()) CO_RETURN_IF_ERROR(co_await write_first());
   // If the directory has disappeared, so have files that would be missed otherwise.
   top = co_await from_.names.stat(options_.read_at, true, from_.timeout);
@@ -99,12 +102,13 @@ Task<Status> TreeSaver::walk() {
   co_return co_await end_page();
 }
 
-Task<Status> TreeSaver::add(std::string path, std::uint32_t depth, node::RemoteNamespace::Named named,
+Task<Status> TreeSaver::add(std::string address, std::uint32_t depth, node::RemoteNamespace::Named named,
                             std::uint8_t replicas) {
   if (slots_.size() == kSavedAtOnce) CO_RETURN_IF_ERROR(co_await write_first());
   const node::FileType type = named.inode.type;
   Slot& slot = *slots_.emplace_back(std::make_unique<Slot>(from_.env.loop()));
-  slot.path = path;
+  slot.path = path_;
+  slot.address = address;
   slot.usual_replicas = replicas;
   slot.entry.depth = depth;
   slot.entry.name = std::move(named.name);
@@ -113,38 +117,41 @@ Task<Status> TreeSaver::add(std::string path, std::uint32_t depth, node::RemoteN
     tasks_.spawn(save(slot));
     co_return Status();
   }
-  if (const auto own = policies_.find(slot.entry.inode.id); own != policies_.end())
-    summary_.policies[path] = own->second;
+  const Id id = slot.entry.inode.id;
+  if (const auto own = policies_.find(id); own != policies_.end()) summary_.policies[path_] = own->second;
   slot.entry.inode = portable(std::move(slot.entry.inode));
   slot.saved.set(Status());
   if (type != node::FileType::directory) co_return Status();
   replicas = slot.entry.inode.policy.value_or(node::FilePolicy()).replicas;
-  co_return co_await add_entries(std::move(path), depth + 1, replicas);
+  co_return co_await add_entries(std::move(address), id, depth + 1, replicas);
 }
 
-Task<Status> TreeSaver::add_entries(std::string path, std::uint32_t depth, std::uint8_t replicas) {
+Task<Status> TreeSaver::add_entries(std::string address, Id directory, std::uint32_t depth, std::uint8_t replicas) {
+  const std::size_t length = path_.size();
   std::string after;
   for (bool more = true; more;) {
-    auto page = co_await from_.names.list(path_below(options_.read_at, path), after, kListedAtOnce, from_.timeout);
+    auto page = co_await from_.names.list(address, after, kListedAtOnce, from_.timeout);
     if (!page.ok()) {
-      if (!code_info(page.error().code()).retry_may_help) co_return leave_out(path, page.error());
-      co_return from_.failed(remote::Attempt::list, path_below(summary_.path, path), page.error());
+      if (!code_info(page.error().code()).retry_may_help) co_return leave_out(path_, page.error());
+      co_return from_.failed(remote::Attempt::list, path_below(summary_.path, path_), page.error());
     }
     if (page->more && page->entries.empty())
-      co_return leave_out(path, Error(Code::damaged, "the listing of the directory does not continue"));
+      co_return leave_out(path_, Error(Code::damaged, "the listing of the directory does not continue"));
     more = page->more;
     for (node::RemoteNamespace::Named& named : page->entries) {
       after = named.name;
-      CO_RETURN_IF_ERROR(co_await add(path + "/" + after, depth, std::move(named), replicas));
+      path_.append("/").append(after);
+      CO_RETURN_IF_ERROR(
+          co_await add(node::address_below(address, directory, after), depth, std::move(named), replicas));
+      path_.resize(length);
     }
   }
   co_return Status();
 }
 
 Task<void> TreeSaver::save(Slot& slot) {
-  const std::string path = path_below(options_.read_at, slot.path);
-  Status saved = co_await files_.save(path, slot.entry);
-  if (saved.ok()) co_await note_replicas(from_, path, slot.usual_replicas, slot.entry);
+  Status saved = co_await files_.save(slot.address, slot.entry);
+  if (saved.ok()) co_await note_replicas(from_, slot.address, slot.usual_replicas, slot.entry);
   slot.saved.set(std::move(saved));
 }
 

@@ -182,8 +182,6 @@ Result<std::string> EntryOrder::add(const Entry& entry) {
   directory_ = directory;
   std::string path;
   for (const std::string& name : names_) path.append("/").append(name);
-  // The directory was listed by its path.
-  if (path.size() > kPathMax + 1 + kNameMax) return invalid("a path is too long");
   return path;
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/protocol/directory_address.h"
 #include "node/schema/snapshot.h"
 #include "tools/backup/entry_reader.h"
 #include "tools/backup/file_restorer.h"
@@ -40,7 +41,8 @@ class TreeRestorer {
 
  private:
   struct Directory {
-    std::string path;
+    std::string path;  // or its address, if that is too long
+    Id id;
     node::Attributes attributes;
     bool existed = false;
     bool failed = false;  // nothing is restored in it
@@ -107,7 +109,8 @@ Task<Status> TreeRestorer::walk(EntryReader& entries) {
       CO_RETURN_IF_ERROR(co_await prepare_target(found->entry));
     }
     leave_directories(found->entry.depth - *top);
-    std::string path = path_below(options_.target, found->path.substr(options_.part.size()));
+    std::string path = options_.target;
+    if (!open_.empty()) path = node::address_below(open_.back().path, open_.back().id, found->entry.name);
     const auto policies = entries.summary().policies.find(found->path);
     const bool directory = found->entry.inode.type == node::FileType::directory;
     CO_RETURN_IF_ERROR(co_await add(std::move(path), std::move(found->entry)));
@@ -201,6 +204,7 @@ Task<Status> TreeRestorer::make_directory(Directory& directory, const node::Inod
   if (!made.ok()) co_return made.error();
   if (made->type != node::FileType::directory)
     co_return Error(Code::not_directory, "it exists and is not a directory, so nothing was restored below it");
+  directory.id = made->id;
   ++restored_.directories;
   // Before its files are stored.
   node::AttributeChange change;
