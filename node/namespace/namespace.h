@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "node/access/file_handle.h"
+#include "node/access/link_rights.h"
 #include "node/namespace/caller.h"
 #include "node/namespace/directory_paths.h"
 #include "node/namespace/tree.h"
@@ -20,11 +21,11 @@ struct Resolved {
   FoundDirectory directory;  // contains the name
   std::string name;          // empty if the path names `directory` itself: the root, or the directory of a handle
   bool wants_directory = false;
-  std::optional<Slot> slot;            // the entry, if it was read on the way
-  std::vector<Path> link_directories;  // where the symbolic links were that were followed
-  std::optional<Id> file;              // the file's id, if its handle was given instead of a path
-  std::optional<Id> lock_hold;         // as in the handle
-  std::int64_t expires = 0;            // of the handle; 0: the path began at the root
+  std::optional<Slot> slot;         // the entry, if it was read on the way
+  std::optional<LinkRights> links;  // if symbolic links were followed
+  std::optional<Id> file;           // the file's id, if its handle was given instead of a path
+  std::optional<Id> lock_hold;      // as in the handle
+  std::int64_t expires = 0;         // of the handle; 0: the path began at the root
 
   bool root() const { return name.empty(); }
   // Changes made through a handle only apply to its file, not to another one that has its name now.
@@ -35,6 +36,7 @@ struct Resolved {
 };
 
 enum class FollowSymlinks : std::uint8_t { no, yes };
+enum class UseTrash : std::uint8_t { no, yes };
 
 struct ListedInode {
   std::string name;
@@ -66,12 +68,11 @@ class Namespace {
   Tree& tree() { return tree_; }
 
   // Resolves a path; the last component need not exist. `permission_denied` unless the caller has the permission both
-  // on the path as given and on the resolved path.
+  // on the path as given and on the resolved path, and the symbolic links on the way permit it (LinkRights).
   Task<Result<Resolved>> resolve(Caller caller, std::string path, Permission right, FollowSymlinks follow,
                                  Duration timeout);
 
-  // Resolves the path of a file to be written. For a client, symbolic links may only lead to places in their own
-  // directory: another client may have created them to redirect this one.
+  // Resolves the path of a file to be written.
   Task<Result<Resolved>> resolve_file(Caller caller, std::string path, FollowSymlinks follow, Duration timeout);
 
   // Resolves a path to the directory that it names.
@@ -116,8 +117,10 @@ class Namespace {
   Task<Result<Inode>> link(Caller caller, std::string path, std::string to, Change change);
   Task<Result<Inode>> set(Caller caller, std::string path, FollowSymlinks follow, AttributeChange attributes,
                           Change change);
-  Task<Status> unlink(Caller caller, std::string path, Change change);
+  Task<Status> unlink(Caller caller, std::string path, Change change, UseTrash use = UseTrash::yes);
   Task<Status> rmdir(Caller caller, std::string path, Change change);
+  // The same, but `in_use` if the directory has a quota, or policies that it has not inherited.
+  Task<Status> rmdir_plain(Caller caller, std::string path, Change change);
   Task<Status> rename(Caller caller, std::string path, std::string to, RenameOptions options, Change change);
   // Removes a file, or a directory with its contents, about `max` entries in one call. Any caller can continue at any
   // time. The operation id stands for the whole removal: after it was completed, a retry does not remove what was
@@ -141,8 +144,9 @@ class Namespace {
   Task<Result<Inode>> try_link(const Caller& caller, std::string path, const Change& change, const std::string& to);
   Task<Result<Inode>> try_set(const Caller& caller, std::string path, const Change& change, FollowSymlinks follow,
                               const AttributeChange& attributes);
-  Task<Status> try_unlink(const Caller& caller, std::string path, const Change& change);
+  Task<Status> try_unlink(const Caller& caller, std::string path, const Change& change, UseTrash use);
   Task<Status> try_rmdir(const Caller& caller, std::string path, const Change& change);
+  Task<Status> try_rmdir_plain(const Caller& caller, std::string path, const Change& change);
   Task<Status> try_rename(const Caller& caller, std::string path, const Change& change, const std::string& to,
                           RenameOptions options);
 
@@ -155,6 +159,9 @@ class Namespace {
   struct Walk;
   Task<Result<Slot>> next_slot(Walk& walk, const std::string& name, Duration timeout);
   Task<Status> step(Walk& walk, std::string name, bool last, FollowSymlinks follow, Duration timeout);
+  Task<Status> follow_link(Walk& walk, std::string name, Entry entry, bool last, Duration timeout);
+  // Leaves all directories but the first `depth`, as the target of a symbolic link demands.
+  Task<Status> leave_directories(Walk& walk, std::size_t depth, Duration timeout);
   // The error if the inode found for this path is not the one that a handle names, or not a directory as required.
   static Status check_found(const Resolved& at, const Inode& inode);
   // Resolves a name to be created, moved or removed: a trailing slash does not follow a symbolic link.

@@ -1,12 +1,35 @@
 // Changes by path: each resolves its path, and does so again if the directory was renamed before the change.
+#include <algorithm>
 #include <functional>
 
 #include "node/namespace/hide_content.h"
 #include "node/namespace/other_name_check.h"
 #include "node/namespace/quota_checks.h"
 #include "node/namespace/repeat_if_moved.h"
+#include "node/schema/object_names.h"
+#include "node/schema/quota.h"
 
 namespace vnetfs::node {
+
+namespace {
+
+// The S3 gateway moves the versions of one key to and from these directories.
+bool is_place_of_gateway(const Path& path) {
+  auto reserved = [](const std::string& name) { return name == kVersionsDirectory || name == kEscapedDirectory; };
+  return std::ranges::any_of(path.names, reserved);
+}
+
+Task<Result<bool>> has_own_settings(Tree& tree, Id parent, Id directory, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const Inode own, co_await tree.directory(directory, timeout));
+  CO_ASSIGN_OR_RETURN(const Inode above, co_await tree.directory(parent, timeout));
+  if (own.policy != above.policy) co_return true;
+  CO_ASSIGN_OR_RETURN(const auto quota, co_await tree.records().get(quota_key(directory), timeout));
+  if (quota || tree.trash().bins().empty()) co_return quota.has_value();
+  CO_ASSIGN_OR_RETURN(const RetentionPolicy retention, co_await tree.trash().read(directory, timeout));
+  co_return retention.trash_s || !retention.snapshots.empty();
+}
+
+}  // namespace
 
 Task<Result<Inode>> Namespace::try_put(const Caller& caller, std::string path, const Change& change,
                                        const NewContent& content, const Attributes& attributes) {
@@ -55,7 +78,6 @@ Task<Result<Inode>> Namespace::try_symlink(const Caller& caller, std::string pat
                                            const std::string& target, const Attributes& attributes) {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, std::move(path), change.timeout));
   if (at.root()) co_return Code::exists;
-  CO_RETURN_IF_ERROR(caller.check_directory(at.path));
   if (at.wants_directory) co_return co_await missing(at, change.timeout);
   co_return co_await tree_.symlink(at.directory, at.name, target, attributes, change);
 }
@@ -63,6 +85,7 @@ Task<Result<Inode>> Namespace::try_symlink(const Caller& caller, std::string pat
 Task<Result<Inode>> Namespace::symlink(Caller caller, std::string target, std::string path, Attributes attributes,
                                        Change change) {
   caller.own(attributes);
+  if (caller.rights) narrow_link_rights(attributes.xattrs, *caller.rights);
   co_return co_await repeat_if_moved(&Namespace::try_symlink, std::move(caller), std::move(path), std::move(change),
                                      std::cref(target), std::cref(attributes));
 }
@@ -96,11 +119,10 @@ Task<Result<Inode>> Namespace::try_link(const Caller& caller, std::string path, 
   }
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, to, change.timeout));
   if (at.root()) co_return Code::exists;
-  CO_RETURN_IF_ERROR(caller.check_directory(at.path));
   CO_RETURN_IF_ERROR(caller.check_exposure(from.path, at.path));
   if (at.wants_directory) co_return co_await missing(at, change.timeout);
   if (from.root()) co_return Error(Code::is_directory, "directories cannot have hard links");
-  auto linked = co_await tree_.link(from.directory, from.name, at.directory, at.name, change);
+  auto linked = co_await tree_.link(from.directory, from.name, at.directory, at.name, change, caller.rights);
   if (linked.ok()) hide_content(caller, from.path, *linked);
   co_return linked;
 }
@@ -130,6 +152,11 @@ Task<Result<Inode>> Namespace::try_set(const Caller& caller, std::string path, c
 Task<Result<Inode>> Namespace::set(Caller caller, std::string path, FollowSymlinks follow, AttributeChange attributes,
                                    Change change) {
   if (attributes.policy) CO_RETURN_IF_ERROR(caller.check_replicas(attributes.policy->replicas));
+  const Path everything;
+  const bool unrestricted = caller.may(Permission::read, everything) && caller.may(Permission::write, everything);
+  if (!unrestricted && std::ranges::count(attributes.xattrs_gone, kLinkRightsAttribute) > 0)
+    co_return Error(Code::permission_denied,
+                    "permission denied: removing " + std::string(kLinkRightsAttribute) + " requires a key with rw:/");
   co_return co_await repeat_if_moved(&Namespace::try_set, std::move(caller), std::move(path), std::move(change), follow,
                                      std::cref(attributes));
 }
@@ -140,7 +167,7 @@ Task<Result<Tree::Trash>> Namespace::trash_for(const Resolved& at, Duration time
   return tree_.trash().terms(at.directory.id, std::move(directory), at.expires != 0, timeout);
 }
 
-Task<Status> Namespace::try_unlink(const Caller& caller, std::string path, const Change& change) {
+Task<Status> Namespace::try_unlink(const Caller& caller, std::string path, const Change& change, UseTrash use) {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, std::move(path), change.timeout));
   if (at.root()) co_return Code::is_directory;
   if (at.wants_directory) {
@@ -149,11 +176,13 @@ Task<Status> Namespace::try_unlink(const Caller& caller, std::string path, const
     if (entry->type != FileType::directory) co_return Code::not_directory;
   }
   CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(at, change.timeout));
+  if (use == UseTrash::no) trash.reset();
   co_return co_await tree_.unlink(at.directory, at.name, change, std::move(trash));
 }
 
-Task<Status> Namespace::unlink(Caller caller, std::string path, Change change) {
-  co_return co_await repeat_if_moved(&Namespace::try_unlink, std::move(caller), std::move(path), std::move(change));
+Task<Status> Namespace::unlink(Caller caller, std::string path, Change change, UseTrash use) {
+  co_return co_await repeat_if_moved(&Namespace::try_unlink, std::move(caller), std::move(path), std::move(change),
+                                     use);
 }
 
 Task<Status> Namespace::try_rmdir(const Caller& caller, std::string path, const Change& change) {
@@ -168,24 +197,41 @@ Task<Status> Namespace::rmdir(Caller caller, std::string path, Change change) {
   co_return co_await repeat_if_moved(&Namespace::try_rmdir, std::move(caller), std::move(path), std::move(change));
 }
 
+Task<Status> Namespace::try_rmdir_plain(const Caller& caller, std::string path, const Change& change) {
+  CO_ASSIGN_OR_RETURN(const Resolved at, co_await resolve_name(caller, path, change.timeout));
+  std::optional<Entry> entry;
+  if (!at.root()) {
+    CO_ASSIGN_OR_RETURN(entry, co_await tree_.entry(at.directory.id, at.name, change.timeout));
+  }
+  if (entry && entry->kind == EntryKind::directory) {
+    CO_ASSIGN_OR_RETURN(const bool own, co_await has_own_settings(tree_, at.directory.id, entry->id, change.timeout));
+    if (own) co_return Error(Code::in_use, "the directory has a quota or policies");
+  }
+  co_return co_await try_rmdir(caller, std::move(path), change);
+}
+
+Task<Status> Namespace::rmdir_plain(Caller caller, std::string path, Change change) {
+  co_return co_await repeat_if_moved(&Namespace::try_rmdir_plain, std::move(caller), std::move(path),
+                                     std::move(change));
+}
+
 Task<Status> Namespace::try_rename(const Caller& caller, std::string path, const Change& change, const std::string& to,
                                    RenameOptions options) {
   CO_ASSIGN_OR_RETURN(Resolved from, co_await resolve_name(caller, std::move(path), change.timeout));
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, to, change.timeout));
   if (from.root() || at.root()) co_return Error(Code::in_use, "the root directory cannot be moved");
-  CO_RETURN_IF_ERROR(caller.check_directory(at.path));
   CO_RETURN_IF_ERROR(caller.check_exposure(from.path, at.path));
   CO_RETURN_IF_ERROR(co_await check_quota_stays(tree_, caller, from, change.timeout));
+  CO_RETURN_IF_ERROR(co_await check_quota_stays(tree_, caller, at, change.timeout));
+  options.mover = caller.rights;
+  options.keeps_version = is_place_of_gateway(from.path) || is_place_of_gateway(at.path);
   // Files that are open keep the permissions of the path where they were looked up, and for a moment so do the handles
   // of a directory. What others store in it after a move must not become readable through them.
   const Status exposed = caller.check_exposure(at.path, from.path);
   options.files_only = !exposed.ok();
   if (!options.other_name.empty() && !permits_other_name(caller, at.path, options.other_name))
     options.other_name.clear();
-  if (options.exchange) {
-    CO_RETURN_IF_ERROR(caller.check_directory(from.path));
-    CO_RETURN_IF_ERROR(exposed);
-  }
+  if (options.exchange) CO_RETURN_IF_ERROR(exposed);
   if (from.wants_directory || at.wants_directory) {
     CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree_.entry(from.directory.id, from.name, change.timeout));
     if (!entry) co_return Code::not_found;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "node/schema/content_attributes.h"
+#include "node/schema/object_names.h"
 #include "tools/gateway/dates.h"
 #include "tools/gateway/digest.h"
 #include "tools/gateway/tags.h"
@@ -15,7 +16,6 @@ namespace {
 
 constexpr std::string_view kPrefix = "user.s3.";
 constexpr std::string_view kUserMetadata = "x-amz-meta-";
-constexpr std::string_view kImplied = "user.s3.implied";
 constexpr std::size_t kMetadataMax = 8 * kKiB;
 constexpr std::array<std::string_view, 6> kKeptHeaders = {"cache-control",    "content-disposition", "content-encoding",
                                                           "content-language", "content-type",        "expires"};
@@ -164,8 +164,10 @@ void describe(const ContentLabels& labels, HttpResponse& response) {
   if (labels.checksum) describe(*labels.checksum, response);
 }
 
-std::vector<node::Xattr> implied_directory() { return {text_attribute(kImplied, "1")}; }
+std::vector<node::Xattr> implied_directory() { return {text_attribute(node::kImpliedAttribute, "1")}; }
 
-bool is_implied(const node::Inode& directory) { return !text_in(directory.attributes.xattrs, kImplied).empty(); }
+bool is_implied(const node::Inode& directory) {
+  return !text_in(directory.attributes.xattrs, node::kImpliedAttribute).empty();
+}
 
 }  // namespace vnetfs::gateway
