@@ -17,9 +17,10 @@ import subprocess
 import sys
 import time
 
-from cluster import Cluster, until
+from cluster import Cluster, CommandFailed, until
 from mount_test import SKIPPED
 from mounts import expect, fails, read, write
+from s3_client import S3
 
 BASE_PORT = 19300
 ORDINARY_USER = 65534
@@ -243,6 +244,33 @@ def by_user(cluster, installed):
         run("vortex", "unmount", home)
 
 
+def of_tenant(cluster):
+    """A directory that S3 has created, mounted with a key for it."""
+    made = cluster.json("key", "create", "rw:/tenants")
+    s3 = S3(cluster.json("dev", "status", "--data", cluster.data)["nodes"][0]["http"], made["id"], made["s3_secret_access_key"])
+    write(cluster.file("tenant.key"), made["key"].encode())
+    cluster.run("store", "-", "/salaries", stdin=b"secret")
+    cluster.run("mkdir", "/tenants")
+    expect(s3.ask("PUT", "/tenants/ann/object").status == 200, "store an object")
+    with mounted(cluster, "tenant", "--path", "/tenants/ann", "--key", cluster.file("tenant.key")) as home:
+        expect(s3.ask("DELETE", "/tenants/ann/object").status == 204, "delete the last object")
+        write(home + "/file", b"own")
+        # So many that the mount buffers some of them.
+        os.mkdir(home + "/links")
+        for number in range(20):
+            os.symlink("/salaries", f"{home}/links/{number}")
+        os.symlink("../file", home + "/links/inside")
+        expect(read(home + "/links/inside") == b"own" and len(os.listdir(home + "/links")) == 21, "a mount creates any link")
+    expect(cluster.run("cat", "/tenants/ann/links/inside") == b"own", "a link within the rights of the mount")
+    for number in (0, 19):
+        try:
+            cluster.run("cat", f"/tenants/ann/links/{number}")
+        except CommandFailed as refusal:
+            expect("symbolic link" in str(refusal), f"the reason: {refusal}")
+        else:
+            expect(False, "an administrator follows a link beyond the rights of the mount")
+
+
 def main():
     new_mounts = 0x20000  # CLONE_NEWNS
     if not os.access("/dev/fuse", os.R_OK | os.W_OK) or LIBC.unshare(new_mounts) != 0 or \
@@ -255,7 +283,8 @@ def main():
         try:
             for part, *arguments in ((synchronous, one, two), (overwritten, one, two), (access_times, cluster, one, two),
                                      (allocation, cluster, one), (copied_ranges, cluster, one, two),
-                                     (statistics, cluster, one), (by_mount, cluster, installed), (by_user, cluster, installed)):
+                                     (statistics, cluster, one), (by_mount, cluster, installed), (by_user, cluster, installed),
+                                     (of_tenant, cluster)):
                 part(*arguments)
                 print(f"{time.monotonic() - begun:5.1f} s  {part.__name__}", flush=True)
         finally:

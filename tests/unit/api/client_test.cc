@@ -442,6 +442,14 @@ void outlive_name(const SingleNodeCluster& home) {
   EXPECT(session.open("/d/out", {.create = true}).is(Code::invalid_path));
   EXPECT(session.open("/d/e").is(Code::is_directory));
 
+  // As if a key for this directory had moved it here.
+  REQUIRE(other.make_directory("/d/moved").ok());
+  REQUIRE(other.make_symlink("../f", "/d/moved/up").ok());
+  vortex::AttributeChange restriction;
+  restriction.set_xattrs["system.vortex.link-rights"] = bytes_of("rw:/d/moved");
+  REQUIRE(other.set_attributes("/d/moved", restriction).ok());
+  EXPECT(session.open("/d/moved/up").is(Code::permission_denied));
+
   vortex::File removed = *session.open("/d/absolute");
   REQUIRE(other.remove("/d/f").ok());
   REQUIRE(removed.append(vortex::as_bytes("!")).ok());
