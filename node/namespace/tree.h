@@ -224,7 +224,6 @@ class Tree {
                            const std::optional<Id>& kept_for, RetryState& retry);
   Task<Attempt> commit_rename(Slot from, Slot to, const MovePaths& paths, const Change& change, RetryState& retry,
                               RenameOptions options);
-  // Writes the entry to its new location.
   Task<Status> plan_move(NamespacePlan& plan, Slot from, EntryLocation to, const RenameOptions& options,
                          RetryState& retry);
   // The directory gets a new place in its header, and its parts get new versions.
