@@ -276,7 +276,7 @@ def keys(cluster):
     cluster.run("store", "-", "/inbox/1", stdin=b"a letter")
     os.mkdir(cluster.file("no letters"))
     fails(cluster, 6, "sync", "--delete", cluster.file("no letters"), "/inbox/folder")
-    fails(cluster, 6, "mv", "/inbox/1", "/inbox/folder")
+    fails(cluster, 6, "mv", "/inbox/1", "/inbox/folder/")
     fails(cluster, 6, "rm", "/inbox/folder/1")
     expect(cluster.run("cat", "/tree/deep/1") != b"a letter", "nor are removals and moves")
     cluster.run("rm", "/inbox/1", "/inbox/folder")
