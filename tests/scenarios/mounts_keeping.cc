@@ -3,6 +3,7 @@
 // sees an older state than the last one that was acknowledged before it asked, whether it names a file or has it open.
 #include <array>
 
+#include "base/join_or_cancel.h"
 #include "node/mount/mount.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/scenarios/join_and_drain.h"
@@ -35,7 +36,8 @@ struct Sharing {
   std::array<SharedDirectory, kShared> directories;
   std::string stale;  // what a program saw
   std::uint64_t answers = 0, from_memory = 0, of_open_files = 0, changes = 0;
-  std::size_t ended = 0;
+  std::string not_started;  // why a mount has failed
+  std::size_t started = 0, ended = 0;
   bool stopping = false;
 };
 
@@ -240,8 +242,8 @@ Task<void> keep_looking(Env& env, Keeper& keeper, Sharing* sharing) {
 // Each mount has its own: after one of its clients has delayed a change, a key gets no directories for a while.
 Task<Result<node::AccessKeyText>> own_key(Env& env, ClusterPlan plan, node::AccessKeyText root) {
   FullClient client(env, plan, root);
-  Result<node::AccessKeyText> key = Code::unreachable;
-  Status connected = co_await client.session.connect(seconds(60));
+  const Status connected = co_await client.session.connect(seconds(60));
+  Result<node::AccessKeyText> key = connected.ok() ? Error(Code::unreachable) : connected.error();
   if (connected.ok()) key = co_await make_key(client, "rw:/");
   co_await client.session.stop();
   co_return key;
@@ -250,7 +252,7 @@ Task<Result<node::AccessKeyText>> own_key(Env& env, ClusterPlan plan, node::Acce
 Task<void> keep_and_change(Env& env, ClusterPlan plan, node::AccessKeyText root, Sharing* sharing, std::size_t number) {
   auto key = co_await own_key(env, plan, root);
   if (!key.ok()) {
-    ++sharing->ended;
+    sharing->not_started = "creating a key: " + key.error().to_string();
     co_return;
   }
   Keeper keeper(env, plan, *key);
@@ -263,11 +265,14 @@ Task<void> keep_and_change(Env& env, ClusterPlan plan, node::AccessKeyText root,
     if (!created.ok()) usable = created.error();
   }
   if (usable.ok()) {
+    ++sharing->started;
     TaskGroup tasks(env.loop());
     tasks.spawn(keep_changing(env, keeper, sharing, number));
     for (int i = 0; i < 3; ++i) tasks.spawn(keep_looking(env, keeper, sharing));
     tasks.spawn(keep_open(env, keeper, sharing));
-    co_await tasks.join();
+    co_await join_or_cancel(tasks);
+  } else {
+    sharing->not_started = usable.error().to_string();
   }
   co_await keeper.stop();
   ++sharing->ended;
@@ -306,6 +311,9 @@ void mounts_keeping(Run& run) {
   for (std::size_t number = 0; number < kKeepers; ++number)
     world.add_machine("keeper" + std::to_string(number)).start(program(keep_and_change, plan, key, &sharing, number));
   world.run_for(seconds(5));
+  world.run_until([&sharing] { return sharing.started == kKeepers; }, seconds(60));
+  if (!run.expect(sharing.started == kKeepers, FailureKind::liveness, "a mount does not start: " + sharing.not_started))
+    return;
   JoinAndDrain membership(run, plan, key);
   membership.begin();
   FaultInjectorOptions faults;
