@@ -17,6 +17,9 @@ namespace {
 
 constexpr std::size_t kTokens = 8, kSnapshotsOpen = 3;
 constexpr Duration kFileTimeout = seconds(8), kSnapshotTimeout = seconds(20);
+// A node that dies while it takes a snapshot delays the next one by 40 s (docs/moments.md), on a clock that may be
+// slow.
+constexpr Duration kSnapshotsResumeWithin = seconds(75);
 const std::vector<std::string> kPlaces = {"/a", "/b", "/a/below", "/c"};
 
 // Most files are in chunks of 64 KiB; the number in front determines the whole content.
@@ -269,7 +272,8 @@ void snapshots(Run& run) {
   run.inject_faults(faults);
   world.run_for(seconds(30));
   run.stop_faults();
-  world.run_for(seconds(15));
+  const std::uint64_t wanted = std::max<std::uint64_t>(album.taken + 2, 3);
+  world.run_until([&] { return album.taken >= wanted && album.checked >= wanted; }, kSnapshotsResumeWithin);
   for (const char* client : {"mover0", "mover1", "writer", "photographer"}) world.find_machine(client)->kill();
   run.measure("moved", album.moved);
   run.measure("replaced", album.replaced);
@@ -277,7 +281,8 @@ void snapshots(Run& run) {
   run.measure("snapshots", album.taken);
   run.measure("snapshots failed", album.failed);
   run.measure("snapshots checked", album.checked);
-  run.expect(album.taken >= 3 && album.checked >= 3, FailureKind::liveness, "too few snapshots could be taken");
+  run.expect(album.taken >= wanted && album.checked >= wanted, FailureKind::liveness,
+             "too few snapshots could be taken");
   if (world.failure() != FailureKind::none) return;
 
   world.add_machine("clearer").start(program(clearer_of_album, &world, &album));
