@@ -75,4 +75,14 @@ Task<Result<node::AuditReport>> deep_check(Env& env, ClusterPlan plan, node::Acc
   co_return report;
 }
 
+Task<Result<std::vector<dht::Record>>> read_all_records(FullClient& admin, std::uint32_t partitions) {
+  LedByNodes source(admin, partitions);
+  std::vector<dht::Record> all;
+  while (true) {
+    CO_ASSIGN_OR_RETURN(const std::vector<dht::Record> records, co_await source.more());
+    if (records.empty()) co_return all;
+    all.insert(all.end(), records.begin(), records.end());
+  }
+}
+
 }  // namespace vnetfs::sim

@@ -8,5 +8,7 @@ namespace vnetfs::sim {
 
 // Checks the metadata of the whole cluster, as a client with an administration key.
 Task<Result<node::AuditReport>> deep_check(Env& env, ClusterPlan plan, node::AccessKeyText key);
+// All records of the cluster, in the order of their keys within each partition. The client must be connected.
+Task<Result<std::vector<dht::Record>>> read_all_records(FullClient& admin, std::uint32_t partitions);
 
 }  // namespace vnetfs::sim

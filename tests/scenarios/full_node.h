@@ -6,6 +6,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "node/client/remote_namespace.h"
 #include "node/client/session.h"
@@ -55,6 +56,7 @@ struct ClusterPlan {
   bool accept_old_data = false;
   Duration trash{0};  // unlike real nodes, none by default
   std::uint64_t metadata_memory = 4 * kGiB;
+  std::vector<std::string> zones;  // of the machines m1, m2, …; further ones have none
 };
 
 // Starts a node on each of the machines m1, m2, …; the first one creates the cluster and the others join. Returns the

@@ -1,0 +1,166 @@
+#include "tests/scenarios/features_cluster.h"
+
+#include "node/schema/chunk_record.h"
+#include "node/schema/keys.h"
+#include "tests/scenarios/deep_check.h"
+
+namespace vnetfs::sim::features {
+
+namespace {
+
+constexpr Duration kAdministeredWithin = seconds(240), kAdminRequestTimeout = seconds(10);
+const std::array<std::string, 3> kZoneNames = {"east", "north", "west"};
+
+using AdminWork = std::function<Task<Status>(FullClient&)>;
+
+Task<void> repeat_work(Env& env, ClusterPlan plan, node::AccessKeyText key, AdminWork work, Status* last) {
+  FullClient client(env, plan, key);
+  Status status = co_await client.session.connect(kAdministeredWithin);
+  while (status.ok()) {
+    status = co_await client.session.refresh(kAdminRequestTimeout);
+    if (status.ok()) status = co_await work(client);
+    if (!status.is(Code::cancelled)) *last = status;
+    if (status.ok()) break;
+    status = co_await sleep_for(env, seconds(1));
+  }
+  co_await client.session.stop();
+}
+
+Task<Status> create_key(FullClient& admin, Key key, KeyTexts* keys) {
+  net::CreateKeyRequest request;
+  request.rules = rules_of(key);
+  CO_ASSIGN_OR_RETURN(const auto made, co_await admin.session.ask<net::CreateKey>(request, kAdminRequestTimeout));
+  CO_ASSIGN_OR_RETURN((*keys)[key], node::AccessKeyText::parse(made.key));
+  co_return Status();
+}
+
+Task<Status> set_state(FullClient& admin, std::string host, net::MembershipState state) {
+  const std::vector<net::Member>& members = admin.session.members().members;
+  const auto member = std::ranges::find_if(members, [&host](const auto& one) { return one.address.host == host; });
+  if (member == members.end() || member->state == net::MembershipState::evicted) co_return Status();
+  net::SetMembershipStateRequest request;
+  request.id = member->id;
+  request.state = state;
+  CO_RETURN_IF_ERROR(co_await admin.session.ask<net::SetMembershipState>(request, kAdminRequestTimeout));
+  co_return Status();
+}
+
+Status check_zones(FullClient& admin, const std::string& what, const std::vector<NodeId>& nodes) {
+  std::map<std::string, std::size_t> in_zone;
+  for (const net::Member& member : admin.session.members().members)
+    in_zone[member.zone] += static_cast<std::size_t>(std::ranges::count(nodes, member.id));
+  for (const auto& [zone, count] : in_zone)
+    if (2 * count >= nodes.size())
+      return violation(what + " has " + std::to_string(count) + " of " + std::to_string(nodes.size()) +
+                       " copies in the zone " + zone);
+  return Status();
+}
+
+Task<Status> check_spread(FullClient& admin) {
+  net::ReportPartitionsRequest request;
+  request.everywhere = true;
+  CO_ASSIGN_OR_RETURN(const auto report, co_await admin.session.ask<net::ReportPartitions>(request, seconds(2)));
+  if (report.partitions.size() != report.partitions_total) co_return violation("a partition has no leader");
+  for (const net::PartitionReport& partition : report.partitions) {
+    std::vector<NodeId> voters;
+    for (const net::PartitionReplica& replica : partition.members)
+      if (replica.voter) voters.push_back(replica.node);
+    CO_RETURN_IF_ERROR(check_zones(admin, "partition " + std::to_string(partition.id), voters));
+  }
+  CO_ASSIGN_OR_RETURN(const auto records, co_await read_all_records(admin, report.partitions_total));
+  // The references of a chunk follow its record.
+  for (std::size_t i = 0; i + 1 < records.size(); ++i) {
+    const dht::Key& next = records[i + 1].key;
+    const bool referenced = next.name.front() == static_cast<std::uint8_t>(node::RecordKind::reference);
+    if (!referenced || records[i].key != node::chunk_key(next.partition_key)) continue;
+    CO_ASSIGN_OR_RETURN(const auto chunk, node::decode_record<node::ChunkRecord>(records[i].value));
+    std::vector<NodeId> holders;
+    for (const node::Holder& holder : chunk.holders) holders.push_back(holder.node);
+    CO_RETURN_IF_ERROR(check_zones(admin, "a chunk", holders));
+  }
+  co_return Status();
+}
+
+Task<void> stay_idle(Env& env) { (void)(co_await sleep_for(env, std::chrono::hours(24))).ok(); }
+
+}  // namespace
+
+ZonedCluster::ZonedCluster(Run& run) : run_(run), world_(run.world()), dice_(world_.dice("cluster")) {
+  plan_.nodes = dice_.between(4, 6);
+  plan_.partitions = 8;
+  plan_.reclaim_grace = seconds(20);
+  plan_.trash = std::chrono::hours(24);
+  for (std::size_t i = 0; i < plan_.nodes; ++i) {
+    plan_.zones.push_back(kZoneNames[i < kZoneNames.size() ? i : dice_.below(kZoneNames.size())]);
+    std::swap(plan_.zones[i], plan_.zones[dice_.below(i + 1)]);
+    plan_.contacts.insert(i + 1);
+  }
+}
+
+bool ZonedCluster::start() {
+  keys_[Key::admin] = start_cluster(world_, plan_);
+  for (Key key : {Key::tenant, Key::payroll})
+    administer("creating a key", [this, key](FullClient& admin) { return create_key(admin, key, &keys_); });
+  return world_.failure() == FailureKind::none;
+}
+
+bool ZonedCluster::administer(const std::string& what, AdminWork work) {
+  if (world_.failure() != FailureKind::none) return false;
+  Status last = Code::timed_out;
+  Machine& machine = world_.add_machine();
+  machine.start(program(repeat_work, plan_, keys_.at(Key::admin), std::move(work), &last));
+  world_.run_until([&last] { return last.ok(); }, kAdministeredWithin);
+  machine.kill();
+  machine.start(program(stay_idle));
+  return run_.expect(last.ok(), FailureKind::liveness,
+                     last.ok() ? "" : what + ": " + std::string(last.error().message()));
+}
+
+bool ZonedCluster::evict_node() {
+  std::vector<std::size_t> spare;
+  for (std::size_t number : plan_.contacts) {
+    auto in_same_zone = [&](std::size_t other) { return plan_.zones[other - 1] == plan_.zones[number - 1]; };
+    if (std::ranges::count_if(plan_.contacts, in_same_zone) > 1) spare.push_back(number);
+  }
+  if (spare.empty()) return true;
+  Machine& machine = world_.machine(spare[dice_.below(spare.size())]);
+  plan_.contacts.erase(machine.number());
+  for (net::MembershipState state : {net::MembershipState::draining, net::MembershipState::evicted}) {
+    auto decide = [&machine, state](FullClient& admin) { return set_state(admin, machine.name(), state); };
+    if (!administer("evicting " + machine.name(), decide)) return false;
+  }
+  machine.kill();
+  machine.start(program(stay_idle));
+  run_.measure("evictions", 1);
+  return true;
+}
+
+bool ZonedCluster::wait_until_spread() { return administer("the cluster would not survive a zone", check_spread); }
+
+void ZonedCluster::cut_power_of_zone() {
+  const std::string& zone = kZoneNames[dice_.below(kZoneNames.size())];
+  for (std::size_t number : plan_.contacts)
+    if (plan_.zones[number - 1] == zone) world_.machine(number).power_cut();
+}
+
+void ZonedCluster::cut_power_of_all() {
+  for (std::size_t number : plan_.contacts) world_.machine(number).power_cut();
+}
+
+bool ZonedCluster::restore_power() {
+  for (std::size_t number : plan_.contacts)
+    if (!world_.machine(number).running()) world_.machine(number).start();
+  auto all_ready = [this] {
+    return std::ranges::all_of(plan_.contacts, std::bind_front(takes_part, std::ref(world_)));
+  };
+  return run_.expect(world_.run_until(all_ready, seconds(60)), FailureKind::liveness, "a node does not start");
+}
+
+bool ZonedCluster::check_deeply() {
+  const auto report = world_.run(world_.add_machine("auditor"), deep_check, plan_, keys_.at(Key::admin));
+  if (!run_.expect(report.ok(), FailureKind::liveness, report.ok() ? "" : report.error().to_string())) return false;
+  return run_.expect(report->sound(), FailureKind::safety,
+                     "the deep check reports: " + (report->findings.empty() ? "" : report->findings.front()));
+}
+
+}  // namespace vnetfs::sim::features

@@ -1,0 +1,42 @@
+// The cluster of `all-features`, in three zones of different sizes, and what its administrator does to it. A function
+// that fails reports a violation, and returns false.
+#pragma once
+
+#include <functional>
+
+#include "tests/scenarios/features_http.h"
+#include "tests/sim/scenario.h"
+
+namespace vnetfs::sim::features {
+
+class ZonedCluster {
+ public:
+  explicit ZonedCluster(Run& run);
+  // Starts the nodes, and creates the access keys.
+  bool start();
+  const ClusterPlan& plan() const { return plan_; }
+  const KeyTexts& keys() const { return keys_; }
+
+  // Drains and evicts a node of a zone that has several, if there is one. That replaces the cluster's secret.
+  bool evict_node();
+  // Waits until no zone has the majority of the voters of a partition, or of the copies of a chunk.
+  bool wait_until_spread();
+  void cut_power_of_zone();
+  void cut_power_of_all();
+  // Starts the nodes that are off, and waits until all are ready.
+  bool restore_power();
+  // The metadata must be consistent.
+  bool check_deeply();
+
+ private:
+  // Runs the work as a client with the administrator's key, and repeats it while it fails, for a limited time.
+  bool administer(const std::string& what, std::function<Task<Status>(FullClient&)> work);
+
+  Run& run_;
+  World& world_;
+  Dice dice_;
+  ClusterPlan plan_;  // its contacts are the nodes that were not evicted
+  KeyTexts keys_;
+};
+
+}  // namespace vnetfs::sim::features

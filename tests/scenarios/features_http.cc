@@ -1,0 +1,196 @@
+#include "tests/scenarios/features_http.h"
+
+#include "node/access/rights.h"
+#include "node/access/s3_secret.h"
+#include "tools/gateway/dates.h"
+#include "tools/gateway/digest.h"
+#include "tools/gateway/signature.h"
+#include "tools/gateway/uri.h"
+
+namespace vnetfs::sim::features {
+
+namespace {
+
+constexpr std::uint16_t kGatewayPort = 8080;
+// Where rclone keeps the MD5 of what it uploads.
+const std::string kContentHashHeader = "x-amz-meta-md5chksum";
+
+ByteVector md5_of(const std::string& content) {
+  const auto digest = gateway::make_md5();
+  digest->update(as_bytes(content));
+  return digest->finish();
+}
+
+Code code_of_status(std::uint64_t status) {
+  if (status == 403) return Code::permission_denied;
+  if (status == 404) return Code::not_found;
+  if (status == 503) return Code::outcome_unknown;
+  if (status == 507) return Code::no_space;
+  return status < 500 ? Code::invalid_argument : Code::internal;
+}
+
+}  // namespace
+
+SimulatedGateway::SimulatedGateway(Env& env, const ClusterPlan& plan, KeyTexts keys, FullClient& admin)
+    : keys_(std::move(keys)),
+      find_file_([&admin](std::string path) { return admin.names.stat(std::move(path), false, kActorTimeout); }),
+      clients_(env, std::bind_front(&SimulatedGateway::find_key, this), session_options(plan, keys_.at(Key::admin))),
+      buckets_(env, find_file_),
+      service_(env, env.metrics(), clients_, buckets_, find_file_, std::string()),
+      server_(env, env.metrics(), std::bind_front(&gateway::HttpService::serve, &service_)) {}
+
+Result<Address> SimulatedGateway::listen(const std::string& host) {
+  RETURN_IF_ERROR(server_.listen(Address{"0.0.0.0", kGatewayPort}));
+  return Address{host, kGatewayPort};
+}
+
+Task<void> SimulatedGateway::stop() {
+  co_await server_.stop();
+  co_await clients_.stop();
+}
+
+Task<Result<net::AccessKey>> SimulatedGateway::find_key(std::string id) {
+  for (const auto& [key, text] : keys_) {
+    if (text.id() != id) continue;
+    std::vector<node::AccessRule> rules;
+    for (const std::string& rule : rules_of(key)) rules.push_back(*node::parse_access_rule(rule));
+    net::AccessKey found;
+    found.secret = text.secret;
+    found.rights = std::make_shared<node::Rights>(std::move(rules));
+    co_return found;
+  }
+  co_return Code::not_found;
+}
+
+HttpActor::HttpActor(std::string interface, Key key, std::set<Operation> operations, Env& env, Address gateway)
+    : Actor(std::move(interface), key, std::move(operations)), env_(env), gateway_(std::move(gateway)) {
+  caller_.spares_other_names = true;
+}
+
+gateway::HttpRequest HttpActor::request_for(std::string method, std::string target) {
+  gateway::HttpRequest request;
+  request.method = std::move(method);
+  request.target = std::move(target);
+  CHECK(gateway::parse_target(request).ok());
+  request.headers.push_back({"host", "gateway"});
+  return request;
+}
+
+Task<Result<std::string>> HttpActor::exchange(std::string request) {
+  CO_ASSIGN_OR_RETURN(const std::unique_ptr<Connection> stream, co_await env_.network().connect(gateway_));
+  const std::vector<ByteView> pieces(1, as_bytes(request));
+  CO_RETURN_IF_ERROR(co_await stream->write(pieces));
+  std::string response;
+  ByteVector buffer(8 * kKiB);
+  while (true) {
+    auto count = co_await stream->read_some(buffer);
+    if (count.is(Code::end_of_stream)) co_return response;
+    if (!count.ok()) co_return count.error();
+    response += as_text(ByteView(buffer).first(*count));
+  }
+}
+
+Task<Result<HttpActor::Response>> HttpActor::send(gateway::HttpRequest request, std::string body) {
+  authorize(request);
+  std::string text = request.method + " " + request.target + " HTTP/1.1\r\nconnection: close\r\n";
+  for (const gateway::HttpField& field : request.headers) text += field.name + ": " + field.value + "\r\n";
+  text += "content-length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
+  CO_ASSIGN_OR_RETURN(text, co_await exchange(text));
+  const std::size_t end = text.find("\r\n\r\n");
+  if (end == std::string::npos) co_return Code::closed;
+  Response response;
+  response.body = text.substr(end + 4);
+  for (std::string_view line : gateway::split_at(std::string_view(text).substr(0, end + 1), '\n')) {
+    const std::size_t colon = line.find(": ");
+    if (colon == std::string_view::npos) continue;
+    response.headers[gateway::lower_case(line.substr(0, colon))] = line.substr(colon + 2, line.size() - colon - 3);
+  }
+  if (gateway::parse_number(response.headers["content-length"]).value_or(0) > response.body.size())
+    co_return Code::closed;
+  const std::uint64_t status = gateway::parse_number(text.substr(text.find(' ') + 1, 3)).value_or(500);
+  if (status >= 300) co_return Error(code_of_status(status), std::to_string(status) + " " + response.body);
+  last_version_ = response.headers["x-amz-version-id"];
+  co_return response;
+}
+
+Task<Result<Found>> HttpActor::read(std::string path) {
+  CO_ASSIGN_OR_RETURN(Response response, co_await send(request_for("GET", path), std::string()));
+  const ByteVector md5 = md5_of(response.body);
+  const std::string &etag = response.headers["etag"], &hash = response.headers[kContentHashHeader];
+  if (etag.find('-') == std::string::npos && etag != "\"" + to_hex(md5) + "\"")
+    co_return violation(name() + " gets the ETag of another content for " + path);
+  if (!hash.empty() && hash != gateway::to_base64(md5))
+    co_return violation(name() + " gets the metadata of another content for " + path);
+  Found found;
+  found.content = std::move(response.body);
+  co_return found;
+}
+
+Task<Status> HttpActor::store(std::string path, std::string content) {
+  gateway::HttpRequest request = request_for("PUT", std::move(path));
+  request.headers.push_back({kContentHashHeader, gateway::to_base64(md5_of(content))});
+  return without_value(send(std::move(request), std::move(content)));
+}
+
+Task<Status> HttpActor::remove(std::string path) {
+  return without_value(send(request_for("DELETE", std::move(path)), std::string()));
+}
+
+S3Actor::S3Actor(Env& env, Address gateway, Key key, const node::AccessKeyText& text)
+    : HttpActor("S3", key, {Operation::read, Operation::store, Operation::copy, Operation::remove}, env,
+                std::move(gateway)),
+      text_(text) {
+  caller_.makes_versions = true;
+}
+
+void S3Actor::authorize(gateway::HttpRequest& request) const {
+  gateway::Signature signature;
+  std::string time = gateway::iso_date(env_.clock().wall_now().time_since_epoch().count());
+  std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
+  signature.time = time.substr(0, time.find('.')) + "Z";
+  signature.scope = time.substr(0, time.find('T')) + "/us-east-1/s3/aws4_request";
+  signature.payload = "UNSIGNED-PAYLOAD";
+  request.headers.push_back({"x-amz-date", signature.time});
+  request.headers.push_back({"x-amz-content-sha256", signature.payload});
+  std::ranges::sort(request.headers, {}, &gateway::HttpField::name);
+  std::string names;
+  for (const gateway::HttpField& field : request.headers) {
+    signature.headers.push_back(field.name);
+    names += (names.empty() ? "" : ";") + field.name;
+  }
+  const Id key = gateway::signing_key(node::s3_secret_of(text_.secret), signature.scope);
+  const std::string value = "AWS4-HMAC-SHA256 Credential=" + text_.id() + "/" + signature.scope +
+                            ", SignedHeaders=" + names + ", Signature=" + gateway::sign(request, signature, key);
+  request.headers.push_back({"authorization", value});
+}
+
+Task<Status> S3Actor::copy(std::string from, std::string to) {
+  gateway::HttpRequest request = request_for("PUT", std::move(to));
+  request.headers.push_back({"x-amz-copy-source", std::move(from)});
+  return without_value(send(std::move(request), std::string()));
+}
+
+Task<Status> S3Actor::enable_versions(std::string bucket) {
+  return without_value(send(request_for("PUT", bucket + "?versioning"),
+                            "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"));
+}
+
+WebDavActor::WebDavActor(Env& env, Address gateway, Key key, const node::AccessKeyText& text)
+    : HttpActor("WebDAV", key,
+                {Operation::read, Operation::store, Operation::copy, Operation::rename, Operation::remove}, env,
+                std::move(gateway)),
+      text_(text) {
+  caller_.copies_to_new_file = true;
+}
+
+void WebDavActor::authorize(gateway::HttpRequest& request) const {
+  request.headers.push_back({"authorization", "Bearer " + text_.to_text()});
+}
+
+Task<Status> WebDavActor::transfer(std::string method, std::string from, std::string to) {
+  gateway::HttpRequest request = request_for(std::move(method), std::move(from));
+  request.headers.push_back({"destination", std::move(to)});
+  return without_value(send(std::move(request), std::string()));
+}
+
+}  // namespace vnetfs::sim::features

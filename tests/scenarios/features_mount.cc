@@ -1,0 +1,106 @@
+#include "tests/scenarios/features_mount.h"
+
+#include "node/schema/path.h"
+
+namespace vnetfs::sim::features {
+
+namespace {
+
+node::MountOptions options_to_mount(std::string root) {
+  node::MountOptions options;
+  options.path = std::move(root);
+  options.timeout = kActorTimeout;
+  return options;
+}
+
+}  // namespace
+
+MountActor::MountActor(Env& env, const ClusterPlan& plan, Key key, const node::AccessKeyText& text, std::string root)
+    : Actor("the mount " + root, key,
+            {Operation::read, Operation::make_symlink, Operation::link, Operation::rename, Operation::remove}),
+      root_(std::move(root)),
+      mount_(env, plan, text, options_to_mount(root_)) {
+  caller_.follows_links = false;
+}
+
+Task<Result<MountActor::Name>> MountActor::look_up(std::string path) {
+  CO_ASSIGN_OR_RETURN(const node::Path below, node::Path::parse(root_ == "/" ? path : path.substr(root_.size())));
+  Name found;
+  found.inode = &mount_.names().root();
+  for (const std::string& name : below.names) {
+    if (!found.inode) co_return Code::not_found;
+    found.directory = found.inode;
+    found.name = name;
+    auto entry = co_await mount_.names().look_up(*found.directory, name);
+    if (!entry.ok() && !entry.is(Code::not_found)) co_return entry.error();
+    found.inode = entry.ok() ? entry->inode : nullptr;
+    if (entry.ok()) found.type = entry->status.type;
+  }
+  co_return found;
+}
+
+Task<Result<MountActor::Name>> MountActor::look_up_existing(std::string path) {
+  CO_ASSIGN_OR_RETURN(Name found, co_await look_up(std::move(path)));
+  if (!found.inode) co_return Code::not_found;
+  co_return found;
+}
+
+Task<Result<Found>> MountActor::read(std::string path) {
+  CO_ASSIGN_OR_RETURN(const Name name, co_await look_up_existing(std::move(path)));
+  Found found;
+  if (name.type == node::FileType::symlink) {
+    CO_ASSIGN_OR_RETURN(found.target, co_await mount_.names().read_link(*name.inode));
+    co_return found;
+  }
+  CO_ASSIGN_OR_RETURN(const SimulatedMount::Descriptor file, co_await mount_.open(*name.inode));
+  CO_ASSIGN_OR_RETURN(const ByteVector bytes, co_await mount_.read(*file));
+  found.content = as_text(bytes);
+  co_return found;
+}
+
+Task<Status> MountActor::make_symlink(std::string target, std::string path) {
+  CO_ASSIGN_OR_RETURN(const Name name, co_await look_up(std::move(path)));
+  if (name.inode) co_return Code::exists;
+  node::NewInode link;
+  link.type = node::FileType::symlink;
+  link.target = std::move(target);
+  CO_RETURN_IF_ERROR(co_await mount_.names().make(*name.directory, name.name, link));
+  co_return co_await mount_.names().sync(*name.directory);
+}
+
+Task<Status> MountActor::link(std::string from, std::string to) {
+  CO_ASSIGN_OR_RETURN(const Name source, co_await look_up_existing(std::move(from)));
+  CO_ASSIGN_OR_RETURN(const Name name, co_await look_up(std::move(to)));
+  if (name.inode) co_return Code::exists;
+  co_return co_await without_value(mount_.names().link(*source.inode, *name.directory, name.name));
+}
+
+Task<Status> MountActor::rename(std::string from, std::string to) {
+  CO_ASSIGN_OR_RETURN(const Name source, co_await look_up_existing(std::move(from)));
+  CO_ASSIGN_OR_RETURN(const Name name, co_await look_up(std::move(to)));
+  co_return co_await mount_.names().rename(*source.directory, source.name, *name.directory, name.name,
+                                           node::RenameMode::replace);
+}
+
+Task<Status> MountActor::remove(std::string path) {
+  CO_ASSIGN_OR_RETURN(const Name name, co_await look_up_existing(std::move(path)));
+  co_return co_await mount_.names().remove(*name.directory, name.name, net::RemoveWhat::file);
+}
+
+Task<Status> MountActor::open(std::string path, SimulatedMount::Descriptor& opened) {
+  CO_ASSIGN_OR_RETURN(const Name name, co_await look_up_existing(std::move(path)));
+  CO_ASSIGN_OR_RETURN(opened, co_await mount_.open(*name.inode));
+  co_return Status();
+}
+
+Task<Status> MountActor::create(std::string path, SimulatedMount::Descriptor& opened) {
+  CO_ASSIGN_OR_RETURN(const Name name, co_await look_up(std::move(path)));
+  const node::NewInode empty;
+  CO_ASSIGN_OR_RETURN(auto created, co_await mount_.names().create(*name.directory, name.name, empty, true));
+  CO_RETURN_IF_ERROR(co_await mount_.names().sync(*name.directory));
+  mount_.files().watch(*created.descriptor);
+  opened = std::move(created.descriptor);
+  co_return Status();
+}
+
+}  // namespace vnetfs::sim::features
