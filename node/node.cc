@@ -187,7 +187,7 @@ Task<Status> Node::Parts::open() {
   auto note = [this](std::string text) { managers->events().add("recovery", std::move(text)); };
   recovery = std::make_unique<Recovery>(env, dispatcher, *membership, *metadata, *registry, *files,
                                         managers->placement(), managers->copies(), note);
-  admin = std::make_unique<AdminService>(env, *membership, *metadata, *chunks, *registry, options.version);
+  admin = std::make_unique<AdminService>(env, *membership, *metadata, *chunks, *data_disk, *registry, options.version);
   admin->serve(dispatcher);
   record_history();
   decisions = std::make_unique<dht::DecisionStore>(env, metadata->records());

@@ -209,7 +209,7 @@ if(NOT VORTEX_SANITIZE STREQUAL "thread")
     # They take long, and one has time limits.
     list(APPEND smoke_tests heal_test grow_test leader_test tour_test membership_test large_directory_test kill_points_test memory_test removal_test old_disk_test full_disk_test vanished_disk_test mount_test outage_test)
     list(APPEND smoke_tests backup_test salvage_test trash_test recover_test quota_test acl_test)
-    list(APPEND smoke_tests clients_test)
+    list(APPEND smoke_tests clients_test zones_test)
     list(APPEND smoke_tests mount_options_test)
     add_library(end_at_point MODULE ${CMAKE_CURRENT_SOURCE_DIR}/kill/end_at_point.cc)
     set(kill_points_test_arguments $<TARGET_FILE:end_at_point>)

@@ -120,6 +120,12 @@ Result<std::unique_ptr<Listener>> TcpNetwork::listen(const Address& at) {
     endpoint = found.front();
   }
   ASSIGN_OR_RETURN(tcp::endpoint local, to_asio(endpoint));
+  // Debian maps the name of the machine to 127.0.1.1, whereas other machines resolve it to its real address.
+  if (local.address().is_loopback() && !is_numeric(at.host) && at.host.find("localhost") == std::string::npos)
+    return Error(Code::bad_config, "cannot listen on " + at.to_string() + ": on this machine " + at.host +
+                                       " resolves to the loopback address " + endpoint.address +
+                                       ", which other machines cannot reach. Listen on 0.0.0.0 or on a numeric "
+                                       "address (--advertise may be a name), or correct /etc/hosts");
   TcpAcceptor acceptor(loop_.context());
   asio::error_code error;
   acceptor.open(local.protocol(), error);

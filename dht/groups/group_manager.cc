@@ -59,7 +59,7 @@ void GroupManager::look_at(const GroupView& view) {
 }
 
 // A replica without a leader may have been removed while it was unreachable, by members that have all left since. So it
-// asks the nodes that are nearest to the group now. The same applies to a damaged replica.
+// asks the nodes that should hold the group now. The same applies to a damaged replica.
 void GroupManager::check_leaderless(const GroupView& view) {
   if (view.role == raft::Role::leader || (view.leader && !view.damaged)) {
     alone_since_.erase(view.group);
@@ -68,7 +68,7 @@ void GroupManager::check_leaderless(const GroupView& view) {
   auto [at, fresh] = alone_since_.try_emplace(view.group, env_.now());
   if (fresh || env_.now() < at->second + kAloneFor) return;
   at->second = env_.now();
-  for (const NodeId& node : placement_.closest(view.group, options_.replicas))
+  for (const NodeId& node : placement_.owners(view.group, options_.replicas))
     if (node != view.self.node) host_.ask_for_dismissal(view.group, node);
 }
 
@@ -77,7 +77,7 @@ Step GroupManager::next(const GroupView& view) const {
   GroupFacts facts;
   facts.configuration = view.configuration;
   facts.self = view.self;
-  facts.wanted = placement_.closest(view.group, options_.replicas);
+  facts.wanted = placement_.owners(view.group, options_.replicas);
   facts.lost = host_.lost_members(view.group);
   facts.state = [this](const NodeId& node) { return placement_.state(node); };
   facts.may_lead = [this](const NodeId& node) { return host_.leads_of(node) != kLeadsNoMore; };

@@ -1,5 +1,5 @@
 // Moves the replicas of the groups that this node leads to the nodes that should hold them. It needs no view of the
-// whole cluster, only the nodes nearest to a group and their availability.
+// whole cluster, only the owners of a group and their availability.
 #pragma once
 
 #include <functional>
@@ -16,8 +16,8 @@ namespace vnetfs::dht::groups {
 class PlacementView {
  public:
   virtual ~PlacementView() = default;
-  // The available or temporarily unavailable nodes nearest to the group, nearest first; at most `count`.
-  virtual std::vector<NodeId> closest(GroupId group, std::size_t count) const = 0;
+  // The nodes that should hold the group, best first; at most `count`. They are available or temporarily unavailable.
+  virtual std::vector<NodeId> owners(GroupId group, std::size_t count) const = 0;
   virtual NodeAvailability state(const NodeId& node) const = 0;
 };
 

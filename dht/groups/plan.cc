@@ -48,7 +48,7 @@ std::size_t votes_wanted(const GroupFacts& facts) {
   return wanted_count % 2 == 1 ? wanted_count : std::max<std::size_t>(wanted_count, 2) - 1;
 }
 
-// Learners that may become voters now, nearest first.
+// Learners that may become voters now, best first.
 std::vector<Replica> ready_learners(const GroupFacts& facts) {
   std::vector<Replica> ready;
   for (const NodeId& node : facts.wanted) {
@@ -121,7 +121,7 @@ std::optional<Step> move_votes(const GroupFacts& facts) {
   return change_to(std::move(target));
 }
 
-// If there are more voters than wanted, the farthest ones become learners.
+// If there are more voters than wanted, the last ones become learners.
 std::optional<Step> take_votes(const GroupFacts& facts) {
   std::size_t wanted = votes_wanted(facts);
   Configuration target = facts.configuration;

@@ -21,7 +21,7 @@ enum class NodeAvailability : std::uint8_t {
 struct GroupFacts {
   raft::Configuration configuration;  // committed, not joint
   raft::Replica self;                 // the leader
-  std::vector<NodeId> wanted;         // the closest nodes that may hold the group, nearest first
+  std::vector<NodeId> wanted;         // the nodes that should hold the group, best first
   std::vector<raft::Replica> lost;    // members that have lost their data
   std::function<NodeAvailability(const NodeId&)> state;
   // Can the node write, as far as known, and so be elected?

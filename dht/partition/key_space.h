@@ -26,8 +26,8 @@ inline PartitionNumber partition_of(const Id& partition_key, std::uint32_t parti
   return static_cast<PartitionNumber>(((xxh3(partition_key.bytes) >> 32) * partitions) >> 32);
 }
 
-// The nodes whose ids are closest to this id (by XOR) should hold the partition. It consists of the partition's number,
-// a one, and zeros.
+// The owners of this id in the ring should hold the partition; the nodes closest to it (by XOR) learn where it is. It
+// consists of the partition's number, a one, and zeros.
 inline Id partition_id(PartitionNumber partition, std::uint32_t partitions) {
   CHECK(valid_partition_count(partitions) && partition < partitions);
   const int bits = std::countr_zero(partitions);

@@ -29,7 +29,7 @@ struct NodeReport {
   std::uint64_t uptime_s = 0;
   std::uint64_t capacity = 0;  // for chunks, in bytes
   std::uint64_t used = 0;
-  std::uint64_t disk_available = 0;
+  std::uint64_t disk_available = 0;  // for chunks: without what is kept for metadata and for deleting data
   std::uint64_t chunks = 0;
   std::uint64_t chunks_damaged = 0;
   std::uint32_t groups = 0;

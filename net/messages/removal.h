@@ -25,7 +25,8 @@ struct CheckRemovalResponse {
   std::uint64_t chunks = 0, bytes = 0;    // chunks of which the node holds a copy
   std::uint64_t last_copies = 0;          // of those, chunks without another available copy
   std::uint8_t replicas = 0;              // the highest number of copies that a directory or chunk requires
-  VORTEX_FIELDS(partitions, votes, lost, unsettled, chunks, bytes, last_copies, replicas)
+  std::uint64_t unreadable = 0;           // chunk records that cannot be read, and so may name the node
+  VORTEX_FIELDS(partitions, votes, lost, unsettled, chunks, bytes, last_copies, replicas, unreadable)
 };
 
 // clang-format off

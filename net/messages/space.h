@@ -34,6 +34,13 @@ struct DiskFailure {
   std::string why;
   VORTEX_FIELDS(node, why)
 };
+// Of all metadata replicas on a node.
+struct MetadataUsage {
+  std::uint64_t bytes = 0;                   // records and small files
+  std::uint64_t memory = 0, memory_max = 0;  // at the limit, the partitions that the node leads accept no files or data
+  bool snapshots_full = false;               // the same, since records for snapshots take up their share of the memory
+  VORTEX_FIELDS(bytes, memory, memory_max, snapshots_full)
+};
 struct DiskReport {
   NodeId node;
   std::uint64_t available = 0;        // on its disk; with a separate one for metadata, on the fuller one
@@ -43,7 +50,8 @@ struct DiskReport {
   std::uint64_t bytes_condemned = 0;  // copies of deleted chunks that will be erased, according to the records led here
   std::vector<std::string> problems;  // found by the last start
   std::vector<DiskFailure> failures;  // of other nodes, as they announced before they ended
-  VORTEX_FIELDS(node, available, nearly_full, full, bytes_dead, bytes_condemned, problems, failures)
+  MetadataUsage metadata;
+  VORTEX_FIELDS(node, available, nearly_full, full, bytes_dead, bytes_condemned, problems, failures, metadata)
 };
 // Returns the report of the receiver, or those of all nodes that can be reached.
 struct ReportDisksRequest {

@@ -19,11 +19,12 @@ bool votes(const dht::raft::Configuration& decided, const dht::raft::Replica& re
 }  // namespace
 
 AdminService::AdminService(Env& env, dht::Membership& membership, Metadata& metadata, ChunkStore& chunks,
-                           AccessRegistryAdapter& registry, std::string version)
+                           const DiskMonitor& data_disk, AccessRegistryAdapter& registry, std::string version)
     : env_(env),
       membership_(membership),
       metadata_(metadata),
       chunks_(chunks),
+      data_disk_(data_disk),
       registry_(registry),
       decisions_(env, metadata.records()),
       version_(std::move(version)),
@@ -53,7 +54,7 @@ net::NodeReport AdminService::report() const {
   if (auto self = membership_.directory().find(membership_.id())) report.capacity = self->capacity;
   wal::values::ValueStoreStats stats = chunks_.stats();
   report.used = stats.live_bytes;
-  report.disk_available = stats.disk_available;
+  report.disk_available = data_disk_.available_for_chunks();
   report.chunks = stats.values;
   report.chunks_damaged = stats.damaged;
   for (dht::groups::GroupId group : metadata_.host().groups()) {

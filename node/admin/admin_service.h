@@ -19,7 +19,7 @@ class AdminService {
  public:
   // The arguments must outlive it.
   AdminService(Env& env, dht::Membership& membership, Metadata& metadata, ChunkStore& chunks,
-               AccessRegistryAdapter& registry, std::string version);
+               const DiskMonitor& data_disk, AccessRegistryAdapter& registry, std::string version);
   // Registers the message handlers, so the dispatcher must not be in use yet.
   void serve(net::Dispatcher& dispatcher);
 
@@ -49,6 +49,7 @@ class AdminService {
   dht::Membership& membership_;
   Metadata& metadata_;
   ChunkStore& chunks_;
+  const DiskMonitor& data_disk_;
   AccessRegistryAdapter& registry_;
   dht::DecisionStore decisions_;
   const std::string version_;

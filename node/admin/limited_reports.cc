@@ -31,8 +31,10 @@ void limit(net::WorkReport& work) {
 }  // namespace
 
 void limit(net::ReportNodesResponse& response) {
-  for (net::NodeReport& node : response.nodes)
-    node.used = node.disk_available = node.chunks = node.chunks_damaged = node.metadata_bytes = 0;
+  for (net::NodeReport& node : response.nodes) {
+    node.used = node.chunks = node.chunks_damaged = node.metadata_bytes = 0;
+    node.disk_available = node.capacity;
+  }
 }
 
 void limit(net::ReportPartitionsResponse& response) {
@@ -52,7 +54,8 @@ void limit(net::ReportMaintenanceResponse& response) {
 
 void limit(net::ReportReplicationResponse& response) {
   for (net::ReplicationReport& node : response.nodes) {
-    node.below_policy = node.copies_wanted = 0;
+    node.below_policy = node.unreadable = node.copies_wanted = 0;
+    node.chunks = node.degraded = net::FailureTolerance();
     for (net::LeaderlessPartition& partition : node.leaderless) {
       partition.applied = partition.records = 0;
       partition.counted = false;
@@ -65,6 +68,7 @@ void limit(net::ReportDisksResponse& response) {
   for (net::DiskReport& disk : response.nodes) {
     disk.available = disk.bytes_dead = disk.bytes_condemned = 0;
     disk.nearly_full = disk.full = false;
+    disk.metadata = net::MetadataUsage();
   }
 }
 

@@ -2,6 +2,7 @@
 #include "net/messages/admin.h"
 #include "node/api/core.h"
 #include "node/client/remote_quotas.h"
+#include "node/client/space_left.h"
 
 namespace vortex {
 
@@ -44,7 +45,7 @@ Task<vnetfs::Result<Space>> space_in(node::ClientParts& parts, std::string path)
   Space space;
   for (const net::NodeReport& member : report.nodes) {
     space.total += member.capacity;
-    space.available += member.capacity - std::min(member.capacity, member.used);
+    space.available += node::space_left(member);
   }
   const node::QuotaRoom room = node::room_under(quotas);
   if (room.limit.bytes != node::kUnlimited) {

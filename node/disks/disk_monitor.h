@@ -1,6 +1,7 @@
 // Watches a disk of the node: keeps a reserve of space on it, and ends the process when the disk is gone.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -39,6 +40,7 @@ class DiskMonitor {
   std::uint64_t needs() const { return needed ? needed() : 0; }
   // Free space, without what is needed soon and what the reserve still has to take.
   std::uint64_t available() const;
+  std::uint64_t available_for_chunks() const { return available() - std::min(available(), margins_.chunks); }
   bool nearly_full() const { return available() < margins_.metadata; }
   // The reserve is in use.
   bool full() const { return !has_reserve_ && space_.available < 2 * margins_.reserve; }

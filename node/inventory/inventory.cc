@@ -49,9 +49,11 @@ Task<Result<InventoryDifference>> compare_inventory(Env& env, const LedRecords& 
     auto take = [&](const dht::PackedRecord& record) {
       const dht::KeyView key = record.key();
       if (key.partition_key > piece.to) return false;
-      if (key.name.size() != 1 || key.name[0] != static_cast<std::uint8_t>(RecordKind::header)) return true;
-      auto chunk = chunk_record_in(key.partition_key, record.value());
-      if (!chunk) return true;
+      const auto decoded = chunk_record_in(record);
+      // A record that cannot be read may list the copy.
+      if (!decoded.ok()) known.insert(key.partition_key);
+      if (!decoded.ok() || !*decoded) return true;
+      const std::optional<ChunkRecord>& chunk = *decoded;
       // Copies that are being erased are neither missing nor orphaned.
       bool dropping = std::ranges::any_of(chunk->drops, [&](const Drop& drop) { return drop.node == holder; });
       if (dropping) known.insert(key.partition_key);

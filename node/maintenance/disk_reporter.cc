@@ -41,9 +41,9 @@ std::uint64_t DiskReporter::dead_bytes() const {
 
 // Dead data counts as free: no grace period delays its space.
 std::uint32_t DiskReporter::free_permille() const {
-  const std::uint64_t stored = chunks_.stats().stored_bytes, margin = disks_.data->margins().chunks;
+  const std::uint64_t stored = chunks_.stats().stored_bytes;
   std::uint64_t size = std::max<std::uint64_t>(disks_.data->space().total, 1);
-  std::uint64_t left = disks_.data->available() - std::min(disks_.data->available(), margin);
+  std::uint64_t left = disks_.data->available_for_chunks();
   if (disks_.capacity > 0) {
     size = std::min(size, disks_.capacity);
     left = std::min(left, disks_.capacity - std::min(disks_.capacity, stored));
@@ -82,6 +82,7 @@ net::DiskReport DiskReporter::report() const {
   report.full = disks_.data->full() || disks_.metadata->full();
   report.bytes_dead = dead_bytes();
   if (condemned_bytes) report.bytes_condemned = condemned_bytes();
+  if (metadata_usage) report.metadata = metadata_usage();
   report.problems = problems_;
   for (const auto& [node, why] : failures_) {
     if (membership_.directory().health(node) == dht::Health::alive) continue;

@@ -39,6 +39,7 @@ class DiskReporter {
   Task<void> announce_failure(std::string why);
   // The size of all copies that will be erased after their grace period. Set before the first request.
   std::function<std::uint64_t()> condemned_bytes;
+  std::function<net::MetadataUsage()> metadata_usage;
 
  private:
   Task<void> announce();

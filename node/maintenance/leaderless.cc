@@ -7,15 +7,13 @@ namespace vnetfs::node {
 namespace {
 
 // The replicas on this node, whether it leads them or not.
-class ReplicaRecords final : public LedRecords {
+class ReplicaRecords final : public HostRecords {
  public:
-  explicit ReplicaRecords(dht::groups::Host& host) : host_(host) {}
-  std::vector<dht::PartitionNumber> led() const override { return {}; }
+  explicit ReplicaRecords(dht::groups::Host& host) : HostRecords(host), host_(host) {}
   const dht::Partition* state(dht::PartitionNumber partition) const override {
     const auto* machine = static_cast<const dht::PartitionMachine*>(host_.machine(partition));
     return machine ? &machine->state() : nullptr;
   }
-  std::vector<Newest> held() const override { return {}; }
 
  private:
   dht::groups::Host& host_;

@@ -120,6 +120,7 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
     bool complete = false;
     return scanner_.counts(complete).bytes_condemned;
   };
+  disk_reporter_.metadata_usage = [&metadata] { return metadata.usage(); };
   serve(dispatcher);
 }
 
@@ -192,6 +193,7 @@ Task<void> Managers::watch_leaders() {
     if (env_.now() >= publish_at) {
       publish_at = env_.now() + kPublishEvery;
       publish_replication(env_.metrics(), report());
+      publish_tolerance(env_.metrics(), replication_report());
       publish_members(env_.metrics(), membership_);
     }
     Status slept = co_await sleep_for(env_, kWatchLeadersEvery);

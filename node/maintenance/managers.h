@@ -69,6 +69,8 @@ class Managers {
  private:
   void serve(net::Dispatcher& dispatcher);
   net::MaintenanceReport report() const;
+  // Without the partitions that have no leader.
+  net::ReplicationReport replication_report() const;
   Task<Result<net::ReportMaintenanceResponse>> reports(bool everywhere, Instant deadline);
   Task<Result<net::ReportReplicationResponse>> replication(bool everywhere, Instant deadline);
   Task<Result<net::ListEventsResponse>> list_events(net::ListEventsRequest request, Instant deadline);

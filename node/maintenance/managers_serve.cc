@@ -6,6 +6,7 @@
 #include "node/admin/ask_members.h"
 #include "node/admin/limited_reports.h"
 #include "node/maintenance/managers.h"
+#include "node/scan/tolerance.h"
 
 namespace vnetfs::node {
 
@@ -26,6 +27,23 @@ net::WorkReport report_of(const RepairProgress& work, bool paused) {
   report.bytes_left = work.bytes_left;
   report.rate_bytes = static_cast<std::uint64_t>(work.rate);
   return report;
+}
+
+// During a change of the configuration, both the old and the new voters need a majority.
+net::FailureTolerance tolerance_of_group(dht::groups::Host& host, dht::groups::GroupId group,
+                                         const Placement& placement) {
+  net::FailureTolerance tolerance;
+  const auto view = host.view(group);
+  if (!view) return tolerance;
+  const std::vector<dht::raft::Replica> lost = host.lost_members(group);
+  for (const auto* voters : {&view->configuration.voters, &view->configuration.outgoing}) {
+    std::vector<std::size_t> zones;
+    for (const dht::raft::Replica& voter : *voters)
+      if (placement.health(voter.node) == HolderState::available && std::ranges::count(lost, voter) == 0)
+        zones.push_back(placement.zone(voter.node));
+    if (!voters->empty()) tolerance.lower_to(tolerance_of(std::move(zones), voters->size() / 2 + 1));
+  }
+  return tolerance;
 }
 
 }  // namespace
@@ -79,6 +97,23 @@ Task<Result<net::ReportMaintenanceResponse>> Managers::reports(bool everywhere, 
   co_return all;
 }
 
+net::ReplicationReport Managers::replication_report() const {
+  net::ReplicationReport own;
+  own.node = membership_.id();
+  own.capacity_given = capacity_given_;
+  bool complete = false;
+  const ReplicationCounts counts = scanner_.counts(complete);
+  own.below_policy = counts.below_policy;
+  own.copies_wanted = static_cast<std::uint32_t>(counts.copies_wanted);
+  own.counted_ms = static_cast<std::uint64_t>(to_ms(scanner_.age()));
+  own.chunks = counts.tolerance;
+  own.degraded = counts.degraded;
+  own.unreadable = counts.unreadable;
+  for (dht::PartitionNumber partition : records_.led())
+    own.metadata.lower_to(tolerance_of_group(metadata_.host(), partition, placement_));
+  return own;
+}
+
 Task<Result<net::ReportReplicationResponse>> Managers::replication(bool everywhere, Instant deadline) {
   net::ReportReplicationResponse all;
   auto take = [&all](net::ReportReplicationResponse response) {
@@ -87,16 +122,10 @@ Task<Result<net::ReportReplicationResponse>> Managers::replication(bool everywhe
   TaskGroup asking(env_.loop());
   net::ReportReplicationRequest request;
   if (everywhere) asking.spawn(ask_members<net::ReportReplication>(env_, membership_, request, deadline, take));
-  net::ReplicationReport own;
-  own.node = membership_.id();
-  own.capacity_given = capacity_given_;
-  own.leaderless = co_await leaderless_.report(kCountWithin);
+  std::vector<net::LeaderlessPartition> leaderless = co_await leaderless_.report(kCountWithin);
   co_await scanner_.catch_up(kCountWithin);
-  bool complete = false;
-  const ReplicationCounts counts = scanner_.counts(complete);
-  own.below_policy = counts.below_policy;
-  own.copies_wanted = static_cast<std::uint32_t>(counts.copies_wanted);
-  own.counted_ms = static_cast<std::uint64_t>(to_ms(scanner_.age()));
+  net::ReplicationReport own = replication_report();
+  own.leaderless = std::move(leaderless);
   co_await join_or_cancel(asking);
   all.nodes.push_back(std::move(own));
   co_return all;

@@ -35,6 +35,19 @@ void publish_replication(Metrics& metrics, const net::MaintenanceReport& report)
       .set(report.scrub.finished_ns / 1'000'000'000);
 }
 
+void publish_tolerance(Metrics& metrics, const net::ReplicationReport& report) {
+  net::FailureTolerance tolerance = report.metadata;
+  tolerance.lower_to(report.chunks);
+  for (const auto& [domain, failures] : {std::pair("node", tolerance.nodes), std::pair("zone", tolerance.zones)})
+    metrics
+        .gauge("vortex_tolerated_failures", "Failures that the partitions led by this node and their chunks survive",
+               one_label("domain", domain))
+        .set(failures);
+  metrics
+      .gauge("vortex_chunk_records_unreadable", "Unreadable records of chunks, in the partitions that this node leads")
+      .set(report.unreadable);
+}
+
 void publish_space(Metrics& metrics, const net::DiskReport& disks, const ChunkStore& chunks,
                    std::uint32_t free_permille) {
   metrics.gauge("vortex_space_used_bytes", "Copies of chunks on this node").set(chunks.stats().live_bytes);

@@ -22,7 +22,7 @@ constexpr double kChangesPerSecond = 1000;
 constexpr Duration kReleaseTime = seconds(1);
 // All-to-all topology: members to which each informed node forwards a changed location.
 constexpr std::size_t kAnnounceFanOut = 3;
-// Ring topology: nodes nearest to the partition that are informed, including its members.
+// Ring topology: nodes nearest to the partition that are informed.
 constexpr std::size_t kAnnounceNearest = 8;
 
 dht::PartitionMachineFactory::Options machines_with(std::size_t memory_max) {
@@ -42,8 +42,9 @@ bool is_seen_by_clients(const dht::Key& key) {
 Metadata::Metadata(Env& env, dht::Membership& membership, std::size_t memory_max)
     : env_(env),
       membership_(membership),
+      memory_max_(memory_max),
       machines_(env, machines_with(memory_max)),
-      nearest_(env, membership.kademlia()),
+      nearest_(env, membership),
       port_(
           env, membership.peers(), table_, [this](const NodeId& id) { return address_of(id); },
           [this] { return random_members(); }),
@@ -231,6 +232,17 @@ std::size_t Metadata::durable_at(const Id& partition_key) const {
   return static_cast<std::size_t>(voters) / 2 + 1;
 }
 
+net::MetadataUsage Metadata::usage() const {
+  net::MetadataUsage usage;
+  usage.memory = usage.bytes = memory();
+  usage.memory_max = memory_max_;
+  usage.snapshots_full = machines_.kept_full();
+  for (dht::groups::GroupId group : host_->groups())
+    if (const auto* machine = static_cast<const dht::PartitionMachine*>(host_->machine(group)))
+      usage.bytes += machine->values().bytes();
+  return usage;
+}
+
 Result<std::optional<ByteVector>> Metadata::read_locally(const dht::Key& key) const {
   const std::uint32_t partitions = membership_.settings().partitions;
   if (partitions == 0) return Code::not_leader;
@@ -276,7 +288,7 @@ std::vector<std::pair<net::Target, std::vector<dht::PartitionNumber>>> Metadata:
       heard[member.id] = partitions;
   } else {
     for (dht::PartitionNumber partition : partitions)
-      for (const NodeId& node : neighbours_->closest(partition, kAnnounceNearest))
+      for (const NodeId& node : neighbours_->nearest(partition, kAnnounceNearest))
         if (node != membership_.id()) heard[node].push_back(partition);
   }
   std::vector<std::pair<net::Target, std::vector<dht::PartitionNumber>>> audience;

@@ -19,6 +19,7 @@
 #include "dht/records_client/records_server.h"
 #include "dht/records_client/remote_partition_client.h"
 #include "dht/records_client/transaction_resolver.h"
+#include "net/messages/space.h"
 #include "node/disks/disk_monitor.h"
 #include "node/metadata/nearest_nodes.h"
 #include "node/metadata/neighbours.h"
@@ -57,6 +58,7 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
   dht::RecordsServer& server() { return *server_; }
   // The bytes of memory that the records of all replicas take.
   std::size_t memory() const { return machines_.memory(); }
+  net::MetadataUsage usage() const;
   PathSource& paths() { return *paths_; }
   // The read leases of this node, under which it may keep records.
   dht::ReadLeases& leases() { return *leases_; }
@@ -102,6 +104,7 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
 
   Env& env_;
   dht::Membership& membership_;
+  const std::size_t memory_max_;
   dht::PartitionMachineFactory machines_;
   std::unique_ptr<dht::groups::Host> host_;
   Partners partners_;

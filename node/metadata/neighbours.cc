@@ -1,6 +1,7 @@
 #include "node/metadata/neighbours.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "dht/partition/key_space.h"
 
@@ -15,26 +16,23 @@ NodeAvailability Neighbours::state(const NodeId& node) const {
   return state == dht::MembershipState::draining ? NodeAvailability::draining : NodeAvailability::available;
 }
 
-std::vector<NodeId> Neighbours::closest(dht::groups::GroupId group, std::size_t count) const {
-  if (known_at_ != directory_.changes()) {
-    known_.clear();
-    known_at_ = directory_.changes();
-  }
-  auto known = known_.find(group);
-  if (known != known_.end() && known->second.size() >= count)
-    return std::vector<NodeId>(known->second.begin(), known->second.begin() + static_cast<std::ptrdiff_t>(count));
+std::vector<NodeId> Neighbours::owners(dht::groups::GroupId group, std::size_t count) const {
+  if (std::exchange(owners_at_, directory_.placement_changes()) != directory_.placement_changes()) owners_.clear();
+  auto [known, fresh] = owners_.try_emplace({group, count});
+  if (fresh) known->second = members_.ring().owners(dht::partition_id(group, partitions_), count);
+  return known->second;
+}
+
+std::vector<NodeId> Neighbours::nearest(dht::groups::GroupId group, std::size_t count) const {
   const Id target = dht::partition_id(group, partitions_);
   std::vector<NodeId> nodes;
-  for (std::size_t index = 0; index < directory_.size(); ++index) {
-    const NodeId& id = directory_.id_at(index);
-    NodeAvailability now = state(id);
-    if (now == NodeAvailability::available || now == NodeAvailability::unavailable) nodes.push_back(id);
-  }
+  for (std::size_t index = 0; index < directory_.size(); ++index)
+    if (dht::is_member(directory_.state_at(index)) && directory_.health_at(index) != dht::Health::dead)
+      nodes.push_back(directory_.id_at(index));
   auto nearer = [&target](const NodeId& a, const NodeId& b) { return closer(target, a, b); };
   std::size_t wanted = std::min(count, nodes.size());
   std::partial_sort(nodes.begin(), nodes.begin() + static_cast<std::ptrdiff_t>(wanted), nodes.end(), nearer);
   nodes.resize(wanted);
-  known_[group] = nodes;
   return nodes;
 }
 

@@ -43,8 +43,10 @@ bool depends_on_others(const dht::PackedRecord& record) {
   const dht::KeyView key = record.key();
   for (const RecordKind kind : {RecordKind::fork, RecordKind::snapshot, RecordKind::release})
     if (name_in(key.name, kind)) return true;
-  if (name_in(key.name, RecordKind::header))
-    return record.in_file() || !chunk_record_in(key.partition_key, record.value());
+  if (name_in(key.name, RecordKind::header)) {
+    const auto chunk = chunk_record_in(record);
+    return !chunk.ok() || !*chunk;
+  }
   if (name_in(key.name, RecordKind::trash))
     return record.in_file() || chunked_file_in_trash(record.value()).has_value();
   if (!name_in(key.name, RecordKind::entry)) return false;

@@ -33,7 +33,7 @@ void count_record(const dht::PackedRecord& record, net::ReplicaContent& content)
   } else if (name_in(key.name, RecordKind::header) && !record.in_file()) {
     auto header = decode_record<DirectoryHeader>(record.value());
     if (header.ok() && header->id == key.partition_key) ++content.directories;
-    if (chunk_record_in(key.partition_key, record.value())) ++content.chunks;
+    if (const auto chunk = chunk_record_in(record); chunk.ok() && *chunk) ++content.chunks;
   }
 }
 

@@ -151,6 +151,9 @@ Task<Status> NodeRemoval::may_evict(dht::Member node, const dht::ClusterDecision
     if (responds && node.state != MembershipState::draining)
       co_return refused(node, "is running and not draining" + also);
     if (needed) co_return Error(Code::busy, to_move);
+    if (found.unreadable > 0)
+      co_return refused(node, "may hold the only copies of chunks: " + counted(found.unreadable, "chunk record") +
+                                  " cannot be read" + also);
     if (!lost.empty()) co_return refused(node, "does not respond, and " + lost);
     // Members begin to refuse at different times, so the counts are complete only after all have.
     if (std::exchange(all_refuse, request.last_check)) co_return Status();

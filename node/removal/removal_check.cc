@@ -8,14 +8,15 @@
 
 namespace vnetfs::node {
 
-namespace {
-
-// Counts one header record, of a chunk or a directory.
 void count_copies(const dht::PackedRecord& record, const NodeId& node, const Placement& placement,
                   net::CheckRemovalResponse& found) {
-  const dht::KeyView key = record.key();
-  if (record.in_file() || !name_in(key.name, RecordKind::header)) return;
-  auto chunk = chunk_record_in(key.partition_key, record.value());
+  if (!name_in(record.key().name, RecordKind::header)) return;
+  const auto decoded = chunk_record_in(record);
+  if (!decoded.ok()) {
+    ++found.unreadable;
+    return;
+  }
+  const std::optional<ChunkRecord>& chunk = *decoded;
   if (!chunk) {
     auto directory = decode_record<DirectoryHeader>(record.value());
     if (directory.ok() && directory->policy) found.replicas = std::max(found.replicas, directory->policy->replicas);
@@ -32,8 +33,6 @@ void count_copies(const dht::PackedRecord& record, const NodeId& node, const Pla
   if (std::ranges::none_of(chunk->holders, responds)) ++found.last_copies;
 }
 
-}  // namespace
-
 void add(net::CheckRemovalResponse& sum, const net::CheckRemovalResponse& one) {
   sum.partitions.insert(sum.partitions.end(), one.partitions.begin(), one.partitions.end());
   sum.votes += one.votes;
@@ -42,6 +41,7 @@ void add(net::CheckRemovalResponse& sum, const net::CheckRemovalResponse& one) {
   sum.chunks += one.chunks;
   sum.bytes += one.bytes;
   sum.last_copies += one.last_copies;
+  sum.unreadable += one.unreadable;
   sum.replicas = std::max(sum.replicas, one.replicas);
 }
 

@@ -1,6 +1,7 @@
 #include "node/scan/assess_replication.h"
 
 #include <algorithm>
+#include <map>
 
 namespace vnetfs::node {
 
@@ -15,6 +16,17 @@ bool among(const std::vector<NodeId>& nodes, const NodeId& node) {
   return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
 }
 
+// Reorders the candidates so that the first `count` are in as many zones as possible, and otherwise keeps their order.
+void spread_over_zones(std::vector<NodeId>& candidates, std::size_t count, const Placement& placement) {
+  std::map<std::size_t, std::size_t> chosen;
+  auto chosen_beside = [&](const NodeId& node) { return chosen[placement.zone(node)]; };
+  for (auto next = candidates.begin(); next != candidates.end() && count > 0; ++next, --count) {
+    const auto best = std::ranges::min_element(next, candidates.end(), {}, chosen_beside);
+    std::rotate(next, best, best + 1);
+    ++chosen[placement.zone(*next)];
+  }
+}
+
 }  // namespace
 
 ReplicationAssessment assess_replication(const ChunkId& chunk, const ChunkRecord& record, Placement& placement) {
@@ -25,7 +37,7 @@ ReplicationAssessment assess_replication(const ChunkId& chunk, const ChunkRecord
   std::vector<NodeId> owners = placement.owners(chunk, need.wanted + kSubstitutes);
   // A full node is no owner of chunks that it does not have yet.
   auto cannot = [&](const NodeId& node) { return placement.full(node) && holder_of(record, node) == nullptr; };
-  std::erase_if(owners, cannot);
+  if (std::erase_if(owners, cannot) > 0) spread_over_zones(owners, need.wanted, placement);
   std::vector<NodeId> substitutes(owners.begin() + static_cast<std::ptrdiff_t>(std::min(need.wanted, owners.size())),
                                   owners.end());
   owners.resize(std::min(need.wanted, owners.size()));

@@ -3,8 +3,13 @@
 #include <optional>
 
 #include "dht/partition/partition_machine.h"
+#include "node/schema/keys.h"
 
 namespace vnetfs::node {
+
+Task<Result<ByteVector>> LedRecords::value(dht::PartitionNumber, dht::PackedRecordPtr) const {
+  co_return Code::unsupported;
+}
 
 std::vector<dht::PartitionNumber> HostRecords::led() const { return host_.led(); }
 
@@ -22,6 +27,12 @@ const dht::Partition* HostRecords::followed(dht::PartitionNumber partition) cons
   return machine ? &machine->state() : nullptr;
 }
 
+Task<Result<ByteVector>> HostRecords::value(dht::PartitionNumber partition, dht::PackedRecordPtr record) const {
+  auto* machine = static_cast<dht::PartitionMachine*>(host_.machine(partition));
+  if (!machine) co_return Code::not_leader;
+  co_return co_await machine->value(std::move(record));
+}
+
 std::vector<LedRecords::Newest> HostRecords::held() const {
   std::vector<Newest> held;
   for (dht::groups::GroupId group : host_.groups()) {
@@ -33,23 +44,33 @@ std::vector<LedRecords::Newest> HostRecords::held() const {
 
 Task<Status> walk_records(Env& env, const LedRecords& records, dht::PartitionNumber partition, dht::Key from,
                           VisitRecord visit) {
+  // Records are immutable: `loaded` stands for `large` as long as the partition contains that very record.
+  dht::PackedRecordPtr large, loaded;
+  std::size_t seen = 0;
   while (true) {
     const dht::Partition* state = records.state(partition);
     if (!state) co_return Code::not_leader;
-    std::size_t seen = 0;
-    bool more = false, wanted = true;
+    bool more = false;
     auto take = [&](const dht::PackedRecord& record) {
-      if (seen++ == kWalkSlice) {
-        from = record.key().copy();
-        more = true;
-        return false;
-      }
-      wanted = visit(record);
-      return wanted;
+      if (&record == large.get()) return visit(*loaded);
+      const bool has_time = seen++ < kWalkSlice;
+      const bool must_load = has_time && record.in_file() && name_in(record.key().name, RecordKind::header);
+      if (has_time && !must_load) return visit(record);
+      large = must_load ? dht::PackedRecordPtr(&record) : dht::PackedRecordPtr();
+      from = record.key().copy();
+      more = true;
+      return false;
     };
     state->records().visit(from, take);
-    if (!more || !wanted) co_return Status();
-    CO_RETURN_IF_ERROR(co_await sleep_for(env, kWalkPause));
+    if (!more) co_return Status();
+    if (!large) {
+      seen = 0;
+      CO_RETURN_IF_ERROR(co_await sleep_for(env, kWalkPause));
+      continue;
+    }
+    auto value = co_await records.value(partition, large);
+    if (value.is(Code::cancelled)) co_return Code::cancelled;
+    loaded = value.ok() ? dht::PackedRecord::make(large->key(), large->version(), *value, false) : large;
   }
 }
 

@@ -20,17 +20,20 @@ class LedRecords {
   virtual const dht::Partition* state(dht::PartitionNumber partition) const = 0;
   // The same for a replica that follows a known leader.
   virtual const dht::Partition* followed(dht::PartitionNumber) const { return nullptr; }
+  // Reads a value that is not in memory.
+  virtual Task<Result<ByteVector>> value(dht::PartitionNumber partition, dht::PackedRecordPtr record) const;
   // All partitions of which this node has a replica, leading or not, with the latest version in each.
   using Newest = std::pair<dht::PartitionNumber, dht::Version>;
   virtual std::vector<Newest> held() const = 0;
 };
 
-class HostRecords final : public LedRecords {
+class HostRecords : public LedRecords {
  public:
   explicit HostRecords(dht::groups::Host& host) : host_(host) {}
   std::vector<dht::PartitionNumber> led() const override;
   const dht::Partition* state(dht::PartitionNumber partition) const override;
   const dht::Partition* followed(dht::PartitionNumber partition) const override;
+  Task<Result<ByteVector>> value(dht::PartitionNumber partition, dht::PackedRecordPtr record) const override;
   std::vector<Newest> held() const override;
 
  private:
@@ -42,7 +45,8 @@ inline constexpr std::size_t kWalkSlice = 512;
 inline constexpr Duration kWalkPause = milliseconds(1);
 
 // Calls `visit` for each record of the partition from this key on, in order, with pauses, until it returns false. Fails
-// with `not_leader` if this node does not lead the partition until the end.
+// with `not_leader` if this node does not lead the partition until the end. Large header records are read from
+// their files; `visit` gets one that is `in_file()` only if that fails.
 using VisitRecord = std::function<bool(const dht::PackedRecord&)>;
 Task<Status> walk_records(Env& env, const LedRecords& records, dht::PartitionNumber partition, dht::Key from,
                           VisitRecord visit);

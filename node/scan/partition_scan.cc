@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/scan/tolerance.h"
 #include "node/schema/session.h"
 #include "node/schema/temporary_snapshot.h"
 #include "node/schema/write_lease.h"
@@ -43,10 +44,10 @@ class PartitionScanner {
     const dht::KeyView key = record.key();
     if (key.name.empty()) return;
     if (open_ && key.partition_key != chunk_) close();
-    // Large values are not in memory. Only uploads and releases can have them, and the garbage collector reads these.
+    // Large values of uploads and releases are not in memory; the garbage collector reads these.
     switch (static_cast<RecordKind>(key.name.front())) {
       case RecordKind::header:
-        if (key.name.size() == 1 && !record.in_file()) header(key.partition_key, record.value(), record.version());
+        header(record);
         break;
       case RecordKind::operation:
         operation(record);
@@ -97,13 +98,14 @@ class PartitionScanner {
     return terms_.history && version <= terms_.history->unchanged_for(age, terms_.now);
   }
 
-  void header(const Id& partition_key, ByteView value, dht::Version version) {
-    auto record = chunk_record_in(partition_key, value);
-    if (!record) return;
+  void header(const dht::PackedRecord& record) {
+    auto chunk = chunk_record_in(record);
+    if (!chunk.ok()) ++found_.counts.unreadable;
+    if (!chunk.ok() || !*chunk) return;
     open_ = true;
-    chunk_ = partition_key;
-    record_ = std::move(*record);
-    version_ = version;
+    chunk_ = record.key().partition_key;
+    record_ = std::move(**chunk);
+    version_ = record.version();
     references_ = 0;
     replicas_ = 0;
   }
@@ -118,12 +120,13 @@ class PartitionScanner {
     const dht::KeyView key = record.key();
     auto upload = id_behind(key.name.subspan(1));
     auto reference = decode_record<Reference>(record.value());
-    if (!upload || !reference.ok()) return;
+    const bool readable = upload && reference.ok();
     if (open_) {
       ++references_;
-      replicas_ = std::max(replicas_, reference->replicas);
+      replicas_ = std::max(replicas_, readable ? reference->replicas : record_.replicas);
+      found_.counts.unreadable += readable ? 0 : 1;
     }
-    if (reference->confirmed) return;
+    if (!readable || reference->confirmed) return;
     PendingReference pending;
     pending.chunk = key.partition_key;
     pending.upload = reference->upload;
@@ -136,6 +139,16 @@ class PartitionScanner {
     if (!state || state->moments().kept().empty()) return false;
     const ByteVector from = begin_of(RecordKind::reference);
     return state->moments().find_used(dht::KeyView(chunk, from), end_of(RecordKind::reference)) != nullptr;
+  }
+
+  void count_tolerance(const std::vector<NodeId>& holders) {
+    std::vector<std::size_t> zones(holders.size());
+    std::ranges::transform(holders, zones.begin(), [this](const NodeId& node) { return placement_.zone(node); });
+    net::FailureTolerance tolerance = tolerance_of(std::move(zones), 1);
+    found_.counts.tolerance.lower_to(tolerance);
+    for (std::uint8_t* failures : {&tolerance.nodes, &tolerance.zones})
+      if (*failures + 1 >= record_.replicas) *failures = net::FailureTolerance::kUnlimited;
+    found_.counts.degraded.lower_to(tolerance);
   }
 
   void close() {
@@ -178,6 +191,7 @@ class PartitionScanner {
     totals.below_policy += !need.under() && need.good.size() < record_.replicas ? 1 : 0;
     totals.copies_wanted = std::max<std::size_t>(totals.copies_wanted, record_.replicas);
     totals.bytes_missing += need.add.size() * record_.stored_size;
+    count_tolerance(need.good);
     if (need.idle()) return;
     RepairTask task;
     Kind kind = Kind::misplaced;
@@ -264,14 +278,22 @@ void ReplicationCounts::add(const ReplicationCounts& other) {
   bytes += other.bytes;
   bytes_missing += other.bytes_missing;
   bytes_condemned += other.bytes_condemned;
+  unreadable += other.unreadable;
+  tolerance.lower_to(other.tolerance);
+  degraded.lower_to(other.degraded);
 }
 
-std::optional<ChunkRecord> chunk_record_in(const Id& partition_key, ByteView value) {
-  bool names_itself = value.size() > Id::kSize && equal(value.subspan(1, Id::kSize), partition_key.bytes);
-  if (names_itself || partition_key == move_lock_partition_key()) return std::nullopt;
-  auto record = decode_record<ChunkRecord>(value);
-  if (!record.ok()) return std::nullopt;
-  return std::move(*record);
+Result<std::optional<ChunkRecord>> chunk_record_in(const dht::PackedRecord& record) {
+  const dht::KeyView key = record.key();
+  const bool header = key.name.size() == 1 && name_in(key.name, RecordKind::header);
+  if (!header || key.partition_key == move_lock_partition_key()) return std::optional<ChunkRecord>();
+  if (record.in_file()) return Error(Code::damaged, "a large header record was not read");
+  // Headers of directories and inodes begin with their own id.
+  const ByteView value = record.value();
+  if (value.size() > Id::kSize && equal(value.subspan(1, Id::kSize), key.partition_key.bytes))
+    return std::optional<ChunkRecord>();
+  ASSIGN_OR_RETURN(ChunkRecord chunk, decode_record<ChunkRecord>(value));
+  return std::optional<ChunkRecord>(std::move(chunk));
 }
 
 Task<Result<ScanResult>> scan_partition(Env& env, const LedRecords& records, dht::PartitionNumber partition,

@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "net/messages/replication.h"
 #include "node/scan/assess_replication.h"
 #include "node/scan/free_space.h"
 #include "node/scan/led_records.h"
@@ -84,6 +85,9 @@ struct ReplicationCounts {
   std::uint64_t bytes = 0;            // stored sizes, each chunk once
   std::uint64_t bytes_missing = 0;    // to be copied now
   std::uint64_t bytes_condemned = 0;  // all copies of chunks without references
+  std::uint64_t unreadable = 0;       // chunk records and references
+  net::FailureTolerance tolerance;
+  net::FailureTolerance degraded;  // of chunks that tolerate less than their own number of copies could
   void add(const ReplicationCounts& other);
 };
 
@@ -103,8 +107,9 @@ struct ScanResult {
   bool more = false;  // there were more findings than reported
 };
 
-// Decodes a header record if it is a chunk record. Headers of directories and inodes begin with their own id.
-std::optional<ChunkRecord> chunk_record_in(const Id& partition_key, ByteView value);
+// Decodes the record if it is a chunk record. An error means that it may be one, so the chunk must not be taken as
+// absent.
+Result<std::optional<ChunkRecord>> chunk_record_in(const dht::PackedRecord& record);
 
 // Reports findings from `cursor` on and updates it. Fails with `not_leader` if this node does not lead the partition
 // until the end.

@@ -18,6 +18,17 @@ HolderState MemberPlacement::health(const NodeId& node) const {
   return directory_.health(node) == dht::Health::dead ? HolderState::unavailable : HolderState::available;
 }
 
+std::size_t MemberPlacement::zone(const NodeId& node) const {
+  if (std::exchange(zones_at_, directory_.placement_changes()) != directory_.placement_changes()) {
+    std::map<std::string, std::size_t> numbers;
+    directory_.for_each([&](const dht::Member& member) {
+      zones_[member.id] = numbers.emplace(member.zone, numbers.size()).first->second;
+    });
+  }
+  const auto known = zones_.find(node);
+  return known == zones_.end() ? 0 : known->second;
+}
+
 MemberPlacement::Dead MemberPlacement::dead() const {
   refresh();
   Dead dead;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -27,6 +28,8 @@ class Placement {
   // The first `count` owners, or fewer if there are fewer nodes. Unavailable nodes are included, lost ones are not.
   virtual std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) = 0;
   virtual HolderState health(const NodeId& node) const = 0;
+  // Equal for the nodes of one zone.
+  virtual std::size_t zone(const NodeId&) const { return 0; }
   // Whether the node has recently refused a copy for lack of space.
   virtual bool full(const NodeId& node) const = 0;
   virtual void note_full(const NodeId& node) = 0;
@@ -52,6 +55,7 @@ class MemberPlacement final : public Placement {
       : clock_(clock), directory_(directory), reported_dead_since_(std::move(told)), view_(directory), full_(clock) {}
   std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override;
   HolderState health(const NodeId& node) const override;
+  std::size_t zone(const NodeId& node) const override;
   bool full(const NodeId& node) const override { return full_.full(node); }
   void note_full(const NodeId& node) override { full_.note(node); }
   std::vector<NodeId> all_full() const override { return full_.all(); }
@@ -77,6 +81,8 @@ class MemberPlacement final : public Placement {
   // directory that are included.
   mutable std::vector<std::optional<Instant>> dead_since_;
   mutable std::uint64_t heard_ = 0, placed_ = 0, changes_ = 1;
+  mutable std::map<NodeId, std::size_t> zones_;  // as of placement change `zones_at_` of the directory
+  mutable std::uint64_t zones_at_ = 0;
 };
 
 }  // namespace vnetfs::node

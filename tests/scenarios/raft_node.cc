@@ -166,7 +166,7 @@ Task<void> GroupNode::create_groups() {
   shared_.created = created.ok();
 }
 
-std::vector<NodeId> GroupNode::closest(dht::groups::GroupId group, std::size_t count) const {
+std::vector<NodeId> GroupNode::owners(dht::groups::GroupId group, std::size_t count) const {
   const Id place = sha256(as_bytes("group " + std::to_string(group)));
   std::vector<NodeId> nodes;
   for (std::size_t number = 1; number <= shared_.nodes; ++number)

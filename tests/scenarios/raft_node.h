@@ -115,7 +115,7 @@ class GroupNode final : public Program, private dht::groups::StateMachineFactory
 
  private:
   std::unique_ptr<dht::groups::StateMachine> make(dht::groups::GroupId group, std::string directory) override;
-  std::vector<NodeId> closest(dht::groups::GroupId group, std::size_t count) const override;
+  std::vector<NodeId> owners(dht::groups::GroupId group, std::size_t count) const override;
   dht::groups::NodeAvailability state(const NodeId& node) const override;
   Task<void> create_groups();
   Task<void> client(dht::groups::GroupId group);

@@ -243,7 +243,7 @@ Task<void> RecordsNode::grow() {
   }
 }
 
-std::vector<NodeId> RecordsNode::closest(dht::groups::GroupId group, std::size_t count) const {
+std::vector<NodeId> RecordsNode::owners(dht::groups::GroupId group, std::size_t count) const {
   const Id place = dht::partition_id(group, shared_.partitions);
   std::vector<NodeId> nodes;
   for (std::size_t number = 1; number <= shared_.nodes; ++number)

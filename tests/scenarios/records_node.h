@@ -79,7 +79,7 @@ class RecordsNode final : public Program, private dht::groups::PlacementView {
   std::size_t moments_kept() const;
 
  private:
-  std::vector<NodeId> closest(dht::groups::GroupId group, std::size_t count) const override;
+  std::vector<NodeId> owners(dht::groups::GroupId group, std::size_t count) const override;
   dht::groups::NodeAvailability state(const NodeId& node) const override;
   void fill_directory();
   // The first node creates the groups and adds the others.

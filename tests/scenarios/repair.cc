@@ -199,9 +199,9 @@ class ConsistencyChecker {
     visit([this](const dht::PackedRecord& record) {
       const dht::KeyView key = record.key();
       if (node::name_in(key.name, node::RecordKind::reference)) referred_.insert(key.partition_key);
-      if (!node::name_in(key.name, node::RecordKind::header)) return true;
-      auto chunk = node::chunk_record_in(key.partition_key, record.value());
-      if (chunk) chunks_[key.partition_key] = std::move(*chunk);
+      auto chunk = node::chunk_record_in(record);
+      CHECK(chunk.ok());
+      if (*chunk) chunks_[key.partition_key] = std::move(**chunk);
       return true;
     });
   }

@@ -69,10 +69,9 @@ Task<void> background_reader(Env& env, Roster* roster, NodeId node, std::vector<
 std::vector<std::pair<ChunkId, node::ChunkRecord>> chunks_of(const Roster& roster) {
   std::vector<std::pair<ChunkId, node::ChunkRecord>> chunks;
   auto take = [&chunks](const dht::PackedRecord& record) {
-    const dht::Key key = record.key().copy();
-    if (!node::name_in(key, node::RecordKind::header)) return true;
-    auto chunk = node::chunk_record_in(key.partition_key, record.value());
-    if (chunk && chunk->unreferenced_since == 0) chunks.emplace_back(key.partition_key, std::move(*chunk));
+    auto chunk = node::chunk_record_in(record);
+    CHECK(chunk.ok());
+    if (*chunk && (*chunk)->unreferenced_since == 0) chunks.emplace_back(record.key().partition_key, **chunk);
     return true;
   };
   dht::LocalPartitions& partitions = *roster.facts().partitions;

@@ -74,7 +74,7 @@ Task<Status> expect_file(FullClient& at, std::string path, std::string content) 
   co_return Status();
 }
 
-// Every partition has its voters on the nodes nearest to it, and no other members.
+// Every partition has its voters on its owners, and no other members.
 Task<Status> await_placement(FullClient& at, State& state) {
   for (const net::Member& member : at.session.members().members)
     state.machines[member.id] = std::stoul(member.address.host.substr(1));
@@ -83,11 +83,8 @@ Task<Status> await_placement(FullClient& at, State& state) {
   CO_ASSIGN_OR_RETURN(const auto report, co_await at.session.ask<net::ReportPartitions>(request, kRequest));
   if (state.machines.size() < kNodes || report.partitions.size() < kPartitions) co_return Code::busy;
   for (const net::PartitionReport& partition : report.partitions) {
-    std::vector<NodeId> nodes;
-    for (const auto& [id, machine] : state.machines) nodes.push_back(id);
-    const Id target = dht::partition_id(partition.id, kPartitions);
-    std::ranges::sort(nodes, [&target](const NodeId& a, const NodeId& b) { return closer(target, a, b); });
-    nodes.resize(kReplicas);
+    const Id position = dht::partition_id(partition.id, kPartitions);
+    const std::vector<NodeId> nodes = node::ring_of(at.session.members()).owners(position, kReplicas);
     auto placed = [&nodes](const auto& member) { return member.voter && std::ranges::count(nodes, member.node) == 1; };
     if (partition.members.size() != kReplicas || !std::ranges::all_of(partition.members, placed))
       co_return Error(Code::busy, "partition " + std::to_string(partition.id) + " does not have all its replicas");

@@ -78,6 +78,9 @@ def run(cluster):
     while store(cluster, f"/{len(contents)}", contents):
         pass
     must(len(contents) > 5, f"only {len(contents)} files fit")
+    until("status does not say that stores fail", lambda: "the cluster is full" in str(cluster.json("status")["warnings"]))
+    space = cluster.json("df")
+    must(space["bytes_left"] < space["bytes_capacity"] / 10, f"df shows free space: {space}")
     mount_trouble.cluster_full(cluster, cluster.file("mounted"))
     fill_with_others(cluster)
     until("status does not mention that the disks are full", lambda: warns_of_full_disks(cluster))

@@ -141,6 +141,7 @@ def diagnostics(cluster):
         expect(status["nodes_total"] == 3 and status["partitions_without_leader"] > 0, f"status: {status}")
         expect(len(cluster.json("--key", reader, "nodes", node=3)["nodes"]) == 3, "nodes, with another key")
         until("doctor does not find the reason", lambda: "no leader" in outcome(cluster, "doctor")[1])
+        expect("vortex evict" not in outcome(cluster, "doctor")[1], "doctor suggests no eviction, which needs a majority")
         for patience in ("3", "30", "300"):  # a busy node needs more time for an answer
             ended, told = outcome(cluster, "--timeout", patience, "cat", "/file")
             if ended == TOO_FEW_NODES:

@@ -77,7 +77,7 @@ json leaderless_json(const ClusterState::Leaderless& known) {
 }
 
 // Of `status`. They are left out for access keys that are not told, so that no script takes them for 0.
-constexpr std::array<const char*, 12> kTotals = {"chunks",
+constexpr std::array<const char*, 14> kTotals = {"chunks",
                                                  "chunks_underreplicated",
                                                  "chunks_below_policy",
                                                  "chunks_underreplicated_peak",
@@ -87,16 +87,21 @@ constexpr std::array<const char*, 12> kTotals = {"chunks",
                                                  "chunks_condemned",
                                                  "bytes_logical",
                                                  "bytes_stored",
+                                                 "bytes_left",
+                                                 "tolerates",
                                                  "repair",
                                                  "rebalance"};
 
 json status_with_totals(const ClusterState& state) {
+  const net::FailureTolerance tolerates = state.tolerates();
   return {{"cluster_id", state.members.cluster.hex()},
           {"nodes_total", state.nodes_total},
           {"nodes_alive", state.nodes_alive},
           {"partitions", state.partitions.partitions_total},
           {"partitions_without_leader", state.without_leader},
           {"partitions_short_of_members", state.short_of_replicas},
+          {"partitions_misplaced", state.partitions_misplaced},
+          {"tolerates", {{"nodes", tolerates.nodes}, {"disks", tolerates.nodes}, {"zones", tolerates.zones}}},
           {"chunks", state.counts.chunks},
           {"chunks_underreplicated", state.under_replicated()},
           {"chunks_below_policy", state.below_policy},
@@ -113,6 +118,7 @@ json status_with_totals(const ClusterState& state) {
           {"rebalance", work_json(state.rebalance)},
           {"bytes_stored", state.bytes_stored},
           {"bytes_capacity", state.bytes_capacity},
+          {"bytes_left", state.bytes_left},
           {"warnings", warnings_of(state)}};
 }
 
@@ -127,6 +133,14 @@ std::string chunks_text(const ClusterState& state) {
   return text + "            " + std::to_string(leaderless.counts.chunks) + " more in " +
          counted(leaderless.counted, "partition", "partitions") + " without a leader, as of " +
          human_age(leaderless.age_s) + " ago\n";
+}
+
+std::string tolerance_text(const ClusterState& state) {
+  const net::FailureTolerance tolerates = state.tolerates();
+  std::string text = "may fail    " + counted(tolerates.nodes, "node", "nodes");
+  auto has_zone = [](const net::Member& member) { return !member.zone.empty(); };
+  if (std::ranges::any_of(state.members.members, has_zone)) text += ", or " + counted(tolerates.zones, "zone", "zones");
+  return text + "\n";
 }
 
 Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
@@ -145,14 +159,15 @@ Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output
            " alive\n");
   out.text("partitions  " + std::to_string(state.partitions.partitions_total) + ": " +
            std::to_string(state.without_leader) + " without a leader, " + std::to_string(state.short_of_replicas) +
-           " with too few replicas\n");
+           " with too few replicas, " + std::to_string(state.partitions_misplaced) + " misplaced\n");
   if (state.totals_hidden) {
     out.text("space       " + human_size(state.bytes_capacity) +
              "; chunks and used space are only shown to keys with r:/\n");
   } else {
     out.text(chunks_text(state));
+    out.text(tolerance_text(state));
     out.text("space       " + human_size(state.bytes_stored) + " of " + human_size(state.bytes_capacity) +
-             " used, including all copies\n");
+             " used, including all copies; " + human_size(state.bytes_left) + " free\n");
   }
   auto show = [&out](const std::string& title, const net::WorkReport& work) {
     if (work.active || work.paused || work.left > 0) out.text(title + work_text(work) + "\n");
@@ -209,15 +224,16 @@ Task<Status> df(Remote& from, const cli::Invocation& invocation, cli::Output& ou
   if (state.totals_hidden)
     co_return Error(Code::permission_denied,
                     "used and free space are only shown to access keys that may read everything (r:/)");
-  std::uint64_t left = state.bytes_capacity - std::min(state.bytes_capacity, state.bytes_stored);
   TextTable table;
-  for (const char* title : {"SIZE", "USED", "FREE", "RECLAIMABLE"}) table.column(title, TextTable::Align::right);
-  table.row({human_size(state.bytes_capacity), human_size(state.bytes_stored), human_size(left),
-             human_size(state.bytes_reclaimable)});
+  for (const char* title : {"SIZE", "USED", "METADATA", "FREE", "RECLAIMABLE"})
+    table.column(title, TextTable::Align::right);
+  table.row({human_size(state.bytes_capacity), human_size(state.bytes_stored), human_size(state.bytes_metadata),
+             human_size(state.bytes_left), human_size(state.bytes_reclaimable)});
   out.text(table.to_text());
   out.put("bytes_capacity", state.bytes_capacity);
   out.put("bytes_stored", state.bytes_stored);
-  out.put("bytes_left", left);
+  out.put("bytes_metadata", state.bytes_metadata);
+  out.put("bytes_left", state.bytes_left);
   out.put("bytes_reclaimable", state.bytes_reclaimable);
   co_return co_await show_trash_totals(from, out);
 }
@@ -248,12 +264,16 @@ std::vector<cli::Command> cluster_commands() {
       monitoring_command("wait healthy", "wait until the cluster is healthy", remote::without_connection(wait_healthy));
   waiting.details =
       "A cluster is healthy when all nodes are alive, all partitions have a leader and enough replicas, no replica is\n"
-      "outdated or damaged, and no chunk is under-replicated or misplaced. Copies that are missing only because there\n"
-      "are too few nodes do not count. Fails if that takes longer than --timeout.";
+      "outdated, damaged or misplaced, and no chunk is under-replicated or misplaced. Copies that are missing only\n"
+      "because there are too few nodes do not count. Fails if that takes longer than --timeout.";
   cli::Command space = monitoring_command("df", "show used and free space", remote::with_cluster(df));
   space.arguments = "[PATH]";
   space.arguments_max = 1;
   space.details =
+      "USED is the size of chunks, METADATA that of directories and of small files, which have no chunks. FREE is "
+      "what\n"
+      "the nodes would still accept: other programs may use their disks too, and some space is kept for deleting "
+      "data.\n"
       "All copies of the data are counted. RECLAIMABLE is the size of deleted data that still takes up space: it is\n"
       "erased after a grace period (reclaim-grace), which becomes shorter when less than a fifth of a disk is free.\n"
       "Files in the trash are a part of USED; their size is shown without copies.\n"

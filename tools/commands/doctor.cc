@@ -6,6 +6,8 @@
 
 #include "dht/ring/analysis.h"
 #include "node/client/session.h"
+#include "node/client/space_left.h"
+#include "node/scan/tolerance.h"
 #include "tools/cli/text_table.h"
 
 namespace vnetfs {
@@ -24,10 +26,18 @@ constexpr double kNearlyFull = 0.9;
 // The same for its disk, which other files may fill.
 constexpr double kDiskNearlyFull = 0.97;
 constexpr const char* kMakeSpace = "remove files, add a node, or free space on this disk";
+// With less space than this, or than a quarter of a small capacity, a node refuses chunks of the usual size.
+constexpr std::uint64_t kSpaceForChunks = 8 * kMiB;
+// By then, a new node has received its first metadata replica.
+constexpr std::uint64_t kFirstReplicaSeconds = 30;
+constexpr const char* kCheckAddress =
+    "check its --listen and --advertise, and the firewall: all nodes and clients must be able to connect to it";
 
 std::string name_of(const Member& member) {
   return "node " + member.id.short_hex() + " at " + member.address.to_string();
 }
+
+std::uint64_t least_space(const net::NodeReport& node) { return std::min(kSpaceForChunks, node.capacity / 4); }
 
 class Doctor {
  public:
@@ -47,10 +57,13 @@ class Doctor {
       check_state(member);
       check_space(member);
       check_disk(member);
+      check_memory(member);
+      check_replicas(member);
     }
     if (state_.totals_hidden)
       find(Severity::note, "this access key may not read everything: missing chunks and full disks are not shown to it",
            "use a key with the permission r:/");
+    check_total_space();
     check_chunks();
     check_work();
     compare_views();
@@ -59,6 +72,7 @@ class Doctor {
     check_addresses();
     check_size();
     check_zones();
+    check_tolerance();
     auto more_severe = [](const Finding& a, const Finding& b) { return a.severity > b.severity; };
     std::stable_sort(findings_.begin(), findings_.end(), more_severe);
     return std::move(findings_);
@@ -80,6 +94,12 @@ class Doctor {
     return "node " + id.short_hex();
   }
 
+  // Eviction needs a leader in every partition.
+  std::string removal_of(const Member& member) const {
+    if (state_.without_leader > 0) return "remove it when all partitions have a leader again";
+    return "remove it permanently: vortex evict " + member.id.short_hex();
+  }
+
   void check_health(const Member& member) {
     if (member.health == Health::suspect)
       return find(Severity::note, name_of(member) + " is not responding; its state will be confirmed within seconds");
@@ -95,8 +115,9 @@ class Doctor {
     if (std::ranges::count(state_.old_disks.waiting, member.id, &net::WaitingNode::node) > 0) return;
     auto failure = failures_.find(member.id);
     const std::string why = failure == failures_.end() ? "" : " (" + failure->second + ")";
-    std::string restart =
-        "restart it on " + member.address.host + ", or remove it permanently: vortex evict " + member.id.short_hex();
+    std::string restart = "restart it on " + member.address.host;
+    restart += state_.without_leader > 0 ? "; if its disk is lost, see what can be rebuilt: vortex recover"
+                                         : ", or " + removal_of(member);
     if (lost(member.id)) {
       find(Severity::warning,
            name_of(member) + " has been dead for so long that its data is re-replicated to other nodes" + why,
@@ -114,8 +135,7 @@ class Doctor {
     if (report->used > 0 || report->groups > 0)
       return find(Severity::note, name_of(member) + " is draining: it still holds " + human_size(report->used) +
                                       " and " + counted(report->groups, "partition", "partitions"));
-    find(Severity::note, name_of(member) + " is drained and holds no data",
-         "remove it permanently: vortex evict " + member.id.short_hex());
+    find(Severity::note, name_of(member) + " is drained and holds no data", removal_of(member));
   }
 
   void check_space(const Member& member) {
@@ -127,7 +147,8 @@ class Doctor {
            "add a node, or restart this one with a larger --capacity");
     auto disk = disks_.find(member.id);
     if (disk != disks_.end() && disk->second->nearly_full) return report_full_disk(member, *disk->second);
-    if (static_cast<double>(report->disk_available) < static_cast<double>(report->capacity) * (1 - kDiskNearlyFull))
+    const auto little = static_cast<std::uint64_t>(static_cast<double>(report->capacity) * (1 - kDiskNearlyFull));
+    if (report->disk_available < std::max(little, least_space(*report)))
       return find(Severity::warning,
                   name_of(member) + " has " + human_size(report->disk_available) + " left on its disk", kMakeSpace);
     // Other files may use the space that --capacity reserves for chunks.
@@ -153,7 +174,58 @@ class Doctor {
       find(Severity::warning, name_of(member) + ": " + problem, "check its disk; if it fails again, replace it");
   }
 
+  // A node with full memory refuses stores in the partitions that it leads, whatever space the others have.
+  void check_memory(const Member& member) {
+    auto found = disks_.find(member.id);
+    if (found == disks_.end() || found->second->metadata.memory_max == 0) return;
+    const net::MetadataUsage& usage = found->second->metadata;
+    if (usage.snapshots_full)
+      find(Severity::critical, name_of(member) + " has no metadata memory left for snapshots: stores fail",
+           "delete old snapshots ('vortex snapshot list'), or restart it with a larger --metadata-memory");
+    const double share = static_cast<double>(usage.memory) / static_cast<double>(usage.memory_max);
+    if (share <= kNearlyFull) return;
+    find(share >= 1 ? Severity::critical : Severity::warning,
+         name_of(member) + " uses " + human_share(share) + " of its metadata memory (" + human_size(usage.memory_max) +
+             (share >= 1 ? "): stores fail" : ")"),
+         "remove files and empty the trash, add nodes, or restart it with a larger --metadata-memory");
+  }
+
+  // A node sends heartbeats over its own connections, so it is alive even if no other node can connect to it.
+  void check_replicas(const Member& member) {
+    const net::NodeReport* report = report_of(member.id);
+    const auto owned = state_.owned.find(member.id);
+    if (!report || owned == state_.owned.end() || report->groups > 0 || report->uptime_s < kFirstReplicaSeconds) return;
+    find(Severity::warning,
+         name_of(member) + " is alive, but holds none of its " + counted(owned->second, "partition", "partitions") +
+             ": other nodes may be unable to connect to this address",
+         kCheckAddress);
+  }
+
+  void check_total_space() {
+    if (state_.totals_hidden) return;
+    std::size_t storing = 0, full = 0;
+    for (const Member& member : state_.members.members) {
+      const net::NodeReport* report = report_of(member.id);
+      if (!report || member.state != MembershipState::active) continue;
+      ++storing;
+      auto disk = disks_.find(member.id);
+      if (node::space_left(*report) < least_space(*report) || (disk != disks_.end() && disk->second->nearly_full))
+        ++full;
+    }
+    // By default, a store needs a majority of its copies.
+    if (storing - full < std::min<std::size_t>(storing, state_.members.settings.replicas / 2 + 1))
+      find(Severity::critical,
+           "the cluster is full: " + std::to_string(full) + " of " + counted(storing, "node", "nodes") +
+               " cannot store more data, so stores fail",
+           "remove files and empty the trash, or add nodes");
+  }
+
   void check_chunks() {
+    if (state_.unreadable_records > 0)
+      find(Severity::critical,
+           counted(state_.unreadable_records, "record", "records") +
+               " of chunks cannot be read: these chunks may not be repaired, and nodes cannot be evicted safely",
+           "'vortex doctor --deep' lists the defects; check the disks, and that all nodes run the same version");
     const net::ChunkCounts& counts = state_.counts;
     if (counts.lost > 0)
       find(Severity::critical, counted(counts.lost, "chunk has", "chunks have") + " no known copy",
@@ -196,6 +268,13 @@ class Doctor {
     std::uint32_t newest = state_.members.settings.version;
     for (const MembershipView& view : views_) newest = std::max(newest, view.members.settings.version);
     for (const MembershipView& view : views_) {
+      if (!view.unreachable.empty()) {
+        if (report_of(view.node))
+          find(Severity::warning,
+               name_of_id(view.node) + " is alive, but cannot be reached at this address: " + view.unreachable,
+               kCheckAddress);
+        continue;
+      }
       if (view.members.settings.version < newest)
         find(Severity::note, name_of_id(view.node) + " has not received the latest cluster settings yet");
       std::map<NodeId, const Member*> theirs;
@@ -262,7 +341,7 @@ class Doctor {
       for (const Member* member : there)
         if (member->health == Health::dead)
           find(Severity::warning, name_of(*member) + " is dead, and another node now uses its address",
-               "remove it permanently: vortex evict " + member->id.short_hex());
+               removal_of(*member));
     }
   }
 
@@ -299,6 +378,42 @@ class Doctor {
     if (ring.size() == 0) return;
     for (const std::string& warning : dht::zone_warnings(ring, state_.members.settings.replicas))
       find(Severity::warning, warning, "start the nodes with --zone NAME, and use one name per failure domain");
+  }
+
+  // What a partition would survive if all nodes were alive and its voters were spread evenly over the zones.
+  net::FailureTolerance intended_tolerance() const {
+    std::set<std::string> zones;
+    std::size_t voters = 0;
+    for (const Member& member : state_.members.members) {
+      if (member.state != MembershipState::active) continue;
+      zones.insert(member.zone);
+      if (voters < state_.members.settings.replicas) ++voters;
+    }
+    if (voters % 2 == 0 && voters > 0) --voters;
+    std::vector<std::size_t> spread;
+    for (std::size_t voter = 0; voter < voters; ++voter) spread.push_back(voter % zones.size());
+    return node::tolerance_of(std::move(spread), voters / 2 + 1);
+  }
+
+  void check_tolerance() {
+    if (state_.without_leader > 0) return;
+    const net::FailureTolerance intended = intended_tolerance();
+    const std::string fix = any_dead()
+                                ? "restart the nodes that are down, or replace them in the same zones"
+                                : "wait until all copies are in place ('vortex wait healthy'); if this persists, "
+                                  "add nodes or free space in the smallest zone";
+    auto check = [&](std::size_t wanted, std::size_t metadata, std::size_t chunks, const char* one, const char* many) {
+      if (std::min(metadata, chunks) >= wanted) return false;
+      find(Severity::warning,
+           "the cluster should survive the failure of " + counted(wanted, one, many) + ", but " +
+               (metadata < wanted ? "some metadata partitions would lose their majority"
+                                  : "some chunks would have no available copy"),
+           fix);
+      return true;
+    };
+    const net::FailureTolerance &metadata = state_.metadata_tolerates, &chunks = state_.degraded_chunks_tolerate;
+    if (!check(intended.nodes, metadata.nodes, chunks.nodes, "more node", "more nodes"))
+      check(intended.zones, metadata.zones, chunks.zones, "zone", "zones");
   }
 
   const remote::ClusterState& state_;

@@ -12,6 +12,7 @@ namespace vnetfs {
 struct MembershipView {
   NodeId node;
   net::ListMembersResponse members;
+  std::string unreachable;  // why no connection to the node can be made; `members` is empty then
 };
 
 struct Finding {

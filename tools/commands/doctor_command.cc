@@ -25,10 +25,14 @@ Task<void> ask_view(Remote& from, net::Target target, std::vector<MembershipView
   net::ListMembersRequest request;
   net::CallOptions options(kViewWithin);
   auto seen = co_await from.session.peers().call<net::ListMembers>(target, std::move(request), std::move(options));
-  if (!seen.ok()) co_return;
+  if (!seen.ok() && !seen.is(Code::unreachable)) co_return;
   MembershipView& view = into.emplace_back();
   view.node = target.id;
-  view.members = std::move(seen->response);
+  if (seen.ok()) {
+    view.members = std::move(seen->response);
+  } else {
+    view.unreachable = seen.error().message();
+  }
 }
 
 Task<void> ask_views(Remote& from, const ClusterState& state, std::vector<MembershipView>& into) {

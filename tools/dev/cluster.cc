@@ -109,6 +109,7 @@ Result<Cluster> Cluster::open(std::string directory) {
   json state = json::parse(*text, nullptr, false);
   try {
     cluster.options_.base_port = state.at("base_port").get<std::uint16_t>();
+    cluster.options_.zones = state.at("zones").get<std::size_t>();
     cluster.options_.topology = state.at("topology").get<std::string>();
     cluster.options_.transport = state.at("transport").get<std::string>();
     cluster.options_.more = state.at("more").get<std::vector<std::string>>();
@@ -135,11 +136,8 @@ Status Cluster::save() const {
                      {"started", node.child.started},
                      {"address", node.address},
                      {"data", node.data}});
-  json state = {{"base_port", options_.base_port},
-                {"topology", options_.topology},
-                {"transport", options_.transport},
-                {"more", options_.more},
-                {"nodes", nodes}};
+  json state = {{"base_port", options_.base_port}, {"zones", options_.zones}, {"topology", options_.topology},
+                {"transport", options_.transport}, {"more", options_.more},   {"nodes", nodes}};
   return write_text(directory_ + kStateFile, state.dump(2));
 }
 
@@ -169,6 +167,8 @@ Status Cluster::launch(DevNode& node, const std::vector<std::string>& first_time
                                       node.address};
   command.insert(command.end(), {"--topology", options_.topology, "--transport", options_.transport});
   command.insert(command.end(), {"--http", node.http()});
+  if (options_.zones > 0)
+    command.insert(command.end(), {"--zone", "zone-" + std::to_string((node.index - 1) % options_.zones + 1)});
   command.insert(command.end(), options_.more.begin(), options_.more.end());
   command.insert(command.end(), first_time.begin(), first_time.end());
   ASSIGN_OR_RETURN(Started started, start_child(command, node.data + ".log", kStartTimeout));

@@ -24,6 +24,7 @@ struct DevNode {
 
 struct ClusterOptions {
   std::size_t nodes = 5;
+  std::size_t zones = 0;           // the nodes are assigned to zone-1, zone-2, … in turn; 0: to none
   std::uint16_t base_port = 7400;  // node I listens on base_port + I - 1
   std::string topology = "all-to-all";
   std::string transport = "tls";

@@ -4,6 +4,8 @@
 #include <map>
 #include <set>
 
+#include "dht/partition/key_space.h"
+#include "node/client/space_left.h"
 #include "tools/cli/text_table.h"
 
 namespace vnetfs::remote {
@@ -46,6 +48,10 @@ void summarize_chunks(ClusterState& state) {
     state.below_policy += node.below_policy;
     state.copies_wanted = std::max(state.copies_wanted, node.copies_wanted);
     state.counted_s = std::max(state.counted_s, node.counted_ms / 1000);
+    state.metadata_tolerates.lower_to(node.metadata);
+    state.chunks_tolerate.lower_to(node.chunks);
+    state.degraded_chunks_tolerate.lower_to(node.degraded);
+    state.unreadable_records += node.unreadable;
   }
 }
 
@@ -67,16 +73,39 @@ void summarize_leaderless(ClusterState& state) {
   }
 }
 
+void summarize_space(ClusterState& state) {
+  std::set<NodeId> refusing;
+  for (const net::DiskReport& disk : state.disks.nodes) {
+    state.bytes_reclaimable += disk.bytes_dead + disk.bytes_condemned;
+    state.bytes_metadata += disk.metadata.bytes;
+    if (refuses_files(disk)) refusing.insert(disk.node);
+  }
+  for (const net::NodeReport& node : state.nodes.nodes) {
+    state.bytes_stored += node.used;
+    state.bytes_capacity += node.capacity;
+    if (!refusing.contains(node.id)) state.bytes_left += node::space_left(node);
+  }
+}
+
+void summarize_placement(ClusterState& state) {
+  const net::ClusterSettings& settings = state.members.settings;
+  const dht::Ring ring = node::ring_of(state.members);
+  for (const net::PartitionReport& partition : state.partitions.partitions) {
+    const std::vector<NodeId> owners =
+        ring.owners(dht::partition_id(partition.id, settings.partitions), settings.replicas);
+    for (const NodeId& owner : owners) ++state.owned[owner];
+    std::vector<NodeId> members;
+    for (const net::PartitionReplica& replica : partition.members) members.push_back(replica.node);
+    if (!std::ranges::is_permutation(members, owners)) ++state.partitions_misplaced;
+  }
+}
+
 void summarize(ClusterState& state) {
   std::set<NodeId> dead;
   for (const net::Member& member : state.members.members) {
     ++state.nodes_total;
     if (member.health == net::Health::alive) ++state.nodes_alive;
     if (member.health == net::Health::dead) dead.insert(member.id);
-  }
-  for (const net::NodeReport& node : state.nodes.nodes) {
-    state.bytes_stored += node.used;
-    state.bytes_capacity += node.capacity;
   }
   const net::ClusterSettings& settings = state.members.settings;
   // A partition with a leader has applied at least the entry with which that began.
@@ -85,6 +114,7 @@ void summarize(ClusterState& state) {
   state.totals_hidden = !partitions.empty() && std::ranges::none_of(partitions, applied);
   std::size_t led = partitions.size();
   state.without_leader = settings.partitions > led ? settings.partitions - led : 0;
+  if (state.without_leader > 0) state.metadata_tolerates = net::FailureTolerance{0, 0};
   // A group has an odd number of voters, on different nodes.
   std::size_t wanted = std::min<std::size_t>(settings.replicas, state.nodes_total);
   if (wanted % 2 == 0 && wanted > 0) --wanted;
@@ -97,6 +127,17 @@ void summarize(ClusterState& state) {
 
 }  // namespace
 
+bool refuses_files(const net::DiskReport& disk) {
+  const net::MetadataUsage& usage = disk.metadata;
+  return disk.nearly_full || usage.snapshots_full || (usage.memory_max > 0 && usage.memory >= usage.memory_max);
+}
+
+net::FailureTolerance ClusterState::tolerates() const {
+  net::FailureTolerance all = metadata_tolerates;
+  all.lower_to(chunks_tolerate);
+  return all;
+}
+
 std::string ClusterState::problem() const {
   if (nodes_alive < nodes_total) return counted(nodes_total - nodes_alive, "node is", "nodes are") + " not alive";
   if (without_leader > 0) return counted(without_leader, "partition has", "partitions have") + " no leader";
@@ -108,9 +149,12 @@ std::string ClusterState::problem() const {
   if (!old_disks.damaged.empty())
     return counted(old_disks.damaged.size(), "node has", "nodes have") + " outdated or damaged metadata replicas";
   if (nodes.nodes.size() < nodes_total) return "not all nodes respond";
+  if (partitions_misplaced > 0)
+    return counted(partitions_misplaced, "partition has", "partitions have") + " misplaced replicas";
   if (partitions_unscanned > 0)
     return counted(partitions_unscanned, "partition is", "partitions are") + " not scanned yet";
   if (totals_hidden) return "an access key that may not read everything (r:/) is not told whether chunks are missing";
+  if (unreadable_records > 0) return counted(unreadable_records, "record", "records") + " of chunks cannot be read";
   if (counts.under > 0) return counted(counts.under, "chunk is", "chunks are") + " under-replicated";
   if (counts.misplaced > 0) return counted(counts.misplaced, "chunk is", "chunks are") + " misplaced";
   return "";
@@ -152,9 +196,9 @@ Task<Result<ClusterState>> read_cluster_state(Remote& from) {
   disks.everywhere = true;
   auto disk_reports = co_await from.session.ask<net::ReportDisks>(disks, from.timeout);
   if (disk_reports.ok()) state.disks = std::move(*disk_reports);
-  for (const net::DiskReport& disk : state.disks.nodes)
-    state.bytes_reclaimable += disk.bytes_dead + disk.bytes_condemned;
   summarize(state);
+  summarize_space(state);
+  summarize_placement(state);
   summarize_chunks(state);
   summarize_leaderless(state);
   co_return state;

@@ -1,6 +1,7 @@
 // The state of a cluster, combined from the reports of its nodes.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -27,9 +28,16 @@ struct ClusterState {
   bool totals_hidden = false;
   std::size_t nodes_total = 0, nodes_alive = 0;
   std::size_t without_leader = 0, short_of_replicas = 0;
-  std::uint64_t bytes_stored = 0, bytes_capacity = 0;
-  std::uint64_t bytes_reclaimable = 0;  // of deleted data that still takes up space
-  net::ChunkCounts counts;              // over all partitions that have a leader
+  std::size_t partitions_misplaced = 0;  // whose members are not exactly their owners
+  std::map<NodeId, std::size_t> owned;   // the number of partitions that each node should hold
+  // What may fail now; see net::ReplicationReport. Nothing while a partition has no leader.
+  net::FailureTolerance metadata_tolerates, chunks_tolerate, degraded_chunks_tolerate;
+  std::uint64_t unreadable_records = 0;
+  std::uint64_t bytes_stored = 0, bytes_capacity = 0;  // of chunks
+  std::uint64_t bytes_metadata = 0;                    // of all replicas, including small files
+  std::uint64_t bytes_left = 0;                        // that the nodes would accept
+  std::uint64_t bytes_reclaimable = 0;                 // of deleted data that still takes up space
+  net::ChunkCounts counts;                             // over all partitions that have a leader
   // Chunks with fewer copies than their policy asks for, because there are not enough nodes. Not in counts.under.
   std::uint64_t below_policy = 0;
   std::uint32_t copies_wanted = 0;  // the highest number of copies that a chunk should have
@@ -48,10 +56,15 @@ struct ClusterState {
 
   // Missing copies, for whatever reason.
   std::uint64_t under_replicated() const { return counts.under + below_policy; }
+  // Of all data.
+  net::FailureTolerance tolerates() const;
   bool healthy() const { return problem().empty(); }
   // Why the cluster is not healthy; empty if it is.
   std::string problem() const;
 };
+
+// Whether the node refuses everything that adds files or data to the metadata.
+bool refuses_files(const net::DiskReport& disk);
 
 Task<Result<ClusterState>> read_cluster_state(Remote& from);
 

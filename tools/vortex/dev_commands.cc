@@ -64,6 +64,7 @@ Status up(const cli::Invocation& invocation, cli::Output& out) {
   if (!directory) return Error(Code::invalid_argument, "--data DIR is required");
   dev::ClusterOptions options;
   ASSIGN_OR_RETURN(options.nodes, whole_number(invocation.text("--nodes").value_or("5"), "--nodes"));
+  ASSIGN_OR_RETURN(options.zones, whole_number(invocation.text("--zones").value_or("0"), "--zones"));
   ASSIGN_OR_RETURN(std::uint64_t port, whole_number(invocation.text("--base-port").value_or("7400"), "--base-port"));
   if (port < 1 || port + options.nodes > 65536)
     return Error(Code::invalid_argument, "--base-port must leave ports for all nodes, up to 65535");
@@ -150,6 +151,7 @@ cli::Command up_command() {
   command.flags = {
       {"--data", "DIR", "directory for the data and logs of the cluster (required)"},
       {"--nodes", "N", "number of nodes (default: 5)"},
+      {"--zones", "N", "assign the nodes to this many zones in turn (default: none)"},
       {"--base-port", "PORT", "port of the first node; the others use the following ports (default: 7400)"},
       {"--topology", "all-to-all|ring", "nodes that exchange heartbeats (default: all-to-all)"},
       {"--transport", "tls|plain", "encrypt connections or not (default: tls)"}};

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "node/client/client_session.h"
+#include "node/client/space_left.h"
 #include "node/mount/activity_reports.h"
 #include "tools/cli/output.h"
 #include "tools/mount/background.h"
@@ -39,7 +40,7 @@ class SpaceReader {
     space_ = mount::Space();
     for (const net::NodeReport& node : response.nodes) {
       space_.capacity += node.capacity;
-      space_.used += node.used;
+      space_.used += node.capacity - node::space_left(node);
     }
     until_ = remote_.env.now() + kSpaceValid;
     co_return space_;

@@ -168,6 +168,72 @@ TEST_CASE("of two nodes with one address, the dead one should be evicted") {
               "vortex evict " + state.members.members[3].id.short_hex()));
 }
 
+TEST_CASE("data that would not survive what the policy intends is reported") {
+  remote::ClusterState state = well(6);
+  state.metadata_tolerates = net::FailureTolerance{1, 0};
+  EXPECT(diagnose(state, {}).empty());
+  for (std::size_t i = 0; i < 6; ++i) state.members.members[i].zone = "zone" + std::to_string(i % 3);
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of 1 zone, but some metadata", "wait healthy"));
+  state.metadata_tolerates.zones = 1;
+  // A directory may ask for a single copy.
+  state.chunks_tolerate = net::FailureTolerance{0, 0};
+  EXPECT(diagnose(state, {}).empty());
+  EXPECT_EQ(state.tolerates().nodes, 0);
+  state.degraded_chunks_tolerate.zones = 0;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of 1 zone, but some chunks", ""));
+  state.metadata_tolerates.nodes = 0;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of 1 more node, but some metadata", ""));
+}
+
+TEST_CASE("a cluster is not healthy while replicas are misplaced or records cannot be read") {
+  remote::ClusterState state = well(4);
+  state.unreadable_records = 1;
+  EXPECT_EQ(state.problem(), "1 record of chunks cannot be read");
+  EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "cannot be read", "--deep"));
+  state.partitions_misplaced = 2;
+  EXPECT_EQ(state.problem(), "2 partitions have misplaced replicas");
+}
+
+TEST_CASE("whatever makes stores fail for lack of space is critical") {
+  remote::ClusterState state = well(3);
+  net::MetadataUsage& usage = state.disks.nodes[0].metadata;
+  usage.memory_max = 100;
+  usage.memory = 95;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of its metadata memory", "--metadata-memory"));
+  usage.memory = 100;
+  usage.snapshots_full = true;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "of its metadata memory", "--metadata-memory"));
+  EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "for snapshots", "delete old snapshots"));
+  state = well(3);
+  state.nodes.nodes[0].disk_available = kMiB;
+  EXPECT(!says(diagnose(state, {}), Finding::Severity::critical, "", ""));
+  state.nodes.nodes[1].used = kCapacity - kMiB;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "the cluster is full: 2 of 3 nodes", "remove files"));
+}
+
+TEST_CASE("without a majority, eviction is not suggested") {
+  remote::ClusterState state = well(3);
+  state.members.members[1].health = state.members.members[2].health = net::Health::dead;
+  state.members.members[2].address = state.members.members[0].address;
+  state.without_leader = 16;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "is dead", "vortex recover"));
+  for (const Finding& finding : diagnose(state, {})) EXPECT_EQ(finding.fix.find("evict"), std::string::npos);
+}
+
+TEST_CASE("a node that is alive but accepts no connections at its address is reported") {
+  remote::ClusterState state = well(4);
+  auto views = same_views(state);
+  views[3].members = net::ListMembersResponse();
+  views[3].unreachable = "connection refused";
+  const auto findings = diagnose(state, views);
+  EXPECT_EQ(findings.size(), 1);
+  EXPECT(says(findings, Finding::Severity::warning, "10.0.0.4:7400 is alive, but cannot be reached", "--listen"));
+  state.owned[views[3].node] = 12;
+  EXPECT(diagnose(state, {}).empty());
+  state.nodes.nodes[3].uptime_s = 60;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "holds none of its 12 partitions", "--listen"));
+}
+
 TEST_CASE("fewer zones than copies are reported") {
   remote::ClusterState state = well(4);
   for (std::size_t i = 0; i < 4; ++i) state.members.members[i].zone = i < 2 ? "east" : "west";

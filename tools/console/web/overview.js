@@ -41,9 +41,12 @@ function totals() {
   const total = (value, name) => html`<div><b>${value}</b><small>${name}</small></div>`;
   if (!status.repair) return nothing;
   const free = nodes.filter(node => node.responds && node.state !== 'draining').map(room);
+  const mayFail = counted(status.tolerates.nodes, 'node') +
+    (nodes.some(node => node.zone) ? ` or ${counted(status.tolerates.zones, 'zone')}` : '');
   return html`<div class="totals">${total(size(status.bytes_logical), 'data, counted once')}
     ${total(number(status.chunks), 'chunks')}
     ${total(`${replicas}×`, 'copies by default')}
+    ${total(mayFail, 'may fail now')}
     ${total(size(roomForData(free, Math.min(replicas, free.length || 1))), 'room for more data')}</div>`;
 }
 
