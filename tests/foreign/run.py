@@ -21,7 +21,6 @@ from s3_client import S3
 from sync_commands import RcloneCommands, ResticCommands, S3cmdCommands, S5cmdCommands
 from tofu_commands import TofuCommands
 
-BASE_PORT = 18970
 CLIENTS = {"mc": McCommands, "s5cmd": S5cmdCommands, "rclone": RcloneCommands, "s3cmd": S3cmdCommands, "restic": ResticCommands,
            "awscli": AwsCommands, "boto3": Boto3Commands, "opentofu": TofuCommands, "duckdb": DuckdbCommands}
 
@@ -50,7 +49,7 @@ def main(programs, *wanted):
         print("not installed:", *missing, flush=True)
     if not names:
         sys.exit(SKIPPED)
-    with Cluster(os.path.abspath(programs), 3, BASE_PORT) as cluster:
+    with Cluster(os.path.abspath(programs), 3) as cluster:
         cluster.wait_healthy()
         key = cluster.json("key", "create", "rwa:/")
         s3 = S3(cluster.json("dev", "status")["nodes"][0]["http"], key["s3_access_key_id"], key["s3_secret_access_key"])

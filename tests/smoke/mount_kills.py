@@ -15,7 +15,6 @@ import time
 from cluster import PATIENCE, Cluster, until
 from mounts import expect, mount_processes, mounted, read, write
 
-BASE_PORT = 19440
 
 # Reads and partial writes lock pages while they wait for the mount. Prints a line when it is busy.
 PROGRAM = """
@@ -81,7 +80,7 @@ def check(cluster, here, there, kills, within=PATIENCE):
 
 
 def main(programs, kills="200"):
-    with Cluster(programs, 3, BASE_PORT, transport="plain") as cluster, \
+    with Cluster(programs, 3, transport="plain") as cluster, \
             mounted(cluster, cluster.file("one")) as one, mounted(cluster, cluster.file("two")) as two:
         print(f"{kills} kills: every program had an error within {check(cluster, one, two, int(kills), within=5):.2f} s")
 

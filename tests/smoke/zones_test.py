@@ -98,7 +98,7 @@ def fill_memory(cluster):
 
 def main(programs):
     flags = ("--partitions", "16", "--metadata-memory", "16MiB")
-    cluster = Cluster(programs, NODES, BASE_PORT, transport="plain", flags=flags)
+    cluster = Cluster(programs, NODES, transport="plain", flags=flags)
     cluster.up[2:2] = ["--zones", "3"]
     with cluster:
         cluster.wait_healthy()
