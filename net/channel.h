@@ -40,8 +40,8 @@ class Channel final : private Admission {
   // Other members report that the peer is dead: pings it immediately and closes the connection soon if it does not
   // respond.
   void check_alive();
-  // How long calls have waited without any frame from the peer; 0 if less than `patience`. Pings a silent peer.
-  Duration silence(Duration patience);
+  // How long calls have waited without any frame from the peer; 0 if less than `timeout`. Pings a silent peer.
+  Duration silence(Duration timeout);
   // Only if the channel is not open.
   const Error& close_reason() const { return *close_reason_; }
 

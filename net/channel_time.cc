@@ -67,9 +67,9 @@ void Channel::check_alive() {
   timer_.set(now + kSuspectPingTimeout - kDeadlineRecheck);
 }
 
-Duration Channel::silence(Duration patience) {
+Duration Channel::silence(Duration timeout) {
   if (!open() || calls_.count() == 0) return Duration(0);
-  const PeerTimeouts::Silence silence = timeouts_.silence(env_.now(), patience);
+  const PeerTimeouts::Silence silence = timeouts_.silence(env_.now(), timeout);
   if (silence.ping) send_ping();
   return silence.length;
 }

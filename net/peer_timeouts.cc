@@ -73,17 +73,17 @@ bool PeerTimeouts::suspect(Instant now) {
   return ping;
 }
 
-PeerTimeouts::Silence PeerTimeouts::silence(Instant now, Duration patience) {
+PeerTimeouts::Silence PeerTimeouts::silence(Instant now, Duration timeout) {
   const Instant heard = std::max(last_received_, waiting_since_);
   Silence silence;
-  if (now < heard + patience) return silence;
+  if (now < heard + timeout) return silence;
   // Only what follows the ping counts, since this process may have been suspended before. The ping has no timeout:
   // over a slow connection, the response may take long.
   if (asked_at_ <= heard) {
     asked_at_ = now;
     silence.ping = true;
   }
-  silence.length = patience + (now - asked_at_);
+  silence.length = timeout + (now - asked_at_);
   return silence;
 }
 

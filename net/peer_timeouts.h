@@ -44,10 +44,10 @@ class PeerTimeouts {
   bool suspect(Instant now);
 
   struct Silence {
-    Duration length{0};  // how long calls have waited without any frame from the peer; 0 if less than `patience`
+    Duration length{0};  // how long calls have waited without any frame from the peer; 0 if less than `timeout`
     bool ping = false;   // a ping must be sent now
   };
-  Silence silence(Instant now, Duration patience);
+  Silence silence(Instant now, Duration timeout);
 
  private:
   // A deadline that has passed, and when that is confirmed.

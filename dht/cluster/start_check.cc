@@ -174,11 +174,11 @@ Task<Status> StartCheck::keep_asking() {
   }
 }
 
-Task<void> StartCheck::ask(net::Target whom, Duration patience, Answers& answers) {
+Task<void> StartCheck::ask(net::Target whom, Duration timeout, Answers& answers) {
   net::AskStartRequest request;
   request.process = process_;
   request.address = node_.address();
-  const Instant deadline = env_.now() + patience;
+  const Instant deadline = env_.now() + timeout;
   auto answer = co_await call_once<net::AskStart>(env_, net_context_, handshaker_, whom, std::move(request), deadline);
   --answers.awaited;
   answers.refused = answers.refused || answer.is(Code::stale) || answer.is(Code::permission_denied);

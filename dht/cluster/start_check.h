@@ -76,7 +76,7 @@ class StartCheck {
   void add_targets(const NodeId& node, std::vector<net::Target>& targets) const;
   std::size_t choose_targets(const std::vector<NodeId>& witnesses, std::vector<net::Target>& targets) const;
   bool starts_alone(const Answers& answers) const;
-  Task<void> ask(net::Target whom, Duration patience, Answers& answers);
+  Task<void> ask(net::Target whom, Duration timeout, Answers& answers);
   Task<Result<bool>> evaluate(const Answers& answers);
   Task<void> learn_members(const Answers& answers);
   Task<Status> learn_members_from(net::Target member);

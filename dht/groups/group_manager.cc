@@ -9,7 +9,7 @@
 namespace vnetfs::dht::groups {
 
 namespace {
-constexpr Duration kStepPatience = seconds(10);
+constexpr Duration kStepTimeout = seconds(10);
 constexpr Duration kAfterFailure = milliseconds(500);
 constexpr Duration kBalancePeriod = seconds(1);
 constexpr std::size_t kTransfersAtOnce = 4;
@@ -125,7 +125,7 @@ void GroupManager::begin_waiting() {
 }
 
 Task<Status> GroupManager::begin(GroupId group, Step step) {
-  Instant deadline = env_.now() + kStepPatience;
+  Instant deadline = env_.now() + kStepTimeout;
   switch (step.kind) {
     case Step::Kind::add_learner:
       return host_.add_learner(group, step.node, deadline);

@@ -362,7 +362,7 @@ GroupRecovery& Host::recovery() { return impl_->recovery; }
 TermExchange& Host::terms() { return impl_->terms; }
 
 void Host::start(GroupListener* listener) { impl_->start(listener); }
-Task<void> Host::hand_over(Duration patience) { return impl_->leaderships.hand_over(patience); }
+Task<void> Host::hand_over(Duration timeout) { return impl_->leaderships.hand_over(timeout); }
 Task<void> Host::stop() { return impl_->stop(); }
 Task<Status> Host::create(std::vector<GroupId> groups) { return impl_->replicas.create(std::move(groups)); }
 

@@ -90,8 +90,8 @@ class Host {
 
   // Starts elections, messages and timers. The listener may be null; it must outlive the host.
   void start(GroupListener* listener);
-  // Transfers all leaderships to other nodes, within `patience`.
-  Task<void> hand_over(Duration patience);
+  // Transfers all leaderships to other nodes, within `timeout`.
+  Task<void> hand_over(Duration timeout);
   // Stops immediately. Waiting calls return `cancelled`.
   Task<void> stop();
 

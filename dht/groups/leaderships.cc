@@ -72,8 +72,8 @@ void Leaderships::begin_transfer(Group& group) {
   context_.schedule(group);
 }
 
-Task<void> Leaderships::hand_over(Duration patience) {
-  const Instant deadline = context_.env.now() + patience;
+Task<void> Leaderships::hand_over(Duration timeout) {
+  const Instant deadline = context_.env.now() + timeout;
   for (const auto& [id, group] : replicas_.all())
     if (group->raft().is_leader()) begin_transfer(*group);
   while (context_.env.now() < deadline) {

@@ -28,7 +28,7 @@ class Leaderships {
   // Returns when another node leads; `failed` if it is not `to`.
   Task<Status> transfer(GroupId id, NodeId to, Instant deadline);
   // Transfers all leaderships, and gives up those that no other node has taken over in time.
-  Task<void> hand_over(Duration patience);
+  Task<void> hand_over(Duration timeout);
 
  private:
   void begin_transfer(Group& group);

@@ -47,8 +47,8 @@ Task<Status> MemberChanges::add_learner(GroupId id, NodeId node, Instant deadlin
   raft::Term term = group->raft().term();
   group.reset();
   CO_ASSIGN_OR_RETURN(auto target, transport_.target(node));
-  net::CallOptions patience(deadline - context_.env.now());
-  CO_ASSIGN_OR_RETURN(auto reply, co_await peers_.call<net::CreateReplica>(target, request, std::move(patience)));
+  net::CallOptions call_options(deadline - context_.env.now());
+  CO_ASSIGN_OR_RETURN(auto reply, co_await peers_.call<net::CreateReplica>(target, request, std::move(call_options)));
   group = context_.find(id);
   if (!group || !group->raft().is_leader() || group->raft().term() != term) co_return Code::not_leader;
   if (group->raft().configuration() != configuration) co_return Error(Code::busy, "the group has changed");

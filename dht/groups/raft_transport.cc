@@ -92,12 +92,12 @@ Buffer RaftTransport::pack(Queue& queue, std::size_t bytes_max, net::SendRaftMes
 
 template <class Method>
 Task<Result<net::Reply<Method>>> RaftTransport::call(net::Target to, Queue& queue, std::size_t bytes_max,
-                                                     Duration patience) {
+                                                     Duration timeout) {
   net::SendRaftMessagesRequest request;
   // Everything that the messages acknowledge is durable by now.
   request.start = starts_.id();
   request.position = starts_.position();
-  net::CallOptions options(patience, pack(queue, bytes_max, request));
+  net::CallOptions options(timeout, pack(queue, bytes_max, request));
   frames_.add();
   co_return co_await peers_.call<Method>(std::move(to), std::move(request), std::move(options));
 }

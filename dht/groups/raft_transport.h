@@ -53,7 +53,7 @@ class RaftTransport {
   void drop_oldest(Queue& queue);
   Task<void> carry(NodeId node, PeerQueues& box, Lane lane);
   template <class Method>
-  Task<Result<net::Reply<Method>>> call(net::Target to, Queue& queue, std::size_t bytes_max, Duration patience);
+  Task<Result<net::Reply<Method>>> call(net::Target to, Queue& queue, std::size_t bytes_max, Duration timeout);
 
   Env& env_;
   net::Peers& peers_;

@@ -109,7 +109,7 @@ class FailureDetector final : private DirectoryComparison::Observer {
   // failure_detector_verdicts.cc: suspicion and confirmation
   void check_member(Link& link, Instant now);
   void request_probes(Link& link);
-  Task<void> request_probe(NodeId helper, NodeId about, std::size_t round, Duration patience);
+  Task<void> request_probe(NodeId helper, NodeId about, std::size_t round, Duration timeout);
   Task<Result<net::Reply<net::Probe>>> probe(net::RequestContext context, net::ProbeRequest request);
   void report_health(const NodeId& id, Health health);
   void declare_dead(Link& link, Instant now);

@@ -13,7 +13,7 @@ namespace {
 constexpr std::size_t kHelpers = 3;
 // Trying dead members again detects that a network partition has healed.
 constexpr Duration kRetryDead = seconds(5);
-constexpr Duration kProbePatienceMax = seconds(5);
+constexpr Duration kProbeTimeoutMax = seconds(5);
 }  // namespace
 
 MonitorTimes FailureDetector::times_of(const Link& link) const {
@@ -76,22 +76,22 @@ void FailureDetector::request_probes(Link& link) {
     }
   ++link.round;
   link.monitor.probes_requested(helpers.size(), env_.now());
-  Duration patience = times_of(link).probe;
-  for (const NodeId& helper : helpers) tasks_.spawn(request_probe(helper, link.id, link.round, patience));
+  Duration timeout = times_of(link).probe;
+  for (const NodeId& helper : helpers) tasks_.spawn(request_probe(helper, link.id, link.round, timeout));
   peers_.renew(link.id, net::Purpose::control, Error(Code::closed, "no heartbeat received"));
   link.next_beat = env_.now();
 }
 
-Task<void> FailureDetector::request_probe(NodeId helper, NodeId about, std::size_t round, Duration patience) {
+Task<void> FailureDetector::request_probe(NodeId helper, NodeId about, std::size_t round, Duration timeout) {
   auto member = directory_.find(about);
   auto asked = directory_.find(helper);
   if (!member || !asked) co_return;
   net::ProbeRequest request;
   request.id = about;
   request.address = member->address;
-  request.timeout_ms = static_cast<std::uint32_t>(to_ms(patience * 3 / 4));
+  request.timeout_ms = static_cast<std::uint32_t>(to_ms(timeout * 3 / 4));
   net::Target target(helper, asked->address);
-  net::CallOptions options(patience);
+  net::CallOptions options(timeout);
   auto reply = co_await peers_.call<net::Probe>(std::move(target), std::move(request), std::move(options));
   auto found = links_.find(about);
   if (reply.ok()) isolation_.contacted(env_.now());
@@ -108,9 +108,9 @@ Task<Result<net::Reply<net::Probe>>> FailureDetector::probe(net::RequestContext 
     response.reached = true;
     co_return net::Reply<net::Probe>(response);
   }
-  Duration patience = std::min<Duration>(milliseconds(request.timeout_ms), kProbePatienceMax);
+  Duration timeout = std::min<Duration>(milliseconds(request.timeout_ms), kProbeTimeoutMax);
   net::Target target(request.id, request.address);
-  net::CallOptions options(std::min(patience, context.deadline - env_.now()));
+  net::CallOptions options(std::min(timeout, context.deadline - env_.now()));
   auto reply = co_await peers_.call<net::Probe>(std::move(target), std::move(request), std::move(options));
   response.reached = reply.ok();
   response.refused = reply.is(Code::unreachable);

@@ -44,8 +44,8 @@ Task<Status> Kademlia::join_through(Address address) {
   net::FindNodeRequest request;
   request.target = self_.id;
   request.count = static_cast<std::uint16_t>(kBucketMax);
-  net::CallOptions patience(kQueryTimeout);
-  auto reply = co_await channel->call<net::FindNode>(std::move(request), std::move(patience));
+  net::CallOptions call_options(kQueryTimeout);
+  auto reply = co_await channel->call<net::FindNode>(std::move(request), std::move(call_options));
   peers_.close_if_idle(to);
   if (!reply.ok()) co_return std::move(reply).error();
   // If it advertises no other address, it has just responded at this one.

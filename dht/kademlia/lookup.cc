@@ -74,8 +74,8 @@ Task<void> Lookup::ask(Contact contact) {
   request.count = static_cast<std::uint16_t>(kBucketMax);
   net::Target to = owner_.target_of(contact);
   contact.address = to.address;
-  net::CallOptions patience(kQueryTimeout);
-  auto reply = co_await owner_.peers_.call<net::FindNode>(std::move(to), std::move(request), std::move(patience));
+  net::CallOptions call_options(kQueryTimeout);
+  auto reply = co_await owner_.peers_.call<net::FindNode>(std::move(to), std::move(request), std::move(call_options));
   if (reply.is(Code::cancelled)) co_return;
   if (reply.ok()) {
     owner_.answered(contact);

@@ -263,11 +263,11 @@ Task<void> LeaseServer::release_one(PartitionNumber partition, Instant deadline)
   (void)(co_await release(partition, deadline)).ok();
 }
 
-Task<void> LeaseServer::release_all(Duration patience) {
+Task<void> LeaseServer::release_all(Duration timeout) {
   TaskGroup releasing(env_.loop());
   std::vector<PartitionNumber> partitions;
   for (const auto& [partition, entry] : leaderships_) partitions.push_back(partition);
-  for (const PartitionNumber partition : partitions) releasing.spawn(release_one(partition, env_.now() + patience));
+  for (const PartitionNumber partition : partitions) releasing.spawn(release_one(partition, env_.now() + timeout));
   co_await join_or_cancel(releasing);
 }
 

@@ -50,7 +50,7 @@ class LeaseServer final : public WriteAdmission {
   // node transfers the leadership; no leases are granted for some seconds. Changes go on meanwhile.
   Task<Status> release(PartitionNumber partition, Instant deadline);
   // The same for all partitions that this node leads, before it stops.
-  Task<void> release_all(Duration patience);
+  Task<void> release_all(Duration timeout);
 
   Result<net::AcquireLeasesResponse> acquire(const NodeId& node, const net::AcquireLeasesRequest& request);
 

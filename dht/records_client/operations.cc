@@ -155,7 +155,7 @@ Task<Result<Outcome>> Operations::run(PartitionNumber partition, const Command& 
 bool Operations::has_timed_out(const TransactionId& transaction) {
   if (met_.size() >= kMetMax) met_.clear();
   auto [at, added] = met_.try_emplace(transaction, env_.now());
-  return env_.now() - at->second >= options_.patience;
+  return env_.now() - at->second >= options_.abort_after;
 }
 
 Task<Result<bool>> Operations::resolve_blocker(PartitionNumber partition, TransactionId transaction, Instant deadline) {
@@ -268,8 +268,8 @@ Task<void> Operations::close(PartitionNumber partition, std::shared_ptr<Session>
   if (decrease(closing.left) == 0) closing.done.wake();
 }
 
-Task<void> Operations::stop(Duration patience) {
-  const Instant deadline = env_.now() + patience;
+Task<void> Operations::stop(Duration timeout) {
+  const Instant deadline = env_.now() + timeout;
   // Cleanup tasks hold sessions open.
   while (cleaners_.size() > 0 && env_.now() < deadline) {
     Status slept = co_await sleep_for(env_, kCleanupPollPeriod);

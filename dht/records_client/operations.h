@@ -16,7 +16,7 @@ namespace vnetfs::dht {
 
 struct RecordsClientOptions {
   // A blocking transaction that is undecided for this long is aborted, as its coordinator is slow or dead.
-  Duration patience = seconds(2);
+  Duration abort_after = seconds(2);
   // Time limit for cleaning up after a transaction. Later the intents are resolved by operations that they block.
   Duration cleaning = seconds(20);
   std::size_t cleaners_max = 256;
@@ -89,7 +89,7 @@ class Operations {
   Task<Result<Outcome>> run(PartitionNumber partition, const Command& command, Attempts& attempts, Instant deadline);
 
   // Resolves transactions that block an operation in this partition. Decided ones are resolved at once; pending ones
-  // are aborted once they have been pending for `patience`. Waits for a moment if there is nothing to do yet.
+  // are aborted once they have been pending for `abort_after`. Waits for a moment if there is nothing to do yet.
   Task<Status> resolve_blockers(PartitionNumber partition, std::vector<TransactionId> transactions, Backoff& backoff,
                                 Instant deadline);
   // The same for readers, which are affected only by decided transactions. True if there was one: read again.
@@ -104,8 +104,8 @@ class Operations {
 
   // Runs a task in the background. False if there are too many.
   bool run_in_background(Task<void> task);
-  // Closes the sessions, within `patience`.
-  Task<void> stop(Duration patience);
+  // Closes the sessions, within `timeout`.
+  Task<void> stop(Duration timeout);
 
   Env& env() { return env_; }
   PartitionClient& client() { return client_; }

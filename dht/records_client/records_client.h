@@ -18,7 +18,7 @@ class RecordsClient final : public Records {
   Task<Result<Commit>> commit(Batch batch, Duration timeout) override;
 
   // No calls may follow. Closes the sessions.
-  Task<void> stop(Duration patience = milliseconds(500)) { return operations_.stop(patience); }
+  Task<void> stop(Duration timeout = milliseconds(500)) { return operations_.stop(timeout); }
   Operations& operations() { return operations_; }
 
  private:

@@ -43,7 +43,7 @@ struct AddEntriesRequest {
   Id hold;
   std::vector<ByteVector> entries;  // fields of NewEntry, with different names
   std::int64_t modified = 0;        // of the directory; 0: it stays
-  ChangeConditions conditions;      // only `operation`, which is required, and `again`
+  ChangeConditions conditions;      // only `operation`, which is required, and `is_retry`
   VORTEX_FIELDS(session, directory, hold, entries, modified, conditions)
 };
 struct AddedEntry {

@@ -23,8 +23,8 @@ struct ChangeConditions {
   std::optional<std::array<std::uint8_t, 16>> etag;
   std::optional<OperationId> operation;
   std::vector<OperationId> settled;  // operations in the same directory whose results need not be kept any more
-  bool again = false;                // the request may have been sent before
-  VORTEX_FIELDS(absent, version, etag, operation, settled, again)
+  bool is_retry = false;             // the request may have been sent before
+  VORTEX_FIELDS(absent, version, etag, operation, settled, is_retry)
 };
 
 struct FileResponse {

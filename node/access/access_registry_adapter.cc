@@ -5,7 +5,7 @@ namespace vnetfs::node {
 namespace {
 
 // Handshakes wait for these lookups and have a timeout of their own.
-constexpr Duration kPatience = seconds(5);
+constexpr Duration kAdapterTimeout = seconds(5);
 // After this time, the client is admitted for diagnostics if its key is known here.
 constexpr Duration kKeyTimeout = seconds(1);
 
@@ -30,22 +30,22 @@ Task<Result<dht::TokenView>> AccessRegistryAdapter::add_token(net::Secret secret
 }
 
 Task<Result<std::vector<dht::TokenView>>> AccessRegistryAdapter::tokens() {
-  CO_ASSIGN_OR_RETURN(std::vector<JoinTokenInfo> all, co_await registry_.tokens(kPatience));
+  CO_ASSIGN_OR_RETURN(std::vector<JoinTokenInfo> all, co_await registry_.tokens(kAdapterTimeout));
   std::vector<dht::TokenView> views;
   for (const JoinTokenInfo& info : all) views.push_back(view_of(info));
   co_return views;
 }
 
 Task<Status> AccessRegistryAdapter::revoke_token(std::string id) {
-  co_return co_await registry_.revoke_token(std::move(id), kPatience);
+  co_return co_await registry_.revoke_token(std::move(id), kAdapterTimeout);
 }
 
 Task<Result<net::Secret>> AccessRegistryAdapter::find_token(std::string id) {
-  co_return co_await registry_.find_token(std::move(id), kPatience);
+  co_return co_await registry_.find_token(std::move(id), kAdapterTimeout);
 }
 
 Task<Status> AccessRegistryAdapter::redeem_token(std::string id, NodeId joiner) {
-  co_return co_await registry_.redeem(std::move(id), joiner, kPatience);
+  co_return co_await registry_.redeem(std::move(id), joiner, kAdapterTimeout);
 }
 
 Result<net::AccessKey> AccessRegistryAdapter::recall(const std::string& id) const {
@@ -71,7 +71,7 @@ Task<Result<net::AccessKey>> AccessRegistryAdapter::find_access_key(std::string 
   if (unreadable) {
     auto recalled = recall(id);
     if (recalled.ok()) co_return recalled;
-    found = co_await registry_.find_key(id, kPatience - kKeyTimeout);
+    found = co_await registry_.find_key(id, kAdapterTimeout - kKeyTimeout);
   }
   if (found.ok()) known_.remember(id, *found);
   if (found.is(Code::not_found)) known_.forget(id);

@@ -18,17 +18,17 @@ inline constexpr Duration kMembersAnswerWithin = seconds(2);
 template <class Method, class Take>
 Task<void> ask_members(Env& env, dht::Membership& membership, typename Method::Request request, Instant deadline,
                        Take take) {
-  auto ask = [](Env& here, dht::Membership& from, net::Target target, typename Method::Request with, Duration patience,
+  auto ask = [](Env& here, dht::Membership& from, net::Target target, typename Method::Request with, Duration timeout,
                 Take& into) -> Task<void> {
-    auto reply = co_await net::call_until_accepted<Method>(here, from.peers(), target, std::move(with), patience);
+    auto reply = co_await net::call_until_accepted<Method>(here, from.peers(), target, std::move(with), timeout);
     if (reply.ok()) into(std::move(reply->response));
   };
-  Duration patience = std::min(kMembersAnswerWithin, (deadline - env.now()) / 2);
+  Duration members_timeout = std::min(kMembersAnswerWithin, (deadline - env.now()) / 2);
   TaskGroup others(env.loop());
   membership.directory().for_each([&](const dht::Member& member) {
     bool wanted = dht::is_member(member.state) && member.health != dht::Health::dead;
     if (!wanted || member.id == membership.id()) return;
-    others.spawn(ask(env, membership, net::Target(member.id, member.address), request, patience, take));
+    others.spawn(ask(env, membership, net::Target(member.id, member.address), request, members_timeout, take));
   });
   co_await join_or_cancel(others);
 }

@@ -96,16 +96,16 @@ class RemoteMetadataClient final : public MetadataClient {
 namespace detail {
 template <class Request>
 void mark_again(Request& request) {
-  if constexpr (requires { request.conditions.again; }) request.conditions.again = true;
-  if constexpr (requires { request.files.front().conditions.again; })
-    for (auto& file : request.files) file.conditions.again = true;
+  if constexpr (requires { request.conditions.is_retry; }) request.conditions.is_retry = true;
+  if constexpr (requires { request.files.front().conditions.is_retry; })
+    for (auto& file : request.files) file.conditions.is_retry = true;
 }
 
 // Whether an earlier attempt, which may still be on its way, could succeed although this one was refused: the names
 // may change again before it arrives. Versions never return.
 template <class Request>
 bool may_succeed_later(const Request& request, const Error& refusal) {
-  if constexpr (requires { request.conditions.again; }) {
+  if constexpr (requires { request.conditions.is_retry; }) {
     return refusal.is(Code::precondition_failed) ? !request.conditions.version : depends_on_names(refusal);
   }
   return false;

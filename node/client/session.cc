@@ -111,12 +111,12 @@ Task<Status> Session::search(std::vector<net::Target> nodes, Duration timeout) {
   std::size_t next = 0;
   bool cancelled = false;
   while (!search.members && !search.refused && !cancelled && (search.running > 0 || next < nodes.size())) {
-    const Duration patience = std::min(kFirstTimeout, deadline - env_.now());
-    if (patience <= Duration(0) && search.running == 0) break;
+    const Duration attempt_timeout = std::min(kFirstTimeout, deadline - env_.now());
+    if (attempt_timeout <= Duration(0) && search.running == 0) break;
     TimerId timer = kNoTimer;
-    if (next < nodes.size() && patience > Duration(0)) {
+    if (next < nodes.size() && attempt_timeout > Duration(0)) {
       ++search.running;
-      asking.spawn(ask_for_members(search, nodes[next++], patience));
+      asking.spawn(ask_for_members(search, nodes[next++], attempt_timeout));
       auto wake = [&search] { search.changed.notify_all(); };
       if (next < nodes.size()) timer = env_.clock().call_at(env_.now() + kAskNextAfter, UniqueFunction<void()>(wake));
     }

@@ -30,7 +30,7 @@ void settle(std::vector<Result<Inode>> answers, std::vector<RemoteMetadataClient
     }
     if (doubted || in_doubt(code)) result = Code::outcome_unknown;
     if (!files[i].change.operation) continue;
-    files[i].change.again = true;
+    files[i].change.is_retry = true;
     if (left != i) files[left] = std::move(files[i]);
     indexes[left++] = indexes[i];
   }
@@ -55,8 +55,8 @@ Task<Result<std::vector<Result<Inode>>>> store_with_retries(Env& env, RemoteMeta
     settle(std::move(*answers), files, indexes, results);
     const Instant now = env.now();
     if (files.size() < asked) moved = now;
-    const bool patient = now - std::max(moved, begun) < timeout && now - begun < kRetryTimeMax;
-    if (files.empty() || !patient) co_return results;
+    const bool in_time = now - std::max(moved, begun) < timeout && now - begun < kRetryTimeMax;
+    if (files.empty() || !in_time) co_return results;
     CO_RETURN_IF_ERROR(co_await sleep_for(env, kStoreRetryDelay));
   }
 }

@@ -12,7 +12,7 @@ namespace vnetfs::node {
 namespace {
 
 constexpr std::size_t kSettledAtOnce = 32;
-constexpr Duration kStepPatience = seconds(20);
+constexpr Duration kStepTimeout = seconds(20);
 // Time for each kind of work in one partition, before other partitions get their turn. The next scan finds the rest.
 constexpr Duration kTurn = seconds(10);
 // Work that takes longer than a turn continues beside all other work, if it is among so many. Otherwise it is cancelled
@@ -37,7 +37,7 @@ Task<Result<bool>> has_snapshot_at(dht::Records& records, Id directory, dht::Mom
   const dht::ScanLimits limits;
   for (ByteVector from = begin_of(RecordKind::snapshot); !from.empty();) {
     CO_ASSIGN_OR_RETURN(dht::Page page, co_await records.scan(directory, std::move(from), end_of(RecordKind::snapshot),
-                                                              limits, kStepPatience));
+                                                              limits, kStepTimeout));
     for (const dht::Record& record : page.records) {
       CO_ASSIGN_OR_RETURN(const SnapshotRecord snapshot, decode_record<SnapshotRecord>(record.value));
       if (snapshot.moment == moment) co_return true;
@@ -152,13 +152,13 @@ Task<Status> GarbageCollector::collect(Garbage garbage) {
 }
 
 Task<Status> GarbageCollector::resolve_upload(StaleUpload upload) {
-  Status settled = co_await chunks_.resolve_upload(upload.name, upload.version, upload.settled, nodes_, kStepPatience);
+  Status settled = co_await chunks_.resolve_upload(upload.name, upload.version, upload.settled, nodes_, kStepTimeout);
   if (settled.ok()) ++stats_.uploads;
   co_return settled;
 }
 
 Task<Status> GarbageCollector::process_release(dht::Key release) {
-  Status settled = co_await chunks_.process_release(std::move(release), nodes_, kStepPatience);
+  Status settled = co_await chunks_.process_release(std::move(release), nodes_, kStepTimeout);
   if (settled.ok()) ++stats_.releases;
   co_return settled;
 }
@@ -169,23 +169,23 @@ Task<Status> GarbageCollector::resolve_references(UploadKey upload, std::vector<
     if (needed) co_return Status();
   }
   // References of an open upload stay.
-  auto open = co_await chunks_.open_upload_record(upload, kStepPatience);
+  auto open = co_await chunks_.open_upload_record(upload, kStepTimeout);
   if (open.ok()) co_return Status();
   if (!open.is(Code::expired)) co_return open.error();
   for (const ChunkId& chunk : chunks) {
-    CO_RETURN_IF_ERROR(co_await chunks_.resolve_reference(chunk, upload.id, kStepPatience));
+    CO_RETURN_IF_ERROR(co_await chunks_.resolve_reference(chunk, upload.id, kStepTimeout));
     ++stats_.references;
   }
   co_return Status();
 }
 
 Task<Status> GarbageCollector::mark_unreferenced(ChunkId chunk) {
-  Status done = co_await chunks_.mark_unreferenced(chunk, kStepPatience);
+  Status done = co_await chunks_.mark_unreferenced(chunk, kStepTimeout);
   if (done.ok()) ++stats_.condemned;
   co_return done;
 }
 
-Task<Status> GarbageCollector::lower(ChunkId chunk) { return chunks_.lower_replicas(chunk, kStepPatience); }
+Task<Status> GarbageCollector::lower(ChunkId chunk) { return chunks_.lower_replicas(chunk, kStepTimeout); }
 
 // Copies on nodes that have left the cluster need not be erased. A dead node may return: try again later.
 Task<Status> GarbageCollector::erase(NodeId node, ChunkId chunk, CopyNumber up_to) {
@@ -203,7 +203,7 @@ Task<Status> GarbageCollector::end_chunk(ReclaimableChunk reclaimable) {
   for (std::size_t step = 0; step < kDropStepsMax; ++step) {
     CO_ASSIGN_OR_RETURN(DropProgress progress,
                         co_await chunks_.drop_step(reclaimable.chunk, reclaimable.unreferenced_since, erase_copy,
-                                                   kStepPatience, reclaimable.early));
+                                                   kStepTimeout, reclaimable.early));
     if (progress == DropProgress::gone) ++stats_.forgotten_chunks;
     if (progress != DropProgress::more) break;
   }
@@ -221,7 +221,7 @@ Task<Status> GarbageCollector::forget_operations(std::vector<VersionedKey> opera
       plan.require_version(operations[at].key, operations[at].version);
       plan.erase(operations[at].key);
     }
-    auto erased = co_await records_.commit(plan.take(), kStepPatience);
+    auto erased = co_await records_.commit(plan.take(), kStepTimeout);
     if (erased.ok() && erased->done) stats_.operations += count;
   }
   co_return Status();

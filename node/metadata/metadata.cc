@@ -201,7 +201,7 @@ Task<Status> Metadata::accept_old_data(std::set<std::uint32_t> outdated, std::se
   co_return Status();
 }
 
-Task<void> Metadata::retire(Duration patience) {
+Task<void> Metadata::retire(Duration timeout) {
   membership_.when_taking_part(nullptr);
   if (manager_) co_await manager_->stop();
   if (transaction_resolver_) co_await transaction_resolver_->stop();
@@ -213,7 +213,7 @@ Task<void> Metadata::retire(Duration patience) {
   co_await lease_server_->stop();
   if (sizes_) co_await sizes_->stop();
   co_await client_.stop();
-  co_await host_->hand_over(patience);
+  co_await host_->hand_over(timeout);
 }
 
 Task<void> Metadata::stop() {

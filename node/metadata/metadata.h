@@ -47,7 +47,7 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
   std::function<void(std::string)> on_old_disk;
   // Stops in two steps. retire() ends this node's own use of records and transfers its leaderships. stop() ends the
   // groups; call it when the membership has stopped, so that no more requests arrive.
-  Task<void> retire(Duration patience);
+  Task<void> retire(Duration timeout);
   Task<void> stop();
 
   dht::Records& records() { return client_; }

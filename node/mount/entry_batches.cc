@@ -158,7 +158,7 @@ Task<Result<net::AddEntriesResponse>> BufferedEntries::send(MountedInode& direct
                     Field("why", added.error()));
     note_failure(*directory.lease, added.error());
     changed_.notify_all();
-    request.conditions.again = true;
+    request.conditions.is_retry = true;
     const Duration pause = full ? kEntriesAgainIfFull : kEntriesAgain;
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, pause));
   }

@@ -72,8 +72,8 @@ struct OpenFile {
 
   // Changes that are being stored. If that fails, the same ones are sent again, since they may have been stored.
   WriteBuffer sending;
-  std::vector<Permit> sending_room;  // the memory for them
-  bool sending_appends = false;      // they only continue the stored content, by O_APPEND
+  std::vector<Permit> sending_reservation;  // the memory for them
+  bool sending_appends = false;             // they only continue the stored content, by O_APPEND
   std::uint64_t sending_changes = 0;
   std::optional<OperationId> operation;  // none: nothing is being stored
   bool repeated = false;                 // an earlier attempt has failed

@@ -61,7 +61,7 @@ Task<void> OpenFiles::store_changes(MountedInode& inode) {
   OpenFile& file = *use;
   if (!file.operation) {
     file.sending = std::exchange(file.fresh, WriteBuffer());
-    file.sending_room = std::exchange(file.room, std::vector<Permit>());
+    file.sending_reservation = std::exchange(file.room, std::vector<Permit>());
     file.sending_appends = std::exchange(file.fresh_appends, false);
     file.sending_changes = file.changes;
     env_.random().fill(file.operation.emplace());
@@ -97,7 +97,7 @@ Task<void> OpenFiles::store_changes(MountedInode& inode) {
 
 void OpenFiles::end_sending(OpenFile& file) {
   file.sending = WriteBuffer();
-  file.sending_room.clear();
+  file.sending_reservation.clear();
   file.operation.reset();
   file.repeated = false;
 }
@@ -143,7 +143,7 @@ Task<std::optional<Result<Inode>>> OpenFiles::send_small(MountedInode& inode, st
   if (!change.modified) change.modified = options.attributes.modified;
   auto stored = co_await client_.replace_small(inode, std::move(path), bytes, std::move(change), options.change);
   // If an earlier attempt has succeeded, it may have had other attributes.
-  const bool complete = stored.ok() && !options.change.again && file.attribute_changes == attributes;
+  const bool complete = stored.ok() && !options.change.is_retry && file.attribute_changes == attributes;
   if (complete && file.attributes) end_attributes(file, AttributeChange());
   if (stored.is(Code::too_large)) co_return std::nullopt;
   if (stored.ok()) file.content = std::move(bytes);
@@ -158,7 +158,7 @@ Task<Status> OpenFiles::send_content(MountedInode& inode, bool conflict) {
   StoreOptions options;
   options.change = client_.names().change(client_.timeout());
   options.change.operation = file.operation;
-  options.change.again = file.repeated;
+  options.change.is_retry = file.repeated;
   options.attributes.modified = file.written;
   const bool leased = !file.lease.handle.empty();
   std::string path = leased ? file.lease.handle : file.locked_handle();

@@ -99,7 +99,7 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
   added.held = lease && is_own(*lease);
   const dht::Key batch_key = last_batch_key(id_, lease_.hold);
   const ByteVector batch = encode_record(LastBatch{*addition.change.operation});
-  if (addition.change.again) {
+  if (addition.change.is_retry) {
     CO_ASSIGN_OR_RETURN(const auto last, co_await tree_.records_.get(batch_key, tree_.time_left(retry_)));
     if (last && last->value == batch) co_return Outcome::executed_before;
   }

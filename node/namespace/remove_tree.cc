@@ -130,7 +130,7 @@ Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, 
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, std::move(path), timeout));
   if (at.root()) co_return Error(Code::in_use, "the root directory cannot be removed");
   CO_RETURN_IF_ERROR(co_await check_quota_stays(tree_, caller, at, timeout));
-  if (change.again && removed.entries == 0) {
+  if (change.is_retry && removed.entries == 0) {
     CO_ASSIGN_OR_RETURN(removed.done, co_await tree_.was_executed(at.directory.id, at.name, change));
     if (removed.done) co_return Status();
   }

@@ -19,14 +19,14 @@ Task<Result<Inode>> Tree::run_with_retries(FoundDirectory directory, std::string
   while (true) {
     std::optional<OperationRecord> before;
     bool named = change.operation.has_value();
-    if (named && (change.again || retry.unknown)) {
+    if (named && (change.is_retry || retry.unknown)) {
       CO_ASSIGN_OR_RETURN(before, co_await executed(directory.id, name, change, retry));
     }
     if (!before) {
       auto outcome = co_await (this->*attempt)(directory, name, change, retry, args...);
       if (outcome.ok() && outcome->has_value()) co_return std::move(**outcome);
       // An error may be caused by an earlier attempt that succeeded: look for its record.
-      bool doubtful = !outcome.ok() && named && (change.again || retry.unknown);
+      bool doubtful = !outcome.ok() && named && (change.is_retry || retry.unknown);
       if (doubtful) {
         auto looked = co_await executed(directory.id, name, change, retry);
         if (looked.ok()) before = *looked;

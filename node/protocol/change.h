@@ -35,7 +35,7 @@ struct Change {
   // Earlier operations in the same directory whose outcome the caller knows: their records can be removed.
   std::vector<OperationId> settled;
   // A retry: also looks for the operation where the name was kept before its directory part was split.
-  bool again = false;
+  bool is_retry = false;
   // A client session that has the removed or replaced file open: if this was its last name, the file stays until the
   // session releases it.
   std::optional<Id> kept_for;

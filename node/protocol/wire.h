@@ -14,7 +14,7 @@ inline net::ChangeConditions terms_of(const Change& change) {
   terms.etag = change.only_if.etag;
   terms.operation = change.operation;
   terms.settled = change.settled;
-  terms.again = change.again;
+  terms.is_retry = change.is_retry;
   return terms;
 }
 
@@ -30,7 +30,7 @@ inline Change change_of(net::ChangeConditions terms, Duration timeout) {
   change.only_if.etag = terms.etag;
   change.operation = terms.operation;
   change.settled = std::move(terms.settled);
-  change.again = terms.again;
+  change.is_retry = terms.is_retry;
   return change;
 }
 

@@ -16,7 +16,7 @@ namespace {
 constexpr std::uint64_t kReadWork = 8;
 constexpr std::size_t kSourcesAtOnce = 512;
 // Longer than an election takes. A leader that has not responded after a part of it is replaced by this node.
-constexpr Duration kStepPatience = seconds(10), kLeaderTimeout = seconds(1);
+constexpr Duration kStepTimeout = seconds(10), kLeaderTimeout = seconds(1);
 
 net::UsageSource source_at(const Id& partition_key, ByteVector from = ByteVector()) {
   net::UsageSource source;
@@ -98,7 +98,7 @@ Task<Result<CountedUsage>> UsageCounter::count(Id id, Instant deadline) {
   std::vector<net::UsageSource> waiting(1, source_at(id));
   while (!waiting.empty()) {
     if (env_.now() >= deadline) co_return Code::timed_out;
-    const Duration timeout = std::min(deadline - env_.now(), kStepPatience);
+    const Duration timeout = std::min(deadline - env_.now(), kStepTimeout);
     std::map<std::optional<NodeId>, net::CountUsageRequest> requests;
     const std::size_t left = waiting.size() - std::min(waiting.size(), kSourcesAtOnce);
     for (std::size_t i = left; i < waiting.size(); ++i)

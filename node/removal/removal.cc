@@ -50,10 +50,11 @@ std::string NodeRemoval::Answers::missing() const {
   return counted(uncovered, "partition") + " without a leader";
 }
 
-Task<void> NodeRemoval::ask(net::Target member, net::CheckRemovalRequest request, Duration patience, Answers& all) {
+Task<void> NodeRemoval::ask(net::Target member, net::CheckRemovalRequest request, Duration answer_timeout,
+                            Answers& all) {
   const std::string name = member.id.short_hex();
   auto reply = co_await net::call_until_accepted<net::CheckRemoval>(env_, membership_.peers(), std::move(member),
-                                                                    std::move(request), patience);
+                                                                    std::move(request), answer_timeout);
   if (reply.ok()) {
     add(all.sum, reply->response);
   } else {
@@ -71,17 +72,17 @@ std::string NodeRemoval::may_be_paused(const dht::Member& dead) const {
 
 Task<NodeRemoval::Answers> NodeRemoval::ask_all(net::CheckRemovalRequest request, Instant deadline) {
   Answers all;
-  const Duration patience = (deadline - env_.now()) / kPatienceShare;
+  const Duration answer_timeout = (deadline - env_.now()) / kTimeoutShare;
   TaskGroup asking(env_.loop());
   membership_.directory().for_each([&](const dht::Member& member) {
     if (!dht::is_member(member.state) || member.id == membership_.id()) return;
     if (member.health != dht::Health::dead) {
-      asking.spawn(ask(net::Target(member.id, member.address), request, patience, all));
+      asking.spawn(ask(net::Target(member.id, member.address), request, answer_timeout, all));
     } else if (request.last_check && member.id != request.node.id && all.silent.empty()) {
       all.silent = may_be_paused(member);
     }
   });
-  const Instant until = env_.now() + patience;
+  const Instant until = env_.now() + answer_timeout;
   auto here = co_await own_.check(request, until);
   co_await join_or_cancel(asking);
   if (here.ok()) {

@@ -29,7 +29,7 @@ class NodeRemoval {
     std::string missing() const;
   };
   Task<Answers> ask_all(net::CheckRemovalRequest request, Instant deadline);
-  Task<void> ask(net::Target member, net::CheckRemovalRequest request, Duration patience, Answers& all);
+  Task<void> ask(net::Target member, net::CheckRemovalRequest request, Duration answer_timeout, Answers& all);
   // Why a dead member may still record copies. Empty if it does not.
   std::string may_be_paused(const dht::Member& dead) const;
 

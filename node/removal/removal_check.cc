@@ -105,8 +105,8 @@ Task<Status> RemovalCheck::check_partition(dht::PartitionNumber partition, NodeI
 
 // The copies on this member are about to count as replacements for those of the evicted node.
 Task<Status> RemovalCheck::confirm_copies(Instant deadline) {
-  const Duration patience = (deadline - env_.now()) / 2;
-  Status confirmed = co_await with_timeout<void>(env_, patience, inventory_.confirm_copies());
+  const Duration confirm_timeout = (deadline - env_.now()) / 2;
+  Status confirmed = co_await with_timeout<void>(env_, confirm_timeout, inventory_.confirm_copies());
   if (confirmed.is(Code::timed_out))
     co_return Error(Code::busy, "it has not compared its disk with the chunk records since its start");
   co_return confirmed;
@@ -119,7 +119,7 @@ Task<Result<net::CheckRemovalResponse>> RemovalCheck::check(net::CheckRemovalReq
   if (request.last_check) {
     CO_RETURN_IF_ERROR(co_await confirm_copies(deadline));
     const Duration left = deadline - env_.now();
-    const Instant decided_by = env_.now() + kPatienceShare * left;
+    const Instant decided_by = env_.now() + kTimeoutShare * left;
     CO_RETURN_IF_ERROR(co_await files_.refuse_copies_on(request.node.id, decided_by, left));
   }
   net::CheckRemovalResponse all;

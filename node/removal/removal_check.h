@@ -13,7 +13,7 @@
 namespace vnetfs::node {
 
 // Members have this share of the remaining time to respond. An eviction asks them three times.
-inline constexpr int kPatienceShare = 3;
+inline constexpr int kTimeoutShare = 3;
 
 // Adds a record to `found`, if it is that of a chunk or the header of a directory.
 void count_copies(const dht::PackedRecord& record, const NodeId& node, const Placement& placement,

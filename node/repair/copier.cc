@@ -176,14 +176,14 @@ Task<Result<HeldBytes>> Copier::fetch_from(NodeId source, ChunkId chunk, bool ur
 }
 
 Task<Result<HeldBytes>> Copier::fetch(ChunkId chunk, std::vector<NodeId> sources, bool urgent, CopyResult& copied) {
-  const Instant patience = env_.now() + options_.source_patience;
+  const Instant deadline = env_.now() + options_.source_timeout;
   Error last(Code::too_few_nodes, "no source was named");
-  while (!sources.empty() && env_.now() < patience) {
+  while (!sources.empty() && env_.now() < deadline) {
     std::vector<NodeId> busy;
     // Divide the time, so that a source that hangs leaves time for the others.
     auto left = static_cast<int>(sources.size());
     for (const NodeId& source : sources) {
-      auto held = co_await fetch_from(source, chunk, urgent, (patience - env_.now()) / left--, copied.fingerprint);
+      auto held = co_await fetch_from(source, chunk, urgent, (deadline - env_.now()) / left--, copied.fingerprint);
       if (held.is(Code::cancelled)) co_return Code::cancelled;
       if (held.ok()) {
         copied.moved = held->bytes.size();

@@ -22,7 +22,7 @@ struct CopierOptions {
   // A copy that would wait longer than this at the current rate is refused as `busy`.
   Duration queue_wait_max = seconds(30);
   // How long to try the sources of a copy. A source that is serving clients may respond late.
-  Duration source_patience = seconds(60);
+  Duration source_timeout = seconds(60);
 
   CopierOptions() {}
 };

@@ -168,7 +168,7 @@ Task<Status> FileService::Compaction::try_commit(const Logged& compacted, const 
   const std::uint64_t end = compacted.file.inode.manifest->size;
   if (log.id != compacted.patches.log->id || inode.manifest->size < end) co_return Code::stale;
   if (inode.uploads.size() >= service_.options_.uploads_max) {
-    std::shared_ptr<Upkeep> running = service_.consolidate(directory_, name_, file_, access_key);
+    std::shared_ptr<BackgroundJob> running = service_.consolidate(directory_, name_, file_, access_key);
     if (!running) co_return Code::busy;
     co_return Code::in_use;
   }
@@ -201,9 +201,9 @@ Task<Status> FileService::Compaction::try_commit(const Logged& compacted, const 
 
 Task<Status> FileService::Compaction::commit_with_rest(const Logged& compacted, const chunker::Manifest& base,
                                                        UploadRun& run) {
-  FileTurns::User user(service_.turns_, NameInDirectory(directory_, name_));
+  FileMutexes::User user(service_.file_mutexes_, NameInDirectory(directory_, name_));
   for (unsigned tries = 0; tries < kCompactionCommits; ++tries) {
-    CO_ASSIGN_OR_RETURN(Permit turn, co_await user.turn().acquire(1));
+    CO_ASSIGN_OR_RETURN(Permit turn, co_await user.mutex().acquire(1));
     Status done = co_await try_commit(compacted, base, run);
     turn.release();
     // The file was changed through another member, or its uploads are being replaced.
@@ -258,10 +258,10 @@ Task<void> FileService::compact_later(Id directory, std::string name, Id file, s
   if (slept.ok()) (void)compact(directory, std::move(name), file, access_key);
 }
 
-std::shared_ptr<FileService::Upkeep> FileService::compact(const Id& directory, std::string name, const Id& file,
-                                                          const std::string& access_key) {
+std::shared_ptr<FileService::BackgroundJob> FileService::compact(const Id& directory, std::string name, const Id& file,
+                                                                 const std::string& access_key) {
   auto work = std::make_shared<Compaction>(*this, directory, std::move(name), file, access_key);
-  return Upkeep::begin(std::move(work), compactions_, kCompactionsMax);
+  return BackgroundJob::begin(std::move(work), compactions_, kCompactionsMax);
 }
 
 Task<void> FileService::compact_if_abandoned(Caller caller, std::string path, const OpenedFile& file,

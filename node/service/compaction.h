@@ -5,7 +5,7 @@
 #include <set>
 
 #include "node/schema/patches.h"
-#include "node/service/file_upkeep.h"
+#include "node/service/background_job.h"
 #include "node/transfer/file_reader.h"
 #include "node/transfer/storer.h"
 
@@ -14,9 +14,9 @@ namespace vnetfs::node {
 // How much of its limits a write log uses, in percent. Changes wait for a compaction from 100 on.
 std::uint64_t log_fill(const WriteLog& log, const Inode& inode);
 
-class FileService::Compaction final : public Upkeep {
+class FileService::Compaction final : public BackgroundJob {
  public:
-  using Upkeep::Upkeep;
+  using BackgroundJob::BackgroundJob;
 
  private:
   // A state of a file whose log is not empty.

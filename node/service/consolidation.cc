@@ -39,7 +39,7 @@ Task<Status> FileService::Consolidation::commit_under(OpenedFile file, UploadKey
 }
 
 Task<Status> FileService::Consolidation::consolidate(const OpenedUpload& upload) {
-  FileTurns::User user(service_.turns_, NameInDirectory(directory_, name_));
+  FileMutexes::User user(service_.file_mutexes_, NameInDirectory(directory_, name_));
   std::optional<Permit> turn;
   std::optional<std::uint64_t> unreadable;  // the version whose chunks were not found
   Status done;
@@ -60,7 +60,7 @@ Task<Status> FileService::Consolidation::consolidate(const OpenedUpload& upload)
     }
     // The file has changed. Only the difference remains to be referred to: other changes wait for that.
     if (referred && !turn) {
-      CO_ASSIGN_OR_RETURN(turn, co_await user.turn().acquire(1));
+      CO_ASSIGN_OR_RETURN(turn, co_await user.mutex().acquire(1));
       continue;
     }
     turn.reset();
@@ -83,10 +83,10 @@ Task<Status> FileService::Consolidation::work() {
   co_return done;
 }
 
-std::shared_ptr<FileService::Upkeep> FileService::consolidate(const Id& directory, std::string name, const Id& file,
-                                                              const std::string& access_key) {
+std::shared_ptr<FileService::BackgroundJob> FileService::consolidate(const Id& directory, std::string name,
+                                                                     const Id& file, const std::string& access_key) {
   auto work = std::make_shared<Consolidation>(*this, directory, std::move(name), file, access_key);
-  return Upkeep::begin(std::move(work), consolidations_, kConsolidationsMax);
+  return BackgroundJob::begin(std::move(work), consolidations_, kConsolidationsMax);
 }
 
 void FileService::consolidate_early(const Id& directory, std::string name, const Inode& file,

@@ -4,13 +4,13 @@
 
 #include <set>
 
-#include "node/service/file_upkeep.h"
+#include "node/service/background_job.h"
 
 namespace vnetfs::node {
 
-class FileService::Consolidation final : public Upkeep {
+class FileService::Consolidation final : public BackgroundJob {
  public:
-  using Upkeep::Upkeep;
+  using BackgroundJob::BackgroundJob;
 
  private:
   Task<Status> work() override;

@@ -85,7 +85,7 @@ Task<Result<chunker::Manifest>> FileService::upload_copied(const OpenedUpload& u
 
 Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path, std::string to,
                                           const Change& change) {
-  if (change.again) {
+  if (change.is_retry) {
     // A completed copy is not repeated: it may take long, and the source may have been removed.
     CO_ASSIGN_OR_RETURN(Resolved at, co_await names_.resolve_file(caller, to, FollowSymlinks::yes, change.timeout));
     CO_ASSIGN_OR_RETURN(bool done, co_await names_.tree().was_executed(at.directory.id, at.name, change));

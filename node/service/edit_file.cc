@@ -6,8 +6,8 @@
 #include "node/namespace/hide_content.h"
 #include "node/namespace/other_name_check.h"
 #include "node/protocol/kill_points.h"
+#include "node/service/background_job.h"
 #include "node/service/file_edit.h"
-#include "node/service/file_upkeep.h"
 #include "node/transfer/file_reader.h"
 
 namespace vnetfs::node {
@@ -62,7 +62,7 @@ FileService::Edit::Edit(FileService& service, Caller caller, std::string path, E
   const bool little = !order_.manifest && !order_.bytes.empty() && order_.bytes.size() <= kPatchMax;
   const bool simple = !order_.size && order_.holes.empty() && !change_.only_if.any();
   // A repeated request may have been executed already.
-  if (!little || !simple || !change_.operation || change_.again) return;
+  if (!little || !simple || !change_.operation || change_.is_retry) return;
   small_ = std::make_shared<SmallEdit>();
   small_->ranges = order_.ranges;
   small_->append = order_.append;
@@ -104,9 +104,9 @@ Task<Result<Inode>> FileService::Edit::repeat() {
     release_memory();
     const Wait waits = std::exchange(waits_, Wait::nothing);
     if (!stored.ok() && waits != Wait::nothing) {
-      std::shared_ptr<Upkeep> running = waits == Wait::compaction
-                                            ? service_.compact(directory_.id, name_, file_, caller_.key)
-                                            : service_.consolidate(directory_.id, name_, file_, caller_.key);
+      std::shared_ptr<BackgroundJob> running = waits == Wait::compaction
+                                                   ? service_.compact(directory_.id, name_, file_, caller_.key)
+                                                   : service_.consolidate(directory_.id, name_, file_, caller_.key);
       if (!running) co_return Error(Code::busy, "the chunks of many files are being reorganized; try again");
       Status done = co_await running->wait(left());
       if (!done.ok() && !done.is(Code::not_found)) co_return done.error();
@@ -139,10 +139,10 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt() {
     small_->directory = at.directory;
   }
   const Offer offer(service_, NameInDirectory(directory_.id, name_), small_);
-  FileTurns::User user(service_.turns_, NameInDirectory(directory_.id, name_));
-  std::optional<Permit> permit = user.turn().try_acquire(1);
+  FileMutexes::User user(service_.file_mutexes_, NameInDirectory(directory_.id, name_));
+  std::optional<Permit> permit = user.mutex().try_acquire(1);
   if (!permit) {
-    CO_ASSIGN_OR_RETURN(permit, co_await user.turn().acquire(1));
+    CO_ASSIGN_OR_RETURN(permit, co_await user.mutex().acquire(1));
     at.slot.reset();  // the file has changed since the path was resolved
   }
   if (small_ && small_->result) {
@@ -151,12 +151,12 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt() {
   }
   // An earlier request may have been executed although its response was lost.
   std::optional<Inode> before;
-  if (change_.again) {
+  if (change_.is_retry) {
     CO_ASSIGN_OR_RETURN(before, co_await tree_.result_of(directory_.id, name_, change_));
   }
   if (before) co_return before;
   auto stored = co_await attempt_at(std::move(at));
-  if (stored.ok() || !change_.again) co_return stored;
+  if (stored.ok() || !change_.is_retry) co_return stored;
   auto executed = co_await tree_.result_of(directory_.id, name_, change_);
   if (!executed.ok()) co_return Code::outcome_unknown;
   if (*executed) co_return executed;

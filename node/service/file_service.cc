@@ -104,7 +104,7 @@ FileService::FileService(Env& env, Namespace& names, ChunkRecords& chunks, chunk
       sealer_(sealer),
       options_(std::move(options)),
       edited_nodes_(nodes, kEditedNodesMax),
-      turns_(env.loop()),
+      file_mutexes_(env.loop()),
       edit_memory_(options_.edit_bytes_max),
       compacting_(env.loop(), kCompactedAtOnce),
       follow_ups_(env.loop(), options_.follow_ups_max),
@@ -418,7 +418,7 @@ Task<Status> FileService::check_manifest(const Caller& caller, chunker::Manifest
 }
 
 Task<Result<std::optional<Inode>>> FileService::executed(const Caller& caller, std::string path, const Change& change) {
-  if (!change.again) co_return std::nullopt;
+  if (!change.is_retry) co_return std::nullopt;
   CO_ASSIGN_OR_RETURN(Resolved at,
                       co_await names_.resolve_file(caller, std::move(path), FollowSymlinks::yes, change.timeout));
   co_return co_await names_.tree().result_of(at.directory.id, at.name, change);

@@ -19,7 +19,7 @@
 #include "node/protocol/metadata_client.h"
 #include "node/references/chunk_records.h"
 #include "node/service/edit_memory.h"
-#include "node/service/file_turns.h"
+#include "node/service/file_mutexes.h"
 #include "node/throttle/copy_throttle.h"
 #include "node/transfer/cached_nodes.h"
 
@@ -163,12 +163,12 @@ class FileService {
                                    bool content, Duration timeout);
 
   class Edit;
-  class Upkeep;
+  class BackgroundJob;
   class Consolidation;
   class Compaction;
-  using Upkeeps = std::map<Id, std::shared_ptr<Upkeep>>;  // by file
+  using BackgroundJobs = std::map<Id, std::shared_ptr<BackgroundJob>>;  // by file
   struct SmallEdit;
-  using NameInDirectory = FileTurns::Name;
+  using NameInDirectory = FileMutexes::Name;
   Task<Result<Inode>> store_until_done(Caller caller, std::string path, NewContent small, Attributes attributes,
                                        Change change);
   // `stale` when the directory was renamed before the commit, or the copied file has changed: to be repeated.
@@ -195,12 +195,13 @@ class FileService {
   Task<Result<FilePolicy>> policy_in(Id directory, Duration timeout);
   // Begins to replace the file's uploads by one, unless that has begun. Null when too many files need that, or too many
   // that were changed with this access key.
-  std::shared_ptr<Upkeep> consolidate(const Id& directory, std::string name, const Id& file,
-                                      const std::string& access_key);
+  std::shared_ptr<BackgroundJob> consolidate(const Id& directory, std::string name, const Id& file,
+                                             const std::string& access_key);
   // The same if the file's list of uploads is nearly full.
   void consolidate_early(const Id& directory, std::string name, const Inode& file, const std::string& access_key);
   // Has the file's write log compacted when that is due. Null as for consolidate().
-  std::shared_ptr<Upkeep> compact(const Id& directory, std::string name, const Id& file, const std::string& access_key);
+  std::shared_ptr<BackgroundJob> compact(const Id& directory, std::string name, const Id& file,
+                                         const std::string& access_key);
   Task<void> compact_later(Id directory, std::string name, Id file, std::string access_key);
   // The same for a patched file that is being read: the member that changed it may have failed, or lost its name.
   Task<void> compact_if_abandoned(Caller caller, std::string path, const OpenedFile& file, Duration timeout);
@@ -232,9 +233,9 @@ class FileService {
   // Small changes that wait for their turn, by file: whichever comes first commits the others, too.
   std::map<NameInDirectory, std::vector<std::shared_ptr<SmallEdit>>> small_edits_;
   CachedNodes edited_nodes_;  // manifest nodes of files that are being changed
-  FileTurns turns_;           // this member changes a file in one place at a time
+  FileMutexes file_mutexes_;  // this member changes a file in one place at a time
   EditMemory edit_memory_;
-  Upkeeps consolidations_, compactions_;
+  BackgroundJobs consolidations_, compactions_;
   Semaphore compacting_;  // limits the compactions that are at work
   BoundedQueue<FollowUp> follow_ups_;
   TaskGroup group_;

@@ -114,7 +114,7 @@ Task<Result<net::AddEntriesResponse>> WriteLeaseService::handle(net::RequestCont
   addition.salt = key_tag(caller.key);
   addition.modified = request.modified;
   addition.change.operation = request.conditions.operation;
-  addition.change.again = request.conditions.again;
+  addition.change.is_retry = request.conditions.is_retry;
   if (!addition.change.operation) co_return Error(Code::invalid_argument, "adding entries requires an operation id");
   Namespace& names = files_->names();
   CO_ASSIGN_OR_RETURN(const Resolved at, co_await names.resolve(caller, request.directory, Permission::write,

@@ -66,7 +66,7 @@ struct ChunkReader::Race {
   bool decided() const { return won || denied || shorter; }
 };
 
-Duration ChunkReader::patience(const NodeId& node) const {
+Duration ChunkReader::hedge_delay(const NodeId& node) const {
   auto usual = usual_.find(node);
   if (usual == usual_.end()) return options_.hedge_max;
   return std::clamp<Duration>(usual->second * options_.hedge_factor, options_.hedge_min, options_.hedge_max);
@@ -130,7 +130,8 @@ Task<Result<HeldBytes>> ChunkReader::race(Race& race, std::vector<NodeId> nodes)
       ++race.running;
       group.spawn(ask(race, node, hedge));
       auto wake = [&race] { race.changed.notify_all(); };
-      if (next < nodes.size()) timer = env_.clock().call_at(env_.now() + patience(node), UniqueFunction<void()>(wake));
+      if (next < nodes.size())
+        timer = env_.clock().call_at(env_.now() + hedge_delay(node), UniqueFunction<void()>(wake));
     }
     if (!race.decided() && race.running > 0) cancelled = !co_await race.changed.wait();
     env_.clock().cancel(timer);
@@ -217,7 +218,7 @@ Task<Result<HeldBytes>> ChunkReader::get_from_holders(Wanted wanted) {
   const std::size_t count = wanted.part_of ? 2 * options_.copies : options_.copies;
   std::vector<NodeId> owners = holders_.owners(wanted.part_of.value_or(chunk), count);
   // Fastest node first; nodes without measurements in the ring's order.
-  auto quicker = [this](const NodeId& a, const NodeId& b) { return patience(a) < patience(b); };
+  auto quicker = [this](const NodeId& a, const NodeId& b) { return hedge_delay(a) < hedge_delay(b); };
   std::vector<NodeId> order = owners;
   std::stable_sort(order.begin(), order.begin() + std::ptrdiff_t(std::min(order.size(), options_.copies)), quicker);
   auto bytes = co_await race(first, order);

@@ -89,7 +89,7 @@ class ChunkReader final : public chunker::NodeSource {
   Task<Result<HeldBytes>> request(const Race& race, const NodeId& node);
   Task<void> ask(Race& race, NodeId node, bool hedge);
   Task<Result<HeldBytes>> race(Race& race, std::vector<NodeId> nodes);
-  Duration patience(const NodeId& node) const;
+  Duration hedge_delay(const NodeId& node) const;
   void note(const NodeId& node, Duration took);
 
   Env& env_;

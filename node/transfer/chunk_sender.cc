@@ -65,7 +65,7 @@ Task<void> ChunkSender::send_to(Race& race, NodeId node) {
 }
 
 Task<Status> ChunkSender::stage(PendingChunk& pending) {
-  const Instant patient_until = env_.now() + options_.patience;
+  const Instant retry_until = env_.now() + options_.retry_for;
   while (true) {
     Race race(env_.loop());
     race.pending = &pending;
@@ -73,7 +73,7 @@ Task<Status> ChunkSender::stage(PendingChunk& pending) {
     const std::size_t copies = pending.staged.size() + pending.durable.size();
     if (copies >= options_.copies_min) co_return Status();
     if (race.last.is(Code::no_space) || race.last.is(Code::permission_denied)) co_return race.last;
-    if (!for_now(race.last) || env_.now() >= patient_until)
+    if (!for_now(race.last) || env_.now() >= retry_until)
       co_return Error(Code::too_few_nodes,
                       "only " + std::to_string(copies) + " of " + std::to_string(options_.copies_min) +
                           " required copies of a chunk could be stored (last error: " + race.last.to_string() + ")");

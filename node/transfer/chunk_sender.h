@@ -20,7 +20,7 @@ struct SendOptions {
   Duration slow_after = seconds(2);
   Duration sync_timeout = seconds(30);
   // How long to retry while too few owners are reachable, or all are busy.
-  Duration patience = seconds(10);
+  Duration retry_for = seconds(10);
   // How many nodes after the owners in the ring's order may be used as substitutes.
   std::size_t substitutes = 4;
   // Chunks of at least this size are only sent after asking whether the node has them. Smaller ones are sent at once,
@@ -48,7 +48,7 @@ class ChunkSender {
  public:
   ChunkSender(Env& env, ChunkHolders& holders, SendOptions options) : env_(env), holders_(holders), options_(options) {}
 
-  // Stages the chunk on `copies` nodes, or at least on `copies_min`. `too_few_nodes` when that fails until `patience`
+  // Stages the chunk on `copies` nodes, or at least on `copies_min`. `too_few_nodes` when that fails until `retry_for`
   // is over.
   Task<Status> stage(PendingChunk& pending);
   // Makes all copies durable, with one sync per node. Copies that were lost by a restart are staged and synced again.

@@ -57,7 +57,7 @@ Task<Result<Inode>> Storer::join(std::string path, std::vector<SourceRange> rang
 
 Task<Result<Inode>> Storer::upload(std::string path, AddContent add, StoreOptions options) {
   const Change& change = options.change;
-  if (change.only_if.any() && !change.again)
+  if (change.only_if.any() && !change.is_retry)
     CO_RETURN_IF_ERROR(co_await check_early(files_, path, change.only_if, options.record_timeout));
   CO_ASSIGN_OR_RETURN(OpenedUpload upload, co_await files_.open_upload(path, options.replicas, options.record_timeout));
   kill_point(env_, kill_points::kClientBegins);

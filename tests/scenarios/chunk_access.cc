@@ -252,7 +252,7 @@ Task<Status> smuggle(LimitedClient& editor, chunker::Manifest hidden, Attacks& a
     order.upload = upload.upload;
     order.manifest = hidden;
     node::Change change = editor.end.names.change(kAccessTimeout);
-    change.again = again;
+    change.is_retry = again;
     auto committed = co_await editor.end.files.commit("/open/new", order, std::move(change));
     attacks.expect(committed.is(Code::permission_denied), "a file was committed with the chunk of another one");
     node::EditOrder edit;

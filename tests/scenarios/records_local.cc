@@ -36,7 +36,7 @@ class LocalClient final : public Program {
  private:
   static dht::RecordsClientOptions patient() {
     dht::RecordsClientOptions options;
-    options.patience = milliseconds(500);
+    options.abort_after = milliseconds(500);
     return options;
   }
   dht::LocalPartitionClient port_;

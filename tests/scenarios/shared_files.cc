@@ -88,7 +88,7 @@ Task<Status> change_shared(Env& env, SharingClient client, World* world, SharedF
   node::FileEdit edit = draw_edit(env.random(), file, operation);
   node::StoreOptions options;
   options.change.timeout = options.record_timeout = kRequestTime;
-  options.send.patience = seconds(4);
+  options.send.retry_for = seconds(4);
   node::FileEditor editor(env, client.files, client.holders);
   operation.begun = world->now();
   auto changed = co_await editor.apply(file.path, std::move(edit), std::move(options));

@@ -82,8 +82,8 @@ Task<std::string> pace_of_moves(Remote& at) {
 
 // Repeats the request while the answer is "not yet". Gives up when nothing changes for the time that --timeout says,
 // and after `last`.
-Task<Result<net::Member>> ask_patiently(Remote& at, NodeId node, MembershipState state, bool force,
-                                        const cli::Output& out, Instant last = Instant::max()) {
+Task<Result<net::Member>> ask_until_decided(Remote& at, NodeId node, MembershipState state, bool force,
+                                            const cli::Output& out, Instant last = Instant::max()) {
   StatusLine waiting(at, !out.json());
   while (true) {
     const Instant asked = at.env.now();
@@ -112,7 +112,7 @@ void show(const net::Member& node, cli::Output& out) {
 template <MembershipState kState>
 Task<Status> set_membership_state(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(net::Member node, member_named(at.session.members(), invocation.arguments[0]));
-  auto set = co_await ask_patiently(at, node.id, kState, invocation.has("--force"), out);
+  auto set = co_await ask_until_decided(at, node.id, kState, invocation.has("--force"), out);
   if (set.is(Code::precondition_failed) && kState == MembershipState::draining)
     out.hint("add a node first, or use --force to drain it and keep fewer copies");
   if (!set.ok()) co_return set.error();
@@ -126,7 +126,7 @@ Task<Status> evict_by_force(Remote& at, net::Member node, cli::Output& out) {
   // Moving all data off a draining node may take too long.
   const bool drains = node.state == MembershipState::draining && node.health != net::Health::dead;
   const Instant last = drains ? at.env.now() + at.timeout : Instant::max();
-  auto evicted = co_await ask_patiently(at, node.id, MembershipState::evicted, false, out, last);
+  auto evicted = co_await ask_until_decided(at, node.id, MembershipState::evicted, false, out, last);
   if (evicted.is(Code::cancelled)) co_return evicted.error();
   std::string lost;
   if (!evicted.ok()) {
@@ -159,13 +159,13 @@ Task<Status> evict(Remote& at, const cli::Invocation& invocation, cli::Output& o
   bool drains = node.state == MembershipState::draining;
   // Also if it is listed as draining: the list may be older than an `undrain`.
   if (node.health != net::Health::dead) {
-    auto draining = co_await ask_patiently(at, node.id, MembershipState::draining, false, out);
+    auto draining = co_await ask_until_decided(at, node.id, MembershipState::draining, false, out);
     if (draining.is(Code::precondition_failed))
       out.hint("add a node first, or drain it with fewer copies: vortex drain --force " + name);
     if (!draining.ok()) co_return draining.error();
     drains = true;
   }
-  auto done = co_await ask_patiently(at, node.id, MembershipState::evicted, false, out);
+  auto done = co_await ask_until_decided(at, node.id, MembershipState::evicted, false, out);
   if (done.ok()) {
     show(*done, out);
     co_return Status();

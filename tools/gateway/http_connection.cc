@@ -16,10 +16,10 @@ static_assert(kBufferSize >= 2 * kHttpHeaderMax);
 constexpr Duration kIdleMax = seconds(60), kHeaderTime = seconds(20);
 // A client may make a request wait for this long in each direction. What it transfers makes up for waiting at this
 // rate, but not for more than this, so that a client that stalls is noticed however much it has transferred before.
-constexpr Duration kPatience = seconds(60);
+constexpr Duration kSlowClientTimeout = seconds(60);
 constexpr std::uint64_t kRateMin = 4 * kKiB;  // bytes per second
-// Written at once: what the slowest client takes within its patience.
-constexpr std::size_t kWriteMax = kPatience / seconds(1) * kRateMin;
+// Written at once: what the slowest client takes within its timeout.
+constexpr std::size_t kWriteMax = kSlowClientTimeout / seconds(1) * kRateMin;
 // An unused body is read up to this size, so that the connection can be used again.
 constexpr std::uint64_t kUnusedBodyMax = 1 * kMiB;
 // Before a connection is closed, unread bytes are taken from it for a moment: otherwise the client might lose the
@@ -38,12 +38,12 @@ HttpConnection::HttpConnection(Env& env, std::unique_ptr<Connection> stream)
 
 HttpConnection::~HttpConnection() { env_.clock().cancel(timer_); }
 
-HttpConnection::Pace::Pace() : patience(kPatience) {}
+HttpConnection::Pace::Pace() : timeout(kSlowClientTimeout) {}
 
 void HttpConnection::Pace::record(std::uint64_t transferred, Duration waited) {
   bytes += transferred;
   const Duration earned = milliseconds(static_cast<std::int64_t>(transferred * 1000 / kRateMin));
-  patience = std::min(patience - waited + earned, kPatience);
+  timeout = std::min(timeout - waited + earned, kSlowClientTimeout);
 }
 
 void HttpConnection::close() {
@@ -52,8 +52,8 @@ void HttpConnection::close() {
   stream_->close();
 }
 
-void HttpConnection::limit(Duration patience) {
-  deadline_ = env_.now() + patience;
+void HttpConnection::limit(Duration timeout) {
+  deadline_ = env_.now() + timeout;
   if (deadline_ >= timer_at_) return;  // check_limit() sets it again
   env_.clock().cancel(timer_);
   timer_at_ = deadline_;
@@ -71,7 +71,7 @@ void HttpConnection::check_limit() {
 
 Task<Result<std::size_t>> HttpConnection::read_some(MutableBytes room, Pace& pace) {
   const Instant begun = env_.now();
-  limit(pace.patience);
+  limit(pace.timeout);
   auto count = co_await stream_->read_some(room);
   lift_limit();
   if (count.ok()) pace.record(*count, env_.now() - begun);
@@ -80,7 +80,7 @@ Task<Result<std::size_t>> HttpConnection::read_some(MutableBytes room, Pace& pac
 
 Task<Status> HttpConnection::write_pieces(std::span<const ByteView> pieces) {
   const Instant begun = env_.now();
-  limit(writing_.patience);
+  limit(writing_.timeout);
   Status written = co_await stream_->write(pieces);
   lift_limit();
   std::uint64_t bytes = 0;
@@ -125,7 +125,7 @@ Task<Status> HttpConnection::receive() {
     if (step.used > 0 && begin_ < end_) continue;
     const bool first = idle_;
     Pace arrival;
-    arrival.patience = until - env_.now();
+    arrival.timeout = until - env_.now();
     CO_RETURN_IF_ERROR(co_await fill(arrival));
     idle_ = false;
     if (first) until = env_.now() + kHeaderTime;

@@ -66,7 +66,7 @@ class HttpConnection {
   // How the client keeps up with one direction of a request.
   struct Pace {
     std::uint64_t bytes = 0;
-    Duration patience;  // how much longer the client may make the request wait
+    Duration timeout;  // how much longer the client may make the request wait
     Pace();
     void record(std::uint64_t transferred, Duration waited);
   };
@@ -81,7 +81,7 @@ class HttpConnection {
   std::string header_text(const HttpResponse& response, std::optional<std::uint64_t> length);
   ByteView unparsed() const { return ByteView(buffer_).subspan(begin_, end_ - begin_); }
   // The connection is closed at this time unless the limit is lifted before.
-  void limit(Duration patience);
+  void limit(Duration timeout);
   void lift_limit() { deadline_ = Instant::max(); }
   void check_limit();
 

@@ -15,7 +15,7 @@ namespace {
 constexpr std::size_t kConnectionsMax = 1024;
 // From one address, which can be that of a proxy.
 constexpr std::size_t kPeerConnectionsMax = 256;
-constexpr Duration kStopPatience = seconds(10);
+constexpr Duration kStopTimeout = seconds(10);
 // Pause after a failed accept, for example without free file descriptors.
 constexpr Duration kAcceptPause = milliseconds(100);
 
@@ -162,7 +162,7 @@ Task<void> HttpServer::stop() {
     if (connection->idle()) connection->close();
   }
   const TimerId timer =
-      env_.clock().call_at(env_.now() + kStopPatience, UniqueFunction<void()>([this] { serving_.cancel(); }));
+      env_.clock().call_at(env_.now() + kStopTimeout, UniqueFunction<void()>([this] { serving_.cancel(); }));
   co_await join_or_cancel(serving_);
   env_.clock().cancel(timer);
 }

@@ -277,7 +277,7 @@ void name_operation(const std::string& upload_id, const std::vector<PartClaim>& 
   node::OperationId& operation = change.operation.emplace();
   static_assert(sizeof(name.bytes) >= sizeof(operation));
   std::copy_n(name.bytes.begin(), operation.size(), operation.begin());
-  change.again = true;
+  change.is_retry = true;
 }
 
 Task<Reply> join_parts(S3Request& at, Completion object, ObjectTarget& target) {

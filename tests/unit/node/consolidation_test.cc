@@ -58,7 +58,7 @@ Task<Result<std::size_t>> write(FileRig* rig, SlowMember* member, std::uint64_t 
     if (written.ok()) EXPECT_LE(written->uploads.size(), kUploads);
     if (written.ok()) co_return tries;
     if (!again || tries == 200) co_return written.error();
-    options.change.again = true;
+    options.change.is_retry = true;
   }
 }
 

@@ -348,7 +348,7 @@ Task<Status> repeat_batch_late(Env& env, FakeKernel& kernel) {
   CO_RETURN_IF_ERROR(co_await send_entries(kernel, entries, change));
   CO_RETURN_IF_ERROR(co_await kernel.client.names.remove("/removed", net::RemoveWhat::file, kPatience));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, kOperationsKept * 5 / 4));
-  change.again = true;
+  change.is_retry = true;
   CO_RETURN_IF_ERROR(co_await send_entries(kernel, entries, change));
   auto found = co_await kernel.find("removed");
   EXPECT(found.is(Code::not_found));

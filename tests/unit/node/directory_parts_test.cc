@@ -119,7 +119,7 @@ TEST_CASE("a refused removal does not lose the record of an executed operation")
   nodes.empty_upper_half();
   EXPECT(nodes.rig.rmdir("/d").is(Code::not_empty));
   // The answer was lost, so the operation is repeated.
-  change.again = true;
+  change.is_retry = true;
   EXPECT(nodes.rig.run(unlink).ok());
 }
 
@@ -131,7 +131,7 @@ TEST_CASE("an operation done before a split is not repeated by a node that does 
   REQUIRE(nodes.rig.run([&](Env&) { return nodes.rig.names.unlink(nodes.rig.root, gone, change); }).ok());
   REQUIRE(nodes.rig.put(gone, "another file").ok());
   nodes.split(nodes.upper);
-  change.again = true;
+  change.is_retry = true;
   EXPECT(nodes.rig.run([&](Env&) { return nodes.names.unlink(nodes.rig.root, gone, change); }).ok());
   EXPECT_EQ(nodes.rig.read(gone).value(), "another file");
 }

@@ -76,7 +76,7 @@ Task<Result<Inode>> apply(Members* members, std::size_t first, std::string path,
     auto applied = co_await editor.apply(path, edit, options);
     const bool again = applied.is(Code::outcome_unknown) || applied.is(Code::busy) || applied.is(Code::timed_out);
     if (!again || tries == 100) co_return applied;
-    options.change.again = true;
+    options.change.is_retry = true;
   }
 }
 
@@ -354,11 +354,11 @@ TEST_CASE("a repeated request returns version, size and ETag of its first execut
   rig.machine.env().random().fill(options.change.operation.emplace());
   for (std::size_t size : {std::size_t(50), std::size_t(20'000)}) {
     rig.machine.env().random().fill(*options.change.operation);
-    options.change.again = false;
+    options.change.is_retry = false;
     const ByteVector content = random_bytes(size, size);
     auto first = rig.store("/f", content, options);
     REQUIRE(first.ok());
-    options.change.again = true;
+    options.change.is_retry = true;
     auto second = rig.store("/f", content, options);
     REQUIRE(second.ok());
     EXPECT_EQ(second->version, first->version);
@@ -367,13 +367,13 @@ TEST_CASE("a repeated request returns version, size and ETag of its first execut
     EXPECT(second->etag != chunker::Etag());
 
     rig.machine.env().random().fill(*options.change.operation);
-    options.change.again = false;
+    options.change.is_retry = false;
     FileEdit edit = write_of(0, as_bytes("!"));
     edit.append = true;
     auto appended = rig.run([&](Env&) { return editor.apply("/f", edit, options); });
     REQUIRE(appended.ok());
     REQUIRE(rig.write("/f", 0, as_bytes("?")).ok());
-    options.change.again = true;
+    options.change.is_retry = true;
     auto repeated = rig.run([&](Env&) { return editor.apply("/f", edit, options); });
     REQUIRE(repeated.ok());
     EXPECT_EQ(repeated->version, appended->version);

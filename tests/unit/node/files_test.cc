@@ -293,7 +293,7 @@ TEST_CASE("a completed copy is not repeated, even if its source is gone") {
   auto copy = [&] { return rig.run([&](Env&) { return rig.service.copy(rig.root, "/f", "/g", change); }); };
   REQUIRE(copy().ok());
   REQUIRE(rig.unlink("/f").ok());
-  change.again = true;
+  change.is_retry = true;
   EXPECT(copy().ok());
   (*change.operation)[0] = 2;
   EXPECT(copy().is(Code::not_found));

@@ -300,7 +300,7 @@ TEST_CASE("an operation with an id is executed once") {
   named.operation->fill(7);
   REQUIRE(rig.put("/a", "one", named).ok());
   REQUIRE(rig.put("/a", "two").ok());
-  named.again = true;
+  named.is_retry = true;
   REQUIRE(rig.put("/a", "one", named).ok());
   EXPECT_EQ(*rig.read("/a"), "two");
   Change gone;
@@ -308,7 +308,7 @@ TEST_CASE("an operation with an id is executed once") {
   gone.operation->fill(8);
   gone.settled.push_back(*named.operation);
   REQUIRE(rig.run([&](Env&) { return rig.names.unlink(rig.root, "/a", gone); }).ok());
-  gone.again = true;
+  gone.is_retry = true;
   REQUIRE(rig.run([&](Env&) { return rig.names.unlink(rig.root, "/a", gone); }).ok());
   EXPECT(rig.unlink("/a").is(Code::not_found));
 }
@@ -452,7 +452,7 @@ TEST_CASE("a repeated operation returns the type and the attributes of its file"
   named.operation.emplace().fill(7);
   auto make = [&] { return rig.run([&](Env&) { return rig.names.mkdir(rig.root, "/d", attributes, named); }); };
   const Result<Inode> first = make();
-  named.again = true;
+  named.is_retry = true;
   const Result<Inode> again = make();
   REQUIRE((first.ok() && again.ok()));
   EXPECT((again->id == first->id && again->type == FileType::directory && again->attributes == first->attributes));
@@ -473,7 +473,7 @@ TEST_CASE("a change of a directory with an operation id is executed once") {
     return rig.run([&](Env&) { return rig.names.set(rig.root, "/d", FollowSymlinks::yes, add, named); });
   };
   REQUIRE(set().ok());
-  named.again = true;
+  named.is_retry = true;
   EXPECT(set().ok());
   named.operation->fill(8);
   EXPECT(set().is(Code::exists));
@@ -491,7 +491,7 @@ TEST_CASE("the removal of a tree is executed once: new files in its place are ke
   REQUIRE(first.ok());
   EXPECT(first->done);
   EXPECT_EQ(first->entries, 2);
-  named.again = true;
+  named.is_retry = true;
   auto second = remove();
   REQUIRE(second.ok());
   EXPECT(second->done);

@@ -1,4 +1,4 @@
-#include "node/service/file_upkeep.h"
+#include "node/service/background_job.h"
 
 #include <algorithm>
 
@@ -21,7 +21,7 @@ Task<Result<OpenedUpload>> FileService::open_own_upload(Id directory, std::strin
   co_return opened;
 }
 
-Task<Result<OpenedFile>> FileService::Upkeep::read() {
+Task<Result<OpenedFile>> FileService::BackgroundJob::read() {
   Tree& tree = service_.names_.tree();
   while (true) {
     OpenedFile file;
@@ -40,7 +40,7 @@ Task<Result<OpenedFile>> FileService::Upkeep::read() {
   }
 }
 
-Task<Result<Inode>> FileService::Upkeep::commit(const Inode& before, NewContent content) {
+Task<Result<Inode>> FileService::BackgroundJob::commit(const Inode& before, NewContent content) {
   content.size = before.size;
   content.etag = before.etag;
   content.replaces = before.manifest->etag;
@@ -56,14 +56,14 @@ Task<Result<Inode>> FileService::Upkeep::commit(const Inode& before, NewContent 
   co_return stored;
 }
 
-Task<void> FileService::Upkeep::run(std::shared_ptr<Upkeep> self, Upkeeps& running) {
+Task<void> FileService::BackgroundJob::run(std::shared_ptr<BackgroundJob> self, BackgroundJobs& running) {
   Status done = co_await self->work();
   running.erase(self->file_);
   self->result_ = std::move(done);
   self->ended_.notify_all();
 }
 
-Task<Result<bool>> FileService::Upkeep::wait() {
+Task<Result<bool>> FileService::BackgroundJob::wait() {
   while (!result_) {
     bool woken = co_await ended_.wait();
     if (!woken) co_return Code::cancelled;
@@ -72,7 +72,7 @@ Task<Result<bool>> FileService::Upkeep::wait() {
   co_return true;
 }
 
-Task<Status> FileService::Upkeep::wait(Duration timeout) {
+Task<Status> FileService::BackgroundJob::wait(Duration timeout) {
   auto ended = co_await with_timeout<bool>(service_.env_, timeout, wait());
   if (ended.is(Code::timed_out))
     co_return Error(Code::busy, "the file has had many changes, and its chunks are being reorganized; try again");
@@ -80,8 +80,9 @@ Task<Status> FileService::Upkeep::wait(Duration timeout) {
   co_return Status();
 }
 
-std::shared_ptr<FileService::Upkeep> FileService::Upkeep::begin(std::shared_ptr<Upkeep> work, Upkeeps& running,
-                                                                std::size_t max) {
+std::shared_ptr<FileService::BackgroundJob> FileService::BackgroundJob::begin(std::shared_ptr<BackgroundJob> work,
+                                                                              BackgroundJobs& running,
+                                                                              std::size_t max) {
   auto begun = running.find(work->file_);
   if (begun != running.end()) return begun->second;
   auto of_key = std::ranges::count_if(

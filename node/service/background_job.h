@@ -6,23 +6,24 @@
 
 namespace vnetfs::node {
 
-class FileService::Upkeep {
+class FileService::BackgroundJob {
  public:
   static constexpr Duration kStepTimeout = seconds(30);
 
   // `name`: where the file was found in the directory.
-  Upkeep(FileService& service, const Id& directory, std::string name, const Id& file, std::string changed_with)
+  BackgroundJob(FileService& service, const Id& directory, std::string name, const Id& file, std::string changed_with)
       : access_key(std::move(changed_with)),
         service_(service),
         directory_(directory),
         name_(std::move(name)),
         file_(file),
         ended_(service.env_.loop()) {}
-  virtual ~Upkeep() = default;
+  virtual ~BackgroundJob() = default;
 
   // Runs the work, which is in `running` until it has ended, unless the file has such work already. Returns the work
   // that runs. Null if that of `max` files does, or of a quarter as many that were changed with this access key.
-  static std::shared_ptr<Upkeep> begin(std::shared_ptr<Upkeep> work, Upkeeps& running, std::size_t max);
+  static std::shared_ptr<BackgroundJob> begin(std::shared_ptr<BackgroundJob> work, BackgroundJobs& running,
+                                              std::size_t max);
   // Returns the result of the work, or `busy` if that takes longer. `not_found` when the file has another name now.
   Task<Status> wait(Duration timeout);
 
@@ -42,7 +43,7 @@ class FileService::Upkeep {
   const Id file_;
 
  private:
-  static Task<void> run(std::shared_ptr<Upkeep> self, Upkeeps& running);
+  static Task<void> run(std::shared_ptr<BackgroundJob> self, BackgroundJobs& running);
   Task<Result<bool>> wait();
 
   std::optional<Status> result_;

@@ -11,33 +11,34 @@
 
 namespace vnetfs::node {
 
-class FileTurns {
+class FileMutexes {
   struct File {
-    explicit File(Loop& loop) : turn(loop, 1) {}
-    Semaphore turn;
+    explicit File(Loop& loop) : mutex(loop, 1) {}
+    Semaphore mutex;
     std::size_t users = 0;
   };
 
  public:
   using Name = std::pair<Id, std::string>;  // a directory and a name in it
-  explicit FileTurns(Loop& loop) : loop_(loop) {}
+  explicit FileMutexes(Loop& loop) : loop_(loop) {}
 
   // A change of the file, at work or waiting. Only files with changes take up memory, so the limits of requests apply.
   class User {
    public:
-    User(FileTurns& turns, const Name& name) : turns_(turns), file_(turns.files_.try_emplace(name, turns.loop_).first) {
+    User(FileMutexes& mutexes, const Name& name)
+        : mutexes_(mutexes), file_(mutexes.files_.try_emplace(name, mutexes.loop_).first) {
       ++file_->second.users;
     }
     ~User() {
-      if (decrease(file_->second.users) == 0) turns_.files_.erase(file_);
+      if (decrease(file_->second.users) == 0) mutexes_.files_.erase(file_);
     }
     User(const User&) = delete;
     User& operator=(const User&) = delete;
     // Has a single permit, which must be released before this object is destroyed.
-    Semaphore& turn() { return file_->second.turn; }
+    Semaphore& mutex() { return file_->second.mutex; }
 
    private:
-    FileTurns& turns_;
+    FileMutexes& mutexes_;
     const std::map<Name, File>::iterator file_;
   };
 
