@@ -27,7 +27,7 @@ vortex_module(net PUBLIC vortex_base PRIVATE OpenSSL::SSL)
 vortex_module(wal PUBLIC vortex_base)
 vortex_module(chunker PUBLIC vortex_base PRIVATE PkgConfig::LZ4 PkgConfig::ISAL PkgConfig::XXHASH OpenSSL::Crypto)
 vortex_module(dht PUBLIC vortex_net vortex_wal)
-vortex_module(node PUBLIC vortex_dht vortex_chunker
+vortex_module(node PUBLIC vortex_dht vortex_chunker PRIVATE nlohmann_json::nlohmann_json
               UNITS "node disks access chunks schema protocol references" "client transfer throttle" mount
                     "service metadata scan" "repair inventory admin removal maintenance")
 foreach(module wal dht node)

@@ -1,6 +1,9 @@
 #include "node/namespace/lease_guard.h"
 
 #include "node/namespace/entry_location.h"
+#include "node/schema/batch_plan.h"
+#include "node/schema/record_codec.h"
+#include "node/schema/session.h"
 
 namespace vnetfs::node {
 
@@ -32,6 +35,21 @@ Status check_lease(LeaseGuard* guard, const LoadedInode& loaded, const Precondit
   if (guard == nullptr || !loaded.lease || loaded.lease->hold == only_if.lock_hold) return Status();
   guard->recall(loaded.inode.id, *loaded.lease);
   return file_is_leased();
+}
+
+Task<Status> end_write_lease(dht::Records& records, Id file, Id session, std::optional<Id> hold, Duration timeout) {
+  CO_RETURN_IF_ERROR(co_await erase_lease(records, BatchPlan(), file, session, hold, timeout));
+  co_return Status();
+}
+
+Task<Status> return_write_lease(dht::Records& records, Id file, Id session, Id hold, Duration timeout) {
+  const dht::Key last_batch = last_batch_key(file, hold);
+  CO_ASSIGN_OR_RETURN(const bool held,
+                      co_await erase_lease(records, erasure_of(last_batch), file, session, hold, timeout));
+  if (held) co_return Status();
+  CO_ASSIGN_OR_RETURN(const std::optional<dht::Record> left, co_await records.get(last_batch, timeout));
+  if (left) CO_RETURN_IF_ERROR(co_await records.commit(erasure_of(last_batch).take(), timeout));
+  co_return Status();
 }
 
 }  // namespace vnetfs::node

@@ -3,6 +3,7 @@
 
 #include <optional>
 
+#include "dht/records.h"
 #include "node/protocol/change.h"
 #include "node/schema/write_lease.h"
 
@@ -37,5 +38,10 @@ Task<Result<LoadedInode>> load_own_inode(dht::Records& records, Id file, Duratio
 // For a change that requires the version of `loaded`: fails, and recalls the lease, if it belongs to another client. It
 // must not wait: the holder's changes may be queued behind this one.
 Status check_lease(LeaseGuard* guard, const LoadedInode& loaded, const Precondition& only_if);
+
+// Removes the file's lease if it belongs to this session and, if one is given, has this hold.
+Task<Status> end_write_lease(dht::Records& records, Id file, Id session, std::optional<Id> hold, Duration timeout);
+// The same for its holder, which will not repeat a batch of entries any more.
+Task<Status> return_write_lease(dht::Records& records, Id file, Id session, Id hold, Duration timeout);
 
 }  // namespace vnetfs::node

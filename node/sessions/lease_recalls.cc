@@ -42,21 +42,6 @@ BatchPlan erasure_of(const dht::Key& key) {
 
 }  // namespace
 
-Task<Status> end_write_lease(dht::Records& records, Id file, Id session, std::optional<Id> hold, Duration timeout) {
-  CO_RETURN_IF_ERROR(co_await erase_lease(records, BatchPlan(), file, session, hold, timeout));
-  co_return Status();
-}
-
-Task<Status> return_write_lease(dht::Records& records, Id file, Id session, Id hold, Duration timeout) {
-  const dht::Key last_batch = last_batch_key(file, hold);
-  CO_ASSIGN_OR_RETURN(const bool held,
-                      co_await erase_lease(records, erasure_of(last_batch), file, session, hold, timeout));
-  if (held) co_return Status();
-  CO_ASSIGN_OR_RETURN(const std::optional<dht::Record> left, co_await records.get(last_batch, timeout));
-  if (left) CO_RETURN_IF_ERROR(co_await records.commit(erasure_of(last_batch).take(), timeout));
-  co_return Status();
-}
-
 LeaseRecalls::LeaseRecalls(Env& env, dht::Records& records, Notify notify)
     : env_(env),
       records_(records),

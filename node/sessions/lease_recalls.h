@@ -13,11 +13,6 @@
 
 namespace vnetfs::node {
 
-// Removes the file's lease if it belongs to this session and, if one is given, has this hold.
-Task<Status> end_write_lease(dht::Records& records, Id file, Id session, std::optional<Id> hold, Duration timeout);
-// The same for its holder, which will not repeat a batch of entries any more.
-Task<Status> return_write_lease(dht::Records& records, Id file, Id session, Id hold, Duration timeout);
-
 class LeaseRecalls final : public LeaseGuard {
  public:
   // Passes a recall to the member that the lease names. It may get lost.

@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include "dht/records_client/moment_keeper.h"
+#include "node/namespace/lease_guard.h"
 #include "node/schema/attempt.h"
 #include "node/schema/batch_plan.h"
 #include "node/schema/snapshot.h"
-#include "node/sessions/lease_recalls.h"
 #include "node/sessions/lock_rules.h"
 
 namespace vnetfs::node {

@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
+#include "node/schema/file_description.h"
 #include "node/schema/path.h"
 #include "node/schema/snapshot.h"
 #include "tools/backup/create.h"
@@ -78,7 +79,7 @@ Result<std::vector<Summary>> read_summaries(const Repository& repository, Proble
 
 nlohmann::json summary_json(const Summary& summary) {
   return {{"backup", summary.number},
-          {"time", remote::time_text(summary.time)},
+          {"time", node::time_text(summary.time)},
           {"path", summary.path},
           {"cluster_id", summary.cluster.hex()},
           {"consistent", summary.from_snapshot},
@@ -202,7 +203,7 @@ Task<Status> run_list(Env& env, const cli::Invocation& invocation, cli::Output& 
     all.push_back(summary_json(backup));
     std::string state = backup.from_snapshot ? "consistent" : "not of one moment";
     if (backup.left_out > 0) state += ", " + std::to_string(backup.left_out) + " left out";
-    table.row({std::to_string(backup.number), remote::time_text(backup.time), printable(backup.path),
+    table.row({std::to_string(backup.number), node::time_text(backup.time), printable(backup.path),
                backup.cluster.short_hex(), std::to_string(backup.files), human_size(backup.bytes), state});
   }
   out.text(table.to_text());
@@ -290,7 +291,7 @@ Result<Summary> chosen_backup(const Repository& repository, const cli::Invocatio
   }
   std::string which;
   if (wanted) which = " " + std::to_string(*wanted);
-  if (limit) which = " from " + remote::time_text(*limit) + " or earlier";
+  if (limit) which = " from " + node::time_text(*limit) + " or earlier";
   return Error(Code::not_found, repository.directory() + " has no backup" + which);
 }
 
@@ -328,13 +329,13 @@ Task<Status> run_restore(Remote& at, const cli::Invocation& invocation, cli::Out
     out.hint("correct the cause, then run the command again with --resume");
   CO_RETURN_IF_ERROR(done);
   out.put("backup", summary->number);
-  out.put("time", remote::time_text(summary->time));
+  out.put("time", node::time_text(summary->time));
   out.put("files", restored.files);
   out.put("directories", restored.directories);
   out.put("bytes", restored.bytes);
   out.put("kept", restored.kept);
   out.text("restored " + totals_text(restored.files, restored.directories, restored.bytes) + " from backup " +
-           std::to_string(summary->number) + " of " + remote::time_text(summary->time) +
+           std::to_string(summary->number) + " of " + node::time_text(summary->time) +
            (restored.kept > 0 ? "; kept " + counted(restored.kept, "existing file", "existing files") : "") + "\n");
   if (restored.problems.count == 0) co_return Status();
   co_return Error(restored.damaged ? Code::damaged : Code::failed,

@@ -6,7 +6,7 @@
 #include <optional>
 #include <set>
 
-#include "tools/remote/file_text.h"
+#include "node/schema/file_description.h"
 
 namespace vnetfs::backup {
 
@@ -62,7 +62,7 @@ Result<node::FileTime> parse_time_limit(std::string text) {
   std::tm parts{};
   if (::strptime(text.c_str(), "%Y-%m-%d %H:%M:%S", &parts) == nullptr) return wrong;
   const std::int64_t whole = ::timegm(&parts);
-  if (whole < 0 || whole >= INT64_MAX / kSecond || remote::time_text(whole * kSecond) != text) return wrong;
+  if (whole < 0 || whole >= INT64_MAX / kSecond || node::time_text(whole * kSecond) != text) return wrong;
   return whole * kSecond + kSecond - 1;
 }
 

@@ -5,6 +5,7 @@
 #include "base/units.h"
 #include "net/messages/key_secrets.h"
 #include "node/access/s3_secret.h"
+#include "node/schema/file_description.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/shared_commands.h"
@@ -28,7 +29,7 @@ Task<Status> token_create(Remote& at, const cli::Invocation& invocation, cli::Ou
   out.text(made.token + "\n");
   out.put("token", made.token);
   out.put("id", made.id);
-  out.put("expires", remote::time_text(made.expires_ns));
+  out.put("expires", node::time_text(made.expires_ns));
   co_return Status();
 }
 
@@ -42,7 +43,7 @@ Task<Status> token_list(Remote& at, const cli::Invocation&, cli::Output& out) {
   table.column("USES LEFT", TextTable::Align::right);
   table.column("USED", TextTable::Align::right);
   for (const net::TokenReport& token : all.tokens) {
-    std::string expires = remote::time_text(token.expires_ns);
+    std::string expires = node::time_text(token.expires_ns);
     tokens.push_back(
         {{"id", token.id}, {"expires", expires}, {"uses_left", token.uses_left}, {"redeemed", token.redeemed}});
     table.row({token.id, expires, std::to_string(token.uses_left), std::to_string(token.redeemed)});
@@ -119,7 +120,7 @@ Task<Status> key_list(Remote& at, const cli::Invocation&, cli::Output& out) {
   for (const char* title : {"ID", "LABEL", "RULES"}) table.column(title);
   for (const net::KeyReport& key : all.keys) {
     keys.push_back(
-        {{"id", key.id}, {"label", key.label}, {"rules", key.rules}, {"created", remote::time_text(key.created_ns)}});
+        {{"id", key.id}, {"label", key.label}, {"rules", key.rules}, {"created", node::time_text(key.created_ns)}});
     table.row({key.id, label_text(key.label), rules_text(key.rules)});
   }
   out.text(table.to_text());

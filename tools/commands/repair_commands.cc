@@ -2,6 +2,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
+#include "node/schema/file_description.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/shared_commands.h"
@@ -73,7 +74,7 @@ Task<Status> scrub_status(Remote& from, const cli::Invocation&, cli::Output& out
   json nodes = json::array();
   for (const net::MaintenanceReport& node : state.maintenance.nodes) {
     const net::ScrubWork& scrub = node.scrub;
-    std::string finished = scrub.finished_ns == 0 ? std::string() : remote::time_text(scrub.finished_ns);
+    std::string finished = scrub.finished_ns == 0 ? std::string() : node::time_text(scrub.finished_ns);
     nodes.push_back({{"id", node.node.hex()},
                      {"active", scrub.active},
                      {"passes", scrub.passes},
@@ -99,7 +100,7 @@ Task<Status> events(Remote& from, const cli::Invocation& invocation, cli::Output
   request.max = static_cast<std::uint32_t>(std::min(count, 1000.0));
   CO_ASSIGN_OR_RETURN(net::ListEventsResponse all, co_await from.session.ask<net::ListEvents>(request, from.timeout));
   for (const net::EventReport& event : all.events) {
-    std::string time = remote::time_text(event.time_ns);
+    std::string time = node::time_text(event.time_ns);
     out.text(time + "  " + event.node.short_hex() + "  " + event.kind + ": " + remote::printable(event.text) + "\n");
   }
   out.put("events", events_json(all.events));
@@ -120,7 +121,7 @@ cli::Command manager_command(std::string group, std::string name, std::string su
 json events_json(const std::vector<net::EventReport>& events) {
   json list = json::array();
   for (const net::EventReport& event : events) {
-    const std::string time = remote::time_text(event.time_ns);
+    const std::string time = node::time_text(event.time_ns);
     list.push_back({{"time", time}, {"node", event.node.hex()}, {"kind", event.kind}, {"text", event.text}});
   }
   return list;

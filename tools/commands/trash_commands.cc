@@ -9,6 +9,7 @@
 
 #include "base/units.h"
 #include "node/client/remote_trash.h"
+#include "node/schema/file_description.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"
@@ -95,11 +96,11 @@ Task<Status> list_trash(TrashCommandOptions options, Remote& at, const cli::Invo
   for (const net::TrashItem& item : *items) {
     const auto type = static_cast<node::FileType>(item.type);
     const bool directory = type == node::FileType::directory;
-    const std::string removed = remote::time_text(item.removed), expires = remote::time_text(item.expires);
+    const std::string removed = node::time_text(item.removed), expires = node::time_text(item.expires);
     if (out.json()) {
       all.push_back({{"id", trash_id_text(item.id)},
                      {"path", item.path},
-                     {"type", remote::type_text(type)},
+                     {"type", node::type_text(type)},
                      {"size", item.size},
                      {"removed", removed},
                      {"expires", expires}});

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "node/access/s3_secret.h"
+#include "node/schema/file_description.h"
 #include "node/schema/path.h"
 #include "tools/gateway/dates.h"
 #include "tools/gateway/download.h"
@@ -93,7 +94,7 @@ Task<Reply> list_files(ApiRequest& at) {
   if (!page.ok()) co_return file_error(at, Attempt::list, path, page.error());
   nlohmann::json entries = nlohmann::json::array();
   for (const auto& entry : page->entries)
-    entries.push_back(remote::file_json(remote::below(path, entry.name), entry.inode));
+    entries.push_back(node::file_json(remote::below(path, entry.name), entry.inode));
   co_return entries_reply(std::move(entries), page->more);
 }
 
@@ -119,7 +120,7 @@ Task<Reply> search_files(ApiRequest& at) {
     for (const auto& entry : page->entries) {
       const std::string path = remote::below(directory, entry.name);
       if (gateway::lower_case(entry.name).find(wanted) != std::string::npos)
-        found.push_back(remote::file_json(path, entry.inode));
+        found.push_back(node::file_json(path, entry.inode));
       if (entry.inode.type != node::FileType::directory) continue;
       if (waiting.size() < kDirectoriesWaitingMax) {
         waiting.push_back(path);
@@ -166,7 +167,7 @@ Task<Reply> share_file(ApiRequest& at) {
     co_return error_reply(Error(Code::invalid_argument, "cannot share " + path + ": it is in no bucket of S3"));
   const std::int64_t now_ns = at.client.env.clock().wall_now().time_since_epoch().count();
   const nlohmann::json shared = {{"link", presign(at, path, now_ns, *life)},
-                                 {"expires", remote::time_text(now_ns + life->count())}};
+                                 {"expires", node::time_text(now_ns + life->count())}};
   co_return json_reply(json_text(shared));
 }
 

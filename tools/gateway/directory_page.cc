@@ -2,9 +2,9 @@
 
 #include <nlohmann/json.hpp>
 
+#include "node/schema/file_description.h"
 #include "tools/gateway/uri.h"
 #include "tools/gateway/xml.h"
-#include "tools/remote/file_text.h"
 
 namespace vnetfs::gateway {
 
@@ -31,12 +31,12 @@ std::string html_row(const node::RemoteNamespace::Named& named) {
   const std::string slash = directory ? "/" : "";
   return "<tr><td><a href=\"./" + uri_encode(named.name, Slashes::encode) + slash + "\">" + html_escaped(named.name) +
          slash + "</a></td><td>" + (directory ? "" : std::to_string(named.inode.size)) + "</td><td>" +
-         remote::time_text(named.inode.attributes.modified) + "</td></tr>\n";
+         node::time_text(named.inode.attributes.modified) + "</td></tr>\n";
 }
 
 std::string json_row(const std::string& directory, const node::RemoteNamespace::Named& named) {
   // JSON cannot contain names that are not UTF-8 as they are.
-  return remote::file_json(directory + named.name, named.inode)
+  return node::file_json(directory + named.name, named.inode)
       .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 

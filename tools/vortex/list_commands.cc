@@ -1,6 +1,7 @@
 // Commands that read directories and file attributes.
 #include <nlohmann/json.hpp>
 
+#include "node/schema/file_description.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"
@@ -61,8 +62,8 @@ std::string line_of(const std::string& name, const Inode& inode, bool details) {
   if (inode.type == FileType::directory) shown += "/";
   if (!details) return shown + "\n";
   std::string size = std::to_string(inode.size);
-  std::string text = remote::mode_text(inode) + " " + std::string(size.size() < 13 ? 13 - size.size() : 0, ' ') + size;
-  text += "  " + remote::time_text(inode.attributes.modified) + "  " + shown;
+  std::string text = node::mode_text(inode) + " " + std::string(size.size() < 13 ? 13 - size.size() : 0, ' ') + size;
+  text += "  " + node::time_text(inode.attributes.modified) + "  " + shown;
   if (inode.type == FileType::symlink) text += " -> " + remote::printable(inode.target);
   return text + "\n";
 }
@@ -74,7 +75,7 @@ Task<Status> ls_one(Remote& from, std::string path, const cli::Invocation& invoc
   if (!inode.ok()) co_return from.failed(Attempt::read, path, inode.error());
   auto show = [&](const std::string& name, const std::string& full, const Inode& each) {
     out.text(line_of(name, each, details));
-    if (out.json()) entries.push_back(remote::file_json(full, each));
+    if (out.json()) entries.push_back(node::file_json(full, each));
   };
   if (inode->type != FileType::directory) {
     show(path, path, *inode);
@@ -107,7 +108,7 @@ Task<Status> tree(Remote& from, const cli::Invocation& invocation, cli::Output& 
     out.text(remote::printable(path) + "\n");
     Visit visit = [&](const std::string& full, const Inode& inode, std::size_t depth) {
       out.text(std::string(2 * (depth + 1), ' ') + line_of(remote::last_name(full), inode, false));
-      if (out.json()) entries.push_back(remote::file_json(full, inode));
+      if (out.json()) entries.push_back(node::file_json(full, inode));
     };
     CO_RETURN_IF_ERROR(co_await walk(from, path, visit));
   }
@@ -119,11 +120,11 @@ Task<Status> stat(Remote& from, const cli::Invocation& invocation, cli::Output& 
   const std::string& path = invocation.arguments[0];
   auto inode = co_await from.names.stat(path, !invocation.has("--no-follow"), from.timeout);
   if (!inode.ok()) co_return from.failed(Attempt::read, path, inode.error());
-  nlohmann::json fields = remote::file_json(path, *inode);
+  nlohmann::json fields = node::file_json(path, *inode);
   for (const auto& [name, value] : fields.items()) {
     out.put(name, value);
     std::string shown = value.is_string() ? remote::printable(value.get<std::string>()) : value.dump();
-    if (name == "mtime") shown = remote::time_text(inode->attributes.modified);
+    if (name == "mtime") shown = node::time_text(inode->attributes.modified);
     if (!value.is_null()) out.text(name + std::string(9 - std::min<std::size_t>(8, name.size()), ' ') + shown + "\n");
   }
   co_return Status();
@@ -184,7 +185,7 @@ Task<Status> find(Remote& from, const cli::Invocation& invocation, cli::Output& 
     const char letter = kLetters[static_cast<std::size_t>(inode.type)];
     if ((type.empty() || type[0] == letter) && matches(pattern, remote::last_name(full))) {
       out.text(remote::printable(full) + "\n");
-      if (out.json()) entries.push_back(remote::file_json(full, inode));
+      if (out.json()) entries.push_back(node::file_json(full, inode));
     }
   };
   for (const std::string& path : paths_of(invocation)) CO_RETURN_IF_ERROR(co_await walk(from, path, visit));

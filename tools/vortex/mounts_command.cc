@@ -2,6 +2,7 @@
 #include <nlohmann/json.hpp>
 
 #include "net/messages/sessions.h"
+#include "node/schema/file_description.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"
@@ -28,7 +29,7 @@ Task<Status> mounts(Remote& at, const cli::Invocation&, cli::Output& out) {
     CO_ASSIGN_OR_RETURN(net::ListSessionsResponse page,
                         co_await at.session.ask<net::ListSessions>(request, at.timeout));
     for (const net::ListedSession& session : page.sessions) {
-      const std::string since = remote::time_text(session.opened_ns);
+      const std::string since = node::time_text(session.opened_ns);
       all.push_back({{"id", session.id.hex()},
                      {"host", session.host},
                      {"mount_point", session.mount_point},

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 #include <tuple>
 
+#include "node/schema/file_description.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"
 
@@ -53,7 +54,7 @@ nlohmann::json recoveries_json(const std::vector<net::Recovery>& recoveries) {
     list.push_back({{"id", recovery.partition},
                     {"epoch", recovery.epoch},
                     {"stage", kStageNames[static_cast<std::size_t>(recovery.stage)]},
-                    {"time", remote::time_text(recovery.time_ns)},
+                    {"time", node::time_text(recovery.time_ns)},
                     {"key", recovery.key},
                     {"node", recovery.node.hex()},
                     {"empty", recovery.empty},
@@ -142,7 +143,7 @@ void show_recoveries(const net::ReportRecoveryResponse& report, cli::Output& out
   out.put("recoveries", recoveries_json(report.recoveries));
   std::map<std::tuple<std::string, std::string, bool>, std::uint64_t> runs;
   for (const net::Recovery& one : report.recoveries)
-    ++runs[{remote::time_text(one.time_ns), one.key.substr(0, 8), one.stage == net::RecoveryStage::fenced}];
+    ++runs[{node::time_text(one.time_ns), one.key.substr(0, 8), one.stage == net::RecoveryStage::fenced}];
   for (const auto& [run, count] : runs) {
     const auto& [time, key, unfinished] = run;
     out.text(time + ": " + counted(count, "partition", "partitions") +

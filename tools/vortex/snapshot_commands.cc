@@ -1,6 +1,7 @@
 // Snapshots of directories. They appear as directories below PATH/.snapshots, where they are created and deleted.
 #include <nlohmann/json.hpp>
 
+#include "node/schema/file_description.h"
 #include "node/schema/path.h"
 #include "node/schema/snapshot.h"
 #include "tools/cli/output.h"
@@ -25,7 +26,7 @@ std::string list_path(const std::string& directory) {
 
 // The current time, such as 2026-12-22T12-30-05.
 std::string name_now(Env& env) {
-  std::string name = remote::time_text(env.clock().wall_now().time_since_epoch().count());
+  std::string name = node::time_text(env.clock().wall_now().time_since_epoch().count());
   for (char& letter : name) letter = letter == ' ' ? 'T' : letter == ':' ? '-' : letter;
   return name;
 }
@@ -39,7 +40,7 @@ Task<Status> create(Remote& at, const cli::Invocation& invocation, cli::Output& 
   if (!made.ok()) co_return at.failed(Attempt::create, path, made.error());
   out.put("path", path);
   out.put("name", name);
-  out.put("created", remote::time_text(made->attributes.modified));
+  out.put("created", node::time_text(made->attributes.modified));
   out.text(remote::printable(path) + "\n");
   co_return Status();
 }
@@ -53,7 +54,7 @@ Task<Status> list(Remote& at, const cli::Invocation& invocation, cli::Output& ou
   table.column("NAME");
   table.column("CREATED");
   for (const auto& entry : listing->entries) {
-    const std::string created = remote::time_text(entry.inode.attributes.modified);
+    const std::string created = node::time_text(entry.inode.attributes.modified);
     all.push_back({{"name", entry.name}, {"path", remote::below(path, entry.name)}, {"created", created}});
     table.row({remote::printable(entry.name), created});
   }
