@@ -28,11 +28,21 @@ vortex_module(wal PUBLIC vortex_base)
 vortex_module(chunker PUBLIC vortex_base PRIVATE PkgConfig::LZ4 PkgConfig::ISAL PkgConfig::XXHASH OpenSSL::Crypto)
 vortex_module(dht PUBLIC vortex_net vortex_wal)
 vortex_module(node PUBLIC vortex_dht vortex_chunker PRIVATE nlohmann_json::nlohmann_json
-              UNITS "node disks access chunks schema protocol references" "client transfer throttle" mount
-                    "service metadata scan" "repair inventory admin removal maintenance")
+              EXCEPT gateway
+              UNITS "node disks access schema protocol references" "remote transfer throttle" "service metadata scan"
+                    "sessions leases" "replication inventory admin removal maintenance")
 foreach(module wal dht node)
   vortex_compile_O1_inline(vortex_${module})
 endforeach()
+
+# The gateway is a library of its own, so that programs that embed a client need no XML parser.
+file(GLOB_RECURSE gateway_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/node/gateway/*.cc)
+add_library(vortex_gateway STATIC EXCLUDE_FROM_ALL ${gateway_sources})
+target_link_libraries(vortex_gateway PUBLIC vortex_node nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto PkgConfig::PUGIXML PkgConfig::ISAL)
+# The parser of Boost.Beast is slow to compile.
+set_source_files_properties(node/gateway/http/http_parser.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+vortex_precompile(vortex_gateway)
+vortex_compile_O1_inline(vortex_gateway)
 
 set(CTEST_RESOURCE_SPEC_FILE ${CMAKE_BINARY_DIR}/test_slots.json)  # written by tests/register.cmake
 include(CTest)

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <bit>
 
-#include "node/schema/trash.h"
+#include "node/model/schema/trash.h"
 
 namespace vnetfs::node {
 

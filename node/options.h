@@ -13,7 +13,7 @@
 #include "dht/partition/key_space.h"
 #include "net/connection_limits.h"
 #include "net/secure_handshaker.h"
-#include "node/schema/policy.h"
+#include "node/model/schema/policy.h"
 
 namespace vnetfs::node {
 

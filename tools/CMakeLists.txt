@@ -37,11 +37,6 @@ target_link_libraries(vortex PRIVATE vortex_tools_vortex)
 vortex_use_jemalloc(vortex)
 vortex_precompile(vortex)
 
-# S3 and plain HTTP, served by nodes. The parser of Boost.Beast is slow to compile.
-vortex_tool(gateway vortex_tools_remote OpenSSL::SSL OpenSSL::Crypto PkgConfig::PUGIXML PkgConfig::ISAL)
-set_source_files_properties(gateway/http_parser.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-vortex_compile_O1_inline(vortex_tools_gateway)
-
 # The console. The files of its page become a library of their own, which compiles in a moment.
 file(GLOB_RECURSE page_files CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/console/web/*)
 add_custom_command(OUTPUT console_assets.cc DEPENDS ${page_files} console/embed.cmake
@@ -49,10 +44,10 @@ add_custom_command(OUTPUT console_assets.cc DEPENDS ${page_files} console/embed.
           -P ${CMAKE_CURRENT_SOURCE_DIR}/console/embed.cmake)
 add_library(vortex_console_assets STATIC console_assets.cc)
 target_include_directories(vortex_console_assets PRIVATE ${CMAKE_SOURCE_DIR})
-vortex_tool(console vortex_tools_commands vortex_tools_gateway vortex_console_assets)
+vortex_tool(console vortex_tools_commands vortex_gateway vortex_console_assets)
 vortex_compile_O1(vortex_tools_console)
 
-vortex_tool(vortex-node vortex_tools_cli vortex_tools_console vortex_tools_gateway)
+vortex_tool(vortex-node vortex_tools_cli vortex_tools_console vortex_gateway)
 add_executable(vortex-node vortex-node/main.cc)
 target_link_libraries(vortex-node PRIVATE vortex_tools_vortex-node)
 vortex_use_jemalloc(vortex-node)

@@ -15,7 +15,7 @@ namespace vnetfs::net {
 
 using TokenSeal = std::array<std::uint8_t, 16>;
 
-// Permits the owner of an access key to read one chunk. Signed by a member (node/access/chunk_tokens.h).
+// Permits the owner of an access key to read one chunk. Signed by a member (node/model/access/chunk_tokens.h).
 struct ChunkToken {
   std::uint8_t level = 0;    // 0: a chunk of data; n: a manifest node with records of level n - 1
   std::int64_t expires = 0;  // wall time, nanoseconds since 1970
@@ -74,7 +74,7 @@ struct LookUpFileRequest {
 struct LookUpFileResponse {
   ByteVector inode;  // record
   std::optional<ByteVector> content;
-  // Can take the place of the path in later requests of this access key (node/access/file_handle.h).
+  // Can take the place of the path in later requests of this access key (node/model/access/file_handle.h).
   std::string handle;
   ChunkTokens tokens;  // for the chunks that the manifest in the inode names
   VORTEX_FIELDS(inode, content, handle, tokens)

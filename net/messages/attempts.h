@@ -1,5 +1,5 @@
 // Requests of a client session that change the locks of a file, or whether it is kept open. Each is an attempt with a
-// number that the client uses only once, so that it can cancel the request (node/sessions/README.md).
+// number that the client uses only once, so that it can cancel the request (node/server/sessions/README.md).
 #pragma once
 
 #include <cstdint>

@@ -10,8 +10,8 @@
 
 namespace vnetfs::net {
 
-// Stores a chunk; the payload is its stored form. The response is a sealed receipt (node/chunks/receipt.h) for a copy
-// that becomes durable with SyncChunks.
+// Stores a chunk; the payload is its stored form. The response is a sealed receipt (node/model/schema/receipt.h) for a
+// copy that becomes durable with SyncChunks.
 struct PutChunkRequest {
   ChunkId id;
   std::uint16_t form = 0;

@@ -14,7 +14,7 @@ namespace vnetfs::net {
 struct NewEntryTerms {
   std::uint32_t inline_max = 0;    // bytes of a file
   std::uint32_t uid = 0, gid = 0;  // of the access key; they take the place of 0
-  std::uint64_t salt = 0;          // for the ids (node/schema/new_entry.h)
+  std::uint64_t salt = 0;          // for the ids (node/model/schema/new_entry.h)
   VORTEX_FIELDS(inline_max, uid, gid, salt)
 };
 

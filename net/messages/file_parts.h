@@ -8,7 +8,7 @@ namespace vnetfs::net {
 // Any member reads a range of one extent for the client; the response's payload is the range, with zeros where patches
 // apply. `expired` when the token is not valid (any more), `not_found` when no file needs the chunks any more.
 struct ReadFilePartRequest {
-  ByteVector layout;  // of the file when it was opened (node/access/file_layout.h)
+  ByteVector layout;  // of the file when it was opened (node/model/access/file_layout.h)
   std::uint64_t offset = 0, length = 0;
   ChunkToken token;  // for the layout
   VORTEX_FIELDS(layout, offset, length, token)

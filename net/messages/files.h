@@ -1,5 +1,5 @@
 // File system operations of clients and gateways. Paths are absolute. Fields marked as records contain the encoding
-// that node/schema/ specifies, beginning with the format version.
+// that node/model/schema/ specifies, beginning with the format version.
 #pragma once
 
 #include <array>

@@ -20,7 +20,7 @@ struct ExchangeNamesResponse {
   VORTEX_FIELDS()
 };
 
-// Renames a file that has two possible names (node/protocol/other_name.h). `exists` unless both are free.
+// Renames a file that has two possible names (node/model/protocol/other_name.h). `exists` unless both are free.
 struct RenameToFreeNameRequest {
   std::string path;
   std::string to;

@@ -1,7 +1,7 @@
 // Client sessions. attempts.h has the messages for their locks, and for files that they keep open.
 //
 // `session` is a random secret of the client. The session's id is derived from it and the access key, so that no other
-// client can use the session (node/schema/session.h).
+// client can use the session (node/model/schema/session.h).
 #pragma once
 
 #include <cstdint>

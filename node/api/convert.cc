@@ -1,6 +1,6 @@
 #include "node/api/convert.h"
 
-#include "node/schema/quota.h"
+#include "node/model/schema/quota.h"
 
 namespace vortex {
 

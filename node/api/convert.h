@@ -4,7 +4,7 @@
 #include "base/result.h"
 #include "node/api/operations.h"
 #include "node/api/vortex.h"
-#include "node/client/remote_namespace.h"
+#include "node/client/remote/remote_namespace.h"
 
 namespace vortex {
 

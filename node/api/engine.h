@@ -9,7 +9,7 @@
 
 #include "base/real/loop_thread.h"
 #include "base/task_group.h"
-#include "node/client/client_parts.h"
+#include "node/client/remote/client_parts.h"
 
 namespace vnetfs::node {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "node/mount/mount_client.h"
-#include "node/transfer/file_editor.h"
+#include "node/client/mount/mount_client.h"
+#include "node/client/transfer/file_editor.h"
 
 namespace vnetfs::node {
 

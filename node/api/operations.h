@@ -3,9 +3,9 @@
 
 #include <optional>
 
-#include "node/client/client_parts.h"
-#include "node/transfer/fetcher.h"
-#include "node/transfer/storer.h"
+#include "node/client/remote/client_parts.h"
+#include "node/client/transfer/fetcher.h"
+#include "node/client/transfer/storer.h"
 
 namespace vnetfs::node {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "node/access/link_rights.h"
+#include "node/model/access/link_rights.h"
 
 namespace vnetfs::node {
 

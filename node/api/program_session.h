@@ -5,9 +5,9 @@
 #include <memory>
 #include <string>
 
-#include "node/client/client_parts.h"
-#include "node/mount/mount.h"
-#include "node/schema/path.h"
+#include "node/client/mount/mount.h"
+#include "node/client/remote/client_parts.h"
+#include "node/model/schema/path.h"
 
 namespace vnetfs::node {
 

@@ -1,8 +1,8 @@
 // The calls of the public API for quotas and space.
 #include "net/messages/admin.h"
 #include "node/api/core.h"
-#include "node/client/remote_quotas.h"
-#include "node/client/space_left.h"
+#include "node/client/remote/remote_quotas.h"
+#include "node/client/remote/space_left.h"
 
 namespace vortex {
 

@@ -1,8 +1,8 @@
 // The calls of the public API that change the size of a file, and make and find holes.
 #include "node/api/core.h"
 #include "node/api/operations.h"
-#include "node/transfer/file_editor.h"
-#include "node/transfer/file_reader.h"
+#include "node/client/transfer/file_editor.h"
+#include "node/client/transfer/file_reader.h"
 
 namespace vortex {
 

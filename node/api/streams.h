@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/event.h"
-#include "node/schema/inode.h"
-#include "node/transfer/stream.h"
+#include "node/client/transfer/stream.h"
+#include "node/model/schema/inode.h"
 
 namespace vnetfs::node {
 

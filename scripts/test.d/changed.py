@@ -31,10 +31,11 @@ STEPS = [
     Step("real processes", "asan-quick", ["vortex", "vortex-node"], COMMANDS, (*CORE, "tools/")),
     *(unit_step(module[:-1], module) for module in CORE),
     unit_step("api", "node/api/"),
+    unit_step("gateway", "node/gateway/"),
     unit_step("tools", "tools/"),
     unit_step("sim", "tests/sim/"),
     Step("threads", "tsan", [], ".", ("base/", "wal/", "chunker/", "node/api/", "tests/threads/")),
-    Step("fuzz targets", "fuzz", [], ".", ("net/", "wal/", "chunker/", "dht/partition/", "node/schema/", "tools/gateway/",
+    Step("fuzz targets", "fuzz", [], ".", ("net/", "wal/", "chunker/", "dht/partition/", "node/model/schema/", "node/gateway/",
                                            "tools/backup/", "tools/salvage/", "tests/fuzz/")),
 ]
 # A third of the cases of the longest random tests, which take five times as long under a sanitizer.

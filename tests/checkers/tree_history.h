@@ -15,7 +15,7 @@
 
 #include "base/error.h"
 #include "base/random.h"
-#include "node/protocol/edit_order.h"
+#include "node/model/protocol/edit_order.h"
 
 namespace vnetfs::sim {
 

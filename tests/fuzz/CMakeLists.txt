@@ -11,12 +11,12 @@ add_library(vortex_dht_formats STATIC ${format_sources})
 target_link_libraries(vortex_dht_formats PUBLIC vortex_net vortex_wal)
 vortex_precompile(vortex_dht_formats)
 
-file(GLOB format_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/node/schema/*.cc)
-foreach(name chunks/receipt mount/posix_acl protocol/edit_order transfer/stream)
+file(GLOB format_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/node/model/schema/*.cc)
+foreach(name model/protocol/edit_order client/transfer/stream)
   list(APPEND format_sources ${CMAKE_SOURCE_DIR}/node/${name}.cc)
 endforeach()
 add_library(vortex_node_formats STATIC ${format_sources})
-target_link_libraries(vortex_node_formats PUBLIC vortex_dht_formats vortex_chunker)
+target_link_libraries(vortex_node_formats PUBLIC vortex_dht_formats vortex_chunker PRIVATE nlohmann_json::nlohmann_json)
 vortex_precompile(vortex_node_formats)
 
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*_fuzz.cc)
@@ -29,10 +29,11 @@ foreach(source ${sources})
   vortex_test(fuzz ${name} ${CMAKE_SOURCE_DIR}/scripts/fuzz --no-build ${VORTEX_FUZZ_SECONDS} ${name})
 endforeach()
 
-# The tools are not built for fuzzing.
+# The gateway and the tools are not built for fuzzing.
 foreach(name aws_chunks cors dates digest http_message http_parser if_header object_checksum object_metadata signature
         signature_v2 tags uri xml xml_element)
-  target_sources(http_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/gateway/${name}.cc)
+  file(GLOB source ${CMAKE_SOURCE_DIR}/node/gateway/*/${name}.cc)
+  target_sources(http_fuzz PRIVATE ${source})
 endforeach()
 target_link_libraries(http_fuzz PRIVATE PkgConfig::PUGIXML)
 target_sources(backup_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/backup/format.cc)
@@ -41,6 +42,7 @@ foreach(name salvage/checkpoint_remains salvage/partition_replay salvage/sources
 endforeach()
 foreach(name byte_ranges dates digest escaped_name form_parser form_policy http_message lifecycle_rules object_checksum
         object_metadata object_parts object_path public_policy tags uri version_label xml xml_element)
-  target_sources(s3_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/gateway/${name}.cc)
+  file(GLOB source ${CMAKE_SOURCE_DIR}/node/gateway/*/${name}.cc)
+  target_sources(s3_fuzz PRIVATE ${source})
 endforeach()
 target_link_libraries(s3_fuzz PRIVATE PkgConfig::PUGIXML nlohmann_json::nlohmann_json)

@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "base/checked_file.h"
-#include "node/schema/path.h"
+#include "node/model/schema/path.h"
 #include "tools/backup/format.h"
 
 using namespace vnetfs;

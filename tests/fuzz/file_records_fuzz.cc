@@ -1,18 +1,18 @@
 // The input as every record of the file system, as a change of a file, as a new entry, as a path, as the target of a
 // symbolic link, and as an access control list.
 #include "base/check.h"
-#include "node/mount/posix_acl.h"
-#include "node/protocol/edit_order.h"
-#include "node/schema/chunk_record.h"
-#include "node/schema/keys.h"
-#include "node/schema/new_entry.h"
-#include "node/schema/patches.h"
-#include "node/schema/path.h"
-#include "node/schema/quota.h"
-#include "node/schema/session.h"
-#include "node/schema/snapshot.h"
-#include "node/schema/trash.h"
-#include "node/schema/write_lease.h"
+#include "node/model/protocol/edit_order.h"
+#include "node/model/schema/chunk_record.h"
+#include "node/model/schema/keys.h"
+#include "node/model/schema/new_entry.h"
+#include "node/model/schema/patches.h"
+#include "node/model/schema/path.h"
+#include "node/model/schema/posix_acl.h"
+#include "node/model/schema/quota.h"
+#include "node/model/schema/session.h"
+#include "node/model/schema/snapshot.h"
+#include "node/model/schema/trash.h"
+#include "node/model/schema/write_lease.h"
 
 using namespace vnetfs;
 using namespace vnetfs::node;

@@ -3,15 +3,15 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "tools/gateway/aws_chunks.h"
-#include "tools/gateway/cors.h"
-#include "tools/gateway/http_parser.h"
-#include "tools/gateway/if_header.h"
-#include "tools/gateway/signature.h"
-#include "tools/gateway/signature_v2.h"
-#include "tools/gateway/tags.h"
-#include "tools/gateway/uri.h"
-#include "tools/gateway/xml.h"
+#include "node/gateway/http/aws_chunks.h"
+#include "node/gateway/http/http_parser.h"
+#include "node/gateway/http/uri.h"
+#include "node/gateway/http/xml.h"
+#include "node/gateway/objects/tags.h"
+#include "node/gateway/s3/cors.h"
+#include "node/gateway/s3/signature.h"
+#include "node/gateway/s3/signature_v2.h"
+#include "node/gateway/webdav/if_header.h"
 
 using namespace vnetfs;
 using namespace vnetfs::gateway;

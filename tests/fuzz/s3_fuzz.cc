@@ -3,16 +3,16 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "node/schema/path.h"
-#include "tools/gateway/byte_ranges.h"
-#include "tools/gateway/escaped_name.h"
-#include "tools/gateway/form_parser.h"
-#include "tools/gateway/form_policy.h"
-#include "tools/gateway/lifecycle_rules.h"
-#include "tools/gateway/object_parts.h"
-#include "tools/gateway/object_path.h"
-#include "tools/gateway/public_policy.h"
-#include "tools/gateway/version_label.h"
+#include "node/gateway/http/byte_ranges.h"
+#include "node/gateway/http/form_parser.h"
+#include "node/gateway/objects/escaped_name.h"
+#include "node/gateway/objects/object_parts.h"
+#include "node/gateway/objects/object_path.h"
+#include "node/gateway/objects/version_label.h"
+#include "node/gateway/s3/form_policy.h"
+#include "node/gateway/s3/lifecycle_rules.h"
+#include "node/gateway/s3/public_policy.h"
+#include "node/model/schema/path.h"
 
 using namespace vnetfs;
 using namespace vnetfs::gateway;

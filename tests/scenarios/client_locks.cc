@@ -6,7 +6,7 @@
 #include <set>
 
 #include "net/messages/mounts.h"
-#include "node/client/client_session.h"
+#include "node/client/remote/client_session.h"
 #include "tests/scenarios/deep_check.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"

@@ -1,7 +1,7 @@
 #include "tests/scenarios/deep_check.h"
 
 #include "net/messages/read_records.h"
-#include "node/transfer/chunk_reader.h"
+#include "node/client/transfer/chunk_reader.h"
 
 namespace vnetfs::sim {
 

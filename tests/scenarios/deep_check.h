@@ -1,7 +1,7 @@
 // `vortex doctor --deep` in the simulator.
 #pragma once
 
-#include "node/namespace/audit.h"
+#include "node/server/namespace/audit.h"
 #include "tests/scenarios/full_node.h"
 
 namespace vnetfs::sim {

@@ -7,7 +7,7 @@
 
 #include "base/hash.h"
 #include "net/messages/repair.h"
-#include "node/inventory/inventory.h"
+#include "node/managers/inventory/inventory.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/whole_archive.h"
 #include "tests/sim/scenario.h"

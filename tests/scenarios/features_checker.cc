@@ -1,6 +1,6 @@
 #include "tests/scenarios/features_checker.h"
 
-#include "node/schema/quota.h"
+#include "node/model/schema/quota.h"
 
 namespace vnetfs::sim::features {
 

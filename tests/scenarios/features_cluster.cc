@@ -1,7 +1,7 @@
 #include "tests/scenarios/features_cluster.h"
 
-#include "node/schema/chunk_record.h"
-#include "node/schema/keys.h"
+#include "node/model/schema/chunk_record.h"
+#include "node/model/schema/keys.h"
 #include "tests/scenarios/deep_check.h"
 
 namespace vnetfs::sim::features {

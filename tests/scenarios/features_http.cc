@@ -1,11 +1,11 @@
 #include "tests/scenarios/features_http.h"
 
-#include "node/access/rights.h"
-#include "node/access/s3_secret.h"
-#include "tools/gateway/dates.h"
-#include "tools/gateway/digest.h"
-#include "tools/gateway/signature.h"
-#include "tools/gateway/uri.h"
+#include "node/gateway/http/dates.h"
+#include "node/gateway/http/digest.h"
+#include "node/gateway/http/uri.h"
+#include "node/gateway/s3/signature.h"
+#include "node/model/access/rights.h"
+#include "node/model/access/s3_secret.h"
 
 namespace vnetfs::sim::features {
 

@@ -3,10 +3,10 @@
 
 #include <map>
 
+#include "node/gateway/http/http_server.h"
+#include "node/gateway/http_service.h"
 #include "tests/scenarios/features_actor.h"
 #include "tests/scenarios/full_node.h"
-#include "tools/gateway/http_server.h"
-#include "tools/gateway/http_service.h"
 
 namespace vnetfs::sim::features {
 

@@ -1,7 +1,7 @@
 // The actor that uses the library, as the command line does.
 #pragma once
 
-#include "node/client/remote_trash.h"
+#include "node/client/remote/remote_trash.h"
 #include "tests/scenarios/features_actor.h"
 #include "tests/scenarios/full_node.h"
 

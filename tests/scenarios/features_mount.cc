@@ -1,6 +1,6 @@
 #include "tests/scenarios/features_mount.h"
 
-#include "node/schema/path.h"
+#include "node/model/schema/path.h"
 
 namespace vnetfs::sim::features {
 

@@ -1,6 +1,6 @@
 #include "tests/scenarios/features_open_file.h"
 
-#include "node/schema/quota.h"
+#include "node/model/schema/quota.h"
 
 namespace vnetfs::sim::features {
 

@@ -2,7 +2,7 @@
 
 #include <filesystem>
 
-#include "node/client/remote_quotas.h"
+#include "node/client/remote/remote_quotas.h"
 
 namespace vnetfs::sim::features {
 

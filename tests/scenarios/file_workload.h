@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "node/client/remote_metadata_client.h"
-#include "node/transfer/fetcher.h"
-#include "node/transfer/storer.h"
+#include "node/client/remote/remote_metadata_client.h"
+#include "node/client/transfer/fetcher.h"
+#include "node/client/transfer/storer.h"
 #include "tests/sim/world.h"
 
 namespace vnetfs::sim {

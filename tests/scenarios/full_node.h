@@ -8,11 +8,11 @@
 #include <string>
 #include <vector>
 
-#include "node/client/remote_namespace.h"
-#include "node/client/session.h"
+#include "node/client/remote/remote_namespace.h"
+#include "node/client/remote/session.h"
+#include "node/client/transfer/fetcher.h"
+#include "node/client/transfer/storer.h"
 #include "node/node.h"
-#include "node/transfer/fetcher.h"
-#include "node/transfer/storer.h"
 #include "tests/sim/drive.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/program.h"

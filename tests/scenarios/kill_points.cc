@@ -1,7 +1,7 @@
 // A process ends at each named step of a store or a fetch: nodes, which restart, and clients, which do not.
 // Acknowledged files must be complete, others complete or absent, and what failed operations left behind must be
 // reclaimed.
-#include "node/protocol/kill_points.h"
+#include "node/model/protocol/kill_points.h"
 
 #include <set>
 

@@ -3,7 +3,7 @@
 // complete, and no line is there twice. No two mounts succeed in writing the same number.
 #include <charconv>
 
-#include "node/mount/mount.h"
+#include "node/client/mount/mount.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/scenario.h"

@@ -4,7 +4,7 @@
 #include <array>
 
 #include "base/join_or_cancel.h"
-#include "node/mount/mount.h"
+#include "node/client/mount/mount.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/scenarios/join_and_drain.h"
 #include "tests/scenarios/killed_at_end.h"

@@ -1,8 +1,8 @@
 // Clients add to a tree with nested quotas in every way, while it is renamed and nodes fail: it must fill up, and not
 // exceed its quotas by more than is promised. In another tree they replace and remove files that always fit its quota,
 // if only just: nothing may be refused there.
-#include "node/client/remote_quotas.h"
-#include "node/transfer/file_editor.h"
+#include "node/client/remote/remote_quotas.h"
+#include "node/client/transfer/file_editor.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/dice.h"

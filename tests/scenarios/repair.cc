@@ -4,7 +4,7 @@
 #include <set>
 
 #include "base/hash.h"
-#include "node/namespace/audit.h"
+#include "node/server/namespace/audit.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/repair_node.h"
 #include "tests/sim/scenario.h"

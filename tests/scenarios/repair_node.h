@@ -6,10 +6,10 @@
 #include <memory>
 #include <optional>
 
-#include "node/inventory/inventory_client.h"
-#include "node/maintenance/maintenance_scan.h"
-#include "node/repair/copier.h"
-#include "node/repair/repair_client.h"
+#include "node/managers/inventory/inventory_client.h"
+#include "node/managers/maintenance/maintenance_scan.h"
+#include "node/managers/replication/copier.h"
+#include "node/managers/replication/repair_client.h"
 #include "tests/scenarios/storage_node.h"
 
 namespace vnetfs::sim {

@@ -6,10 +6,10 @@
 #include <map>
 #include <set>
 
+#include "node/gateway/objects/object_writer.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/scenario.h"
-#include "tools/gateway/object_writer.h"
 
 namespace vnetfs::sim {
 

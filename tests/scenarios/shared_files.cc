@@ -2,8 +2,8 @@
 // nodes and clients are killed. All changes of a file must have a common order, and none fails because of the others.
 // One scenario uses complete nodes, of which one joins and one is drained; the other uses records in memory that are
 // often busy or return unknown outcomes.
-#include "node/transfer/file_editor.h"
-#include "node/transfer/file_reader.h"
+#include "node/client/transfer/file_editor.h"
+#include "node/client/transfer/file_reader.h"
 #include "tests/scenarios/edit_history.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/join_and_drain.h"

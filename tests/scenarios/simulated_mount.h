@@ -5,7 +5,7 @@
 #include <map>
 #include <string>
 
-#include "node/mount/mount.h"
+#include "node/client/mount/mount.h"
 #include "tests/scenarios/full_node.h"
 
 namespace vnetfs::sim {

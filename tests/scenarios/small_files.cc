@@ -3,7 +3,7 @@
 // stays behind.
 #include "base/semaphore.h"
 #include "base/task_group.h"
-#include "node/client/store_with_retries.h"
+#include "node/client/remote/store_with_retries.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/scenario.h"

@@ -5,7 +5,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "net/basic_service.h"
-#include "node/access/rights.h"
+#include "node/model/access/rights.h"
 #include "tests/scenarios/open_handshaker.h"
 #include "tests/sim/dice.h"
 #include "tests/sim/world.h"

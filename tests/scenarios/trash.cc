@@ -6,7 +6,7 @@
 #include <optional>
 #include <set>
 
-#include "node/client/remote_trash.h"
+#include "node/client/remote/remote_trash.h"
 #include "tests/scenarios/deep_check.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/dice.h"

@@ -2,7 +2,7 @@
 // second node dies: chunks with only one copy left must be copied at once.
 #include <algorithm>
 
-#include "node/schema/keys.h"
+#include "node/model/schema/keys.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/repair_node.h"
 #include "tests/sim/scenario.h"

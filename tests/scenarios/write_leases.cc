@@ -6,7 +6,7 @@
 #include <charconv>
 
 #include "base/join_or_cancel.h"
-#include "node/mount/mount.h"
+#include "node/client/mount/mount.h"
 #include "tests/scenarios/deep_check.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/silent_client.h"

@@ -4,8 +4,8 @@
 #include <array>
 
 #include "net/messages/read_records.h"
-#include "node/schema/chunk_record.h"
-#include "node/schema/keys.h"
+#include "node/model/schema/chunk_record.h"
+#include "node/model/schema/keys.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/scenario.h"

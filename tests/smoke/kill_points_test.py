@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Real processes are killed exactly at each kill point (node/protocol/kill_points.h) while files are stored, replaced and fetched:
+"""Real processes are killed exactly at each kill point (node/model/protocol/kill_points.h) while files are stored, replaced and fetched:
 either a node, which is restarted, or the client. Acknowledged files must be complete; others may be absent, old or new. In
 the end all records agree, and failed operations take no space.
 

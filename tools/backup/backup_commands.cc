@@ -7,9 +7,9 @@
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
-#include "node/schema/file_description.h"
-#include "node/schema/path.h"
-#include "node/schema/snapshot.h"
+#include "node/model/schema/file_description.h"
+#include "node/model/schema/path.h"
+#include "node/model/schema/snapshot.h"
 #include "tools/backup/create.h"
 #include "tools/backup/prune.h"
 #include "tools/backup/restore.h"

@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "node/schema/patches.h"
-#include "node/transfer/stream.h"
+#include "node/client/transfer/stream.h"
+#include "node/model/schema/patches.h"
 #include "tools/backup/repository.h"
 
 namespace vnetfs::backup {

@@ -5,7 +5,7 @@
 
 #include "base/hash.h"
 #include "base/pending_result.h"
-#include "node/protocol/directory_address.h"
+#include "node/model/protocol/directory_address.h"
 #include "tools/backup/entry_reader.h"
 #include "tools/backup/file_saver.h"
 #include "tools/backup/policies.h"

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "net/messages/mounts.h"
-#include "node/client/store_with_retries.h"
-#include "node/protocol/wire.h"
-#include "node/transfer/storer.h"
+#include "node/client/remote/store_with_retries.h"
+#include "node/client/transfer/storer.h"
+#include "node/model/protocol/wire.h"
 #include "tools/backup/content_source.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/temporary_name.h"

@@ -4,8 +4,8 @@
 
 #include "base/hash.h"
 #include "base/join_or_cancel.h"
-#include "node/schema/patches.h"
-#include "node/transfer/cached_nodes.h"
+#include "node/client/transfer/cached_nodes.h"
+#include "node/model/schema/patches.h"
 
 namespace vnetfs::backup {
 

@@ -6,7 +6,7 @@
 
 #include "base/event.h"
 #include "base/token_bucket.h"
-#include "node/transfer/file_extents.h"
+#include "node/client/transfer/file_extents.h"
 #include "tools/backup/object_writer.h"
 #include "tools/remote/progress.h"
 #include "tools/remote/remote.h"

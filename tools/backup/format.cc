@@ -6,10 +6,10 @@
 #include "base/hash.h"
 #include "chunker/aead.h"
 #include "chunker/compress.h"
-#include "node/schema/content_attributes.h"
-#include "node/schema/patches.h"
-#include "node/schema/path.h"
-#include "node/schema/xattrs.h"
+#include "node/model/schema/content_attributes.h"
+#include "node/model/schema/patches.h"
+#include "node/model/schema/path.h"
+#include "node/model/schema/xattrs.h"
 
 namespace vnetfs::backup {
 

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "chunker/keys.h"
-#include "node/schema/inode.h"
-#include "node/schema/quota.h"
-#include "node/schema/trash.h"
+#include "node/model/schema/inode.h"
+#include "node/model/schema/quota.h"
+#include "node/model/schema/trash.h"
 
 namespace vnetfs::backup {
 

@@ -1,8 +1,8 @@
 #include "tools/backup/policies.h"
 
 #include "net/messages/policies.h"
-#include "node/client/remote_quotas.h"
-#include "node/client/remote_trash.h"
+#include "node/client/remote/remote_quotas.h"
+#include "node/client/remote/remote_trash.h"
 #include "tools/remote/file_text.h"
 
 namespace vnetfs::backup {

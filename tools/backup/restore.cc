@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
-#include "node/protocol/directory_address.h"
-#include "node/schema/snapshot.h"
+#include "node/model/protocol/directory_address.h"
+#include "node/model/schema/snapshot.h"
 #include "tools/backup/entry_reader.h"
 #include "tools/backup/file_restorer.h"
 #include "tools/backup/policies.h"

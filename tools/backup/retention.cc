@@ -6,7 +6,7 @@
 #include <optional>
 #include <set>
 
-#include "node/schema/file_description.h"
+#include "node/model/schema/file_description.h"
 
 namespace vnetfs::backup {
 

@@ -4,9 +4,9 @@
 
 #include <array>
 
-#include "node/schema/session.h"
-#include "node/schema/snapshot.h"
-#include "node/schema/temporary_snapshot.h"
+#include "node/model/schema/session.h"
+#include "node/model/schema/snapshot.h"
+#include "node/model/schema/temporary_snapshot.h"
 #include "tools/remote/file_text.h"
 
 namespace vnetfs::backup {

@@ -1,4 +1,4 @@
-// A snapshot that lasts as long as this client does (node/schema/temporary_snapshot.h).
+// A snapshot that lasts as long as this client does (node/model/schema/temporary_snapshot.h).
 #pragma once
 
 #include <string>

@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "base/network.h"
 #include "base/time.h"
-#include "node/access/access_key.h"
+#include "node/model/access/access_key.h"
 #include "tools/cli/command.h"
 
 namespace vnetfs::cli {

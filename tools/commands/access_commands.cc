@@ -4,8 +4,8 @@
 
 #include "base/units.h"
 #include "net/messages/key_secrets.h"
-#include "node/access/s3_secret.h"
-#include "node/schema/file_description.h"
+#include "node/model/access/s3_secret.h"
+#include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/shared_commands.h"

@@ -4,7 +4,7 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
-#include "node/client/remote_trash.h"
+#include "node/client/remote/remote_trash.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/doctor.h"

@@ -5,9 +5,9 @@
 #include <set>
 
 #include "dht/ring/analysis.h"
-#include "node/client/session.h"
-#include "node/client/space_left.h"
-#include "node/scan/tolerance.h"
+#include "node/client/remote/session.h"
+#include "node/client/remote/space_left.h"
+#include "node/server/scan/tolerance.h"
 #include "tools/cli/text_table.h"
 
 namespace vnetfs {

@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
-#include "node/client/remote_quotas.h"
+#include "node/client/remote/remote_quotas.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"

@@ -2,7 +2,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
-#include "node/schema/file_description.h"
+#include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/shared_commands.h"

@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
-#include "node/client/remote_trash.h"
+#include "node/client/remote/remote_trash.h"
 #include "tools/cli/output.h"
 
 namespace vnetfs {

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "node/schema/trash.h"
+#include "node/model/schema/trash.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs {

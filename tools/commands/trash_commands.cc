@@ -8,8 +8,8 @@
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
-#include "node/client/remote_trash.h"
-#include "node/schema/file_description.h"
+#include "node/client/remote/remote_trash.h"
+#include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"

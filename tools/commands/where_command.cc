@@ -4,8 +4,8 @@
 
 #include "chunker/manifest_reader.h"
 #include "dht/partition/key_space.h"
-#include "node/schema/patches.h"
-#include "node/transfer/chunk_reader.h"
+#include "node/client/transfer/chunk_reader.h"
+#include "node/model/schema/patches.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/shared_commands.h"

@@ -5,10 +5,10 @@
 #include <string>
 #include <string_view>
 
-#include "node/client/client_parts.h"
+#include "node/client/remote/client_parts.h"
+#include "node/gateway/http/http_connection.h"
+#include "node/gateway/http/reply.h"
 #include "tools/console/authenticator.h"
-#include "tools/gateway/http_connection.h"
-#include "tools/gateway/reply.h"
 
 namespace vnetfs::console {
 

@@ -4,10 +4,10 @@
 #include <memory>
 #include <string>
 
-#include "node/access/rights.h"
+#include "node/gateway/http/http_message.h"
+#include "node/gateway/http/key_clients.h"
+#include "node/model/access/rights.h"
 #include "tools/console/sessions.h"
-#include "tools/gateway/http_message.h"
-#include "tools/gateway/key_clients.h"
 
 namespace vnetfs::console {
 

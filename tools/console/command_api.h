@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "node/gateway/http/transfer_limits.h"
 #include "tools/cli/command.h"
 #include "tools/console/api.h"
-#include "tools/gateway/transfer_limits.h"
 
 namespace vnetfs::console {
 

@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "node/gateway/objects/download.h"
+#include "node/gateway/rest_service.h"
 #include "tools/console/assets.h"
 #include "tools/console/command_api.h"
 #include "tools/console/file_api.h"
 #include "tools/console/live_reports.h"
-#include "tools/gateway/download.h"
-#include "tools/gateway/rest_service.h"
 
 namespace vnetfs::console {
 

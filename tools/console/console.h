@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/id.h"
-#include "tools/gateway/node_pages.h"
+#include "node/gateway/http/node_pages.h"
 
 namespace vnetfs::console {
 

@@ -5,14 +5,14 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "node/access/s3_secret.h"
-#include "node/schema/file_description.h"
-#include "node/schema/path.h"
-#include "tools/gateway/dates.h"
-#include "tools/gateway/download.h"
-#include "tools/gateway/object_metadata.h"
-#include "tools/gateway/signature.h"
-#include "tools/gateway/uri.h"
+#include "node/gateway/http/dates.h"
+#include "node/gateway/http/uri.h"
+#include "node/gateway/objects/download.h"
+#include "node/gateway/objects/object_metadata.h"
+#include "node/gateway/s3/signature.h"
+#include "node/model/access/s3_secret.h"
+#include "node/model/schema/file_description.h"
+#include "node/model/schema/path.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
 

@@ -1,8 +1,8 @@
 // The parts of the API about files that are no commands. The parameter `path` names the file or directory.
 #pragma once
 
+#include "node/gateway/http/transfer_limits.h"
 #include "tools/console/api.h"
-#include "tools/gateway/transfer_limits.h"
 
 namespace vnetfs::console {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/gateway/http/transfer_limits.h"
 #include "tools/console/reports.h"
-#include "tools/gateway/transfer_limits.h"
 
 namespace vnetfs::console {
 

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "node/client/client_parts.h"
+#include "node/client/remote/client_parts.h"
 
 namespace vnetfs::console {
 

@@ -13,8 +13,8 @@
 #include <sstream>
 
 #include "base/network.h"
-#include "node/access/access_key.h"
-#include "node/access/s3_secret.h"
+#include "node/model/access/access_key.h"
+#include "node/model/access/s3_secret.h"
 
 namespace vnetfs::dev {
 

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "node/mount/mount_acls.h"
+#include "node/client/mount/mount_acls.h"
 #include "tools/mount/fuse_requests.h"
 
 namespace vnetfs::mount {

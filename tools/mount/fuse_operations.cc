@@ -7,8 +7,8 @@
 #include <cerrno>
 #include <cstring>
 
-#include "node/mount/mount_acls.h"
-#include "node/mount/snapshot_inodes.h"
+#include "node/client/mount/mount_acls.h"
+#include "node/client/mount/snapshot_inodes.h"
 #include "tools/mount/fuse_requests.h"
 #include "tools/mount/mounted_path.h"
 

@@ -10,7 +10,7 @@
 
 #include "base/task_group.h"
 #include "net/messages/mount_reports.h"
-#include "node/mount/mount.h"
+#include "node/client/mount/mount.h"
 #include "tools/mount/connection_guard.h"
 #include "tools/mount/notifier.h"
 

@@ -4,8 +4,8 @@
 #include <cerrno>
 #include <limits>
 
-#include "node/mount/snapshot_inodes.h"
-#include "node/schema/quota.h"
+#include "node/client/mount/snapshot_inodes.h"
+#include "node/model/schema/quota.h"
 #include "tools/mount/fuse_server.h"
 
 namespace vnetfs::mount {

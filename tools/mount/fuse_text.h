@@ -4,8 +4,8 @@
 #include <sys/stat.h>
 
 #include "base/error.h"
-#include "node/mount/file_status.h"
-#include "node/mount/mount.h"
+#include "node/client/mount/file_status.h"
+#include "node/client/mount/mount.h"
 
 namespace vnetfs::mount {
 

@@ -1,7 +1,7 @@
 // Limits the memory for inodes. By itself, the kernel forgets them only when the whole machine is short of memory.
 #pragma once
 
-#include "node/mount/mount.h"
+#include "node/client/mount/mount.h"
 #include "tools/mount/fuse_server.h"
 
 namespace vnetfs::mount {

@@ -8,9 +8,9 @@
 #include <tuple>
 #include <vector>
 
-#include "node/client/remote_trash.h"
-#include "node/mount/file_status.h"
-#include "node/mount/inode_table.h"
+#include "node/client/mount/file_status.h"
+#include "node/client/mount/inode_table.h"
+#include "node/client/remote/remote_trash.h"
 
 namespace vnetfs::mount {
 

@@ -5,7 +5,7 @@
 #include <set>
 
 #include "dht/partition/key_space.h"
-#include "node/client/space_left.h"
+#include "node/client/remote/space_left.h"
 #include "tools/cli/text_table.h"
 
 namespace vnetfs::remote {

@@ -3,11 +3,11 @@
 #include <algorithm>
 
 #include "net/messages/mounts.h"
-#include "node/mount/posix_acl.h"
-#include "node/protocol/wire.h"
-#include "node/schema/content_attributes.h"
-#include "node/schema/path.h"
-#include "node/schema/snapshot.h"
+#include "node/model/protocol/wire.h"
+#include "node/model/schema/content_attributes.h"
+#include "node/model/schema/path.h"
+#include "node/model/schema/posix_acl.h"
+#include "node/model/schema/snapshot.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/hard_links.h"
 #include "tools/remote/parallel_transfers.h"

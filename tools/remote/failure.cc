@@ -1,7 +1,7 @@
 #include "tools/remote/failure.h"
 
-#include "node/schema/path.h"
-#include "node/schema/quota.h"
+#include "node/model/schema/path.h"
+#include "node/model/schema/quota.h"
 #include "tools/remote/file_text.h"
 
 namespace vnetfs::remote {

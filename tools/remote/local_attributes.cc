@@ -9,7 +9,7 @@
 #include <cerrno>
 #include <ranges>
 
-#include "node/mount/posix_acl.h"
+#include "node/model/schema/posix_acl.h"
 #include "tools/remote/local_io.h"
 
 namespace vnetfs::remote {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/env.h"
-#include "node/schema/inode.h"
+#include "node/model/schema/inode.h"
 
 namespace vnetfs::remote {
 

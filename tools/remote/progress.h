@@ -6,7 +6,7 @@
 #include <string>
 
 #include "base/clock.h"
-#include "node/transfer/stream.h"
+#include "node/client/transfer/stream.h"
 
 namespace vnetfs::remote {
 

@@ -5,7 +5,7 @@
 #include <memory>
 #include <optional>
 
-#include "node/client/client_parts.h"
+#include "node/client/remote/client_parts.h"
 #include "tools/cli/command.h"
 #include "tools/cli/connection.h"
 #include "tools/remote/failure.h"

@@ -5,7 +5,7 @@
 #include <cerrno>
 #include <optional>
 
-#include "node/client/store_with_retries.h"
+#include "node/client/remote/store_with_retries.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/local_io.h"
 

@@ -5,7 +5,7 @@
 #include <cerrno>
 
 #include "net/messages/mounts.h"
-#include "node/protocol/wire.h"
+#include "node/model/protocol/wire.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/local_io.h"
 #include "tools/remote/temporary_name.h"

@@ -5,7 +5,7 @@
 #include <cerrno>
 #include <filesystem>
 
-#include "node/schema/snapshot.h"
+#include "node/model/schema/snapshot.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/hard_links.h"
 #include "tools/remote/local_attributes.h"

@@ -1,6 +1,6 @@
 #include "tools/remote/target.h"
 
-#include "node/schema/path.h"
+#include "node/model/schema/path.h"
 #include "tools/remote/file_text.h"
 
 namespace vnetfs::remote {

@@ -6,8 +6,8 @@
 #include <algorithm>
 
 #include "base/hash.h"
-#include "node/transfer/fetcher.h"
-#include "node/transfer/storer.h"
+#include "node/client/transfer/fetcher.h"
+#include "node/client/transfer/storer.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/local_io.h"

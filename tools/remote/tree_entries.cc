@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "net/messages/trees.h"
-#include "node/schema/path.h"
+#include "node/model/schema/path.h"
 
 namespace vnetfs::remote {
 

@@ -1,4 +1,4 @@
-#include "node/protocol/directory_address.h"
+#include "node/model/protocol/directory_address.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/local_tree.h"
 #include "tools/remote/parallel_transfers.h"

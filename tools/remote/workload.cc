@@ -12,9 +12,9 @@
 #include "base/join_or_cancel.h"
 #include "base/limits.h"
 #include "base/task_group.h"
-#include "node/client/remote_trash.h"
-#include "node/transfer/fetcher.h"
-#include "node/transfer/storer.h"
+#include "node/client/remote/remote_trash.h"
+#include "node/client/transfer/fetcher.h"
+#include "node/client/transfer/storer.h"
 
 namespace vnetfs::remote {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "node/schema/keys.h"
+#include "node/model/schema/keys.h"
 #include "tools/salvage/metadata.h"
 
 namespace vnetfs::salvage {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <map>
 
-#include "node/schema/patches.h"
+#include "node/model/schema/patches.h"
 
 namespace vnetfs::salvage {
 

@@ -6,8 +6,8 @@
 
 #include "base/semaphore.h"
 #include "base/task_group.h"
-#include "node/schema/inode.h"
-#include "node/schema/write_log.h"
+#include "node/model/schema/inode.h"
+#include "node/model/schema/write_log.h"
 #include "tools/remote/progress.h"
 #include "tools/salvage/chunk_copies.h"
 #include "tools/salvage/report.h"

@@ -7,7 +7,7 @@
 
 #include "base/hash.h"
 #include "dht/groups/recoveries.h"
-#include "node/schema/keys.h"
+#include "node/model/schema/keys.h"
 
 namespace vnetfs::salvage {
 

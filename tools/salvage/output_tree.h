@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "node/schema/inode.h"
+#include "node/model/schema/inode.h"
 #include "tools/remote/local_io.h"
 #include "tools/salvage/report.h"
 

@@ -3,7 +3,7 @@
 #include <set>
 #include <unordered_set>
 
-#include "node/schema/path.h"
+#include "node/model/schema/path.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/parallel_transfers.h"
 #include "tools/salvage/directories.h"

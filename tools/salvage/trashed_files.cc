@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "node/schema/path.h"
-#include "node/schema/trash.h"
+#include "node/model/schema/path.h"
+#include "node/model/schema/trash.h"
 #include "tools/salvage/directories.h"
 
 namespace vnetfs::salvage {

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "node/schema/inode.h"
+#include "node/model/schema/inode.h"
 #include "tools/salvage/metadata.h"
 
 namespace vnetfs::salvage {

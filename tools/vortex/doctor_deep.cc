@@ -5,8 +5,8 @@
 #include <nlohmann/json.hpp>
 
 #include "net/messages/read_records.h"
-#include "node/namespace/audit.h"
-#include "node/transfer/chunk_reader.h"
+#include "node/client/transfer/chunk_reader.h"
+#include "node/server/namespace/audit.h"
 #include "tools/cli/output.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"

@@ -1,7 +1,7 @@
 // Commands that read directories and file attributes.
 #include <nlohmann/json.hpp>
 
-#include "node/schema/file_description.h"
+#include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"

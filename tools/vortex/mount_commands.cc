@@ -4,9 +4,9 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
-#include "node/client/client_session.h"
-#include "node/client/space_left.h"
-#include "node/mount/activity_reports.h"
+#include "node/client/mount/activity_reports.h"
+#include "node/client/remote/client_session.h"
+#include "node/client/remote/space_left.h"
 #include "tools/cli/output.h"
 #include "tools/mount/background.h"
 #include "tools/mount/fuse_server.h"

@@ -2,7 +2,7 @@
 #include <nlohmann/json.hpp>
 
 #include "net/messages/sessions.h"
-#include "node/schema/file_description.h"
+#include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"

@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 #include <tuple>
 
-#include "node/schema/file_description.h"
+#include "node/model/schema/file_description.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"
 

@@ -1,9 +1,9 @@
 // Snapshots of directories. They appear as directories below PATH/.snapshots, where they are created and deleted.
 #include <nlohmann/json.hpp>
 
-#include "node/schema/file_description.h"
-#include "node/schema/path.h"
-#include "node/schema/snapshot.h"
+#include "node/model/schema/file_description.h"
+#include "node/model/schema/path.h"
+#include "node/model/schema/snapshot.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"

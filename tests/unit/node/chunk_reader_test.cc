@@ -1,5 +1,5 @@
 // How a client finds out that it needs tokens for chunks.
-#include "node/transfer/chunk_reader.h"
+#include "node/client/transfer/chunk_reader.h"
 
 #include "tests/unit/node/file_rig.h"
 

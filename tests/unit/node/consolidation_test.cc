@@ -1,5 +1,5 @@
 // Replacing the many uploads of a file that is changed again and again.
-#include "node/transfer/file_editor.h"
+#include "node/client/transfer/file_editor.h"
 #include "tests/unit/node/file_rig.h"
 
 namespace vnetfs::node {

@@ -1,9 +1,9 @@
 // The receiving side of repair: a node never keeps, confirms or acknowledges bytes that do not match the chunk's id.
-#include "node/repair/copier.h"
+#include "node/managers/replication/copier.h"
 
 #include "base/mac.h"
 #include "chunker/pack.h"
-#include "node/schema/chunk_record.h"
+#include "node/model/schema/chunk_record.h"
 #include "tests/unit/node/file_rig.h"
 #include "tests/unit/test.h"
 

@@ -1,8 +1,8 @@
 // Background copies are slowed down as far as clients need it, and no more.
-#include "node/throttle/copy_rate.h"
+#include "node/server/throttle/copy_rate.h"
 
 #include "base/task_group.h"
-#include "node/throttle/copy_throttle.h"
+#include "node/server/throttle/copy_throttle.h"
 #include "tests/unit/node/file_rig.h"
 
 namespace vnetfs::node {

@@ -1,8 +1,8 @@
 // Entries that a mount buffers under write leases on directories. In the simulator, only what needs no request takes no
 // time.
 #include "net/messages/directory_leases.h"
-#include "node/client/remote_quotas.h"
-#include "node/protocol/wire.h"
+#include "node/client/remote/remote_quotas.h"
+#include "node/model/protocol/wire.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/sim/fabric.h"
 #include "tests/unit/node/mount_rig.h"

@@ -1,5 +1,5 @@
 // The reserve on a node's disk, and disks that disappear.
-#include "node/disks/disk_monitor.h"
+#include "node/server/disks/disk_monitor.h"
 
 #include "base/limits.h"
 #include "tests/sim/drive.h"

@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <memory>
 
-#include "node/transfer/file_editor.h"
-#include "node/transfer/file_reader.h"
+#include "node/client/transfer/file_editor.h"
+#include "node/client/transfer/file_reader.h"
 #include "tests/sim/dice.h"
 #include "tests/unit/node/file_rig.h"
 

@@ -6,13 +6,13 @@
 #include <set>
 #include <string>
 
-#include "node/maintenance/garbage_collector.h"
-#include "node/namespace/audit.h"
-#include "node/service/file_service.h"
-#include "node/service/local_metadata_client.h"
-#include "node/snapshots/snapshots.h"
-#include "node/transfer/fetcher.h"
-#include "node/transfer/storer.h"
+#include "node/client/transfer/fetcher.h"
+#include "node/client/transfer/storer.h"
+#include "node/managers/maintenance/garbage_collector.h"
+#include "node/server/namespace/audit.h"
+#include "node/server/namespace/snapshots.h"
+#include "node/server/service/file_service.h"
+#include "node/server/service/local_metadata_client.h"
 #include "tests/sim/world.h"
 #include "tests/support/local_partition_client.h"
 #include "tests/support/local_records.h"

@@ -2,7 +2,7 @@
 #include <array>
 
 #include "chunker/pack.h"
-#include "node/transfer/file_reader.h"
+#include "node/client/transfer/file_reader.h"
 #include "tests/sim/dice.h"
 #include "tests/unit/node/file_rig.h"
 

@@ -1,4 +1,4 @@
-#include "node/recovery/forecast.h"
+#include "node/managers/recovery/forecast.h"
 
 #include "dht/groups/recoveries.h"
 #include "dht/raft/configuration.h"

@@ -2,9 +2,9 @@
 #include <set>
 
 #include "base/hash.h"
-#include "node/access/access_registry.h"
-#include "node/access/unfinished_uploads.h"
-#include "node/schema/batch_plan.h"
+#include "node/model/access/access_registry.h"
+#include "node/model/access/unfinished_uploads.h"
+#include "node/model/schema/batch_plan.h"
 #include "tests/unit/node/tree_rig.h"
 
 using namespace vnetfs;

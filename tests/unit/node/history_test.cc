@@ -1,4 +1,4 @@
-#include "node/admin/history.h"
+#include "node/server/admin/history.h"
 
 #include "tests/unit/test.h"
 

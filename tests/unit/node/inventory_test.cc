@@ -1,8 +1,8 @@
 // The content of a disk and the chunk records are reconciled.
-#include "node/inventory/inventory.h"
+#include "node/managers/inventory/inventory.h"
 #include "base/deadline.h"
 
-#include "node/inventory/inventory_client.h"
+#include "node/managers/inventory/inventory_client.h"
 #include "tests/unit/node/file_rig.h"
 
 namespace vnetfs::node {

@@ -1,7 +1,7 @@
 // Requests that reach a member after their client has stopped waiting for them, and has sent others.
 #include "net/messages/files.h"
-#include "node/protocol/wire.h"
-#include "node/schema/attempt.h"
+#include "node/model/protocol/wire.h"
+#include "node/model/schema/attempt.h"
 #include "tests/scenarios/silent_client.h"
 #include "tests/unit/node/mount_rig.h"
 #include "tests/unit/node/session_rig.h"

@@ -1,4 +1,4 @@
-#include "node/admin/limited_reports.h"
+#include "node/server/admin/limited_reports.h"
 
 #include "tests/unit/test.h"
 

@@ -1,5 +1,5 @@
 // A symbolic link gives no access key what the key lacks, whichever client follows it.
-#include "node/access/link_rights.h"
+#include "node/model/access/link_rights.h"
 
 #include <initializer_list>
 #include <set>

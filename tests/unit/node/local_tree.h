@@ -4,7 +4,7 @@
 #include <map>
 #include <string>
 
-#include "node/schema/inode.h"
+#include "node/model/schema/inode.h"
 
 namespace vnetfs::node {
 

@@ -1,5 +1,5 @@
 // File locks behave as in POSIX: compared with a model that has a state for every byte and owner.
-#include "node/sessions/lock_rules.h"
+#include "node/model/protocol/lock_rules.h"
 
 #include <array>
 

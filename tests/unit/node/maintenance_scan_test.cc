@@ -1,5 +1,5 @@
 // Maintenance scans: a new leader scans a partition at once, and its counts stay valid until a relevant change.
-#include "node/maintenance/maintenance_scan.h"
+#include "node/managers/maintenance/maintenance_scan.h"
 
 #include "base/hash.h"
 #include "tests/unit/base/manual_clock.h"

@@ -1,5 +1,5 @@
 // Times of access, watched files, copies of ranges, and the reports of mounts.
-#include "node/sessions/mount_reports.h"
+#include "node/server/sessions/mount_reports.h"
 #include "tests/sim/fabric.h"
 #include "tests/unit/node/mount_rig.h"
 

@@ -5,7 +5,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "node/mount/mount.h"
+#include "node/client/mount/mount.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/sim/world.h"
 #include "tests/unit/test.h"

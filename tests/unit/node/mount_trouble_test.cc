@@ -1,7 +1,7 @@
 // What programs have written to a mount is stored, or they are told: when files are removed and restored, and when the
 // cluster is in trouble.
 #include "net/messages/members.h"
-#include "node/client/remote_trash.h"
+#include "node/client/remote/remote_trash.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/unit/node/mount_rig.h"
 

@@ -1,4 +1,4 @@
-#include "node/namespace/namespace.h"
+#include "node/server/namespace/namespace.h"
 
 #include <set>
 

@@ -1,4 +1,4 @@
-#include "node/metadata/partners.h"
+#include "node/server/metadata/partners.h"
 
 #include "tests/unit/test.h"
 

@@ -1,4 +1,4 @@
-#include "node/schema/patches.h"
+#include "node/model/schema/patches.h"
 
 #include <algorithm>
 

@@ -1,9 +1,9 @@
 // Quotas on several nodes that share records in memory, and access control lists.
-#include "node/quotas/quotas.h"
+#include "node/server/quotas/quotas.h"
 
 #include <list>
 
-#include "node/mount/posix_acl.h"
+#include "node/model/schema/posix_acl.h"
 #include "tests/unit/node/tree_rig.h"
 
 using namespace vnetfs;

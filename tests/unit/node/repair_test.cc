@@ -1,5 +1,5 @@
 // Repair creates missing copies on the owners and removes misplaced ones.
-#include "node/repair/repair_manager.h"
+#include "node/managers/replication/repair_manager.h"
 
 #include "base/hash.h"
 #include "tests/unit/node/file_rig.h"

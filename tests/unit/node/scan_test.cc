@@ -1,10 +1,10 @@
 // Scans take no record as absent because it is large or cannot be read, and count what may fail.
-#include "node/scan/partition_scan.h"
+#include "node/server/scan/partition_scan.h"
 
 #include "base/hash.h"
-#include "node/inventory/inventory.h"
-#include "node/removal/removal_check.h"
-#include "node/scan/tolerance.h"
+#include "node/managers/inventory/inventory.h"
+#include "node/managers/removal/removal_check.h"
+#include "node/server/scan/tolerance.h"
 #include "tests/unit/node/file_rig.h"
 
 namespace vnetfs::node {

@@ -1,13 +1,13 @@
 // The encoding of all file system records. If a line changes, existing data becomes unreadable.
 #include <sstream>
 
-#include "node/schema/attempt.h"
-#include "node/schema/chunk_record.h"
-#include "node/schema/keys.h"
-#include "node/schema/session.h"
-#include "node/schema/snapshot.h"
-#include "node/schema/trash.h"
-#include "node/schema/write_lease.h"
+#include "node/model/schema/attempt.h"
+#include "node/model/schema/chunk_record.h"
+#include "node/model/schema/keys.h"
+#include "node/model/schema/session.h"
+#include "node/model/schema/snapshot.h"
+#include "node/model/schema/trash.h"
+#include "node/model/schema/write_lease.h"
 #include "tests/unit/node/golden_schema.h"
 #include "tests/unit/test.h"
 

@@ -1,7 +1,7 @@
 // A file system in one process with client sessions.
 #pragma once
 
-#include "node/sessions/session_service.h"
+#include "node/server/sessions/session_service.h"
 #include "tests/unit/node/file_rig.h"
 
 namespace vnetfs::node {

@@ -1,4 +1,4 @@
-#include "node/snapshots/snapshots.h"
+#include "node/server/namespace/snapshots.h"
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 // The trash in the directory tree, and in a simulated cluster.
-#include "node/client/remote_trash.h"
-#include "node/trash/snapshot_schedule.h"
+#include "node/client/remote/remote_trash.h"
+#include "node/managers/trash/snapshot_schedule.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/unit/node/file_rig.h"
 #include "tests/unit/node/mount_rig.h"

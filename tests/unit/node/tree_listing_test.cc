@@ -1,9 +1,9 @@
 // Whole trees: listing them page by page, and their balance over the partitions.
-#include "node/namespace/tree_listing.h"
+#include "node/server/namespace/tree_listing.h"
 
 #include <algorithm>
 
-#include "node/metadata/partition_sizes.h"
+#include "node/server/metadata/partition_sizes.h"
 #include "tests/sim/dice.h"
 #include "tests/unit/node/file_rig.h"
 

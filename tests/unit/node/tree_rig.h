@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "node/namespace/namespace.h"
+#include "node/server/namespace/namespace.h"
 #include "tests/sim/world.h"
 #include "tests/support/local_records.h"
 #include "tests/unit/test.h"

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "chunker/pack.h"
-#include "node/access/rights.h"
+#include "node/model/access/rights.h"
 #include "tests/unit/node/file_rig.h"
 
 using namespace vnetfs;

@@ -1,4 +1,4 @@
-#include "node/mount/write_buffer.h"
+#include "node/client/mount/write_buffer.h"
 
 #include "base/limits.h"
 #include "tests/sim/dice.h"

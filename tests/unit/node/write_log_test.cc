@@ -1,11 +1,11 @@
 // Scattered overwrites of large files: write logs, their compaction, and series of uploads.
-#include "node/schema/write_log.h"
+#include "node/model/schema/write_log.h"
 
-#include "node/access/file_layout.h"
-#include "node/schema/patches.h"
-#include "node/schema/upload_series.h"
-#include "node/transfer/file_editor.h"
-#include "node/transfer/file_reader.h"
+#include "node/client/transfer/file_editor.h"
+#include "node/client/transfer/file_reader.h"
+#include "node/model/access/file_layout.h"
+#include "node/model/schema/patches.h"
+#include "node/model/schema/upload_series.h"
 #include "tests/sim/dice.h"
 #include "tests/unit/node/file_rig.h"
 

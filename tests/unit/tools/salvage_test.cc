@@ -1,7 +1,7 @@
 #include <filesystem>
 
 #include "dht/partition/state_stream.h"
-#include "node/schema/keys.h"
+#include "node/model/schema/keys.h"
 #include "tests/unit/base/real_world.h"
 #include "tests/unit/tools/support.h"
 #include "tools/cli/event_loop.h"

@@ -1,0 +1,92 @@
+#include "node/client/mount/access_times.h"
+
+#include "base/deadline.h"
+#include "base/join_or_cancel.h"
+#include "node/client/mount/open_file.h"
+#include "node/model/protocol/access_time.h"
+
+namespace vnetfs::node {
+
+namespace {
+constexpr std::size_t kAccessesAtOnce = 16;
+constexpr Duration kAccessCheckPeriod = seconds(1), kAccessStopMax = seconds(5);
+}  // namespace
+
+void AccessTimes::note_read(MountedInode& inode) {
+  const OpenFile& file = *inode.file;
+  if (inode.snapshot || file.handle.empty() || file.removed || group_.cancelled()) return;
+  const FileTime now = env_.clock().wall_now().time_since_epoch().count();
+  const FileStatus status = shown(inode, file.status());
+  if (!is_access_due(now, status.accessed, status.modified, status.changed)) return;
+  if (pending_.size() >= kPendingMax && !pending_.contains(inode.id)) return;
+  Pending& pending = pending_[inode.id];
+  pending.handle = file.handle;
+  if (inode.names != nullptr) pending.directory = inode.names->directory->id;
+  pending.read = inode.read = now;
+  if (!std::exchange(waiting_, true)) group_.spawn(store_later());
+}
+
+void AccessTimes::forget(MountedInode& inode) {
+  pending_.erase(inode.id);
+  inode.read = 0;
+}
+
+FileStatus AccessTimes::shown(const MountedInode& inode, FileStatus status) const {
+  if (auto pending = pending_.find(inode.id); pending != pending_.end()) {
+    status.accessed = std::max(status.accessed, pending->second.read);
+  } else if (inode.read != 0 && inode.read >= status.changed) {
+    // What the mount keeps of a file does not show that the time was stored, since the version is the same.
+    status.accessed = std::max(status.accessed, inode.read);
+  }
+  return status;
+}
+
+Task<void> AccessTimes::store_later() {
+  Status alive;
+  while (alive.ok() && !pending_.empty()) {
+    const Instant due = env_.now() + kStoreAfter;
+    do {
+      alive = co_await sleep_for(env_, kAccessCheckPeriod);
+    } while (alive.ok() && env_.now() < due && pending_.size() < kPendingMax / 2);
+    if (alive.ok()) alive = co_await store_all();
+  }
+  waiting_ = false;
+}
+
+Task<Status> AccessTimes::store_all() {
+  std::vector<Id> left;
+  for (const auto& [file, pending] : pending_) left.push_back(file);
+  std::set<Id> refused;
+  TaskGroup requests(env_.loop());
+  for (std::size_t i = 0; i < kAccessesAtOnce; ++i) requests.spawn(store_some(left, refused));
+  co_await join_or_cancel(requests);
+  if (requests.cancelled()) co_return Code::cancelled;
+  co_return Status();
+}
+
+Task<void> AccessTimes::store_some(std::vector<Id>& left, std::set<Id>& refused) {
+  while (!left.empty()) {
+    const Id file = left.back();
+    left.pop_back();
+    auto found = pending_.find(file);
+    if (found == pending_.end()) continue;
+    const Pending pending = found->second;
+    if (!refused.contains(pending.directory)) {
+      auto set =
+          co_await client_.names().set(pending.handle, false, access_by_reading(pending.read), client_.timeout());
+      if (set.is(Code::cancelled)) co_return;
+      if (set.is(Code::permission_denied)) refused.insert(pending.directory);
+      // The cluster is in trouble: this one is given up, and the others wait.
+      if (!set.ok() && may_succeed(set.error())) left.clear();
+    }
+    found = pending_.find(file);
+    if (found != pending_.end() && found->second.read == pending.read) pending_.erase(found);
+  }
+}
+
+Task<void> AccessTimes::stop() {
+  co_await group_.stop();
+  if (!pending_.empty()) (void)(co_await with_timeout<void>(env_, kAccessStopMax, store_all())).ok();
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,74 @@
+// fallocate(). Chunks are never overwritten, so space cannot be set aside for later writes: this finds out whether the
+// range would fit now. A quota counts the sizes of files, so there a new size is a reservation.
+#include <algorithm>
+
+#include "node/client/mount/mount.h"
+#include "node/model/schema/quota.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kHolesCountedMax = 1024;
+
+// The bytes of the range that are in holes or behind the end of the file; at least that many.
+Task<Result<std::uint64_t>> bytes_without_data(OpenFiles& files, OpenFiles::Use& use, std::uint64_t offset,
+                                               std::uint64_t end) {
+  const std::uint64_t inside = std::clamp(use->size(), offset, end);
+  std::uint64_t bytes = end - inside;
+  for (std::size_t holes = 0; offset < inside && holes < kHolesCountedMax; ++holes) {
+    auto data = co_await files.find(use, offset, false);
+    if (data.is(Code::not_found)) data = inside;
+    if (!data.ok()) co_return data.error();
+    bytes += std::min(*data, inside) - offset;
+    if (*data >= inside) break;
+    CO_ASSIGN_OR_RETURN(offset, co_await files.find(use, *data, true));
+  }
+  co_return bytes;
+}
+
+}  // namespace
+
+Task<Result<std::uint64_t>> Mount::copies_of(MountedInode& file) {
+  MountedInode& directory = file.directory() ? file : file.names != nullptr ? *file.names->directory : root();
+  const InodePin stays(table_, directory);
+  if (replicas_.directory != directory.id || env_.now() >= replicas_.until) {
+    CO_ASSIGN_OR_RETURN(const LookedUp found, co_await client_.find(directory, false));
+    replicas_.directory = directory.id;
+    replicas_.wanted = found.inode.policy.value_or(FilePolicy()).replicas;
+    replicas_.until = env_.now() + options_.files.valid;
+  }
+  co_return std::max<std::size_t>(session_.members().ring().owners(file.id, replicas_.wanted).size(), 1);
+}
+
+Task<Status> Mount::allocate(OpenFiles::Use& use, Allocation wanted) {
+  const std::uint64_t end = wanted.offset + wanted.length;
+  // Otherwise it fits with any number of copies.
+  if (wanted.length > wanted.free / UINT8_MAX) {
+    CO_ASSIGN_OR_RETURN(const std::uint64_t copies, co_await copies_of(use.inode()));
+    std::uint64_t needed = wanted.length;
+    if (needed > wanted.free / copies) {
+      CO_ASSIGN_OR_RETURN(needed, co_await bytes_without_data(files_, use, wanted.offset, end));
+    }
+    if (needed > wanted.free / copies) co_return Code::no_space;
+  }
+  if (end <= use->size()) co_return Status();
+  if (!wanted.keep_size) co_return co_await files_.store_size(use, end);
+  auto room = co_await quotas_.room_at(use.inode());
+  if (room.ok() && end - std::min(end, use->size()) > room->left.bytes)
+    co_return quota_exceeded("the directory", room->limit, true);
+  co_return Status();
+}
+
+Task<Status> OpenFiles::store_size(Use& use, std::uint64_t size) {
+  // They would be given up together with a size that is refused.
+  CO_RETURN_IF_ERROR(co_await store(use.inode()));
+  const std::uint64_t changes = use->changes, losses = use->losses;
+  extend(use, size);
+  Status stored = co_await store(use.inode());
+  // The program is told now, and need not be told again when it closes the file.
+  if (!stored.ok() && use.losses_ == losses && use->changes <= changes + 1) use.losses_ = use->losses;
+  co_return stored;
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,294 @@
+#include "node/client/mount/directory_cache.h"
+
+#include <algorithm>
+
+#include "base/decrease.h"
+#include "node/client/mount/open_file.h"
+#include "node/model/protocol/kept_directories.h"
+#include "node/model/schema/snapshot.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kKeptBytesMax = 48 * kMiB, kDirectoryBytesMax = 24 * kMiB;
+constexpr std::size_t kEntryBytes = 512;  // in addition to the record
+constexpr std::size_t kReadAtOnce = 8, kReadingMax = 4096;
+constexpr Duration kReadTimeout = seconds(5);
+// A directory is read after so many misses, each of them within this time after the one before.
+constexpr unsigned kMissesMin = 8;
+constexpr Duration kMissesForgotten = std::chrono::minutes(5);
+// How long a directory is not read after an attempt, and after one that was refused or failed.
+constexpr Duration kReadPause = milliseconds(500), kRefusedPause = seconds(2), kFailedPause = seconds(60);
+// A directory that is in use is read again before it is too old.
+constexpr Duration kReadAgain = kDirectoryKept * 3 / 4;
+// After this time, the kernel does not use any more what it was told.
+constexpr Duration kKernelCacheMax = seconds(2);
+constexpr Duration kWatchTimeout = seconds(2), kWatchAgainMin = milliseconds(100), kWatchAgainMax = seconds(2);
+constexpr Duration kIdle = kDirectoryKept;
+// Entries of a listing whose attributes are requested one by one.
+constexpr std::size_t kUnknownMax = 16;
+
+}  // namespace
+
+const KeptDirectory::Entry* KeptDirectory::find(std::string_view name) const {
+  auto found = std::ranges::lower_bound(entries, name, std::less<>(),
+                                        [](const Entry& entry) -> std::string_view { return entry.name; });
+  return found != entries.end() && found->name == name ? &*found : nullptr;
+}
+
+DirectoryCache::DirectoryCache(Env& env, InodeTable& table, MountClient& client, Session& members, KernelCache& kernel)
+    : env_(env),
+      table_(table),
+      client_(client),
+      members_(members),
+      kernel_(kernel),
+      turns_(env.loop(), kReadAtOnce),
+      watched_(env.loop()),
+      group_(env.loop()) {}
+
+Task<void> DirectoryCache::stop() {
+  co_await group_.stop();
+  clear();
+}
+
+// --- answers ---
+
+DirectoryCache::DirectoryPtr DirectoryCache::find(const Id& directory) {
+  const Instant now = env_.now();
+  auto found = kept_.find(directory);
+  if (now >= until_ || found == kept_.end()) return nullptr;
+  DirectoryPtr kept = found->second.directory;
+  const Duration age = now - kept->read;
+  if (age >= kDirectoryKept) return nullptr;
+  found->second.used = used_ = now;
+  if (age >= kReadAgain)
+    if (MountedInode* inode = table_.find(directory)) begin_reading(*inode);
+  return kept;
+}
+
+DirectoryCache::DirectoryPtr DirectoryCache::find_with_attributes(const Id& directory) {
+  DirectoryPtr kept = find(directory);
+  if (!kept) return nullptr;
+  std::size_t unknown = 0;
+  for (const KeptDirectory::Entry& entry : kept->entries)
+    if (!entry.covered && (entry.inode.type != FileType::directory || !find(entry.inode.id))) ++unknown;
+  return unknown <= kUnknownMax ? kept : nullptr;
+}
+
+const Inode* DirectoryCache::inode(const MountedInode& inode) {
+  if (inode.directory()) {
+    const DirectoryPtr kept = find(inode.id);
+    return kept ? &kept->inode : nullptr;
+  }
+  for (const MountedName* name = inode.names; name != nullptr; name = name->next) {
+    const DirectoryPtr kept = find(name->directory->id);
+    const KeptDirectory::Entry* entry = kept ? kept->find(name->name) : nullptr;
+    if (entry != nullptr && entry->covered && entry->inode.id == inode.id) return &entry->inode;
+  }
+  return nullptr;
+}
+
+Result<const Inode*> DirectoryCache::look_up(const Id& directory, std::string_view name) {
+  const DirectoryPtr kept = find(directory);
+  if (!kept) return Code::unsupported;
+  const KeptDirectory::Entry* entry = kept->find(name);
+  if (entry == nullptr) return name == kSnapshotsName ? Code::unsupported : Code::not_found;
+  if (entry->covered) return &entry->inode;
+  const DirectoryPtr below = entry->inode.type == FileType::directory ? find(entry->inode.id) : nullptr;
+  if (!below) return Code::unsupported;
+  return &below->inode;
+}
+
+Instant DirectoryCache::tell(MountedInode& inode) {
+  inode.told_until = std::max(inode.told_until, until_);
+  return until_;
+}
+
+void DirectoryCache::note_told(MountedInode& inode, Duration valid) {
+  inode.told_until = std::max(inode.told_until, env_.now() + valid);
+}
+
+// --- reading directories ---
+
+void DirectoryCache::missed(MountedInode& directory, Miss what) {
+  const Instant now = env_.now();
+  if (now >= directory.missed_at + kMissesForgotten) directory.misses = 0;
+  directory.missed_at = now;
+  directory.misses += static_cast<unsigned>(what);
+  if (directory.misses >= kMissesMin) begin_reading(directory);
+}
+
+void DirectoryCache::begin_reading(MountedInode& directory) {
+  const Instant now = env_.now();
+  // No read lease covers the former, and it would recall the write lease of the latter.
+  if (directory.snapshot || directory.lease) return;
+  if (now < directory.keep_after || reading_.size() >= kReadingMax || group_.cancelled()) return;
+  if (!reading_.try_emplace(directory.id, false).second) return;
+  directory.keep_after = now + kReadPause;
+  used_ = now;
+  if (!std::exchange(watching_, true)) group_.spawn(watch());
+  group_.spawn(read(directory));
+}
+
+Task<void> DirectoryCache::read(MountedInode& directory) {
+  const InodePin pin(table_, directory);
+  auto kept = std::make_shared<KeptDirectory>();
+  kept->id = directory.id;
+  auto turn = co_await turns_.acquire(1);
+  bool woken = turn.ok();
+  while (woken && number_ == 0 && watching_) woken = co_await watched_.wait();
+  const std::uint64_t client = number_;
+  Status read = Code::cancelled;
+  if (woken && client != 0) read = co_await read_entries(directory, *kept);
+  const bool recalled = reading_.extract(kept->id).mapped();
+  const Instant now = env_.now();
+  if (read.ok() && !recalled && client == number_) {
+    keep(std::move(kept));
+  } else {
+    const bool refused = read.ok() || may_succeed(read.error());
+    directory.keep_after = now + (refused ? kRefusedPause : kFailedPause);
+  }
+}
+
+Task<Status> DirectoryCache::read_entries(MountedInode& directory, KeptDirectory& into) {
+  into.read = env_.now();
+  std::string after;
+  MountClient::Request<net::KeepDirectoryResponse> request = [&](std::string path) {
+    return ask(std::move(path), after);
+  };
+  while (true) {
+    CO_ASSIGN_OR_RETURN(net::KeepDirectoryResponse page,
+                        co_await client_.at<net::KeepDirectoryResponse>(directory, request));
+    if (!page.granted) co_return Error(Code::busy, "the directory is changed too often");
+    if (after.empty()) {
+      CO_ASSIGN_OR_RETURN(into.inode, decode_record<Inode>(page.directory));
+      // Recalls would name the other directory.
+      if (into.inode.id != into.id) co_return Error(Code::stale, "another directory has taken its place");
+    }
+    for (net::KeptFile& file : page.entries) {
+      into.bytes += kEntryBytes + file.inode.size();
+      KeptDirectory::Entry& entry = into.entries.emplace_back();
+      CO_ASSIGN_OR_RETURN(entry.inode, decode_record<Inode>(file.inode));
+      entry.name = std::move(file.name);
+      entry.covered = file.covered;
+    }
+    if (!page.more || page.entries.empty()) co_return Status();
+    if (into.bytes >= kDirectoryBytesMax) co_return Error(Code::too_large, "the directory is too large to be kept");
+    after = into.entries.back().name;
+  }
+}
+
+Task<Result<net::KeepDirectoryResponse>> DirectoryCache::ask(std::string path, std::string after) {
+  net::KeepDirectoryRequest request;
+  request.client = number_;
+  request.path = std::move(path);
+  request.after = std::move(after);
+  net::Target node = node_;
+  const net::CallOptions options(kReadTimeout);
+  auto reply = co_await members_.peers().call<net::KeepDirectory>(std::move(node), std::move(request), options);
+  if (!reply.ok()) co_return std::move(reply).error();
+  co_return std::move(reply->response);
+}
+
+void DirectoryCache::keep(DirectoryPtr directory) {
+  Kept& kept = kept_[directory->id];
+  if (kept.directory) decrease(bytes_, kept.directory->bytes);
+  bytes_ += directory->bytes;
+  kept.used = env_.now();
+  kept.directory = std::move(directory);
+  make_room();
+}
+
+// What was used a moment ago stays: if it is recalled, the kernel must be told.
+void DirectoryCache::make_room() {
+  const Instant now = env_.now();
+  std::vector<std::pair<Instant, Id>> unused;
+  for (const auto& [id, kept] : kept_)
+    if (now >= kept.used + kKernelCacheMax) unused.emplace_back(kept.used, id);
+  std::ranges::sort(unused);
+  for (const auto& [used, id] : unused) {
+    auto kept = kept_.find(id);
+    if (bytes_ <= kKeptBytesMax && now < kept->second.directory->read + kDirectoryKept) continue;
+    decrease(bytes_, kept->second.directory->bytes);
+    kept_.erase(kept);
+  }
+}
+
+void DirectoryCache::clear() {
+  kept_.clear();
+  bytes_ = 0;
+  lost_ = env_.now();
+  until_ = Instant();
+}
+
+// --- recalls ---
+
+Task<void> DirectoryCache::watch() {
+  std::uint64_t confirmed = 0;
+  Duration pause = kWatchAgainMin;
+  net::Target node = members_.next();
+  members_.ended(node);
+  while (env_.now() < used_ + kIdle) {
+    net::WatchLeasesRequest request;
+    request.client = number_;
+    request.confirmed = confirmed;
+    // The node answers later than this.
+    const Instant sent = env_.now();
+    const net::CallOptions options(kWatchTimeout);
+    auto reply = co_await members_.peers().call<net::WatchLeases>(node, request, options);
+    if (group_.cancelled()) break;
+    if (!reply.ok()) {
+      // The session itself finds out whether a slow node responds at all: the whole mount uses that node.
+      if (!reply.is(Code::timed_out)) members_.failed(node, reply.error());
+      node = members_.next();
+      members_.ended(node);
+      Status slept = co_await sleep_for(env_, pause);
+      if (!slept.ok()) break;
+      pause = std::min(2 * pause, kWatchAgainMax);
+      continue;
+    }
+    pause = kWatchAgainMin;
+    net::WatchLeasesResponse& response = reply->response;
+    // Another node, or one that was restarted. The leases of the one before last as long as the kernel uses what it was
+    // told under them.
+    if (response.client != number_) clear();
+    number_ = response.client;
+    node_ = node;
+    co_await forget(std::move(response.recalled));
+    confirmed = response.last;
+    lost_ = lost();
+    until_ = sent + relied_on(milliseconds(response.valid_ms));
+    watched_.notify_all();
+  }
+  watching_ = false;
+  number_ = 0;
+  clear();
+  watched_.notify_all();
+}
+
+Task<void> DirectoryCache::forget(std::vector<Id> directories) {
+  if (directories.empty()) co_return;
+  const Instant now = lost_ = env_.now();
+  std::vector<MountedInode*> told;
+  auto add = [&told, now](MountedInode* inode) {
+    if (inode == nullptr) return;
+    inode->plain_until = Instant();
+    if (inode->told_until > now) told.push_back(inode);
+  };
+  for (const Id& id : directories) {
+    if (auto reading = reading_.find(id); reading != reading_.end()) reading->second = true;
+    auto found = kept_.find(id);
+    if (found == kept_.end()) continue;
+    const DirectoryPtr gone = std::move(found->second.directory);
+    kept_.erase(found);
+    decrease(bytes_, gone->bytes);
+    MountedInode* directory = table_.find(id);
+    add(directory);
+    for (const KeptDirectory::Entry& entry : gone->entries)
+      if (directory != nullptr) add(table_.find(*directory, entry.name));
+  }
+  if (!told.empty()) co_await kernel_.expire(std::move(told));
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,108 @@
+// Directories that the mount keeps: names and attributes in them cost no request. A node holds read leases for the
+// mount, and tells it when one of these directories changes (node/server/leases/). docs/leases.md describes the
+// protocol.
+#pragma once
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "base/event.h"
+#include "base/semaphore.h"
+#include "base/task_group.h"
+#include "net/messages/leases.h"
+#include "node/client/mount/kernel_cache.h"
+#include "node/client/mount/mount_client.h"
+#include "node/client/remote/session.h"
+
+namespace vnetfs::node {
+
+// Its inodes have no manifest, uploads and policy.
+struct KeptDirectory {
+  struct Entry : RemoteNamespace::Named {
+    bool covered = false;  // the inode is current, too; otherwise only its id and type
+  };
+  const Entry* find(std::string_view name) const;
+
+  Id id;
+  Inode inode;
+  std::vector<Entry> entries;  // by name
+  std::size_t bytes = 0;
+  Instant read;  // when reading it began
+};
+
+class DirectoryCache {
+ public:
+  // The arguments must outlive it.
+  DirectoryCache(Env& env, InodeTable& table, MountClient& client, Session& members, KernelCache& kernel);
+  Task<void> stop();
+
+  // What these functions return is current at this moment, and null if that is not known.
+  using DirectoryPtr = std::shared_ptr<const KeptDirectory>;
+  DirectoryPtr find(const Id& directory);
+  // Only if the attributes of nearly all entries are known, too.
+  DirectoryPtr find_with_attributes(const Id& directory);
+  // The inode of a file or directory; valid until the caller waits for anything.
+  const Inode* inode(const MountedInode& inode);
+  // The inode to which a name belongs, equally valid. `not_found` if there is no such name, `unsupported` if a request
+  // is necessary.
+  Result<const Inode*> look_up(const Id& directory, std::string_view name);
+
+  // When something was recalled, or was not under a lease any more, for the last time. Do not use what was asked
+  // before.
+  Instant lost() const { return env_.now() >= until_ ? std::max(lost_, until_) : lost_; }
+
+  // The kernel is told attributes. Returns until when it may use them.
+  Instant tell(MountedInode& inode);
+  // The same for those that no lease covers: they are used for this time.
+  void note_told(MountedInode& inode, Duration valid);
+
+  // A request was necessary because the directory is not kept. After several of them, it is read as a whole.
+  enum class Miss : unsigned { look_up = 1, listing = 4 };
+  void missed(MountedInode& directory, Miss what);
+  // This mount changes the directory, so that keeping it would only cause recalls.
+  static void changes(MountedInode& directory) { directory.misses = 0; }
+  std::size_t size() const { return kept_.size(); }
+
+ private:
+  struct Kept {
+    DirectoryPtr directory;
+    Instant used;
+  };
+  void begin_reading(MountedInode& directory);
+  Task<void> read(MountedInode& directory);
+  Task<Status> read_entries(MountedInode& directory, KeptDirectory& into);
+  Task<Result<net::KeepDirectoryResponse>> ask(std::string path, std::string after);
+  void keep(DirectoryPtr directory);
+  // Removes directories that were not used lately: those that are too old, and others if there are too many.
+  void make_room();
+  void clear();
+
+  // Learns from a node which directories change, as long as some are in use.
+  Task<void> watch();
+  Task<void> forget(std::vector<Id> directories);
+
+  Env& env_;
+  InodeTable& table_;
+  MountClient& client_;
+  Session& members_;
+  KernelCache& kernel_;
+  std::unordered_map<Id, Kept> kept_;
+  std::size_t bytes_ = 0;
+  std::map<Id, bool> reading_;  // directories that are being read; true: recalled since that began
+  Semaphore turns_;             // for reading
+  net::Target node_;            // that holds the leases
+  std::uint64_t number_ = 0;    // of this client on that node; 0: not known yet
+  Instant until_{};             // when everything that is kept becomes unusable, unless the node extends it
+  Instant lost_{};
+  Instant used_{};
+  bool watching_ = false;
+  Event watched_;
+  TaskGroup group_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,79 @@
+#include "node/client/mount/directory_stream.h"
+
+#include <algorithm>
+
+#include "node/client/mount/snapshot_inodes.h"
+
+namespace vnetfs::node {
+
+namespace {
+constexpr std::uint32_t kPage = 1000;
+}  // namespace
+
+std::string DirectoryStream::name_before(std::uint64_t position) const {
+  if (position == 0) return {};
+  const std::uint64_t begin = position > 1 ? ends_[position - 2] : 0;
+  return names_.substr(begin, ends_[position - 1] - begin);
+}
+
+void DirectoryStream::remember(const std::string& name) {
+  names_ += name;
+  ends_.push_back(names_.size());
+}
+
+Task<Status> DirectoryStream::fetch(std::uint64_t position) {
+  const std::string after = name_before(position);
+  if (directory_.lease) CO_RETURN_IF_ERROR(co_await entries_.settle(directory_));
+  MountClient::Request<RemoteNamespace::Listing> request = [this, after](std::string path) {
+    return client_.names().list(std::move(path), after, kPage, client_.timeout());
+  };
+  CO_ASSIGN_OR_RETURN(page_, co_await client_.at<RemoteNamespace::Listing>(directory_, std::move(request)));
+  std::vector<RemoteNamespace::Named>& entries = page_.entries;
+  std::size_t same = 0;
+  while (same < entries.size() && position + same < ends_.size() &&
+         entries[same].name == name_before(position + same + 1))
+    ++same;
+  page_at_ = position;
+  if (same < entries.size() && position + same < ends_.size()) {
+    // The program went back, and the directory has changed. It gets new positions, and the old ones stay valid.
+    remember(after);
+    page_at_ = ends_.size();
+    same = 0;
+  }
+  for (std::size_t i = same; i < entries.size(); ++i) remember(entries[i].name);
+  for (RemoteNamespace::Named& entry : entries) entry.inode.id = mounted_id(directory_, entry.name, entry.inode.id);
+  co_return Status();
+}
+
+Task<Result<DirectoryStream::Listed>> DirectoryStream::read(std::uint64_t position) {
+  if (position == 0) {
+    kept_ = directories_.find_with_attributes(directory_.id);
+    if (!kept_) directories_.missed(directory_, DirectoryCache::Miss::listing);
+    names_.clear();
+    ends_.clear();
+    page_ = RemoteNamespace::Listing();
+    page_.more = true;
+    page_at_ = 0;
+  }
+  Listed listed;
+  if (kept_) {
+    if (position >= kept_->entries.size()) co_return listed;
+    listed.entry = &kept_->entries[position];
+    listed.next = position + 1;
+    listed.kept = true;
+    co_return listed;
+  }
+  while (position < page_at_ || position >= page_at_ + page_.entries.size()) {
+    // A position from before the program began anew, or of another stream, is found by counting.
+    const std::uint64_t from = std::min<std::uint64_t>(position, ends_.size());
+    if (from == page_at_ + page_.entries.size() && !page_.more) co_return listed;
+    CO_RETURN_IF_ERROR(co_await fetch(from));
+    if (page_.entries.empty()) co_return listed;
+    if (from == position) position = page_at_;
+  }
+  listed.entry = &page_.entries[position - page_at_];
+  listed.next = position + 1;
+  co_return listed;
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,126 @@
+// The inodes that the kernel knows, and their names. The kernel counts how often it was told about an inode, and says
+// when it forgets it.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <unordered_set>
+#include <vector>
+
+#include "base/time.h"
+#include "node/model/schema/inode.h"
+
+namespace vnetfs::node {
+
+struct BufferedEntry;
+struct DirectoryLease;
+struct FileStatus;
+struct OpenFile;
+struct MountedInode;
+
+struct MountedName {
+  MountedInode* directory = nullptr;
+  std::string name;
+  MountedInode* inode = nullptr;
+  MountedName* next = nullptr;  // another name of the same inode
+};
+
+struct MountedInode {
+  MountedInode();
+  ~MountedInode();
+  bool directory() const { return type == FileType::directory; }
+
+  Id id;
+  FileType type = FileType::regular;
+  std::uint32_t mode = 0, gid = 0;  // as last seen: what is created in a directory may inherit them
+  std::uint64_t known = 0;          // references of the kernel
+  std::size_t pins = 0;             // names in it, and operations that use it
+  MountedName* names = nullptr;     // newest first
+  std::string handle;               // of a directory; empty if unknown
+  Instant handle_until{};
+  chunker::Etag cached{};   // the content of which the kernel may have pages
+  std::uint64_t shown = 0;  // the version whose attributes the kernel may have
+  FileTime read = 0;        // the time of access that this mount has given it (access_times.h)
+  Instant plain_until{};    // until then, it is known to have no extended attributes
+  Instant told_until{};     // until then, the kernel may use its attributes
+  // Of a directory: requests that would not have been necessary if it was kept (directory_cache.h).
+  Instant missed_at{}, keep_after{};
+  unsigned misses = 0;
+  // Of a directory: names that were created in quick succession, and when it may get a write lease
+  // (buffered_entries.h).
+  unsigned creations = 0, leased_names = 0;  // the latter when it had the last one
+  Instant created_at{}, lease_after{};
+  std::unique_ptr<DirectoryLease> lease;
+  std::shared_ptr<BufferedEntry> buffered;  // the cluster does not have it yet, and `id` is not final
+  std::unique_ptr<OpenFile> file;
+  // Of a directory or a special file that this mount has removed. Programs may still have it open, which only the
+  // kernel knows; the cluster does not keep it.
+  std::unique_ptr<FileStatus> removed;
+  // Of `.snapshots` and what is below it: the id of the snapshot, or of `.snapshots` itself (snapshot_inodes.h).
+  std::optional<Id> snapshot;
+  bool lists_snapshots = false;
+  bool lost_entries = false;  // of a directory, until fsync() has reported that
+};
+
+class InodeTable {
+ public:
+  InodeTable();
+  ~InodeTable();
+  InodeTable(const InodeTable&) = delete;
+  InodeTable& operator=(const InodeTable&) = delete;
+
+  MountedInode& root() { return root_; }
+  // Records what the cluster says: the name belongs to this inode. The result has no reference yet: pin it, or count
+  // that the kernel is told about it, before the next call.
+  MountedInode& add(MountedInode& directory, std::string_view name, const Inode& inode);
+  void add(MountedInode& directory, std::string_view name, MountedInode& inode);
+  MountedInode* find(MountedInode& directory, std::string_view name);
+  MountedInode* find(const Id& inode);
+  void remove(MountedInode& directory, std::string_view name);
+  // The cluster has stored a buffered inode under this id.
+  void change_id(MountedInode& inode, const Id& id);
+  void forget(MountedInode& inode, std::uint64_t count);
+  std::size_t size() const { return inodes_.size(); }
+  // At most so many of those that only the kernel refers to. Files of which it may have pages are chosen last, and
+  // otherwise those about which it was told the longest time ago.
+  std::vector<MountedInode*> least_used(std::size_t count) const;
+
+  void pin(MountedInode& inode) { ++inode.pins; }
+  void unpin(MountedInode& inode);
+
+ private:
+  struct Key {
+    const MountedInode* directory;
+    std::string_view name;  // in the MountedName
+    bool operator==(const Key&) const = default;
+  };
+  struct KeyHash {
+    std::size_t operator()(const Key& key) const {
+      return std::hash<std::string_view>()(key.name) ^ std::hash<const void*>()(key.directory);
+    }
+  };
+  void drop_if_unused(MountedInode& inode);
+  void unlink(MountedName& name);
+
+  MountedInode root_;
+  std::unordered_map<Id, std::unique_ptr<MountedInode>> inodes_;
+  std::unordered_map<Key, std::unique_ptr<MountedName>, KeyHash> names_;
+};
+
+// Keeps an inode in the table.
+class InodePin {
+ public:
+  InodePin(InodeTable& table, MountedInode& inode) : table_(table), inode_(inode) { table_.pin(inode_); }
+  ~InodePin() { table_.unpin(inode_); }
+  InodePin(const InodePin&) = delete;
+  InodePin& operator=(const InodePin&) = delete;
+
+ private:
+  InodeTable& table_;
+  MountedInode& inode_;
+};
+
+}  // namespace vnetfs::node

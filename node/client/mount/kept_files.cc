@@ -1,0 +1,100 @@
+// Open files stay accessible when other clients remove or rename them, or when this one removes them: the cluster keeps
+// them for the client session.
+#include <algorithm>
+
+#include "node/client/mount/open_files.h"
+
+namespace vnetfs::node {
+
+namespace {
+constexpr unsigned kKeepChecksPerPeriod = 4;
+constexpr Duration kReleaseAgain = seconds(1);
+}  // namespace
+
+// Only files that are open for some time: for the others, it would cost more than opening and reading them.
+Task<void> OpenFiles::keep_open_files() {
+  while (true) {
+    Status slept = co_await sleep_for(env_, options_.keep_after / kKeepChecksPerPeriod);
+    if (!slept.ok()) co_return;
+    const Instant before = env_.now() - options_.keep_after;
+    auto due = [this, before](const MountedInode* inode) {
+      const OpenFile& file = *inode->file;
+      return !inode->snapshot && !file.kept && file.looked <= before && !releasing_.contains(inode->id);
+    };
+    for (auto next = std::ranges::find_if(open_, due); next != open_.end(); next = std::ranges::find_if(open_, due))
+      (void)(co_await keep_open(**next)).ok();
+  }
+}
+
+Task<Status> OpenFiles::keep_open(MountedInode& inode) {
+  Use use(*this, inode);
+  use->looked = env_.now();  // if this fails, it is repeated later
+  CO_RETURN_IF_ERROR(co_await wait_for_release(inode.id));
+  if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await refresh(inode, DropPages::later));
+  std::string handle = use->handle;
+  const std::uint64_t session = sessions_lost_;
+  use->may_be_kept = true;
+  CO_RETURN_IF_ERROR(co_await session_.keep_open(inode.id, std::move(handle), client_.timeout()));
+  if (session == sessions_lost_) use->kept = true;
+  co_return Status();
+}
+
+Task<Status> OpenFiles::keep(Use& use) {
+  while (!use->kept) CO_RETURN_IF_ERROR(co_await keep_open(use.inode()));
+  co_return Status();
+}
+
+Task<Status> OpenFiles::wait_for_release(Id file) {
+  while (releasing_.contains(file)) {
+    bool woken = co_await released_.wait();
+    if (!woken) co_return Code::cancelled;
+  }
+  co_return Status();
+}
+
+Task<Result<bool>> OpenFiles::keep_removed(MountedInode* inode) {
+  if (inode == nullptr || !inode->file) co_return false;
+  if (inode->file->descriptors == 0 && !inode->file->unsaved()) co_return false;
+  CO_RETURN_IF_ERROR(co_await wait_for_release(inode->id));
+  Status found;
+  if (inode->file->handle.empty()) found = co_await refresh(*inode);
+  if (found.is(Code::stale)) co_return false;  // another client has removed it
+  CO_RETURN_IF_ERROR(std::move(found));
+  inode->file->may_be_kept = true;
+  co_return true;
+}
+
+Task<void> OpenFiles::name_gone(MountedInode& inode, bool kept) {
+  if (!inode.file) co_return;
+  Use use(*this, inode);
+  const bool last = use->inode.links <= 1;
+  use->kept = use->kept || kept;
+  // The handle may have named the file by this name.
+  if (!use->kept) {
+    use->handle.clear();
+    use->reader.reset();  // it has the old handle
+  }
+  // Another client may have renamed the file, so that the name belonged to another one.
+  Status found = co_await refresh(inode, DropPages::later);
+  if (!found.ok() && last && use->kept) use->inode.links = 0;
+}
+
+// If no node can be reached for long, the session ends, and the file is released with it.
+Task<void> OpenFiles::release_kept(Id file) {
+  while (true) {
+    Status released = co_await session_.release_open(file, client_.timeout());
+    if (released.ok() || !may_succeed(released.error())) break;
+    released = co_await sleep_for(env_, kReleaseAgain);
+    if (!released.ok()) break;
+  }
+  releasing_.erase(file);
+  released_.notify_all();
+}
+
+void OpenFiles::session_lost() {
+  ++sessions_lost_;
+  for (MountedInode* inode : open_) inode->file->kept = false;
+  leases_.recall_all();
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,32 @@
+// Whole paths, looked up in the directories that the mount keeps.
+#include "node/client/mount/mount.h"
+
+namespace vnetfs::node {
+
+namespace {
+constexpr std::size_t kPassedMax = 4096;
+}  // namespace
+
+Result<const Inode*> Mount::find_kept(const std::vector<std::string>& names) {
+  if (passed_.size() >= kPassedMax) passed_.clear();
+  MountedInode* directory = &root();
+  for (const std::string& name : names) {
+    const DirectoryCache::DirectoryPtr kept = directories_.find(directory->id);
+    if (!kept) {
+      directories_.missed(*directory, DirectoryCache::Miss::look_up);
+      return Code::unsupported;
+    }
+    const KeptDirectory::Entry* entry = kept->find(name);
+    if (entry == nullptr || entry->inode.type != FileType::directory) {
+      if (entry != nullptr && &name != &names.back()) return Code::unsupported;
+      return directories_.look_up(directory->id, name);
+    }
+    directory = &table_.add(*directory, name, entry->inode);
+    passed_.try_emplace(directory->id, table_, *directory);
+  }
+  if (const Inode* inode = directories_.inode(*directory)) return inode;
+  directories_.missed(*directory, DirectoryCache::Miss::look_up);
+  return Code::unsupported;
+}
+
+}  // namespace vnetfs::node

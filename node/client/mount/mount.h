@@ -1,0 +1,164 @@
+// A mounted file system: the operations that the kernel asks for. tools/mount/ connects it to FUSE.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "node/client/mount/access_times.h"
+#include "node/client/mount/changed_directories.h"
+#include "node/client/mount/directory_stream.h"
+#include "node/client/mount/open_files.h"
+#include "node/client/mount/quota_reader.h"
+
+namespace vnetfs::node {
+
+struct MountOptions {
+  std::string path = "/";          // the directory that is mounted
+  Duration timeout = seconds(30);  // for each request
+  OpenFilesOptions files;
+  BufferOptions entries;
+
+  MountOptions() {}
+};
+
+// What a program asked to be created.
+struct NewInode {
+  FileType type = FileType::regular;
+  std::uint32_t mode = 0, uid = 0, gid = 0;
+  std::uint64_t device = 0;   // of a device file
+  std::string target;         // of a symbolic link
+  std::vector<Xattr> xattrs;  // sorted by name
+};
+
+// What happens if the new name of a file exists.
+enum class RenameMode : std::uint8_t { replace, keep, exchange };
+
+class Mount {
+ public:
+  // The arguments must outlive it. Call stop() before the session is stopped.
+  Mount(Env& env, RemoteMetadataClient& files, RemoteNamespace& names, ClientSession& session, ChunkHolders& holders,
+        KernelCache& kernel, MountOptions options);
+
+  // Fails if the directory to be mounted does not exist.
+  Task<Status> start();
+  // Stores all changes, and returns the error if that fails.
+  Task<Status> stop();
+
+  // An inode that the kernel is told about; it says later that it has forgotten it.
+  struct Entry {
+    MountedInode* inode = nullptr;
+    FileStatus status;
+    // The name is under a lease. The kernel cannot be told that it has changed, but may ask each time: that costs no
+    // request to the cluster.
+    bool kept = false;
+  };
+  Task<Result<Entry>> look_up(MountedInode& directory, std::string name);
+  // The inode at a path below the root, if leases cover all of it; valid until the caller waits for anything. Otherwise
+  // `unsupported`: then the directories are kept after some more calls. Follows no symbolic links.
+  Result<const Inode*> find_kept(const std::vector<std::string>& names);
+  void forget(MountedInode& inode, std::uint64_t count) { table_.forget(inode, count); }
+  // The kernel is told about an entry of a listing. Without an inode if the name is kept: then the kernel looks it up
+  // when it needs the attributes, and gets the current ones.
+  Entry listed(MountedInode& directory, const DirectoryStream::Listed& listed);
+
+  // Creates a directory, a symbolic link, or a special or empty regular file.
+  Task<Result<Entry>> make(MountedInode& directory, std::string name, NewInode made);
+  struct Created {
+    Entry entry;
+    OpenFiles::Descriptor descriptor;
+  };
+  // Creates and opens a file. If it exists, the result is `exists`, or `stale` unless that is an error: the kernel then
+  // looks the file up and opens it.
+  Task<Result<Created>> create(MountedInode& directory, std::string name, NewInode made, bool exclusive);
+  Task<Result<Entry>> link(MountedInode& inode, MountedInode& directory, std::string name);
+  Task<Status> remove(MountedInode& directory, std::string name, net::RemoveWhat what);
+  Task<Status> rename(MountedInode& directory, std::string name, MountedInode& to_directory, std::string to_name,
+                      RenameMode mode);
+
+  Task<Result<FileStatus>> status(MountedInode& inode);
+  Task<Result<FileStatus>> set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size);
+  Task<Result<std::string>> read_link(MountedInode& inode);
+  Task<Result<std::vector<Xattr>>> xattrs(MountedInode& inode);
+
+  // For fsync() of a directory. That of the root concerns all files and directories.
+  Task<Status> sync(MountedInode& directory);
+
+  struct Allocation {
+    std::uint64_t offset = 0, length = 0;
+    bool keep_size = false;
+    std::uint64_t free = UINT64_MAX;  // bytes in the cluster, for all copies
+  };
+  // Extends the file to the end of the range. `no_space` if data in the range would not fit the cluster or a quota.
+  Task<Status> allocate(OpenFiles::Use& use, Allocation wanted);
+  // The number of copies that new chunks of the file, or of files in the directory, get.
+  Task<Result<std::uint64_t>> copies_of(MountedInode& file);
+
+  AccessTimes& access_times() { return access_times_; }
+  MountedInode& root() { return table_.root(); }
+  OpenFiles& files() { return files_; }
+  BufferedEntries& entries() { return entries_; }
+  HeldLeases& leases() { return leases_; }
+  QuotaReader& quotas() { return quotas_; }
+  std::unique_ptr<DirectoryStream> open_directory(MountedInode& directory) {
+    return std::make_unique<DirectoryStream>(table_, client_, directories_, entries_, directory);
+  }
+  // Null if the kernel has forgotten it, and nothing else uses it.
+  MountedInode* find(const Id& inode) { return table_.find(inode); }
+  std::size_t inodes() const { return table_.size(); }
+  std::vector<MountedInode*> least_used(std::size_t count) const { return table_.least_used(count); }
+  std::size_t kept_directories() const { return directories_.size(); }
+  // Whether a lease covers its attributes.
+  bool keeps(const MountedInode& inode) { return directories_.inode(inode) != nullptr; }
+
+ private:
+  Attributes attributes_of(const MountedInode& directory, const NewInode& made) const;
+  // Remembers for a short time that the inode has no extended attributes, if so.
+  void note_xattrs(MountedInode& inode, const Inode& found);
+  Entry tell(MountedInode& directory, const std::string& name, const Inode& inode);
+  // What is kept about the name under leases. `unsupported` if a request is necessary.
+  Result<Entry> look_up_kept(MountedInode& directory, const std::string& name);
+  Task<Result<Entry>> request_look_up(MountedInode& directory, std::string name);
+  Task<Result<Inode>> request_new(MountedInode& directory, std::string name, NewInode made);
+  // Buffers it if possible.
+  Task<Result<Entry>> add(MountedInode& directory, std::string name, NewInode made, Inode& created);
+  // Renames a buffered file, if that needs no request.
+  Task<Result<bool>> rename_buffered(MountedInode& directory, std::string name, std::string to_name);
+  // Before a request that removes or moves this name, or moves another one to it.
+  Task<Status> settle(MountedInode& directory, std::string name);
+  Task<Status> settle_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
+                             std::string to_name);
+  // `kept`: the replaced file stays for those who have it open.
+  Task<Status> request_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
+                              std::string to_name, RenameMode mode, bool kept);
+  Task<Result<FileStatus>> request_set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size);
+  Task<Status> request_remove(MountedInode& directory, std::string name, net::RemoveWhat what, bool kept);
+  // Before this mount changes the directory or the names in it.
+  void changes(MountedInode& directory);
+  // After the inode has got this name in place of another one.
+  void name_changed(MountedInode& inode, MountedInode& directory, const std::string& name);
+
+  Env& env_;
+  const MountOptions options_;
+  InodeTable table_;
+  std::map<Id, InodePin> passed_;  // directories on the paths of find_kept()
+  struct {
+    Id directory;
+    std::size_t wanted = 0;
+    Instant until;
+  } replicas_;  // of the last call of copies_of()
+  ChangedDirectories changed_{env_};
+  MountClient client_;
+  QuotaReader quotas_{env_, table_, client_};
+  AccessTimes access_times_{env_, client_};
+  DirectoryCache directories_;
+  ClientSession& session_;
+  HeldLeases leases_;
+  BufferedEntries entries_;
+  OpenFiles files_;
+};
+
+}  // namespace vnetfs::node

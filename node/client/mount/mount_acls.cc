@@ -1,0 +1,83 @@
+#include "node/client/mount/mount_acls.h"
+
+#include <algorithm>
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::uint32_t kPermissionBits = 0777, kSetGroupBit = 02000;
+
+std::optional<PosixAcl> acl_among(const std::vector<Xattr>& xattrs, std::string_view name) {
+  auto found = std::ranges::find(xattrs, name, &Xattr::name);
+  if (found == xattrs.end()) return std::nullopt;
+  auto acl = PosixAcl::parse(found->value);
+  if (!acl.ok()) return std::nullopt;
+  return std::move(*acl);
+}
+
+Xattr xattr_of(std::string_view name, const PosixAcl& acl) { return {std::string(name), acl.encode()}; }
+
+Task<Status> change_acl(Mount& mount, MountedInode& inode, AttributeChange change) {
+  const bool xattrs = !change.xattrs.empty() || !change.xattrs_gone.empty();
+  if (!xattrs && !change.mode) co_return Status();
+  // An earlier chmod() may wait to be stored with the content, and must not undo this change.
+  if (xattrs) CO_RETURN_IF_ERROR(co_await mount.files().store(inode));
+  auto set = co_await mount.set(inode, std::move(change), std::nullopt);
+  if (!set.ok()) co_return set.error();
+  co_return Status();
+}
+
+}  // namespace
+
+Task<Result<std::optional<ByteVector>>> read_acl(Mount& mount, MountedInode& inode, std::string name) {
+  CO_ASSIGN_OR_RETURN(const std::vector<Xattr> xattrs, co_await mount.xattrs(inode));
+  std::optional<PosixAcl> acl = acl_among(xattrs, name);
+  if (!acl) co_return std::optional<ByteVector>();
+  if (name == kAccessAcl) {
+    CO_ASSIGN_OR_RETURN(const FileStatus status, co_await mount.status(inode));
+    acl->set_permission_bits(status.mode);
+  }
+  co_return std::optional<ByteVector>(acl->encode());
+}
+
+Task<Status> write_acl(Mount& mount, MountedInode& inode, Xattr list, KeepsSetGroup keeps_set_group) {
+  AttributeChange change;
+  if (!list.value.empty()) {
+    CO_ASSIGN_OR_RETURN(const PosixAcl acl, PosixAcl::parse(list.value));
+    if (list.name == kAccessAcl) {
+      CO_ASSIGN_OR_RETURN(const FileStatus status, co_await mount.status(inode));
+      change.mode = (status.mode & ~kPermissionBits) | acl.permission_bits();
+      if ((status.mode & kSetGroupBit) != 0 && !keeps_set_group(status.gid)) *change.mode &= ~kSetGroupBit;
+    }
+    if (list.name == kDefaultAcl || !acl.is_minimal()) change.xattrs.push_back(list);
+  }
+  if (change.xattrs.empty()) {
+    // `cp -p` sets a minimal list for every file, which then costs no more than chmod().
+    CO_ASSIGN_OR_RETURN(const std::vector<Xattr> xattrs, co_await mount.xattrs(inode));
+    if (std::ranges::find(xattrs, list.name, &Xattr::name) != xattrs.end()) change.xattrs_gone.push_back(list.name);
+  }
+  Status changed = co_await change_acl(mount, inode, change);
+  if (!changed.is(Code::not_found) || change.xattrs_gone.empty()) co_return changed;
+  // Another client has removed the list.
+  change.xattrs_gone.clear();
+  co_return co_await change_acl(mount, inode, std::move(change));
+}
+
+Task<Status> inherit_acls(Mount& mount, MountedInode& directory, NewInode& made, std::uint32_t umask) {
+  if (made.type == FileType::symlink) co_return Status();
+  CO_ASSIGN_OR_RETURN(const std::vector<Xattr> xattrs, co_await mount.xattrs(directory));
+  const std::optional<PosixAcl> inherited = acl_among(xattrs, kDefaultAcl);
+  if (!inherited) {
+    made.mode &= ~(umask & kPermissionBits);
+    co_return Status();
+  }
+  made.mode &= ~kPermissionBits | inherited->permission_bits();
+  PosixAcl access = *inherited;
+  access.set_permission_bits(made.mode);
+  if (!access.is_minimal()) made.xattrs.push_back(xattr_of(kAccessAcl, access));
+  if (made.type == FileType::directory) made.xattrs.push_back(xattr_of(kDefaultAcl, *inherited));
+  co_return Status();
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,165 @@
+#include "node/client/mount/mount_client.h"
+
+#include "net/messages/mounts.h"
+#include "net/messages/write_leases.h"
+#include "node/client/mount/open_file.h"
+#include "node/client/mount/snapshot_inodes.h"
+#include "node/model/protocol/wire.h"
+#include "node/model/schema/snapshot.h"
+
+namespace vnetfs::node {
+
+namespace {
+bool is_kept(const MountedInode& inode) { return inode.file && inode.file->kept && !inode.file->handle.empty(); }
+bool is_leased(const MountedInode* inode) { return inode && inode->file && !inode->file->lease.handle.empty(); }
+}  // namespace
+
+Task<Result<LookedUp>> MountClient::ask(RemoteMetadataClient& files, std::string path, bool content) {
+  net::LookUpFileRequest request;
+  request.path = path;
+  request.content = content;
+  CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response, co_await files.look_up(std::move(request), timeout_));
+  LookedUp found;
+  CO_ASSIGN_OR_RETURN(found.inode, decode_record<Inode>(response.inode));
+  if (found.inode.manifest) CO_RETURN_IF_ERROR(chunker::validate(*found.inode.manifest));
+  found.content = std::move(response.content);
+  found.handle = std::move(response.handle);
+  found.in_snapshot = found.handle.empty() && path.find(kSnapshotsName) != std::string::npos;
+  if (found.in_snapshot) found.handle = std::move(path);
+  if (found.handle.empty()) co_return Error(Code::unsupported, "the cluster issues no file handles");
+  co_return found;
+}
+
+MountClient::Request<LookedUp> MountClient::asking(MountedInode& directory, bool content) {
+  return [this, &directory, content](std::string path) { return ask(files_for(directory), std::move(path), content); };
+}
+
+Task<Result<LookedUp>> MountClient::ask_open(MountedInode& inode, bool content) {
+  std::string plain = inode.file->handle;
+  if (!is_leased(&inode)) co_return co_await ask(files_, std::move(plain), content);
+  std::string leased = inode.file->lease.handle;
+  CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(files_, std::move(leased), content));
+  found.handle = std::move(plain);
+  co_return found;
+}
+
+Task<Result<Id>> MountClient::identify(std::string path) {
+  net::IdentifyFileRequest request;
+  request.path = std::move(path);
+  CO_ASSIGN_OR_RETURN(const auto response, co_await files_.call<net::IdentifyFile>(std::move(request), true, timeout_));
+  co_return response.file;
+}
+
+Task<Status> MountClient::find_root() {
+  MountedInode& root = table_.root();
+  CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(files_, root_, false));
+  if (found.inode.type != FileType::directory) co_return Code::not_directory;
+  const bool replaceable = root.id == Id() || (root_removed_ && !root.lease);
+  if (found.inode.id != root.id && !replaceable)
+    co_return Error(Code::stale, root_ + " is another directory now: mount it again");
+  root.id = found.inode.id;
+  root_removed_ = false;
+  if (found.in_snapshot) {
+    const std::optional<SnapshotPath> parts = snapshot_path_in(root_, 0);
+    root.snapshot = root.id;
+    root.lists_snapshots = parts && parts->name.empty();
+  }
+  root.mode = found.inode.attributes.mode;
+  root.gid = found.inode.attributes.gid;
+  root.handle = std::move(found.handle);
+  root.handle_until = env_.now() + kHandleUsed;
+  co_return Status();
+}
+
+Task<Result<LookedUp>> MountClient::look_up(MountedInode& directory, std::string name, bool content) {
+  if (is_leased(table_.find(directory, name))) {
+    Request<Id> request = [this](std::string path) { return identify(std::move(path)); };
+    CO_ASSIGN_OR_RETURN(const Id file, co_await in(directory, name, std::move(request)));
+    MountedInode* inode = table_.find(file);
+    if (is_leased(inode) && is_kept(*inode)) co_return co_await ask_open(*inode, content);
+  }
+  auto found = co_await in(directory, name, asking(directory, content));
+  if (found.ok()) found->inode.id = mounted_id(directory, name, found->inode.id);
+  co_return found;
+}
+
+Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
+  if (inode.buffered) CO_RETURN_IF_ERROR(co_await store_buffered(inode));
+  if (&inode == &table_.root()) {
+    auto found = co_await at(inode, asking(inode, content));
+    if (!found.is(Code::not_found) || inode.snapshot || inode.handle.empty()) co_return found;
+    // A directory that is restored from the trash has a new id.
+    root_removed_ = true;
+    inode.handle.clear();
+    co_return co_await at(inode, asking(inode, content));
+  }
+  if (is_kept(inode)) {
+    auto found = co_await ask_open(inode, content);
+    if (!found.is(Code::expired)) co_return found;
+  }
+  while (inode.names != nullptr) {
+    MountedInode& directory = *inode.names->directory;
+    std::string name = inode.names->name;
+    InodePin pin(table_, directory);
+    auto found = co_await look_up(directory, name, content);
+    if (found.ok() && found->inode.id == inode.id) co_return found;
+    if (!found.ok() && !found.is(Code::not_found) && !found.is(Code::stale)) co_return found;
+    // Another client has moved or removed the file.
+    if (table_.find(directory, name) == &inode) table_.remove(directory, name);
+  }
+  // It may be the working directory of a program.
+  if (inode.directory() && !inode.snapshot && !inode.handle.empty() && env_.now() < inode.handle_until) {
+    std::string handle = inode.handle;
+    auto found = co_await ask(files_, std::move(handle), content);
+    if (!found.is(Code::not_found) && !found.is(Code::expired)) co_return found;
+  }
+  co_return Error(Code::stale, "the file was moved or removed");
+}
+
+Task<Result<Inode>> MountClient::make_special(std::string path, FileType type, std::uint64_t device,
+                                              Attributes attributes) {
+  net::MakeSpecialFileRequest request;
+  request.path = std::move(path);
+  request.type = static_cast<std::uint8_t>(type);
+  if (type == FileType::character_device || type == FileType::block_device) request.device = device;
+  request.attributes = encode(attributes);
+  request.conditions = terms_of(names_.change(timeout_));
+  CO_ASSIGN_OR_RETURN(net::FileResponse response,
+                      co_await files_.call<net::MakeSpecialFile>(std::move(request), true, timeout_));
+  co_return decode_record<Inode>(response.inode);
+}
+
+Task<Status> MountClient::refresh_handle(MountedInode& directory) {
+  if (&directory == &table_.root()) co_return co_await find_root();
+  CO_ASSIGN_OR_RETURN(LookedUp found, co_await find(directory, false));
+  if (!directory.directory() || found.inode.type != FileType::directory) co_return Code::not_directory;
+  directory.handle = std::move(found.handle);
+  directory.handle_until = env_.now() + kHandleUsed;
+  co_return Status();
+}
+
+Task<Result<std::string>> MountClient::path_of(MountedInode& inode) {
+  if (inode.buffered) CO_RETURN_IF_ERROR(co_await store_buffered(inode));
+  if (inode.directory()) {
+    if (inode.handle.empty() || env_.now() >= inode.handle_until) CO_RETURN_IF_ERROR(co_await refresh_handle(inode));
+    co_return inode.handle;
+  }
+  if (is_kept(inode)) co_return inode.file->handle;
+  co_return co_await name_of(inode);
+}
+
+Task<Result<std::string>> MountClient::name_of(MountedInode& inode) {
+  if (inode.buffered) CO_RETURN_IF_ERROR(co_await store_buffered(inode));
+  if (inode.names == nullptr) co_return Error(Code::stale, "the file was moved or removed");
+  std::string name = inode.names->name;
+  co_return co_await path_in(*inode.names->directory, std::move(name));
+}
+
+Task<Result<std::string>> MountClient::path_in(MountedInode& directory, std::string name) {
+  CO_ASSIGN_OR_RETURN(std::string path, co_await path_of(directory));
+  path += '/';
+  path += name;
+  co_return path;
+}
+
+}  // namespace vnetfs::node

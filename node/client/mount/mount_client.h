@@ -1,0 +1,131 @@
+// The requests of a mount. Their paths begin with the handles of directories, which are looked up again when they
+// expire.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "net/messages/directory_leases.h"
+#include "node/client/mount/inode_table.h"
+#include "node/client/mount/leader_routes.h"
+#include "node/client/remote/remote_namespace.h"
+#include "node/model/access/file_handle.h"
+
+namespace vnetfs::node {
+
+// Handles are looked up again before they expire.
+inline constexpr Duration kHandleUsed = kFileHandleLife * 9 / 10;
+
+struct LookedUp {
+  Inode inode;
+  std::optional<ByteVector> content;  // of a small file, or patches, if it was asked for
+  std::string handle;
+  bool in_snapshot = false;  // `.snapshots` or below it; the handle is its path
+};
+
+class MountClient {
+ public:
+  // `root`: the path of the directory that is mounted.
+  MountClient(Env& env, InodeTable& table, RemoteMetadataClient& files, RemoteNamespace& names, Session& members,
+              std::string root, Duration timeout)
+      : env_(env),
+        table_(table),
+        files_(files),
+        names_(names),
+        routes_(env, members, files, timeout),
+        root_(std::move(root)),
+        timeout_(timeout) {}
+  Task<void> stop() { return routes_.stop(); }
+  // Awaited before a request names an inode that is buffered.
+  std::function<Task<Status>(MountedInode&)> store_buffered;
+
+  RemoteMetadataClient& files() { return files_; }
+  RemoteNamespace& names() { return names_; }
+  Duration timeout() const { return timeout_; }
+
+  // Looks up the directory that is mounted. It stays the same one when it is renamed; `stale` when its handle has
+  // expired and its path belongs to another directory. After it was removed, the next one at its path takes its place.
+  Task<Status> find_root();
+  Task<Result<LookedUp>> look_up(MountedInode& directory, std::string name, bool content);
+  // Looks the inode up by one of its names, or by its handle if it is a directory or the cluster keeps the file.
+  // `stale` when it has no name any more, or only names that this mount does not know.
+  Task<Result<LookedUp>> find(MountedInode& inode, bool content);
+
+  Task<Result<Inode>> make_special(std::string path, FileType type, std::uint64_t device, Attributes attributes);
+
+  // Create an empty file, and remove a name of a file. Both return the directory as it was then, if that is known.
+  struct Changed {
+    Inode file;
+    std::optional<Inode> directory;
+  };
+  Task<Result<Changed>> create(MountedInode& directory, std::string name, Attributes attributes);
+  Task<Result<std::optional<Inode>>> unlink(MountedInode& directory, std::string name);
+  // Stores content, mode, owner and times in one step. `too_large` if the directory's policy requires chunks.
+  Task<Result<Inode>> replace_small(MountedInode& file, std::string path, ByteVector content,
+                                    AttributeChange attributes, Change change);
+  // Returns those that are stored inline, or some of them, with their names and without handles.
+  using SmallFiles = std::vector<std::pair<std::string, LookedUp>>;
+  Task<Result<SmallFiles>> read_small_files(MountedInode& directory, std::vector<std::string> names);
+  Task<Result<net::AddEntriesResponse>> add_entries(MountedInode& directory, net::AddEntriesRequest request);
+
+  // The paths for requests.
+  Task<Result<std::string>> path_of(MountedInode& inode);
+  // By a present name of a file: the handle of one that is kept may contain an old name.
+  Task<Result<std::string>> name_of(MountedInode& inode);
+  Task<Result<std::string>> path_in(MountedInode& directory, std::string name);
+
+  // Calls `request` with the path of the inode, or of a name in a directory, and again if a handle had expired.
+  template <class T>
+  using Request = std::function<Task<Result<T>>(std::string path)>;
+  template <class T>
+  Task<Result<T>> at(MountedInode& inode, Request<T> request);
+  template <class T>
+  Task<Result<T>> in(MountedInode& directory, std::string name, Request<T> request);
+
+ private:
+  RemoteMetadataClient& files_for(const MountedInode& inode) { return routes_.files_for(inode); }
+  // Sends a request that has the path of the directory in its field `directory`.
+  template <class Method>
+  Task<Result<typename Method::Response>> call_in(MountedInode& directory, typename Method::Request request);
+  Task<Result<LookedUp>> ask(RemoteMetadataClient& files, std::string path, bool content);
+  Request<LookedUp> asking(MountedInode& directory, bool content);
+  // By the handle of a file that is open, without recalling this mount's own write lease.
+  Task<Result<LookedUp>> ask_open(MountedInode& inode, bool content);
+  Task<Result<Id>> identify(std::string path);
+  Task<Status> refresh_handle(MountedInode& directory);
+
+  Env& env_;
+  InodeTable& table_;
+  RemoteMetadataClient& files_;
+  RemoteNamespace& names_;
+  LeaderRoutes routes_;
+  const std::string root_;
+  const Duration timeout_;
+  bool root_removed_ = false;
+};
+
+template <class T>
+Task<Result<T>> MountClient::at(MountedInode& inode, Request<T> request) {
+  CO_ASSIGN_OR_RETURN(std::string path, co_await path_of(inode));
+  auto result = co_await request(std::move(path));
+  if (!result.is(Code::expired)) co_return result;
+  MountedInode& directory = inode.directory() || inode.names == nullptr ? inode : *inode.names->directory;
+  directory.handle.clear();
+  CO_ASSIGN_OR_RETURN(path, co_await path_of(inode));
+  co_return co_await request(std::move(path));
+}
+
+template <class T>
+Task<Result<T>> MountClient::in(MountedInode& directory, std::string name, Request<T> request) {
+  CO_ASSIGN_OR_RETURN(std::string path, co_await path_in(directory, name));
+  auto result = co_await request(std::move(path));
+  if (!result.is(Code::expired)) co_return result;
+  directory.handle.clear();
+  CO_ASSIGN_OR_RETURN(path, co_await path_in(directory, std::move(name)));
+  co_return co_await request(std::move(path));
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,127 @@
+// The state of a file that programs have open, or that has changes which are not stored yet.
+#pragma once
+
+#include <list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/event.h"
+#include "base/semaphore.h"
+#include "node/client/mount/file_status.h"
+#include "node/client/mount/read_ahead.h"
+#include "node/client/mount/write_buffer.h"
+#include "node/model/protocol/change.h"
+#include "node/model/schema/session.h"
+
+namespace vnetfs::node {
+
+struct MountedInode;
+
+// A program that locks ranges of a file, or an open file that is locked by flock().
+struct LockOwner {
+  bool writes() const { return !handle.empty(); }
+
+  FileLocks locks;            // those that it was granted
+  std::uint64_t session = 0;  // number of the client session to which they belong
+  std::string handle;         // changes through it fail once the locks are lost; empty without exclusive locks
+};
+
+// The write lease on a file, under which its changes are buffered.
+struct FileLease {
+  enum class State : std::uint8_t { none, acquiring, held, returning };
+  State state = State::none;
+  bool recalled = false;  // further changes must not count on it
+  std::string handle;     // for all requests, from the grant until it is returned or lost
+  Instant granted{}, used{};
+  Instant not_before{};  // of the next one
+  // It has ended before its changes were stored. They may only be applied to the content with this ETag.
+  bool lost = false;
+  chunker::Etag etag{};
+  std::uint64_t losses = 0;  // how often that has happened
+};
+
+// Of a file that programs may read from the kernel's pages (watched_files.cc).
+struct FileWatch {
+  bool wanted = false;
+  bool has_pages = false;                    // the kernel may have some
+  std::uint64_t uncached_from = UINT64_MAX;  // it has none from this offset on
+  bool asking = false;
+  Instant leased_at{};  // when a lease showed last that the file had not changed
+};
+
+struct OpenFile {
+  explicit OpenFile(Loop& loop) : changed(loop) {}
+
+  bool known() const { return known_at != Instant(); }
+  bool unsaved() const { return changes != stored; }
+  std::uint64_t size() const { return fresh.size_after(sending.size_after(inode.size)); }
+  FileStatus status() const;
+  // False when its content record, or the handle with which its chunks are read, must be looked up first.
+  bool readable() const;
+
+  // As the cluster had it when it was last asked, or when it stored the last changes.
+  Inode inode;
+  std::optional<ByteVector> content;  // of a small file, or patches; none: to be read
+  std::string handle;                 // empty: not looked up yet
+  Instant known_at{};                 // when that was
+  std::uint64_t states = 0;           // counts the states of the content
+  std::shared_ptr<ReadAhead> reader;
+
+  // Changes that are being stored. If that fails, the same ones are sent again, since they may have been stored.
+  WriteBuffer sending;
+  std::vector<Permit> sending_reservation;  // the memory for them
+  bool sending_appends = false;             // they only continue the stored content, by O_APPEND
+  std::uint64_t sending_changes = 0;
+  std::optional<OperationId> operation;  // none: nothing is being stored
+  bool repeated = false;                 // an earlier attempt has failed
+
+  // Later changes.
+  WriteBuffer fresh;
+  std::vector<Permit> room;
+  bool fresh_appends = false;
+  std::optional<AttributeChange> attributes;  // to be changed with the content, or after it
+  std::uint64_t attribute_changes = 0;        // number of changes of `attributes`
+  FileTime written = 0, touched = 0;          // when the content and the attributes were last changed
+  Instant dirty_since{};
+  std::uint64_t changes = 0, stored = 0;  // number of changes, and of those that are stored
+  std::uint64_t failures = 0;             // failed attempts to store them
+  Error failure{Code::internal};          // the last one
+  bool failing = false;                   // since the last success
+  std::uint64_t losses = 0;               // how often changes were given up
+  Error loss{Code::internal};             // why, the last time
+  bool busy = false;                      // changes are being stored, or the name is being changed
+
+  bool created = false;  // by this mount, and not stored since
+  // The cluster keeps the file for this mount's session: its handle is valid whatever happens to its names.
+  bool kept = false;
+  bool may_be_kept = false;  // the cluster was asked to: the file must be released
+  std::size_t uses = 0, descriptors = 0;
+  std::list<MountedInode*>::iterator place;  // among the open files, if there are descriptors
+  Instant opened{};                          // since when there are descriptors
+  Instant looked{};                          // when it was opened, or when keeping it was last tried
+
+  std::map<std::uint64_t, LockOwner> lock_owners;       // by the numbers that the cluster knows
+  std::map<std::uint64_t, std::uint64_t> range_owners;  // these numbers, by those of the kernel
+  std::size_t unlocking = 0;  // open files that were closed, and whose locks are being released
+  // For changes while there are exclusive locks; otherwise empty.
+  std::string locked_handle() const;
+
+  FileLease lease;
+  FileWatch watch;
+
+  std::size_t dropping = 0;  // the kernel is being told to drop pages
+  Event changed;
+};
+
+// True if the same changes may be stored later.
+bool may_succeed(const Error& error);
+// True if a quota, the disks or the memory for metadata have no room for them.
+inline bool lacks_space(const Error& error) { return error.is(Code::no_space) || error.is(Code::metadata_full); }
+
+// Adds a later change of mode, owner and times.
+void merge(AttributeChange& change, const AttributeChange& later);
+
+}  // namespace vnetfs::node

@@ -1,0 +1,390 @@
+// Opening, reading and writing files. Storing the changes is in write_back.cc.
+#include "node/client/mount/open_files.h"
+
+#include <algorithm>
+
+#include "base/deadline.h"
+#include "base/decrease.h"
+#include "node/client/mount/snapshot_inodes.h"
+#include "node/client/transfer/file_reader.h"
+
+namespace vnetfs::node {
+
+namespace {
+// A file with more separate changes is stored before it is changed further.
+constexpr std::size_t kPiecesMax = 2048;
+constexpr Duration kChunksAskedAgain = milliseconds(200);
+}  // namespace
+
+OpenFiles::OpenFiles(Env& env, InodeTable& table, MountClient& client, DirectoryCache& directories,
+                     BufferedEntries& entries, ClientSession& session, HeldLeases& leases, ChunkHolders& holders,
+                     KernelCache& kernel, OpenFilesOptions options)
+    : env_(env),
+      table_(table),
+      client_(client),
+      directories_(directories),
+      entries_(entries),
+      session_(session),
+      leases_(leases),
+      holders_(holders),
+      kernel_(kernel),
+      options_(options),
+      room_(env.loop(), options.write_bytes),
+      released_(env.loop()),
+      group_(env.loop()) {
+  session_.on_lost([this] { session_lost(); });
+  group_.spawn(store_old_changes());
+  group_.spawn(keep_open_files());
+}
+
+FileUse::FileUse(OpenFiles& files, MountedInode& inode, By by) : files_(files), inode_(inode), by_(by) {
+  if (!inode.file) {
+    inode.file = std::make_unique<OpenFile>(files.env_.loop());
+    files.table_.pin(inode);
+  }
+  OpenFile& file = *inode.file;
+  losses_ = file.losses;
+  ++file.uses;
+  if (by_ != By::descriptor || file.descriptors++ > 0) return;
+  file.place = files.open_.insert(files.open_.end(), &inode);
+  file.opened = file.looked = files.env_.now();
+}
+
+FileUse::~FileUse() {
+  OpenFile& file = *inode_.file;
+  if (by_ == By::descriptor && decrease(file.descriptors) == 0) {
+    files_.open_.erase(file.place);
+    files_.end_lease(inode_);
+  }
+  decrease(file.uses);
+  files_.drop_if_unused(inode_);
+}
+
+void OpenFiles::drop_if_unused(MountedInode& inode) {
+  const OpenFile& file = *inode.file;
+  if (file.uses > 0 || file.busy || file.unsaved()) return;
+  const bool releases = file.may_be_kept && !group_.cancelled() && releasing_.insert(inode.id).second;
+  if (releases) group_.spawn(release_kept(inode.id));
+  note_closed(inode);
+  inode.file.reset();
+  table_.unpin(inode);
+}
+
+void OpenFiles::note_closed(MountedInode& inode) {
+  OpenFile& file = *inode.file;
+  if (!file.known() || !file.readable() || file.may_be_kept || inode.names == nullptr) return;
+  if (inode.buffered) return;
+  LookedUp known;
+  known.inode = std::move(file.inode);
+  known.content = std::move(file.content);
+  known.handle = std::move(file.handle);
+  closed_.add(inode.names->directory->id, inode.names->name, std::move(known));
+}
+
+bool OpenFiles::is_current(MountedInode& inode) {
+  const OpenFile& file = *inode.file;
+  const Inode* now = file.known() ? directories_.inode(inode) : nullptr;
+  return now != nullptr && now->version == file.inode.version;
+}
+
+bool OpenFiles::is_recent(MountedInode& inode) {
+  const OpenFile& file = *inode.file;
+  if (is_buffered(inode)) return true;
+  // A name was just looked up, and the inode was newer.
+  if (!file.known() || file.inode.version < inode.shown) return false;
+  if (has_lease(file)) return true;
+  if (const Inode* now = directories_.inode(inode)) return now->version == file.inode.version;
+  return env_.now() < file.known_at + options_.valid && file.known_at > directories_.lost();
+}
+
+bool OpenFiles::is_current_to_read(MountedInode& inode) {
+  const OpenFile& file = *inode.file;
+  if (is_buffered(inode)) return true;
+  if (file.known()) return file.dropping == 0 && file.readable() && is_current(inode);
+  const Inode* now = closed_.contains(inode.id) ? directories_.inode(inode) : nullptr;
+  if (now == nullptr) return false;
+  std::optional<LookedUp> closed = closed_.take(inode, now->version);
+  if (closed) learn(inode, std::move(*closed), env_.now());
+  return closed.has_value();
+}
+
+// Returns true when the kernel may have pages of an older content.
+bool OpenFiles::learn(MountedInode& inode, LookedUp found, Instant asked) {
+  OpenFile& file = *inode.file;
+  const bool first = !file.known();
+  file.known_at = std::max(file.known_at, asked);
+  file.handle = std::move(found.handle);
+  // Older than what this mount has stored since it asked.
+  if (!first && found.inode.version < file.inode.version) return false;
+  // A compaction changes only the manifest, and the content record with it.
+  const bool other = first || found.inode.etag != file.inode.etag || found.inode.manifest != file.inode.manifest;
+  if (other || found.content) file.content = std::move(found.content);
+  file.inode = std::move(found.inode);
+  inode.mode = file.inode.attributes.mode;
+  inode.gid = file.inode.attributes.gid;
+  if (other) {
+    file.reader.reset();
+    ++file.states;
+  }
+  return other && !first;
+}
+
+Task<void> OpenFiles::drop_pages(MountedInode& inode) {
+  Use use(*this, inode);
+  ++use->dropping;
+  co_await kernel_.drop_pages(inode);
+  decrease(use->dropping);
+}
+
+Task<Status> OpenFiles::refresh(MountedInode& inode, DropPages drop) {
+  Use use(*this, inode);
+  const Instant asked = env_.now();
+  CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, true));
+  if (!learn(inode, std::move(found), asked)) co_return Status();
+  inode.cached = use->inode.etag;
+  if (drop == DropPages::wait) {
+    inode.shown = use->inode.version;
+    co_await drop_pages(inode);
+  } else {
+    group_.spawn(drop_pages(inode));
+  }
+  co_return Status();
+}
+
+Task<Status> OpenFiles::refresh_pages(MountedInode& inode) {
+  Use use(*this, inode);
+  CO_RETURN_IF_ERROR(co_await refresh(inode));
+  // When this returns, the older ones are gone, too.
+  if (use->dropping > 0) co_await drop_pages(inode);
+  co_return Status();
+}
+
+Task<Result<OpenFiles::Opened>> OpenFiles::open(MountedInode& inode, bool truncate) {
+  if (truncate) CO_RETURN_IF_ERROR(check_writable(inode));
+  auto use = std::make_unique<Use>(*this, inode, Use::By::descriptor);
+  OpenFile& file = **use;
+  if (!is_current_to_read(inode) && !file.known() && !truncate)
+    CO_RETURN_IF_ERROR(co_await small_files_.read_ahead(inode));
+  if (!is_current_to_read(inode)) CO_RETURN_IF_ERROR(co_await refresh_pages(inode));
+  Opened opened;
+  opened.keep_pages = inode.cached == file.inode.etag;
+  inode.cached = file.inode.etag;
+  // With old attributes, the program would not read beyond the old end of the file.
+  if (std::exchange(inode.shown, file.inode.version) != file.inode.version) co_await kernel_.drop_attributes(inode);
+  if (truncate && file.size() > 0) {
+    file.fresh.resize(0);
+    file.fresh_appends = false;
+    note_change(inode);
+    CO_RETURN_IF_ERROR(co_await publish(inode));
+  }
+  opened.descriptor = std::move(use);
+  co_return opened;
+}
+
+OpenFiles::Descriptor OpenFiles::open_created(MountedInode& inode, Inode created) {
+  auto use = std::make_unique<Use>(*this, inode, Use::By::descriptor);
+  OpenFile& file = **use;
+  file.inode = std::move(created);
+  file.content.emplace();
+  file.known_at = env_.now();
+  file.created = true;
+  ++file.states;
+  inode.cached = file.inode.etag;
+  return use;
+}
+
+std::shared_ptr<ReadAhead> OpenFiles::make_reader(const OpenFile& file) {
+  OpenedFile opened;
+  opened.inode = file.inode;
+  opened.path = file.handle;
+  if (file.inode.patched) opened.content = file.content;
+  auto reader = std::make_shared<FileReader>(env_, client_.files(), holders_, std::move(opened));
+  ReadAhead::Fetch fetch = [reader](std::uint64_t offset, std::uint64_t length) {
+    return reader->read(offset, length);
+  };
+  return std::make_shared<ReadAhead>(env_, group_, file.inode.size, std::move(fetch));
+}
+
+Task<Result<std::vector<Buffer>>> OpenFiles::read_stored(MountedInode& inode, std::uint64_t offset,
+                                                         std::uint64_t length) {
+  OpenFile& file = *inode.file;
+  std::vector<Buffer> out;
+  // The kernel may hold pages until this read is answered, so they are dropped later.
+  if (!file.readable()) CO_RETURN_IF_ERROR(co_await refresh(inode, DropPages::later));
+  if (offset >= file.inode.size) co_return out;
+  if (!file.inode.manifest) {
+    if (!file.content) co_return Error(Code::stale, "the content was replaced meanwhile");
+    const std::uint64_t count = std::min<std::uint64_t>(length, file.content->size() - offset);
+    out.push_back(Buffer::copy_of(ByteView(*file.content).subspan(offset, count)));
+    co_return out;
+  }
+  if (file.inode.patched && !file.content) co_return Error(Code::stale, "the content was replaced meanwhile");
+  if (!file.reader) file.reader = make_reader(file);
+  std::shared_ptr<ReadAhead> reader = file.reader;
+  co_return co_await reader->read(offset, length);
+}
+
+Task<Result<std::vector<Buffer>>> OpenFiles::read(Use& use, std::uint64_t offset, std::uint64_t length) {
+  OpenFile& file = *use;
+  if (watched_age(use.inode()) >= options_.valid + options_.valid / 2)
+    CO_RETURN_IF_ERROR(co_await refresh_watched(use));
+  file.watch.has_pages = true;
+  const Instant deadline = env_.now() + client_.timeout();
+  while (true) {
+    if (offset >= file.size() || length == 0) co_return std::vector<Buffer>();
+    const std::uint64_t wanted = std::min(length, file.size() - offset), state = file.states;
+    auto stored = co_await read_stored(use.inode(), offset, wanted);
+    if (stored.is(Code::cancelled)) co_return stored;
+    // The content has changed while it was read, and with it what is stored and what is not.
+    if (file.states != state) continue;
+    if (stored.is(Code::not_found)) {
+      // The chunks of an old version are gone.
+      file.reader.reset();
+      CO_RETURN_IF_ERROR(co_await refresh(use.inode(), DropPages::later));
+      if (file.states != state) continue;
+    }
+    // All holders of a chunk are busy or away.
+    if (!stored.ok() && may_succeed(stored.error()) && env_.now() + kChunksAskedAgain < deadline) {
+      CO_RETURN_IF_ERROR(co_await sleep_for(env_, kChunksAskedAgain));
+      continue;
+    }
+    if (!stored.ok()) co_return stored;
+    std::size_t have = 0;
+    for (const Buffer& part : *stored) have += part.size();
+    if (have == wanted && !file.fresh.touches(offset, wanted) && !file.sending.touches(offset, wanted))
+      co_return stored;
+    Buffer merged = Buffer::allocate(wanted);
+    MutableBytes room = merged.writable();
+    auto end = room.begin();
+    for (const Buffer& part : *stored) end = std::copy_n(part.data(), part.size(), end);
+    std::fill(end, room.end(), std::uint8_t(0));
+    file.sending.apply(offset, room);
+    file.fresh.apply(offset, room);
+    std::vector<Buffer> out;
+    out.push_back(std::move(merged));
+    co_return out;
+  }
+}
+
+void OpenFiles::note_change(MountedInode& inode) {
+  OpenFile& file = *inode.file;
+  file.written = env_.clock().wall_now().time_since_epoch().count();
+  file.lease.used = env_.now();
+  if (file.attributes) file.attributes->modified.reset();
+  if (file.changes == file.stored) {
+    file.dirty_since = env_.now();
+    changed_.push_back(&inode);
+  }
+  ++file.changes;
+}
+
+void OpenFiles::buffer(Use& use, WritePosition place, ByteView bytes, Permit room) {
+  OpenFile& file = *use;
+  const std::uint64_t end = file.size();
+  file.watch.has_pages = true;
+  file.fresh_appends = place.append && (file.fresh.empty() || file.fresh_appends);
+  // Another client has extended the file since the kernel asked for its size.
+  if (place.append && place.offset != end) group_.spawn(drop_pages(use.inode()));
+  const std::size_t had = file.fresh.bytes();
+  file.fresh.write(place.append ? end : place.offset, bytes);
+  if (file.fresh.bytes() > had) file.room.push_back(std::move(room));
+  note_change(use.inode());
+  if (file.fresh.bytes() >= options_.store_from) begin_storing(use.inode());
+}
+
+bool OpenFiles::try_write(Use& use, WritePosition place, ByteView bytes) {
+  if (use->failing || use->fresh.pieces().size() >= kPiecesMax || !may_buffer(*use)) return false;
+  std::optional<Permit> room = room_.try_acquire(bytes.size());
+  if (room) buffer(use, place, bytes, std::move(*room));
+  return room.has_value();
+}
+
+Task<Status> OpenFiles::write(Use& use, WritePosition place, ByteVector bytes) {
+  // An error such as a full cluster is reported early, and not when all buffers are full.
+  if (use->failing || use->fresh.pieces().size() >= kPiecesMax) CO_RETURN_IF_ERROR(co_await store(use.inode()));
+  std::optional<Permit> room = room_.try_acquire(bytes.size());
+  if (!room) {
+    store_changed(env_.now());
+    auto freed = co_await with_timeout<Permit>(env_, client_.timeout(), room_.acquire(bytes.size()));
+    if (freed.is(Code::timed_out) && use->failing) co_return use->failure;
+    if (!freed.ok()) co_return freed.error();
+    room.emplace(std::move(*freed));
+  }
+  buffer(use, place, bytes, std::move(*room));
+  co_return co_await publish(use.inode());
+}
+
+Task<Status> OpenFiles::resize(MountedInode& inode, std::uint64_t size) {
+  Use use(*this, inode);
+  if (!use->known()) CO_RETURN_IF_ERROR(co_await refresh(inode));
+  use->fresh.resize(size);
+  use->fresh_appends = false;
+  note_change(inode);
+  if (use->descriptors > 0) co_return co_await publish(inode);
+  co_return co_await store(inode);
+}
+
+void OpenFiles::punch(Use& use, std::uint64_t offset, std::uint64_t length) {
+  if (offset >= use->size()) return;
+  use->fresh.punch(offset, std::min(length, use->size() - offset));
+  use->fresh_appends = false;
+  note_change(use.inode());
+}
+
+void OpenFiles::extend(Use& use, std::uint64_t size) {
+  if (size <= use->size()) return;
+  use->fresh.extend(size);
+  use->fresh_appends = false;
+  note_change(use.inode());
+}
+
+Task<Result<FileStatus>> OpenFiles::status(MountedInode& inode) {
+  Use use(*this, inode);
+  if (!is_recent(inode)) CO_RETURN_IF_ERROR(co_await refresh(inode));
+  inode.shown = use->inode.version;
+  FileStatus status = use->status();
+  if (is_current(inode)) {
+    status.leased_until = directories_.tell(inode);
+  } else {
+    directories_.note_told(inode, options_.valid);
+  }
+  co_return status;
+}
+
+Task<Result<std::vector<Xattr>>> OpenFiles::xattrs(MountedInode& inode) {
+  Use use(*this, inode);
+  // The kernel asks before every write whether the file has capabilities: a program that writes need not wait.
+  const bool writing = use->known() && use->unsaved();
+  if (!writing && !is_recent(inode)) CO_RETURN_IF_ERROR(co_await refresh(inode));
+  co_return use->inode.attributes.xattrs;
+}
+
+bool OpenFiles::set_later(MountedInode& inode, const AttributeChange& change) {
+  if (!inode.file) return false;
+  OpenFile& file = *inode.file;
+  if (!file.created && file.changes == file.stored) return false;
+  if (!file.attributes) file.attributes.emplace();
+  merge(*file.attributes, change);
+  ++file.attribute_changes;
+  file.touched = env_.clock().wall_now().time_since_epoch().count();
+  if (file.changes == file.stored) {
+    file.dirty_since = env_.now();
+    changed_.push_back(&inode);
+  }
+  ++file.changes;
+  return true;
+}
+
+Task<Result<std::uint64_t>> OpenFiles::find(Use& use, std::uint64_t offset, bool hole) {
+  CO_RETURN_IF_ERROR(co_await store(use.inode()));
+  if (!use->readable()) CO_RETURN_IF_ERROR(co_await refresh(use.inode()));
+  OpenedFile opened;
+  opened.inode = use->inode;
+  opened.path = use->handle;
+  opened.content = use->content;
+  FileReader reader(env_, client_.files(), holders_, std::move(opened));
+  if (hole) co_return co_await reader.find_hole(offset);
+  co_return co_await reader.find_data(offset);
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,25 @@
+#include "node/client/mount/quota_reader.h"
+
+namespace vnetfs::node {
+
+namespace {
+constexpr Duration kRoomValid = seconds(1);
+}  // namespace
+
+Task<Result<QuotaRoom>> QuotaReader::room_at(MountedInode& inode) {
+  MountedInode* directory = &inode;
+  if (!inode.directory()) directory = inode.names != nullptr ? inode.names->directory : &table_.root();
+  if (directory->id == directory_ && env_.now() < until_) co_return room_;
+  const InodePin stays(table_, *directory);
+  using Reports = std::vector<net::QuotaReport>;
+  MountClient::Request<Reports> request = [this](std::string path) {
+    return get_quotas(client_.files(), std::move(path), true, client_.timeout());
+  };
+  CO_ASSIGN_OR_RETURN(const Reports quotas, co_await client_.at<Reports>(*directory, std::move(request)));
+  directory_ = directory->id;
+  room_ = room_under(quotas);
+  until_ = env_.now() + kRoomValid;
+  co_return room_;
+}
+
+}  // namespace vnetfs::node

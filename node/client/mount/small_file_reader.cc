@@ -1,0 +1,67 @@
+#include "node/client/mount/small_file_reader.h"
+
+#include "net/messages/small_files.h"
+#include "node/client/mount/open_file.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kProgressMax = 256;
+// Reading ahead begins with this file of a directory.
+constexpr unsigned kReadAheadFrom = 3;
+// For one request.
+constexpr std::size_t kAheadFiles = 64, kAheadBytes = 512 * kKiB;
+static_assert(kAheadFiles <= net::kSmallFilesMax && kAheadBytes + kInlineMax < net::kSmallFilesBytesMax);
+
+bool may_be_inline(const KeptDirectory::Entry& entry) {
+  return entry.covered && entry.inode.type == FileType::regular && entry.inode.size <= kInlineMax;
+}
+
+}  // namespace
+
+std::vector<std::string> SmallFileReader::choose(const DirectoryCache::DirectoryPtr& directory,
+                                                 const std::string& name) {
+  const std::vector<KeptDirectory::Entry>& entries = directory->entries;
+  const KeptDirectory::Entry* first = directory->find(name);
+  if (first == nullptr || !may_be_inline(*first)) return {};
+  if (progress_.size() >= kProgressMax) progress_.clear();
+  Progress& progress = progress_[directory->id];
+  if (progress.directory.lock() != directory) progress = {directory, std::vector<bool>(entries.size()), 0};
+  const auto begin = static_cast<std::size_t>(first - entries.data());
+  if (progress.requested[begin]) return {};
+  progress.requested[begin] = true;
+  if (++progress.opened < kReadAheadFrom) return {};
+  std::vector<std::string> names(1, name);
+  std::uint64_t bytes = first->inode.size;
+  for (std::size_t i = 1; i < entries.size() && names.size() < kAheadFiles && bytes < kAheadBytes; ++i) {
+    const std::size_t at = (begin + i) % entries.size();
+    if (progress.requested[at] || !may_be_inline(entries[at]) || closed_.contains(entries[at].inode.id)) continue;
+    progress.requested[at] = true;
+    names.push_back(entries[at].name);
+    bytes += entries[at].inode.size;
+  }
+  if (names.size() == 1) names.clear();
+  return names;
+}
+
+Task<Status> SmallFileReader::read_ahead(MountedInode& file) {
+  if (file.names == nullptr) co_return Status();
+  MountedInode& directory = *file.names->directory;
+  const InodePin pin(table_, directory);
+  std::vector<std::string> names;
+  if (const DirectoryCache::DirectoryPtr kept = directories_.find(directory.id)) {
+    names = choose(kept, file.names->name);
+  } else {
+    directories_.missed(directory, DirectoryCache::Miss::look_up);
+  }
+  if (names.empty()) co_return Status();
+  auto files = co_await client_.read_small_files(directory, std::move(names));
+  // The program must not wait a second time for nodes that cannot be reached.
+  if (!files.ok() && (files.is(Code::cancelled) || may_succeed(files.error()))) co_return files.error();
+  if (!files.ok()) co_return Status();
+  for (auto& [name, found] : *files) closed_.add(directory.id, std::move(name), std::move(found));
+  co_return Status();
+}
+
+}  // namespace vnetfs::node

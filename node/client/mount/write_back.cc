@@ -1,0 +1,348 @@
+// Storing what programs have written.
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "node/client/mount/content_edit.h"
+#include "node/client/mount/open_files.h"
+#include "node/model/schema/quota.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// How often changes are applied again to a file that other clients change at the same time.
+constexpr unsigned kTriesMax = 10;
+constexpr unsigned kStoreChecksPerPeriod = 4;
+// Separate pieces of a file that a member changes per second at least; extends the timeout of changes with many.
+constexpr std::size_t kPiecesInSecond = 100;
+// Consecutive bytes are sent without a copy from this size on, which costs a request more.
+constexpr std::size_t kStreamFrom = 4 * kMiB;
+
+// The file is not what this mount knew: another client has changed, moved or removed it.
+bool is_outdated(const Error& error) {
+  return error.is(Code::precondition_failed) || error.is(Code::not_found) || error.is(Code::stale) ||
+         error.is(Code::expired);
+}
+
+// Changes of these files can never be stored: the file is gone, or the lock under which it was changed was lost.
+bool is_permanent(const Error& error) {
+  return error.is(Code::stale) || error.is(Code::not_found) || error.is(Code::expired);
+}
+
+Error changed_after_lease() {
+  return Error(Code::expired, "the write lease on the file was lost, and another client has changed the file since");
+}
+
+Duration time_to_write(const FileEdit& edit) {
+  return seconds(static_cast<std::int64_t>((edit.ranges.size() + edit.holes.size()) / kPiecesInSecond));
+}
+
+// True if the changes are consecutive bytes that begin at this offset.
+bool begin_at(const WriteBuffer& changes, std::uint64_t offset) {
+  return changes.pieces().begin()->first == offset && changes.end() - offset == changes.bytes();
+}
+
+bool any(const AttributeChange& change) {
+  return change.mode || change.uid || change.gid || change.accessed || change.modified;
+}
+
+}  // namespace
+
+void OpenFiles::begin_storing(MountedInode& inode) {
+  OpenFile& file = *inode.file;
+  if (file.busy || file.stored == file.changes) return;
+  file.busy = true;
+  group_.spawn(store_changes(inode));
+}
+
+Task<void> OpenFiles::store_changes(MountedInode& inode) {
+  Use use(*this, inode);
+  OpenFile& file = *use;
+  if (!file.operation) {
+    file.sending = std::exchange(file.fresh, WriteBuffer());
+    file.sending_reservation = std::exchange(file.room, std::vector<Permit>());
+    file.sending_appends = std::exchange(file.fresh_appends, false);
+    file.sending_changes = file.changes;
+    env_.random().fill(file.operation.emplace());
+  }
+  Status stored;
+  if (!change_entry(inode)) stored = co_await send(inode);
+  if (stored.ok()) {
+    file.stored = file.sending_changes;
+    file.failing = file.created = false;
+    end_sending(file);
+  } else {
+    // A file without a known name may just be moved, or its directory: then the next attempt succeeds.
+    const bool permanent = is_permanent(stored.error()) && (file.repeated || !stored.is(Code::stale));
+    ++file.failures;
+    file.failure = stored.error();
+    file.failing = file.repeated = true;
+    const bool closed = file.uses == 1;
+    // What a quota refuses would keep the file from being truncated, and take the buffers that other files need.
+    const bool given_up = permanent || is_quota_exceeded(stored.error()) || (closed && !may_succeed(stored.error()));
+    env_.log().warn("mount", given_up ? "changes of a file are lost" : "cannot store changes yet",
+                    Field("inode", inode.id), Field("why", stored.error()));
+    if (given_up) give_up(inode, stored.error());
+  }
+  file.dirty_since = env_.now();
+  if (file.stored == file.changes) {
+    std::erase(changed_, &inode);
+    file.lease.lost = false;
+  }
+  file.busy = false;
+  file.changed.notify_all();
+  if (stored.ok() && file.fresh.bytes() >= options_.store_from) begin_storing(inode);
+}
+
+void OpenFiles::end_sending(OpenFile& file) {
+  file.sending = WriteBuffer();
+  file.sending_reservation.clear();
+  file.operation.reset();
+  file.repeated = false;
+}
+
+Task<Status> OpenFiles::send(MountedInode& inode) {
+  OpenFile& file = *inode.file;
+  const Instant deadline = env_.now() + client_.timeout();
+  for (unsigned tries = 0; tries < kTriesMax; ++tries) {
+    const std::string locked = file.locked_handle();
+    if (lost_locks(file)) co_return locks_lost();
+    // Changes under a lease that was lost must not undo later ones of other clients. Appends cannot.
+    const bool late = file.lease.lost && !file.sending_appends;
+    if (late && file.inode.etag != file.lease.etag) co_return changed_after_lease();
+    const bool leased = !file.lease.handle.empty();
+    Status stored;
+    if (!file.sending.empty()) stored = co_await send_content(inode, tries > 0 && !late);
+    if (stored.ok() && file.attributes) stored = co_await send_attributes(inode);
+    // A request got no answer, and its repetition met a change of another client. The operation id decides it.
+    if (stored.is(Code::outcome_unknown) && env_.now() < deadline) {
+      file.repeated = true;
+      continue;
+    }
+    if (stored.ok() || !is_outdated(stored.error())) co_return stored;
+    if (stored.is(Code::expired) && leased) lose_lease(inode);
+    if (stored.is(Code::expired) && !locked.empty()) CO_RETURN_IF_ERROR(co_await check_locks(file, locked));
+    CO_RETURN_IF_ERROR(co_await refresh(inode, DropPages::later));
+  }
+  co_return Error(Code::busy, "other clients keep changing the file");
+}
+
+// A small file is replaced as a whole, together with its attributes. Returns nothing if it must be stored in
+// chunks.
+Task<std::optional<Result<Inode>>> OpenFiles::send_small(MountedInode& inode, std::string path, StoreOptions options) {
+  OpenFile& file = *inode.file;
+  const std::uint64_t size = file.sending.size_after(file.inode.size);
+  const bool known = !file.inode.manifest && (file.content || file.inode.size == 0);
+  if (!known || size > kInlineMax) co_return std::nullopt;
+  ByteVector bytes = file.content.value_or(ByteVector());
+  bytes.resize(size);
+  file.sending.apply(0, bytes);
+  const std::uint64_t attributes = file.attribute_changes;
+  AttributeChange change = file.attributes.value_or(AttributeChange());
+  if (!change.modified) change.modified = options.attributes.modified;
+  auto stored = co_await client_.replace_small(inode, std::move(path), bytes, std::move(change), options.change);
+  // If an earlier attempt has succeeded, it may have had other attributes.
+  const bool complete = stored.ok() && !options.change.is_retry && file.attribute_changes == attributes;
+  if (complete && file.attributes) end_attributes(file, AttributeChange());
+  if (stored.is(Code::too_large)) co_return std::nullopt;
+  if (stored.ok()) file.content = std::move(bytes);
+  co_return stored;
+}
+
+Task<Status> OpenFiles::send_content(MountedInode& inode, bool conflict) {
+  OpenFile& file = *inode.file;
+  // Other clients have extended the file since these bytes were appended: they belong behind the new end.
+  if (file.sending_appends && !begin_at(file.sending, file.inode.size)) conflict = true;
+  if (inode.names != nullptr) DirectoryCache::changes(*inode.names->directory);
+  StoreOptions options;
+  options.change = client_.names().change(client_.timeout());
+  options.change.operation = file.operation;
+  options.change.is_retry = file.repeated;
+  options.attributes.modified = file.written;
+  const bool leased = !file.lease.handle.empty();
+  std::string path = leased ? file.lease.handle : file.locked_handle();
+  if (path.empty()) path = file.handle;
+  if (path.empty()) {
+    CO_ASSIGN_OR_RETURN(path, co_await client_.path_of(inode));
+    // Without a handle, only the version distinguishes the file from another one with its name.
+    options.change.only_if.version = file.inode.version;
+  } else if (!conflict) {
+    options.change.only_if.etag = file.inode.etag;
+  }
+  const Instant asked = env_.now();
+  std::optional<Result<Inode>> stored;
+  if (!conflict) stored = co_await send_small(inode, path, options);
+  const bool small = stored.has_value();
+  FileEditor editor(env_, client_.files(), holders_);
+  // A first attempt only: this checks the conditions before it finds out that the change was executed.
+  if (!small && !conflict && !file.repeated && file.sending.bytes() >= kStreamFrom && is_one_range(file.sending)) {
+    WrittenRange bytes(file.sending);
+    stored = co_await editor.write(path, bytes.offset(), bytes, options);
+  } else if (!small) {
+    std::vector<FileEdit> edits;
+    if (conflict && file.sending_appends) {
+      edits.push_back(append_of(file.sending));
+    } else {
+      edits = edits_of(file.sending);
+    }
+    for (FileEdit& edit : edits) {
+      options.change.timeout = client_.timeout() + time_to_write(edit);
+      auto edited = co_await editor.apply(path, std::move(edit), options);
+      if (!edited.ok()) co_return edited.error();
+      if (!conflict) options.change.only_if.etag = edited->etag;
+      options.change.only_if.version.reset();
+      options.change.operation.reset();
+      stored.emplace(std::move(edited));
+    }
+  }
+  if (!stored->ok()) co_return stored->error();
+  Inode& now = **stored;
+  if (!has_attributes(now)) now.attributes = file.inode.attributes;
+  if (!small) file.content.reset();
+  if (leased || (!conflict && file.inode.etag == file.lease.etag)) file.lease.etag = now.etag;
+  const std::uint64_t shown = inode.shown;
+  note_own(inode, std::move(now));
+  file.known_at = asked;
+  if (!conflict) co_return Status();
+  // The content also has changes of other clients, which the kernel does not know.
+  inode.cached = file.inode.etag;
+  inode.shown = shown;
+  group_.spawn(drop_pages(inode));
+  co_return Status();
+}
+
+void OpenFiles::note_own(MountedInode& inode, Inode now) {
+  OpenFile& file = *inode.file;
+  // The kernel has the new content, and knows that it must ask for the attributes of a file that was written.
+  if (inode.cached == file.inode.etag) inode.cached = now.etag;
+  if (inode.shown == file.inode.version) inode.shown = now.version;
+  file.inode = std::move(now);
+  file.reader.reset();
+  file.sending = WriteBuffer();
+  ++file.states;
+}
+
+// Keeps the attributes in `rest`. Bytes that wait to be stored were written before the time of modification was set
+// (see note_change()), so it must be set again after them.
+void OpenFiles::end_attributes(OpenFile& file, AttributeChange rest) {
+  if (!file.fresh.empty()) rest.modified = file.attributes->modified;
+  *file.attributes = std::move(rest);
+  if (!any(*file.attributes)) file.attributes.reset();
+}
+
+Task<Status> OpenFiles::send_attributes(MountedInode& inode) {
+  OpenFile& file = *inode.file;
+  AttributeChange change = *file.attributes;
+  if (!file.fresh.empty()) change.modified.reset();
+  if (!any(change)) co_return Status();
+  const std::uint64_t number = file.attribute_changes;
+  std::string path = file.lease.handle.empty() ? file.handle : file.lease.handle;
+  if (path.empty()) {
+    CO_ASSIGN_OR_RETURN(path, co_await client_.path_of(inode));
+  }
+  CO_ASSIGN_OR_RETURN(Inode set, co_await client_.names().set(std::move(path), false, change, client_.timeout()));
+  if (set.id != inode.id) co_return Error(Code::stale, "the file was replaced by another one");
+  // If another client has changed the content, what is known of it here is outdated: the next refresh finds out.
+  if (set.version > file.inode.version && set.etag == file.inode.etag) {
+    set.manifest = std::move(file.inode.manifest);  // to which the content record belongs
+    file.inode = std::move(set);
+  }
+  if (file.attributes && file.attribute_changes == number) end_attributes(file, AttributeChange());
+  co_return Status();
+}
+
+Task<Status> OpenFiles::store(MountedInode& inode) {
+  if (!inode.file) co_return Status();
+  Use use(*this, inode);
+  const std::uint64_t wanted = use->changes, failures = use->failures;
+  while (use->stored < wanted) {
+    if (use->failures != failures) co_return use->failure;
+    begin_storing(inode);
+    // It may have ended already.
+    if (use->stored >= wanted || use->failures != failures) continue;
+    bool woken = co_await use->changed.wait();
+    if (!woken) co_return Code::cancelled;
+  }
+  // Changes that were given up count as stored.
+  if (use->failing && use->failures != failures) co_return use->failure;
+  co_return Status();
+}
+
+Task<Status> OpenFiles::sync_all() {
+  std::vector<Descriptor> files;
+  for (MountedInode* inode : changed_) files.push_back(std::make_unique<Use>(*this, *inode));
+  store_changed(env_.now());
+  Status last;
+  for (const Descriptor& file : files) {
+    Status stored = co_await sync(*file);
+    if (!stored.ok()) last = std::move(stored);
+    // The others would wait as long.
+    if (!last.ok() && (last.is(Code::cancelled) || may_succeed(last.error()))) break;
+  }
+  co_return last;
+}
+
+Task<void> OpenFiles::store_old_changes() {
+  while (true) {
+    Status slept = co_await sleep_for(env_, options_.store_after / kStoreChecksPerPeriod);
+    if (!slept.ok()) co_return;
+    store_changed(env_.now() - options_.store_after);
+    end_idle_leases();
+    closed_.remove_old();
+  }
+}
+
+void OpenFiles::store_changed(Instant before) {
+  const std::vector<MountedInode*> all(changed_.begin(), changed_.end());
+  for (MountedInode* inode : all)
+    if (inode->file->dirty_since <= before) begin_storing(*inode);
+}
+
+void OpenFiles::discard(MountedInode& inode) {
+  OpenFile& file = *inode.file;
+  end_sending(file);
+  file.fresh = WriteBuffer();
+  file.room.clear();
+  file.attributes.reset();
+  file.stored = file.changes;
+  file.lease.lost = false;
+  std::erase(changed_, &inode);
+}
+
+void OpenFiles::give_up(MountedInode& inode, const Error& why) {
+  discard(inode);
+  ++losses_;
+  ++inode.file->losses;
+  inode.file->loss = why;
+  // The kernel still has what was written.
+  inode.cached = chunker::Etag();
+  group_.spawn(drop_pages(inode));
+}
+
+Task<Status> OpenFiles::hold(MountedInode& inode) {
+  while (inode.file->busy) {
+    bool woken = co_await inode.file->changed.wait();
+    if (!woken) co_return Code::cancelled;
+  }
+  inode.file->busy = true;
+  co_return Status();
+}
+
+void OpenFiles::release(MountedInode& inode) {
+  inode.file->busy = false;
+  inode.file->changed.notify_all();
+}
+
+Task<Status> OpenFiles::stop() {
+  Status last;
+  store_changed(env_.now());
+  while (!changed_.empty() && last.ok()) last = co_await store(*changed_.front());
+  session_.on_lost({});
+  co_await group_.stop();
+  leased_.clear();
+  while (!changed_.empty()) discard(*changed_.front());
+  co_return last;
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,57 @@
+// Sends the requests of a client session that change the locks of a file, or whether it is kept open. A member may
+// execute such a request long after the client has stopped waiting for it, and undo later ones. So an attempt without
+// an answer is cancelled before the next one for the same file is sent.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <utility>
+
+#include "node/client/remote/remote_metadata_client.h"
+
+namespace vnetfs::node {
+
+// Errors after which a request is repeated: only an answer tells whether it has taken effect.
+inline bool unanswered(const Error& error) {
+  return code_info(error.code()).retry_may_help || error.is(Code::closed) || error.is(Code::outcome_unknown);
+}
+
+class FileAttempts {
+ public:
+  explicit FileAttempts(Env& env) : env_(env) {}
+
+  // Makes attempts until one is answered or the timeout passes. `through` must outlive the task.
+  template <class Method>
+  Task<Result<typename Method::Response>> call(RemoteMetadataClient& through, Id file, typename Method::Request request,
+                                               Duration timeout);
+  // When the session has ended, its attempts do no harm.
+  void forget() { unanswered_.clear(); }
+
+ private:
+  using SessionAndFile = std::pair<Id, Id>;
+  Task<Status> cancel_unanswered(RemoteMetadataClient& through, SessionAndFile of, Instant deadline);
+
+  Env& env_;
+  std::uint64_t last_attempt_ = 0;
+  // Not cancelled yet. For each file, at most as many as there were requests at the same time.
+  std::multimap<SessionAndFile, std::uint64_t> unanswered_;
+};
+
+template <class Method>
+Task<Result<typename Method::Response>> FileAttempts::call(RemoteMetadataClient& through, Id file,
+                                                           typename Method::Request request, Duration timeout) {
+  static_assert(!Method::kInfo.idempotent, "an attempt must not be sent twice");
+  const Instant deadline = env_.now() + timeout;
+  const SessionAndFile of(request.session, file);
+  while (true) {
+    CO_RETURN_IF_ERROR(co_await cancel_unanswered(through, of, deadline));
+    request.attempt = ++last_attempt_;
+    typename Method::Request sent = request;
+    auto answer = co_await through.call<Method>(std::move(sent), false, deadline - env_.now());
+    if (answer.ok()) co_return answer;
+    if (answer.is(Code::cancelled) || unanswered(answer.error())) unanswered_.emplace(of, request.attempt);
+    if (!answer.is(Code::outcome_unknown) || env_.now() >= deadline) co_return answer;
+  }
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,140 @@
+#include "node/client/remote/remote_holders.h"
+
+#include <algorithm>
+
+#include "net/messages/chunk.h"
+#include "net/messages/file_parts.h"
+#include "node/model/access/file_layout.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+template <class Method>
+HeldBytes held_in(net::Reply<Method> reply) {
+  HeldBytes held;
+  held.bytes = std::move(reply.payload);
+  held.length = reply.response.length;
+  held.form = reply.response.form;
+  held.number = CopyNumber(reply.response.epoch, reply.response.sequence);
+  return held;
+}
+
+}  // namespace
+
+std::vector<NodeId> RemoteHolders::owners(const ChunkId& chunk, std::size_t count) {
+  std::vector<NodeId> owners = view_.ring().owners(chunk, std::min(count, dht::kOwnersMax));
+  std::stable_partition(owners.begin(), owners.end(), [this](const NodeId& node) { return !view_.dead(node); });
+  return owners;
+}
+
+template <class Method>
+Task<Result<net::Reply<Method>>> RemoteHolders::call(NodeId node, typename Method::Request request,
+                                                     net::CallOptions options) {
+  const Instant deadline = env_.now() + options.timeout;
+  while (true) {
+    auto reply = co_await peers_.call<Method>(view_.target(node), request, options);
+    if (!reply.is(Code::too_few_nodes)) co_return reply;
+    const Duration pause = milliseconds(reply.error().retry_after_ms());
+    if (pause == Duration(0) || env_.now() + pause >= deadline) co_return reply;
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, pause));
+    options.timeout = deadline - env_.now();
+  }
+}
+
+Task<Result<Receipt>> RemoteHolders::put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,
+                                         Duration timeout) {
+  net::PutChunkRequest request;
+  request.id = chunk;
+  request.form = form;
+  net::CallOptions options(timeout, std::move(stored));
+  CO_ASSIGN_OR_RETURN(auto reply, co_await call<net::PutChunk>(node, request, std::move(options)));
+  co_return decode<Receipt>(reply.response.receipt);
+}
+
+Task<Result<Receipt>> RemoteHolders::touch(NodeId node, ChunkId chunk, Duration timeout) {
+  net::TouchChunkRequest request;
+  request.id = chunk;
+  CO_ASSIGN_OR_RETURN(auto reply, co_await call<net::TouchChunk>(node, request, net::CallOptions(timeout)));
+  co_return decode<Receipt>(reply.response.receipt);
+}
+
+Task<Result<std::vector<Receipt>>> RemoteHolders::sync(NodeId node, std::vector<Receipt> staged, Duration timeout) {
+  net::SyncChunksRequest request;
+  for (const Receipt& receipt : staged) request.receipts.push_back(encode(receipt));
+  CO_ASSIGN_OR_RETURN(auto reply, co_await call<net::SyncChunks>(node, std::move(request), net::CallOptions(timeout)));
+  std::vector<Receipt> durable;
+  for (const ByteVector& bytes : reply.response.receipts) {
+    CO_ASSIGN_OR_RETURN(Receipt receipt, decode<Receipt>(bytes));
+    durable.push_back(std::move(receipt));
+  }
+  co_return durable;
+}
+
+Task<Result<HeldBytes>> RemoteHolders::get(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
+                                           Duration timeout) {
+  std::optional<net::ChunkToken> token;
+  if (tokens()) token = tokens()->find(chunk);
+  if (token) {
+    net::ReadChunkRequest request;
+    request.id = chunk;
+    request.offset = offset;
+    request.length = length;
+    request.token = *token;
+    auto reply = co_await call<net::ReadChunk>(node, request, net::CallOptions(timeout));
+    if (reply.is(Code::expired)) view_.refused_token(chunk, view_.target(node));
+    if (!reply.ok()) co_return std::move(reply).error();
+    tokens()->add(reply->response.tokens);
+    co_return held_in(std::move(*reply));
+  }
+  net::GetChunkRequest request;
+  request.id = chunk;
+  request.offset = offset;
+  request.length = length;
+  co_return co_await get(node, request, timeout);
+}
+
+Task<Result<HeldBytes>> RemoteHolders::get_part(NodeId node, ByteVector layout, std::uint64_t offset,
+                                                std::uint64_t length, Duration timeout) {
+  const Id id = FileLayout::id_of(layout);
+  std::optional<net::ChunkToken> token;
+  if (tokens()) token = tokens()->find(id);
+  if (!token) co_return Error(Code::permission_denied, "permission denied: the file must be opened first");
+  net::ReadFilePartRequest request;
+  request.layout = std::move(layout);
+  request.offset = offset;
+  request.length = length;
+  request.token = *token;
+  auto reply = co_await call<net::ReadFilePart>(node, std::move(request), net::CallOptions(timeout));
+  if (reply.is(Code::expired)) view_.refused_token(id, view_.target(node));
+  if (!reply.ok()) co_return std::move(reply).error();
+  if (reply->payload.size() != length) co_return Error(Code::bad_message, "the response has a wrong number of bytes");
+  HeldBytes held;
+  held.bytes = std::move(reply->payload);
+  co_return held;
+}
+
+Task<Result<HeldBytes>> RemoteHolders::get_to_copy(NodeId node, ChunkId chunk, Duration timeout) {
+  net::GetChunkRequest request;
+  request.id = chunk;
+  request.length = kChunkStoredMax;
+  request.background = true;
+  co_return co_await get(node, request, timeout);
+}
+
+Task<Result<HeldBytes>> RemoteHolders::get(NodeId node, net::GetChunkRequest request, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(auto reply, co_await call<net::GetChunk>(node, request, net::CallOptions(timeout)));
+  co_return held_in(std::move(reply));
+}
+
+Task<Status> RemoteHolders::erase(NodeId node, ChunkId chunk, CopyNumber up_to, Duration timeout) {
+  net::EraseChunkRequest request;
+  request.id = chunk;
+  request.epoch = up_to.epoch;
+  request.sequence = up_to.sequence;
+  auto reply = co_await call<net::EraseChunk>(node, request, net::CallOptions(timeout));
+  if (!reply.ok()) co_return reply.error();
+  co_return Status();
+}
+
+}  // namespace vnetfs::node

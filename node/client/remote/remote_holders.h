@@ -1,0 +1,56 @@
+// Access to chunk holders over the network.
+#pragma once
+
+#include <functional>
+
+#include "dht/ring/ring.h"
+#include "net/messages/chunk.h"
+#include "net/peers.h"
+#include "node/model/protocol/chunk_holders.h"
+
+namespace vnetfs::node {
+
+// The cluster as this client or member knows it.
+class ClusterView {
+ public:
+  virtual ~ClusterView() = default;
+  virtual const dht::Ring& ring() = 0;
+  // The node's address; empty when unknown.
+  virtual net::Target target(const NodeId& node) = 0;
+  // Nodes that are considered dead are tried last.
+  virtual bool dead(const NodeId& node) = 0;
+  // Of a client with an access key.
+  virtual TokenCache* tokens() { return nullptr; }
+  // The node considers the token for this chunk expired.
+  virtual void refused_token(const ChunkId&, const net::Target&) {}
+};
+
+class RemoteHolders final : public ChunkHolders {
+ public:
+  RemoteHolders(Env& env, net::Peers& peers, ClusterView& view) : env_(env), peers_(peers), view_(view) {}
+
+  std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override;
+  Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
+  Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) override;
+  Task<Result<std::vector<Receipt>>> sync(NodeId node, std::vector<Receipt> staged, Duration timeout) override;
+  Task<Result<HeldBytes>> get(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
+                              Duration timeout) override;
+  TokenCache* tokens() override { return view_.tokens(); }
+  Task<Result<HeldBytes>> get_part(NodeId node, ByteVector layout, std::uint64_t offset, std::uint64_t length,
+                                   Duration timeout) override;
+  Task<Result<HeldBytes>> get_to_copy(NodeId node, ChunkId chunk, Duration timeout) override;
+  // Only members may do this.
+  Task<Status> erase(NodeId node, ChunkId chunk, CopyNumber up_to, Duration timeout);
+
+ private:
+  Task<Result<HeldBytes>> get(NodeId node, net::GetChunkRequest request, Duration timeout);
+  // Repeats the call while the node cannot check our access key, as during an election.
+  template <class Method>
+  Task<Result<net::Reply<Method>>> call(NodeId node, typename Method::Request request, net::CallOptions options);
+
+  Env& env_;
+  net::Peers& peers_;
+  ClusterView& view_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,58 @@
+// Namespace operations over the network. Every change has an operation id, so that it is executed once even if it is
+// sent several times.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "node/client/remote/remote_metadata_client.h"
+
+namespace vnetfs::node {
+
+class RemoteNamespace {
+ public:
+  RemoteNamespace(Env& env, RemoteMetadataClient& files) : env_(env), files_(files) {}
+
+  Task<Result<Inode>> stat(std::string path, bool follow, Duration timeout);
+  struct Named {
+    std::string name;
+    Inode inode;
+  };
+  struct Listing {
+    std::vector<Named> entries;  // by name
+    bool more = false;           // continue after the last name
+  };
+  Task<Result<Listing>> list(std::string path, std::string after, std::uint32_t max, Duration timeout);
+  // `above`: create missing parents, too, and succeed when the directory exists. Refuses the paths of snapshots, so
+  // that none is created by a mistaken path.
+  Task<Result<Inode>> make_directory(std::string path, bool above, Attributes attributes, Duration timeout);
+  Task<Result<Inode>> make_symlink(std::string target, std::string path, Attributes attributes, Duration timeout);
+  Task<Result<Inode>> link(std::string path, std::string to, Duration timeout);
+  Task<Result<Inode>> copy(std::string path, std::string to, Duration timeout);
+  Task<Status> rename(std::string path, std::string to, bool no_replace, Duration timeout);
+  // Exchanges two existing names atomically, whatever the types of their files.
+  Task<Status> exchange(std::string path, std::string to, Duration timeout);
+  // `follow`: follow a symbolic link in the last component.
+  Task<Result<Inode>> set(std::string path, bool follow, AttributeChange attributes, Duration timeout);
+  // Refuses the paths of snapshots, too.
+  Task<Status> remove(std::string path, net::RemoveWhat what, Duration timeout);
+  // Removes a directory with its contents, in steps; `timeout` applies to each step. Returns the number of removed
+  // entries.
+  Task<Result<std::uint64_t>> remove_tree(std::string path, Duration timeout);
+
+  // Take and delete a snapshot of a directory.
+  Task<Result<Inode>> create_snapshot(std::string directory, std::string name, Duration timeout);
+  Task<Status> delete_snapshot(std::string directory, std::string name, Duration timeout);
+
+  // Options for a change, with a new operation id.
+  Change change(Duration timeout);
+
+ private:
+  Task<Result<Inode>> send_make_directory(std::string path, bool above, Attributes attributes, Duration timeout);
+  Task<Status> send_remove(std::string path, net::RemoveWhat what, Duration timeout);
+
+  Env& env_;
+  RemoteMetadataClient& files_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,53 @@
+#include "node/client/remote/remote_quotas.h"
+
+#include <algorithm>
+#include <iterator>
+
+namespace vnetfs::node {
+
+Task<Result<net::SetQuotaResponse>> set_quota(RemoteMetadataClient& files, std::string path,
+                                              std::optional<std::uint64_t> bytes, std::optional<std::uint64_t> names,
+                                              Duration timeout) {
+  net::SetQuotaRequest request;
+  request.path = std::move(path);
+  request.bytes_max = bytes;
+  request.files_max = names;
+  return files.call<net::SetQuota>(std::move(request), true, timeout);
+}
+
+Task<Result<std::vector<net::QuotaReport>>> get_quotas(RemoteMetadataClient& files, std::string path, bool recent,
+                                                       Duration timeout) {
+  net::GetQuotasRequest request;
+  request.path = std::move(path);
+  request.recent = recent;
+  CO_ASSIGN_OR_RETURN(auto response, co_await files.call<net::GetQuotas>(std::move(request), true, timeout));
+  co_return std::move(response.quotas);
+}
+
+Task<Result<std::vector<net::QuotaReport>>> list_quotas(RemoteMetadataClient& files, Duration timeout) {
+  std::vector<net::QuotaReport> all;
+  net::ListQuotasRequest request;
+  do {
+    CO_ASSIGN_OR_RETURN(auto response, co_await files.call<net::ListQuotas>(request, true, timeout));
+    std::ranges::move(response.quotas, std::back_inserter(all));
+    request.after = response.next;
+  } while (request.after);
+  std::ranges::sort(all, std::less<>(), &net::QuotaReport::path);
+  co_return all;
+}
+
+QuotaRoom room_under(const std::vector<net::QuotaReport>& quotas) {
+  QuotaRoom room;
+  for (const net::QuotaReport& quota : quotas) {
+    if (!quota.counted) continue;
+    const TreeUsage limit{quota.bytes_max, quota.files_max}, left = limit - TreeUsage{quota.bytes, quota.files};
+    for (const auto kind : {&TreeUsage::bytes, &TreeUsage::files}) {
+      if (limit.*kind == kUnlimited || left.*kind >= room.left.*kind) continue;
+      room.limit.*kind = limit.*kind;
+      room.left.*kind = left.*kind;
+    }
+  }
+  return room;
+}
+
+}  // namespace vnetfs::node

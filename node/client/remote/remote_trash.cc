@@ -1,0 +1,197 @@
+#include "node/client/remote/remote_trash.h"
+
+#include <algorithm>
+#include <map>
+#include <tuple>
+
+#include "base/join_or_cancel.h"
+#include "base/semaphore.h"
+#include "node/model/protocol/wire.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kRestoredAtOnce = 32;
+
+bool is_trashed_directory(const net::TrashItem& item) {
+  return item.type == static_cast<std::uint8_t>(FileType::directory);
+}
+
+// For a directory of which the trash has no record.
+Attributes plain_directory() {
+  Attributes attributes;
+  attributes.mode = 0755;
+  return attributes;
+}
+
+Result<RemoteTrash::Policy> retention_in(Result<net::RetentionResponse> response) {
+  if (!response.ok()) return std::move(response).error();
+  RemoteTrash::Policy policy;
+  ASSIGN_OR_RETURN(policy.own, decode_record<RetentionPolicy>(response->policy));
+  policy.trash_s = response->trash_s;
+  return policy;
+}
+
+Task<void> keep_restore_failure(Task<Status> task, Status& status, Permit) {
+  Status done = co_await std::move(task);
+  if (!done.ok() && status.ok()) status = std::move(done);
+}
+
+}  // namespace
+
+Task<Result<std::vector<net::TrashItem>>> RemoteTrash::list(std::string path, TrashFilter filter) {
+  std::vector<net::TrashItem> items;
+  net::ListTrashRequest request;
+  request.path = std::move(path);
+  request.below = filter.below;
+  while (true) {
+    CO_ASSIGN_OR_RETURN(net::ListTrashResponse page, co_await files_.call<net::ListTrash>(request, true, timeout_));
+    for (net::TrashItem& item : page.items) {
+      if (item.type > static_cast<std::uint8_t>(max_enum_value(FileType()))) co_return Code::bad_message;
+      if (item.removed >= filter.since && filter.id.value_or(item.id) == item.id) items.push_back(std::move(item));
+    }
+    if (items.size() > kTrashItemsMax)
+      co_return Error(Code::too_large, "the trash has too many items there; name the directories below it one by one");
+    if (!page.next) break;
+    request.after = std::move(*page.next);
+  }
+  std::ranges::sort(items, [](const net::TrashItem& a, const net::TrashItem& b) {
+    return std::tie(a.path, b.removed, a.id) < std::tie(b.path, a.removed, b.id);
+  });
+  co_return items;
+}
+
+Task<Result<Inode>> RemoteTrash::restore_item(net::TrashKey item, std::string to) {
+  net::RestoreFromTrashRequest request;
+  request.key = std::move(item);
+  request.to = std::move(to);
+  request.conditions = terms_of(names_.change(timeout_));
+  CO_ASSIGN_OR_RETURN(net::FileResponse response,
+                      co_await files_.call<net::RestoreFromTrash>(std::move(request), true, timeout_));
+  co_return decode_record<Inode>(response.inode);
+}
+
+Task<Status> RemoteTrash::restore_parents(Path path) {
+  Path above;
+  for (std::size_t i = 0; i + 1 < path.names.size(); ++i) {
+    above.names.push_back(path.names[i]);
+    const std::string text = above.to_string();
+    auto there = co_await names_.stat(text, false, timeout_);
+    // What is in the way is reported for the items themselves.
+    if (there.ok() || there.is(Code::permission_denied) || there.is(Code::not_directory)) continue;
+    if (!there.is(Code::not_found)) co_return there.error();
+    TrashFilter exact;
+    exact.below = false;
+    CO_ASSIGN_OR_RETURN(std::vector<net::TrashItem> items, co_await list(text, exact));
+    auto latest = std::ranges::find_if(items, is_trashed_directory);
+    Result<Inode> made = Code::expired;
+    if (latest != items.end()) made = co_await restore_item(latest->key, text);
+    if (made.is(Code::expired)) made = co_await names_.make_directory(text, true, plain_directory(), timeout_);
+    if (!made.ok() && !made.is(Code::exists)) co_return made.error();
+  }
+  co_return Status();
+}
+
+Task<Status> RemoteTrash::restore_below(net::TrashItem item, std::string to, RestoredTree& tree) {
+  auto restored = co_await restore_item(item.key, to);
+  if (restored.is(Code::not_found)) {
+    // Its directory was renamed since, or has left the trash.
+    const std::string parent = to.substr(0, std::max<std::size_t>(to.rfind('/'), 1));
+    restored = co_await names_.make_directory(parent, true, plain_directory(), timeout_);
+    if (restored.ok()) restored = co_await restore_item(item.key, to);
+  }
+  if (restored.is(Code::exists) && is_trashed_directory(item)) {
+    auto there = co_await names_.stat(to, false, timeout_);
+    if (there.ok() && there->type == FileType::directory) co_return Status();
+  }
+  if (restored.ok()) {
+    ++tree.restored;
+    co_return Status();
+  }
+  const bool taken = restored.is(Code::exists) || restored.is(Code::not_directory) || restored.is(Code::invalid_path);
+  // A file whose inode was lost with its partition must not keep the rest of the tree in the trash.
+  const bool gone = restored.is(Code::expired) || restored.is(Code::damaged);
+  if (!taken && !gone) co_return restored.error();
+  if (tree.skipped++ < RestoredTree::kSkippedNamed)
+    tree.first_skipped.push_back(RestoredTree::Skipped{std::move(to), restored.error()});
+  co_return Status();
+}
+
+Task<Status> RemoteTrash::restore_level(std::vector<net::TrashItem> items, Path from, Path to, RestoredTree& tree) {
+  Status status;
+  Semaphore window(env_.loop(), kRestoredAtOnce);
+  TaskGroup group(env_.loop());
+  for (net::TrashItem& item : items) {
+    auto permit = co_await window.acquire(1);
+    if (!permit.ok()) status = permit.error();
+    auto path = Path::parse(item.path);
+    if (!path.ok() || !from.covers(*path)) status = Code::bad_message;
+    if (!status.ok()) break;
+    Path target = to;
+    const auto rest = path->names.begin() + static_cast<std::ptrdiff_t>(from.names.size());
+    target.names.insert(target.names.end(), rest, path->names.end());
+    Task<Status> one = restore_below(std::move(item), target.to_string(), tree);
+    group.spawn(keep_restore_failure(std::move(one), status, std::move(*permit)));
+  }
+  co_await join_or_cancel(group);
+  co_return status;
+}
+
+Task<Result<RestoredTree>> RemoteTrash::restore(std::string path, TrashFilter filter, std::string to) {
+  CO_ASSIGN_OR_RETURN(Path from, Path::parse(path));
+  CO_ASSIGN_OR_RETURN(Path target, Path::parse(to.empty() ? path : to));
+  CO_ASSIGN_OR_RETURN(std::vector<net::TrashItem> items, co_await list(std::move(path), filter));
+  const auto earlier = std::ranges::unique(items, {}, &net::TrashItem::path);
+  items.erase(earlier.begin(), earlier.end());
+  RestoredTree tree;
+  tree.found = items.size();
+  if (items.empty()) co_return tree;
+  if (to.empty()) CO_RETURN_IF_ERROR(co_await restore_parents(target));
+  // Directories come before what is in them.
+  std::map<std::ptrdiff_t, std::vector<net::TrashItem>> levels;
+  for (net::TrashItem& item : items) {
+    const std::ptrdiff_t depth = std::ranges::count(item.path, '/');
+    levels[depth].push_back(std::move(item));
+  }
+  for (auto& level : levels) CO_RETURN_IF_ERROR(co_await restore_level(std::move(level.second), from, target, tree));
+  co_return tree;
+}
+
+Task<Result<std::uint64_t>> RemoteTrash::empty(std::string path) {
+  std::uint64_t purged = 0;
+  net::EmptyTrashRequest request;
+  request.path = std::move(path);
+  while (true) {
+    CO_ASSIGN_OR_RETURN(net::EmptyTrashResponse step, co_await files_.call<net::EmptyTrash>(request, true, timeout_));
+    purged += step.purged;
+    if (!step.next) co_return purged;
+    request.after = std::move(*step.next);
+  }
+}
+
+Task<Result<net::ReportTrashResponse>> RemoteTrash::totals() {
+  net::ReportTrashRequest request;
+  request.everywhere = true;
+  co_return co_await files_.call<net::ReportTrash>(request, true, timeout_);
+}
+
+Task<Result<RemoteTrash::Policy>> RemoteTrash::policy(std::string path) {
+  net::GetRetentionRequest request;
+  request.path = std::move(path);
+  co_return retention_in(co_await files_.call<net::GetRetention>(std::move(request), true, timeout_));
+}
+
+Task<Result<RemoteTrash::Policy>> RemoteTrash::set_policy(std::string path, RetentionPolicy policy, bool trash,
+                                                          bool snapshots) {
+  net::SetRetentionRequest request;
+  request.path = std::move(path);
+  request.policy = encode_record(policy);
+  request.trash = trash;
+  request.snapshots = snapshots;
+  // The node waits until all others apply the policy.
+  const Duration timeout = timeout_ + seconds(3);
+  co_return retention_in(co_await files_.call<net::SetRetention>(std::move(request), true, timeout));
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,312 @@
+#include "node/client/remote/session.h"
+
+#include <algorithm>
+
+#include "base/decrease.h"
+#include "base/event.h"
+
+namespace vnetfs::node {
+
+namespace {
+// Nodes that respond at all do so within this time.
+constexpr Duration kFirstTimeout = seconds(3);
+// Pause before all addresses are tried again.
+constexpr Duration kConnectAgain = milliseconds(200);
+// A search asks the next node when the previous one has not responded for this long.
+constexpr Duration kAskNextAfter = milliseconds(500);
+// How long a node that has failed is used only if there is no other.
+constexpr Duration kAvoidedFor = seconds(10);
+constexpr Duration kRefreshEarliest = milliseconds(500);
+constexpr Duration kBackoffMax = seconds(1);
+// A node is pinged when calls have waited for this long. If it stays silent, other nodes are asked about it.
+constexpr Duration kPingAfter = seconds(1);
+constexpr Duration kSilentAfter = milliseconds(1500);
+// The node is given up after this time even if others consider it alive: then only the connection to it is broken.
+constexpr Duration kCutOffAfter = milliseconds(2500);
+constexpr Duration kWatchInterval = milliseconds(250);
+// Requests in flight from which on helpers are used, too.
+constexpr std::size_t kHelpersFromRequests = 32;
+constexpr std::size_t kHelpers = 2;
+// Refused tokens of which the node is remembered: more than a client reads at once.
+constexpr std::size_t kRefusersMax = 4096;
+
+bool has_address(const std::vector<net::Target>& targets, const Address& address) {
+  return std::ranges::any_of(targets, [&address](const net::Target& target) { return target.address == address; });
+}
+}  // namespace
+
+// Requests for the list of members, of which the first response counts.
+struct Session::Search {
+  explicit Search(Loop& loop) : changed(loop) {}
+  std::size_t running = 0;
+  std::optional<net::ListMembersResponse> members;
+  std::optional<Error> refused;  // all nodes would refuse the same key
+  Error last{Code::unreachable};
+  Event changed;
+};
+
+net::LocalEndpoint Session::local_end(const SessionOptions& options) {
+  net::LocalEndpoint local;
+  local.transport = options.transport;
+  return local;
+}
+
+Session::Session(Env& env, SessionOptions options)
+    : env_(env),
+      options_(std::move(options)),
+      handshaker_(env.random(), local_end(options_), credentials_, options_.key.present()),
+      net_context_(env, dispatcher_),
+      peers_(net_context_, handshaker_),
+      refresh_early_(env),
+      tasks_(env.loop()) {
+  CHECK(!options_.addresses.empty());
+  net_context_.backoff_max = kBackoffMax;
+  gateway_ = net::Target(options_.addresses.front());
+}
+
+Session::~Session() = default;
+
+Task<Status> Session::connect(Duration timeout) {
+  // Begin at a random address, to spread clients that have the same list.
+  std::size_t first = static_cast<std::size_t>(env_.random().below(options_.addresses.size()));
+  std::vector<net::Target> nodes;
+  for (std::size_t i = 0; i < options_.addresses.size(); ++i)
+    nodes.emplace_back(options_.addresses[(first + i) % options_.addresses.size()]);
+  const Instant deadline = env_.now() + timeout;
+  Status found;
+  while (true) {
+    found = co_await search(nodes, deadline - env_.now());
+    // A node that does not answer may be busy; one that refuses connections is not running.
+    const bool may_answer = found.is(Code::timed_out) || found.is(Code::busy);
+    if (!may_answer || env_.now() + kConnectAgain >= deadline) break;
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kConnectAgain));
+  }
+  CO_RETURN_IF_ERROR(std::move(found));
+  tasks_.spawn(keep_fresh());
+  tasks_.spawn(watch());
+  co_return Status();
+}
+
+Task<void> Session::ask_for_members(Search& search, net::Target node, Duration timeout) {
+  auto reply = co_await peers_.call<net::ListMembers>(node, net::ListMembersRequest(), net::CallOptions(timeout));
+  decrease(search.running);
+  search.changed.notify_all();
+  if (search.members || reply.is(Code::cancelled)) co_return;
+  if (reply.ok()) {
+    search.members = std::move(reply->response);
+    gateway_ = std::move(node);
+    co_return;
+  }
+  failures_[node.address] = env_.now();
+  std::string said(reply.error().message()), tried = node.address.to_string();
+  if (!said.starts_with(tried)) said = tried + ": " + said;
+  search.last = Error(reply.error().code(), std::move(said));
+  if (reply.is(Code::unauthenticated) || reply.is(Code::wrong_cluster)) search.refused = search.last;
+}
+
+Task<Status> Session::search(std::vector<net::Target> nodes, Duration timeout) {
+  const Instant deadline = env_.now() + timeout;
+  Search search(env_.loop());
+  TaskGroup asking(env_.loop());
+  std::size_t next = 0;
+  bool cancelled = false;
+  while (!search.members && !search.refused && !cancelled && (search.running > 0 || next < nodes.size())) {
+    const Duration attempt_timeout = std::min(kFirstTimeout, deadline - env_.now());
+    if (attempt_timeout <= Duration(0) && search.running == 0) break;
+    TimerId timer = kNoTimer;
+    if (next < nodes.size() && attempt_timeout > Duration(0)) {
+      ++search.running;
+      asking.spawn(ask_for_members(search, nodes[next++], attempt_timeout));
+      auto wake = [&search] { search.changed.notify_all(); };
+      if (next < nodes.size()) timer = env_.clock().call_at(env_.now() + kAskNextAfter, UniqueFunction<void()>(wake));
+    }
+    if (!search.members && search.running > 0) cancelled = !co_await search.changed.wait();
+    env_.clock().cancel(timer);
+  }
+  co_await asking.stop();
+  if (search.members) {
+    learn(std::move(*search.members));
+    co_return Status();
+  }
+  if (cancelled) co_return Code::cancelled;
+  if (search.refused) co_return std::move(*search.refused);
+  co_return std::move(search.last);
+}
+
+Task<void> Session::stop() {
+  co_await tasks_.stop();
+  co_await peers_.stop();
+}
+
+Task<void> Session::keep_fresh() {
+  while (true) {
+    Status slept = co_await sleep_for(env_, kRefreshEarliest);
+    if (!slept.ok()) co_return;
+    if (!failed_recently(gateway_.address)) {
+      Status waited = co_await refresh_early_.wait(env_.now() + options_.refresh - kRefreshEarliest);
+      if (waited.is(Code::cancelled)) co_return;
+    }
+    Status refreshed = co_await refresh(options_.refresh);
+    if (refreshed.is(Code::cancelled)) co_return;
+  }
+}
+
+// Looks for nodes that have stopped responding, so that calls need not wait for their own timeouts. Other nodes know
+// whether such a node is dead.
+Task<void> Session::watch() {
+  while (true) {
+    Status slept = co_await sleep_for(env_, kWatchInterval);
+    if (!slept.ok()) co_return;
+    std::vector<net::Peers::SilentPeer> silent = peers_.silent_peers(kPingAfter);
+    std::erase_if(silent, [](const net::Peers::SilentPeer& peer) { return peer.silent < kSilentAfter; });
+    if (silent.empty()) continue;
+    std::vector<net::Target> nodes = candidates();
+    std::stable_partition(nodes.begin(), nodes.end(), [&silent](const net::Target& node) {
+      return std::ranges::none_of(silent, [&](const auto& peer) { return peer.target.address == node.address; });
+    });
+    Status searched = co_await search(std::move(nodes), kFirstTimeout);
+    if (searched.is(Code::cancelled)) co_return;
+    if (!searched.ok()) continue;
+    for (const net::Peers::SilentPeer& peer : silent) {
+      const net::Member* known = member(peer.target.id);
+      const bool reported = known && known->health != net::Health::alive;
+      if (!reported && peer.silent < kCutOffAfter + peer.sending) continue;
+      failed(peer.target, Error(Code::timed_out));
+      peers_.give_up(peer.target);
+    }
+  }
+}
+
+Task<Status> Session::refresh(Duration timeout) {
+  std::vector<net::Target> nodes = candidates();
+  auto chosen = std::ranges::find(nodes, gateway_.address, &net::Target::address);
+  const bool usable = chosen != nodes.end() && !failed_recently(gateway_.address);
+  if (usable) std::rotate(nodes.begin(), chosen, chosen + 1);
+  co_return co_await search(std::move(nodes), timeout);
+}
+
+void Session::learn(net::ListMembersResponse members) {
+  members_ = std::move(members);
+  member_index_.clear();
+  failures_.erase(gateway_.address);
+  std::erase_if(failures_, [this](const auto& failure) { return !failed_recently(failure.first); });
+  for (std::size_t i = 0; i < members_.members.size(); ++i) member_index_[members_.members[i].id] = i;
+  ring_ = ring_of(members_);
+  choose_helpers();
+}
+
+// Keeps the current helpers, since connections to them are open.
+void Session::choose_helpers() {
+  std::vector<net::Target> all = candidates();
+  std::erase_if(all, [this](const net::Target& node) { return failed_recently(node.address); });
+  std::erase_if(helpers_, [&](const net::Target& helper) {
+    return helper.address == gateway_.address || !has_address(all, helper.address);
+  });
+  while (!all.empty() && helpers_.size() < kHelpers) {
+    std::size_t drawn = static_cast<std::size_t>(env_.random().below(all.size()));
+    std::swap(all[drawn], all.back());
+    bool fresh = all.back().address != gateway_.address && !has_address(helpers_, all.back().address);
+    if (fresh) helpers_.push_back(all.back());
+    all.pop_back();
+  }
+}
+
+net::Target Session::next() {
+  if (under_way_++ < kHelpersFromRequests) return gateway_;
+  std::size_t turn = turn_++ % (helpers_.size() + 1);
+  return turn == 0 ? gateway_ : helpers_[turn - 1];
+}
+
+const net::Member* Session::member(const NodeId& id) const {
+  auto found = member_index_.find(id);
+  return found == member_index_.end() ? nullptr : &members_.members[found->second];
+}
+
+bool Session::failed_recently(const Address& address) const {
+  auto failure = failures_.find(address);
+  return failure != failures_.end() && env_.now() - failure->second < kAvoidedFor;
+}
+
+// All known nodes. Those that probably respond are first, in random order, then those that failed, the last one at the
+// end. None is left out, since all may have been unreachable for a moment.
+std::vector<net::Target> Session::candidates() const {
+  struct Candidate {
+    bool alive = true;
+    Instant failed{};
+    std::uint64_t drawn = 0;
+    net::Target target;
+  };
+  std::vector<Candidate> found;
+  auto add = [&](net::Target target, bool alive) {
+    Candidate& one = found.emplace_back();
+    one.alive = alive;
+    if (failed_recently(target.address)) one.failed = failures_.at(target.address);
+    one.drawn = env_.random().below(UINT32_MAX);
+    one.target = std::move(target);
+  };
+  for (const net::Member& member : members_.members)
+    add(net::Target(member.id, member.address), member.health == net::Health::alive);
+  // Members may be known under addresses that this client cannot use.
+  for (const Address& address : options_.addresses) {
+    auto same = [&address](const net::Member& member) { return member.address == address; };
+    if (std::ranges::none_of(members_.members, same)) add(net::Target(address), true);
+  }
+  std::ranges::sort(found, [](const Candidate& a, const Candidate& b) {
+    return std::tuple(a.failed, !a.alive, a.drawn) < std::tuple(b.failed, !b.alive, b.drawn);
+  });
+  std::vector<net::Target> targets;
+  for (Candidate& one : found) targets.push_back(std::move(one.target));
+  return targets;
+}
+
+void Session::failed(const net::Target& target, const Error& error) {
+  const bool gone = error.is(Code::unreachable) || error.is(Code::closed) || error.is(Code::timed_out) ||
+                    error.is(Code::outcome_unknown) || error.is(Code::too_few_nodes);
+  if (!gone) return;
+  failures_[target.address] = env_.now();
+  refresh_early_.notify_all();
+  std::erase_if(helpers_, [&](const net::Target& helper) { return helper.address == target.address; });
+  if (target.address != gateway_.address) return;
+  for (net::Target& other : candidates()) {
+    if (other.address == target.address) continue;
+    gateway_ = std::move(other);
+    return;
+  }
+}
+
+net::Target Session::target(const NodeId& node) {
+  const net::Member* known = member(node);
+  return net::Target(node, known ? known->address : Address());
+}
+
+void Session::refused_token(const ChunkId& chunk, const net::Target& node) {
+  // Some are never asked for, because their reads were cancelled or another one has renewed the token.
+  if (refusers_.size() >= kRefusersMax) refusers_.clear();
+  refusers_.insert_or_assign(chunk, node);
+}
+
+std::optional<net::Target> Session::take_refuser(const ChunkId& chunk) {
+  auto refuser = refusers_.extract(chunk);
+  if (refuser.empty()) return std::nullopt;
+  return std::move(refuser.mapped());
+}
+
+bool Session::dead(const NodeId& node) {
+  const net::Member* known = member(node);
+  return !known || known->health == net::Health::dead || failed_recently(known->address);
+}
+
+dht::Ring ring_of(const net::ListMembersResponse& members) {
+  std::vector<dht::RingNode> nodes;
+  for (const net::Member& member : members.members) {
+    bool lost = std::ranges::find(members.lost, member.id) != members.lost.end();
+    if (member.state != net::MembershipState::active || lost) continue;
+    dht::RingNode& node = nodes.emplace_back();
+    node.id = member.id;
+    node.weight = member.capacity;
+    node.zone = member.zone;
+  }
+  return dht::Ring(std::move(nodes));
+}
+
+}  // namespace vnetfs::node

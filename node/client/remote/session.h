@@ -1,0 +1,125 @@
+// A client's connection to a cluster: access key, connections, and the list of members.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "base/decrease.h"
+#include "base/task_group.h"
+#include "net/memory_credentials.h"
+#include "net/messages/admin.h"
+#include "net/peers.h"
+#include "net/secure_handshaker.h"
+#include "node/client/remote/remote_holders.h"
+#include "node/client/remote/remote_metadata_client.h"
+#include "node/model/access/access_key.h"
+
+namespace vnetfs::node {
+
+struct SessionOptions {
+  std::vector<Address> addresses;  // of any members; at least one
+  AccessKeyText key;
+  net::Transport transport = net::Transport::tls;
+  // How often the list of members is refreshed.
+  Duration refresh = seconds(5);
+
+  SessionOptions() {}
+};
+
+// Sends requests to one node, the gateway, and chooses another one when it fails or stops responding.
+class Session final : public NodeSelector, public ClusterView {
+ public:
+  Session(Env& env, SessionOptions options);
+  ~Session() override;
+
+  // Connects to a member and gets the list of all members.
+  Task<Status> connect(Duration timeout);
+  Task<void> stop();
+
+  net::Peers& peers() { return peers_; }
+  std::string key_id() const { return options_.key.id(); }
+  // As of the last refresh. Valid after connect().
+  const net::ListMembersResponse& members() const { return members_; }
+  // Refreshes the list of members now.
+  Task<Status> refresh(Duration timeout);
+
+  // Sends a message that any node can answer to the gateway, or to another node when that is unreachable.
+  template <class Method>
+  Task<Result<typename Method::Response>> ask(typename Method::Request request, Duration timeout);
+
+  // The gateway or, when many requests are in flight, other nodes in turn, so that a busy client does not load a single
+  // node.
+  net::Target next() override;
+  void ended(const net::Target&) override { decrease(under_way_); }
+  void failed(const net::Target& target, const Error& error) override;
+  const dht::Ring& ring() override { return ring_; }
+  net::Target target(const NodeId& node) override;
+  bool dead(const NodeId& node) override;
+  TokenCache* tokens() override { return &tokens_; }
+  void refused_token(const ChunkId& chunk, const net::Target& node) override;
+  std::optional<net::Target> take_refuser(const ChunkId& chunk) override;
+
+ private:
+  struct Search;
+  static net::LocalEndpoint local_end(const SessionOptions& options);
+  // Asks these nodes for the list of members, one after another without waiting long for any of them. The first one
+  // that responds becomes the gateway. Otherwise returns the error of the last one.
+  Task<Status> search(std::vector<net::Target> nodes, Duration timeout);
+  Task<void> ask_for_members(Search& search, net::Target node, Duration timeout);
+  void learn(net::ListMembersResponse members);
+  const net::Member* member(const NodeId& id) const;
+  bool failed_recently(const Address& address) const;
+  std::vector<net::Target> candidates() const;
+  void choose_helpers();
+  Task<void> keep_fresh();
+  Task<void> watch();
+
+  Env& env_;
+  const SessionOptions options_;
+  net::Dispatcher dispatcher_;
+  net::MemoryCredentials credentials_;
+  net::SecureHandshaker handshaker_;
+  net::NetworkContext net_context_;
+  net::Peers peers_;
+  net::Target gateway_;
+  std::vector<net::Target> helpers_;  // in addition to the gateway
+  std::size_t under_way_ = 0, turn_ = 0;
+  net::ListMembersResponse members_;
+  std::map<NodeId, std::size_t> member_index_;  // index in members_
+  std::map<Address, Instant> failures_;         // when requests of this client to the node last failed
+  dht::Ring ring_;
+  TokenCache tokens_;
+  std::map<ChunkId, net::Target> refusers_;  // of chunks whose tokens were refused and not renewed yet
+  net::WaitQueue refresh_early_;
+  TaskGroup tasks_;
+};
+
+// The ring over the members that store data, by their capacities and zones.
+dht::Ring ring_of(const net::ListMembersResponse& members);
+
+// Pause between two unreachable nodes.
+inline constexpr Duration kNextNodeAfter = milliseconds(10);
+
+template <class Method>
+Task<Result<typename Method::Response>> Session::ask(typename Method::Request request, Duration timeout) {
+  const Instant deadline = env_.now() + timeout;
+  for (std::size_t tries = 1;; ++tries) {
+    net::Target to = gateway_;
+    auto reply = co_await peers_.call<Method>(to, request, net::CallOptions(deadline - env_.now()));
+    if (reply.ok()) co_return std::move(reply->response);
+    failed(to, reply.error());
+    const Duration pause = milliseconds(reply.error().retry_after_ms());
+    // The node has no contact to a majority. That may be temporary, as during an election.
+    const bool isolated = reply.is(Code::too_few_nodes) && pause > Duration(0);
+    const bool elsewhere = reply.is(Code::unreachable) || (Method::kInfo.idempotent && reply.is(Code::closed));
+    const bool tried_all = tries > members_.members.size() || gateway_.address == to.address;
+    const bool again = isolated || (elsewhere && !tried_all);
+    if (!again || env_.now() + pause >= deadline) co_return std::move(reply).error();
+    // After `unreachable`, a delay means that this node is not tried at the moment; the next one can be asked soon.
+    const Duration wait = isolated ? pause : std::min(pause, kNextNodeAfter);
+    if (wait > Duration(0)) CO_RETURN_IF_ERROR(co_await sleep_for(env_, wait));
+  }
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,190 @@
+#include "node/client/transfer/chunk_sender.h"
+
+#include <algorithm>
+
+#include "base/decrease.h"
+#include "base/event.h"
+#include "base/join_or_cancel.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr unsigned kSyncRounds = 3;
+// Receipts in one request.
+constexpr std::size_t kSyncReceipts = 256;
+constexpr Duration kAskOwnersAgain = milliseconds(200);
+
+// Errors after which the same node may accept the chunk a moment later.
+bool for_now(const Error& error) {
+  return error.is(Code::unreachable) || error.is(Code::busy) || error.is(Code::closed) || error.is(Code::timed_out);
+}
+
+bool has_node(const std::vector<Receipt>& receipts, const NodeId& node) {
+  auto same = [&node](const Receipt& receipt) { return receipt.node == node; };
+  return std::any_of(receipts.begin(), receipts.end(), same);
+}
+
+}  // namespace
+
+// One attempt to stage a chunk on several owners at once, with substitutes for those that fail or are slow.
+struct ChunkSender::Race {
+  explicit Race(Loop& loop) : changed(loop) {}
+  PendingChunk* pending = nullptr;
+  std::size_t running = 0;  // requests in flight
+  std::size_t late = 0;     // those of them that have exceeded `slow_after`
+  unsigned wave = 0;        // 1: substitutes for late nodes have been started
+  Error last{Code::too_few_nodes};
+  Event changed;
+};
+
+Task<Result<Receipt>> ChunkSender::send_one(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored) {
+  if (stored.size() >= options_.probe_from) {
+    auto touched = co_await holders_.touch(node, chunk, options_.put_timeout);
+    if (touched.ok()) ++stats_.copies_found;
+    if (touched.ok() || !touched.is(Code::not_found)) co_return touched;
+  }
+  std::size_t size = stored.size();
+  auto put = co_await holders_.put(node, chunk, form, std::move(stored), options_.put_timeout);
+  if (put.ok()) {
+    ++(put->checked ? stats_.copies_found : stats_.copies_sent);
+    stats_.bytes_sent += size;
+  }
+  co_return put;
+}
+
+Task<void> ChunkSender::send_to(Race& race, NodeId node) {
+  const unsigned wave = race.wave;
+  auto receipt = co_await send_one(node, race.pending->chunk, race.pending->form, race.pending->stored);
+  decrease(race.running);
+  if (wave < race.wave) decrease(race.late);
+  bool matches = receipt.ok() && receipt->node == node && receipt->chunk == race.pending->chunk;
+  if (matches) race.pending->staged.push_back(std::move(*receipt));
+  if (!receipt.ok()) race.last = receipt.error();
+  race.changed.notify_all();
+}
+
+Task<Status> ChunkSender::stage(PendingChunk& pending) {
+  const Instant retry_until = env_.now() + options_.retry_for;
+  while (true) {
+    Race race(env_.loop());
+    race.pending = &pending;
+    CO_RETURN_IF_ERROR(co_await ask_owners(race));
+    const std::size_t copies = pending.staged.size() + pending.durable.size();
+    if (copies >= options_.copies_min) co_return Status();
+    if (race.last.is(Code::no_space) || race.last.is(Code::permission_denied)) co_return race.last;
+    if (!for_now(race.last) || env_.now() >= retry_until)
+      co_return Error(Code::too_few_nodes,
+                      "only " + std::to_string(copies) + " of " + std::to_string(options_.copies_min) +
+                          " required copies of a chunk could be stored (last error: " + race.last.to_string() + ")");
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kAskOwnersAgain));
+    pending.tried.clear();
+    for (const Receipt& receipt : pending.durable) pending.tried.push_back(receipt.node);
+    for (const Receipt& receipt : pending.staged) pending.tried.push_back(receipt.node);
+  }
+}
+
+Task<Status> ChunkSender::ask_owners(Race& race) {
+  PendingChunk& pending = *race.pending;
+  TaskGroup group(env_.loop());
+  std::vector<NodeId> owners = holders_.owners(pending.chunk, options_.copies + options_.substitutes);
+  std::size_t next = 0;
+  std::size_t wanted = options_.copies - std::min(options_.copies, pending.durable.size());
+  auto launch = [&](std::size_t count) {
+    for (; next < owners.size() && count > 0; ++next) {
+      NodeId node = owners[next];
+      if (std::find(pending.tried.begin(), pending.tried.end(), node) != pending.tried.end()) continue;
+      pending.tried.push_back(node);
+      ++race.running;
+      --count;
+      group.spawn(send_to(race, node));
+    }
+  };
+  launch(wanted - std::min(wanted, pending.staged.size()));
+  // The timer expires twice: then substitutes are started for slow nodes, and finally the minimum of copies is
+  // accepted.
+  unsigned timeouts = 0;
+  auto expire = [&race, &timeouts] {
+    ++timeouts;
+    race.changed.notify_all();
+  };
+  TimerId timer = env_.clock().call_at(env_.now() + options_.slow_after, UniqueFunction<void()>(expire));
+  bool cancelled = false;
+  while (pending.staged.size() < wanted && !cancelled) {
+    std::size_t missing = wanted - pending.staged.size();
+    std::size_t before = next;
+    if (timeouts > 0 && race.wave == 0) {
+      race.wave = 1;
+      race.late = race.running;
+      timer = env_.clock().call_at(env_.now() + options_.slow_after, UniqueFunction<void()>(expire));
+    }
+    CHECK(race.late <= race.running);
+    std::size_t on_time = race.running - race.late;
+    if (on_time < missing) launch(missing - on_time);
+    if (next != before) ++stats_.substituted;
+    bool enough = pending.staged.size() + pending.durable.size() >= options_.copies_min;
+    if (race.running == 0 || (timeouts > 1 && enough)) break;
+    cancelled = !co_await race.changed.wait();
+  }
+  env_.clock().cancel(timer);
+  co_await group.stop();
+  if (cancelled) co_return Code::cancelled;
+  co_return Status();
+}
+
+Task<void> ChunkSender::sync_node(NodeId node, std::vector<Receipt> staged, std::vector<Receipt>& durable) {
+  for (std::size_t at = 0; at < staged.size(); at += kSyncReceipts) {
+    auto end = staged.begin() + static_cast<std::ptrdiff_t>(std::min(staged.size(), at + kSyncReceipts));
+    std::vector<Receipt> some(staged.begin() + static_cast<std::ptrdiff_t>(at), end);
+    auto synced = co_await holders_.sync(node, std::move(some), options_.sync_timeout);
+    // The node has restarted or is unreachable: its staged copies are lost.
+    if (!synced.ok()) co_return;
+    for (Receipt& receipt : *synced)
+      if (receipt.durable && receipt.node == node) durable.push_back(std::move(receipt));
+  }
+}
+
+Task<void> ChunkSender::sync_round(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks) {
+  // Grouped by node and boot epoch: a node refuses to sync copies that it staged before a restart.
+  std::map<std::pair<NodeId, std::uint64_t>, std::vector<Receipt>> staged;
+  for (auto& pending : pending_chunks) {
+    for (Receipt& receipt : pending->staged) staged[{receipt.node, receipt.copy.epoch}].push_back(receipt);
+    pending->staged.clear();
+  }
+  std::vector<std::vector<Receipt>> durable(staged.size());
+  TaskGroup group(env_.loop());
+  std::size_t index = 0;
+  for (auto& [holder, receipts] : staged) group.spawn(sync_node(holder.first, std::move(receipts), durable[index++]));
+  co_await join_or_cancel(group);
+  std::map<ChunkId, PendingChunk*> by_chunk;
+  for (auto& pending : pending_chunks) by_chunk[pending->chunk] = pending.get();
+  for (auto& list : durable)
+    for (Receipt& receipt : list) {
+      auto pending = by_chunk.find(receipt.chunk);
+      if (pending != by_chunk.end() && !has_node(pending->second->durable, receipt.node))
+        pending->second->durable.push_back(std::move(receipt));
+    }
+}
+
+Task<Status> ChunkSender::make_durable(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks) {
+  for (unsigned round = 0; round < kSyncRounds; ++round) {
+    co_await sync_round(pending_chunks);
+    bool lacking = false;
+    for (auto& pending : pending_chunks) {
+      if (pending->durable.size() >= options_.copies_min) continue;
+      lacking = true;
+      ++stats_.resent;
+      // Nodes that were tried before may be used again: a node that has restarted accepts copies.
+      pending->tried.clear();
+      for (const Receipt& receipt : pending->durable) pending->tried.push_back(receipt.node);
+      CO_RETURN_IF_ERROR(co_await stage(*pending));
+    }
+    if (!lacking) {
+      for (auto& pending : pending_chunks) pending->stored = Buffer();
+      co_return Status();
+    }
+  }
+  co_return Error(Code::too_few_nodes, "nodes restart repeatedly before copies become durable; try again");
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,73 @@
+// Sends chunks to their owners and makes them durable there, in batches.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "base/env.h"
+#include "base/task_group.h"
+#include "chunker/pack.h"
+#include "node/model/protocol/chunk_holders.h"
+#include "node/model/protocol/metadata_client.h"
+
+namespace vnetfs::node {
+
+struct SendOptions {
+  std::size_t copies = 3, copies_min = 2;
+  Duration put_timeout = seconds(20);
+  // When an owner takes longer, a substitute is tried as well.
+  Duration slow_after = seconds(2);
+  Duration sync_timeout = seconds(30);
+  // How long to retry while too few owners are reachable, or all are busy.
+  Duration retry_for = seconds(10);
+  // How many nodes after the owners in the ring's order may be used as substitutes.
+  std::size_t substitutes = 4;
+  // Chunks of at least this size are only sent after asking whether the node has them. Smaller ones are sent at once,
+  // which takes no longer than asking.
+  std::size_t probe_from = 64 * kKiB;
+
+  SendOptions() {}
+};
+
+// A chunk being sent. Keeps the bytes until enough copies are durable.
+struct PendingChunk {
+  ChunkId chunk;
+  std::uint16_t form = 0;
+  Buffer stored;
+  std::vector<Receipt> staged;
+  std::vector<Receipt> durable;
+  std::vector<NodeId> tried;
+};
+
+struct SendStats {
+  std::uint64_t chunks = 0, bytes_sent = 0, copies_sent = 0, copies_found = 0, substituted = 0, resent = 0;
+};
+
+class ChunkSender {
+ public:
+  ChunkSender(Env& env, ChunkHolders& holders, SendOptions options) : env_(env), holders_(holders), options_(options) {}
+
+  // Stages the chunk on `copies` nodes, or at least on `copies_min`. `too_few_nodes` when that fails until `retry_for`
+  // is over.
+  Task<Status> stage(PendingChunk& pending);
+  // Makes all copies durable, with one sync per node. Copies that were lost by a restart are staged and synced again.
+  Task<Status> make_durable(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks);
+  const SendStats& stats() const { return stats_; }
+
+ private:
+  struct Race;
+  // Sends the chunk to owners that were not tried yet, until enough have it. Fails only when cancelled.
+  Task<Status> ask_owners(Race& race);
+  Task<void> send_to(Race& race, NodeId node);
+  Task<Result<Receipt>> send_one(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored);
+  Task<void> sync_round(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks);
+  Task<void> sync_node(NodeId node, std::vector<Receipt> staged, std::vector<Receipt>& durable);
+
+  Env& env_;
+  ChunkHolders& holders_;
+  const SendOptions options_;
+  SendStats stats_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,175 @@
+#include "node/client/transfer/fetcher.h"
+
+#include <algorithm>
+#include <deque>
+#include <memory>
+
+#include "base/decrease.h"
+#include "base/pending_result.h"
+#include "base/task_group.h"
+#include "node/client/transfer/file_reader.h"
+#include "node/model/protocol/kill_points.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kExtentsAtOnce = 64;
+constexpr std::size_t kSlotsMax = 1024;
+
+std::uint64_t end_of_range(std::uint64_t size, const FetchOptions& options) {
+  if (options.offset >= size) return options.offset;
+  return options.offset + std::min(options.length, size - options.offset);
+}
+
+}  // namespace
+
+// A part of the file that is being read; parts are written to the sink in order.
+struct Fetcher::Slot {
+  explicit Slot(Loop& loop) : filled(loop) {}
+  chunker::FileExtent placed;
+  std::uint64_t from = 0, count = 0;  // of the extent
+  PendingResult<Buffer> filled;
+};
+
+Task<void> Fetcher::fill(ChunkReader& reader, Slot& slot) {
+  auto bytes = co_await reader.read(slot.placed.extent, slot.placed.offset, slot.from, slot.count);
+  kill_point(env_, kill_points::kClientRead);
+  slot.filled.set(std::move(bytes));
+}
+
+Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions options) {
+  if (file.inode.type == FileType::directory) co_return Code::is_directory;
+  const std::uint64_t end = end_of_range(file.inode.size, options);
+  std::uint64_t asked = options.offset;
+  if (asked >= end) co_return Status();
+  if (!file.inode.manifest) {
+    if (!file.content) co_return Error(Code::internal, "the content of a small file is missing from the response");
+    if (end > file.content->size())
+      co_return Error(Code::damaged, "the content of a small file is shorter than its recorded size");
+    Buffer range = Buffer::copy_of(ByteView(*file.content).subspan(asked, end - asked));
+    co_return co_await sink.write(asked, std::move(range));
+  }
+  if (file.inode.patched) co_return co_await fetch_patched(std::move(file), sink, asked, end, options.read);
+  ChunkReader reader(env_, files_, holders_, options.read, ReadFile(file));
+  chunker::ManifestReader manifest(reader, std::move(*file.inode.manifest));
+  std::deque<std::unique_ptr<Slot>> slots;
+  std::deque<chunker::FileExtent> extents;
+  std::size_t in_flight = 0;
+  std::uint64_t found_to = asked;
+  Status status;
+  TaskGroup group(env_.loop());
+  while (status.ok() && (asked < end || !slots.empty())) {
+    if (extents.empty() && found_to < end) {
+      auto found = co_await manifest.find(found_to, end - found_to, kExtentsAtOnce);
+      if (!found.ok()) status = found.error();
+      if (!status.ok()) break;
+      extents.assign(found->extents.begin(), found->extents.end());
+      found_to = found->covered_to;
+    }
+    bool room = slots.empty() || (in_flight < options.window_bytes && slots.size() < kSlotsMax);
+    if (!extents.empty() && room) {
+      auto slot = std::make_unique<Slot>(env_.loop());
+      slot->placed = extents.front();
+      extents.pop_front();
+      const std::uint64_t extent_end = slot->placed.offset + slot->placed.extent.length;
+      slot->from = asked - slot->placed.offset;
+      slot->count = std::min(end, extent_end) - asked;
+      asked += slot->count;
+      if (slot->placed.extent.is_hole()) {
+        slot->filled.set(Buffer());
+      } else {
+        in_flight += slot->count;
+        group.spawn(fill(reader, *slot));
+      }
+      slots.push_back(std::move(slot));
+      continue;
+    }
+    if (slots.empty()) {
+      status = Error(Code::damaged, "the manifest ends before the end of the file");
+      break;
+    }
+    Slot& front = *slots.front();
+    auto bytes = co_await front.filled.wait();
+    std::uint64_t at = front.placed.offset + front.from;
+    if (!bytes.ok()) {
+      status = bytes.error();
+    } else if (front.placed.extent.is_hole()) {
+      status = co_await sink.hole(at, front.count);
+    } else {
+      decrease(in_flight, front.count);
+      status = co_await sink.write(at, std::move(*bytes));
+    }
+    if (status.ok()) slots.pop_front();
+  }
+  co_await group.stop();
+  stats_ = reader.stats();
+  co_return status;
+}
+
+namespace {
+
+constexpr std::uint64_t kPatchedPart = 4 * kMiB;
+constexpr std::size_t kPatchedPartsAtOnce = 8;
+
+struct PatchedPart {
+  explicit PatchedPart(Loop& loop) : bytes(loop) {}
+  std::uint64_t offset = 0, length = 0;
+  PendingResult<Buffer> bytes;
+};
+
+Task<void> read_patched(FileReader& reader, PatchedPart& part) {
+  auto bytes = co_await reader.read(part.offset, part.length);
+  part.bytes.set(std::move(bytes));
+}
+
+}  // namespace
+
+Task<Status> Fetcher::fetch_patched(OpenedFile file, ByteSink& sink, std::uint64_t at, std::uint64_t end,
+                                    ReadOptions options) {
+  FileReader reader(env_, files_, holders_, std::move(file), std::move(options));
+  std::deque<std::unique_ptr<PatchedPart>> parts;
+  std::uint64_t hole_at = at;  // the end of the data that is being read
+  Status status;
+  TaskGroup group(env_.loop());
+  while (status.ok() && (at < end || !parts.empty())) {
+    if (at < end && parts.size() < kPatchedPartsAtOnce && at < hole_at) {
+      PatchedPart& part = *parts.emplace_back(std::make_unique<PatchedPart>(env_.loop()));
+      part.offset = at;
+      part.length = std::min(kPatchedPart, std::min(end, hole_at) - at);
+      at += part.length;
+      group.spawn(read_patched(reader, part));
+      continue;
+    }
+    if (!parts.empty()) {
+      auto bytes = co_await parts.front()->bytes.wait();
+      if (!bytes.ok()) status = bytes.error();
+      if (bytes.ok()) status = co_await sink.write(parts.front()->offset, std::move(*bytes));
+      if (status.ok()) parts.pop_front();
+      continue;
+    }
+    auto data = co_await reader.find_data(at);
+    if (!data.ok() && !data.is(Code::not_found)) status = data.error();
+    if (!status.ok()) break;
+    const std::uint64_t data_at = data.ok() ? std::min(*data, end) : end;
+    if (data_at > at) status = co_await sink.hole(at, data_at - at);
+    at = data_at;
+    if (at == end) break;
+    auto hole = co_await reader.find_hole(at);
+    if (!hole.ok()) status = hole.error();
+    if (hole.ok()) hole_at = *hole;
+  }
+  co_await group.stop();
+  stats_ = reader.stats();
+  co_return status;
+}
+
+Task<Result<Inode>> Fetcher::fetch(std::string path, ByteSink& sink, FetchOptions options) {
+  CO_ASSIGN_OR_RETURN(OpenedFile file, co_await files_.open(std::move(path), options.record_timeout));
+  kill_point(env_, kill_points::kClientOpened);
+  Inode inode = file.inode;
+  CO_RETURN_IF_ERROR(co_await fetch(std::move(file), sink, std::move(options)));
+  co_return inode;
+}
+
+}  // namespace vnetfs::node

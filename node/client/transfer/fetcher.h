@@ -1,0 +1,46 @@
+// Fetches a file or a range of it, in order, reading several chunks concurrently.
+#pragma once
+
+#include <string>
+
+#include "base/block_allocator.h"
+#include "node/client/transfer/chunk_reader.h"
+#include "node/client/transfer/stream.h"
+
+namespace vnetfs::node {
+
+struct FetchOptions {
+  std::uint64_t offset = 0;
+  std::uint64_t length = UINT64_MAX;  // truncated at the end of the file
+  // Bytes requested and not yet written to the sink. Twice as much made fetching nearly half as fast, since it no
+  // longer fit into memory that was used before.
+  std::size_t window_bytes = kUnusedBlockBytesMax / 2;
+  Duration record_timeout = seconds(30);
+  ReadOptions read;
+
+  FetchOptions() {}
+};
+
+class Fetcher {
+ public:
+  Fetcher(Env& env, MetadataClient& files, ChunkHolders& holders) : env_(env), files_(files), holders_(holders) {}
+
+  // Returns the inode whose content was fetched; all bytes are from one version of the file.
+  Task<Result<Inode>> fetch(std::string path, ByteSink& sink, FetchOptions options);
+  // Fetches a file that was opened before. `not_found` when its chunks have been deleted since.
+  Task<Status> fetch(OpenedFile file, ByteSink& sink, FetchOptions options);
+  const ReadStats& stats() const { return stats_; }
+
+ private:
+  struct Slot;
+  Task<void> fill(ChunkReader& reader, Slot& slot);
+  // Fetches [at, end) of a file with patches.
+  Task<Status> fetch_patched(OpenedFile file, ByteSink& sink, std::uint64_t at, std::uint64_t end, ReadOptions options);
+
+  Env& env_;
+  MetadataClient& files_;
+  ChunkHolders& holders_;
+  ReadStats stats_;
+};
+
+}  // namespace vnetfs::node

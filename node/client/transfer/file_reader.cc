@@ -1,0 +1,159 @@
+#include "node/client/transfer/file_reader.h"
+
+#include <algorithm>
+
+#include "base/event.h"
+#include "base/join_or_cancel.h"
+
+namespace vnetfs::node {
+
+namespace {
+constexpr std::size_t kExtentsPerLookup = 256;
+constexpr std::size_t kReadsAtOnce = 16;
+// Compressed chunks whose plain bytes are kept, since the next read probably continues there.
+constexpr std::size_t kUnpackedKept = 4;
+}  // namespace
+
+struct FileReader::Unpacked {
+  explicit Unpacked(Loop& loop) : loaded(loop) {}
+  chunker::FileExtent placed;
+  std::optional<Result<Buffer>> bytes;  // none while it is being read
+  Event loaded;
+};
+
+namespace {
+Result<Patches> patches_of(const OpenedFile& file) {
+  if (!file.inode.patched) return Patches();
+  if (!file.content) return Error(Code::internal, "the small changes of a file are missing from the response");
+  return Patches::decode(*file.content);
+}
+}  // namespace
+
+FileReader::FileReader(Env& env, MetadataClient& files, ChunkHolders& holders, OpenedFile file, ReadOptions options)
+    : env_(env),
+      file_(std::move(file)),
+      patches_(patches_of(file_)),
+      chunks_(env, files, holders, std::move(options), ReadFile(file_)),
+      nodes_(chunks_) {
+  if (file_.inode.manifest && patches_.ok())
+    extents_.emplace(env.loop(), chunks_, nodes_, *file_.inode.manifest, patches_->log);
+}
+
+Task<Result<std::vector<FilePart>>> FileReader::find(std::uint64_t begin, std::uint64_t end, std::size_t max) {
+  if (!patches_.ok()) co_return patches_.error();
+  co_return co_await extents_->find(begin, end, max);
+}
+
+Task<Result<Buffer>> FileReader::unpacked(chunker::FileExtent placed) {
+  // Bytes that were replaced may be zeros, which differs among the places of one chunk in the file.
+  const bool anywhere = !file_.inode.patched;
+  auto same = [&placed, anywhere](const std::shared_ptr<Unpacked>& each) {
+    return each->placed.extent == placed.extent && (anywhere || each->placed.offset == placed.offset);
+  };
+  while (true) {
+    auto known = std::find_if(unpacked_.begin(), unpacked_.end(), same);
+    if (known == unpacked_.end()) break;
+    std::shared_ptr<Unpacked> kept = *known;
+    unpacked_.splice(unpacked_.begin(), unpacked_, known);
+    while (!kept->bytes) {
+      bool woken = co_await kept->loaded.wait();
+      if (!woken) co_return Code::cancelled;
+    }
+    // The call that read it was cancelled: this one was not.
+    if (!kept->bytes->is(Code::cancelled)) co_return *kept->bytes;
+  }
+  auto fresh = std::make_shared<Unpacked>(env_.loop());
+  fresh->placed = placed;
+  unpacked_.push_front(fresh);
+  if (unpacked_.size() > kUnpackedKept) unpacked_.pop_back();
+  auto bytes = co_await chunks_.read(placed.extent, placed.offset, 0, placed.extent.length);
+  if (!bytes.ok()) unpacked_.remove(fresh);
+  fresh->bytes.emplace(bytes);
+  fresh->loaded.notify_all();
+  co_return bytes;
+}
+
+Task<Result<Buffer>> FileReader::read_part(chunker::FileExtent placed, std::uint64_t from, std::uint64_t count) {
+  const bool parts = !placed.extent.compressed && !placed.extent.sealed;
+  if (parts) co_return co_await chunks_.read(placed.extent, placed.offset, from, count);
+  CO_ASSIGN_OR_RETURN(Buffer whole, co_await unpacked(placed));
+  co_return whole.slice(from, count);
+}
+
+Task<void> FileReader::fill(chunker::FileExtent placed, std::uint64_t from, MutableBytes room, Status& status, Permit) {
+  auto bytes = co_await read_part(placed, from, room.size());
+  if (bytes.ok()) {
+    std::copy_n(bytes->data(), room.size(), room.begin());
+  } else if (status.ok()) {
+    status = bytes.error();
+  }
+}
+
+Task<Result<Buffer>> FileReader::read(std::uint64_t offset, std::uint64_t length) {
+  if (file_.inode.type == FileType::directory) co_return Code::is_directory;
+  if (offset >= file_.inode.size || length == 0) co_return Buffer();
+  const std::uint64_t count = std::min(length, file_.inode.size - offset);
+  if (count > kReadMax) co_return Error(Code::too_large, "the range is too large for a single read");
+  if (!file_.inode.manifest) {
+    if (!file_.content || file_.content->size() != file_.inode.size)
+      co_return Error(Code::damaged, "the content of a small file does not match its recorded size");
+    co_return Buffer::copy_of(ByteView(*file_.content).subspan(offset, count));
+  }
+  if (!patches_.ok()) co_return patches_.error();
+  const std::uint64_t end = offset + count;
+  std::vector<FilePart> parts;
+  if (!patches_->cover(offset, count)) {
+    CO_ASSIGN_OR_RETURN(parts, co_await find(offset, end, SIZE_MAX));
+  }
+  const bool whole = parts.size() == 1 && !parts.front().is_hole();
+  if (whole && patches_->next(offset) >= end)
+    co_return co_await read_part(parts.front().stored, parts.front().from, count);
+  Buffer out = Buffer::allocate(count);
+  MutableBytes room = out.writable();
+  Status status;
+  Semaphore window(env_.loop(), kReadsAtOnce);
+  TaskGroup group(env_.loop());
+  for (const FilePart& part : parts) {
+    MutableBytes space = room.subspan(part.offset - offset, part.length);
+    if (part.is_hole()) {
+      std::ranges::fill(space, std::uint8_t(0));
+      continue;
+    }
+    auto permit = co_await window.acquire(1);
+    if (!permit.ok()) status = permit.error();
+    if (!status.ok()) break;
+    group.spawn(fill(part.stored, part.from, space, status, std::move(*permit)));
+  }
+  co_await join_or_cancel(group);
+  CO_RETURN_IF_ERROR(std::move(status));
+  patches_->apply(offset, room);
+  co_return out;
+}
+
+Task<Result<std::uint64_t>> FileReader::seek_extent(std::uint64_t offset, bool hole) {
+  const std::uint64_t size = file_.inode.size;
+  for (std::uint64_t at = offset; at < size;) {
+    CO_ASSIGN_OR_RETURN(const std::vector<FilePart> parts, co_await find(at, size, kExtentsPerLookup));
+    for (const FilePart& part : parts)
+      if (part.is_hole() == hole) co_return part.offset;
+    at = parts.back().offset + parts.back().length;
+  }
+  co_return size;
+}
+
+Task<Result<std::uint64_t>> FileReader::seek(std::uint64_t offset, bool hole) {
+  const std::uint64_t size = file_.inode.size;
+  if (offset >= size) co_return Error(Code::not_found, "the offset is beyond the end of the file");
+  if (!file_.inode.manifest) co_return hole ? size : offset;
+  if (!patches_.ok()) co_return patches_.error();
+  std::uint64_t at = offset;
+  while (at < size) {
+    CO_ASSIGN_OR_RETURN(const std::uint64_t found, co_await seek_extent(at, hole));
+    at = hole ? patches_->end_at(found) : std::min(found, patches_->next(at));
+    if (!hole || at == found) break;
+  }
+  if (!hole && at >= size) co_return Error(Code::not_found, "there is no data from this offset on");
+  co_return std::min(at, size);
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,54 @@
+// Reads ranges of an opened file, in any order.
+#pragma once
+
+#include <list>
+#include <memory>
+
+#include "base/semaphore.h"
+#include "node/client/transfer/cached_nodes.h"
+#include "node/client/transfer/chunk_reader.h"
+#include "node/client/transfer/file_extents.h"
+#include "node/model/schema/patches.h"
+
+namespace vnetfs::node {
+
+class FileReader {
+ public:
+  // The most that one call returns.
+  static constexpr std::uint64_t kReadMax = 64 * kMiB;
+
+  FileReader(Env& env, MetadataClient& files, ChunkHolders& holders, OpenedFile file,
+             ReadOptions options = ReadOptions());
+
+  const Inode& inode() const { return file_.inode; }
+  const ReadStats& stats() const { return chunks_.stats(); }
+  // The range, truncated at the end of the file. Holes are read as zeros. Several calls may be at work at once.
+  // `not_found` when the content was replaced long ago and its chunks are gone: open the file again.
+  Task<Result<Buffer>> read(std::uint64_t offset, std::uint64_t length);
+  // The next byte of data, or of a hole, from `offset` on, like lseek() with SEEK_DATA and SEEK_HOLE: the end of the
+  // file counts as a hole. `not_found` when there is none.
+  Task<Result<std::uint64_t>> find_data(std::uint64_t offset) { return seek(offset, false); }
+  Task<Result<std::uint64_t>> find_hole(std::uint64_t offset) { return seek(offset, true); }
+  // Where a range of a file in chunks is, apart from its patches (FileExtents::find()).
+  Task<Result<std::vector<FilePart>>> find(std::uint64_t begin, std::uint64_t end, std::size_t max);
+
+ private:
+  struct Unpacked;
+  Task<Result<std::uint64_t>> seek(std::uint64_t offset, bool hole);
+  // The same without the patches. The size of the file if there is none.
+  Task<Result<std::uint64_t>> seek_extent(std::uint64_t offset, bool hole);
+  Task<Result<Buffer>> read_part(chunker::FileExtent placed, std::uint64_t from, std::uint64_t count);
+  // The plain bytes of an extent whose chunk cannot be read in parts.
+  Task<Result<Buffer>> unpacked(chunker::FileExtent placed);
+  Task<void> fill(chunker::FileExtent placed, std::uint64_t from, MutableBytes room, Status& status, Permit permit);
+
+  Env& env_;
+  const OpenedFile file_;
+  Result<Patches> patches_;
+  ChunkReader chunks_;
+  CachedNodes nodes_;
+  std::optional<FileExtents> extents_;             // of a file in chunks
+  std::list<std::shared_ptr<Unpacked>> unpacked_;  // the most recently used first
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,50 @@
+#include "node/client/transfer/stream.h"
+
+#include <algorithm>
+
+#include "base/limits.h"
+
+namespace vnetfs::node {
+
+namespace {
+constexpr std::size_t kFirstRead = 4 * kKiB;
+static_assert(kFirstRead <= kInlineMax);
+}  // namespace
+
+Task<Result<Piece>> MemorySource::read(MutableBytes room) {
+  Piece piece;
+  piece.bytes = std::min(room.size(), rest_.size());
+  std::copy_n(rest_.begin(), piece.bytes, room.begin());
+  rest_ = rest_.subspan(piece.bytes);
+  co_return piece;
+}
+
+Task<Result<StreamPrefix>> read_prefix(ByteSource& source) {
+  StreamPrefix prefix;
+  // Most files are small, and many may be stored at the same time.
+  ByteVector bytes(kFirstRead);
+  std::size_t have = 0;
+  while (have <= kInlineMax && prefix.hole == 0) {
+    if (have == bytes.size()) bytes.resize(std::min(2 * have, kInlineMax + 1));
+    CO_ASSIGN_OR_RETURN(Piece piece, co_await source.read(MutableBytes(bytes).subspan(have)));
+    have += piece.bytes;
+    prefix.hole = piece.hole;
+    prefix.ended = piece.bytes == 0 && piece.hole == 0;
+    if (prefix.ended) break;
+  }
+  bytes.resize(have);
+  prefix.bytes = std::move(bytes);
+  co_return prefix;
+}
+
+Task<Status> MemorySink::write(std::uint64_t, Buffer bytes) {
+  bytes_.insert(bytes_.end(), bytes.data(), bytes.data() + bytes.size());
+  co_return Status();
+}
+
+Task<Status> MemorySink::hole(std::uint64_t, std::uint64_t length) {
+  bytes_.resize(bytes_.size() + length);
+  co_return Status();
+}
+
+}  // namespace vnetfs::node

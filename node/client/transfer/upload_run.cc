@@ -1,0 +1,234 @@
+#include <algorithm>
+
+#include "base/join_or_cancel.h"
+#include "node/client/transfer/storer.h"
+#include "node/model/protocol/kill_points.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kKnownMax = 64 * 1024;
+// Chunks recorded by one request.
+constexpr std::size_t kCopiesPerRequest = 64;
+
+}  // namespace
+
+SendOptions send_options(const OpenedUpload& upload, SendOptions options) {
+  options.copies = upload.policy.replicas;
+  options.copies_min = std::clamp<std::size_t>(upload.copies_min, 1, std::max<std::size_t>(upload.policy.replicas, 1));
+  return options;
+}
+
+// Chunks that become durable and are recorded together.
+struct UploadRun::Batch {
+  explicit Batch(Loop& loop) : staging(loop) {}
+  std::vector<std::unique_ptr<PendingChunk>> pending_chunks;
+  std::vector<Permit> permits;
+  std::size_t held = 0;  // bytes of the window
+  Instant begun;         // when its first chunk was added
+  TaskGroup staging;
+};
+
+UploadRun::UploadRun(Env& env, MetadataClient& files, ChunkHolders& holders, OpenedUpload upload,
+                     const StoreOptions& options)
+    : env_(env),
+      files_(files),
+      upload_(std::move(upload)),
+      options_(options),
+      sender_(env, holders, send_options(upload_, options.send)),
+      window_(env.loop(), options.window_bytes),
+      batch_(std::make_unique<Batch>(env.loop())),
+      changed_(env.loop()),
+      renewing_(env.loop()),
+      group_(env.loop()) {
+  renewing_.spawn(renew());
+}
+
+UploadRun::~UploadRun() = default;
+
+void UploadRun::fail(Error error) {
+  if (status_.ok()) status_ = std::move(error);
+  changed_.notify_all();
+}
+
+// Renews the upload, so that the garbage collector does not abort it.
+Task<void> UploadRun::renew() {
+  while (true) {
+    Status slept = co_await sleep_for(env_, options_.renew_every);
+    if (!slept.ok()) co_return;
+    Status renewed = co_await files_.renew_upload(upload_.upload, options_.record_timeout);
+    if (renewed.is(Code::expired)) fail(renewed.error());
+    // Holders erase copies that are not recorded in time.
+    const bool old = !batch_->pending_chunks.empty() && env_.now() - batch_->begun >= options_.batch_lasts;
+    if (old) (void)(co_await close_batch()).ok();
+  }
+}
+
+Task<void> UploadRun::stage(Batch&, PendingChunk& pending) {
+  Status staged = co_await sender_.stage(pending);
+  kill_point(env_, kill_points::kClientStaged);
+  if (!staged.ok()) fail(staged.error());
+}
+
+Task<Status> UploadRun::add(chunker::StoredChunk chunk) {
+  if (!status_.ok()) co_return status_;
+  if (known_.contains(chunk.id)) co_return Status();
+  if (known_.size() >= kKnownMax) known_.clear();
+  const std::size_t held = std::max(chunk.memory, chunk.stored.size());
+  std::optional<Permit> room = window_.try_acquire(held);
+  if (!room) {
+    // The current batch frees its part of the window only after it is closed.
+    CO_RETURN_IF_ERROR(co_await close_batch());
+    CO_ASSIGN_OR_RETURN(room, co_await window_.acquire(held));
+  }
+  if (!status_.ok()) co_return status_;
+  known_.insert(chunk.id);
+  auto pending = std::make_unique<PendingChunk>();
+  pending->chunk = chunk.id;
+  pending->form = form_of(chunk.header);
+  pending->stored = std::move(chunk.stored);
+  PendingChunk& sent = *pending;
+  if (batch_->pending_chunks.empty()) batch_->begun = env_.now();
+  batch_->held += held;
+  batch_->permits.push_back(std::move(*room));
+  batch_->pending_chunks.push_back(std::move(pending));
+  batch_->staging.spawn(stage(*batch_, sent));
+  if (batch_->held >= options_.window_bytes / 2) CO_RETURN_IF_ERROR(co_await close_batch());
+  co_return Status();
+}
+
+Task<Status> UploadRun::close_batch() {
+  if (batch_->pending_chunks.empty()) co_return Status();
+  auto closed = std::move(batch_);
+  batch_ = std::make_unique<Batch>(env_.loop());
+  closed_batches_.insert(closed.get());
+  group_.spawn(record_batch(std::move(closed)));
+  co_return status_;
+}
+
+Task<void> UploadRun::record_batch(std::unique_ptr<Batch> batch) {
+  co_await join_or_cancel(batch->staging);
+  const std::size_t copies_min = send_options(upload_, options_.send).copies_min;
+  Status settled = status_;
+  if (settled.ok()) settled = co_await sender_.make_durable(batch->pending_chunks);
+  kill_point(env_, kill_points::kClientSettled);
+  for (std::size_t at = 0; settled.ok() && at < batch->pending_chunks.size(); at += kCopiesPerRequest) {
+    std::vector<StoredCopies> copies;
+    for (std::size_t i = at; i < std::min(at + kCopiesPerRequest, batch->pending_chunks.size()); ++i) {
+      PendingChunk& pending = *batch->pending_chunks[i];
+      CHECK_MSG(pending.durable.size() >= copies_min, "only chunks with enough durable copies are recorded");
+      StoredCopies stored;
+      stored.chunk = pending.chunk;
+      stored.stored_size = pending.durable.front().length;
+      stored.form = pending.durable.front().form;
+      stored.replicas = upload_.policy.replicas;
+      stored.receipts = std::move(pending.durable);
+      copies.push_back(std::move(stored));
+    }
+    settled = co_await files_.add_copies(upload_.upload, std::move(copies), options_.record_timeout);
+    kill_point(env_, kill_points::kClientRecorded);
+  }
+  if (!settled.ok()) fail(settled.error());
+  closed_batches_.erase(batch.get());
+  changed_.notify_all();
+}
+
+Task<Status> UploadRun::finish() {
+  CO_RETURN_IF_ERROR(co_await close_batch());
+  while (!closed_batches_.empty()) {
+    bool woken = co_await changed_.wait();
+    if (!woken) co_return Code::cancelled;
+  }
+  co_return status_;
+}
+
+Task<void> UploadRun::stop() {
+  co_await renewing_.stop();
+  // A closed batch waits for its chunks even when it is cancelled, so these must be cancelled first.
+  for (Batch* batch : closed_batches_) batch->staging.cancel();
+  co_await batch_->staging.stop();
+  co_await group_.stop();
+}
+
+Task<Status> UploadRun::add_nodes(std::vector<chunker::ManifestNode> nodes) {
+  for (chunker::ManifestNode& node : nodes) {
+    chunker::StoredChunk packed = chunker::pack(chunker::ChunkBuffer::copy_of(node.bytes), chunker::PackOptions());
+    CO_RETURN_IF_ERROR(co_await add(std::move(packed)));
+  }
+  co_return Status();
+}
+
+Task<Result<chunker::Manifest>> UploadRun::add_all(StreamPrefix prefix, ByteSource& source, std::uint64_t offset) {
+  chunker::ManifestBuilder builder;
+  CO_RETURN_IF_ERROR(co_await add_stream(std::move(prefix.bytes), prefix.hole, source, offset, nullptr, &builder));
+  chunker::Manifest manifest = builder.finish();
+  CO_RETURN_IF_ERROR(co_await add_nodes(builder.take_nodes()));
+  CO_RETURN_IF_ERROR(co_await finish());
+  co_return manifest;
+}
+
+// Feeds the pipeline up to the next hole or the end of the source.
+Task<Status> UploadRun::feed(chunker::Pipeline& pipeline, ByteVector first, ByteSource& source, std::uint64_t& hole) {
+  CO_RETURN_IF_ERROR(co_await pipeline.write(first));
+  while (hole == 0) {
+    MutableBytes room = pipeline.space();
+    CO_ASSIGN_OR_RETURN(Piece piece, co_await source.read(room));
+    hole = piece.hole;
+    if (piece.bytes == 0) break;
+    CO_RETURN_IF_ERROR(co_await pipeline.commit(piece.bytes));
+  }
+  co_return co_await pipeline.finish();
+}
+
+Task<void> UploadRun::produce(UploadRun& self, chunker::Pipeline& pipeline, ByteVector first, ByteSource& source,
+                              std::uint64_t& hole, Status& status) {
+  status = co_await self.feed(pipeline, std::move(first), source, hole);
+  // Wakes the consumer, which would wait for the next chunk.
+  if (!status.ok()) pipeline.abandon();
+}
+
+Task<Status> UploadRun::add_stream(ByteVector first, std::uint64_t hole, ByteSource& source, std::uint64_t begin,
+                                   std::vector<chunker::Extent>* extents, chunker::ManifestBuilder* builder) {
+  std::uint64_t offset = begin;
+  auto take = [extents, builder, &offset](const chunker::Extent& extent) -> Status {
+    if (extent.length > chunker::kFileSizeMax - offset)
+      return Error(Code::too_large, "the file would exceed the maximum file size");
+    if (extents) extents->push_back(extent);
+    if (builder) builder->add(extent);
+    offset += extent.length;
+    return {};
+  };
+  if (begin > chunker::kFileSizeMax) co_return Error(Code::too_large, "the file would exceed the maximum file size");
+  bool more = true;
+  while (more) {
+    chunker::Pipeline::Options settings;
+    settings.file_offset = offset;
+    settings.window = options_.pipeline_bytes;
+    chunker::Pipeline pipeline(env_.loop(), env_.pool(), upload_.policy.chunks, settings);
+    TaskGroup producer(env_.loop());
+    Status produced, consumed;
+    producer.spawn(produce(*this, pipeline, std::exchange(first, ByteVector()), source, hole, produced));
+    while (consumed.ok()) {
+      auto ready = co_await pipeline.next();
+      if (!ready.ok()) consumed = ready.error();
+      if (!ready.ok() || !ready->has_value()) break;
+      chunker::StoredChunk& chunk = (*ready)->chunk;
+      consumed = take(chunker::Extent::of(chunk, upload_.policy.chunks.code));
+      if (consumed.ok()) consumed = co_await add(std::move(chunk));
+      if (consumed.ok() && builder) consumed = co_await add_nodes(builder->take_nodes());
+    }
+    co_await producer.stop();
+    co_await pipeline.stop();
+    // After a failed read the consumer only sees `cancelled`: return the producer's error.
+    if (consumed.ok() || consumed.is(Code::cancelled)) CO_RETURN_IF_ERROR(std::move(produced));
+    CO_RETURN_IF_ERROR(std::move(consumed));
+    more = hole > 0;
+    if (!more) break;
+    CO_RETURN_IF_ERROR(take(chunker::Extent::hole(hole)));
+    hole = 0;
+  }
+  co_return Status();
+}
+
+}  // namespace vnetfs::node

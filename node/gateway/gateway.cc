@@ -1,0 +1,113 @@
+#include "node/gateway/gateway.h"
+
+#include "node/gateway/http/http_server.h"
+#include "node/gateway/http/key_clients.h"
+#include "node/gateway/http_service.h"
+#include "node/gateway/s3/lifecycle_manager.h"
+
+namespace vnetfs::gateway {
+
+Gateway::Gateway(Env& env, node::Node& node, GatewayOptions options)
+    : env_(env),
+      node_(node),
+      options_(std::move(options)),
+      started_(env.loop()),
+      ended_(env.loop()),
+      thread_(options_.real),
+      lookups_(env.loop()) {}
+
+void Gateway::post_to_node(UniqueFunction<void()> work) { asio::post(env_.loop().context(), std::move(work)); }
+
+Result<std::shared_ptr<const TlsCertificate>> Gateway::load_certificate() const {
+  if (options_.certificate.empty()) return std::shared_ptr<const TlsCertificate>();
+  return TlsCertificate::load(options_.certificate, options_.key);
+}
+
+Status Gateway::reload_certificate() {
+  ASSIGN_OR_RETURN(std::shared_ptr<const TlsCertificate> certificate, load_certificate());
+  thread_.post([this, certificate] {
+    if (server_) server_->use_certificate(certificate);
+  });
+  return Status();
+}
+
+Task<Result<Address>> Gateway::start() {
+  CO_ASSIGN_OR_RETURN(std::shared_ptr<const TlsCertificate> certificate, load_certificate());
+  thread_.start(run(std::move(certificate)));
+  auto started = co_await started_.wait_uncancellable();
+  if (!started.ok()) co_await stop();
+  co_return started;
+}
+
+Task<void> Gateway::stop() {
+  thread_.post([this] {
+    stopping_ = true;
+    if (stop_) stop_->wake();
+  });
+  while (!has_ended_) co_await ended_.wait_uncancellable();
+  thread_.join();
+  co_await lookups_.stop();
+}
+
+Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
+  Env& env = thread_.env();
+  node::SessionOptions cluster;
+  cluster.addresses.push_back(options_.node);
+  cluster.key.cluster = node_.cluster();
+  cluster.transport = options_.transport;
+  auto find = [this](std::string id) {
+    return ask_node<net::AccessKey>([this, id = std::move(id)] { return node_.find_access_key(id); });
+  };
+  auto find_file = [this](std::string path) {
+    return ask_node<node::Inode>([this, path = std::move(path)] { return node_.find_file(path); });
+  };
+  KeyClients keys(env, find, std::move(cluster));
+  BucketCache buckets(env, find_file);
+  auto list_root = [this](std::string after) {
+    return ask_node<std::vector<std::string>>(
+        [this, after = std::move(after)] { return node_.list_names("/", after); });
+  };
+  LifecycleManager lifecycle(env, env_.metrics(), keys, buckets, list_root, options_.lifecycle_day);
+  TaskGroup background(env.loop());
+  background.spawn(lifecycle.run());
+  background.spawn(keys.disconnect_unused());
+  HttpService service(env, env_.metrics(), keys, buckets, find_file, options_.domain);
+  if (options_.pages) service.add_pages(options_.pages, env, keys);
+  auto serve = [&service](HttpConnection& http) { return service.serve(http); };
+  HttpServer server(env, env_.metrics(), serve);
+  server.use_certificate(std::move(certificate));
+  server.log_requests(options_.access_log);
+  server_ = &server;
+  auto listening = server.listen(options_.listen);
+  const bool serves = listening.ok();
+  post_to_node([this, listening = std::move(listening)] { started_.set(listening); });
+  WaitPoint stop(env.loop());
+  stop_ = &stop;
+  while (serves && !stopping_) co_await stop.wait();
+  stop_ = nullptr;
+  server_ = nullptr;
+  service.stop_pages();
+  co_await background.stop();
+  co_await server.stop();
+  co_await keys.stop();
+  post_to_node([this] {
+    has_ended_ = true;
+    ended_.wake();
+  });
+  co_return 0;
+}
+
+template <class T>
+Task<Result<T>> Gateway::ask_node(std::function<Task<Result<T>>()> question) {
+  auto found = std::make_shared<PendingResult<T>>(thread_.env().loop());
+  post_to_node([this, question = std::move(question), found] { lookups_.spawn(answer<T>(question(), found)); });
+  co_return co_await found->wait();
+}
+
+template <class T>
+Task<void> Gateway::answer(Task<Result<T>> question, std::shared_ptr<PendingResult<T>> into) {
+  auto found = co_await std::move(question);
+  thread_.post([found = std::move(found), into = std::move(into)] { into->set(found); });
+}
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,71 @@
+// Serves a cluster over HTTP from one of its nodes, on a thread of its own.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "base/pending_result.h"
+#include "base/real/loop_thread.h"
+#include "base/task_group.h"
+#include "net/secure_handshaker.h"
+#include "node/gateway/http/node_pages.h"
+#include "node/node.h"
+
+namespace vnetfs::gateway {
+
+class HttpServer;
+class TlsCertificate;
+
+struct GatewayOptions {
+  Address listen;
+  std::string certificate, key;                     // PEM files; empty: without TLS
+  std::string domain;                               // its subdomains are buckets; may be empty
+  Duration lifecycle_day = std::chrono::hours(24);  // shorter in tests
+  // Where this node accepts clients: the gateway is one, with the access keys of its own clients.
+  Address node;
+  net::Transport transport = net::Transport::tls;
+  RealOptions real;  // for the thread
+  MakePages pages;   // may be empty
+  // Gets a line for each request, on the gateway's thread; may be empty.
+  std::function<void(std::string_view)> access_log;
+
+  GatewayOptions() {}
+};
+
+class Gateway {
+ public:
+  // All calls are made on the node's loop. `node` must outlive the gateway.
+  Gateway(Env& env, node::Node& node, GatewayOptions options);
+  // Returns the address with the actual port. After a failure the gateway can only be destroyed.
+  Task<Result<Address>> start();
+  // Reads the certificate again. After a failure the old one stays in use.
+  Status reload_certificate();
+  // Finishes requests in progress.
+  Task<void> stop();
+
+ private:
+  Result<std::shared_ptr<const TlsCertificate>> load_certificate() const;
+  Task<int> run(std::shared_ptr<const TlsCertificate> certificate);
+  // Asks the node, from the gateway's thread.
+  template <class T>
+  Task<Result<T>> ask_node(std::function<Task<Result<T>>()> question);
+  // Runs on the node's loop.
+  template <class T>
+  Task<void> answer(Task<Result<T>> question, std::shared_ptr<PendingResult<T>> into);
+  void post_to_node(UniqueFunction<void()> work);
+
+  Env& env_;
+  node::Node& node_;
+  const GatewayOptions options_;
+  PendingResult<Address> started_;
+  WaitPoint ended_;
+  bool has_ended_ = false;
+  // Used on the gateway's thread.
+  bool stopping_ = false;
+  WaitPoint* stop_ = nullptr;
+  HttpServer* server_ = nullptr;
+  LoopThread thread_;
+  TaskGroup lookups_;
+};
+
+}  // namespace vnetfs::gateway

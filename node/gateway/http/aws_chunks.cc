@@ -1,0 +1,116 @@
+#include "node/gateway/http/aws_chunks.h"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::size_t kLineMax = 4096;
+constexpr std::size_t kTrailersMax = 16;
+constexpr std::uint64_t kChunkMax = std::uint64_t(1) << 40;
+constexpr std::string_view kSignature = ";chunk-signature=";
+constexpr std::string_view kTrailerSignature = "x-amz-trailer-signature";
+
+Error bad_chunks(const std::string& what) { return Error(Code::bad_message, "malformed aws-chunked body: " + what); }
+
+}  // namespace
+
+Result<AwsChunks::Step> AwsChunks::decode(ByteView bytes) {
+  Step step;
+  if (state_ == State::data) {
+    step.used = static_cast<std::size_t>(std::min<std::uint64_t>(left_, bytes.size()));
+    step.data = bytes.first(step.used);
+    if (signatures_) digest_.update(step.data);
+    left_ -= step.used;
+    if (left_ == 0) state_ = State::data_end;
+    return step;
+  }
+  const std::string_view text = as_text(bytes);
+  const std::size_t end = text.substr(0, kLineMax).find('\n');
+  if (end == std::string_view::npos) {
+    if (text.size() >= kLineMax) return bad_chunks("a line is too long");
+    return step;
+  }
+  std::string_view line = text.substr(0, end);
+  step.used = end + 1;
+  // minio-go ends each trailer with LF, and then all of them with CR LF.
+  const bool continues_trailer = std::exchange(bare_line_feed_, !line.ends_with('\r'));
+  if (bare_line_feed_ && (state_ != State::trailers || line.empty()))
+    return bad_chunks("a line does not end with CR LF");
+  if (!bare_line_feed_) line.remove_suffix(1);
+  if (continues_trailer && line.empty()) return step;
+  switch (state_) {
+    case State::size:
+      RETURN_IF_ERROR(read_size(line));
+      break;
+    case State::data_end:
+      if (!line.empty()) return bad_chunks("a chunk is longer than its size");
+      RETURN_IF_ERROR(check_chunk());
+      state_ = State::size;
+      break;
+    case State::trailers:
+      RETURN_IF_ERROR(read_trailer(line));
+      break;
+    default:
+      return bad_chunks("there are bytes behind the end");
+  }
+  return step;
+}
+
+Status AwsChunks::read_size(std::string_view line) {
+  const std::size_t digits = std::min(line.find(';'), line.size());
+  auto [end, failure] = std::from_chars(line.data(), line.data() + digits, left_, 16);
+  if (failure != std::errc() || end != line.data() + digits || left_ > kChunkMax)
+    return bad_chunks("invalid chunk size");
+  const std::string_view extension = line.substr(digits);
+  signature_.clear();
+  if (extension.starts_with(kSignature)) signature_ = std::string(extension.substr(kSignature.size()));
+  state_ = State::data;
+  if (left_ > 0) return Status();
+  state_ = State::trailers;
+  return check_chunk();
+}
+
+Status AwsChunks::check_chunk() {
+  if (!signatures_) return Status();
+  const std::string text = "AWS4-HMAC-SHA256-PAYLOAD\n" + signatures_->time + "\n" + signatures_->scope + "\n" +
+                           signatures_->previous + "\n" + to_hex(sha256(ByteView()).bytes) + "\n" +
+                           to_hex(digest_.finish().bytes);
+  const std::string right = to_hex(hmac_sha256(signatures_->key.bytes, as_bytes(text)).bytes);
+  if (!equal_constant_time(as_bytes(right), as_bytes(signature_)))
+    return Error(Code::unauthenticated, "the signature of a chunk does not match");
+  signatures_->previous = right;
+  return Status();
+}
+
+Status AwsChunks::read_trailer(std::string_view line) {
+  if (line.empty()) {
+    state_ = State::ended;
+    return Status();
+  }
+  const std::size_t colon = line.find(':');
+  if (colon == std::string_view::npos) return bad_chunks("a trailer has no colon");
+  HttpField field;
+  field.name = lower_case(line.substr(0, colon));
+  std::string_view value = line.substr(colon + 1);
+  value.remove_prefix(std::min(value.find_first_not_of(' '), value.size()));
+  field.value = std::string(value);
+  if (field.name == kTrailerSignature) {
+    if (!signatures_) return Status();
+    std::string signed_fields;
+    for (const HttpField& one : trailers_) signed_fields.append(one.name).append(":").append(one.value).append("\n");
+    const std::string text = "AWS4-HMAC-SHA256-TRAILER\n" + signatures_->time + "\n" + signatures_->scope + "\n" +
+                             signatures_->previous + "\n" + to_hex(sha256(as_bytes(signed_fields)).bytes);
+    const std::string right = to_hex(hmac_sha256(signatures_->key.bytes, as_bytes(text)).bytes);
+    if (equal_constant_time(as_bytes(right), as_bytes(field.value))) return Status();
+    return Error(Code::unauthenticated, "the signature of the trailers does not match");
+  }
+  if (trailers_.size() >= kTrailersMax) return bad_chunks("too many trailers");
+  trailers_.push_back(std::move(field));
+  return Status();
+}
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,55 @@
+// Accepts HTTP connections and passes their requests to a handler.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "base/metrics.h"
+#include "base/semaphore.h"
+#include "base/task_group.h"
+#include "node/gateway/http/http_connection.h"
+#include "node/gateway/http/tls_server.h"
+
+namespace vnetfs::gateway {
+
+class HttpServer {
+ public:
+  // Answers the current request of the connection.
+  using Handler = std::function<Task<void>(HttpConnection&)>;
+  // Requests are counted in `metrics`, which must outlive the server.
+  HttpServer(Env& env, Metrics& metrics, Handler handler);
+
+  // New connections are encrypted from now on.
+  void use_certificate(std::shared_ptr<const TlsCertificate> certificate) { certificate_ = std::move(certificate); }
+  // `write` gets a line for each request (access_log.h).
+  void log_requests(std::function<void(std::string_view)> write) { write_log_ = std::move(write); }
+  // Returns the address with the actual port.
+  Result<Address> listen(const Address& at);
+  // Requests in progress are finished if that does not take long.
+  Task<void> stop();
+
+ private:
+  Task<void> accept();
+  // Closes a connection if there is no place. False if the peer has too many.
+  bool make_room_for(const std::string& peer);
+  Task<void> serve(std::unique_ptr<Connection> stream, Permit permit);
+  Task<void> serve_requests(HttpConnection& connection);
+  void record(const HttpConnection& connection, Instant begun);
+  void log(const HttpConnection& connection, const std::string& peer, Instant begun);
+
+  Env& env_;
+  Metrics& metrics_;
+  const Handler handler_;
+  std::function<void(std::string_view)> write_log_;  // may be empty
+  std::shared_ptr<const TlsCertificate> certificate_;
+  std::unique_ptr<Listener> listener_;
+  Semaphore places_;
+  std::set<HttpConnection*> connections_;
+  bool stopping_ = false;
+  TaskGroup accepting_;
+  TaskGroup serving_;
+};
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,138 @@
+#include "node/gateway/http/key_clients.h"
+
+#include <algorithm>
+
+#include "base/join_or_cancel.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+// Nodes notice after about as long that a key was revoked.
+constexpr Duration kKnownFor = seconds(30);
+constexpr std::size_t kKnownMax = 1024;
+constexpr std::size_t kLookupsAtOnce = 32;
+// Each lookup costs a read from several nodes, and needs no credentials.
+constexpr unsigned kGuessesMax = 32;
+constexpr Duration kGuessesWithin = seconds(60);
+constexpr std::size_t kGuessersMax = 1024;
+// Each client has connections to all nodes.
+constexpr std::size_t kClientsMax = 64;
+constexpr Duration kConnectTimeout = seconds(10), kRequestTimeout = seconds(30);
+
+}  // namespace
+
+bool is_administrator(const net::AccessKey& key) { return key.rights && key.rights->administrator(); }
+
+KeyClient::KeyClient(Env& env, node::SessionOptions options)
+    : parts(env, std::move(options), kRequestTimeout), connecting(env.loop(), 1), used(env.now()) {}
+
+KeyClients::KeyClients(Env& env, FindKey find, node::SessionOptions common)
+    : env_(env),
+      find_(std::move(find)),
+      common_(std::move(common)),
+      lookups_(env.loop(), kLookupsAtOnce),
+      disconnecting_(env.loop()) {}
+
+bool KeyClients::may_guess(const std::string& peer) {
+  const Instant now = env_.now();
+  std::erase_if(guesses_, [now](const auto& each) { return now - each.second.since >= kGuessesWithin; });
+  if (guesses_.size() >= kGuessersMax) guesses_.erase(guesses_.begin());
+  Guesses& guesses = guesses_[peer];
+  if (guesses.count == 0) guesses.since = now;
+  if (guesses.count >= kGuessesMax) return false;
+  ++guesses.count;
+  return true;
+}
+
+Task<Result<net::AccessKey>> KeyClients::find(std::string id, std::string peer) {
+  auto known = known_.find(id);
+  if (known != known_.end() && env_.now() - known->second.found < kKnownFor) co_return known->second.key;
+  const bool guess = known == known_.end();
+  if (guess && !may_guess(peer))
+    co_return Error(Code::busy, "too many requests with unknown access keys came from this address; try again");
+  CO_ASSIGN_OR_RETURN(Permit permit, co_await lookups_.acquire(1));
+  auto key = co_await find_(id);
+  auto guesses = guesses_.find(peer);
+  const bool counted = guess && guesses != guesses_.end() && guesses->second.count > 0;
+  if (counted && !key.is(Code::not_found)) --guesses->second.count;
+  if (!key.ok()) {
+    known_.erase(id);
+    co_return key;
+  }
+  if (known_.size() >= kKnownMax) {
+    auto by_age = [](const auto& a, const auto& b) { return a.second.found < b.second.found; };
+    known_.erase(std::ranges::min_element(known_, by_age));
+  }
+  Known& entry = known_[id];
+  entry.key = *key;
+  entry.found = env_.now();
+  co_return key;
+}
+
+Status KeyClients::make_room() {
+  if (clients_.size() < kClientsMax) return Status();
+  auto oldest = clients_.end();
+  for (auto each = clients_.begin(); each != clients_.end(); ++each) {
+    const bool idle = each->second.use_count() == 1;
+    if (idle && (oldest == clients_.end() || each->second->used < oldest->second->used)) oldest = each;
+  }
+  if (oldest == clients_.end()) return Error(Code::busy, "too many access keys are in use");
+  disconnecting_.spawn(disconnect(std::move(oldest->second)));
+  clients_.erase(oldest);
+  return Status();
+}
+
+Task<void> KeyClients::disconnect(std::shared_ptr<KeyClient> client) { co_await client->parts.session.stop(); }
+
+Task<Result<std::shared_ptr<KeyClient>>> KeyClients::client(std::string id, net::Secret secret) {
+  if (clients_.find(id) == clients_.end()) {
+    const auto known = known_.find(id);
+    const bool administrator = known != known_.end() && is_administrator(known->second.key);
+    Status room = make_room();
+    if (!room.ok() && !administrator) co_return room.error();
+    node::SessionOptions options = common_;
+    options.key.secret = secret;
+    clients_[id] = std::make_shared<KeyClient>(env_, std::move(options));
+    clients_[id]->parts.administrator = administrator;
+  }
+  std::shared_ptr<KeyClient> client = clients_[id];
+  client->used = env_.now();
+  if (client->connected) co_return client;
+  CO_ASSIGN_OR_RETURN(Permit permit, co_await client->connecting.acquire(1));
+  if (!client->connected) CO_RETURN_IF_ERROR(co_await client->parts.session.connect(kConnectTimeout));
+  client->connected = true;
+  co_return client;
+}
+
+Task<void> KeyClients::disconnect_unused() {
+  constexpr Duration kCheckEvery = seconds(5), kUnusedMax = std::chrono::minutes(10);
+  auto unused_for = [this](const std::string& id) {
+    const auto client = clients_.find(id);
+    const bool idle = client != clients_.end() && client->second.use_count() == 1;
+    return idle ? env_.now() - client->second->used : Duration(0);
+  };
+  while (true) {
+    Status slept = co_await sleep_for(env_, kCheckEvery);
+    if (!slept.ok()) co_return;
+    std::vector<std::string> ids;
+    for (const auto& each : clients_) ids.push_back(each.first);
+    for (const std::string& id : ids) {
+      if (unused_for(id) == Duration(0)) continue;
+      auto key = co_await find_(id);
+      if (key.is(Code::cancelled)) co_return;
+      const bool revoked = key.is(Code::not_found);
+      if (revoked) known_.erase(id);
+      if (unused_for(id) <= (revoked ? Duration(0) : kUnusedMax)) continue;
+      disconnecting_.spawn(disconnect(std::move(clients_.extract(id).mapped())));
+    }
+  }
+}
+
+Task<void> KeyClients::stop() {
+  for (auto& [id, client] : clients_) disconnecting_.spawn(disconnect(std::move(client)));
+  clients_.clear();
+  co_await disconnecting_.join();
+}
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,71 @@
+// The access keys of HTTP clients, and connections to the cluster for each of them: the nodes check the rights of the
+// key with which a connection was opened.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "base/semaphore.h"
+#include "base/task_group.h"
+#include "net/credentials.h"
+#include "node/client/remote/client_parts.h"
+
+namespace vnetfs::gateway {
+
+bool is_administrator(const net::AccessKey& key);
+
+// The connections of one key, shared by all requests that it signs.
+struct KeyClient {
+  KeyClient(Env& env, node::SessionOptions options);
+  node::ClientParts parts;
+  Semaphore connecting;  // for one task
+  bool connected = false;
+  Instant used;
+};
+
+class KeyClients {
+ public:
+  // `not_found` if the key does not exist or was revoked.
+  using FindKey = std::function<Task<Result<net::AccessKey>>(std::string id)>;
+  // `common`: how to reach the cluster. The secret of its key is replaced.
+  KeyClients(Env& env, FindKey find, node::SessionOptions common);
+  // All clients must have been returned.
+  Task<void> stop();
+
+  // Disconnects clients that have not been used for long, or whose keys were revoked: they would try to connect again
+  // and again. Runs until it is cancelled.
+  Task<void> disconnect_unused();
+
+  // Keys are remembered for a short time. `busy` if clients at the address `peer` have named too many unknown keys.
+  Task<Result<net::AccessKey>> find(std::string id, std::string peer);
+  // For a caller that has proven to know the secret. `busy` if too many keys are in use, except for administrators.
+  Task<Result<std::shared_ptr<KeyClient>>> client(std::string id, net::Secret secret);
+
+ private:
+  struct Known {
+    net::AccessKey key;
+    Instant found;
+  };
+  // Lookups for one address of keys that were not known, except those that were found.
+  struct Guesses {
+    unsigned count = 0;
+    Instant since;
+  };
+  // Counts a lookup. False if there were too many.
+  bool may_guess(const std::string& peer);
+  Status make_room();
+  Task<void> disconnect(std::shared_ptr<KeyClient> client);
+
+  Env& env_;
+  const FindKey find_;
+  const node::SessionOptions common_;
+  Semaphore lookups_;
+  std::map<std::string, Known> known_;
+  std::map<std::string, Guesses> guesses_;  // by address
+  std::map<std::string, std::shared_ptr<KeyClient>> clients_;
+  TaskGroup disconnecting_;
+};
+
+}  // namespace vnetfs::gateway

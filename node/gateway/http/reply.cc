@@ -1,0 +1,83 @@
+#include "node/gateway/http/reply.h"
+
+#include <utility>
+
+#include "node/gateway/http/xml.h"
+#include "node/model/schema/quota.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+const S3Error& s3_error_for(Code code, const S3Error& missing) {
+  switch (code) {
+    case Code::not_found:
+      return missing;
+    case Code::permission_denied:
+    case Code::unauthenticated:
+    case Code::expired:
+    case Code::unsupported:  // a change in a snapshot
+      return s3::kAccessDenied;
+    case Code::exists:
+    case Code::precondition_failed:
+      return s3::kPreconditionFailed;
+    case Code::too_large:
+      return s3::kKeyTooLong;
+    case Code::invalid_path:
+    case Code::invalid_argument:
+    case Code::is_directory:
+    case Code::not_directory:
+    case Code::not_empty:
+      return s3::kInvalidRequest;
+    case Code::no_space:
+    case Code::metadata_full:
+      return s3::kStorageFull;
+    default:
+      return code_info(code).retry_may_help || code == Code::outcome_unknown ? s3::kSlowDown : s3::kInternalError;
+  }
+}
+
+}  // namespace
+
+Reply refuse(const S3Error& error) { return refuse(error, error.message); }
+
+Reply refuse(const S3Error& error, std::string message) {
+  Reply reply(error.status);
+  reply.error = &error;
+  reply.message = std::move(message);
+  return reply;
+}
+
+Reply xml_reply(std::string xml) {
+  Reply reply;
+  reply.head.add("Content-Type", "application/xml");
+  reply.body = std::move(xml);
+  return reply;
+}
+
+Reply already_sent() {
+  Reply reply;
+  reply.sent = true;
+  return reply;
+}
+
+Reply explain(const Error& error, const S3Error& missing) {
+  if (node::is_quota_exceeded(error)) return refuse(s3::kQuotaExceeded, std::string(error.message()));
+  const S3Error& kind = s3_error_for(error.code(), missing);
+  if (&kind == &missing) return refuse(kind);
+  return refuse(kind, std::string(error.message()));
+}
+
+Reply refuse_metadata(const Error& error) {
+  if (error.is(Code::too_large)) return refuse(s3::kMetadataTooLarge);
+  return refuse(s3::kInvalidTag, std::string(error.message()));
+}
+
+std::string error_xml(const Reply& reply, const std::string& resource, const std::string& request_id) {
+  XmlWriter xml("Error", std::string_view());
+  xml.add("Code", reply.error->code).add("Message", reply.message);
+  xml.add("Resource", resource).add("RequestId", request_id);
+  return xml.finish();
+}
+
+}  // namespace vnetfs::gateway

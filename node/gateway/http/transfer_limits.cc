@@ -1,0 +1,65 @@
+#include "node/gateway/http/transfer_limits.h"
+
+#include "base/deadline.h"
+#include "base/decrease.h"
+#include "node/client/remote/client_parts.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::size_t kUploadMemory = 1 * kGiB, kLargeDownloadsMax = 64, kTextMemory = 64 * kMiB;
+// Each one needs half a MiB.
+constexpr std::size_t kCompressionsMax = 64;
+constexpr Duration kPlaceTimeout = seconds(10);
+
+}  // namespace
+
+TransferLimits::TransferLimits(Loop& loop)
+    : uploads(loop, kUploadMemory),
+      downloads(loop, kLargeDownloadsMax),
+      compressions(loop, kCompressionsMax),
+      texts(loop, kTextMemory) {}
+
+KeyPermit::KeyPermit(SharedLimit& limit, const node::ClientParts& client, std::size_t units)
+    : limit_(limit), client_(&client), units_(units) {
+  limit_.used_ += units_;
+  limit_.keys_[client_].used += units_;
+}
+
+KeyPermit::~KeyPermit() {
+  decrease(limit_.used_, units_);
+  decrease(limit_.keys_[client_].used, units_);
+  limit_.note_change(client_);
+}
+
+void SharedLimit::note_change(const node::ClientParts* client) {
+  const OfKey& key = keys_[client];
+  if (key.used == 0 && key.waiting.empty()) keys_.erase(client);
+  changed_.notify_all();
+}
+
+Task<Result<std::unique_ptr<KeyPermit>>> SharedLimit::acquire(node::ClientParts& client, std::size_t units) {
+  const OfKey& key = keys_[&client];
+  if (key.waiting.empty() && fits_share(limit_, used_, key.used, units, client.administrator))
+    co_return std::make_unique<KeyPermit>(*this, client, units);
+  auto permit = co_await with_timeout(client.env, kPlaceTimeout, wait_for_place(client, units));
+  if (permit.is(Code::timed_out)) co_return Error(Code::busy, "too many requests are in progress; try again");
+  co_return permit;
+}
+
+Task<Result<std::unique_ptr<KeyPermit>>> SharedLimit::wait_for_place(node::ClientParts& client, std::size_t units) {
+  OfKey& key = keys_[&client];
+  const auto turn = key.waiting.insert(key.waiting.end(), units);
+  bool woken = true;
+  while (woken && (turn != key.waiting.begin() || !fits_share(limit_, used_, key.used, units, client.administrator)))
+    woken = co_await changed_.wait();
+  std::unique_ptr<KeyPermit> permit;
+  if (woken) permit = std::make_unique<KeyPermit>(*this, client, units);
+  key.waiting.erase(turn);
+  note_change(&client);
+  if (!woken) co_return Code::cancelled;
+  co_return permit;
+}
+
+}  // namespace vnetfs::gateway

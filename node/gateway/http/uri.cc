@@ -1,0 +1,125 @@
+#include "node/gateway/http/uri.h"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::string_view kDigits = "0123456789ABCDEF";
+
+bool unreserved(char c) {
+  const bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+  return letter || (c >= '0' && c <= '9') || c == '-' || c == '.' || c == '_' || c == '~';
+}
+
+int value_of(char digit) {
+  if (digit >= '0' && digit <= '9') return digit - '0';
+  if (digit >= 'a' && digit <= 'f') return digit - 'a' + 10;
+  if (digit >= 'A' && digit <= 'F') return digit - 'A' + 10;
+  return -1;
+}
+
+Error bad_target(const std::string& what) { return Error(Code::bad_message, "malformed HTTP request: " + what); }
+
+}  // namespace
+
+std::string uri_encode(std::string_view text, Slashes slashes) {
+  std::string out;
+  out.reserve(text.size());
+  for (char c : text) {
+    if (unreserved(c) || (c == '/' && slashes == Slashes::keep)) {
+      out.push_back(c);
+      continue;
+    }
+    const auto byte = static_cast<unsigned char>(c);
+    out.push_back('%');
+    out.push_back(kDigits[byte >> 4]);
+    out.push_back(kDigits[byte & 15]);
+  }
+  return out;
+}
+
+std::optional<std::string> uri_decode(std::string_view text) {
+  std::string out;
+  out.reserve(text.size());
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    if (text[i] != '%') {
+      out.push_back(text[i]);
+      continue;
+    }
+    if (text.size() - i < 3) return std::nullopt;
+    const int high = value_of(text[i + 1]), low = value_of(text[i + 2]);
+    if (high < 0 || low < 0) return std::nullopt;
+    out.push_back(static_cast<char>(high * 16 + low));
+    i += 2;
+  }
+  return out;
+}
+
+std::optional<std::string> decode_parameter(std::string_view text) {
+  std::string spaced(text);
+  std::ranges::replace(spaced, '+', ' ');
+  return uri_decode(spaced);
+}
+
+Status parse_query(std::string_view text, HttpFields& into) {
+  while (!text.empty()) {
+    const std::size_t end = std::min(text.find('&'), text.size());
+    const std::string_view one = text.substr(0, end);
+    text.remove_prefix(std::min(end + 1, text.size()));
+    if (one.empty()) continue;
+    const std::size_t equals = std::min(one.find('='), one.size());
+    auto name = decode_parameter(one.substr(0, equals));
+    auto value = decode_parameter(one.substr(std::min(equals + 1, one.size())));
+    if (!name || !value) return bad_target("invalid escape sequence in the query");
+    HttpField& field = into.emplace_back();
+    field.name = std::move(*name);
+    field.value = std::move(*value);
+  }
+  return Status();
+}
+
+std::optional<std::uint64_t> parse_number(std::string_view text) {
+  std::uint64_t number = 0;
+  auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (text.empty() || failure != std::errc() || end != text.data() + text.size()) return std::nullopt;
+  return number;
+}
+
+std::vector<std::string_view> split_at(std::string_view text, char separator) {
+  std::vector<std::string_view> pieces;
+  while (true) {
+    const std::size_t end = std::min(text.find(separator), text.size());
+    pieces.push_back(text.substr(0, end));
+    if (end == text.size()) return pieces;
+    text.remove_prefix(end + 1);
+  }
+}
+
+std::string_view trimmed(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
+  return text.substr(0, text.find_last_not_of(" \t") + 1);
+}
+
+Status parse_target(HttpRequest& request) {
+  std::string_view target = request.target;
+  // Clients of a proxy send the whole address.
+  for (std::string_view scheme : {"http://", "https://"}) {
+    if (!target.starts_with(scheme)) continue;
+    target.remove_prefix(scheme.size());
+    target.remove_prefix(std::min(target.find('/'), target.size()));
+    if (target.empty()) target = "/";
+  }
+  if (!target.starts_with('/')) return bad_target("the target is not a path");
+  const std::size_t end = std::min(target.find('?'), target.size());
+  auto path = uri_decode(target.substr(0, end));
+  if (!path) return bad_target("invalid escape sequence in the path");
+  request.path = std::move(*path);
+  request.query.clear();
+  return parse_query(target.substr(std::min(end + 1, target.size())), request.query);
+}
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,265 @@
+#include "node/gateway/http/xml.h"
+
+#include <algorithm>
+#include <pugixml.hpp>
+
+#include "base/limits.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+// Of one request. What is larger does not fit into the attributes of a file.
+constexpr std::size_t kPropertiesMax = 100, kPropertyBytesMax = 32 * kKiB;
+constexpr unsigned kGroupDepthMax = 4;
+
+std::string_view local_name(const pugi::xml_node& node) {
+  const std::string_view name = node.name();
+  return name.substr(name.find(':') + 1);
+}
+
+// The root element, whatever its namespace. References to entities are not expanded.
+Result<pugi::xml_node> parse_xml(pugi::xml_document& document, std::string_view xml, std::string_view root) {
+  const auto parsed = document.load_buffer(xml.data(), xml.size(),
+                                           pugi::parse_escapes | pugi::parse_cdata | pugi::parse_ws_pcdata_single);
+  const pugi::xml_node first = document.first_child();
+  if (!parsed || local_name(first) != root)
+    return Error(Code::bad_message, "the body is not an XML element " + std::string(root));
+  return first;
+}
+
+void add_leaves(const pugi::xml_node& parent, const std::string& path, unsigned depth, HttpFields& into) {
+  auto is_element = [](const pugi::xml_node& node) { return node.type() == pugi::node_element; };
+  for (const pugi::xml_node& child : parent.children()) {
+    if (!is_element(child)) continue;
+    const std::string name = path + std::string(local_name(child).substr(0, kNameMax));
+    if (depth > 1 && child.find_child(is_element)) {
+      add_leaves(child, name + "/", depth - 1, into);
+    } else {
+      into.push_back(HttpField{name, child.child_value()});
+    }
+  }
+}
+
+Error too_many_properties() {
+  return Error(Code::too_large, "a request can name " + std::to_string(kPropertiesMax) + " properties with " +
+                                    std::to_string(kPropertyBytesMax / kKiB) + " KiB");
+}
+
+}  // namespace
+
+void escape_xml(std::string_view text, std::string& out) {
+  auto special = [](char c) {
+    return static_cast<unsigned char>(c) < ' ' || c == '&' || c == '<' || c == '>' || c == '"';
+  };
+  while (true) {
+    const auto plain = static_cast<std::size_t>(std::ranges::find_if(text, special) - text.begin());
+    out.append(text.substr(0, plain));
+    if (plain == text.size()) return;
+    const char c = text[plain];
+    text.remove_prefix(plain + 1);
+    const auto byte = static_cast<unsigned char>(c);
+    if (c == '&') {
+      out.append("&amp;");
+    } else if (c == '<') {
+      out.append("&lt;");
+    } else if (c == '>') {
+      out.append("&gt;");
+    } else if (c == '"') {
+      out.append("&quot;");
+    } else {
+      out.append("&#").append(std::to_string(byte)).append(";");
+    }
+  }
+}
+
+std::string XmlWriter::declaration() { return "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"; }
+
+XmlWriter::XmlWriter(std::string root, std::string_view name_space) : text_(declaration()) {
+  text_.append("<").append(root);
+  if (!name_space.empty()) text_.append(" xmlns=\"").append(name_space).append("\"");
+  text_.append(">");
+  open_.push_back(std::move(root));
+}
+
+XmlWriter XmlWriter::fragment(std::string root, std::string_view name_space) {
+  XmlWriter xml(std::move(root), name_space);
+  xml.text_.erase(0, declaration().size());
+  return xml;
+}
+
+XmlWriter& XmlWriter::add_xml(std::string_view xml) {
+  text_.append(xml);
+  return *this;
+}
+
+XmlWriter& XmlWriter::open(std::string name) {
+  text_.append("<").append(name).append(">");
+  open_.push_back(std::move(name));
+  return *this;
+}
+
+XmlWriter& XmlWriter::open_typed(std::string name, std::string_view type) {
+  text_.append("<").append(name).append(" xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type=\"");
+  text_.append(type).append("\">");
+  open_.push_back(std::move(name));
+  return *this;
+}
+
+XmlWriter& XmlWriter::close() {
+  text_.append("</").append(open_.back()).append(">");
+  open_.pop_back();
+  return *this;
+}
+
+XmlWriter& XmlWriter::add(std::string_view name, std::string_view text) {
+  text_.append("<").append(name).append(">");
+  escape_xml(text, text_);
+  text_.append("</").append(name).append(">");
+  return *this;
+}
+
+XmlWriter& XmlWriter::add_empty(const XmlName& name) {
+  text_.append("<").append(name.name).append(" xmlns=\"");
+  escape_xml(name.name_space, text_);
+  text_.append("\"/>");
+  return *this;
+}
+
+std::string XmlWriter::finish() {
+  while (!open_.empty()) close();
+  return std::move(text_);
+}
+
+Result<DeleteList> read_delete_list(std::string_view xml) {
+  pugi::xml_document document;
+  ASSIGN_OR_RETURN(const pugi::xml_node root, parse_xml(document, xml, "Delete"));
+  DeleteList list;
+  list.quiet = std::string_view(root.child_value("Quiet")) == "true";
+  for (const pugi::xml_node& object : root.children("Object")) {
+    if (!object.child("Key")) return Error(Code::bad_message, "an object has no key");
+    DeleteOrder& order = list.objects.emplace_back();
+    order.key = object.child_value("Key");
+    if (*object.child_value("VersionId")) order.version = object.child_value("VersionId");
+    order.etag = object.child_value("ETag");
+    order.size = object.child_value("Size");
+    order.modified = object.child_value("LastModifiedTime");
+  }
+  if (list.objects.empty()) return Error(Code::bad_message, "no objects are listed");
+  return list;
+}
+
+Result<std::vector<PartClaim>> read_part_list(std::string_view xml) {
+  pugi::xml_document document;
+  ASSIGN_OR_RETURN(const pugi::xml_node root, parse_xml(document, xml, "CompleteMultipartUpload"));
+  std::vector<PartClaim> parts;
+  for (const pugi::xml_node& part : root.children("Part")) {
+    const unsigned number = part.child("PartNumber").text().as_uint();
+    // A client that has sent a part again may name it again.
+    if (!parts.empty() && parts.back().number == number) parts.pop_back();
+    PartClaim& claim = parts.emplace_back();
+    claim.number = number;
+    claim.etag = part.child_value("ETag");
+    std::erase(claim.etag, '"');
+    for (const pugi::xml_node& child : part.children())
+      if (local_name(child).starts_with("Checksum")) claim.checksum = child.child_value();
+    if (claim.number == 0 || claim.etag.empty()) return Error(Code::bad_message, "a part has no number or no ETag");
+  }
+  if (parts.empty()) return Error(Code::bad_message, "no parts are listed");
+  return parts;
+}
+
+Result<HttpFields> read_tag_set(std::string_view xml) {
+  pugi::xml_document document;
+  ASSIGN_OR_RETURN(const pugi::xml_node root, parse_xml(document, xml, "Tagging"));
+  const pugi::xml_node set = root.child("TagSet");
+  if (!set) return Error(Code::bad_message, "there is no TagSet");
+  HttpFields tags;
+  for (const pugi::xml_node& tag : set.children("Tag")) {
+    HttpField& field = tags.emplace_back();
+    field.name = tag.child_value("Key");
+    field.value = tag.child_value("Value");
+  }
+  return tags;
+}
+
+Result<std::vector<HttpFields>> read_groups(std::string_view xml, std::string_view root, std::string_view group) {
+  pugi::xml_document document;
+  ASSIGN_OR_RETURN(const pugi::xml_node list, parse_xml(document, xml, root));
+  std::vector<HttpFields> groups;
+  for (const pugi::xml_node& each : list.children()) {
+    if (local_name(each) != group) continue;
+    add_leaves(each, std::string(), kGroupDepthMax, groups.emplace_back());
+  }
+  return groups;
+}
+
+Result<std::string> read_value(std::string_view xml, std::string_view root, const char* name) {
+  pugi::xml_document document;
+  ASSIGN_OR_RETURN(const pugi::xml_node parent, parse_xml(document, xml, root));
+  return std::string(parent.child_value(name));
+}
+
+Result<LockInfo> read_lock_info(std::string_view xml) {
+  pugi::xml_document document;
+  ASSIGN_OR_RETURN(const pugi::xml_node root, parse_xml(document, xml, "lockinfo"));
+  LockInfo info;
+  bool scoped = false;
+  for (const pugi::xml_node& child : root.children()) {
+    const std::string_view name = local_name(child);
+    if (name == "owner") {
+      ASSIGN_OR_RETURN(info.owner, whole_element(child));
+    }
+    if (name != "lockscope") continue;
+    const std::string_view scope = local_name(child.first_child());
+    info.exclusive = scope == "exclusive";
+    scoped = info.exclusive || scope == "shared";
+  }
+  if (!scoped) return Error(Code::bad_message, "the scope of the lock is missing");
+  return info;
+}
+
+Result<std::vector<PropertyChange>> read_property_changes(std::string_view xml) {
+  pugi::xml_document document;
+  ASSIGN_OR_RETURN(const pugi::xml_node root, parse_xml(document, xml, "propertyupdate"));
+  std::vector<PropertyChange> changes;
+  std::size_t bytes = 0;
+  for (const pugi::xml_node& action : root.children()) {
+    const bool sets = local_name(action) == "set";
+    if (!sets && local_name(action) != "remove") continue;
+    for (const pugi::xml_node& list : action.children()) {
+      for (const pugi::xml_node& property : list.children()) {
+        if (property.type() != pugi::node_element) continue;
+        PropertyChange& change = changes.emplace_back();
+        ASSIGN_OR_RETURN(change.name, name_of(property));
+        if (sets) {
+          ASSIGN_OR_RETURN(change.element, whole_element(property));
+        }
+        bytes += change.element.size();
+        if (changes.size() > kPropertiesMax || bytes > kPropertyBytesMax) return too_many_properties();
+      }
+    }
+  }
+  if (changes.empty()) return Error(Code::bad_message, "no properties are named");
+  return changes;
+}
+
+Result<std::vector<XmlName>> read_property_names(std::string_view xml) {
+  pugi::xml_document document;
+  std::vector<XmlName> names;
+  if (xml.empty()) return names;
+  ASSIGN_OR_RETURN(const pugi::xml_node request, parse_xml(document, xml, "propfind"));
+  for (const pugi::xml_node& list : request.children()) {
+    if (local_name(list) != "prop") continue;
+    for (const pugi::xml_node& property : list.children()) {
+      if (property.type() != pugi::node_element) continue;
+      ASSIGN_OR_RETURN(XmlName name, name_of(property));
+      if (std::ranges::find(names, name) != names.end()) continue;
+      if (names.size() == kPropertiesMax) return too_many_properties();
+      names.push_back(std::move(name));
+    }
+  }
+  return names;
+}
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,107 @@
+#include "node/gateway/http_service.h"
+
+#include "base/prometheus.h"
+#include "node/gateway/s3/signature.h"
+#include "node/gateway/webdav/webdav.h"
+#include "node/server/admin/limited_reports.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+// No bucket can have this name.
+constexpr std::string_view kNodePages = "/_/";
+
+Task<void> redirect_to_console(HttpConnection& http) {
+  HttpResponse response(301);
+  response.add("Location", std::string(kNodePages));
+  Status sent = co_await http.respond(std::move(response), std::string());
+  if (!sent.ok()) http.close();
+}
+
+}  // namespace
+
+HttpService::HttpService(Env& env, Metrics& metrics, KeyClients& keys, BucketCache& buckets, FindFile find,
+                         std::string domain)
+    : metrics_(metrics),
+      buckets_(buckets),
+      domain_(std::move(domain)),
+      limits_(env.loop()),
+      s3_(env, keys, limits_, buckets, domain_),
+      rest_(keys, limits_, std::move(find)) {}
+
+Task<void> HttpService::serve(HttpConnection& http) {
+  const HttpRequest& request = http.request();
+  const bool in_host = !bucket_of_host(request, domain_).empty();
+  if (!in_host && request.path.starts_with(kNodePages)) co_return co_await serve_node_page(http);
+  if (!in_host && pages_ && request.path == "/_" && (request.method == "GET" || request.method == "HEAD"))
+    co_return co_await redirect_to_console(http);
+  const ObjectName name = object_in(request, domain_);
+  const bool no_password = request.header("authorization").empty();
+  // Clients of S3 expect its errors, and not to be asked for a password.
+  const bool of_s3 =
+      is_signed(request) || in_host || !request.header("amz-sdk-invocation-id").empty() || s3_.is_form(request);
+  http.set_interface(of_s3 ? "s3" : is_webdav(request.method) ? "webdav" : "rest");
+  const auto question = cors_question(request);
+  HttpFields permission;
+  if (question && !name.bucket.empty()) {
+    const auto settings = co_await buckets_.find(name.bucket);
+    if (settings.ok()) permission = cors_answer((*settings)->cors, *question);
+  }
+  // A browser also asks before it uses a presigned URL.
+  const bool preflight = request.method == "OPTIONS" && no_password && !name.bucket.empty() && (question || of_s3);
+  if (preflight) co_return co_await answer_preflight(http, std::move(permission));
+  http.add_response_headers(std::move(permission));
+  // A page of another origin cannot have its reader asked for a password.
+  if (of_s3 || (question && no_password && !name.bucket.empty())) co_return co_await s3_.serve(http);
+  if (no_password) {
+    const bool served = co_await s3_.serve_if_public(http);
+    if (served) co_return http.set_interface("s3");
+  }
+  co_await rest_.serve(http);
+}
+
+Task<void> HttpService::answer_preflight(HttpConnection& http, HttpFields permission) {
+  const bool complete = !http.request().header("access-control-request-method").empty();
+  const S3Error& error = complete ? s3::kAccessForbidden : s3::kInvalidRequest;
+  const bool allowed = complete && !permission.empty();
+  HttpResponse response(allowed ? 200 : error.status);
+  std::string body;
+  if (allowed) response.headers = std::move(permission);
+  if (!allowed) response.add("Content-Type", "application/xml");
+  if (!allowed) body = error_xml(refuse(error), http.request().path, std::string());
+  Status sent = co_await http.respond(std::move(response), std::move(body));
+  if (!sent.ok()) http.close();
+}
+
+Task<void> HttpService::serve_node_page(HttpConnection& http) {
+  const HttpRequest& request = http.request();
+  const std::string_view page = std::string_view(request.path).substr(kNodePages.size());
+  if (pages_ && page != "health" && page != "ready" && page != "metrics")
+    co_return co_await pages_->serve(http, std::string(page));
+  HttpResponse response;
+  std::string body;
+  if (request.method != "GET" && request.method != "HEAD") {
+    response.status = 405;
+    body = "only GET is allowed here\n";
+  } else if (page == "health") {
+    body = "ok\n";
+  } else if (page == "ready") {
+    const Status ready = co_await buckets_.probe();
+    response.status = ready.ok() ? 200 : 503;
+    body = ready.ok() ? "ok\n" : "this node cannot read the metadata now\n";
+  } else if (page == "metrics") {
+    response.add("Content-Type", "text/plain; version=0.0.4");
+    body = prometheus_text(metrics_);
+    const bool all = co_await rest_.may_read_everything(http);
+    if (!all) body = node::limited_metrics(body);
+  } else {
+    response.status = 404;
+    body = "there is no such page\n";
+  }
+  if (page != "metrics") response.add("Content-Type", "text/plain");
+  Status sent = co_await http.respond(std::move(response), std::move(body));
+  if (!sent.ok()) http.close();
+}
+
+}  // namespace vnetfs::gateway

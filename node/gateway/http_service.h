@@ -1,0 +1,37 @@
+// Passes each request to S3, to the files for people and scripts, or to the node's own pages below /_/.
+#pragma once
+
+#include "base/metrics.h"
+#include "node/gateway/http/node_pages.h"
+#include "node/gateway/rest_service.h"
+#include "node/gateway/s3/bucket_cache.h"
+#include "node/gateway/s3/s3_service.h"
+
+namespace vnetfs::gateway {
+
+class HttpService {
+ public:
+  // The arguments must outlive it. `metrics`: of the node. `domain`: its subdomains are buckets; may be empty.
+  HttpService(Env& env, Metrics& metrics, KeyClients& keys, BucketCache& buckets, FindFile find, std::string domain);
+  Task<void> serve(HttpConnection& http);
+  // They get all requests below /_/ but those for health and metrics.
+  void add_pages(const MakePages& make, Env& env, KeyClients& keys) { pages_ = make(env, keys, limits_, rest_); }
+  void stop_pages() {
+    if (pages_) pages_->stop();
+  }
+
+ private:
+  Task<void> serve_node_page(HttpConnection& http);
+  // Answers a browser that asks whether a web page may send a request.
+  Task<void> answer_preflight(HttpConnection& http, HttpFields permission);
+
+  Metrics& metrics_;
+  BucketCache& buckets_;
+  const std::string domain_;
+  TransferLimits limits_;
+  S3Service s3_;
+  RestService rest_;
+  std::unique_ptr<NodePages> pages_;  // may be null
+};
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,165 @@
+#include "node/gateway/objects/download.h"
+
+#include <algorithm>
+
+#include "node/client/transfer/fetcher.h"
+#include "node/gateway/http/body_writer.h"
+#include "node/gateway/http/dates.h"
+#include "node/gateway/objects/object_metadata.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::size_t kFetchWindow = 16 * kMiB;
+// Larger files are read in chunks.
+constexpr std::uint64_t kSmallDownload = 1 * kMiB;
+constexpr std::size_t kRangesMax = 32;
+constexpr std::uint64_t kCompressedMin = 1 * kKiB;
+
+std::int64_t modified_s(const node::Inode& file) { return file.attributes.modified / 1'000'000'000; }
+
+bool range_is_wanted(const HttpRequest& request, const node::Inode& file) {
+  const std::string_view condition = request.header("if-range");
+  if (condition.empty()) return true;
+  const auto date = parse_http_date(condition);
+  // A weak ETag is that of compressed bytes.
+  return date ? modified_s(file) <= *date : !condition.starts_with("W/") && lists_etag(condition, etag_of(file));
+}
+
+// Null if the response has no such header.
+HttpField* response_header(HttpResponse& response, std::string_view name) {
+  const auto found =
+      std::ranges::find(response.headers, name, [](const HttpField& one) { return lower_case(one.name); });
+  return found == response.headers.end() ? nullptr : &*found;
+}
+
+bool is_compressible(HttpResponse& response, std::uint64_t size) {
+  const HttpField* type = response_header(response, "content-type");
+  if (!type || size < kCompressedMin || response_header(response, "content-encoding")) return false;
+  const std::string text = lower_case(type->value.substr(0, type->value.find(';')));
+  return text.starts_with("text/") || text.ends_with("json") || text.ends_with("xml") || text.ends_with("javascript");
+}
+
+std::string content_range(const ByteRange& range, std::uint64_t size) {
+  return "bytes " + std::to_string(range.first) + "-" + std::to_string(range.first + range.length - 1) + "/" +
+         std::to_string(size);
+}
+
+// What the body of a response consists of.
+struct BodyPlan {
+  std::vector<ByteRange> ranges;
+  std::vector<std::string> texts;  // before each range, and behind the last one; empty for a single range
+
+  std::uint64_t length() const {
+    std::uint64_t bytes = 0;
+    for (const ByteRange& range : ranges) bytes += range.length;
+    for (const std::string& text : texts) bytes += text.size();
+    return bytes;
+  }
+};
+
+// Makes the response one with these ranges.
+BodyPlan plan_ranges(Env& env, std::vector<ByteRange> ranges, std::uint64_t size, HttpResponse& response) {
+  BodyPlan plan;
+  plan.ranges = std::move(ranges);
+  response.status = 206;
+  if (plan.ranges.size() == 1) {
+    response.add("Content-Range", content_range(plan.ranges.front(), size));
+    return plan;
+  }
+  const std::string boundary = env.random().id().hex();
+  HttpField& type = *response_header(response, "content-type");
+  std::erase_if(type.value, [](char c) { return c == '\r' || c == '\n'; });
+  for (const ByteRange& range : plan.ranges)
+    plan.texts.push_back("\r\n--" + boundary + "\r\nContent-Type: " + type.value +
+                         "\r\nContent-Range: " + content_range(range, size) + "\r\n\r\n");
+  plan.texts.push_back("\r\n--" + boundary + "--\r\n");
+  type.value = "multipart/byteranges; boundary=" + boundary;
+  return plan;
+}
+
+Task<Status> send_body(BodyWriter& body, node::ClientParts& client, const node::OpenedFile& file,
+                       const BodyPlan& plan) {
+  node::Fetcher fetcher(client.env, client.files, client.holders);
+  for (std::size_t i = 0; i < plan.ranges.size(); ++i) {
+    if (!plan.texts.empty()) CO_RETURN_IF_ERROR(co_await body.add(as_bytes(plan.texts[i])));
+    node::FetchOptions options;
+    options.offset = plan.ranges[i].first;
+    options.length = plan.ranges[i].length;
+    options.window_bytes = kFetchWindow;
+    options.record_timeout = client.timeout;
+    CO_RETURN_IF_ERROR(co_await fetcher.fetch(file, body, std::move(options)));
+  }
+  if (!plan.texts.empty()) CO_RETURN_IF_ERROR(co_await body.add(as_bytes(plan.texts.back())));
+  co_return co_await body.finish();
+}
+
+}  // namespace
+
+unsigned failed_condition(const HttpRequest& request, const node::Inode& file, const std::string& prefix) {
+  const std::string etag = etag_of(file);
+  const std::string_view match = request.header(prefix + "if-match");
+  const std::string_view none_match = request.header(prefix + "if-none-match");
+  const auto unmodified = parse_http_date(request.header(prefix + "if-unmodified-since"));
+  const auto modified = parse_http_date(request.header(prefix + "if-modified-since"));
+  if (!match.empty() && !lists_etag(match, etag)) return 412;
+  if (match.empty() && unmodified && modified_s(file) > *unmodified) return 412;
+  if (!none_match.empty()) return lists_etag(none_match, etag) ? 304 : 0;
+  return modified && modified_s(file) <= *modified ? 304 : 0;
+}
+
+Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, node::OpenedFile file,
+                      HttpResponse response, DownloadOptions options) {
+  const HttpRequest& request = http.request();
+  const std::uint64_t size = file.inode.size;
+  const bool compressible = options.plain_http && is_compressible(response, size);
+  if (compressible) response.add("Vary", "Accept-Encoding");
+  const unsigned failed = failed_condition(request, file.inode, std::string());
+  if (failed == 412) co_return refuse(s3::kPreconditionFailed);
+  if (failed != 0) {
+    Reply reply(failed);
+    reply.head.headers = std::move(response.headers);
+    // Clients would compare them with the body, which is missing.
+    std::erase_if(reply.head.headers, [](const HttpField& one) { return one.name.starts_with("x-amz-checksum-"); });
+    co_return reply;
+  }
+  std::optional<std::vector<ByteRange>> ranges;
+  if (range_is_wanted(request, file.inode))
+    ranges = read_ranges(request.header("range"), size, options.plain_http ? kRangesMax : 1);
+  if (ranges && ranges->empty()) {
+    Reply reply = refuse(s3::kInvalidRange);
+    reply.head.add("Content-Range", "bytes */" + std::to_string(size));
+    co_return reply;
+  }
+  BodyPlan plan;
+  plan.ranges.push_back(options.part.value_or(ByteRange{0, size}));
+  if (options.part && options.part->length > 0) ranges = plan.ranges;
+  if (ranges) plan = plan_ranges(client.env, *ranges, size, response);
+  std::unique_ptr<KeyPermit> permit;
+  const bool whole_answer = request.method != "HEAD";
+  if (whole_answer && plan.length() > kSmallDownload) {
+    auto acquired = co_await limits.acquire(client, limits.downloads, 1);
+    if (acquired.is(Code::cancelled)) co_return already_sent();
+    if (!acquired.ok()) co_return explain(acquired.error(), s3::kNoSuchKey);
+    permit = std::move(*acquired);
+  }
+  std::optional<Permit> compression;
+  if (compressible && whole_answer && !ranges && accepts_gzip(request.header("accept-encoding")))
+    compression = limits.compressions.try_acquire(1);
+  std::optional<std::uint64_t> length = plan.length();
+  if (compression) {
+    length.reset();
+    response_header(response, "etag")->value.insert(0, "W/");
+    response.add("Content-Encoding", "gzip");
+  }
+  Status sent = co_await http.begin_response(std::move(response), length);
+  if (!sent.ok() || !whole_answer) co_return already_sent();
+  BodyWriter body(http, compression.has_value());
+  sent = co_await send_body(body, client, file, plan);
+  // The client notices that bytes are missing.
+  if (!sent.ok()) http.close();
+  co_return already_sent();
+}
+
+}  // namespace vnetfs::gateway

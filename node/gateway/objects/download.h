@@ -1,0 +1,26 @@
+// Sends files as responses, with ranges and conditions.
+#pragma once
+
+#include "node/client/remote/client_parts.h"
+#include "node/gateway/http/byte_ranges.h"
+#include "node/gateway/http/http_connection.h"
+#include "node/gateway/http/reply.h"
+#include "node/gateway/http/transfer_limits.h"
+
+namespace vnetfs::gateway {
+
+struct DownloadOptions {
+  bool plain_http = false;        // several ranges and gzip are possible, which S3 does not have
+  std::optional<ByteRange> part;  // in place of the header Range
+
+  DownloadOptions() {}
+};
+
+// `response` has the headers that describe the file.
+Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, node::OpenedFile file,
+                      HttpResponse response, DownloadOptions options);
+
+// The status if the conditions of the request forbid a normal response, or else 0. `prefix`: of the headers' names.
+unsigned failed_condition(const HttpRequest& request, const node::Inode& file, const std::string& prefix);
+
+}  // namespace vnetfs::gateway

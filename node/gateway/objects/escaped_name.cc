@@ -1,0 +1,53 @@
+#include "node/gateway/objects/escaped_name.h"
+
+#include <algorithm>
+#include <array>
+
+#include "base/limits.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+static_assert(kSegmentBytes + 2 <= kNameMax);
+
+// A byte that names cannot contain shares the first byte of its escape sequence with its neighbour.
+struct Escape {
+  char byte;
+  std::string_view sequence;
+};
+constexpr std::array<Escape, 4> kEscapes = {{{'\0', "\1\1"}, {'\1', "\1\2"}, {'.', ".."}, {'/', ".~"}}};
+
+}  // namespace
+
+std::string escape_key(std::string_view text) {
+  std::string escaped;
+  for (char c : text) {
+    const auto escape = std::ranges::find(kEscapes, c, &Escape::byte);
+    escaped.append(escape == kEscapes.end() ? std::string_view(&c, 1) : escape->sequence);
+  }
+  return escaped;
+}
+
+std::optional<std::string> unescape_key(std::string_view escaped) {
+  std::string text;
+  while (!escaped.empty()) {
+    const auto escape = std::ranges::find(kEscapes, escaped.substr(0, 2), &Escape::sequence);
+    const bool plain = escape == kEscapes.end();
+    if (plain && std::ranges::find(kEscapes, escaped.front(), &Escape::byte) != kEscapes.end()) return std::nullopt;
+    text.push_back(plain ? escaped.front() : escape->byte);
+    escaped.remove_prefix(plain ? 1 : 2);
+  }
+  return text;
+}
+
+std::string escaped_path(std::string_view text) {
+  const std::string escaped = escape_key(text);
+  std::string_view rest = escaped;
+  std::string path;
+  for (; rest.size() > kSegmentBytes; rest.remove_prefix(kSegmentBytes))
+    path.append(1, kSegmentBegins).append(rest.substr(0, kSegmentBytes)).append(1, kSegmentContinues).append("/");
+  return path.append(1, kSegmentBegins).append(rest);
+}
+
+}  // namespace vnetfs::gateway

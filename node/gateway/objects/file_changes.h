@@ -1,0 +1,38 @@
+// Changes of files that are made only if a file still has the version that the caller has seen.
+#pragma once
+
+#include <string>
+
+#include "node/client/remote/client_parts.h"
+
+namespace vnetfs::gateway {
+
+// A file as it was when it was read.
+struct ObjectFile {
+  std::string path;
+  node::Inode inode;
+
+  ObjectFile() {}
+  ObjectFile(std::string at, node::Inode found) : path(std::move(at)), inode(std::move(found)) {}
+};
+
+// Removes a file, if the condition holds.
+Task<Status> remove_file(node::ClientParts& client, std::string path, node::Precondition only_if);
+
+// A file whose content stays as a version does not go to the trash: restoring it would undo a deletion.
+enum class RemovedContent { given_up, kept_as_version };
+
+// These fail with `precondition_failed` if the file has changed or is gone.
+Task<Status> remove_unchanged(node::ClientParts& client, const ObjectFile& file,
+                              RemovedContent content = RemovedContent::given_up);
+Task<Status> set_unchanged(node::ClientParts& client, const ObjectFile& file, node::AttributeChange attributes);
+// And these also if the directory of `to` is missing, or `to` is not as they need it.
+enum class MoveKind { to_free_name, replace, exchange };
+Task<Status> move_unchanged(node::ClientParts& client, const ObjectFile& file, std::string to, MoveKind kind);
+// The same as `to_free_name`, and no file may have the other name (node/model/protocol/other_name.h).
+Task<Status> move_unless_named(node::ClientParts& client, const ObjectFile& file, std::string to,
+                               std::string other_name);
+// Copies, by reference, the file that has this path at the moment of the commit. `to` must not exist.
+Task<Status> copy_to_free_name(node::ClientParts& client, const ObjectFile& file, std::string to);
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,155 @@
+#include "node/gateway/objects/implied_directories.h"
+
+#include <algorithm>
+
+#include "node/gateway/objects/file_changes.h"
+#include "node/gateway/objects/object_metadata.h"
+#include "node/gateway/objects/object_path.h"
+#include "node/model/access/link_rights.h"
+#include "node/model/access/unfinished_uploads.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::uint32_t kRemovalPage = 1000;
+constexpr unsigned kDirectoryTries = 10;
+
+std::string bucket_in(const std::string& path) { return path.substr(0, path.find('/', 1)); }
+
+// Removes an empty directory. `in_use` if that would lose something that was set by other means than S3.
+Task<Status> remove_plain_directory(node::ClientParts& client, std::string path, const node::Inode& directory) {
+  auto of_s3 = [](const node::Xattr& xattr) {
+    return xattr.name.starts_with("user.s3.") || xattr.name == node::kLinkRightsAttribute;
+  };
+  if (!std::ranges::all_of(directory.attributes.xattrs, of_s3)) co_return Code::in_use;
+  Status removed = co_await client.names.remove(std::move(path), net::RemoveWhat::plain_directory, client.timeout);
+  // It has snapshots.
+  if (removed.is(Code::precondition_failed)) co_return Code::in_use;
+  co_return removed;
+}
+
+// Frees the name for a directory, if an object has it.
+Task<Status> move_aside(node::ClientParts& client, std::string path) {
+  auto inode = co_await client.names.stat(path, false, client.timeout);
+  if (inode.is(Code::not_found) || (inode.ok() && inode->type == node::FileType::directory)) co_return Status();
+  if (!inode.ok()) co_return inode.error();
+  const std::string key = path.substr(bucket_in(path).size() + 1) + "/";
+  if (inode->type != node::FileType::regular || natural_directories(key) != key)
+    co_return Error(Code::invalid_path, path + " is neither a directory nor an object");
+  const std::string to = escaped_path_of(path);
+  CO_RETURN_IF_ERROR(co_await make_directories_above(client, to, 0));
+  const ObjectFile file(std::move(path), std::move(*inode));
+  Status moved = co_await move_unchanged(client, file, to, MoveKind::replace);
+  if (moved.is(Code::precondition_failed)) co_return Status();
+  co_return moved;
+}
+
+// Succeeds if the directory exists. `not_found` if another client has interfered.
+Task<Result<node::Inode>> make_one_directory(node::ClientParts& client, std::string path,
+                                             std::vector<node::Xattr> xattrs) {
+  node::Attributes attributes;
+  attributes.mode = 0755;
+  attributes.xattrs = std::move(xattrs);
+  auto made = co_await client.names.make_directory(path, true, attributes, client.timeout);
+  if (!made.is(Code::exists) && !made.is(Code::not_directory)) co_return made;
+  CO_RETURN_IF_ERROR(co_await move_aside(client, path));
+  made = co_await client.names.make_directory(path, true, attributes, client.timeout);
+  if (made.is(Code::exists) || made.is(Code::not_directory)) co_return Code::not_found;
+  co_return made;
+}
+
+// Gives a directory the attributes that S3 keeps, if it does not have them yet.
+Task<Result<node::Inode>> set_metadata(node::ClientParts& client, std::string path, node::Inode directory,
+                                       std::vector<node::Xattr> wanted) {
+  const std::vector<node::Xattr>& known = directory.attributes.xattrs;
+  node::AttributeChange change;
+  for (const node::Xattr& xattr : known) {
+    const bool kept = std::ranges::find(wanted, xattr.name, &node::Xattr::name) != wanted.end();
+    if (xattr.name.starts_with("user.s3.") && !kept) change.xattrs_gone.push_back(xattr.name);
+  }
+  for (node::Xattr& xattr : wanted)
+    if (std::ranges::find(known, xattr) == known.end()) change.xattrs.push_back(std::move(xattr));
+  if (change.xattrs.empty() && change.xattrs_gone.empty()) co_return directory;
+  co_return co_await client.names.set(std::move(path), true, std::move(change), client.timeout);
+}
+
+}  // namespace
+
+Task<Status> make_directories_above(node::ClientParts& client, std::string path, unsigned tries) {
+  if (tries >= kDirectoryTries) co_return Error(Code::busy, "other clients remove the directory; try again");
+  const std::string directory = parent_of(path), bucket = bucket_in(path);
+  auto there = co_await client.names.stat(bucket, true, client.timeout);
+  // A key may have rights for a part of the bucket only.
+  if (!there.ok() && !there.is(Code::permission_denied)) co_return there.error();
+  if (there.ok() && there->type != node::FileType::directory) co_return Code::not_found;
+  // One after another, since only the last directory of a path that is created as a whole gets the attributes.
+  for (std::size_t end = bucket.size(); end < directory.size();) {
+    end = std::min(directory.find('/', end + 1), directory.size());
+    auto made = co_await make_one_directory(client, directory.substr(0, end), implied_directory());
+    // One of them was removed again; so the operation will fail, and be repeated.
+    if (made.is(Code::not_found)) break;
+    const bool above_rights = made.is(Code::permission_denied) && end < directory.size();
+    if (!made.ok() && !above_rights) co_return made.error();
+  }
+  co_return Status();
+}
+
+Task<void> remove_implied(node::ClientParts& client, std::string directory) {
+  const std::size_t bucket = bucket_in(directory).size();
+  while (directory.size() > bucket) {
+    auto content = co_await client.names.list(directory, std::string(), 1, client.timeout);
+    if (!content.ok() || !content->entries.empty()) co_return;
+    auto inode = co_await client.names.stat(directory, false, client.timeout);
+    if (!inode.ok() || !is_implied(*inode)) co_return;
+    Status removed = co_await remove_plain_directory(client, directory, *inode);
+    if (!removed.ok()) co_return;
+    directory = parent_of(directory);
+  }
+}
+
+Task<Result<node::Inode>> make_directory_key(node::ClientParts& client, std::string path,
+                                             std::vector<node::Xattr> metadata) {
+  for (unsigned tries = 0;; ++tries) {
+    CO_RETURN_IF_ERROR(co_await make_directories_above(client, path, tries));
+    auto made = co_await make_one_directory(client, path, metadata);
+    if (made.ok()) made = co_await set_metadata(client, path, std::move(*made), metadata);
+    if (!made.is(Code::not_found)) co_return made;
+  }
+}
+
+Task<Status> remove_directory_key(node::ClientParts& client, std::string path) {
+  auto inode = co_await client.names.stat(path, false, client.timeout);
+  if (!inode.ok() || inode->type != node::FileType::directory || is_implied(*inode)) {
+    if (inode.ok() || inode.is(Code::not_found) || inode.is(Code::not_directory)) co_return Status();
+    co_return inode.error();
+  }
+  Status removed = co_await remove_plain_directory(client, path, *inode);
+  if (!removed.is(Code::not_empty) && !removed.is(Code::in_use)) co_return removed;
+  node::AttributeChange change;
+  change.xattrs = implied_directory();
+  auto set = co_await client.names.set(std::move(path), false, std::move(change), client.timeout);
+  if (!set.ok()) co_return set.error();
+  co_return Status();
+}
+
+Task<Status> remove_empty_bucket(node::ClientParts& client, std::string path) {
+  std::string after;
+  while (true) {
+    CO_ASSIGN_OR_RETURN(auto page, co_await client.names.list(path, after, kRemovalPage, client.timeout));
+    for (const node::RemoteNamespace::Named& named : page.entries) {
+      if (named.inode.type != node::FileType::directory) co_return Code::not_empty;
+      const std::string below = path + "/" + named.name;
+      if (named.name == node::kUploadsDirectory) {
+        CO_RETURN_IF_ERROR(co_await client.names.remove_tree(below, client.timeout));
+      } else {
+        CO_RETURN_IF_ERROR(co_await remove_empty_bucket(client, below));
+      }
+    }
+    if (!page.more || page.entries.empty()) break;
+    after = page.entries.back().name;
+  }
+  co_return co_await client.names.remove(std::move(path), net::RemoveWhat::directory, client.timeout);
+}
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,152 @@
+#include "node/gateway/objects/noncurrent_versions.h"
+
+#include <algorithm>
+
+#include "node/gateway/objects/bucket_directories.h"
+#include "node/gateway/objects/implied_directories.h"
+#include "node/gateway/objects/object_file.h"
+#include "node/gateway/objects/object_metadata.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+// Most operations need the first entry only; pages grow from this size.
+constexpr std::uint32_t kFirstVersionsPage = 4, kVersionsPageMax = 1000;
+
+std::optional<StoredVersion> as_version(ObjectFile file) {
+  const auto label = label_of(file.inode);
+  if (file.inode.type != node::FileType::regular || !label || !file.path.ends_with("/" + label->name()))
+    return std::nullopt;
+  StoredVersion version;
+  version.file = std::move(file);
+  version.label = *label;
+  return version;
+}
+
+}  // namespace
+
+Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::Reader::next() {
+  node::ClientParts& client = versions_.client_;
+  while (at_ < page_.size() || more_) {
+    if (at_ == page_.size()) {
+      auto listing = co_await client.names.list(versions_.directory_, after_, page_size_, client.timeout);
+      if (!listing.ok() && is_absent(listing.error())) break;
+      if (!listing.ok()) co_return listing.error();
+      page_ = std::move(listing->entries);
+      at_ = 0;
+      more_ = listing->more && !page_.empty();
+      if (more_) after_ = page_.back().name;
+      page_size_ = std::min(4 * page_size_, kVersionsPageMax);
+      continue;
+    }
+    node::RemoteNamespace::Named& named = page_[at_++];
+    const ObjectFile file(versions_.directory_ + "/" + named.name, std::move(named.inode));
+    if (auto version = as_version(file)) co_return version;
+    if (removes_ && parse_version_label(named.name)) (void)(co_await remove_unchanged(client, file)).ok();
+  }
+  co_return std::nullopt;
+}
+
+Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::latest(std::string except_id) const {
+  Reader reader(*this, std::string(), kFirstVersionsPage);
+  while (true) {
+    CO_ASSIGN_OR_RETURN(auto version, co_await reader.next());
+    if (!version || version->label.id() != except_id) co_return version;
+  }
+}
+
+Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::find(std::string id, std::string after) const {
+  if (!is_version_id(id)) co_return std::nullopt;
+  if (id != kNullVersion) {
+    std::string path = directory_ + "/" + id;
+    auto inode = co_await client_.names.stat(path, false, client_.timeout);
+    if (!inode.ok() && is_absent(inode.error())) co_return std::nullopt;
+    if (!inode.ok()) co_return inode.error();
+    co_return as_version(ObjectFile(std::move(path), std::move(*inode)));
+  }
+  Reader reader(*this, std::move(after), kVersionsPageMax);
+  while (true) {
+    CO_ASSIGN_OR_RETURN(auto version, co_await reader.next());
+    if (!version || version->label.null) co_return version;
+  }
+}
+
+Task<Status> NoncurrentVersions::make_directory() const {
+  auto inode = co_await client_.names.stat(directory_ + "/", true, client_.timeout);
+  if (inode.ok()) co_return Status();
+  if (!is_absent(inode.error())) co_return inode.error();
+  co_return co_await make_directories_above(client_, directory_ + "/version", 0);
+}
+
+Task<Status> NoncurrentVersions::copy_attributes(const ObjectFile& file, const ObjectFile& copy) const {
+  const node::Attributes &wanted = file.inode.attributes, &present = copy.inode.attributes;
+  const bool same_content = file.inode.etag == copy.inode.etag && file.inode.size == copy.inode.size;
+  const bool same_xattrs = wanted.xattrs == present.xattrs && wanted.mode == present.mode;
+  if (same_content && same_xattrs && wanted.modified == present.modified) co_return Status();
+  // The copy is outdated only if it was read while the file had not changed.
+  auto now = co_await client_.names.stat(file.path, false, client_.timeout);
+  if (!now.ok() && !is_absent(now.error())) co_return now.error();
+  if (!now.ok() || now->version != file.inode.version) co_return Code::precondition_failed;
+  if (!same_content) co_return Code::exists;
+  node::AttributeChange change;
+  change.modified = wanted.modified;
+  change.mode = wanted.mode;
+  change.xattrs = wanted.xattrs;
+  for (const node::Xattr& xattr : present.xattrs)
+    if (std::ranges::find(wanted.xattrs, xattr.name, &node::Xattr::name) == wanted.xattrs.end())
+      change.xattrs_gone.push_back(xattr.name);
+  co_return co_await set_unchanged(client_, copy, std::move(change));
+}
+
+Task<Status> NoncurrentVersions::keep(const ObjectFile& file, VersionLabel label) const {
+  const std::string path = path_of(label);
+  CO_RETURN_IF_ERROR(co_await make_directory());
+  Status copied = co_await copy_to_free_name(client_, file, path);
+  // Another attempt may have made the copy.
+  if (!copied.ok() && !copied.is(Code::precondition_failed)) co_return copied;
+  auto inode = co_await client_.names.stat(path, false, client_.timeout);
+  if (!inode.ok() && !is_absent(inode.error())) co_return inode.error();
+  if (!inode.ok()) {
+    co_await remove_if_empty();
+    co_return Code::precondition_failed;
+  }
+  const ObjectFile copy(path, std::move(*inode));
+  if (as_version(copy)) co_return co_await copy_attributes(file, copy);
+  CO_RETURN_IF_ERROR(co_await remove_unchanged(client_, copy));
+  co_return Code::precondition_failed;
+}
+
+Task<Status> NoncurrentVersions::add_marker(VersionLabel label) const {
+  node::Attributes attributes;
+  attributes.xattrs.push_back(label.attribute());
+  for (unsigned tries = 0;; ++tries) {
+    CO_RETURN_IF_ERROR(co_await wait_to_repeat(client_.env, tries));
+    CO_RETURN_IF_ERROR(co_await make_directory());
+    node::Change change = client_.names.change(client_.timeout);
+    change.only_if.absent = true;
+    auto stored = co_await client_.files.store_small(path_of(label), ByteVector(), attributes, std::move(change));
+    if (stored.ok()) co_return Status();
+    if (!is_absent(stored.error())) co_return stored.error();
+  }
+}
+
+Task<Status> NoncurrentVersions::remove_nulls_before(VersionLabel label) const {
+  for (unsigned tries = 0;; ++tries) {
+    CO_ASSIGN_OR_RETURN(auto earlier, co_await find(std::string(kNullVersion), label.name()));
+    if (!earlier) co_return Status();
+    CO_RETURN_IF_ERROR(co_await wait_to_repeat(client_.env, tries));
+    Status removed = co_await remove_unchanged(client_, earlier->file);
+    if (!removed.ok() && !removed.is(Code::precondition_failed)) co_return removed;
+    co_await remove_if_empty();
+  }
+}
+
+Task<void> NoncurrentVersions::remove_if_empty() const {
+  Reader reader(*this, std::string(), kFirstVersionsPage);
+  reader.remove_leftovers();
+  auto first = co_await reader.next();
+  if (first.ok() && !*first) co_await remove_implied(client_, directory_);
+}
+
+}  // namespace vnetfs::gateway

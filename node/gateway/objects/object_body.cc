@@ -1,0 +1,158 @@
+#include "node/gateway/objects/object_body.h"
+
+#include <algorithm>
+
+#include "node/gateway/http/uri.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::size_t kDecodeBuffer = 256 * kKiB;
+constexpr std::string_view kChecksumPrefix = "x-amz-checksum-";
+constexpr std::size_t kSha256Digits = 64;
+
+}  // namespace
+
+ObjectBody::ObjectBody(HttpConnection& connection, const ChunkSignatures& signatures)
+    : connection_(connection), md5_digest_(make_md5()) {
+  const HttpRequest& request = connection.request();
+  const std::string_view payload = request.header("x-amz-content-sha256");
+  if (payload.starts_with("STREAMING-")) {
+    std::optional<ChunkSignatures> verified;
+    if (payload.starts_with("STREAMING-AWS4-HMAC-SHA256-PAYLOAD")) verified = signatures;
+    chunks_.emplace(std::move(verified));
+    buffer_.resize(kDecodeBuffer);
+    length_expected_ = parse_number(request.header("x-amz-decoded-content-length"));
+  } else if (payload.size() == kSha256Digits) {
+    sha256_expected_ = std::string(payload);
+    sha256_.emplace();
+  }
+  if (std::ranges::count(request.headers, "content-md5", &HttpField::name) > 0)
+    md5_expected_ = request.header("content-md5");
+  expect_checksum(request);
+}
+
+void ObjectBody::expect_checksum(const HttpRequest& request) {
+  HttpFields sent = request.headers;
+  sent.emplace_back().name = lower_case(request.header("x-amz-trailer"));
+  for (const HttpField& field : sent) {
+    if (!is_checksum(field.name)) continue;
+    if (field.name == checksum_expected_.name && field.value.empty()) continue;
+    if (checksum_) refused_ = &s3::kUnverifiableChecksum;
+    checksum_expected_ = field;
+    checksum_ = make_checksum(field.name);
+    if (!checksum_) refused_ = &s3::kUnverifiableChecksum;
+  }
+}
+
+std::optional<std::uint64_t> ObjectBody::size() const {
+  return chunks_ ? length_expected_ : connection_.request().length;
+}
+
+Status ObjectBody::refuse(const S3Error& error) {
+  refused_ = &error;
+  return Error(Code::invalid_argument, error.message);
+}
+
+Task<bool> ObjectBody::is_empty() {
+  ByteVector first(1);
+  auto piece = co_await read(first);
+  if (!piece.ok()) ahead_.emplace(piece.error());
+  if (piece.ok() && piece->bytes > 0) ahead_.emplace(first.front());
+  co_return !ahead_;
+}
+
+Task<Result<node::Piece>> ObjectBody::read(MutableBytes room) {
+  node::Piece piece;
+  if (ahead_) {
+    CO_ASSIGN_OR_RETURN(room.front(), *ahead_);
+    ahead_.reset();
+    piece.bytes = 1;
+    co_return piece;
+  }
+  if (refused_) co_return Error(Code::invalid_argument, refused_->message);
+  if (ended_) co_return piece;
+  if (chunks_) {
+    CO_ASSIGN_OR_RETURN(piece.bytes, co_await read_decoded(room));
+  } else {
+    CO_ASSIGN_OR_RETURN(piece.bytes, co_await connection_.read_body(room));
+  }
+  if (piece.bytes == 0) {
+    ended_ = true;
+    CO_RETURN_IF_ERROR(check_end());
+    co_return piece;
+  }
+  const ByteView bytes = room.first(piece.bytes);
+  length_ += bytes.size();
+  md5_digest_->update(bytes);
+  if (sha256_) sha256_->update(bytes);
+  if (checksum_) checksum_->update(bytes);
+  co_return piece;
+}
+
+Task<Result<std::size_t>> ObjectBody::read_decoded(MutableBytes room) {
+  while (decoded_.empty()) {
+    if (chunks_->ended()) co_return co_await read_end();
+    auto step = chunks_->decode(ByteView(buffer_).subspan(begin_, end_ - begin_));
+    if (step.is(Code::unauthenticated)) co_return refuse(s3::kSignatureDoesNotMatch).error();
+    if (!step.ok()) co_return refuse(s3::kInvalidRequest).error();
+    begin_ += step->used;
+    decoded_ = step->data;
+    if (step->used > 0) continue;
+    std::copy(buffer_.begin() + static_cast<std::ptrdiff_t>(begin_),
+              buffer_.begin() + static_cast<std::ptrdiff_t>(end_), buffer_.begin());
+    end_ -= begin_;
+    begin_ = 0;
+    CO_ASSIGN_OR_RETURN(std::size_t count, co_await connection_.read_body(MutableBytes(buffer_).subspan(end_)));
+    if (count == 0) co_return refuse(s3::kIncompleteBody).error();
+    end_ += count;
+  }
+  const std::size_t count = std::min(room.size(), decoded_.size());
+  std::copy_n(decoded_.begin(), count, room.begin());
+  decoded_ = decoded_.subspan(count);
+  co_return count;
+}
+
+// Chunks with signatures or checksums can be sent inside those of HTTP, whose end must be read before the connection
+// can be used again. Other bytes behind the last chunk are ignored.
+Task<Result<std::size_t>> ObjectBody::read_end() {
+  CO_RETURN_IF_ERROR(co_await connection_.read_body(buffer_));
+  co_return std::size_t(0);
+}
+
+Status ObjectBody::check_end() {
+  const ByteVector md5 = md5_digest_->finish();
+  labels_.etag = to_hex(md5);
+  if (length_expected_ && *length_expected_ != length_) return refuse(s3::kIncompleteBody);
+  if (sha256_ && to_hex(sha256_->finish().bytes) != sha256_expected_) return refuse(s3::kContentSha256Mismatch);
+  if (md5_expected_) {
+    const auto expected = from_base64(*md5_expected_);
+    if (!expected || expected->size() != md5.size()) return refuse(s3::kInvalidDigest);
+    if (*expected != md5) return refuse(s3::kBadDigest);
+  }
+  std::string expected = checksum_expected_.value;
+  for (const HttpField& field : chunks_ ? chunks_->trailers() : HttpFields()) {
+    if (!is_checksum(field.name)) continue;
+    if (field.name != checksum_expected_.name) return refuse(s3::kUnverifiableChecksum);
+    if (expected.empty()) expected = field.value;
+  }
+  if (!checksum_) return Status();
+  ObjectChecksum& checksum = labels_.checksum.emplace();
+  checksum.algorithm = checksum_expected_.name.substr(kChecksumPrefix.size());
+  checksum.value = to_base64(checksum_->finish());
+  return checksum.value == expected ? Status() : refuse(s3::kBadDigest);
+}
+
+Task<Result<std::string>> ObjectBody::read_text(std::size_t max) {
+  std::string text;
+  ByteVector part(64 * kKiB);
+  while (true) {
+    CO_ASSIGN_OR_RETURN(node::Piece piece, co_await read(part));
+    if (piece.bytes == 0) co_return text;
+    if (text.size() + piece.bytes > max) co_return refuse(s3::kEntityTooLarge).error();
+    text.append(as_text(ByteView(part).first(piece.bytes)));
+  }
+}
+
+}  // namespace vnetfs::gateway

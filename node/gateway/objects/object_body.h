@@ -1,0 +1,62 @@
+// The body of a request that stores an object: decoded, and verified before its end is reported, so that nothing is
+// stored that differs from what the client has signed.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "node/client/transfer/stream.h"
+#include "node/gateway/http/aws_chunks.h"
+#include "node/gateway/http/digest.h"
+#include "node/gateway/http/http_connection.h"
+#include "node/gateway/http/s3_error.h"
+#include "node/gateway/objects/object_metadata.h"
+
+namespace vnetfs::gateway {
+
+class ObjectBody final : public node::ByteSource {
+ public:
+  // `signatures`: for bodies with signed chunks; the others do not need it.
+  ObjectBody(HttpConnection& connection, const ChunkSignatures& signatures);
+
+  Task<Result<node::Piece>> read(MutableBytes room) override;
+  // The headers with checksums describe something else than this body.
+  void ignore_checksums() { checksum_.reset(); }
+  // Reads the whole body. `too_large` if it has more than `max` bytes.
+  Task<Result<std::string>> read_text(std::size_t max);
+  // Reads the first byte ahead. False after an error, which the next read returns.
+  Task<bool> is_empty();
+  // The size that the client has announced.
+  std::optional<std::uint64_t> size() const;
+  // Why the body was refused; null if it was not.
+  const S3Error* refused() const { return refused_; }
+  // The MD5 of the whole body as its ETag, and the checksum that the client has sent. Valid at its end.
+  const ContentLabels& labels() const { return labels_; }
+
+ private:
+  Task<Result<std::size_t>> read_decoded(MutableBytes room);
+  Task<Result<std::size_t>> read_end();
+  void expect_checksum(const HttpRequest& request);
+  Status check_end();
+  Status refuse(const S3Error& error);
+
+  HttpConnection& connection_;
+  std::optional<AwsChunks> chunks_;
+  ByteVector buffer_;  // bytes [begin_, end_) are not decoded yet
+  std::size_t begin_ = 0, end_ = 0;
+  ByteView decoded_;                           // in the buffer
+  std::optional<Result<std::uint8_t>> ahead_;  // read by is_empty()
+  std::string sha256_expected_;
+  std::optional<std::string> md5_expected_;
+  HttpField checksum_expected_;  // an empty value follows behind the body
+  std::optional<std::uint64_t> length_expected_;
+  std::optional<Sha256> sha256_;
+  std::unique_ptr<Digest> md5_digest_, checksum_;
+  ContentLabels labels_;
+  std::uint64_t length_ = 0;
+  bool ended_ = false;
+  const S3Error* refused_ = nullptr;
+};
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,51 @@
+// Finds the file that is the current version of an object: it has the natural path of its key, or the escaped one.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "node/gateway/objects/file_changes.h"
+#include "node/gateway/objects/object_path.h"
+
+namespace vnetfs::gateway {
+
+enum class SymbolicLinks { follow, refuse };
+
+struct ObjectPlace {
+  std::optional<ObjectFile> file;
+  std::string path;  // of the file, or where a new one belongs
+
+  ObjectPlace() {}
+};
+// `invalid_path` if the natural path is a symbolic link that is refused, or a special file.
+Task<Result<ObjectPlace>> locate_object(node::ClientParts& client, const KeyPaths& paths, SymbolicLinks links);
+// `not_found` if there is no such file.
+Task<Result<node::OpenedFile>> open_object(node::ClientParts& client, const KeyPaths& paths);
+
+// Removes the file if it has not changed, and otherwise fails with `precondition_failed`.
+Task<Status> remove_object_file(node::ClientParts& client, const KeyPaths& paths, const ObjectFile& file,
+                                RemovedContent content = RemovedContent::given_up);
+// The same, but the file gets the free name `to`.
+Task<Status> move_object_file(node::ClientParts& client, const KeyPaths& paths, const ObjectFile& file, std::string to);
+// Removes whatever file the key has, which needs no right to read. False if there was none.
+Task<Result<bool>> remove_object_files(node::ClientParts& client, const KeyPaths& paths);
+
+// What a request demands of the current version, or of the one that it names.
+struct ObjectConditions {
+  std::string match, none_match;  // lists of ETags
+  std::optional<std::uint64_t> size;
+  std::optional<std::int64_t> modified_s;
+  std::optional<std::uint64_t> file_version;
+
+  ObjectConditions() {}
+  bool need_object() const { return !match.empty() || size || modified_s || file_version; }
+  bool any() const { return need_object() || !none_match.empty(); }
+  // Fails with `precondition_failed`.
+  Status check(const node::Inode& file) const;
+};
+
+// Waits for a random time before an operation is repeated that another client has interfered with. `busy` if that has
+// happened too often.
+Task<Status> wait_to_repeat(Env& env, unsigned tries);
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,173 @@
+#include "node/gateway/objects/object_metadata.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "node/gateway/http/dates.h"
+#include "node/gateway/http/digest.h"
+#include "node/gateway/objects/tags.h"
+#include "node/model/schema/content_attributes.h"
+#include "node/model/schema/object_names.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::string_view kPrefix = "user.s3.";
+constexpr std::string_view kUserMetadata = "x-amz-meta-";
+constexpr std::size_t kMetadataMax = 8 * kKiB;
+constexpr std::array<std::string_view, 6> kKeptHeaders = {"cache-control",    "content-disposition", "content-encoding",
+                                                          "content-language", "content-type",        "expires"};
+
+// What an attribute says about the present content of the file; empty if nothing.
+std::string_view label_in(const node::Inode& file, std::string_view name) {
+  const std::string content = to_hex(file.etag) + " ";
+  const std::string_view etag = text_in(file.attributes.xattrs, node::kEtagAttribute);
+  if (!etag.starts_with(content)) return std::string_view();
+  return name == node::kEtagAttribute ? etag.substr(content.size()) : text_in(file.attributes.xattrs, name);
+}
+
+// The encoding of the transfer is not one of the object.
+std::string without_chunks(std::string_view encodings) {
+  std::string kept;
+  while (!encodings.empty()) {
+    const std::size_t end = std::min(encodings.find(','), encodings.size());
+    std::string_view one = encodings.substr(0, end);
+    encodings.remove_prefix(std::min(end + 1, encodings.size()));
+    one.remove_prefix(std::min(one.find_first_not_of(' '), one.size()));
+    if (one != "aws-chunked") kept.append(kept.empty() ? "" : ", ").append(one);
+  }
+  return kept;
+}
+
+}  // namespace
+
+node::Xattr text_attribute(std::string_view name, std::string_view text) {
+  node::Xattr xattr;
+  xattr.name = std::string(name);
+  xattr.value = to_vector(as_bytes(text));
+  return xattr;
+}
+
+std::string_view text_in(const std::vector<node::Xattr>& attributes, std::string_view name) {
+  const auto found = std::ranges::find(attributes, name, &node::Xattr::name);
+  return found == attributes.end() ? std::string_view() : as_text(found->value);
+}
+
+bool is_kept_header(std::string_view name) { return std::ranges::find(kKeptHeaders, name) != kKeptHeaders.end(); }
+
+void set_attribute(std::vector<node::Xattr>& attributes, node::Xattr attribute) {
+  auto place = std::ranges::lower_bound(attributes, attribute.name, {}, &node::Xattr::name);
+  if (place != attributes.end() && place->name == attribute.name) {
+    place->value = std::move(attribute.value);
+  } else {
+    attributes.insert(place, std::move(attribute));
+  }
+}
+
+Result<std::vector<node::Xattr>> metadata_in(const HttpRequest& request) {
+  std::vector<node::Xattr> attributes;
+  std::size_t bytes = 0;
+  for (const HttpField& field : request.headers) {
+    const bool user = field.name.starts_with(kUserMetadata);
+    if (!user && !is_kept_header(field.name)) continue;
+    const std::string value = field.name == "content-encoding" ? without_chunks(field.value) : field.value;
+    if (value.empty() && !user) continue;
+    const std::string name = std::string(kPrefix) + field.name;
+    bytes += name.size() + value.size();
+    if (bytes > kMetadataMax || name.size() > kNameMax) return Code::too_large;
+    set_attribute(attributes, text_attribute(name, value));
+  }
+  if (const std::string_view tagging = request.header("x-amz-tagging"); !tagging.empty()) {
+    ASSIGN_OR_RETURN(const HttpFields tags, tags_in_header(tagging));
+    set_attribute(attributes, text_attribute(kTagsAttribute, tags_text(tags)));
+  }
+  if (request.header("x-amz-acl") == kPublicRead) set_attribute(attributes, text_attribute(kAclAttribute, kPublicRead));
+  return attributes;
+}
+
+void remove_labels(std::vector<node::Xattr>& attributes) {
+  std::erase_if(attributes, [](const node::Xattr& one) {
+    return one.name == node::kEtagAttribute || one.name == node::kChecksumAttribute ||
+           one.name == node::kPartsAttribute;
+  });
+}
+
+void set_labels(std::vector<node::Xattr>& attributes, const chunker::Etag& content, const ContentLabels& labels) {
+  remove_labels(attributes);
+  set_attribute(attributes, text_attribute(node::kEtagAttribute, to_hex(content) + " " + labels.etag));
+  if (!labels.parts.empty()) set_attribute(attributes, text_attribute(node::kPartsAttribute, labels.parts));
+  if (!labels.checksum) return;
+  const std::string text = labels.checksum->algorithm + " " + labels.checksum->value;
+  set_attribute(attributes, text_attribute(node::kChecksumAttribute, text));
+}
+
+std::string etag_of(const node::Inode& file) {
+  const std::string_view known = label_in(file, node::kEtagAttribute);
+  return known.empty() ? to_hex(file.etag) + "-1" : std::string(known);
+}
+
+bool has_derived_etag(const node::Inode& file) {
+  return etag_of(file).ends_with("-1") && label_in(file, node::kPartsAttribute).empty();
+}
+
+bool was_object(const node::Inode& file) {
+  return std::ranges::count(file.attributes.xattrs, node::kEtagAttribute, &node::Xattr::name) > 0;
+}
+
+std::optional<ObjectChecksum> checksum_of(const node::Inode& file) {
+  const std::string_view known = label_in(file, node::kChecksumAttribute);
+  const std::size_t space = known.find(' ');
+  if (space == std::string_view::npos) return std::nullopt;
+  ObjectChecksum checksum;
+  checksum.algorithm = std::string(known.substr(0, space));
+  checksum.value = std::string(known.substr(space + 1));
+  // Others can set any attribute of the file.
+  if (!make_checksum("x-amz-checksum-" + checksum.algorithm)) return std::nullopt;
+  return checksum;
+}
+
+ContentLabels labels_of(const node::Inode& file) {
+  ContentLabels labels;
+  labels.etag = etag_of(file);
+  labels.checksum = checksum_of(file);
+  labels.parts = label_in(file, node::kPartsAttribute);
+  return labels;
+}
+
+bool lists_etag(std::string_view list, const std::string& etag) {
+  return list == "*" || list == etag || list.find("\"" + etag + "\"") != std::string_view::npos;
+}
+
+void describe(const node::Inode& file, HttpResponse& response) {
+  bool typed = false;
+  for (const node::Xattr& xattr : node::valid_xattrs(file)) {
+    if (!xattr.name.starts_with(kPrefix)) continue;
+    const std::string name = xattr.name.substr(kPrefix.size());
+    // Others can set any attribute of the file.
+    const bool token = std::ranges::all_of(name, [](char c) { return c > ' ' && c < 127 && c != ':'; });
+    if (!is_kept_header(name) && !(name.starts_with(kUserMetadata) && token)) continue;
+    typed = typed || name == "content-type";
+    response.add(name, std::string(as_text(xattr.value)));
+  }
+  if (!typed) response.add("Content-Type", "binary/octet-stream");
+  if (const HttpFields tags = tags_of(file.attributes.xattrs); !tags.empty())
+    response.add("x-amz-tagging-count", std::to_string(tags.size()));
+  response.add("ETag", "\"" + etag_of(file) + "\"");
+  response.add("Last-Modified", http_date(file.attributes.modified));
+  response.add("Accept-Ranges", "bytes");
+}
+
+void describe(const ContentLabels& labels, HttpResponse& response) {
+  response.add("ETag", "\"" + labels.etag + "\"");
+  if (labels.checksum) describe(*labels.checksum, response);
+}
+
+std::vector<node::Xattr> implied_directory() { return {text_attribute(node::kImpliedAttribute, "1")}; }
+
+bool is_implied(const node::Inode& directory) {
+  return !text_in(directory.attributes.xattrs, node::kImpliedAttribute).empty();
+}
+
+}  // namespace vnetfs::gateway

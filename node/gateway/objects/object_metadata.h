@@ -1,0 +1,57 @@
+// What S3 stores with an object, kept as extended attributes of its file.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "node/gateway/objects/object_checksum.h"
+#include "node/model/schema/inode.h"
+
+namespace vnetfs::gateway {
+
+// True for standard headers that are kept with an object, such as "content-type".
+bool is_kept_header(std::string_view name);
+// The attributes for the headers of a request that are kept with an object, sorted by name. `too_large` if there are
+// too many, and `invalid_argument` if its tags are malformed.
+Result<std::vector<node::Xattr>> metadata_in(const HttpRequest& request);
+// Of an object that everyone may read if its bucket permits that: "public-read".
+inline constexpr std::string_view kAclAttribute = "user.s3.acl", kPublicRead = "public-read";
+// An attribute with a text, and the text of one; empty if there is no such attribute.
+node::Xattr text_attribute(std::string_view name, std::string_view text);
+std::string_view text_in(const std::vector<node::Xattr>& attributes, std::string_view name);
+
+// What clients of S3 know about the content of an object.
+struct ContentLabels {
+  std::string etag;  // without quotes
+  std::optional<ObjectChecksum> checksum;
+  std::string parts;  // as parts_text() returns them; empty if it was stored in one piece
+
+  ContentLabels() {}
+};
+// Stores them as attributes that are valid while the file has the content with this inner ETag.
+void set_labels(std::vector<node::Xattr>& attributes, const chunker::Etag& content, const ContentLabels& labels);
+void remove_labels(std::vector<node::Xattr>& attributes);
+// Adds the attribute, or replaces the one with the same name.
+void set_attribute(std::vector<node::Xattr>& attributes, node::Xattr attribute);
+
+// Without quotes: the MD5 of an object that was stored in one piece. A file that was changed by other means has another
+// ETag, with a hyphen, so that clients do not take it for an MD5.
+std::string etag_of(const node::Inode& file);
+// True for such a file and its copies.
+bool has_derived_etag(const node::Inode& file);
+// Whether the file was stored over HTTP, with this content or an earlier one.
+bool was_object(const node::Inode& file);
+std::optional<ObjectChecksum> checksum_of(const node::Inode& file);
+ContentLabels labels_of(const node::Inode& file);
+// Whether the value of a condition, a list of ETags or "*", contains this one.
+bool lists_etag(std::string_view list, const std::string& etag);
+// The header fields of a response that describe the file, or only its content.
+void describe(const node::Inode& file, HttpResponse& response);
+void describe(const ContentLabels& labels, HttpResponse& response);
+
+// A directory that was created only because an object's key contains its name disappears with its last object.
+std::vector<node::Xattr> implied_directory();
+bool is_implied(const node::Inode& directory);
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,105 @@
+#include "node/gateway/objects/object_path.h"
+
+#include <algorithm>
+
+#include "base/limits.h"
+#include "node/gateway/objects/escaped_name.h"
+#include "node/model/access/unfinished_uploads.h"
+#include "node/model/schema/path.h"
+#include "node/model/schema/snapshot.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::size_t kBucketNameMin = 3, kBucketNameMax = 63;
+
+// The longest name of a version, with its slash.
+constexpr std::size_t kVersionNameRoom = 40;
+
+std::string path_in(const std::string& directory, std::string_view reserved, std::string_view rest) {
+  return directory + std::string(reserved) + "/" + escaped_path(rest);
+}
+
+}  // namespace
+
+bool is_natural(std::string_view name) {
+  const bool reserved = name == kEscapedDirectory || name == kVersionsDirectory || name == node::kSnapshotsName ||
+                        name == node::kUploadsDirectory;
+  return !reserved && node::check_name(name).ok();
+}
+
+std::string natural_directories(std::string_view key) {
+  std::size_t begin = 0;
+  for (std::size_t end = key.find('/'); end != std::string_view::npos; end = key.find('/', begin)) {
+    if (!is_natural(key.substr(begin, end - begin))) break;
+    begin = end + 1;
+  }
+  return std::string(key.substr(0, begin));
+}
+
+std::vector<std::string> natural_prefixes(std::string_view key) {
+  const std::string longest = natural_directories(key);
+  std::vector<std::string> prefixes(1);
+  while (prefixes.back() != longest)
+    prefixes.push_back(longest.substr(0, longest.find('/', prefixes.back().size()) + 1));
+  return prefixes;
+}
+
+std::string snapshots_prefix(std::string_view key) {
+  const std::string prefix = natural_directories(key).append(node::kSnapshotsName).append("/");
+  return key.starts_with(prefix) ? prefix : std::string();
+}
+
+Result<std::string> path_of_bucket(const std::string& bucket) {
+  RETURN_IF_ERROR(node::check_name(bucket));
+  return "/" + bucket;
+}
+
+std::string KeyPaths::other_name(const std::string& path) const {
+  if (natural.empty()) return std::string();
+  const std::size_t name = natural.rfind('/') + 1;
+  if (path == natural) return escaped.substr(name);
+  std::string other = natural.substr(name);
+  for (auto up = std::ranges::count(std::string_view(escaped).substr(name), '/'); up > 0; --up) other.insert(0, "../");
+  return other;
+}
+
+Result<KeyPaths> paths_of(const std::string& bucket, const std::string& key) {
+  KeyPaths paths;
+  ASSIGN_OR_RETURN(paths.bucket, path_of_bucket(bucket));
+  if (key.empty()) return Error(Code::invalid_path, "a key must not be empty");
+  const std::string above = natural_directories(key), directory = paths.bucket + "/" + above;
+  const std::string rest = key.substr(above.size());
+  if (is_natural(rest)) paths.natural = directory + rest;
+  if (rest.empty()) paths.directory = directory.substr(0, directory.size() - 1);
+  paths.escaped = path_in(directory, kEscapedDirectory, rest);
+  paths.versions = path_in(directory, kVersionsDirectory, rest);
+  if (paths.versions.size() + kVersionNameRoom > kPathMax) return Error(Code::too_large, "the key is too long");
+  return paths;
+}
+
+std::string uploads_of(const std::string& bucket, std::string_view prefix) {
+  return ("/" + bucket + "/").append(prefix).append(node::kUploadsDirectory);
+}
+
+std::string escaped_path_of(const std::string& natural) {
+  const std::size_t name = natural.rfind('/') + 1;
+  return path_in(natural.substr(0, name), kEscapedDirectory, std::string_view(natural).substr(name));
+}
+
+bool is_bucket_name(std::string_view name) {
+  auto plain = [](char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'); };
+  auto allowed = [plain](char c) { return plain(c) || c == '.' || c == '-'; };
+  if (name.size() < kBucketNameMin || name.size() > kBucketNameMax) return false;
+  for (std::string_view pair : {"..", ".-", "-."})
+    if (name.find(pair) != std::string_view::npos) return false;
+  // An IP address would be ambiguous as a host name.
+  const bool address =
+      name.find_first_not_of("0123456789.") == std::string_view::npos && std::ranges::count(name, '.') == 3;
+  return std::ranges::all_of(name, allowed) && plain(name.front()) && plain(name.back()) && !address;
+}
+
+std::string parent_of(const std::string& path) { return path.substr(0, std::max<std::size_t>(path.rfind('/'), 1)); }
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,101 @@
+#include "node/gateway/objects/object_target.h"
+
+#include <algorithm>
+
+#include "node/gateway/objects/implied_directories.h"
+#include "node/gateway/objects/object_metadata.h"
+#include "node/model/protocol/other_name.h"
+
+namespace vnetfs::gateway {
+
+ObjectTarget::ObjectTarget(node::ClientParts& client, KeyPaths paths, FindVersioning versioning,
+                           ObjectConditions conditions)
+    : client_(client),
+      versions_(client, std::move(paths)),
+      versioning_(std::move(versioning)),
+      conditions_(std::move(conditions)),
+      path_(versions_.paths().natural.empty() ? versions_.paths().escaped : versions_.paths().natural) {}
+
+Task<Result<ObjectPlace>> ObjectTarget::locate(SymbolicLinks links) {
+  auto place = co_await locate_object(client_, versions_.paths(), links);
+  // A key that may only write can still create what does not exist.
+  if (place.is(Code::permission_denied) && conditions_.none_match == "*" && !conditions_.need_object()) {
+    place = ObjectPlace();
+    place->path = path_;
+  }
+  if (!place.ok()) co_return place;
+  path_ = place->path;
+  if (place->file) CO_RETURN_IF_ERROR(conditions_.check(place->file->inode));
+  lacks_object_ = !place->file && conditions_.need_object();
+  if (lacks_object_) co_return Code::precondition_failed;
+  co_return place;
+}
+
+Task<Status> ObjectTarget::check() {
+  if (conditions_.any()) CO_RETURN_IF_ERROR(co_await locate(SymbolicLinks::follow));
+  co_return Status();
+}
+
+// A file with the natural path may hide one with the escaped path, unless a condition has found that there is none.
+void ObjectTarget::name_other_path(node::Attributes& attributes) const {
+  std::erase_if(attributes.xattrs, [](const node::Xattr& one) { return one.name == node::kOtherNameAttribute; });
+  const KeyPaths& paths = versions_.paths();
+  if (paths.natural.empty() || (path_ == paths.natural && !conditional_)) return;
+  set_attribute(attributes.xattrs, text_attribute(node::kOtherNameAttribute, paths.other_name(path_)));
+}
+
+Task<Status> ObjectTarget::prepare(node::Change& change, node::Attributes& attributes) {
+  while (true) {
+    CO_ASSIGN_OR_RETURN(const Versioning versioning, co_await versioning_());
+    const bool versioned = versioning != Versioning::off;
+    conditional_ = versioned || conditions_.any();
+    change.only_if = node::Precondition();
+    if (!conditional_) {
+      name_other_path(attributes);
+      co_return Status();
+    }
+    const SymbolicLinks links = versioned ? SymbolicLinks::refuse : SymbolicLinks::follow;
+    CO_ASSIGN_OR_RETURN(const ObjectPlace place, co_await locate(links));
+    name_other_path(attributes);
+    change.only_if.absent = !place.file;
+    if (place.file) change.only_if.version = place.file->inode.version;
+    if (!versioned) co_return Status();
+    auto label = co_await versions_.prepare_replacement(place.file, versioning);
+    if (label.ok()) {
+      label_ = *label;
+      set_attribute(attributes.xattrs, label->attribute());
+      co_return Status();
+    }
+    if (!label.is(Code::precondition_failed)) co_return label.error();
+    CO_RETURN_IF_ERROR(co_await wait_to_repeat(client_.env, conflicts_++));
+  }
+}
+
+Task<Status> ObjectTarget::recover(Error error) {
+  if (error.is(Code::is_directory) && path_ != versions_.paths().escaped) {
+    path_ = versions_.paths().escaped;
+    co_return Status();
+  }
+  if (error.is(Code::not_found) || error.is(Code::not_directory))
+    co_return co_await make_directories_above(client_, path_, missing_++);
+  // The directory has given its name to a file meanwhile.
+  if (error.is(Code::exists) && !conditional_ && path_ == versions_.paths().escaped &&
+      !versions_.paths().natural.empty()) {
+    path_ = versions_.paths().natural;
+    co_return co_await wait_to_repeat(client_.env, conflicts_++);
+  }
+  if (!conditional_ || (!error.is(Code::precondition_failed) && !error.is(Code::exists))) co_return error;
+  if (error.is(Code::exists) && conditions_.none_match == "*") {
+    // The name may be that of a directory; but a key that may not read cannot find that out.
+    auto place = co_await locate_object(client_, versions_.paths(), SymbolicLinks::follow);
+    if (!place.ok() || place->file) co_return error;
+  }
+  co_return co_await wait_to_repeat(client_.env, conflicts_++);
+}
+
+Task<Status> ObjectTarget::finish() {
+  if (!label_ || !label_->null) co_return Status();
+  co_return co_await versions_.noncurrent().remove_nulls_before(*label_);
+}
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,50 @@
+// Decides where, and on which condition, the new content of an object is committed.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "node/gateway/objects/object_versions.h"
+
+namespace vnetfs::gateway {
+
+// The state of the bucket now.
+using FindVersioning = std::function<Task<Result<Versioning>>()>;
+
+class ObjectTarget {
+ public:
+  ObjectTarget(node::ClientParts& client, KeyPaths paths, FindVersioning versioning, ObjectConditions conditions);
+
+  // Where the object is expected to go.
+  const std::string& path() const { return path_; }
+  // Fails if a condition does not hold already, so that no content is transferred in vain.
+  Task<Status> check();
+
+  // The steps of one attempt to commit: prepare() sets the path, and adds to the change and the attributes; recover()
+  // removes the cause of a failure, or returns the error for the request; finish() follows the success.
+  Task<Status> prepare(node::Change& change, node::Attributes& attributes);
+  Task<Status> recover(Error error);
+  Task<Status> finish();
+
+  // Of the new version; empty unless versioning is enabled.
+  std::string version_id() const { return label_ && !label_->null ? label_->id() : std::string(); }
+  // Whether `precondition_failed` means that there is no object, although a condition needs one.
+  bool lacks_object() const { return lacks_object_; }
+
+ private:
+  Task<Result<ObjectPlace>> locate(SymbolicLinks links);
+  // Makes it a condition for a new file that the object does not exist under its other path.
+  void name_other_path(node::Attributes& attributes) const;
+
+  node::ClientParts& client_;
+  ObjectVersions versions_;
+  const FindVersioning versioning_;
+  const ObjectConditions conditions_;
+  std::string path_;
+  std::optional<VersionLabel> label_;
+  unsigned conflicts_ = 0, missing_ = 0;  // failed attempts
+  bool conditional_ = false;              // the last attempt depends on what was read
+  bool lacks_object_ = false;
+};
+
+}  // namespace vnetfs::gateway

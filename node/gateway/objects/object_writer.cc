@@ -1,0 +1,134 @@
+#include "node/gateway/objects/object_writer.h"
+
+#include <algorithm>
+
+namespace vnetfs::gateway {
+
+namespace {
+
+// With a smaller window, storing waits for the disks most of the time.
+constexpr std::size_t kStoreWindowMin = 8 * kMiB, kStoreWindowMax = 48 * kMiB, kStorePipeline = 16 * kMiB;
+// How often a store is repeated because other clients change the attributes of the file.
+constexpr unsigned kKeepTries = 20;
+
+}  // namespace
+
+node::StoreOptions object_options(node::ClientParts& client, std::optional<std::uint64_t> size) {
+  node::StoreOptions options;
+  options.attributes.modified = client.env.clock().wall_now().time_since_epoch().count();
+  options.change = client.names.change(client.timeout);
+  options.record_timeout = client.timeout;
+  options.window_bytes = std::clamp<std::uint64_t>(size.value_or(UINT64_MAX), kStoreWindowMin, kStoreWindowMax);
+  options.pipeline_bytes = kStorePipeline;
+  return options;
+}
+
+Task<Result<node::Inode>> ObjectWriter::store(std::string path, node::ByteSource& content, node::StoreOptions options) {
+  needed_ = options.window_bytes + options.pipeline_bytes;
+  node::Storer storer(client_.env, *this, client_.holders);
+  co_return co_await storer.store(std::move(path), content, std::move(options));
+}
+
+Task<Result<node::Inode>> ObjectWriter::join(std::string path, std::vector<node::SourceRange> ranges,
+                                             node::StoreOptions options) {
+  needed_ = options.window_bytes + options.pipeline_bytes;
+  node::Storer storer(client_.env, *this, client_.holders);
+  co_return co_await storer.join(std::move(path), std::move(ranges), std::move(options));
+}
+
+Task<Result<node::OpenedFile>> ObjectWriter::open(std::string path, Duration timeout) {
+  return files_.open(std::move(path), timeout);
+}
+
+Task<Result<node::Inode>> ObjectWriter::commit_to_target(node::Change change, node::Attributes& attributes, Send send) {
+  while (true) {
+    CO_RETURN_IF_ERROR(co_await target_->prepare(change, attributes));
+    auto stored = co_await send(target_->path(), change);
+    if (stored.ok()) {
+      CO_RETURN_IF_ERROR(co_await target_->finish());
+      co_return stored;
+    }
+    CO_RETURN_IF_ERROR(co_await target_->recover(stored.error()));
+  }
+}
+
+Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Change change, node::Attributes& attributes,
+                                                    Send send) {
+  set_attribute(attributes.xattrs, text_attribute(node::kOnlyThisNameAttribute, "1"));
+  if (target_) co_return co_await commit_to_target(std::move(change), attributes, std::move(send));
+  const node::Precondition wanted = change.only_if;
+  for (unsigned tries = 0;; ++tries) {
+    if (find_kept_) {
+      CO_ASSIGN_OR_RETURN(const KeptAttributes kept, co_await find_kept_());
+      if (wanted.absent && kept.version) co_return Code::exists;
+      if (wanted.version && wanted.version != kept.version) co_return Code::precondition_failed;
+      change.only_if.version = kept.version;
+      change.only_if.absent = !kept.version;
+      for (const node::Xattr& xattr : kept.xattrs) set_attribute(attributes.xattrs, xattr);
+    }
+    auto stored = co_await send(path, change);
+    const bool changed = stored.is(Code::precondition_failed) || stored.is(Code::exists);
+    if (changed && find_kept_ && tries < kKeepTries) continue;
+    if (!stored.is(Code::not_found)) co_return stored;
+    if (wanted.version) co_return Code::precondition_failed;
+    // The file was removed.
+    if (!change.only_if.version || tries >= kKeepTries) co_return stored;
+  }
+}
+
+Task<Result<node::Inode>> ObjectWriter::store_small(std::string path, ByteVector content, node::Attributes attributes,
+                                                    node::Change change) {
+  set_labels(attributes.xattrs, chunker::etag_of_inline(content), labels_());
+  Send send = [this, &content, &attributes](const std::string& to, const node::Change& terms) {
+    return files_.store_small(to, content, attributes, terms);
+  };
+  co_return co_await commit_with(path, std::move(change), attributes, std::move(send));
+}
+
+Task<Result<node::OpenedUpload>> ObjectWriter::open_upload(std::string path, std::uint8_t replicas, Duration timeout) {
+  if (!permit_) {
+    CO_ASSIGN_OR_RETURN(permit_, co_await memory_.acquire(client_, needed_));
+  }
+  while (true) {
+    if (target_) path = target_->path();
+    auto opened = co_await files_.open_upload(path, replicas, timeout);
+    if (opened.ok() || !target_) co_return opened;
+    CO_RETURN_IF_ERROR(co_await target_->recover(opened.error()));
+  }
+}
+
+Task<Result<node::Inode>> ObjectWriter::commit(std::string path, node::CommitOrder order, node::Change change) {
+  set_labels(order.attributes.xattrs, order.manifest.etag, labels_());
+  Send send = [this, &order](const std::string& to, const node::Change& terms) {
+    return files_.commit(to, order, terms);
+  };
+  co_return co_await commit_with(path, std::move(change), order.attributes, std::move(send));
+}
+
+Task<Status> ObjectWriter::renew_upload(node::UploadKey upload, Duration timeout) {
+  return files_.renew_upload(std::move(upload), timeout);
+}
+
+Task<Status> ObjectWriter::add_copies(node::UploadKey upload, std::vector<node::StoredCopies> copies,
+                                      Duration timeout) {
+  return files_.add_copies(std::move(upload), std::move(copies), timeout);
+}
+
+Task<Status> ObjectWriter::refer(node::UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) {
+  return files_.refer(std::move(upload), std::move(chunks), timeout);
+}
+
+Task<Result<node::Inode>> ObjectWriter::edit(std::string path, node::EditOrder order, node::Change change) {
+  return files_.edit(std::move(path), std::move(order), std::move(change));
+}
+
+Task<Status> ObjectWriter::abort_upload(node::UploadKey upload, Duration timeout) {
+  return files_.abort_upload(std::move(upload), timeout);
+}
+
+Task<Result<std::vector<std::optional<node::ChunkRecord>>>> ObjectWriter::find_chunks(std::vector<ChunkId> chunks,
+                                                                                      Duration timeout) {
+  return files_.find_chunks(std::move(chunks), timeout);
+}
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,73 @@
+// Gives a file its content, and its attributes in the same step.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "node/client/remote/client_parts.h"
+#include "node/client/transfer/storer.h"
+#include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/objects/object_metadata.h"
+#include "node/gateway/objects/object_target.h"
+
+namespace vnetfs::gateway {
+
+// Options for storing a new object. `size`: of its content, if it is known; small ones need less memory.
+node::StoreOptions object_options(node::ClientParts& client, std::optional<std::uint64_t> size);
+
+// What a file keeps when its content is replaced.
+struct KeptAttributes {
+  std::optional<std::uint64_t> version;  // of the file that has them; nothing if there is none
+  std::vector<node::Xattr> xattrs;
+
+  KeptAttributes() {}
+};
+
+// The metadata operations of one store.
+class ObjectWriter final : public node::MetadataClient {
+ public:
+  // `labels` is called when the content is complete. `memory`: bytes for objects that are stored in chunks.
+  ObjectWriter(node::ClientParts& client, SharedLimit& memory, std::function<ContentLabels()> labels)
+      : client_(client), files_(client.files), memory_(memory), labels_(std::move(labels)) {}
+
+  // For an object of S3: the target replaces the path and the conditions of the store, and creates directories. It must
+  // outlive the writer.
+  void use_target(ObjectTarget& target) { target_ = &target; }
+  // `find` is called before the content is committed, and again if the file has changed until then.
+  using FindKept = std::function<Task<Result<KeptAttributes>>()>;
+  void keep_attributes(FindKept find) { find_kept_ = std::move(find); }
+
+  Task<Result<node::Inode>> store(std::string path, node::ByteSource& content, node::StoreOptions options);
+  // The same with ranges of other files as the content, by reference.
+  Task<Result<node::Inode>> join(std::string path, std::vector<node::SourceRange> ranges, node::StoreOptions options);
+
+  Task<Result<node::OpenedFile>> open(std::string path, Duration timeout) override;
+  Task<Result<node::Inode>> store_small(std::string path, ByteVector content, node::Attributes attributes,
+                                        node::Change change) override;
+  Task<Result<node::OpenedUpload>> open_upload(std::string path, std::uint8_t replicas, Duration timeout) override;
+  Task<Status> renew_upload(node::UploadKey upload, Duration timeout) override;
+  Task<Status> add_copies(node::UploadKey upload, std::vector<node::StoredCopies> copies, Duration timeout) override;
+  Task<Status> refer(node::UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) override;
+  Task<Result<node::Inode>> commit(std::string path, node::CommitOrder order, node::Change change) override;
+  Task<Result<node::Inode>> edit(std::string path, node::EditOrder order, node::Change change) override;
+  Task<Status> abort_upload(node::UploadKey upload, Duration timeout) override;
+  Task<Result<std::vector<std::optional<node::ChunkRecord>>>> find_chunks(std::vector<ChunkId> chunks,
+                                                                          Duration timeout) override;
+
+ private:
+  // These repeat `send` while other clients interfere.
+  using Send = std::function<Task<Result<node::Inode>>(const std::string& path, const node::Change&)>;
+  Task<Result<node::Inode>> commit_with(std::string path, node::Change change, node::Attributes& attributes, Send send);
+  Task<Result<node::Inode>> commit_to_target(node::Change change, node::Attributes& attributes, Send send);
+
+  node::ClientParts& client_;
+  node::MetadataClient& files_;
+  SharedLimit& memory_;
+  std::size_t needed_ = 0;  // bytes of memory
+  std::unique_ptr<KeyPermit> permit_;
+  const std::function<ContentLabels()> labels_;
+  ObjectTarget* target_ = nullptr;
+  FindKept find_kept_;
+};
+
+}  // namespace vnetfs::gateway

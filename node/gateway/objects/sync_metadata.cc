@@ -1,0 +1,66 @@
+#include "node/gateway/objects/sync_metadata.h"
+
+#include <algorithm>
+
+#include "node/client/transfer/file_reader.h"
+#include "node/gateway/http/digest.h"
+#include "node/gateway/objects/object_metadata.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+// Both clients wait five minutes for a response.
+constexpr std::uint64_t kHashedFileMax = 4 * kGiB;
+constexpr std::uint64_t kHashedAtOnce = 8 * kMiB;
+constexpr std::size_t kKnownMd5sMax = 16'384;
+
+Task<Result<ByteVector>> compute_md5(node::ClientParts& client, const node::OpenedFile& file) {
+  node::FileReader reader(client.env, client.files, client.holders, file);
+  const auto md5 = make_md5();
+  for (std::uint64_t offset = 0; offset < file.inode.size; offset += kHashedAtOnce) {
+    CO_ASSIGN_OR_RETURN(const Buffer bytes, co_await reader.read(offset, kHashedAtOnce));
+    auto hash = [&md5, &bytes] {
+      md5->update(bytes.view());
+      return true;
+    };
+    co_await client.env.pool().run(hash);
+  }
+  co_return md5->finish();
+}
+
+}  // namespace
+
+Task<Result<ByteVector>> SyncMetadata::find_md5(node::ClientParts& client, TransferLimits& limits,
+                                                const node::OpenedFile& file) {
+  if (file.inode.size <= kInlineMax) co_return co_await compute_md5(client, file);
+  const auto content = std::pair(file.inode.id, file.inode.etag);
+  if (const auto known = known_.find(content); known != known_.end()) co_return known->second;
+  CO_ASSIGN_OR_RETURN(const auto permit, co_await limits.downloads.acquire(client, 1));
+  CO_ASSIGN_OR_RETURN(ByteVector md5, co_await compute_md5(client, file));
+  if (known_.size() >= kKnownMd5sMax) known_.erase(known_.begin());
+  known_[content] = md5;
+  co_return md5;
+}
+
+Task<Status> SyncMetadata::add(const HttpRequest& request, node::ClientParts& client, TransferLimits& limits,
+                               const node::OpenedFile& file, HttpResponse& response) {
+  // s3cmd does not name itself.
+  const std::string_view agent = request.header("user-agent");
+  const bool rclone = agent.starts_with("rclone/");
+  if (request.method != "HEAD" || (!rclone && !agent.empty())) co_return Status();
+  const std::string name = rclone ? "x-amz-meta-md5chksum" : "x-amz-meta-s3cmd-attrs";
+  // Reading all other files would make each synchronization of a tree as slow as its transfer.
+  const std::uint64_t size_max = was_object(file.inode) ? kHashedFileMax : kInlineMax;
+  const bool present = std::ranges::count(response.headers, name, &HttpField::name) > 0;
+  if (present || !has_derived_etag(file.inode) || file.inode.size == 0 || file.inode.size > size_max)
+    co_return Status();
+  auto md5 = co_await find_md5(client, limits, file);
+  if (md5.is(Code::not_found) || md5.is(Code::stale))
+    co_return Error(Code::busy, "the object was replaced while it was read; try again");
+  if (!md5.ok()) co_return md5.error();
+  response.add(name, rclone ? to_base64(*md5) : "md5:" + to_hex(*md5));
+  co_return Status();
+}
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,27 @@
+// rclone and s3cmd compare files by the MD5 in an object's ETag or in metadata of their own, and without one by size
+// alone. A file that was written by other means than S3 has neither, so its MD5 is computed when they ask for it.
+#pragma once
+
+#include <map>
+#include <utility>
+
+#include "node/client/remote/client_parts.h"
+#include "node/gateway/http/http_message.h"
+#include "node/gateway/http/transfer_limits.h"
+
+namespace vnetfs::gateway {
+
+class SyncMetadata {
+ public:
+  // Adds the metadata with the MD5 to the response if it is to a HEAD request of such a client, and the file is small
+  // or was an object before its content changed.
+  Task<Status> add(const HttpRequest& request, node::ClientParts& client, TransferLimits& limits,
+                   const node::OpenedFile& file, HttpResponse& response);
+
+ private:
+  Task<Result<ByteVector>> find_md5(node::ClientParts& client, TransferLimits& limits, const node::OpenedFile& file);
+
+  std::map<std::pair<Id, chunker::Etag>, ByteVector> known_;  // MD5s of large files, by inode and content
+};
+
+}  // namespace vnetfs::gateway

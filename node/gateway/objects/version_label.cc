@@ -1,0 +1,58 @@
+#include "node/gateway/objects/version_label.h"
+
+#include <charconv>
+
+#include "node/gateway/objects/object_metadata.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::size_t kLabelDigits = 16;
+constexpr std::string_view kNullEnding = "-null", kMarkerEnding = " marker";
+
+std::string label_digits(std::uint64_t number) {
+  std::string digits(kLabelDigits, '0');
+  for (auto digit = digits.rbegin(); number != 0; ++digit, number /= 16) *digit = "0123456789abcdef"[number % 16];
+  return digits;
+}
+
+std::string label_text(const VersionLabel& label) { return label.name().append(label.marker ? kMarkerEnding : ""); }
+
+}  // namespace
+
+std::string VersionLabel::name() const {
+  return label_digits(~sequence).append(label_digits(random)).append(null ? kNullEnding : "");
+}
+
+node::Xattr VersionLabel::attribute() const { return text_attribute(kVersionAttribute, label_text(*this)); }
+
+std::optional<VersionLabel> parse_version_label(std::string_view text) {
+  if (text.size() < 2 * kLabelDigits) return std::nullopt;
+  VersionLabel label;
+  const char* digits = text.data();
+  std::from_chars(digits, digits + kLabelDigits, label.sequence, 16);
+  std::from_chars(digits + kLabelDigits, digits + 2 * kLabelDigits, label.random, 16);
+  label.sequence = ~label.sequence;
+  label.null = text.substr(2 * kLabelDigits).starts_with(kNullEnding);
+  label.marker = text.ends_with(kMarkerEnding);
+  return label_text(label) == text ? std::optional(label) : std::nullopt;
+}
+
+std::optional<VersionLabel> label_of(const node::Inode& file) {
+  return parse_version_label(text_in(file.attributes.xattrs, kVersionAttribute));
+}
+
+std::string version_id_of(const node::Inode& file) {
+  const auto label = label_of(file);
+  return label ? label->id() : std::string(kNullVersion);
+}
+
+bool is_delete_marker(const node::Inode& file) { return label_of(file).value_or(VersionLabel()).marker; }
+
+bool is_version_id(std::string_view text) {
+  const auto label = parse_version_label(text);
+  return text == kNullVersion || (label && label->id() == text);
+}
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,42 @@
+// What identifies a version of an object: an attribute of its file, and its name among the noncurrent versions.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "node/model/schema/inode.h"
+#include "node/model/schema/object_names.h"
+
+namespace vnetfs::gateway {
+
+enum class Versioning { off, enabled, suspended };
+// Of a bucket: "Enabled" or "Suspended".
+inline constexpr std::string_view kVersioningAttribute = "user.s3.versioning";
+using node::kVersionAttribute;
+// The id of the version that was stored while versioning was not enabled.
+inline constexpr std::string_view kNullVersion = "null";
+
+struct VersionLabel {
+  std::uint64_t sequence = 0;  // greater for later versions of a key
+  std::uint64_t random = 0;
+  bool null = false;
+  bool marker = false;  // a delete marker
+
+  // Names of later versions are less.
+  std::string name() const;
+  std::string id() const { return null ? std::string(kNullVersion) : name(); }
+  node::Xattr attribute() const;
+  bool operator==(const VersionLabel&) const = default;
+};
+
+// Reads a name, or the text of the attribute. Nothing if it is malformed.
+std::optional<VersionLabel> parse_version_label(std::string_view text);
+// Nothing for a file that was stored without versioning, or by other means. It is the null version.
+std::optional<VersionLabel> label_of(const node::Inode& file);
+std::string version_id_of(const node::Inode& file);
+bool is_delete_marker(const node::Inode& file);
+bool is_version_id(std::string_view text);
+
+}  // namespace vnetfs::gateway

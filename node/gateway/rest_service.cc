@@ -1,0 +1,233 @@
+#include "node/gateway/rest_service.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "node/gateway/directory_page.h"
+#include "node/gateway/http/uri.h"
+#include "node/gateway/objects/download.h"
+#include "node/gateway/objects/file_changes.h"
+#include "node/gateway/objects/object_body.h"
+#include "node/gateway/objects/object_metadata.h"
+#include "node/gateway/objects/object_writer.h"
+#include "node/gateway/objects/store_conditions.h"
+#include "node/gateway/webdav/webdav.h"
+#include "node/model/access/rights.h"
+#include "node/model/access/s3_secret.h"
+#include "node/model/schema/path.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::array<std::pair<std::string_view, std::string_view>, 16> kTypes = {{{".css", "text/css"},
+                                                                                   {".csv", "text/csv"},
+                                                                                   {".gif", "image/gif"},
+                                                                                   {".htm", "text/html"},
+                                                                                   {".html", "text/html"},
+                                                                                   {".jpeg", "image/jpeg"},
+                                                                                   {".jpg", "image/jpeg"},
+                                                                                   {".js", "text/javascript"},
+                                                                                   {".json", "application/json"},
+                                                                                   {".md", "text/markdown"},
+                                                                                   {".mp4", "video/mp4"},
+                                                                                   {".pdf", "application/pdf"},
+                                                                                   {".png", "image/png"},
+                                                                                   {".svg", "image/svg+xml"},
+                                                                                   {".txt", "text/plain"},
+                                                                                   {".webp", "image/webp"}}};
+
+struct Credentials {
+  std::string id;
+  std::string password;               // the secret for S3
+  std::optional<net::Secret> secret;  // or that of the access key itself
+
+  Credentials() {}
+};
+
+std::optional<Credentials> credentials_in(const HttpRequest& request) {
+  constexpr std::string_view kBasic = "Basic ", kBearer = "Bearer ";
+  const std::string_view header = request.header("authorization");
+  Credentials credentials;
+  if (header.starts_with(kBearer)) {
+    credentials.password = std::string(header.substr(kBearer.size()));
+  } else if (header.starts_with(kBasic)) {
+    const auto decoded = from_base64(header.substr(kBasic.size()));
+    if (!decoded) return std::nullopt;
+    const std::string_view text = as_text(*decoded);
+    const std::size_t colon = std::min(text.find(':'), text.size());
+    credentials.id = std::string(text.substr(0, colon));
+    credentials.password = std::string(text.substr(std::min(colon + 1, text.size())));
+  }
+  if (auto key = node::AccessKeyText::parse(credentials.password); key.ok()) {
+    credentials.id = key->id();
+    credentials.secret = key->secret;
+  }
+  if (credentials.id.empty()) return std::nullopt;
+  return credentials;
+}
+
+bool prove(const Credentials& credentials, const net::AccessKey& key) {
+  if (credentials.secret) return *credentials.secret == key.secret;
+  return equal_constant_time(as_bytes(credentials.password), as_bytes(node::s3_secret_of(key.secret)));
+}
+
+// The path in its only spelling. A slash at the end stays: it names a directory.
+Result<std::string> plain_path(const std::string& text) {
+  ASSIGN_OR_RETURN(const node::Path path, node::Path::parse(text));
+  return path.to_string() + (path.directory && !path.root() ? "/" : "");
+}
+
+Reply ask_for_credentials() {
+  Reply reply(401);
+  reply.head.add("WWW-Authenticate", "Basic realm=\"VortexNetFS\", charset=\"UTF-8\"");
+  reply.body = "an access key is required: its id as user name, and its S3 secret as password\n";
+  return reply;
+}
+
+// Files that were not stored with a type get one by their name.
+void guess_type(const std::string& path, HttpResponse& response) {
+  for (HttpField& field : response.headers) {
+    if (field.name != "Content-Type") continue;
+    for (const auto& [ending, type] : kTypes)
+      if (path.ends_with(ending)) field.value = std::string(type);
+  }
+}
+
+Task<Reply> remove_path(const HttpRequest& request, node::ClientParts& client, DavGuard& guard, std::string path) {
+  if (path == "/") co_return refuse(s3::kMethodNotAllowed);
+  Reply locked = co_await guard.check(path, DavChange::name);
+  if (locked.error) co_return locked;
+  if (path.ends_with('/')) {
+    locked = co_await guard.check_below(path);
+    if (locked.error) co_return locked;
+    if (has_conditions(request)) {
+      auto directory = co_await client.names.stat(path, true, client.timeout);
+      if (!directory.ok()) co_return explain(directory.error(), s3::kNoSuchKey);
+      if (!conditions_hold(request, *directory)) co_return refuse(s3::kPreconditionFailed);
+    }
+    auto removed = co_await client.names.remove_tree(std::move(path), client.timeout);
+    if (!removed.ok()) co_return explain(removed.error(), s3::kNoSuchKey);
+    co_return Reply(204);
+  }
+  node::Precondition only_if;
+  Reply refused = co_await read_store_conditions(request, client, path, only_if);
+  if (refused.error) co_return refused;
+  Status removed = co_await remove_file(client, std::move(path), std::move(only_if));
+  if (removed.is(Code::is_directory))
+    co_return refuse(s3::kInvalidRequest, "this is a directory: add a slash to remove it with all its contents");
+  if (!removed.ok()) co_return explain(removed.error(), s3::kNoSuchKey);
+  co_return Reply(204);
+}
+
+}  // namespace
+
+Task<Reply> RestService::get(HttpConnection& http, node::ClientParts& client, std::string path) {
+  auto file = co_await client.files.open(path, client.timeout);
+  const bool directory = file.is(Code::is_directory) || (file.ok() && file->inode.type == node::FileType::directory);
+  if (directory && path.ends_with('/')) co_return co_await send_directory(http, client, std::move(path));
+  if (directory) {
+    Reply reply(301);
+    reply.head.add("Location", uri_encode(path, Slashes::keep) + "/");
+    co_return reply;
+  }
+  if (!file.ok()) co_return explain(file.error(), s3::kNoSuchKey);
+  if (file->inode.type != node::FileType::regular) co_return refuse(s3::kInvalidRequest, "this is not a regular file");
+  HttpResponse response;
+  describe(file->inode, response);
+  guess_type(path, response);
+  DownloadOptions options;
+  options.plain_http = true;
+  co_return co_await send_file(http, client, limits_, std::move(*file), std::move(response), options);
+}
+
+Task<Reply> RestService::put(HttpConnection& http, node::ClientParts& client, DavGuard& guard, std::string path) {
+  // A client that resumes an upload would replace the file with its end.
+  if (!http.request().header("content-range").empty())
+    co_return refuse(s3::kInvalidRequest, "a file can only be stored as a whole, without Content-Range");
+  Reply locked = co_await guard.check(path, DavChange::content);
+  if (locked.error) co_return locked;
+  const ChunkSignatures none;
+  ObjectBody body(http, none);
+  node::StoreOptions options = object_options(client, body.size());
+  Reply refused = co_await read_store_conditions(http.request(), client, path, options.change.only_if);
+  if (refused.error) co_return refused;
+  auto metadata = metadata_in(http.request());
+  if (!metadata.ok()) co_return refuse_metadata(metadata.error());
+  options.attributes.xattrs = std::move(*metadata);
+  auto labels = [&body] { return body.labels(); };
+  ObjectWriter writer(client, limits_.uploads, labels);
+  writer.keep_attributes(guard.kept_attributes(path));
+  auto stored = co_await writer.store(std::move(path), body, std::move(options));
+  if (body.refused()) co_return refuse(*body.refused());
+  if (stored.is(Code::not_found)) co_return refuse(s3::kNoParent);
+  if (!stored.ok()) co_return explain(stored.error(), s3::kNoSuchKey);
+  const bool created = stored->attributes.born == stored->attributes.changed;
+  Reply reply(created ? 201 : 204);
+  reply.head.add("ETag", "\"" + body.labels().etag + "\"");
+  co_return reply;
+}
+
+Task<Reply> RestService::store_body(HttpConnection& http, node::ClientParts& client, net::AccessKey key,
+                                    std::string path) {
+  const auto plain = plain_path(path);
+  if (!plain.ok()) co_return refuse(s3::kInvalidRequest, std::string(plain.error().message()));
+  DavGuard guard(client, find_, key.rights, IfHeader());
+  co_return co_await put(http, client, guard, *plain);
+}
+
+Task<Result<RestService::Authenticated>> RestService::authenticate(HttpConnection& http) {
+  const auto credentials = credentials_in(http.request());
+  if (!credentials) co_return Code::permission_denied;
+  auto key = co_await keys_.find(credentials->id, http.stream().peer().host);
+  const bool wrong = key.is(Code::not_found) || (key.ok() && !prove(*credentials, *key));
+  if (wrong) co_return Code::permission_denied;
+  if (!key.ok()) co_return key.error();
+  Authenticated caller;
+  caller.id = credentials->id;
+  caller.key = std::move(*key);
+  co_return caller;
+}
+
+Task<bool> RestService::may_read_everything(HttpConnection& http) {
+  auto caller = co_await authenticate(http);
+  if (!caller.ok()) co_return false;
+  const auto* rights = dynamic_cast<const node::Rights*>(caller->key.rights.get());
+  co_return rights && rights->allow(node::Permission::read, "/");
+}
+
+Task<Reply> RestService::answer(HttpConnection& http) {
+  const HttpRequest& request = http.request();
+  auto caller = co_await authenticate(http);
+  if (caller.is(Code::permission_denied)) co_return ask_for_credentials();
+  if (!caller.ok()) co_return explain(caller.error(), s3::kInvalidAccessKeyId);
+  http.set_authenticated(caller->id, is_administrator(caller->key));
+  auto client = co_await keys_.client(caller->id, caller->key.secret);
+  if (!client.ok()) co_return explain(client.error(), s3::kInvalidAccessKeyId);
+  node::ClientParts& parts = (*client)->parts;
+  http.set_user(caller->id);
+  const auto path = plain_path(request.path);
+  if (!path.ok()) co_return refuse(s3::kInvalidRequest, std::string(path.error().message()));
+  if (request.method == "GET" || request.method == "HEAD") co_return co_await get(http, parts, *path);
+  auto condition = parse_if(request.header("if"));
+  if (!condition.ok()) co_return refuse(s3::kInvalidRequest, std::string(condition.error().message()));
+  DavGuard guard(parts, find_, caller->key.rights, std::move(*condition));
+  if (request.method == "PUT") co_return co_await put(http, parts, guard, *path);
+  if (request.method == "DELETE") co_return co_await remove_path(request, parts, guard, *path);
+  if (is_webdav(request.method)) co_return co_await answer_webdav(http, parts, limits_, guard, *path);
+  co_return refuse(s3::kMethodNotAllowed);
+}
+
+Task<void> RestService::serve(HttpConnection& http) {
+  Reply reply = co_await answer(http);
+  if (reply.sent) co_return;
+  if (reply.error) reply.body = reply.message + "\n";
+  const bool typed =
+      std::ranges::find(reply.head.headers, "Content-Type", &HttpField::name) != reply.head.headers.end();
+  if (!reply.body.empty() && !typed) reply.head.add("Content-Type", "text/plain; charset=utf-8");
+  Status sent = co_await http.respond(std::move(reply.head), std::move(reply.body));
+  if (!sent.ok()) http.close();
+}
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,38 @@
+// Files for people, browsers and scripts: GET, HEAD, PUT and DELETE on their paths, with an access key as Basic or
+// Bearer credentials.
+#pragma once
+
+#include "node/gateway/http/key_clients.h"
+#include "node/gateway/s3/s3_request.h"
+#include "node/gateway/webdav/dav_locks.h"
+
+namespace vnetfs::gateway {
+
+class RestService {
+ public:
+  // The arguments must outlive it.
+  RestService(KeyClients& keys, TransferLimits& limits, FindFile find)
+      : keys_(keys), limits_(limits), find_(std::move(find)) {}
+  Task<void> serve(HttpConnection& http);
+  // Whether the request has the credentials of such an access key.
+  Task<bool> may_read_everything(HttpConnection& http);
+  // Like PUT, for a caller that was authenticated in another way.
+  Task<Reply> store_body(HttpConnection& http, node::ClientParts& client, net::AccessKey key, std::string path);
+
+ private:
+  struct Authenticated {
+    std::string id;
+    net::AccessKey key;
+  };
+  // `permission_denied` without valid credentials.
+  Task<Result<Authenticated>> authenticate(HttpConnection& http);
+  Task<Reply> answer(HttpConnection& http);
+  Task<Reply> get(HttpConnection& http, node::ClientParts& client, std::string path);
+  Task<Reply> put(HttpConnection& http, node::ClientParts& client, DavGuard& guard, std::string path);
+
+  KeyClients& keys_;
+  TransferLimits& limits_;
+  const FindFile find_;
+};
+
+}  // namespace vnetfs::gateway

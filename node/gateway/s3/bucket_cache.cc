@@ -1,0 +1,71 @@
+#include "node/gateway/s3/bucket_cache.h"
+
+#include <algorithm>
+
+#include "node/gateway/objects/bucket_directories.h"
+#include "node/gateway/objects/object_metadata.h"
+#include "node/gateway/objects/object_path.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr Duration kSettingsKnownFor = milliseconds(400);
+// Clocks may run at different speeds.
+constexpr Duration kSettingsSpread = kSettingsKnownFor * 5 / 4;
+constexpr std::size_t kSettingsKnownMax = 1024;
+constexpr std::size_t kSettingLookupsAtOnce = 32;
+
+// Others can set any attribute; what is malformed has no effect.
+void read_settings(node::Inode directory, BucketSettings& into) {
+  const std::vector<node::Xattr>& attributes = directory.attributes.xattrs;
+  if (auto cors = read_cors_rules(text_in(attributes, kCorsAttribute)); cors.ok()) into.cors = std::move(*cors);
+  const auto lifecycle = read_lifecycle_rules(split_lifecycle(text_in(attributes, kLifecycleAttribute)).xml);
+  if (lifecycle.ok()) into.lifecycle = *lifecycle;
+  const std::string_view versioning = text_in(attributes, kVersioningAttribute);
+  if (versioning == "Enabled") into.versioning = Versioning::enabled;
+  if (versioning == "Suspended") into.versioning = Versioning::suspended;
+  into.directory = std::move(directory);
+}
+
+}  // namespace
+
+BucketCache::BucketCache(Env& env, FindFile find)
+    : env_(env), find_(std::move(find)), lookups_(env.loop(), kSettingLookupsAtOnce) {}
+
+Task<Result<BucketCache::Settings>> BucketCache::find(std::string bucket) {
+  auto known = known_.find(bucket);
+  if (known != known_.end() && env_.now() - known->second.asked < kSettingsKnownFor) co_return known->second.settings;
+  auto settings = std::make_shared<BucketSettings>();
+  const auto path = path_of_bucket(bucket);
+  if (!path.ok()) co_return Settings(settings);
+  CO_ASSIGN_OR_RETURN(const Permit permit, co_await lookups_.acquire(1));
+  const Instant asked = env_.now();
+  // With the slash, a symbolic link is followed.
+  auto directory = co_await find_(*path + "/");
+  if (!directory.ok() && !is_absent(directory.error())) co_return directory.error();
+  if (directory.ok()) read_settings(std::move(*directory), *settings);
+  if (known_.size() >= kSettingsKnownMax) {
+    auto by_age = [](const auto& a, const auto& b) { return a.second.asked < b.second.asked; };
+    known_.erase(std::ranges::min_element(known_, by_age));
+  }
+  Known& entry = known_[std::move(bucket)];
+  entry.settings = settings;
+  entry.asked = asked;
+  co_return entry.settings;
+}
+
+Task<Result<Versioning>> BucketCache::versioning(std::string bucket) {
+  CO_ASSIGN_OR_RETURN(const Settings settings, co_await find(std::move(bucket)));
+  co_return settings->versioning;
+}
+
+Task<Status> BucketCache::wait_for_all_nodes() { return sleep_for(env_, kSettingsSpread); }
+
+Task<Status> BucketCache::probe() {
+  CO_ASSIGN_OR_RETURN(const Permit permit, co_await lookups_.acquire(1));
+  CO_RETURN_IF_ERROR(co_await find_("/"));
+  co_return Status();
+}
+
+}  // namespace vnetfs::gateway

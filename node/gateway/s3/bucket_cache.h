@@ -1,0 +1,52 @@
+// The settings of buckets. They are read with the rights of the node, and kept for a moment. A request that changes
+// them waits for longer than that before it responds, so that all nodes apply them to the requests that follow.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+
+#include "base/env.h"
+#include "base/semaphore.h"
+#include "node/gateway/objects/real_path.h"
+#include "node/gateway/objects/version_label.h"
+#include "node/gateway/s3/cors.h"
+#include "node/gateway/s3/lifecycle_rules.h"
+
+namespace vnetfs::gateway {
+
+// The defaults if there is no such bucket.
+struct BucketSettings {
+  node::Inode directory;
+  Versioning versioning = Versioning::off;
+  std::vector<CorsRule> cors;
+  std::vector<LifecycleRule> lifecycle;
+
+  BucketSettings() {}
+};
+
+class BucketCache {
+ public:
+  using Settings = std::shared_ptr<const BucketSettings>;
+  BucketCache(Env& env, FindFile find);
+
+  Task<Result<Settings>> find(std::string bucket);
+  Task<Result<Versioning>> versioning(std::string bucket);
+  // Returns when no node uses settings any more that it has read before this call.
+  Task<Status> wait_for_all_nodes();
+  // Fails if this node cannot read the root directory now.
+  Task<Status> probe();
+
+ private:
+  struct Known {
+    Settings settings;
+    Instant asked;
+  };
+
+  Env& env_;
+  const FindFile find_;
+  Semaphore lookups_;
+  std::map<std::string, Known> known_;
+};
+
+}  // namespace vnetfs::gateway

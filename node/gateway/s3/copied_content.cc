@@ -1,0 +1,52 @@
+#include "node/gateway/s3/copied_content.h"
+
+#include <algorithm>
+
+#include "base/yield.h"
+#include "node/client/transfer/joined_ranges.h"
+#include "node/gateway/s3/slow_response.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::uint64_t kCopiedContentMax = 5 * kGiB;
+// Copying more than this gets a slow response.
+constexpr std::uint64_t kLongCopy = 64 * kMiB;
+// Before other requests are served again.
+constexpr std::size_t kCopiedAtOnce = 256 * kKiB;
+
+// Reads at the pace of other requests, since holes arrive without any wait, and only while the client is there.
+class CopiedContent final : public node::ByteSource {
+ public:
+  CopiedContent(node::ClientParts& client, node::SourceRange range, const SlowResponse& response)
+      : loop_(client.env.loop()),
+        ranges_(client.env, client.files, client.holders, std::vector(1, std::move(range)), client.timeout),
+        response_(response) {}
+  Task<Result<node::Piece>> read(MutableBytes room) override {
+    co_await yield(loop_);
+    if (response_.client_gone()) co_return Error(Code::closed, "the client closed the connection");
+    co_return co_await ranges_.read(room.first(std::min(room.size(), kCopiedAtOnce)));
+  }
+
+ private:
+  Loop& loop_;
+  node::JoinedRanges ranges_;
+  const SlowResponse& response_;
+};
+
+}  // namespace
+
+Task<Reply> copy_content(S3Request& at, node::SourceRange range, std::string algorithm, StoreCopy store) {
+  if (range.length > kCopiedContentMax)
+    co_return refuse(s3::kInvalidRequest, "a request can copy at most 5 GiB; copy the object in smaller parts");
+  SlowResponse response(at.client.env, at.http);
+  CopiedContent content(at.client, range, response);
+  ObjectChecksum checksum;
+  checksum.algorithm = std::move(algorithm);
+  HashedSource hashed(content, std::move(checksum));
+  if (range.length > kLongCopy) co_return co_await response.send(store(hashed));
+  co_return co_await store(hashed);
+}
+
+}  // namespace vnetfs::gateway

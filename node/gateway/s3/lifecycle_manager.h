@@ -1,0 +1,40 @@
+// Has the lifecycle rules of all buckets applied regularly. Every gateway runs one; the first that finds a bucket due
+// records that in the bucket, and makes the pass.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "base/metrics.h"
+#include "node/gateway/http/key_clients.h"
+#include "node/gateway/s3/bucket_cache.h"
+
+namespace vnetfs::gateway {
+
+class LifecycleManager {
+ public:
+  // The next names in the root directory; none at its end.
+  using ListRoot = std::function<Task<Result<std::vector<std::string>>>(std::string after)>;
+  // The arguments must outlive it. `day`: the length of one, which is shorter in tests.
+  LifecycleManager(Env& env, Metrics& metrics, KeyClients& keys, BucketCache& buckets, ListRoot list, Duration day);
+  // Until it is cancelled.
+  Task<void> run();
+
+ private:
+  struct Visit;
+  Task<Status> visit_all();
+  Task<Status> visit(std::string bucket);
+  Task<Status> record_pass(Visit& visit, const node::Inode& directory);
+  Task<Result<Versioning>> confirm(Visit& visit);
+  Counter& expired(const char* kind);
+
+  Env& env_;
+  Metrics& metrics_;
+  KeyClients& keys_;
+  BucketCache& buckets_;
+  const ListRoot list_;
+  const Duration day_, period_;
+  Counter& failures_;
+};
+
+}  // namespace vnetfs::gateway

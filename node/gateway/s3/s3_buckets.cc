@@ -1,0 +1,170 @@
+// Operations on buckets, except listing their objects.
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <set>
+
+#include "node/gateway/http/dates.h"
+#include "node/gateway/http/xml.h"
+#include "node/gateway/objects/implied_directories.h"
+#include "node/gateway/objects/key_walk.h"
+#include "node/gateway/objects/noncurrent_versions.h"
+#include "node/gateway/objects/object_metadata.h"
+#include "node/gateway/objects/object_path.h"
+#include "node/gateway/s3/publication.h"
+#include "node/gateway/s3/s3_request.h"
+#include "node/model/access/rights.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::uint32_t kBucketPage = 1000, kEmptinessPage = 16;
+constexpr S3Error kBucketAlreadyExists{"BucketAlreadyExists", 409, "The name is that of a file or of another bucket"};
+
+struct Bucket {
+  std::string name;
+  std::int64_t created = 0;
+};
+
+// The buckets that a key can use without reading the root.
+std::set<std::string> granted_buckets(const net::AccessRights* rights) {
+  std::set<std::string> names;
+  const auto* known = dynamic_cast<const node::Rights*>(rights);
+  if (!known) return names;
+  for (const node::AccessRule& rule : known->rules()) {
+    const std::string name = rule.prefix.substr(1, rule.prefix.find('/', 1) - 1);
+    if (!name.empty()) names.insert(name);
+  }
+  return names;
+}
+
+Task<Result<std::vector<Bucket>>> find_buckets(S3Request& at) {
+  std::vector<Bucket> buckets;
+  auto add = [&buckets](std::string name, const node::Inode& inode) {
+    if (inode.type != node::FileType::directory) return;
+    Bucket& bucket = buckets.emplace_back();
+    bucket.name = std::move(name);
+    bucket.created = inode.attributes.born;
+  };
+  std::string after;
+  while (true) {
+    auto page = co_await at.client.names.list("/", after, kBucketPage, at.client.timeout);
+    if (page.is(Code::permission_denied)) break;
+    if (!page.ok()) co_return page.error();
+    for (const auto& named : page->entries) add(named.name, named.inode);
+    if (!page->more || page->entries.empty()) co_return buckets;
+    after = page->entries.back().name;
+  }
+  for (const std::string& name : granted_buckets(at.access.rights.get())) {
+    auto inode = co_await at.client.names.stat("/" + name, true, at.client.timeout);
+    if (inode.ok()) add(name, *inode);
+  }
+  co_return buckets;
+}
+
+// Fails with `not_empty` if the bucket has an object or a version.
+Task<Status> check_empty(S3Request& at, std::string path) {
+  BucketReader directories(at.client, std::move(path));
+  KeyWalk::Terms terms;
+  terms.versions = true;
+  terms.page = kEmptinessPage;
+  KeyWalk walk(directories, std::move(terms));
+  while (true) {
+    CO_ASSIGN_OR_RETURN(const auto found, co_await walk.next());
+    if (!found) co_return Status();
+    if (found->inode) co_return Code::not_empty;
+    CO_ASSIGN_OR_RETURN(const KeyPaths paths, paths_of(at.bucket, found->key));
+    const NoncurrentVersions versions(at.client, paths.versions);
+    CO_ASSIGN_OR_RETURN(const auto latest, co_await versions.latest(std::string()));
+    if (latest) co_return Code::not_empty;
+    co_await versions.remove_if_empty();
+  }
+}
+
+// Nothing of a removed bucket applies to the next one with its name.
+Task<void> forget_bucket(S3Request& at) {
+  const node::Inode& directory = at.settings->directory;
+  if (directory.attributes.xattrs.empty()) co_return;
+  node::Inode gone;
+  gone.id = directory.id;
+  // A key that stays because the client may not revoke it cannot be used for another bucket.
+  static constexpr std::array kKinds = {Publication::acl, Publication::policy, Publication::listing};
+  for (const Publication kind : kKinds)
+    if (!published_key(directory, kind).empty()) (void)(co_await withdraw(at.client, at.bucket, gone, kind)).ok();
+  (void)(co_await at.buckets.wait_for_all_nodes()).ok();
+}
+
+}  // namespace
+
+Task<Reply> list_buckets(S3Request& at) {
+  auto buckets = co_await find_buckets(at);
+  if (!buckets.ok()) co_return explain(buckets.error(), s3::kNoSuchBucket);
+  const std::string *prefix = at.request.parameter("prefix"), *after = at.request.parameter("continuation-token"),
+                    *most = at.request.parameter("max-buckets");
+  std::erase_if(*buckets, [prefix, after](const Bucket& one) {
+    return (prefix && !one.name.starts_with(*prefix)) || (after && one.name <= *after);
+  });
+  std::ranges::sort(*buckets, {}, &Bucket::name);
+  std::size_t max = buckets->size();
+  if (most) std::from_chars(most->data(), most->data() + most->size(), max);
+  const bool more = max > 0 && max < buckets->size();
+  if (more) buckets->resize(max);
+  XmlWriter xml("ListAllMyBucketsResult");
+  xml.open("Owner").add("ID", "vortex").add("DisplayName", "vortex").close().open("Buckets");
+  for (const Bucket& bucket : *buckets)
+    xml.open("Bucket").add("Name", bucket.name).add("CreationDate", iso_date(bucket.created)).close();
+  xml.close();
+  if (prefix) xml.add("Prefix", *prefix);
+  if (more) xml.add("ContinuationToken", buckets->back().name);
+  co_return xml_reply(xml.finish());
+}
+
+Task<Reply> create_bucket(S3Request& at) {
+  if (!is_bucket_name(at.bucket)) co_return refuse(s3::kInvalidBucketName);
+  node::Attributes attributes;
+  attributes.mode = 0755;
+  const std::string_view acl = at.request.header("x-amz-acl");
+  if (!acl.empty() && acl != "private" && acl != kPublicRead) co_return refuse(s3::kNoAcls);
+  if (acl == kPublicRead && !at.access.rights->administrator())
+    co_return refuse(s3::kAccessDenied, "only an administrator can make a bucket public");
+  auto made = co_await at.client.names.make_directory("/" + at.bucket, false, std::move(attributes), at.client.timeout);
+  // As in us-east-1 of AWS, the request can be repeated. But it must not seem to make a bucket public or private.
+  if (made.is(Code::exists)) {
+    made = co_await at.client.names.stat("/" + at.bucket, true, at.client.timeout);
+    const bool same = made.ok() && made->type == node::FileType::directory &&
+                      published_key(*made, Publication::acl).empty() == (acl != kPublicRead);
+    if (!same) co_return refuse(kBucketAlreadyExists);
+  }
+  if (!made.ok()) co_return explain(made.error(), s3::kNoSuchBucket);
+  Reply reply;
+  if (acl == kPublicRead) reply = co_await set_bucket_acl(at, std::move(*made), std::string(acl));
+  reply.head.add("Location", "/" + at.bucket);
+  co_return reply;
+}
+
+Task<Reply> head_bucket(S3Request& at) {
+  auto path = path_of_bucket(at.bucket);
+  if (!path.ok()) co_return refuse(s3::kNoSuchBucket);
+  auto inode = co_await at.client.names.stat(std::move(*path), true, at.client.timeout);
+  if (!inode.ok()) co_return explain(inode.error(), s3::kNoSuchBucket);
+  if (inode->type != node::FileType::directory) co_return refuse(s3::kNoSuchBucket);
+  Reply reply;
+  reply.head.add("x-amz-bucket-region", "us-east-1");
+  co_return reply;
+}
+
+Task<Reply> delete_bucket(S3Request& at) {
+  auto path = path_of_bucket(at.bucket);
+  if (!path.ok()) co_return refuse(s3::kNoSuchBucket);
+  Status empty = co_await check_empty(at, *path);
+  if (empty.is(Code::not_empty)) co_return refuse(s3::kBucketNotEmpty);
+  if (!empty.ok()) co_return explain(empty.error(), s3::kNoSuchBucket);
+  Status removed = co_await remove_empty_bucket(at.client, std::move(*path));
+  if (removed.is(Code::not_empty)) co_return refuse(s3::kBucketNotEmpty);
+  if (!removed.ok()) co_return explain(removed.error(), s3::kNoSuchBucket);
+  co_await forget_bucket(at);
+  co_return Reply(204);
+}
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,141 @@
+// Deleting objects and versions.
+#include <algorithm>
+#include <map>
+
+#include "base/join_or_cancel.h"
+#include "node/gateway/http/dates.h"
+#include "node/gateway/http/uri.h"
+#include "node/gateway/http/xml.h"
+#include "node/gateway/objects/implied_directories.h"
+#include "node/gateway/objects/object_body.h"
+#include "node/gateway/s3/s3_objects.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::size_t kDeleteListMax = 1000;
+constexpr std::size_t kDeleteBodyMax = 4 * kMiB;
+constexpr std::size_t kDeletesAtOnce = 16;
+
+Result<ObjectConditions> conditions_of(const DeleteOrder& order) {
+  ObjectConditions conditions;
+  conditions.match = order.etag;
+  conditions.size = parse_number(order.size);
+  conditions.modified_s = parse_http_date(order.modified);
+  if (!conditions.modified_s) conditions.modified_s = parse_iso_date(order.modified);
+  if ((!order.size.empty() && !conditions.size) || (!order.modified.empty() && !conditions.modified_s))
+    return Error(Code::invalid_argument, "the size or time in a condition is malformed");
+  return conditions;
+}
+
+// Succeeds if there is no such object.
+Task<Result<Deletion>> carry_out(S3Request& at, const DeleteOrder& order) {
+  CO_ASSIGN_OR_RETURN(ObjectConditions conditions, conditions_of(order));
+  auto paths = paths_of(at.bucket, order.key);
+  if (!paths.ok()) co_return Deletion();  // such a key cannot exist
+  CO_RETURN_IF_ERROR(co_await check_outside_snapshots(at, order.key));
+  CO_ASSIGN_OR_RETURN(const Versioning versioning, co_await at.buckets.versioning(at.bucket));
+  const bool null = order.version.value_or(std::string(kNullVersion)) == kNullVersion;
+  ObjectVersions versions(at.client, *paths);
+  // Directories have no versions.
+  if (!paths->directory.empty() && null) {
+    if (conditions.any()) co_return Error(Code::invalid_argument, "keys that end with a slash cannot have conditions");
+    CO_RETURN_IF_ERROR(co_await remove_directory_key(at.client, paths->directory));
+    co_await remove_implied(at.client, parent_of(paths->directory));
+    if (versioning != Versioning::off && !order.version) {
+      CO_ASSIGN_OR_RETURN(const ObjectPlace place, co_await locate_object(at.client, *paths, SymbolicLinks::refuse));
+      if (!place.file) co_return Deletion();
+    }
+  }
+  const bool current = !order.version || (null && versioning == Versioning::off);
+  if (current) co_return co_await versions.remove_current(versioning, std::move(conditions));
+  co_return co_await versions.remove_version(*order.version, std::move(conditions));
+}
+
+// The reply for a bucket that does not exist; deleting what is not there succeeds otherwise.
+Task<Reply> check_bucket(S3Request& at) {
+  Reply reply = co_await head_bucket(at);
+  co_return reply.error == &s3::kNoSuchBucket ? reply : Reply();
+}
+
+struct OrderedDeletion {
+  const DeleteOrder* order = nullptr;
+  Result<Deletion> result = Code::cancelled;
+};
+
+// The versions of one key are deleted one after another, since they would interfere with each other.
+Task<void> delete_in_turn(S3Request& at, std::vector<OrderedDeletion*> deletions, Permit) {
+  for (OrderedDeletion* one : deletions) {
+    one->result = co_await carry_out(at, *one->order);
+    if (one->result.is(Code::cancelled)) co_return;
+  }
+}
+
+void write_deletion(XmlWriter& xml, const OrderedDeletion& one, bool quiet) {
+  if (one.result.ok() && quiet) return;
+  xml.open(one.result.ok() ? "Deleted" : "Error").add("Key", one.order->key);
+  if (one.order->version) xml.add("VersionId", *one.order->version);
+  if (!one.result.ok()) {
+    const Reply refused = explain(one.result.error(), s3::kNoSuchBucket);
+    xml.add("Code", refused.error->code).add("Message", refused.message);
+  } else if (one.result->marker) {
+    xml.add("DeleteMarker", "true").add("DeleteMarkerVersionId", one.result->version);
+  }
+  xml.close();
+}
+
+}  // namespace
+
+Task<Reply> delete_object(S3Request& at) {
+  if (at.settings->directory.type != node::FileType::directory) {
+    Reply refused = co_await check_bucket(at);
+    if (refused.error) co_return refused;
+  }
+  DeleteOrder order;
+  order.key = at.key;
+  order.version = requested_object(at).version;
+  order.etag = at.request.header("if-match");
+  order.size = at.request.header("x-amz-if-match-size");
+  order.modified = at.request.header("x-amz-if-match-last-modified-time");
+  auto deletion = co_await carry_out(at, order);
+  if (!deletion.ok()) co_return explain(deletion.error(), s3::kNoSuchBucket);
+  Reply reply(204);
+  if (deletion->marker) reply.head.add("x-amz-delete-marker", "true");
+  if (!deletion->version.empty()) reply.head.add("x-amz-version-id", deletion->version);
+  co_return reply;
+}
+
+Task<Reply> delete_objects(S3Request& at) {
+  ObjectBody body(at.http, at.signatures);
+  const std::size_t size = std::min<std::uint64_t>(body.size().value_or(kDeleteBodyMax), kDeleteBodyMax);
+  auto memory = co_await at.limits.acquire(at.client, at.limits.texts, size);
+  if (!memory.ok()) co_return explain(memory.error(), s3::kNoSuchBucket);
+  auto text = co_await body.read_text(kDeleteBodyMax);
+  if (body.refused()) co_return refuse(*body.refused());
+  if (!text.ok()) co_return already_sent();
+  const auto list = read_delete_list(*text);
+  if (!list.ok() || list->objects.size() > kDeleteListMax) co_return refuse(s3::kMalformedXml);
+  Reply refused = co_await check_bucket(at);
+  if (refused.error) co_return refused;
+  std::vector<OrderedDeletion> deletions(list->objects.size());
+  std::map<std::string_view, std::vector<OrderedDeletion*>> by_key;
+  for (std::size_t i = 0; i < deletions.size(); ++i) {
+    deletions[i].order = &list->objects[i];
+    by_key[list->objects[i].key].push_back(&deletions[i]);
+  }
+  Loop& loop = at.client.env.loop();
+  Semaphore window(loop, kDeletesAtOnce);
+  TaskGroup group(loop);
+  for (auto& of_key : by_key) {
+    auto permit = co_await window.acquire(1);
+    if (!permit.ok()) break;
+    group.spawn(delete_in_turn(at, std::move(of_key.second), std::move(*permit)));
+  }
+  co_await join_or_cancel(group);
+  XmlWriter xml("DeleteResult");
+  for (const OrderedDeletion& one : deletions) write_deletion(xml, one, list->quiet);
+  co_return xml_reply(xml.finish());
+}
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,267 @@
+// Finding and fetching objects.
+#include <algorithm>
+
+#include "node/gateway/http/dates.h"
+#include "node/gateway/http/uri.h"
+#include "node/gateway/http/xml.h"
+#include "node/gateway/objects/bucket_directories.h"
+#include "node/gateway/objects/download.h"
+#include "node/gateway/objects/object_metadata.h"
+#include "node/gateway/objects/object_parts.h"
+#include "node/gateway/s3/s3_objects.h"
+#include "node/model/schema/path.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+// Parameters of a GET request that replace headers of the response.
+constexpr std::string_view kResponseParameter = "response-";
+constexpr std::uint64_t kListedPartsMax = 1000;
+
+void override_headers(const HttpRequest& request, HttpResponse& response) {
+  for (const HttpField& field : request.query) {
+    if (!field.name.starts_with(kResponseParameter)) continue;
+    const std::string name = field.name.substr(kResponseParameter.size());
+    if (!is_kept_header(name)) continue;
+    std::erase_if(response.headers, [&name](const HttpField& one) { return lower_case(one.name) == name; });
+    response.add(name, field.value);
+  }
+}
+
+Reply refuse_marker(const S3Error& error, const node::Inode& marker) {
+  Reply reply = refuse(error);
+  reply.head.add("x-amz-delete-marker", "true");
+  reply.head.add("x-amz-version-id", version_id_of(marker));
+  return reply;
+}
+
+bool may_be_in_snapshot(const S3Request& at, const NamedObject& name) {
+  return !name.version && !at.anonymous && !snapshots_prefix(name.key).empty();
+}
+
+bool lacks_snapshot(const Error& error) { return is_absent(error) || error.is(Code::permission_denied); }
+
+// As in listings, the directory of the snapshots takes the place of the bucket: they have escaped paths, too.
+Task<Result<std::optional<ObjectFile>>> find_in_snapshot(S3Request& at, const NamedObject& name) {
+  const std::string prefix = snapshots_prefix(name.key);
+  auto paths = paths_of(name.bucket, name.key.substr(prefix.size()));
+  if (!paths.ok()) co_return std::nullopt;
+  for (std::string* path : {&paths->natural, &paths->escaped})
+    if (!path->empty()) path->insert(paths->bucket.size() + 1, prefix);
+  auto place = co_await locate_object(at.client, *paths, SymbolicLinks::follow);
+  if (place.ok()) co_return std::move(place->file);
+  if (lacks_snapshot(place.error())) co_return std::nullopt;
+  co_return place.error();
+}
+
+// For a key without a file: its directory, if that was created on purpose, or what is missing.
+Task<Reply> find_without_file(S3Request& at, const NamedObject& name, const KeyPaths& paths, ObjectFile& into) {
+  if (!paths.directory.empty() && name.version.value_or(std::string(kNullVersion)) == kNullVersion) {
+    auto inode = co_await at.client.names.stat(paths.directory, true, at.client.timeout);
+    if (!inode.ok() && !is_absent(inode.error())) co_return explain(inode.error(), s3::kNoSuchKey);
+    if (inode.ok() && inode->type == node::FileType::directory && !is_implied(*inode)) {
+      into = ObjectFile(paths.directory, std::move(*inode));
+      into.inode.size = 0;
+      co_return Reply();
+    }
+  }
+  // The difference matters to clients that create missing buckets.
+  auto bucket = co_await at.client.names.stat(paths.bucket, true, at.client.timeout);
+  if (bucket.is(Code::not_found)) co_return refuse(s3::kNoSuchBucket);
+  if (name.version) co_return refuse(s3::kNoSuchVersion);
+  if (at.settings->versioning != Versioning::off && !at.anonymous) {
+    const NoncurrentVersions versions(at.client, paths.versions);
+    auto latest = co_await versions.latest(std::string());
+    if (latest.ok() && *latest && (*latest)->label.marker)
+      co_return refuse_marker(s3::kNoSuchKey, (*latest)->file.inode);
+  }
+  Reply reply = refuse(s3::kNoSuchKey);
+  reply.head.add("x-amz-delete-marker", "false");
+  co_return reply;
+}
+
+Task<Reply> open_requested(S3Request& at, node::OpenedFile& into) {
+  const NamedObject name = requested_object(at);
+  const auto paths = paths_of(name.bucket, name.key);
+  if (!paths.ok()) co_return refuse(s3::kNoSuchKey);
+  for (unsigned tries = 0;; ++tries) {
+    ObjectFile found;
+    Reply refused;
+    if (name.version || may_be_in_snapshot(at, name)) {
+      refused = co_await find_object(at, name, found);
+    } else {
+      auto file = co_await open_object(at.client, *paths);
+      if (file.ok()) into = std::move(*file);
+      if (file.ok()) co_return Reply();
+      if (!file.is(Code::not_found)) co_return explain(file.error(), s3::kNoSuchKey);
+      refused = co_await find_without_file(at, name, *paths, found);
+    }
+    if (refused.error) co_return refused;
+    if (found.inode.type == node::FileType::directory) {
+      into.inode = std::move(found.inode);
+      into.inode.type = node::FileType::regular;
+      co_return Reply();
+    }
+    auto file = co_await at.client.files.open(found.path, at.client.timeout);
+    if (!file.ok() && !is_absent(file.error())) co_return explain(file.error(), s3::kNoSuchVersion);
+    if (file.ok() && file->inode.version == found.inode.version) {
+      into = std::move(*file);
+      co_return Reply();
+    }
+    Status waited = co_await wait_to_repeat(at.client.env, tries);
+    if (!waited.ok()) co_return explain(waited.error(), s3::kNoSuchVersion);
+  }
+}
+
+// An object that was stored in one piece is its only part.
+Reply select_part(const std::string& asked, const node::Inode& file, DownloadOptions& options, HttpResponse& response) {
+  const std::uint64_t number = parse_number(asked).value_or(0);
+  if (number == 0) return refuse(s3::kInvalidArgument, "partNumber must be a number from 1 to 10000");
+  const ContentLabels labels = labels_of(file);
+  const std::vector<PartChecksum> parts = parse_parts(labels.parts, file.size);
+  if (number > std::max<std::size_t>(parts.size(), 1)) return refuse(s3::kInvalidPart, "the object has no such part");
+  if (parts.empty()) return Reply();
+  ByteRange& range = options.part.emplace();
+  for (std::size_t i = 0; i + 1 < number; ++i) range.first += parts[i].size;
+  const PartChecksum& part = parts[number - 1];
+  range.length = part.size;
+  response.add("x-amz-mp-parts-count", std::to_string(parts.size()));
+  if (labels.checksum && !part.value.empty()) {
+    response.add("x-amz-checksum-" + labels.checksum->algorithm, part.value);
+    response.add("x-amz-checksum-type", labels.checksum->type());
+  }
+  return Reply();
+}
+
+void write_parts(XmlWriter& xml, const HttpRequest& request, const node::Inode& file) {
+  const ContentLabels labels = labels_of(file);
+  const std::vector<PartChecksum> parts = parse_parts(labels.parts, file.size);
+  if (parts.empty()) return;
+  const std::uint64_t most =
+      std::min(parse_number(request.header("x-amz-max-parts")).value_or(UINT64_MAX), kListedPartsMax);
+  const std::uint64_t after =
+      std::min(parse_number(request.header("x-amz-part-number-marker")).value_or(0), parts.size());
+  const std::uint64_t last = std::min(after + most, parts.size());
+  xml.open("ObjectParts").add("PartsCount", std::to_string(parts.size())).add("MaxParts", std::to_string(most));
+  xml.add("PartNumberMarker", std::to_string(after)).add("NextPartNumberMarker", std::to_string(last));
+  xml.add("IsTruncated", last < parts.size() ? "true" : "false");
+  for (std::uint64_t i = after; i < last; ++i) {
+    xml.open("Part").add("PartNumber", std::to_string(i + 1)).add("Size", std::to_string(parts[i].size));
+    if (labels.checksum && !parts[i].value.empty()) xml.add(labels.checksum->element(), parts[i].value);
+    xml.close();
+  }
+  xml.close();
+}
+
+void describe_expiry(const S3Request& at, const node::Inode& file, HttpResponse& response) {
+  if (const auto expiry = expiry_of(at.settings->lifecycle, at.key, file, kDay))
+    response.add("x-amz-expiration", "expiry-date=\"" + http_date(expiry->at) + "\", rule-id=\"" +
+                                         uri_encode(expiry->rule, Slashes::keep) + "\"");
+}
+
+}  // namespace
+
+NamedObject requested_object(const S3Request& at) {
+  NamedObject name;
+  name.bucket = at.bucket;
+  name.key = at.key;
+  if (const std::string* version = at.request.parameter("versionId")) name.version = *version;
+  return name;
+}
+
+Task<Reply> find_object(S3Request& at, NamedObject name, ObjectFile& into) {
+  const auto paths = paths_of(name.bucket, name.key);
+  if (!paths.ok()) co_return refuse(s3::kNoSuchKey);
+  std::optional<ObjectFile> file;
+  // First, since an object that was stored with this key before must not pass for the file of a snapshot.
+  if (may_be_in_snapshot(at, name)) {
+    auto kept = co_await find_in_snapshot(at, name);
+    if (!kept.ok()) co_return explain(kept.error(), s3::kNoSuchKey);
+    if (*kept) {
+      into = std::move(**kept);
+      co_return Reply();
+    }
+  }
+  if (name.version) {
+    ObjectVersions versions(at.client, *paths);
+    auto found = co_await versions.find(*name.version);
+    if (!found.ok()) co_return explain(found.error(), s3::kNoSuchVersion);
+    file = std::move(*found);
+    if (file && is_delete_marker(file->inode)) co_return refuse_marker(s3::kMethodNotAllowed, file->inode);
+  } else {
+    auto place = co_await locate_object(at.client, *paths, SymbolicLinks::follow);
+    if (!place.ok()) co_return explain(place.error(), s3::kNoSuchKey);
+    file = std::move(place->file);
+  }
+  if (!file) co_return co_await find_without_file(at, name, *paths, into);
+  into = std::move(*file);
+  co_return Reply();
+}
+
+Task<Status> check_outside_snapshots(S3Request& at, std::string key) {
+  const std::size_t name = snapshots_prefix(key).size(), end = key.find('/', name);
+  if (name == 0 || end == std::string::npos) co_return Status();
+  if (!node::check_name(key.substr(name, end - name)).ok()) co_return Status();
+  auto snapshot = co_await at.client.names.stat("/" + at.bucket + "/" + key.substr(0, end), true, at.client.timeout);
+  if (snapshot.ok()) co_return Error(Code::unsupported, "snapshots are read-only");
+  co_return lacks_snapshot(snapshot.error()) ? Status() : Status(snapshot.error());
+}
+
+void describe_version(const S3Request& at, const node::Inode& file, HttpResponse& response) {
+  if (at.anonymous) return;
+  if (at.settings->versioning != Versioning::off) response.add("x-amz-version-id", version_id_of(file));
+  if (!at.request.parameter("versionId")) describe_expiry(at, file, response);
+}
+
+void describe_stored(const S3Request& at, const ObjectTarget& target, const node::Inode& file, HttpResponse& response) {
+  if (!target.version_id().empty()) response.add("x-amz-version-id", target.version_id());
+  // The result of a repeated operation has no attributes.
+  if (!file.attributes.xattrs.empty()) describe_expiry(at, file, response);
+}
+
+Task<Reply> get_object(S3Request& at) {
+  node::OpenedFile file;
+  Reply refused = co_await open_requested(at, file);
+  if (refused.error) co_return refused;
+  if (at.only_public_objects && text_in(file.inode.attributes.xattrs, kAclAttribute) != kPublicRead)
+    co_return refuse(s3::kAccessDenied);
+  HttpResponse response;
+  describe(file.inode, response);
+  describe_version(at, file.inode, response);
+  DownloadOptions options;
+  const bool ranged = !at.request.header("range").empty();
+  if (const std::string* part = at.request.parameter("partNumber")) {
+    if (ranged) co_return refuse(s3::kInvalidRequest, "a request cannot have both Range and partNumber");
+    refused = select_part(*part, file.inode, options, response);
+    if (refused.error) co_return refused;
+  }
+  // That of a range would be another one.
+  const bool verifies = at.request.header("x-amz-checksum-mode") == "ENABLED" && !ranged && !options.part;
+  const auto checksum = checksum_of(file.inode);
+  if (verifies && checksum) describe(*checksum, response);
+  if (!at.anonymous) {
+    override_headers(at.request, response);
+    const Status added = co_await at.sync_metadata.add(at.request, at.client, at.limits, file, response);
+    if (!added.ok()) co_return explain(added.error(), s3::kNoSuchKey);
+  }
+  co_return co_await send_file(at.http, at.client, at.limits, std::move(file), std::move(response), options);
+}
+
+Task<Reply> get_object_attributes(S3Request& at) {
+  ObjectFile file;
+  Reply refused = co_await find_object(at, requested_object(at), file);
+  if (refused.error) co_return refused;
+  XmlWriter xml("GetObjectAttributesResponse");
+  xml.add("ETag", etag_of(file.inode));
+  if (const auto checksum = checksum_of(file.inode))
+    xml.open("Checksum").add(checksum->element(), checksum->value).add("ChecksumType", checksum->type()).close();
+  write_parts(xml, at.request, file.inode);
+  xml.add("ObjectSize", std::to_string(file.inode.size)).add("StorageClass", "STANDARD");
+  Reply reply = xml_reply(xml.finish());
+  reply.head.add("Last-Modified", http_date(file.inode.attributes.modified));
+  describe_version(at, file.inode, reply.head);
+  co_return reply;
+}
+
+}  // namespace vnetfs::gateway

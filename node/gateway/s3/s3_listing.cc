@@ -1,0 +1,310 @@
+// Listing objects and versions.
+#include <algorithm>
+#include <charconv>
+
+#include "node/gateway/http/dates.h"
+#include "node/gateway/http/uri.h"
+#include "node/gateway/http/xml.h"
+#include "node/gateway/objects/key_walk.h"
+#include "node/gateway/objects/object_metadata.h"
+#include "node/gateway/objects/object_versions.h"
+#include "node/gateway/s3/s3_request.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::uint32_t kListedMax = 1000;
+// After so many keys with the same common prefix, it costs less to continue behind all of them.
+constexpr unsigned kSkippedMax = 200;
+// Reads for one listing of a client without credentials. One with a directory for each key needs fewer.
+constexpr std::size_t kAnonymousReadsMax = 4 * kListedMax;
+
+struct ListQuery {
+  bool second = false;    // ListObjectsV2
+  bool versions = false;  // ListObjectVersions
+  std::string prefix, delimiter, start, after, after_version, token;
+  std::uint32_t max = kListedMax;
+  bool encoded = false;
+  bool continued = false;  // the client has sent a token, which may be empty
+  bool owner = true;
+
+  ListQuery() {}
+};
+
+// Keys as they are written: encoded if the client asked for it, since XML cannot contain all characters.
+std::string written(const ListQuery& query, const std::string& key) {
+  return query.encoded ? uri_encode(key, Slashes::keep) : key;
+}
+
+// Of the clients of ListObjects, some decode the prefix and others do not. Both understand one that stays as it is and
+// has nothing to decode.
+std::string written_prefix(const ListQuery& query) {
+  auto plain = [](char c) { return c == '\n' || c == '\t' || (c >= ' ' && c <= '~' && c != '%' && c != '+'); };
+  const bool stays = !query.second && !query.versions && std::ranges::all_of(query.prefix, plain);
+  return stays ? query.prefix : written(query, query.prefix);
+}
+
+Result<ListQuery> read_list_query(const HttpRequest& request) {
+  ListQuery query;
+  auto take = [&request](std::string_view name) {
+    const std::string* value = request.parameter(name);
+    return value ? *value : std::string();
+  };
+  query.second = take("list-type") == "2";
+  query.prefix = take("prefix");
+  query.delimiter = take("delimiter");
+  // An extension of Ceph. The keys are in order nevertheless.
+  if (take("allow-unordered") == "true" && !query.delimiter.empty())
+    return Error(Code::invalid_argument, "allow-unordered cannot be combined with a delimiter");
+  query.versions = request.parameter("versions") != nullptr;
+  query.after = take(query.second ? "start-after" : query.versions ? "key-marker" : "marker");
+  query.after_version = take("version-id-marker");
+  if (!query.after_version.empty() && (query.after.empty() || !is_version_id(query.after_version)))
+    return Error(Code::invalid_argument, "version-id-marker must be the id of a version, and needs key-marker");
+  query.start = query.after;
+  query.token = take("continuation-token");
+  query.continued = request.parameter("continuation-token") != nullptr;
+  query.owner = !query.second || take("fetch-owner") == "true";
+  const std::string encoding = take("encoding-type");
+  if (!encoding.empty() && encoding != "url") return Error(Code::invalid_argument, "the only encoding-type is url");
+  query.encoded = !encoding.empty();
+  if (const std::string max = take("max-keys"); !max.empty()) {
+    std::uint32_t number = 0;
+    auto [end, failure] = std::from_chars(max.data(), max.data() + max.size(), number);
+    if (failure != std::errc() || end != max.data() + max.size())
+      return Error(Code::invalid_argument, "max-keys must be a number");
+    query.max = std::min(number, kListedMax);
+  }
+  if (!query.token.empty()) {
+    ByteVector key(query.token.size() / 2);
+    if (!from_hex(query.token, key)) return Error(Code::invalid_argument, "the continuation-token is invalid");
+    query.after = std::string(as_text(key));
+  }
+  return query;
+}
+
+// A key, a version of it, or a common prefix.
+struct ListedKey : WalkedKey {
+  bool latest = true;
+};
+
+// Collects one more than the page has, which shows that it is truncated.
+class KeyPage {
+ public:
+  KeyPage(S3Request& at, BucketDirectories& directories, const ListQuery& query)
+      : at_(at), directories_(directories), query_(query) {}
+  Task<Status> collect();
+
+  std::vector<ListedKey> keys;
+
+ private:
+  bool full() const { return keys.size() > query_.max; }
+  std::unique_ptr<KeyWalk> walk_after(std::string after) const;
+  void group(WalkedKey& found) const;
+  Task<Status> add_versions(WalkedKey found, std::string after, bool with_current);
+  Task<Status> resume_versions();
+
+  S3Request& at_;
+  BucketDirectories& directories_;
+  const ListQuery& query_;
+};
+
+std::unique_ptr<KeyWalk> KeyPage::walk_after(std::string after) const {
+  KeyWalk::Terms terms;
+  terms.prefix = query_.prefix;
+  terms.after = std::move(after);
+  terms.group = query_.delimiter == "/";
+  terms.versions = query_.versions;
+  terms.page = query_.max + 1;
+  return std::make_unique<KeyWalk>(directories_, std::move(terms));
+}
+
+// Replaces the key by a common prefix if it has the delimiter behind the prefix. The walk does that for directories.
+void KeyPage::group(WalkedKey& found) const {
+  if (found.prefix || query_.delimiter.empty()) return;
+  const std::size_t at = found.key.find(query_.delimiter, query_.prefix.size());
+  if (at == std::string::npos) return;
+  found.key.resize(at + query_.delimiter.size());
+  found.prefix = true;
+  found.inode.reset();
+}
+
+// `after`: the name of the version behind which the noncurrent ones begin.
+Task<Status> KeyPage::add_versions(WalkedKey found, std::string after, bool with_current) {
+  ListedKey listed;
+  static_cast<WalkedKey&>(listed) = found;
+  if (found.inode && with_current) keys.push_back(listed);
+  if (!found.has_versions || full()) co_return Status();
+  CO_ASSIGN_OR_RETURN(const KeyPaths paths, paths_of(at_.bucket, found.key));
+  const NoncurrentVersions versions(at_.client, paths.versions);
+  bool first = !found.inode && after.empty();
+  NoncurrentVersions::Reader reader(versions, std::move(after),
+                                    query_.max + 1 - static_cast<std::uint32_t>(keys.size()));
+  const auto current = found.inode ? label_of(*found.inode) : std::nullopt;
+  bool has_null = found.inode && version_id_of(*found.inode) == kNullVersion;
+  while (!full()) {
+    CO_ASSIGN_OR_RETURN(auto version, co_await reader.next());
+    if (!version) break;
+    // Only the latest null version counts.
+    if (version->label == current || (version->label.null && std::exchange(has_null, true))) continue;
+    listed.latest = std::exchange(first, false) && version->label.marker;
+    listed.inode = std::move(version->file.inode);
+    keys.push_back(listed);
+  }
+  co_return Status();
+}
+
+// Adds the rest of the versions of the key at which the last page ended. Clients delete those that they have seen, so
+// that an earlier one can be current now.
+Task<Status> KeyPage::resume_versions() {
+  WalkedKey found;
+  found.key = query_.after;
+  found.has_versions = true;
+  const auto paths = paths_of(at_.bucket, found.key);
+  if (!paths.ok() || !found.key.starts_with(query_.prefix)) co_return Status();
+  group(found);
+  if (found.prefix) co_return Status();
+  ObjectVersions versions(at_.client, *paths);
+  CO_ASSIGN_OR_RETURN(const ObjectPlace place, co_await locate_object(at_.client, *paths, SymbolicLinks::follow));
+  if (place.file) found.inode = place.file->inode;
+  std::string after = query_.after_version;
+  if (found.inode && version_id_of(*found.inode) == after) co_return co_await add_versions(found, std::string(), false);
+  if (after == kNullVersion) {
+    CO_ASSIGN_OR_RETURN(const auto null, co_await versions.noncurrent().find(after, std::string()));
+    after = null ? null->label.name() : std::string();
+  }
+  const auto current = found.inode ? label_of(*found.inode) : std::nullopt;
+  const bool is_earlier = current && current->name() > after;
+  co_return co_await add_versions(std::move(found), std::move(after), is_earlier);
+}
+
+Task<Status> KeyPage::collect() {
+  if (query_.max == 0) co_return Status();
+  keys.reserve(query_.max + 1);
+  if (!query_.after_version.empty()) CO_RETURN_IF_ERROR(co_await resume_versions());
+  std::unique_ptr<KeyWalk> walk = walk_after(query_.after);
+  for (unsigned skipped = 0; !full();) {
+    CO_ASSIGN_OR_RETURN(std::optional<WalkedKey> next, co_await walk->next());
+    if (!next) break;
+    group(*next);
+    // A prefix stands for all its keys, also for those behind the last page.
+    const bool repeated =
+        next->prefix && (query_.after.starts_with(next->key) || (!keys.empty() && next->key == keys.back().key));
+    skipped = repeated ? skipped + 1 : 0;
+    if (skipped == kSkippedMax) walk = walk_after(next->key + std::string(4, '\xff'));
+    if (repeated) continue;
+    if (query_.versions && !next->prefix) {
+      CO_RETURN_IF_ERROR(co_await add_versions(std::move(*next), std::string(), true));
+    } else {
+      static_cast<WalkedKey&>(keys.emplace_back()) = std::move(*next);
+    }
+  }
+  co_return Status();
+}
+
+struct FoundKeys {
+  std::vector<ListedKey> keys;
+  std::vector<WalkedKey> prefixes;
+  std::string last, last_version;  // after which the next page begins
+  bool truncated = false;
+};
+
+Task<Result<FoundKeys>> find_keys(S3Request& at, std::string bucket, const ListQuery& query) {
+  BucketReader directories(at.client, std::move(bucket), at.anonymous ? kAnonymousReadsMax : SIZE_MAX);
+  KeyPage page(at, directories, query);
+  CO_RETURN_IF_ERROR(co_await page.collect());
+  FoundKeys found;
+  found.keys.reserve(page.keys.size());
+  found.truncated = page.keys.size() > query.max;
+  if (found.truncated) {
+    page.keys.resize(query.max);
+    const ListedKey& last = page.keys.back();
+    found.last = last.key;
+    found.last_version = last.prefix ? std::string(kNullVersion) : version_id_of(*last.inode);
+  }
+  for (ListedKey& key : page.keys) {
+    if (key.prefix) {
+      found.prefixes.push_back(std::move(key));
+    } else {
+      found.keys.push_back(std::move(key));
+    }
+  }
+  co_await remove_empty_prefixes(at.client.env.loop(), directories, found.prefixes, query.versions);
+  co_return found;
+}
+
+// A prefix that leads to the snapshots of a directory lists these, if there are any.
+Task<Result<FoundKeys>> find_keys_or_snapshots(S3Request& at, std::string bucket, ListQuery query) {
+  const std::string base = snapshots_prefix(query.prefix);
+  bool snapshots = !base.empty() && !query.versions && !at.anonymous;
+  if (snapshots) {
+    auto first = co_await at.client.names.list(bucket + "/" + base, std::string(), 1, at.client.timeout);
+    if (!first.ok() && !is_absent(first.error())) co_return first.error();
+    snapshots = first.ok() && !first->entries.empty() && (query.after < base || query.after.starts_with(base));
+  }
+  if (!snapshots) co_return co_await find_keys(at, std::move(bucket), query);
+  query.prefix.erase(0, base.size());
+  query.after.erase(0, query.after < base ? std::string::npos : base.size());
+  CO_ASSIGN_OR_RETURN(FoundKeys found, co_await find_keys(at, bucket + "/" + base, query));
+  for (WalkedKey& key : found.keys) key.key.insert(0, base);
+  for (WalkedKey& key : found.prefixes) key.key.insert(0, base);
+  found.last.insert(0, base);
+  co_return found;
+}
+
+void write_key(XmlWriter& xml, const ListQuery& query, const ListedKey& found) {
+  const node::Inode& inode = *found.inode;
+  const bool marker = query.versions && is_delete_marker(inode);
+  xml.open(marker ? "DeleteMarker" : query.versions ? "Version" : "Contents").add("Key", written(query, found.key));
+  if (query.versions) xml.add("VersionId", version_id_of(inode)).add("IsLatest", found.latest ? "true" : "false");
+  xml.add("LastModified", iso_date(inode.attributes.modified));
+  if (!marker) {
+    xml.add("ETag", "\"" + etag_of(inode) + "\"").add("StorageClass", "STANDARD");
+    xml.add("Size", std::to_string(inode.type == node::FileType::directory ? 0 : inode.size));
+  }
+  if (query.owner) xml.open("Owner").add("ID", "vortex").add("DisplayName", "vortex").close();
+  xml.close();
+}
+
+std::string list_xml(const std::string& bucket, const ListQuery& query, const FoundKeys& found) {
+  XmlWriter xml(query.versions ? "ListVersionsResult" : "ListBucketResult");
+  xml.add("Name", bucket).add("Prefix", written_prefix(query));
+  xml.add("MaxKeys", std::to_string(query.max)).add("IsTruncated", found.truncated ? "true" : "false");
+  if (!query.delimiter.empty()) xml.add("Delimiter", written(query, query.delimiter));
+  if (query.encoded) xml.add("EncodingType", "url");
+  if (query.second) {
+    xml.add("KeyCount", std::to_string(found.keys.size() + found.prefixes.size()));
+    if (query.continued) xml.add("ContinuationToken", query.token);
+    if (!query.start.empty()) xml.add("StartAfter", written(query, query.start));
+    if (found.truncated) xml.add("NextContinuationToken", to_hex(as_bytes(found.last)));
+  } else if (query.versions) {
+    xml.add("KeyMarker", written(query, query.after)).add("VersionIdMarker", query.after_version);
+    if (found.truncated)
+      xml.add("NextKeyMarker", written(query, found.last)).add("NextVersionIdMarker", found.last_version);
+  } else {
+    xml.add("Marker", written(query, query.after));
+    if (found.truncated && !query.delimiter.empty()) xml.add("NextMarker", written(query, found.last));
+  }
+  for (const ListedKey& key : found.keys) write_key(xml, query, key);
+  for (const WalkedKey& key : found.prefixes) xml.open("CommonPrefixes").add("Prefix", written(query, key.key)).close();
+  return xml.finish();
+}
+
+}  // namespace
+
+Task<Reply> list_objects(S3Request& at) {
+  auto path = path_of_bucket(at.bucket);
+  if (!path.ok()) co_return refuse(s3::kNoSuchBucket);
+  auto query = read_list_query(at.request);
+  if (!query.ok()) co_return refuse(s3::kInvalidArgument, std::string(query.error().message()));
+  auto found = co_await find_keys_or_snapshots(at, *path, *query);
+  if (!found.ok()) co_return explain(found.error(), s3::kNoSuchBucket);
+  if (found->keys.empty() && found->prefixes.empty()) {
+    auto bucket = co_await at.client.names.stat(*path, true, at.client.timeout);
+    if (bucket.is(Code::not_found)) co_return refuse(s3::kNoSuchBucket);
+  }
+  co_return xml_reply(list_xml(at.bucket, *query, *found));
+}
+
+}  // namespace vnetfs::gateway

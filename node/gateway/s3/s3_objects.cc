@@ -1,0 +1,218 @@
+// Storing and copying objects.
+#include "node/gateway/s3/s3_objects.h"
+
+#include <algorithm>
+
+#include "node/gateway/http/dates.h"
+#include "node/gateway/http/uri.h"
+#include "node/gateway/http/xml.h"
+#include "node/gateway/objects/download.h"
+#include "node/gateway/objects/implied_directories.h"
+#include "node/gateway/objects/object_body.h"
+#include "node/gateway/objects/object_metadata.h"
+#include "node/gateway/objects/object_writer.h"
+#include "node/gateway/objects/tags.h"
+#include "node/gateway/s3/copied_content.h"
+#include "node/model/schema/content_attributes.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+// How often a copy begins again because its source has changed.
+constexpr unsigned kCopyTries = 5;
+
+Reply copy_result(const ContentLabels& labels, std::int64_t modified) {
+  XmlWriter xml("CopyObjectResult");
+  xml.add("LastModified", iso_date(modified)).add("ETag", "\"" + labels.etag + "\"");
+  if (labels.checksum)
+    xml.add(labels.checksum->element(), labels.checksum->value).add("ChecksumType", labels.checksum->type());
+  return xml_reply(xml.finish());
+}
+
+// An empty object whose key ends with a slash is a directory, unless it replaces one with content.
+Task<bool> becomes_directory(S3Request& at, const KeyPaths& paths) {
+  auto place = co_await locate_object(at.client, paths, SymbolicLinks::refuse);
+  co_return !place.ok() || !place->file;
+}
+
+// The attributes of a copy: those of the source, or of the request, as it says.
+Result<std::vector<node::Xattr>> copied_metadata(const HttpRequest& request, const node::Inode& source) {
+  const bool replaces = request.header("x-amz-metadata-directive") == "REPLACE";
+  const bool replaces_tags = request.header("x-amz-tagging-directive") == "REPLACE";
+  ASSIGN_OR_RETURN(const std::vector<node::Xattr> requested, metadata_in(request));
+  std::vector<node::Xattr> metadata = replaces ? requested : node::valid_xattrs(source);
+  remove_labels(metadata);
+  std::erase_if(metadata, [](const node::Xattr& one) {
+    return one.name == kTagsAttribute || one.name == kAclAttribute || one.name == kVersionAttribute;
+  });
+  const std::string_view tags = text_in(replaces_tags ? requested : source.attributes.xattrs, kTagsAttribute);
+  if (!tags.empty()) set_attribute(metadata, text_attribute(kTagsAttribute, tags));
+  const std::string_view acl = text_in(requested, kAclAttribute);
+  if (!acl.empty()) set_attribute(metadata, text_attribute(kAclAttribute, acl));
+  return metadata;
+}
+
+node::SourceRange whole_range(const ObjectFile& source) {
+  node::SourceRange whole;
+  whole.path = source.path;
+  whole.version = source.inode.version;
+  whole.length = source.inode.size;
+  return whole;
+}
+
+// Content and attributes in one step; by reference unless there is `content`. Nothing if the source has changed.
+Task<std::optional<Reply>> copy_file(S3Request& at, const ObjectFile& source, KeyPaths to, bool itself,
+                                     std::vector<node::Xattr> metadata, HashedSource* content) {
+  ObjectConditions conditions = conditions_in(at.request);
+  // Content that is newer than the source must not be replaced by it.
+  const bool guarded = itself && !conditions.any();
+  if (guarded) conditions.match = etag_of(source.inode);
+  ObjectTarget target = target_of(at, std::move(to), std::move(conditions));
+  node::StoreOptions options = object_options(at.client, content ? source.inode.size : 0);
+  const std::int64_t modified = options.attributes.modified;
+  options.attributes.xattrs = std::move(metadata);
+  std::vector<node::SourceRange> ranges(source.inode.size > 0 ? 1 : 0, whole_range(source));
+  auto labels = [&source, content] { return content ? content->labels() : labels_of(source.inode); };
+  ObjectWriter writer(at.client, at.limits.uploads, labels);
+  writer.use_target(target);
+  auto copy = content ? writer.store(target.path(), *content, std::move(options))
+                      : writer.join(target.path(), std::move(ranges), std::move(options));
+  auto copied = co_await std::move(copy);
+  if (copied.is(Code::stale) || (guarded && copied.is(Code::precondition_failed))) co_return std::nullopt;
+  if (!copied.ok()) co_return explain_store(copied.error(), target);
+  Reply reply = copy_result(labels(), modified);
+  describe_stored(at, target, *copied, reply.head);
+  if (label_of(source.inode)) reply.head.add("x-amz-copy-source-version-id", version_id_of(source.inode));
+  co_return reply;
+}
+
+Reply refuse_changing_source() {
+  return refuse(s3::kSlowDown, "other clients change the object while it is copied; try again");
+}
+
+Task<Reply> without_repetition(Task<std::optional<Reply>> copy) {
+  std::optional<Reply> reply = co_await std::move(copy);
+  co_return reply ? std::move(*reply) : refuse_changing_source();
+}
+
+Task<std::optional<Reply>> copy_once(S3Request& at, NamedObject name, KeyPaths to) {
+  ObjectFile source;
+  Reply refused = co_await find_object(at, name, source);
+  if (refused.error == &s3::kMethodNotAllowed)
+    co_return refuse(s3::kInvalidRequest, "a delete marker cannot be copied");
+  if (refused.error) co_return refuse(*refused.error, refused.message);
+  if (failed_condition(at.request, source.inode, "x-amz-copy-source-") != 0) co_return refuse(s3::kPreconditionFailed);
+  const bool itself = name.bucket == at.bucket && name.key == at.key && !name.version;
+  if (itself && at.request.header("x-amz-metadata-directive") != "REPLACE")
+    co_return refuse(s3::kInvalidRequest, "an object can be copied to itself only to replace its metadata");
+  auto metadata = copied_metadata(at.request, source.inode);
+  if (!metadata.ok()) co_return refuse_metadata(metadata.error());
+  bool directory = source.inode.size == 0 && !to.directory.empty();
+  if (directory) directory = co_await becomes_directory(at, to);
+  const std::string algorithm = lower_case(at.request.header("x-amz-checksum-algorithm"));
+  if (!algorithm.empty() && !make_checksum("x-amz-checksum-" + algorithm)) co_return refuse(s3::kUnverifiableChecksum);
+  if (!directory && !algorithm.empty() && algorithm != checksum_of(source.inode).value_or(ObjectChecksum()).algorithm) {
+    StoreCopy store = [&](HashedSource& content) {
+      return without_repetition(copy_file(at, source, to, itself, *metadata, &content));
+    };
+    co_return co_await copy_content(at, whole_range(source), algorithm, std::move(store));
+  }
+  if (!directory) co_return co_await copy_file(at, source, std::move(to), itself, std::move(*metadata), nullptr);
+  auto made = co_await make_directory_key(at.client, to.directory, std::move(*metadata));
+  if (!made.ok()) co_return explain(made.error(), s3::kNoSuchBucket);
+  co_return copy_result(labels_of(*made), made->attributes.modified);
+}
+
+}  // namespace
+
+bool demands_protection(const HttpRequest& request) {
+  return std::ranges::any_of(request.headers, [](const HttpField& field) {
+    return field.name.starts_with("x-amz-server-side-encryption") || field.name.starts_with("x-amz-object-lock") ||
+           (field.name == "x-amz-bucket-object-lock-enabled" && lower_case(field.value) == "true");
+  });
+}
+
+Result<KeyPaths> paths_of_new(const S3Request& at) {
+  if (at.key.size() > kKeyMax) return Error(Code::too_large, "a key can have at most 1024 bytes");
+  return paths_of(at.bucket, at.key);
+}
+
+ObjectConditions conditions_in(const HttpRequest& request) {
+  ObjectConditions conditions;
+  conditions.match = request.header("if-match");
+  conditions.none_match = request.header("if-none-match");
+  return conditions;
+}
+
+ObjectTarget target_of(S3Request& at, KeyPaths paths, ObjectConditions conditions) {
+  auto versioning = [&at] { return at.buckets.versioning(at.bucket); };
+  return ObjectTarget(at.client, std::move(paths), versioning, std::move(conditions));
+}
+
+Reply explain_store(const Error& error, const ObjectTarget& target) {
+  if (error.is(Code::precondition_failed) && target.lacks_object()) return refuse(s3::kNoSuchKey);
+  return explain(error, s3::kNoSuchBucket);
+}
+
+Task<Reply> put_object(S3Request& at) {
+  auto paths = paths_of_new(at);
+  if (!paths.ok()) co_return explain(paths.error(), s3::kNoSuchKey);
+  auto metadata = metadata_in(at.request);
+  if (!metadata.ok()) co_return refuse_metadata(metadata.error());
+  ObjectBody body(at.http, at.signatures);
+  bool directory = !paths->directory.empty();
+  if (directory) directory = co_await body.is_empty();
+  if (directory) directory = co_await becomes_directory(at, *paths);
+  Reply reply;
+  if (directory) {
+    auto made = co_await make_directory_key(at.client, paths->directory, std::move(*metadata));
+    if (!made.ok()) co_return explain(made.error(), s3::kNoSuchBucket);
+    reply.head.add("ETag", "\"" + etag_of(*made) + "\"");
+    co_return reply;
+  }
+  ObjectTarget target = target_of(at, std::move(*paths), conditions_in(at.request));
+  Status possible = co_await target.check();
+  if (!possible.ok()) co_return explain_store(possible.error(), target);
+  node::StoreOptions options = object_options(at.client, body.size());
+  options.attributes.xattrs = std::move(*metadata);
+  ObjectWriter writer(at.client, at.limits.uploads, [&body] { return body.labels(); });
+  writer.use_target(target);
+  auto stored = co_await writer.store(target.path(), body, std::move(options));
+  if (body.refused()) co_return refuse(*body.refused());
+  if (!stored.ok()) co_return explain_store(stored.error(), target);
+  describe(body.labels(), reply.head);
+  describe_stored(at, target, *stored, reply.head);
+  co_return reply;
+}
+
+Result<NamedObject> copied_object(const HttpRequest& request) {
+  std::string_view text = request.header("x-amz-copy-source");
+  constexpr std::string_view kVersion = "?versionId=";
+  NamedObject source;
+  if (const std::size_t at = text.find(kVersion); at != std::string_view::npos) {
+    source.version = text.substr(at + kVersion.size());
+    text = text.substr(0, at);
+  }
+  auto decoded = decode_parameter(text);
+  if (decoded && decoded->starts_with('/')) decoded->erase(0, 1);
+  const std::size_t slash = decoded ? decoded->find('/') : std::string::npos;
+  if (slash == std::string::npos) return Error(Code::invalid_argument, "x-amz-copy-source must be BUCKET/KEY");
+  source.bucket = decoded->substr(0, slash);
+  source.key = decoded->substr(slash + 1);
+  return source;
+}
+
+Task<Reply> copy_object(S3Request& at) {
+  const auto source = copied_object(at.request);
+  if (!source.ok()) co_return explain(source.error(), s3::kNoSuchKey);
+  const auto to = paths_of_new(at);
+  if (!to.ok()) co_return explain(to.error(), s3::kNoSuchKey);
+  for (unsigned tries = 0; tries < kCopyTries; ++tries) {
+    std::optional<Reply> reply = co_await copy_once(at, *source, *to);
+    if (reply) co_return std::move(*reply);
+  }
+  co_return refuse_changing_source();
+}
+
+}  // namespace vnetfs::gateway

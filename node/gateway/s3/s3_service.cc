@@ -1,0 +1,296 @@
+#include "node/gateway/s3/s3_service.h"
+
+#include <algorithm>
+
+#include "node/gateway/s3/s3_objects.h"
+#include "node/gateway/s3/signature.h"
+#include "node/gateway/s3/signature_v2.h"
+#include "node/gateway/s3/upload_form.h"
+#include "node/model/access/rights.h"
+#include "node/model/access/s3_secret.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+using Operation = Task<Reply> (*)(S3Request&);
+
+// Everything belongs to one owner.
+constexpr std::string_view kOwner = "vortex";
+constexpr std::size_t kDerivedMax = 1024;
+// Of clients without credentials, at the same time: requests, large downloads among them, and buckets.
+constexpr std::size_t kAnonymousRequestsMax = 256, kAnonymousDownloadsMax = 16, kAnonymousKeysMax = 24;
+
+Task<Reply> not_implemented(S3Request&) { co_return refuse(s3::kNotImplemented); }
+Task<Reply> invalid_version(S3Request&) { co_return refuse(s3::kInvalidArgument, "this is not the id of a version"); }
+Task<Reply> not_allowed(S3Request&) { co_return refuse(s3::kMethodNotAllowed); }
+Task<Reply> belongs_to_another(S3Request&) { co_return refuse(s3::kAccessDenied, "the bucket has another owner"); }
+
+Operation bucket_operation(const HttpRequest& request) {
+  auto asks = [&request](std::string_view name) { return request.parameter(name) != nullptr; };
+  const std::string& method = request.method;
+  if (method == "GET" && asks("uploads")) return list_uploads;
+  if (method == "GET") return list_objects;
+  if (method == "PUT") return create_bucket;
+  if (method == "HEAD") return head_bucket;
+  if (method == "DELETE") return delete_bucket;
+  if (method == "POST" && asks("delete")) return delete_objects;
+  return method == "POST" ? not_implemented : not_allowed;
+}
+
+// Whether a PUT request means something else than to replace the object with its body.
+bool appends_or_renames(const HttpRequest& request) {
+  for (const char* name : {"content-range", "x-amz-write-offset-bytes", "x-amz-rename-source"})
+    if (!request.header(name).empty()) return true;
+  return request.parameter("append") || request.parameter("renameObject");
+}
+
+Operation object_operation(const HttpRequest& request) {
+  auto asks = [&request](std::string_view name) { return request.parameter(name) != nullptr; };
+  const std::string& method = request.method;
+  const bool copies = !request.header("x-amz-copy-source").empty();
+  if (asks("uploadId")) {
+    if (method == "PUT") return put_part;
+    if (method == "POST") return complete_upload;
+    if (method == "DELETE") return abort_upload;
+    return method == "GET" ? list_parts : not_allowed;
+  }
+  if (method == "GET" || method == "HEAD") return get_object;
+  if (method == "PUT" && appends_or_renames(request)) return not_implemented;
+  if (method == "PUT") return copies ? copy_object : put_object;
+  if (method == "DELETE") return delete_object;
+  if (method == "POST" && asks("uploads")) return create_upload;
+  return not_allowed;
+}
+
+Operation setting_operation(const std::string& method) {
+  if (method == "GET") return get_setting;
+  if (method == "PUT") return put_setting;
+  return method == "DELETE" ? delete_setting : not_implemented;
+}
+
+Operation operation_for(const HttpRequest& request, const ObjectName& name) {
+  const std::string* version = request.parameter("versionId");
+  if (version && !is_version_id(*version)) return invalid_version;
+  if (names_setting(request)) return setting_operation(request.method);
+  // With "events", clients of MinIO wait for notifications.
+  if (demands_protection(request) || request.parameter("events")) return not_implemented;
+  const std::string_view owner = request.header("x-amz-expected-bucket-owner");
+  if (!owner.empty() && owner != kOwner) return belongs_to_another;
+  if (name.bucket.empty()) return request.method == "GET" ? list_buckets : not_allowed;
+  return name.key.empty() ? bucket_operation(request) : object_operation(request);
+}
+
+Reply refuse_signature(const Error& error, bool presigned) {
+  std::string message(error.message());
+  if (error.is(Code::invalid_argument)) return refuse(s3::kAuthorizationMalformed, std::move(message));
+  if (error.is(Code::unauthenticated)) return refuse(s3::kSignatureDoesNotMatch, std::move(message));
+  if (error.is(Code::expired) && !presigned) return refuse(s3::kRequestTimeTooSkewed, std::move(message));
+  return refuse(s3::kAccessDenied, std::move(message));
+}
+
+// What the reader of a public bucket may ask for: current objects and their list.
+bool is_public_operation(const HttpRequest& request, Operation operation) {
+  const bool reads = operation == get_object || operation == list_objects || operation == head_bucket;
+  return reads && !request.parameter("versionId") && !request.parameter("versions") &&
+         !request.parameter("version-id-marker");
+}
+
+// Whether the key may write to the bucket, or to a part of it.
+bool may_change_bucket(const net::AccessKey& key, const std::string& bucket) {
+  const auto* rights = dynamic_cast<const node::Rights*>(key.rights.get());
+  if (!rights) return false;
+  const std::string path = "/" + bucket;
+  auto writes_inside = [rights, &path](const node::AccessRule& rule) {
+    return rule.prefix.starts_with(path + "/") && rights->allow(node::Permission::write, rule.prefix);
+  };
+  return rights->allow(node::Permission::write, path) || std::ranges::any_of(rights->rules(), writes_inside);
+}
+
+Task<Reply> perform_anonymously(S3Request& at, Operation operation, Publication kind) {
+  at.anonymous = true;
+  at.only_public_objects = kind == Publication::acl;
+  return operation(at);
+}
+
+}  // namespace
+
+S3Service::S3Service(Env& env, KeyClients& keys, TransferLimits& limits, BucketCache& buckets, std::string domain)
+    : env_(env),
+      keys_(keys),
+      limits_(limits),
+      buckets_(buckets),
+      domain_(std::move(domain)),
+      anonymous_limits_(env.loop()),
+      anonymous_requests_(env.loop(), kAnonymousRequestsMax) {
+  anonymous_limits_.downloads.set_limit(kAnonymousDownloadsMax);
+}
+
+S3Service::DerivedKey S3Service::derive(const std::string& id, const net::Secret& secret, const std::string& scope) {
+  if (derived_.size() >= kDerivedMax && !derived_.contains(id)) derived_.clear();
+  DerivedKey& known = derived_[id];
+  const bool same = known.of == secret && !known.secret.empty();
+  if (same && known.scope == scope) return known;
+  if (!same) known.secret = node::s3_secret_of(secret);
+  known.of = secret;
+  known.scope = scope;
+  known.signing = signing_key(known.secret, scope);
+  return known;
+}
+
+Task<Reply> S3Service::perform(HttpConnection& http, Caller caller, TransferLimits& limits, Handler handler) {
+  ObjectName name = object_in(http.request(), domain_);
+  // The nodes would refuse, too, but possibly after many steps, which depend on the settings of the bucket.
+  const bool changes = http.request().method != "GET" && http.request().method != "HEAD";
+  if (changes && !name.bucket.empty() && !may_change_bucket(caller.key, name.bucket))
+    co_return refuse(s3::kAccessDenied, "the access key does not permit to change this bucket");
+  auto client = co_await keys_.client(caller.id, caller.key.secret);
+  if (!client.ok()) co_return explain(client.error(), s3::kInvalidAccessKeyId);
+  auto settings = co_await buckets_.find(name.bucket);
+  if (!settings.ok()) co_return explain(settings.error(), s3::kNoSuchBucket);
+  S3Request at(http, (*client)->parts, limits, buckets_, sync_metadata_);
+  http.set_user(caller.id);
+  at.settings = std::move(*settings);
+  at.signer = std::move(caller.id);
+  at.access = std::move(caller.key);
+  at.bucket = std::move(name.bucket);
+  at.key = std::move(name.key);
+  // Deletions check each of their keys. An upload can still be aborted.
+  if (changes && http.request().method != "DELETE") {
+    const Status outside = co_await check_outside_snapshots(at, at.key);
+    if (!outside.ok()) co_return explain(outside.error(), s3::kNoSuchBucket);
+  }
+  co_return co_await handler(at);
+}
+
+Task<Reply> S3Service::answer_signed(HttpConnection& http) {
+  const HttpRequest& request = http.request();
+  auto signature = read_signature(request);
+  if (signature.is(Code::expired)) co_return refuse(s3::kAccessDenied, std::string(signature.error().message()));
+  if (!signature.ok()) co_return refuse(s3::kAuthorizationMalformed, std::string(signature.error().message()));
+  auto key = co_await keys_.find(signature->key, http.stream().peer().host);
+  if (!key.ok()) co_return explain(key.error(), s3::kInvalidAccessKeyId);
+  const DerivedKey derived = derive(signature->key, key->secret, signature->scope);
+  const std::int64_t now_s = env_.clock().wall_now().time_since_epoch() / seconds(1);
+  Status valid = verify(request, *signature, derived.signing, now_s);
+  if (!valid.ok()) co_return refuse_signature(valid.error(), signature->valid_s.has_value());
+  http.set_authenticated(signature->key, is_administrator(*key));
+  http.add_request_headers(headers_in_query(request));
+  const Operation operation = operation_for(request, object_in(request, domain_));
+  Handler handler = [&derived, &signature, operation](S3Request& at) {
+    at.signatures.key = derived.signing;
+    at.signatures.time = signature->time;
+    at.signatures.scope = signature->scope;
+    at.signatures.previous = signature->value;
+    return operation(at);
+  };
+  co_return co_await perform(http, Caller(signature->key, std::move(*key)), limits_, std::move(handler));
+}
+
+Task<Reply> S3Service::answer_signed_v2(HttpConnection& http) {
+  const HttpRequest& request = http.request();
+  const auto signature = read_signature_v2(request);
+  if (!signature.ok()) co_return refuse(s3::kInvalidArgument, std::string(signature.error().message()));
+  auto key = co_await keys_.find(signature->key, http.stream().peer().host);
+  if (!key.ok()) co_return explain(key.error(), s3::kInvalidAccessKeyId);
+  // They are signed as headers.
+  if (signature->presigned) http.add_request_headers(headers_in_query(request));
+  const std::int64_t now_s = env_.clock().wall_now().time_since_epoch() / seconds(1);
+  const Status valid =
+      verify_v2(request, *signature, node::s3_secret_of(key->secret), bucket_of_host(request, domain_), now_s);
+  if (!valid.ok()) co_return refuse_signature(valid.error(), signature->presigned);
+  http.set_authenticated(signature->key, is_administrator(*key));
+  Handler handler = operation_for(request, object_in(request, domain_));
+  co_return co_await perform(http, Caller(signature->key, std::move(*key)), limits_, std::move(handler));
+}
+
+bool S3Service::is_form(const HttpRequest& request) const {
+  if (request.method != "POST" || !form_boundary(request.header("content-type"))) return false;
+  const ObjectName name = object_in(request, domain_);
+  return !name.bucket.empty() && name.key.empty();
+}
+
+Task<Reply> S3Service::answer_form(HttpConnection& http) {
+  UploadForm form(http, *form_boundary(http.request().header("content-type")));
+  Status read = co_await form.read_fields();
+  if (!read.ok()) co_return refuse(s3::kMalformedForm, std::string(read.error().message()));
+  const std::string id = form.signer();
+  if (id.empty()) co_return refuse(s3::kAccessDenied, "the form is not signed");
+  auto key = co_await keys_.find(id, http.stream().peer().host);
+  if (!key.ok()) co_return explain(key.error(), s3::kInvalidAccessKeyId);
+  const Status valid = form.verify(node::s3_secret_of(key->secret));
+  if (valid.is(Code::unauthenticated)) co_return refuse(s3::kSignatureDoesNotMatch);
+  if (!valid.ok()) co_return refuse(s3::kInvalidArgument, std::string(valid.error().message()));
+  http.set_authenticated(id, is_administrator(*key));
+  Handler handler = [&form](S3Request& at) { return form.store(at); };
+  co_return co_await perform(http, Caller(id, std::move(*key)), limits_, std::move(handler));
+}
+
+Task<Result<S3Service::Caller>> S3Service::find_publisher(HttpConnection& http, std::string bucket, Publication kind) {
+  CO_ASSIGN_OR_RETURN(const BucketCache::Settings settings, co_await buckets_.find(bucket));
+  std::string id = published_key(settings->directory, kind);
+  if (id.empty()) co_return Code::permission_denied;
+  auto key = co_await keys_.find(id, http.stream().peer().host);
+  if (!key.ok() && !key.is(Code::not_found)) co_return key.error();
+  if (!key.ok() || !is_key_of_publication(*key, bucket, settings->directory, kind)) co_return Code::permission_denied;
+  co_return Caller(std::move(id), std::move(*key));
+}
+
+Task<Reply> S3Service::answer_anonymous(HttpConnection& http) {
+  const ObjectName name = object_in(http.request(), domain_);
+  const Operation operation = operation_for(http.request(), name);
+  if (!is_public_operation(http.request(), operation)) co_return refuse(s3::kAccessDenied);
+  Publication kind = operation == get_object ? Publication::policy : Publication::listing;
+  Result<Caller> caller = co_await find_publisher(http, name.bucket, kind);
+  if (caller.is(Code::permission_denied)) {
+    kind = Publication::acl;
+    caller = co_await find_publisher(http, name.bucket, kind);
+  }
+  if (!caller.ok()) co_return explain(caller.error(), s3::kAccessDenied);
+  const std::string id = caller->id;
+  const std::optional<Permit> place = anonymous_requests_.try_acquire(1);
+  if (!place || (anonymous_keys_.size() >= kAnonymousKeysMax && !anonymous_keys_.contains(id)))
+    co_return refuse(s3::kSlowDown);
+  ++anonymous_keys_[id];
+  Handler handler = [operation, kind](S3Request& at) { return perform_anonymously(at, operation, kind); };
+  Reply reply = co_await perform(http, std::move(*caller), anonymous_limits_, std::move(handler));
+  if (--anonymous_keys_[id] == 0) anonymous_keys_.erase(id);
+  // Errors of the nodes name paths and keys.
+  if (reply.error == &s3::kAccessDenied) reply.message = reply.error->message;
+  co_return reply;
+}
+
+Task<void> S3Service::serve(HttpConnection& http) {
+  Reply reply;
+  if (is_signed_v2(http.request())) {
+    reply = co_await answer_signed_v2(http);
+  } else if (is_signed(http.request())) {
+    reply = co_await answer_signed(http);
+  } else if (is_form(http.request())) {
+    reply = co_await answer_form(http);
+  } else {
+    reply = co_await answer_anonymous(http);
+  }
+  co_await send(http, std::move(reply));
+}
+
+Task<bool> S3Service::serve_if_public(HttpConnection& http) {
+  Reply reply = co_await answer_anonymous(http);
+  if (reply.error == &s3::kAccessDenied) co_return false;
+  co_await send(http, std::move(reply));
+  co_return true;
+}
+
+Task<void> S3Service::send(HttpConnection& http, Reply reply) {
+  if (reply.sent) co_return;
+  const std::string id = to_hex(ByteView(env_.random().id().bytes).first(8));
+  if (reply.error) {
+    reply.head.add("Content-Type", "application/xml");
+    reply.body = error_xml(reply, http.request().path, id);
+  }
+  reply.head.add("x-amz-request-id", id);
+  Status sent = co_await http.respond(std::move(reply.head), std::move(reply.body));
+  if (!sent.ok()) http.close();
+}
+
+}  // namespace vnetfs::gateway

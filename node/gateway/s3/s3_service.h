@@ -1,0 +1,64 @@
+// S3 for clients that sign their requests or forms with an access key, and for readers of public buckets.
+#pragma once
+
+#include <map>
+
+#include "node/gateway/http/key_clients.h"
+#include "node/gateway/s3/publication.h"
+#include "node/gateway/s3/s3_request.h"
+#include "node/gateway/s3/virtual_host.h"
+
+namespace vnetfs::gateway {
+
+class S3Service {
+ public:
+  // The arguments must outlive it. `domain`: its subdomains are buckets; may be empty.
+  S3Service(Env& env, KeyClients& keys, TransferLimits& limits, BucketCache& buckets, std::string domain);
+  Task<void> serve(HttpConnection& http);
+  // Serves a request without credentials if a public bucket permits it. Otherwise returns false, and sends nothing.
+  Task<bool> serve_if_public(HttpConnection& http);
+  // Whether the request uploads an object with a form, which contains its signature.
+  bool is_form(const HttpRequest& request) const;
+
+ private:
+  // What is derived from an access key takes longer to compute than to verify a signature with it.
+  struct DerivedKey {
+    net::Secret of;
+    std::string secret;  // for S3
+    std::string scope;
+    Id signing;  // the key for this scope
+
+    DerivedKey() {}
+  };
+  DerivedKey derive(const std::string& id, const net::Secret& secret, const std::string& scope);
+  // Who makes a request.
+  struct Caller {
+    std::string id;
+    net::AccessKey key;
+
+    Caller(std::string of_key, net::AccessKey found) : id(std::move(of_key)), key(std::move(found)) {}
+  };
+  using Handler = std::function<Task<Reply>(S3Request&)>;
+  Task<Reply> answer_signed(HttpConnection& http);
+  Task<Reply> answer_signed_v2(HttpConnection& http);
+  Task<Reply> answer_form(HttpConnection& http);
+  Task<Reply> answer_anonymous(HttpConnection& http);
+  // `permission_denied` if the bucket has no such publication.
+  Task<Result<Caller>> find_publisher(HttpConnection& http, std::string bucket, Publication kind);
+  Task<Reply> perform(HttpConnection& http, Caller caller, TransferLimits& limits, Handler handler);
+  Task<void> send(HttpConnection& http, Reply reply);
+
+  Env& env_;
+  KeyClients& keys_;
+  TransferLimits& limits_;
+  BucketCache& buckets_;
+  const std::string domain_;
+  SyncMetadata sync_metadata_;
+  // Clients without credentials cannot use up what the others need.
+  TransferLimits anonymous_limits_;
+  Semaphore anonymous_requests_;
+  std::map<std::string, unsigned> anonymous_keys_;  // requests in progress by the id of the key
+  std::map<std::string, DerivedKey> derived_;       // by the id of the access key
+};
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,305 @@
+// Settings of buckets and objects, kept as attributes of the directory or file.
+#include <algorithm>
+#include <array>
+
+#include "node/gateway/http/xml.h"
+#include "node/gateway/objects/object_body.h"
+#include "node/gateway/objects/tags.h"
+#include "node/gateway/s3/cors.h"
+#include "node/gateway/s3/public_policy.h"
+#include "node/gateway/s3/publication.h"
+#include "node/gateway/s3/s3_objects.h"
+#include "node/model/access/rights.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::size_t kSettingMax = 64 * kKiB;
+// Of an attribute. There must be room for others.
+constexpr std::size_t kCorsTextMax = 20 * kKiB, kLifecycleTextMax = 16 * kKiB;
+constexpr std::string_view kEveryone = "http://acs.amazonaws.com/groups/global/AllUsers";
+
+constexpr std::array<std::string_view, 6> kOtherAcls = {"authenticated-read",        "aws-exec-read",
+                                                        "bucket-owner-full-control", "bucket-owner-read",
+                                                        "log-delivery-write",        "public-read-write"};
+
+// A parameter that selects a setting, and the error for a bucket without it. Settings without an error are answered
+// otherwise, or not at all. Without this table, a request to change a setting of an object, for example, would replace
+// the object.
+struct SettingName {
+  std::string_view parameter;
+  S3Error absent{nullptr, 0, nullptr};
+};
+
+constexpr S3Error absent(const char* code) { return S3Error{code, 404, "The bucket has no such configuration"}; }
+
+constexpr std::array<SettingName, 28> kSettings = {
+    {{"accelerate"},
+     {"acl"},
+     {"analytics"},
+     {"attributes"},
+     {"cors", absent("NoSuchCORSConfiguration")},
+     {"encryption", absent("ServerSideEncryptionConfigurationNotFoundError")},
+     {"intelligent-tiering"},
+     {"inventory"},
+     {"legal-hold"},
+     {"lifecycle", absent("NoSuchLifecycleConfiguration")},
+     {"location"},
+     {"logging"},
+     {"metrics"},
+     {"notification"},
+     {"object-lock", absent("ObjectLockConfigurationNotFoundError")},
+     {"ownershipControls", absent("OwnershipControlsNotFoundError")},
+     {"policy", absent("NoSuchBucketPolicy")},
+     {"policyStatus", absent("NoSuchBucketPolicy")},
+     {"publicAccessBlock", absent("NoSuchPublicAccessBlockConfiguration")},
+     {"replication", absent("ReplicationConfigurationNotFoundError")},
+     {"requestPayment"},
+     {"restore"},
+     {"retention"},
+     {"select"},
+     {"tagging", absent("NoSuchTagSet")},
+     {"torrent"},
+     {"versioning"},
+     {"website", absent("NoSuchWebsiteConfiguration")}}};
+
+const SettingName* setting_in(const HttpRequest& request) {
+  for (const HttpField& field : request.query) {
+    const auto found = std::ranges::find(kSettings, field.name, &SettingName::parameter);
+    if (found != kSettings.end()) return &*found;
+  }
+  return nullptr;
+}
+
+// Finds the bucket or object that the setting belongs to; without it, the reply says why.
+Task<Reply> find_holder(S3Request& at, ObjectFile& into) {
+  if (!at.key.empty()) co_return co_await find_object(at, requested_object(at), into);
+  auto path = path_of_bucket(at.bucket);
+  if (!path.ok()) co_return refuse(s3::kNoSuchBucket);
+  auto inode = co_await at.client.names.stat(*path, true, at.client.timeout);
+  if (!inode.ok()) co_return explain(inode.error(), s3::kNoSuchBucket);
+  if (inode->type != node::FileType::directory) co_return refuse(s3::kNoSuchBucket);
+  into = ObjectFile(std::move(*path), std::move(*inode));
+  co_return Reply();
+}
+
+// Responds when all nodes apply a changed setting of the bucket.
+Task<Reply> spread(S3Request& at, Status changed, unsigned status) {
+  if (changed.ok()) changed = co_await at.buckets.wait_for_all_nodes();
+  co_return changed.ok() ? Reply(status) : explain(changed.error(), s3::kNoSuchBucket);
+}
+
+// Gives the holder an attribute, or removes it.
+Task<Reply> set_attribute_of(S3Request& at, ObjectFile holder, std::string_view name, std::string value,
+                             unsigned status) {
+  for (unsigned tries = 0;; ++tries) {
+    node::AttributeChange change;
+    if (!value.empty()) change.xattrs.push_back(text_attribute(name, value));
+    if (value.empty() && !text_in(holder.inode.attributes.xattrs, name).empty()) change.xattrs_gone.emplace_back(name);
+    Status set = co_await wait_to_repeat(at.client.env, tries);
+    // The path may belong to another version by now.
+    if (set.ok() && (!value.empty() || !change.xattrs_gone.empty()))
+      set = co_await set_unchanged(at.client, holder, std::move(change));
+    if (set.is(Code::precondition_failed)) {
+      Reply refused = co_await find_holder(at, holder);
+      if (refused.error) co_return refused;
+      continue;
+    }
+    if (set.is(Code::too_large)) co_return refuse(s3::kEntityTooLarge, "all settings together can have 68 KiB");
+    if (at.key.empty() && name != kTagsAttribute) co_return co_await spread(at, std::move(set), status);
+    if (!set.ok()) co_return explain(set.error(), s3::kNoSuchKey);
+    Reply reply(status);
+    if (!at.key.empty()) describe_version(at, holder.inode, reply.head);
+    co_return reply;
+  }
+}
+
+// Everything belongs to one owner.
+std::string acl_xml(bool is_public) {
+  XmlWriter xml("AccessControlPolicy");
+  xml.open("Owner").add("ID", "vortex").add("DisplayName", "vortex").close().open("AccessControlList");
+  if (is_public)
+    xml.open("Grant").open_typed("Grantee", "Group").add("URI", kEveryone).close().add("Permission", "READ").close();
+  xml.open("Grant").open_typed("Grantee", "CanonicalUser").add("ID", "vortex").add("DisplayName", "vortex").close();
+  xml.add("Permission", "FULL_CONTROL");
+  return xml.finish();
+}
+
+std::string tags_xml(const HttpFields& tags) {
+  XmlWriter xml("Tagging");
+  xml.open("TagSet");
+  for (const HttpField& tag : tags) xml.open("Tag").add("Key", tag.name).add("Value", tag.value).close();
+  return xml.finish();
+}
+
+Reply refuse_rules(const Error& error, const S3Error& impossible) {
+  return refuse(error.is(Code::invalid_argument) ? impossible : s3::kMalformedXml, std::string(error.message()));
+}
+
+Task<Reply> put_cors(S3Request& at, ObjectFile bucket, std::string text) {
+  auto rules = read_cors_rules(text);
+  if (!rules.ok()) co_return refuse_rules(rules.error(), s3::kInvalidRequest);
+  std::string xml = cors_xml(*rules);
+  if (xml.size() > kCorsTextMax) co_return refuse(s3::kEntityTooLarge);
+  co_return co_await set_attribute_of(at, std::move(bucket), kCorsAttribute, std::move(xml), 200);
+}
+
+Task<Reply> put_lifecycle(S3Request& at, ObjectFile bucket, std::string text) {
+  auto rules = read_lifecycle_rules(text);
+  if (!rules.ok()) co_return refuse_rules(rules.error(), s3::kInvalidArgument);
+  std::string value = join_lifecycle(at.signer, at.access.secret, bucket.inode.id, lifecycle_xml(*rules));
+  if (value.size() > kLifecycleTextMax) co_return refuse(s3::kEntityTooLarge);
+  co_return co_await set_attribute_of(at, std::move(bucket), kLifecycleAttribute, std::move(value), 200);
+}
+
+Task<Reply> put_versioning(S3Request& at, ObjectFile bucket, std::string text) {
+  auto state = read_value(text, "VersioningConfiguration", "Status");
+  if (!state.ok() || (*state != "Enabled" && *state != "Suspended")) co_return refuse(s3::kMalformedXml);
+  if (*read_value(text, "VersioningConfiguration", "MfaDelete") == "Enabled") co_return refuse(s3::kNotImplemented);
+  co_return co_await set_attribute_of(at, std::move(bucket), kVersioningAttribute, std::move(*state), 200);
+}
+
+Task<Reply> put_policy(S3Request& at, ObjectFile bucket, std::string text) {
+  const auto possible = read_public_policy(text, at.bucket);
+  if (possible.is(Code::unsupported)) co_return refuse(s3::kNotImplemented, std::string(possible.error().message()));
+  if (!possible.ok()) co_return refuse(s3::kMalformedPolicy, std::string(possible.error().message()));
+  const auto change_listing = *possible == PublicAccess::objects_and_list ? publish : withdraw;
+  Status published = co_await change_listing(at.client, at.bucket, bucket.inode, Publication::listing);
+  if (published.ok()) published = co_await publish(at.client, at.bucket, std::move(bucket.inode), Publication::policy);
+  co_return co_await spread(at, std::move(published), 204);
+}
+
+Task<Reply> put_tags(S3Request& at, ObjectFile holder, std::string text) {
+  auto tags = read_tag_set(text);
+  if (!tags.ok()) co_return refuse(s3::kMalformedXml);
+  Status valid = check_tags(*tags, at.key.empty() ? kBucketTagsMax : kObjectTagsMax);
+  if (!valid.ok()) co_return refuse(s3::kInvalidTag, std::string(valid.error().message()));
+  co_return co_await set_attribute_of(at, std::move(holder), kTagsAttribute, tags_text(*tags), 200);
+}
+
+Task<Reply> put_acl(S3Request& at, ObjectFile holder, std::string) {
+  std::string acl(at.request.header("x-amz-acl"));
+  if (acl != "private" && acl != kPublicRead) {
+    const bool known = acl.empty() || std::ranges::count(kOtherAcls, acl) > 0;
+    co_return known ? refuse(s3::kNoAcls) : refuse(s3::kInvalidArgument, "there is no access control list " + acl);
+  }
+  if (at.key.empty()) co_return co_await set_bucket_acl(at, std::move(holder.inode), std::move(acl));
+  if (acl != kPublicRead) acl.clear();
+  co_return co_await set_attribute_of(at, std::move(holder), kAclAttribute, std::move(acl), 200);
+}
+
+// Null for a setting that cannot be changed.
+using PutSetting = Task<Reply> (*)(S3Request&, ObjectFile, std::string);
+PutSetting setter_for(std::string_view setting, bool object) {
+  if (setting == "tagging") return put_tags;
+  if (setting == "acl") return put_acl;
+  if (object) return nullptr;
+  if (setting == "cors") return put_cors;
+  if (setting == "lifecycle") return put_lifecycle;
+  if (setting == "versioning") return put_versioning;
+  return setting == "policy" ? put_policy : nullptr;
+}
+
+// Of the settings that can be deleted; empty for others.
+std::string_view attribute_for(std::string_view setting, bool object) {
+  if (setting == "tagging") return kTagsAttribute;
+  if (setting == "lifecycle" && !object) return kLifecycleAttribute;
+  return setting == "cors" && !object ? kCorsAttribute : std::string_view();
+}
+
+Reply object_setting(const S3Request& at, std::string_view name, const node::Inode& file) {
+  if (name != "acl" && name != "tagging") return refuse(s3::kNotImplemented);
+  const std::vector<node::Xattr>& attributes = file.attributes.xattrs;
+  Reply reply = xml_reply(name == "acl" ? acl_xml(text_in(attributes, kAclAttribute) == kPublicRead)
+                                        : tags_xml(tags_of(attributes)));
+  describe_version(at, file, reply.head);
+  return reply;
+}
+
+// Others can set any attribute, so rules are parsed again.
+Reply bucket_setting(const S3Request& at, const SettingName& setting, const node::Inode& directory) {
+  const std::string_view name = setting.parameter;
+  const std::vector<node::Xattr>& attributes = directory.attributes.xattrs;
+  if (name == "acl") return xml_reply(acl_xml(!published_key(directory, Publication::acl).empty()));
+  if (const HttpFields tags = tags_of(attributes); name == "tagging" && !tags.empty()) return xml_reply(tags_xml(tags));
+  if (name == "cors") {
+    const auto rules = read_cors_rules(text_in(attributes, kCorsAttribute));
+    if (rules.ok()) return xml_reply(cors_xml(*rules));
+  }
+  if (name == "lifecycle") {
+    const auto rules = read_lifecycle_rules(split_lifecycle(text_in(attributes, kLifecycleAttribute)).xml);
+    if (rules.ok()) return xml_reply(lifecycle_xml(*rules));
+  }
+  if (name == "policy" && !published_key(directory, Publication::policy).empty()) {
+    Reply reply;
+    reply.head.add("Content-Type", "application/json");
+    const bool listed = !published_key(directory, Publication::listing).empty();
+    reply.body = public_policy(at.bucket, listed ? PublicAccess::objects_and_list : PublicAccess::objects);
+    return reply;
+  }
+  // An empty location is that of us-east-1.
+  if (name == "location") return xml_reply(XmlWriter("LocationConstraint").finish());
+  if (name == "versioning") {
+    XmlWriter xml("VersioningConfiguration");
+    if (const std::string_view state = text_in(attributes, kVersioningAttribute); !state.empty())
+      xml.add("Status", state);
+    return xml_reply(xml.finish());
+  }
+  return refuse(setting.absent.code ? setting.absent : s3::kNotImplemented);
+}
+
+}  // namespace
+
+bool names_setting(const HttpRequest& request) { return setting_in(request) != nullptr; }
+
+Task<Reply> get_setting(S3Request& at) {
+  const SettingName& setting = *setting_in(at.request);
+  const bool object = !at.key.empty();
+  if (object && setting.parameter == "attributes") co_return co_await get_object_attributes(at);
+  ObjectFile holder;
+  Reply refused = co_await find_holder(at, holder);
+  // A key with rights for a part of the bucket can use the objects there, and has to know whether they have versions.
+  const bool hidden = refused.error == &s3::kAccessDenied && !object;
+  if (refused.error && !hidden) co_return refused;
+  const auto* rights = dynamic_cast<const node::Rights*>(at.access.rights.get());
+  if (hidden && setting.parameter == "versioning" && rights && rights->allow_traversal("/" + at.bucket))
+    holder.inode = at.settings->directory;
+  co_return object ? object_setting(at, setting.parameter, holder.inode) : bucket_setting(at, setting, holder.inode);
+}
+
+Task<Reply> set_bucket_acl(S3Request& at, node::Inode directory, std::string acl) {
+  const auto change = acl == kPublicRead ? publish : withdraw;
+  Status changed = co_await change(at.client, at.bucket, std::move(directory), Publication::acl);
+  co_return co_await spread(at, std::move(changed), 200);
+}
+
+Task<Reply> put_setting(S3Request& at) {
+  const PutSetting setter = setter_for(setting_in(at.request)->parameter, !at.key.empty());
+  if (!setter) co_return refuse(s3::kNotImplemented);
+  ObjectFile holder;
+  Reply refused = co_await find_holder(at, holder);
+  if (refused.error) co_return refused;
+  ObjectBody body(at.http, at.signatures);
+  auto memory = co_await at.limits.acquire(at.client, at.limits.texts, kSettingMax);
+  if (!memory.ok()) co_return explain(memory.error(), s3::kNoSuchBucket);
+  auto text = co_await body.read_text(kSettingMax);
+  if (body.refused()) co_return refuse(*body.refused());
+  if (!text.ok()) co_return already_sent();
+  co_return co_await setter(at, std::move(holder), std::move(*text));
+}
+
+Task<Reply> delete_setting(S3Request& at) {
+  const std::string_view name = setting_in(at.request)->parameter, attribute = attribute_for(name, !at.key.empty());
+  const bool policy = name == "policy" && at.key.empty();
+  if (attribute.empty() && !policy) co_return refuse(s3::kNotImplemented);
+  ObjectFile holder;
+  Reply refused = co_await find_holder(at, holder);
+  if (refused.error) co_return refused;
+  if (!policy) co_return co_await set_attribute_of(at, std::move(holder), attribute, std::string(), 204);
+  Status withdrawn = co_await withdraw(at.client, at.bucket, holder.inode, Publication::listing);
+  if (withdrawn.ok()) withdrawn = co_await withdraw(at.client, at.bucket, std::move(holder.inode), Publication::policy);
+  co_return co_await spread(at, std::move(withdrawn), 204);
+}
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,133 @@
+// Listing unfinished uploads in the order of their keys. They are stored by their ids, so each page reads all of them.
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "node/gateway/http/dates.h"
+#include "node/gateway/http/uri.h"
+#include "node/gateway/http/xml.h"
+#include "node/gateway/objects/bucket_directories.h"
+#include "node/gateway/objects/object_metadata.h"
+#include "node/gateway/objects/object_path.h"
+#include "node/gateway/s3/s3_request.h"
+#include "node/model/access/rights.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::uint32_t kUploadsListedMax = 1000;
+
+struct UploadQuery {
+  std::string prefix, delimiter, after_key, after_id;
+  std::uint64_t max = kUploadsListedMax;
+  bool encoded = false;
+
+  UploadQuery() {}
+};
+
+// When uploads began, by their keys and ids. A common prefix has no id.
+using ListedUploads = std::map<std::pair<std::string, std::string>, node::FileTime>;
+
+Result<UploadQuery> read_upload_query(const HttpRequest& request) {
+  auto take = [&request](std::string_view name) {
+    const std::string* value = request.parameter(name);
+    return value ? *value : std::string();
+  };
+  UploadQuery query;
+  query.prefix = take("prefix");
+  query.delimiter = take("delimiter");
+  query.after_key = take("key-marker");
+  query.after_id = take("upload-id-marker");
+  query.encoded = take("encoding-type") == "url";
+  if (take("max-uploads").empty()) return query;
+  const auto max = parse_number(take("max-uploads"));
+  if (!max) return Error(Code::invalid_argument, "max-uploads must be a number");
+  query.max = std::clamp<std::uint64_t>(*max, 1, kUploadsListedMax);
+  return query;
+}
+
+// Keeps one more than the page has, which shows that it is truncated.
+void consider_upload(const UploadQuery& query, const node::RemoteNamespace::Named& upload, ListedUploads& listed) {
+  std::string key(text_in(upload.inode.attributes.xattrs, kUploadKeyAttribute)), id = upload.name;
+  if (key.empty() || !key.starts_with(query.prefix)) return;
+  const std::size_t end = query.delimiter.empty() ? std::string::npos : key.find(query.delimiter, query.prefix.size());
+  if (end != std::string::npos) {
+    key.resize(end + query.delimiter.size());
+    id.clear();
+  }
+  if (key < query.after_key || (key == query.after_key && (query.after_id.empty() || id <= query.after_id))) return;
+  listed.emplace(std::pair(std::move(key), std::move(id)), upload.inode.attributes.born);
+  if (listed.size() > query.max + 1) listed.erase(std::prev(listed.end()));
+}
+
+// The readable directories of uploads on the way to the prefix, and those that the client's own uploads are in.
+std::set<std::string> upload_directories(const S3Request& at, const UploadQuery& query) {
+  const auto* rights = dynamic_cast<const node::Rights*>(at.access.rights.get());
+  std::set<std::string> directories;
+  if (!rights) return directories;
+  for (const std::string& prefix : natural_prefixes(query.prefix.substr(0, kKeyMax)))
+    directories.insert(uploads_of(at.bucket, prefix));
+  const std::string bucket = "/" + at.bucket + "/";
+  for (const node::AccessRule& rule : rights->rules())
+    if (rule.prefix.starts_with(bucket))
+      directories.insert(uploads_of(at.bucket, rule.prefix.substr(bucket.size()) + "/"));
+  std::erase_if(directories,
+                [rights](const std::string& path) { return !rights->allow(node::Permission::read, path); });
+  return directories;
+}
+
+Task<Status> find_uploads(S3Request& at, const UploadQuery& query, std::string directory, ListedUploads& listed) {
+  std::string after;
+  while (true) {
+    auto page = co_await at.client.names.list(directory, after, kUploadsListedMax, at.client.timeout);
+    if (!page.ok() && is_absent(page.error())) co_return Status();
+    if (!page.ok()) co_return page.error();
+    for (const node::RemoteNamespace::Named& upload : page->entries) consider_upload(query, upload, listed);
+    if (!page->more || page->entries.empty()) co_return Status();
+    after = page->entries.back().name;
+  }
+}
+
+std::string uploads_xml(const std::string& bucket, const UploadQuery& query, ListedUploads listed) {
+  auto shown = [&query](const std::string& key) { return query.encoded ? uri_encode(key, Slashes::keep) : key; };
+  const bool truncated = listed.size() > query.max;
+  if (truncated) listed.erase(std::prev(listed.end()));
+  XmlWriter xml("ListMultipartUploadsResult");
+  xml.add("Bucket", bucket).add("Prefix", shown(query.prefix));
+  xml.add("KeyMarker", shown(query.after_key)).add("UploadIdMarker", query.after_id);
+  xml.add("MaxUploads", std::to_string(query.max)).add("IsTruncated", truncated ? "true" : "false");
+  if (!query.delimiter.empty()) xml.add("Delimiter", shown(query.delimiter));
+  if (query.encoded) xml.add("EncodingType", "url");
+  if (truncated) {
+    const auto& [key, id] = listed.rbegin()->first;
+    xml.add("NextKeyMarker", shown(key)).add("NextUploadIdMarker", id);
+  }
+  for (const auto& [name, begun] : listed) {
+    if (name.second.empty()) continue;
+    xml.open("Upload").add("Key", shown(name.first)).add("UploadId", name.second);
+    xml.add("StorageClass", "STANDARD").add("Initiated", iso_date(begun)).close();
+  }
+  for (const auto& [name, begun] : listed)
+    if (name.second.empty()) xml.open("CommonPrefixes").add("Prefix", shown(name.first)).close();
+  return xml.finish();
+}
+
+}  // namespace
+
+Task<Reply> list_uploads(S3Request& at) {
+  auto bucket = co_await head_bucket(at);
+  if (bucket.error && bucket.error != &s3::kAccessDenied) co_return bucket;
+  const auto query = read_upload_query(at.request);
+  if (!query.ok()) co_return refuse(s3::kInvalidArgument, std::string(query.error().message()));
+  const std::set<std::string> directories = upload_directories(at, *query);
+  if (directories.empty()) co_return refuse(s3::kAccessDenied);
+  ListedUploads listed;
+  for (const std::string& directory : directories) {
+    const Status found = co_await find_uploads(at, *query, directory, listed);
+    if (!found.ok()) co_return explain(found.error(), s3::kNoSuchBucket);
+  }
+  co_return xml_reply(uploads_xml(at.bucket, *query, std::move(listed)));
+}
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,474 @@
+// Multipart uploads. Their parts are files until the object is complete, in the first directory on the way to the
+// object that the client may write to: /BUCKET/[PREFIX/].vortex-uploads/ID/part-00001
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <map>
+
+#include "base/hash.h"
+#include "node/gateway/http/dates.h"
+#include "node/gateway/http/xml.h"
+#include "node/gateway/objects/download.h"
+#include "node/gateway/objects/hashed_source.h"
+#include "node/gateway/objects/implied_directories.h"
+#include "node/gateway/objects/object_body.h"
+#include "node/gateway/objects/object_metadata.h"
+#include "node/gateway/objects/object_parts.h"
+#include "node/gateway/objects/object_writer.h"
+#include "node/gateway/s3/copied_content.h"
+#include "node/gateway/s3/s3_objects.h"
+#include "node/gateway/s3/slow_response.h"
+#include "node/model/access/rights.h"
+#include "node/model/access/unfinished_uploads.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::uint64_t kPartSizeMin = 5 * kMiB;
+constexpr std::size_t kPartListMax = 4 * kMiB;
+constexpr std::uint32_t kUploadPage = 1000;
+// The algorithm of the checksums that the client has announced, and the type of that of the object.
+constexpr std::string_view kAnnouncedAttribute = "user.s3.announced-checksum";
+constexpr std::string_view kWhole = "FULL_OBJECT", kComposite = "COMPOSITE";
+constexpr std::string_view kPartName = "part-";
+// Joining more than this gets a slow response.
+constexpr std::uint64_t kLongJoin = 4 * kGiB;
+// How often joining begins again because a part was replaced meanwhile.
+constexpr unsigned kJoinTries = 3;
+
+std::string text_parameter(const HttpRequest& request, std::string_view name) {
+  const std::string* value = request.parameter(name);
+  return value ? *value : std::string();
+}
+
+// The time, so that the uploads of one key are listed in the order in which they began; the length of the prefix whose
+// directory has the parts; and random bytes.
+using UploadId = std::array<std::uint8_t, node::kUploadIdDigits / 2>;
+constexpr std::size_t kUploadTimeBytes = 6;
+
+std::string new_upload_id(Env& env, std::size_t prefix_length) {
+  UploadId bytes;
+  env.random().fill(bytes);
+  auto now_ms = static_cast<std::uint64_t>(env.clock().wall_now().time_since_epoch() / milliseconds(1));
+  for (std::size_t i = kUploadTimeBytes; i > 0; --i, now_ms >>= 8) bytes[i - 1] = static_cast<std::uint8_t>(now_ms);
+  bytes[kUploadTimeBytes] = static_cast<std::uint8_t>(prefix_length >> 8);
+  bytes[kUploadTimeBytes + 1] = static_cast<std::uint8_t>(prefix_length);
+  return to_hex(bytes);
+}
+
+// For a new upload.
+Result<std::string> first_writable_prefix(const S3Request& at) {
+  const auto* rights = dynamic_cast<const node::Rights*>(at.access.rights.get());
+  for (const std::string& prefix : natural_prefixes(at.key))
+    if (rights && rights->allow(node::Permission::write, uploads_of(at.bucket, prefix))) return prefix;
+  return Error(Code::permission_denied, "an upload in parts requires the right to write to the object's directory");
+}
+
+// The directory of the upload that the request names.
+Result<std::string> upload_directory(const S3Request& at) {
+  const std::string id = text_parameter(at.request, "uploadId");
+  UploadId bytes;
+  RETURN_IF_ERROR(path_of_bucket(at.bucket));
+  if (!from_hex(id, bytes)) return Error(Code::not_found, "there is no such upload");
+  const std::size_t length = std::size_t(bytes[kUploadTimeBytes]) << 8 | bytes[kUploadTimeBytes + 1];
+  for (const std::string& prefix : natural_prefixes(at.key))
+    if (prefix.size() == length) return uploads_of(at.bucket, prefix) + "/" + id;
+  return Error(Code::not_found, "the upload is for another key");
+}
+
+Task<Status> remove_upload(node::ClientParts& client, std::string directory) {
+  CO_RETURN_IF_ERROR(co_await client.names.remove_tree(directory, client.timeout));
+  // The last upload removes the directory of all.
+  (void)(co_await client.names.remove(parent_of(directory), net::RemoveWhat::directory, client.timeout)).ok();
+  co_return Status();
+}
+
+unsigned part_number(std::string_view text) {
+  unsigned number = 0;
+  auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), number);
+  const bool valid = failure == std::errc() && end == text.data() + text.size() && number <= kPartsMax;
+  return valid ? number : 0;
+}
+
+std::string part_path(const std::string& directory, unsigned number) {
+  return directory + "/" + std::string(kPartName) + std::to_string(100'000 + number).substr(1);
+}
+
+struct Upload {
+  std::string directory, key;
+  std::vector<node::Xattr> metadata;
+  std::string algorithm;        // of the announced checksums; may be empty
+  bool whole_checksum = false;  // that of the object is one of its content
+
+  Upload() {}
+};
+
+// The algorithm and the type of checksums that a new upload announces. `invalid_argument` if there are none such.
+Result<std::string> announced_checksum(const HttpRequest& request) {
+  const std::string algorithm = lower_case(request.header("x-amz-checksum-algorithm"));
+  std::string_view type = request.header("x-amz-checksum-type");
+  if (algorithm.empty()) return std::string();
+  if (!make_checksum("x-amz-checksum-" + algorithm))
+    return Error(Code::invalid_argument, "there is no checksum " + algorithm);
+  const bool derivable = algorithm.starts_with("crc");
+  if (type.empty()) type = algorithm == "crc64nvme" ? kWhole : kComposite;
+  const bool valid = (type == kWhole && derivable) || (type == kComposite && algorithm != "crc64nvme");
+  if (!valid) return Error(Code::invalid_argument, "this checksum cannot have the type " + std::string(type));
+  return algorithm + " " + std::string(type);
+}
+
+// The upload of the request; `not_found` if it does not exist, or is for another key.
+Task<Result<Upload>> find_upload(S3Request& at) {
+  Upload upload;
+  CO_ASSIGN_OR_RETURN(upload.directory, upload_directory(at));
+  CO_ASSIGN_OR_RETURN(node::Inode inode, co_await at.client.names.stat(upload.directory, false, at.client.timeout));
+  for (node::Xattr& xattr : inode.attributes.xattrs) {
+    if (xattr.name == kUploadKeyAttribute) {
+      upload.key = std::string(as_text(xattr.value));
+    } else if (xattr.name == kAnnouncedAttribute) {
+      const std::string_view text = as_text(xattr.value);
+      upload.algorithm = std::string(text.substr(0, text.find(' ')));
+      upload.whole_checksum = text.ends_with(kWhole);
+    } else {
+      upload.metadata.push_back(std::move(xattr));
+    }
+  }
+  if (upload.key != at.key) co_return Error(Code::not_found, "the upload is for another key");
+  co_return upload;
+}
+
+using Parts = std::map<unsigned, node::Inode>;
+
+Task<Result<Parts>> read_parts(S3Request& at, std::string directory) {
+  Parts parts;
+  std::string after;
+  while (true) {
+    CO_ASSIGN_OR_RETURN(auto page, co_await at.client.names.list(directory, after, kUploadPage, at.client.timeout));
+    for (auto& named : page.entries) {
+      const std::string_view name = named.name;
+      const unsigned number = name.starts_with(kPartName) ? part_number(name.substr(kPartName.size())) : 0;
+      if (number > 0) parts.emplace(number, std::move(named.inode));
+    }
+    if (!page.more || page.entries.empty()) co_return parts;
+    after = page.entries.back().name;
+  }
+}
+
+// The ETag of an object that consists of these parts: the MD5 of their MD5s.
+std::string joined_etag(const std::vector<PartClaim>& claims) {
+  auto md5 = make_md5();
+  for (const PartClaim& claim : claims) {
+    ByteVector part(claim.etag.size() / 2);
+    if (from_hex(claim.etag, part)) md5->update(part);
+  }
+  return to_hex(md5->finish()) + "-" + std::to_string(claims.size());
+}
+
+// Checks the client's list against the parts. Returns what to join, or a reply that says what is wrong.
+Reply check_parts(const std::vector<PartClaim>& claims, const Parts& parts, const std::string& directory,
+                  std::vector<node::SourceRange>& into) {
+  for (std::size_t i = 0; i < claims.size(); ++i) {
+    const PartClaim& claim = claims[i];
+    if (i > 0 && claim.number <= claims[i - 1].number) return refuse(s3::kInvalidPartOrder);
+    auto part = parts.find(claim.number);
+    if (part == parts.end() || etag_of(part->second) != claim.etag) return refuse(s3::kInvalidPart);
+    const auto checksum = checksum_of(part->second);
+    if (checksum && !claim.checksum.empty() && checksum->value != claim.checksum) return refuse(s3::kInvalidPart);
+    if (i + 1 < claims.size() && part->second.size < kPartSizeMin) return refuse(s3::kEntityTooSmall);
+    node::SourceRange& range = into.emplace_back();
+    range.path = part_path(directory, claim.number);
+    range.version = part->second.version;
+    range.length = part->second.size;
+  }
+  return Reply();
+}
+
+// An object that is being completed.
+struct Completion {
+  Upload upload;
+  std::vector<PartClaim> claims;          // the client's list
+  std::vector<node::SourceRange> ranges;  // of the parts
+  ContentLabels labels;
+
+  Completion() {}
+};
+
+// Derives the checksum of the object from those of its parts, and compares it with the one that the client has sent.
+Reply check_whole(const HttpRequest& request, const Parts& parts, Completion& object) {
+  std::vector<PartChecksum> checksums;
+  bool all = true;
+  for (const PartClaim& claim : object.claims) {
+    const node::Inode& part = parts.at(claim.number);
+    const auto checksum = checksum_of(part);
+    PartChecksum& one = checksums.emplace_back();
+    one.size = part.size;
+    if (checksum && checksum->algorithm == object.upload.algorithm) one.value = checksum->value;
+    all = all && !one.value.empty();
+  }
+  object.labels.parts = parts_text(checksums);
+  object.labels.checksum.reset();
+  if (all) object.labels.checksum = join_checksums(object.upload.algorithm, object.upload.whole_checksum, checksums);
+  for (const HttpField& field : request.headers) {
+    if (!make_checksum(field.name)) continue;
+    if (!object.labels.checksum || field.name != "x-amz-checksum-" + object.labels.checksum->algorithm)
+      return refuse(s3::kInvalidRequest,
+                    "the checksum of the object cannot be verified: announce its algorithm when the upload begins, and "
+                    "send that of each part");
+    // The number of parts may be left out.
+    const std::string& right = object.labels.checksum->value;
+    if (field.value != right && field.value != right.substr(0, right.find('-'))) return refuse(s3::kBadDigest);
+  }
+  return Reply();
+}
+
+std::string completed_xml(const S3Request& at, const ContentLabels& labels) {
+  XmlWriter xml("CompleteMultipartUploadResult");
+  xml.add("Location", "/" + at.bucket + "/" + at.key).add("Bucket", at.bucket).add("Key", at.key);
+  xml.add("ETag", "\"" + labels.etag + "\"");
+  if (labels.checksum)
+    xml.add(labels.checksum->element(), labels.checksum->value).add("ChecksumType", labels.checksum->type());
+  return xml.finish();
+}
+
+// The reply when an upload or its parts are missing. A client that did not get the first response repeats the request,
+// and gets the same result again.
+Task<Reply> find_completed(S3Request& at, std::string etag, Reply otherwise) {
+  const auto paths = paths_of(at.bucket, at.key);
+  if (!paths.ok()) co_return otherwise;
+  auto place = co_await locate_object(at.client, *paths, SymbolicLinks::follow);
+  const bool done = place.ok() && place->file && etag_of(place->file->inode) == etag;
+  if (!done) co_return otherwise;
+  Reply reply = xml_reply(completed_xml(at, labels_of(place->file->inode)));
+  describe_version(at, place->file->inode, reply.head);
+  co_return reply;
+}
+
+// Finds the parts in the client's list. Without them, the reply says why.
+Task<Reply> find_ranges(S3Request& at, Completion& object) {
+  object.ranges.clear();
+  auto parts = co_await read_parts(at, object.upload.directory);
+  Reply refused;
+  if (parts.ok()) {
+    refused = check_parts(object.claims, *parts, object.upload.directory, object.ranges);
+    if (!refused.error) refused = check_whole(at.request, *parts, object);
+    // Another request to complete the upload would have had the same checksum.
+    const bool final = refused.error == &s3::kBadDigest || refused.error == &s3::kInvalidRequest;
+    if (final) object.ranges.clear();
+    if (final) co_return refused;
+  } else {
+    refused = explain(parts.error(), s3::kNoSuchUpload);
+  }
+  if (!refused.error) co_return refused;
+  object.ranges.clear();
+  co_return co_await find_completed(at, object.labels.etag, std::move(refused));
+}
+
+// Requests to complete an upload with the same parts are one operation, so that the object is stored once: not again
+// when the first response was lost, and the object has been replaced since. With other parts it is another object.
+void name_operation(const std::string& upload_id, const std::vector<PartClaim>& claims, node::Change& change) {
+  Sha256 digest;
+  digest.update(as_bytes(upload_id));
+  for (const PartClaim& claim : claims) {
+    const std::string line = "\n" + std::to_string(claim.number) + " " + claim.etag;
+    digest.update(as_bytes(line));
+  }
+  const Id name = digest.finish();
+  node::OperationId& operation = change.operation.emplace();
+  static_assert(sizeof(name.bytes) >= sizeof(operation));
+  std::copy_n(name.bytes.begin(), operation.size(), operation.begin());
+  change.is_retry = true;
+}
+
+Task<Reply> join_parts(S3Request& at, Completion object, ObjectTarget& target) {
+  auto known = [&object] { return object.labels; };
+  Result<node::Inode> stored(Code::stale);
+  for (unsigned tries = 0; stored.is(Code::stale) && tries < kJoinTries; ++tries) {
+    if (tries > 0) {
+      Reply reply = co_await find_ranges(at, object);
+      if (object.ranges.empty()) co_return reply;
+    }
+    // Hardly any bytes are stored.
+    node::StoreOptions options = object_options(at.client, 0);
+    options.attributes.xattrs = object.upload.metadata;
+    name_operation(text_parameter(at.request, "uploadId"), object.claims, options.change);
+    ObjectWriter writer(at.client, at.limits.uploads, known);
+    writer.use_target(target);
+    stored = co_await writer.join(target.path(), object.ranges, std::move(options));
+  }
+  if (stored.is(Code::not_found)) co_return co_await find_completed(at, object.labels.etag, refuse(s3::kNoSuchUpload));
+  if (!stored.ok()) co_return explain_store(stored.error(), target);
+  (void)(co_await remove_upload(at.client, object.upload.directory)).ok();
+  Reply reply = xml_reply(completed_xml(at, object.labels));
+  // Without attributes, this is the result of an earlier attempt, which may have had another id for its version.
+  if (stored->attributes.xattrs.empty()) co_return co_await find_completed(at, object.labels.etag, std::move(reply));
+  describe_stored(at, target, *stored, reply.head);
+  co_return reply;
+}
+
+// Finds the range of the object that x-amz-copy-source names, for a part. Without it, the reply says why.
+Task<Reply> find_copied_range(S3Request& at, node::SourceRange& into) {
+  auto name = copied_object(at.request);
+  if (!name.ok()) co_return refuse(s3::kInvalidArgument, std::string(name.error().message()));
+  ObjectFile source;
+  Reply refused = co_await find_object(at, std::move(*name), source);
+  if (refused.error) co_return refuse(*refused.error, refused.message);
+  if (source.inode.type != node::FileType::regular) co_return refuse(s3::kNoSuchKey);
+  if (failed_condition(at.request, source.inode, "x-amz-copy-source-") != 0) co_return refuse(s3::kPreconditionFailed);
+  into.path = source.path;
+  into.version = source.inode.version;
+  into.length = source.inode.size;
+  const std::string_view wanted = at.request.header("x-amz-copy-source-range");
+  if (wanted.empty()) co_return Reply();
+  const auto ranges = read_ranges(wanted, UINT64_MAX, 1);
+  if (!ranges || wanted.ends_with('-') || wanted.find("=-") != std::string_view::npos)
+    co_return refuse(s3::kInvalidArgument, "x-amz-copy-source-range must be like bytes=0-9");
+  // A part must not be shorter than the client believes.
+  if (ranges->empty() || ranges->front().first + ranges->front().length > source.inode.size)
+    co_return refuse(s3::kInvalidRange, "the range ends behind the end of the object");
+  into.offset = ranges->front().first;
+  into.length = ranges->front().length;
+  co_return Reply();
+}
+
+Task<Reply> store_copied_part(S3Request& at, std::string path, HashedSource& hashed, std::uint64_t size) {
+  ObjectWriter writer(at.client, at.limits.uploads, [&hashed] { return hashed.labels(); });
+  auto stored = co_await writer.store(std::move(path), hashed, object_options(at.client, size));
+  if (!stored.ok()) co_return explain(stored.error(), s3::kNoSuchUpload);
+  XmlWriter xml("CopyPartResult");
+  xml.add("LastModified", iso_date(stored->attributes.modified)).add("ETag", "\"" + hashed.labels().etag + "\"");
+  if (const auto& checksum = hashed.labels().checksum) xml.add(checksum->element(), checksum->value);
+  co_return xml_reply(xml.finish());
+}
+
+Task<Reply> copy_part(S3Request& at, std::string path, std::string algorithm) {
+  node::SourceRange range;
+  Reply refused = co_await find_copied_range(at, range);
+  if (refused.error) co_return refused;
+  StoreCopy store = [&](HashedSource& content) { return store_copied_part(at, path, content, range.length); };
+  co_return co_await copy_content(at, range, std::move(algorithm), std::move(store));
+}
+
+}  // namespace
+
+Task<Reply> create_upload(S3Request& at) {
+  const auto paths = paths_of_new(at);
+  if (!paths.ok()) co_return explain(paths.error(), s3::kNoSuchKey);
+  auto metadata = metadata_in(at.request);
+  if (!metadata.ok()) co_return refuse_metadata(metadata.error());
+  auto checksum = announced_checksum(at.request);
+  if (!checksum.ok()) co_return refuse(s3::kInvalidRequest, std::string(checksum.error().message()));
+  set_attribute(*metadata, text_attribute(kUploadKeyAttribute, at.key));
+  if (!checksum->empty()) set_attribute(*metadata, text_attribute(kAnnouncedAttribute, *checksum));
+  const auto prefix = first_writable_prefix(at);
+  if (!prefix.ok()) co_return explain(prefix.error(), s3::kNoSuchKey);
+  const std::string id = new_upload_id(at.client.env, prefix->size());
+  const std::string directory = uploads_of(at.bucket, *prefix) + "/" + id;
+  node::Attributes attributes;
+  attributes.mode = 0755;
+  attributes.xattrs = std::move(*metadata);
+  auto made = co_await at.client.names.make_directory(directory, false, attributes, at.client.timeout);
+  for (unsigned tries = 0; made.is(Code::not_found); ++tries) {
+    Status above = co_await make_directories_above(at.client, directory, tries);
+    if (!above.ok()) co_return explain(above.error(), s3::kNoSuchBucket);
+    made = co_await at.client.names.make_directory(directory, false, attributes, at.client.timeout);
+  }
+  if (!made.ok()) co_return explain(made.error(), s3::kNoSuchBucket);
+  XmlWriter xml("InitiateMultipartUploadResult");
+  xml.add("Bucket", at.bucket).add("Key", at.key).add("UploadId", id);
+  Reply reply = xml_reply(xml.finish());
+  const std::size_t space = checksum->find(' ');
+  if (space == std::string::npos) co_return reply;
+  reply.head.add("x-amz-checksum-algorithm", std::string(at.request.header("x-amz-checksum-algorithm")));
+  reply.head.add("x-amz-checksum-type", checksum->substr(space + 1));
+  co_return reply;
+}
+
+Task<Reply> put_part(S3Request& at) {
+  const unsigned number = part_number(text_parameter(at.request, "partNumber"));
+  if (number == 0) co_return refuse(s3::kInvalidArgument, "partNumber must be a number from 1 to 10000");
+  auto upload = co_await find_upload(at);
+  if (!upload.ok()) co_return explain(upload.error(), s3::kNoSuchUpload);
+  std::string path = part_path(upload->directory, number);
+  if (!at.request.header("x-amz-copy-source").empty())
+    co_return co_await copy_part(at, std::move(path), std::move(upload->algorithm));
+  ObjectBody body(at.http, at.signatures);
+  auto labels = [&body] { return body.labels(); };
+  ObjectWriter writer(at.client, at.limits.uploads, labels);
+  auto stored = co_await writer.store(std::move(path), body, object_options(at.client, body.size()));
+  if (body.refused()) co_return refuse(*body.refused());
+  if (!stored.ok()) co_return explain(stored.error(), s3::kNoSuchUpload);
+  Reply reply;
+  describe(body.labels(), reply.head);
+  co_return reply;
+}
+
+Task<Reply> complete_upload(S3Request& at) {
+  ObjectBody body(at.http, at.signatures);
+  // They describe the object.
+  body.ignore_checksums();
+  const std::size_t text_size = std::min<std::uint64_t>(body.size().value_or(kPartListMax), kPartListMax);
+  auto memory = co_await at.limits.acquire(at.client, at.limits.texts, text_size);
+  if (!memory.ok()) co_return explain(memory.error(), s3::kNoSuchUpload);
+  auto text = co_await body.read_text(kPartListMax);
+  if (body.refused()) co_return refuse(*body.refused());
+  if (!text.ok()) co_return already_sent();
+  auto claims = read_part_list(*text);
+  if (!claims.ok()) co_return refuse(s3::kMalformedXml);
+  text->clear();
+  text->shrink_to_fit();
+  memory->release();
+  Completion object;
+  object.claims = std::move(*claims);
+  object.labels.etag = joined_etag(object.claims);
+  auto upload = co_await find_upload(at);
+  if (upload.is(Code::not_found)) co_return co_await find_completed(at, object.labels.etag, refuse(s3::kNoSuchUpload));
+  if (!upload.ok()) co_return explain(upload.error(), s3::kNoSuchUpload);
+  object.upload = std::move(*upload);
+  auto paths = paths_of_new(at);
+  if (!paths.ok()) co_return explain(paths.error(), s3::kNoSuchKey);
+  ObjectTarget target = target_of(at, std::move(*paths), conditions_in(at.request));
+  Reply found = co_await find_ranges(at, object);
+  if (object.ranges.empty()) co_return found;
+  std::uint64_t size = 0;
+  for (const node::SourceRange& range : object.ranges) size += range.length;
+  Task<Reply> join = join_parts(at, std::move(object), target);
+  if (size <= kLongJoin) co_return co_await std::move(join);
+  SlowResponse response(at.client.env, at.http);
+  co_return co_await response.send(std::move(join));
+}
+
+Task<Reply> abort_upload(S3Request& at) {
+  auto upload = co_await find_upload(at);
+  if (!upload.ok()) co_return explain(upload.error(), s3::kNoSuchUpload);
+  const Status removed = co_await remove_upload(at.client, upload->directory);
+  if (!removed.ok()) co_return explain(removed.error(), s3::kNoSuchUpload);
+  co_return Reply(204);
+}
+
+Task<Reply> list_parts(S3Request& at) {
+  auto upload = co_await find_upload(at);
+  if (!upload.ok()) co_return explain(upload.error(), s3::kNoSuchUpload);
+  auto parts = co_await read_parts(at, upload->directory);
+  if (!parts.ok()) co_return explain(parts.error(), s3::kNoSuchUpload);
+  const unsigned after = part_number(text_parameter(at.request, "part-number-marker"));
+  const unsigned asked = part_number(text_parameter(at.request, "max-parts"));
+  const unsigned most = asked == 0 ? kUploadPage : std::min<unsigned>(asked, kUploadPage);
+  XmlWriter xml("ListPartsResult");
+  xml.add("Bucket", at.bucket).add("Key", at.key).add("UploadId", text_parameter(at.request, "uploadId"));
+  unsigned count = 0, last = after;
+  auto part = parts->upper_bound(after);
+  for (; part != parts->end() && count < most; ++part, ++count) {
+    last = part->first;
+    xml.open("Part").add("PartNumber", std::to_string(last)).add("ETag", "\"" + etag_of(part->second) + "\"");
+    xml.add("Size", std::to_string(part->second.size));
+    xml.add("LastModified", iso_date(part->second.attributes.modified));
+    if (const auto checksum = checksum_of(part->second)) xml.add(checksum->element(), checksum->value);
+    xml.close();
+  }
+  xml.add("PartNumberMarker", std::to_string(after)).add("NextPartNumberMarker", std::to_string(last));
+  xml.add("MaxParts", std::to_string(most)).add("IsTruncated", part == parts->end() ? "false" : "true");
+  co_return xml_reply(xml.finish());
+}
+
+}  // namespace vnetfs::gateway

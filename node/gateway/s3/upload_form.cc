@@ -1,0 +1,177 @@
+#include "node/gateway/s3/upload_form.h"
+
+#include <algorithm>
+
+#include "base/hash.h"
+#include "node/gateway/http/uri.h"
+#include "node/gateway/http/xml.h"
+#include "node/gateway/objects/hashed_source.h"
+#include "node/gateway/objects/object_writer.h"
+#include "node/gateway/objects/tags.h"
+#include "node/gateway/s3/s3_objects.h"
+#include "node/gateway/s3/signature.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::size_t kFormBuffer = 2 * kFormFieldsMax;
+constexpr std::string_view kFileNameVariable = "${filename}", kChecksumField = "x-amz-checksum-";
+
+// The fields as the headers of a request that stores the same object.
+Result<HttpRequest> as_headers(const HttpFields& fields) {
+  HttpRequest request;
+  for (HttpField field : fields) {
+    if (field.name == "tagging") {
+      ASSIGN_OR_RETURN(const HttpFields tags, read_tag_set(field.value));
+      field.value = tags_text(tags);
+    }
+    if (field.name == "tagging" || field.name == "acl") field.name.insert(0, "x-amz-");
+    request.headers.push_back(std::move(field));
+  }
+  return request;
+}
+
+// Nothing if there are several, or its algorithm is unknown.
+std::optional<ObjectChecksum> checksum_among(const HttpFields& fields) {
+  ObjectChecksum checksum;
+  for (const HttpField& field : fields) {
+    if (!is_checksum(field.name)) continue;
+    if (!make_checksum(field.name) || !checksum.algorithm.empty()) return std::nullopt;
+    checksum.algorithm = field.name.substr(kChecksumField.size());
+    checksum.value = field.value;
+  }
+  return checksum;
+}
+
+}  // namespace
+
+UploadForm::UploadForm(HttpConnection& http, const std::string& boundary)
+    : http_(http), parser_(boundary), buffer_(kFormBuffer) {}
+
+Task<Status> UploadForm::advance() {
+  CO_ASSIGN_OR_RETURN(const FormParser::Step step, parser_.parse(ByteView(buffer_).subspan(begin_, end_ - begin_)));
+  begin_ += step.used;
+  content_ = step.data;
+  if (step.used > 0) co_return Status();
+  std::shift_left(buffer_.data(), buffer_.data() + end_, static_cast<std::ptrdiff_t>(begin_));
+  end_ -= std::exchange(begin_, 0);
+  CO_ASSIGN_OR_RETURN(const std::size_t count, co_await http_.read_body(MutableBytes(buffer_).subspan(end_)));
+  end_ += count;
+  if (count > 0) co_return Status();
+  refused_ = &s3::kMalformedForm;
+  co_return Error(Code::bad_message, "the form is malformed: its end is missing");
+}
+
+Task<Status> UploadForm::read_fields() {
+  while (!parser_.has_fields()) CO_RETURN_IF_ERROR(co_await advance());
+  co_return Status();
+}
+
+Task<Result<node::Piece>> UploadForm::read(MutableBytes room) {
+  while (content_.empty() && !parser_.ended()) CO_RETURN_IF_ERROR(co_await advance());
+  node::Piece piece;
+  piece.bytes = std::min(room.size(), content_.size());
+  std::copy_n(content_.begin(), piece.bytes, room.begin());
+  content_ = content_.subspan(piece.bytes);
+  size_ += piece.bytes;
+  if (size_ > sizes_.most) refused_ = &s3::kEntityTooLarge;
+  if (piece.bytes == 0 && size_ < sizes_.least) refused_ = &s3::kFormFileTooSmall;
+  if (refused_) co_return Error(Code::invalid_argument, refused_->message);
+  co_return piece;
+}
+
+std::string UploadForm::field(std::string_view name) const {
+  const auto found = std::ranges::find(parser_.fields(), name, &HttpField::name);
+  return found == parser_.fields().end() ? std::string() : found->value;
+}
+
+std::string UploadForm::signer() const {
+  const std::string credential = field("x-amz-credential");
+  return credential.empty() ? field("awsaccesskeyid") : credential.substr(0, credential.find('/'));
+}
+
+// Libraries still sign forms with version 2 unless they are told otherwise.
+Status UploadForm::verify(const std::string& secret) const {
+  const std::string policy = field("policy"), credential = field("x-amz-credential");
+  const std::string sent = field(credential.empty() ? "signature" : "x-amz-signature");
+  if (policy.empty() || sent.empty()) return Error(Code::invalid_argument, "the form has no policy or no signature");
+  std::string right;
+  if (credential.empty()) {
+    right = to_base64(hmac_sha1(as_bytes(secret), as_bytes(policy)));
+  } else {
+    Signature signature;
+    signature.time = field("x-amz-date");
+    RETURN_IF_ERROR(read_credential(credential, signature));
+    right = to_hex(hmac_sha256(signing_key(secret, signature.scope).bytes, as_bytes(policy)).bytes);
+  }
+  if (equal_constant_time(as_bytes(right), as_bytes(sent))) return Status();
+  return Error(Code::unauthenticated, "the signature of the policy does not match");
+}
+
+Reply UploadForm::success(const S3Request& at, const std::string& etag) const {
+  const std::string quoted = "\"" + etag + "\"", status = field("success_action_status");
+  std::string location = field("success_action_redirect");
+  Reply reply(status == "200" ? 200 : 204);
+  if (!location.empty()) {
+    reply.head.status = 303;
+    location.append(location.find('?') == std::string::npos ? "?" : "&");
+    location.append("bucket=" + uri_encode(at.bucket, Slashes::encode) + "&key=" + uri_encode(at.key, Slashes::encode));
+    location.append("&etag=" + uri_encode(quoted, Slashes::encode));
+  } else {
+    const std::string& path = at.request.path;
+    location = uri_encode(path + (path.ends_with('/') ? "" : "/") + at.key, Slashes::keep);
+  }
+  if (status == "201" && reply.head.status != 303) {
+    XmlWriter xml("PostResponse", std::string_view());
+    reply = xml_reply(
+        xml.add("Location", location).add("Bucket", at.bucket).add("Key", at.key).add("ETag", quoted).finish());
+    reply.head.status = 201;
+  }
+  reply.head.add("Location", std::move(location));
+  return reply;
+}
+
+Task<Reply> UploadForm::store(S3Request& at) {
+  at.key = field("key");
+  if (const std::size_t name = at.key.find(kFileNameVariable); name != std::string::npos)
+    at.key.replace(name, kFileNameVariable.size(), parser_.file_name());
+  if (at.key.empty()) co_return refuse(s3::kInvalidArgument, "the form has no field \"key\"");
+  HttpFields fields = parser_.fields();
+  std::erase_if(fields, [](const HttpField& one) { return one.name == "bucket" || one.name == "key"; });
+  fields.push_back(HttpField{"bucket", at.bucket});
+  fields.push_back(HttpField{"key", at.key});
+  const ByteVector policy = from_base64(field("policy")).value_or(ByteVector());
+  auto sizes =
+      check_form_policy(as_text(policy), fields, at.client.env.clock().wall_now().time_since_epoch() / seconds(1));
+  if (sizes.is(Code::bad_message)) co_return refuse(s3::kInvalidPolicyDocument, std::string(sizes.error().message()));
+  if (!sizes.ok()) co_return explain(sizes.error(), s3::kNoSuchBucket);
+  sizes_ = *sizes;
+  const auto headers = as_headers(fields);
+  if (!headers.ok()) co_return refuse(s3::kMalformedXml);
+  if (demands_protection(*headers)) co_return refuse(s3::kNotImplemented);
+  auto metadata = metadata_in(*headers);
+  if (!metadata.ok()) co_return refuse_metadata(metadata.error());
+  auto paths = paths_of_new(at);
+  if (!paths.ok()) co_return explain(paths.error(), s3::kNoSuchBucket);
+  const Status outside = co_await check_outside_snapshots(at, at.key);
+  if (!outside.ok()) co_return explain(outside.error(), s3::kNoSuchBucket);
+  node::StoreOptions options = object_options(at.client, at.request.length);
+  options.attributes.xattrs = std::move(*metadata);
+  const auto checksum = checksum_among(fields);
+  if (!checksum) co_return refuse(s3::kUnverifiableChecksum);
+  HashedSource hashed(*this, *checksum);
+  ObjectTarget target = target_of(at, std::move(*paths), ObjectConditions());
+  ObjectWriter writer(at.client, at.limits.uploads, [&hashed] { return hashed.labels(); });
+  writer.use_target(target);
+  auto stored = co_await writer.store(target.path(), hashed, std::move(options));
+  if (refused_) co_return refuse(*refused_);
+  if (stored.is(Code::damaged)) co_return refuse(s3::kBadDigest);
+  if (!stored.ok()) co_return explain_store(stored.error(), target);
+  Reply reply = success(at, hashed.labels().etag);
+  describe(hashed.labels(), reply.head);
+  describe_stored(at, target, *stored, reply.head);
+  co_return reply;
+}
+
+}  // namespace vnetfs::gateway

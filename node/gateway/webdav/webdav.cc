@@ -1,0 +1,211 @@
+#include "node/gateway/webdav/webdav.h"
+
+#include <algorithm>
+#include <array>
+
+#include "node/gateway/http/uri.h"
+#include "node/gateway/objects/bucket_directories.h"
+#include "node/gateway/objects/file_changes.h"
+#include "node/gateway/objects/object_path.h"
+#include "node/gateway/objects/store_conditions.h"
+#include "node/gateway/webdav/dav_properties.h"
+#include "node/model/schema/path.h"
+#include "node/model/schema/snapshot.h"
+
+namespace vnetfs::gateway {
+
+namespace {
+
+constexpr std::uint32_t kDavPage = 1000;
+constexpr std::array<std::string_view, 8> kDavMethods = {"COPY",    "LOCK",     "MKCOL",     "MOVE",
+                                                         "OPTIONS", "PROPFIND", "PROPPATCH", "UNLOCK"};
+
+Reply text_reply(unsigned status, std::string text) {
+  Reply reply(status);
+  reply.body = std::move(text) + "\n";
+  return reply;
+}
+
+// The reply for a change whose parent directory may be missing.
+Reply explain_change(const Error& error) {
+  if (error.is(Code::not_found)) return refuse(s3::kNoParent);
+  return explain(error, s3::kNoSuchKey);
+}
+
+Task<Reply> make_collection(HttpConnection& http, node::ClientParts& client, std::string path) {
+  if (http.request().length != 0) co_return text_reply(415, "a new directory has no body");
+  node::Attributes attributes;
+  attributes.mode = 0755;
+  auto made = co_await client.names.make_directory(path, false, std::move(attributes), client.timeout);
+  if (made.is(Code::exists)) co_return text_reply(405, "the name exists");
+  if (!made.ok()) co_return explain_change(made.error());
+  co_return Reply(201);
+}
+
+// Copies a file by reference, or a directory with its contents. Symbolic links in it are not followed: they could bring
+// files into the copy that its readers may not read. `top`: the first directory of the copy, once it exists.
+Task<Status> copy_tree(node::ClientParts& client, ObjectFile from, std::string to, bool deep, std::optional<Id> top) {
+  const node::Inode& inode = from.inode;
+  if (node::is_special(inode.type))
+    co_return Error(Code::invalid_argument, from.path + " is a special file, which cannot be copied");
+  if (inode.type == node::FileType::symlink) {
+    CO_RETURN_IF_ERROR(co_await client.names.make_symlink(inode.target, to, inode.attributes, client.timeout));
+    co_return Status();
+  }
+  if (!is_collection(inode)) {
+    CO_RETURN_IF_ERROR(co_await client.names.copy(from.path, to, client.timeout));
+    co_return Status();
+  }
+  if (inode.id == top) co_return Error(Code::permission_denied, "one path contains the other");
+  CO_ASSIGN_OR_RETURN(const node::Inode made,
+                      co_await client.names.make_directory(to, false, inode.attributes, client.timeout));
+  if (!top) top = made.id;
+  std::string after;
+  while (deep) {
+    CO_ASSIGN_OR_RETURN(auto page, co_await client.names.list(from.path, after, kDavPage, client.timeout));
+    for (const auto& named : page.entries) {
+      const std::string below = "/" + named.name;
+      const ObjectFile entry(from.path + below, named.inode);
+      CO_RETURN_IF_ERROR(co_await copy_tree(client, entry, to + below, true, top));
+    }
+    if (!page.more || page.entries.empty()) break;
+    after = page.entries.back().name;
+  }
+  co_return Status();
+}
+
+Task<Status> remove_any(node::ClientParts& client, std::string path, const node::Inode& inode) {
+  if (!is_collection(inode)) co_return co_await client.names.remove(path, net::RemoveWhat::file, client.timeout);
+  auto removed = co_await client.names.remove_tree(path, client.timeout);
+  if (!removed.ok()) co_return removed.error();
+  co_return Status();
+}
+
+// `in_use` if this directory or one below it has snapshots, which keep it from being removed.
+Task<Status> check_no_snapshots(node::ClientParts& client, std::string directory) {
+  const std::string snapshots = directory + "/" + std::string(node::kSnapshotsName);
+  auto taken = co_await client.names.list(snapshots, std::string(), 1, client.timeout);
+  if (!taken.ok()) co_return is_absent(taken.error()) ? Status() : taken.error();
+  if (!taken->entries.empty()) co_return Error(Code::in_use, directory + " has snapshots; delete them first");
+  for (std::string after;;) {
+    CO_ASSIGN_OR_RETURN(auto page, co_await client.names.list(directory, after, kDavPage, client.timeout));
+    for (const auto& named : page.entries)
+      if (is_collection(named.inode))
+        CO_RETURN_IF_ERROR(co_await check_no_snapshots(client, directory + "/" + named.name));
+    if (!page.more || page.entries.empty()) co_return Status();
+    after = page.entries.back().name;
+  }
+}
+
+// Gives a file or directory another name. What it replaces is removed last, so that a failure does not lose anything.
+// Returns whether there was something; `exists` if there is and `overwrite` is false.
+Task<Result<bool>> move_to(node::ClientParts& client, std::string from, std::string to, bool overwrite) {
+  Status moved = co_await client.names.rename(from, to, true, client.timeout);
+  if (moved.ok()) co_return false;
+  if (!moved.is(Code::exists) || !overwrite) co_return moved.error();
+  // A file replaces another one in a single step.
+  moved = co_await client.names.rename(from, to, false, client.timeout);
+  if (moved.ok()) co_return true;
+  const bool directory = moved.is(Code::is_directory) || moved.is(Code::not_directory) || moved.is(Code::not_empty);
+  if (!directory && !moved.is(Code::precondition_failed)) co_return moved.error();
+  CO_ASSIGN_OR_RETURN(const node::Inode replaced, co_await client.names.stat(to, false, client.timeout));
+  if (is_collection(replaced)) CO_RETURN_IF_ERROR(co_await check_no_snapshots(client, to));
+  CO_RETURN_IF_ERROR(co_await client.names.exchange(from, to, client.timeout));
+  CO_ASSIGN_OR_RETURN(node::Inode old, co_await client.names.stat(from, false, client.timeout));
+  Status removed = co_await remove_any(client, from, old);
+  // This must not look like a refusal.
+  if (!removed.ok())
+    co_return Error(Code::outcome_unknown, "the destination was replaced, but its former content stays in " + from +
+                                               ": " + std::string(removed.error().message()));
+  co_return true;
+}
+
+// Copies to a temporary name beside the destination first, so that a failure leaves the destination as it was.
+Task<Result<bool>> copy_to(node::ClientParts& client, ObjectFile from, std::string to, bool deep, bool overwrite) {
+  const std::string id = to_hex(ByteView(client.env.random().id().bytes).first(8));
+  const std::string copy = to.substr(0, to.rfind('/') + 1) + ".vortex-copy-" + id;
+  Result<bool> moved = false;
+  Status copied = co_await copy_tree(client, std::move(from), copy, deep, std::nullopt);
+  if (copied.ok()) {
+    moved = co_await move_to(client, copy, std::move(to), overwrite);
+  } else {
+    moved = copied.error();
+  }
+  if (moved.ok()) co_return moved;
+  auto left = co_await client.names.stat(copy, false, client.timeout);
+  if (left.ok()) (void)(co_await remove_any(client, copy, *left)).ok();
+  co_return moved;
+}
+
+// A file that is moved, replaced or removed, with everything below it.
+Task<Reply> check_tree(DavGuard& guard, std::string path) {
+  Reply refused = co_await guard.check(path, DavChange::name);
+  if (refused.error) co_return refused;
+  co_return co_await guard.check_below(std::move(path));
+}
+
+// MOVE and COPY.
+Task<Reply> transfer(HttpConnection& http, node::ClientParts& client, DavGuard& guard, std::string path) {
+  HttpRequest target;
+  target.target = std::string(http.request().header("destination"));
+  if (!parse_target(target).ok()) co_return text_reply(400, "the header Destination must be an address on this server");
+  const auto from = node::Path::parse(path), to = node::Path::parse(target.path);
+  if (!from.ok() || !to.ok()) co_return text_reply(400, "the path is invalid");
+  if (from->covers(*to) || to->covers(*from)) co_return text_reply(403, "one path contains the other");
+  const std::string source = from->to_string(), destination = to->to_string();
+  auto original = co_await client.names.stat(source, true, client.timeout);
+  const bool moves = http.request().method == "MOVE";
+  // A symbolic link that leads nowhere can be moved.
+  if (!original.ok() && moves) original = co_await client.names.stat(source, false, client.timeout);
+  if (!original.ok()) co_return explain(original.error(), s3::kNoSuchKey);
+  if (!conditions_hold(http.request(), *original)) co_return refuse(s3::kPreconditionFailed);
+  // A symbolic link would replace the file to which it leads.
+  auto target_file = co_await client.names.stat(destination, false, client.timeout);
+  const bool same = moves && target_file.ok() && target_file->id == original->id;
+  if (same) co_return text_reply(403, "both paths name the same file");
+  const bool overwrite = http.request().header("overwrite") != "F", deep = http.request().header("depth") != "0";
+  Reply refused = co_await check_tree(guard, destination);
+  if (moves && !refused.error) refused = co_await check_tree(guard, source);
+  if (refused.error) co_return refused;
+  Result<bool> replaced = false;
+  if (moves) {
+    replaced = co_await move_to(client, source, destination, overwrite);
+  } else {
+    const ObjectFile file(source, std::move(*original));
+    replaced = co_await copy_to(client, file, destination, deep, overwrite);
+  }
+  if (replaced.is(Code::exists)) co_return text_reply(412, "the destination exists");
+  if (replaced.is(Code::in_use)) co_return text_reply(409, std::string(replaced.error().message()));
+  if (!replaced.ok()) co_return explain_change(replaced.error());
+  co_return Reply(*replaced ? 204 : 201);
+}
+
+Reply list_methods() {
+  Reply reply;
+  reply.head.add("DAV", "1, 2");
+  // Windows does not use the directory otherwise.
+  reply.head.add("MS-Author-Via", "DAV");
+  reply.head.add("Allow", "COPY, DELETE, GET, HEAD, LOCK, MKCOL, MOVE, OPTIONS, PROPFIND, PROPPATCH, PUT, UNLOCK");
+  return reply;
+}
+
+}  // namespace
+
+bool is_webdav(const std::string& method) { return std::ranges::find(kDavMethods, method) != kDavMethods.end(); }
+
+Task<Reply> answer_webdav(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, DavGuard& guard,
+                          std::string path) {
+  const std::string& method = http.request().method;
+  if (method == "OPTIONS") co_return list_methods();
+  if (method == "PROPFIND") co_return co_await find_properties(http, client, limits, std::move(path));
+  if (method == "LOCK") co_return co_await lock_resource(http, client, guard, std::move(path));
+  if (method == "UNLOCK") co_return co_await unlock_resource(http, client, guard, std::move(path));
+  if (method == "COPY" || method == "MOVE") co_return co_await transfer(http, client, guard, std::move(path));
+  const DavChange change = method == "MKCOL" ? DavChange::name : DavChange::content;
+  Reply refused = co_await guard.check(path, change);
+  if (refused.error) co_return refused;
+  if (method == "MKCOL") co_return co_await make_collection(http, client, std::move(path));
+  co_return co_await change_properties(http, client, limits, std::move(path));
+}
+
+}  // namespace vnetfs::gateway

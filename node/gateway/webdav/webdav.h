@@ -1,0 +1,17 @@
+// WebDAV (RFC 4918): directories for file managers and synchronization.
+#pragma once
+
+#include "node/client/remote/client_parts.h"
+#include "node/gateway/http/http_connection.h"
+#include "node/gateway/http/reply.h"
+#include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/webdav/dav_locks.h"
+
+namespace vnetfs::gateway {
+
+// True for the methods that answer_webdav() handles.
+bool is_webdav(const std::string& method);
+Task<Reply> answer_webdav(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, DavGuard& guard,
+                          std::string path);
+
+}  // namespace vnetfs::gateway

@@ -1,0 +1,283 @@
+#include "node/managers/inventory/inventory.h"
+
+#include <algorithm>
+
+#include "base/deadline.h"
+#include "node/server/scan/partition_scan.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// Limits for orphaned copies being watched and for lost copies to be reported. The next inventory finds the rest.
+constexpr std::size_t kOrphansMax = 256 * 1024;
+constexpr std::size_t kLostMax = 64 * 1024;
+constexpr Duration kIndexUpdateDelay = milliseconds(200);
+constexpr Duration kTryAgain = seconds(2);
+// Stores record their copies within a minute. A slower one has to send the chunk again.
+constexpr Duration kOrphanGraceMin = std::chrono::minutes(2);
+// The time of the next inventory is determined again after this time, since the period may become shorter.
+constexpr Duration kPeriodChecked = seconds(10);
+constexpr Duration kConfirmationChecked = milliseconds(100);
+constexpr Duration kBetweenPieces = milliseconds(5);
+
+Id next_id(Id id) {
+  for (std::size_t i = id.bytes.size(); i-- > 0;)
+    if (++id.bytes[i] != 0) break;
+  return id;
+}
+Id last_id() {
+  Id id;
+  id.bytes.fill(0xff);
+  return id;
+}
+
+}  // namespace
+
+Task<Result<InventoryDifference>> compare_inventory(Env& env, const LedRecords& records, std::uint32_t partitions,
+                                                    NodeId holder, InventoryPiece piece) {
+  InventoryDifference difference;
+  // A node that has just started does not know the number of partitions, and leads none.
+  if (partitions == 0) co_return difference;
+  std::sort(piece.held.begin(), piece.held.end());
+  std::map<dht::PartitionNumber, std::vector<ChunkId>> held;
+  for (const ChunkId& chunk : piece.held) held[dht::partition_of(chunk, partitions)].push_back(chunk);
+  for (dht::PartitionNumber partition : piece.partitions) {
+    const std::vector<ChunkId>& here = held[partition];
+    std::vector<HeldCopy> expected;
+    std::set<ChunkId> known;
+    auto take = [&](const dht::PackedRecord& record) {
+      const dht::KeyView key = record.key();
+      if (key.partition_key > piece.to) return false;
+      const auto decoded = chunk_record_in(record);
+      // A record that cannot be read may list the copy.
+      if (!decoded.ok()) known.insert(key.partition_key);
+      if (!decoded.ok() || !*decoded) return true;
+      const std::optional<ChunkRecord>& chunk = *decoded;
+      // Copies that are being erased are neither missing nor orphaned.
+      bool dropping = std::ranges::any_of(chunk->drops, [&](const Drop& drop) { return drop.node == holder; });
+      if (dropping) known.insert(key.partition_key);
+      const Holder* copy = holder_of(*chunk, holder);
+      if (!copy) return true;
+      known.insert(key.partition_key);
+      HeldCopy missing;
+      missing.chunk = key.partition_key;
+      missing.copy = copy->copy;
+      if (!std::ranges::binary_search(here, key.partition_key)) expected.push_back(missing);
+      return true;
+    };
+    dht::Key first;
+    first.partition_key = piece.from;
+    Status walked = co_await walk_records(env, records, partition, std::move(first), take);
+    if (walked.is(Code::not_leader)) continue;
+    if (!walked.ok()) co_return std::move(walked).error();
+    difference.compared.push_back(partition);
+    std::ranges::move(expected, std::back_inserter(difference.missing));
+    for (const ChunkId& chunk : here)
+      if (!known.contains(chunk)) difference.unexpected.push_back(chunk);
+  }
+  co_return difference;
+}
+
+Inventory::Inventory(Env& env, ChunkStore& store, InventoryPort& port, InventoryOptions options)
+    : env_(env),
+      store_(store),
+      port_(port),
+      options_(options),
+      lost_more_(env.loop()),
+      request_(env.loop()),
+      tasks_(env.loop()) {}
+
+void Inventory::start() {
+  tasks_.spawn(run());
+  tasks_.spawn(report_lost());
+}
+Task<void> Inventory::stop() { return tasks_.stop(); }
+
+void Inventory::lost(const ChunkId& chunk) {
+  if (lost_.size() >= kLostMax) return;
+  lost_.insert(chunk);
+  lost_more_.notify_all();
+}
+
+Task<void> Inventory::run() {
+  Status waited = co_await rest_until(env_.now() + options_.first);
+  while (waited.ok()) {
+    const Instant begun = env_.now();
+    (void)(co_await pass()).ok();
+    const Instant ended = env_.now();
+    requested_ = false;
+    auto next = [&] {
+      const Duration rest = std::max<Duration>(period() / 2, ended - begun);
+      return std::max<Instant>(begun + period(), ended + rest);
+    };
+    while (waited.ok() && env_.now() < next() && !requested_)
+      waited = co_await rest_until(std::min<Instant>(next(), env_.now() + kPeriodChecked));
+  }
+}
+
+Task<Status> Inventory::wait_for_request() {
+  while (!requested_) {
+    const bool woken = co_await request_.wait();
+    if (!woken) co_return Code::cancelled;
+  }
+  co_return Status();
+}
+
+Task<Status> Inventory::rest_until(Instant until) {
+  (void)(co_await with_deadline<void>(env_, until, wait_for_request())).ok();
+  if (tasks_.cancelled()) co_return Code::cancelled;
+  co_return Status();
+}
+
+Task<Status> Inventory::confirm_copies() {
+  while (!confirmed_) {
+    requested_ = true;
+    request_.notify_all();
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kConfirmationChecked));
+  }
+  co_return Status();
+}
+
+Duration Inventory::orphan_grace() const {
+  if (!options_.shorten) return options_.orphan_grace;
+  return std::min(options_.orphan_grace, std::max(kOrphanGraceMin, options_.shorten(options_.orphan_grace)));
+}
+
+Duration Inventory::period() const {
+  return options_.shorten ? std::min(options_.period, orphan_grace()) : options_.period;
+}
+
+Task<Status> Inventory::pass() {
+  ++stats_.passes;
+  const std::uint64_t gone_before = stats_.gone;
+  const bool knows_partitions = port_.partitions() > 0;
+  uncompared_.clear();
+  std::optional<Id> after;
+  Id from;
+  bool last = false;
+  while (!last) {
+    std::vector<ChunkId> held = store_.list(after, options_.piece_chunks);
+    last = held.size() < options_.piece_chunks;
+    Id to = last ? last_id() : held.back();
+    if (!last) after = to;
+    stats_.chunks += held.size();
+    CO_RETURN_IF_ERROR(co_await report_range(from, to, std::move(held)));
+    from = next_id(to);
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kBetweenPieces));
+  }
+  confirmed_ = confirmed_ || (knows_partitions && uncompared_.empty() && stats_.gone == gone_before);
+  // Copies that were compared and not reported are recorded by now, or gone.
+  const std::uint32_t count = port_.partitions();
+  std::erase_if(orphans_, [this, count](const auto& stray) {
+    return stray.second.pass != stats_.passes && !uncompared_.contains(dht::partition_of(stray.first, count));
+  });
+  co_return Status();
+}
+
+Task<Status> Inventory::report_range(Id from, Id to, std::vector<ChunkId> held) {
+  std::set<dht::PartitionNumber> open;
+  for (dht::PartitionNumber partition = 0; partition < port_.partitions(); ++partition) open.insert(partition);
+  (void)(co_await report_partitions(from, to, held, open)).ok();
+  // For the remaining partitions the leader was unknown or has changed.
+  for (dht::PartitionNumber partition : open) (void)(co_await port_.find_leader(partition)).ok();
+  if (!open.empty()) (void)(co_await report_partitions(from, to, held, open)).ok();
+  // The next inventory covers what could not be compared.
+  uncompared_.merge(open);
+  co_return Status();
+}
+
+Task<Status> Inventory::report_partitions(Id from, Id to, const std::vector<ChunkId>& held,
+                                          std::set<dht::PartitionNumber>& open) {
+  Status last;
+  const std::uint32_t count = port_.partitions();
+  std::map<NodeId, InventoryPiece> pieces;
+  std::vector<InventoryPiece*> by_partition(count, nullptr);
+  for (dht::PartitionNumber partition : open) {
+    auto leader = port_.leader(partition);
+    if (!leader) continue;
+    InventoryPiece& piece = pieces[*leader];
+    piece.partitions.push_back(partition);
+    by_partition[partition] = &piece;
+  }
+  for (const ChunkId& chunk : held)
+    if (InventoryPiece* piece = by_partition[dht::partition_of(chunk, count)]) piece->held.push_back(chunk);
+  for (auto& [leader, piece] : pieces) {
+    piece.from = from;
+    piece.to = to;
+    auto difference = co_await port_.compare(leader, std::move(piece));
+    if (!difference.ok()) continue;
+    for (dht::PartitionNumber partition : difference->compared) open.erase(partition);
+    Status told = co_await recheck(leader, std::move(*difference));
+    if (!told.ok()) last = std::move(told);
+  }
+  co_return last;
+}
+
+// Copies may have been added or erased since the list was made: report the current state of the disk.
+Task<Status> Inventory::recheck(NodeId leader, InventoryDifference difference) {
+  std::vector<HeldCopy> gone, strays;
+  for (const HeldCopy& copy : difference.missing)
+    if (!store_.has(copy.chunk)) gone.push_back(copy);
+  for (const ChunkId& chunk : difference.unexpected) {
+    auto copy = co_await orphan_past_grace(chunk);
+    if (!copy) continue;
+    HeldCopy stray;
+    stray.chunk = chunk;
+    stray.copy = *copy;
+    strays.push_back(stray);
+  }
+  if (gone.empty() && strays.empty()) co_return Status();
+  stats_.gone += gone.size();
+  stats_.strays += strays.size();
+  co_return co_await port_.report_copies(leader, std::move(gone), std::move(strays));
+}
+
+Task<std::optional<CopyNumber>> Inventory::orphan_past_grace(ChunkId chunk) {
+  auto info = co_await store_.stat(chunk);
+  if (!info.ok()) co_return std::nullopt;
+  auto known = orphans_.find(chunk);
+  if (known == orphans_.end()) {
+    if (orphans_.size() >= kOrphansMax) co_return std::nullopt;
+    known = orphans_.emplace(chunk, OrphanedCopy()).first;
+    known->second.copy = info->number;
+    known->second.since = env_.now();
+  }
+  OrphanedCopy& stray = known->second;
+  stray.pass = stats_.passes;
+  if (stray.copy != info->number) {
+    // The chunk has been stored again.
+    stray.copy = info->number;
+    stray.since = env_.now();
+  }
+  if (env_.now() - stray.since < orphan_grace()) co_return std::nullopt;
+  co_return stray.copy;
+}
+
+Task<void> Inventory::report_lost() {
+  while (true) {
+    while (lost_.empty()) {
+      bool woken = co_await lost_more_.wait();
+      if (!woken) co_return;
+    }
+    // Give the store time to remove the copy from its index.
+    Status waited = co_await sleep_for(env_, kIndexUpdateDelay);
+    if (!waited.ok()) co_return;
+    std::set<ChunkId> lost = std::exchange(lost_, {});
+    for (const ChunkId& chunk : lost) {
+      if (store_.has(chunk)) continue;
+      // An inventory of one chunk that does not exist.
+      std::set<dht::PartitionNumber> open;
+      open.insert(dht::partition_of(chunk, port_.partitions()));
+      std::vector<ChunkId> none;
+      Status told = co_await report_partitions(chunk, chunk, none, open);
+      if (told.ok() && open.empty()) continue;
+      lost_.insert(chunk);
+      if (!open.empty()) (void)(co_await port_.find_leader(*open.begin())).ok();
+    }
+    if (!lost_.empty()) waited = co_await sleep_for(env_, kTryAgain);
+    if (!waited.ok()) co_return;
+  }
+}
+
+}  // namespace vnetfs::node

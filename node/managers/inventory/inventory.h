@@ -1,0 +1,128 @@
+// Compares the chunks on this node's disk with the chunk records, in pieces: sends the list of its chunks to the
+// leaders of the records, checks the differences that they find, and reports missing and orphaned copies.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <set>
+
+#include "base/event.h"
+#include "base/task_group.h"
+#include "dht/partition/key_space.h"
+#include "node/server/disks/chunk_store.h"
+#include "node/server/references/chunk_records.h"
+#include "node/server/scan/led_records.h"
+
+namespace vnetfs::node {
+
+// One piece of an inventory: all chunks of some partitions with ids in [from, to].
+struct InventoryPiece {
+  std::vector<dht::PartitionNumber> partitions;
+  Id from, to;
+  std::vector<ChunkId> held;  // sorted
+};
+struct HeldCopy {
+  ChunkId chunk;
+  CopyNumber copy;
+};
+struct InventoryDifference {
+  std::vector<dht::PartitionNumber> compared;  // the other partitions are led by other nodes
+  std::vector<HeldCopy> missing;               // recorded, but not on the node's disk
+  std::vector<ChunkId> unexpected;             // on the node's disk, but not recorded
+};
+
+// The leader's part: compares what `holder` has with the records of the partitions led here. `partitions` is the number
+// of partitions of the cluster.
+Task<Result<InventoryDifference>> compare_inventory(Env& env, const LedRecords& records, std::uint32_t partitions,
+                                                    NodeId holder, InventoryPiece piece);
+
+// Access to the leaders of the records. Implemented over the network, and by tests.
+class InventoryPort {
+ public:
+  virtual ~InventoryPort() = default;
+  virtual std::uint32_t partitions() = 0;
+  // The partition's leader, if known.
+  virtual std::optional<NodeId> leader(dht::PartitionNumber partition) = 0;
+  // Asks other nodes for the leader.
+  virtual Task<Status> find_leader(dht::PartitionNumber partition) = 0;
+  virtual Task<Result<InventoryDifference>> compare(NodeId leader, InventoryPiece piece) = 0;
+  // Reports copies that the node does not have, and copies that have not been recorded for a long time.
+  virtual Task<Status> report_copies(NodeId leader, std::vector<HeldCopy> gone, std::vector<HeldCopy> strays) = 0;
+};
+
+struct InventoryOptions {
+  // Time between the starts of two inventories; longer when an inventory takes long.
+  Duration period = std::chrono::minutes(10);
+  // Time from the node's start to the first inventory.
+  Duration first = seconds(20);
+  // A copy without a record is reported as orphaned after this time. Until then its store may be in progress.
+  Duration orphan_grace = std::chrono::hours(1);
+  // Returns a shorter grace period while space is scarce. May be empty. Stores that fail for lack of space leave
+  // orphaned copies, so then inventories are also more frequent.
+  std::function<Duration(Duration)> shorten;
+  // Chunks in one piece.
+  std::size_t piece_chunks = 8192;
+
+  InventoryOptions() {}
+};
+
+struct InventoryStats {
+  std::uint64_t passes = 0, chunks = 0, gone = 0, strays = 0;
+};
+
+class Inventory {
+ public:
+  // The arguments must outlive it.
+  Inventory(Env& env, ChunkStore& store, InventoryPort& port, InventoryOptions options = InventoryOptions());
+  void start();
+  Task<void> stop();
+
+  // A copy of this chunk is about to be recorded: if it is not, it counts as orphaned from now on.
+  void expected(const ChunkId& chunk) { orphans_.erase(chunk); }
+  // The copy of this chunk was damaged and has been removed: reports it soon.
+  void lost(const ChunkId& chunk);
+  // Runs one inventory now. Fails only with `cancelled`.
+  Task<Status> pass();
+  // Returns when an inventory since the node's start has found all recorded copies on the disk, and has inventories
+  // run until then. Before that, the records may name copies that were lost while the node was down.
+  Task<Status> confirm_copies();
+  const InventoryStats& stats() const { return stats_; }
+
+ private:
+  struct OrphanedCopy {
+    CopyNumber copy;
+    Instant since;
+    std::uint64_t pass = 0;
+  };
+  Task<void> run();
+  // Ends early if an inventory is requested. Fails only with `cancelled`.
+  Task<Status> rest_until(Instant until);
+  Task<Status> wait_for_request();
+  // As they are now: shorter than configured while space is scarce.
+  Duration orphan_grace() const;
+  Duration period() const;
+  Task<void> report_lost();
+  // Sends the chunks with ids in [from, to] to the leaders of their records.
+  Task<Status> report_range(Id from, Id to, std::vector<ChunkId> held);
+  // The same for the partitions in `open`. Partitions that a leader has compared are removed from it.
+  Task<Status> report_partitions(Id from, Id to, const std::vector<ChunkId>& held,
+                                 std::set<dht::PartitionNumber>& open);
+  Task<Status> recheck(NodeId leader, InventoryDifference difference);
+  Task<std::optional<CopyNumber>> orphan_past_grace(ChunkId chunk);
+
+  Env& env_;
+  ChunkStore& store_;
+  InventoryPort& port_;
+  const InventoryOptions options_;
+  InventoryStats stats_;
+  std::map<ChunkId, OrphanedCopy> orphans_;
+  std::set<dht::PartitionNumber> uncompared_;  // not, or not completely, compared in this inventory
+  std::set<ChunkId> lost_;
+  Event lost_more_;
+  bool confirmed_ = false;
+  bool requested_ = false;  // the next inventory is to begin at once
+  Event request_;
+  TaskGroup tasks_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,191 @@
+#include "node/managers/inventory/inventory_client.h"
+
+#include <algorithm>
+
+#include "net/channel.h"
+#include "net/typed_handlers.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kRecordTimeout = seconds(20);
+constexpr Duration kCompareTimeout = seconds(30);
+constexpr Duration kInventoryReportTimeout = seconds(60);
+constexpr std::size_t kCopiesPerReport = 4096;
+// Copies for which a node was busy are retried before the next inventory.
+constexpr int kSettleRounds = 4;
+constexpr Duration kReportRetryDelay = milliseconds(500);
+
+net::CopyId copy_name(const HeldCopy& copy) {
+  net::CopyId name;
+  name.chunk = copy.chunk;
+  name.epoch = copy.copy.epoch;
+  name.sequence = copy.copy.sequence;
+  return name;
+}
+
+Result<HeldCopy> held_copy(const net::CopyId& name) {
+  if (name.epoch > CopyNumber::kEpochMax || name.sequence > CopyNumber::kSequenceMax)
+    return Error(Code::invalid_argument, "invalid copy number");
+  HeldCopy copy;
+  copy.chunk = name.chunk;
+  copy.copy = CopyNumber(name.epoch, name.sequence);
+  return copy;
+}
+
+}  // namespace
+
+Task<Result<InventoryDifference>> InventoryClient::compare(NodeId leader, InventoryPiece piece) {
+  net::CompareInventoryRequest request;
+  request.partitions = std::move(piece.partitions);
+  request.from = piece.from;
+  request.to = piece.to;
+  request.held = std::move(piece.held);
+  net::CompareInventoryResponse response;
+  if (leader == self_) {
+    CO_ASSIGN_OR_RETURN(response, co_await own_.compare(self_, std::move(request)));
+  } else {
+    CO_ASSIGN_OR_RETURN(auto reply, co_await peers_.call<net::CompareInventory>(
+                                        view_.target(leader), std::move(request), net::CallOptions(kCompareTimeout)));
+    response = std::move(reply.response);
+  }
+  InventoryDifference difference;
+  difference.compared = std::move(response.compared);
+  difference.unexpected = std::move(response.unexpected);
+  for (const net::CopyId& name : response.missing) {
+    CO_ASSIGN_OR_RETURN(HeldCopy copy, held_copy(name));
+    difference.missing.push_back(copy);
+  }
+  co_return difference;
+}
+
+Task<Status> InventoryClient::report_copies(NodeId leader, std::vector<HeldCopy> gone, std::vector<HeldCopy> strays) {
+  Status last;
+  for (std::size_t at = 0; at < std::max(gone.size(), strays.size()); at += kCopiesPerReport) {
+    net::ReconcileCopiesRequest request;
+    for (std::size_t i = at; i < std::min(gone.size(), at + kCopiesPerReport); ++i)
+      request.gone.push_back(copy_name(gone[i]));
+    for (std::size_t i = at; i < std::min(strays.size(), at + kCopiesPerReport); ++i)
+      request.strays.push_back(copy_name(strays[i]));
+    if (leader == self_) {
+      auto settled = co_await own_.process(self_, std::move(request));
+      if (!settled.ok()) last = settled.error();
+    } else {
+      auto told = co_await peers_.call<net::ReconcileCopies>(view_.target(leader), std::move(request),
+                                                             net::CallOptions(kInventoryReportTimeout));
+      if (!told.ok()) last = told.error();
+    }
+    if (last.is(Code::cancelled) || last.is(Code::unreachable) || last.is(Code::timed_out))
+      break;  // the leader has failed
+  }
+  co_return last;
+}
+
+InventoryServer::InventoryServer(Env& env, const LedRecords& led, ChunkRecords& chunks, Placement& placement,
+                                 RepairPort& port, PartitionLeaders& leaders)
+    : env_(env), led_(led), chunks_(chunks), placement_(placement), port_(port), leaders_(leaders) {}
+
+Task<Result<net::CompareInventoryResponse>> InventoryServer::compare(NodeId holder,
+                                                                     net::CompareInventoryRequest request) {
+  InventoryPiece piece;
+  piece.partitions = std::move(request.partitions);
+  piece.from = request.from;
+  piece.to = request.to;
+  piece.held = std::move(request.held);
+  const std::uint32_t partitions = leaders_.partitions();
+  CO_ASSIGN_OR_RETURN(InventoryDifference difference,
+                      co_await compare_inventory(env_, led_, partitions, holder, std::move(piece)));
+  net::CompareInventoryResponse response;
+  response.compared = std::move(difference.compared);
+  for (const HeldCopy& copy : difference.missing) response.missing.push_back(copy_name(copy));
+  response.unexpected = std::move(difference.unexpected);
+  co_return response;
+}
+
+Task<Status> InventoryServer::process_orphan(NodeId holder, HeldCopy copy) {
+  CO_ASSIGN_OR_RETURN(ChunkRecords::Versioned known, co_await chunks_.read(copy.chunk, kRecordTimeout));
+  if (known.record && known.record->unreferenced_since == 0) {
+    ReplicationAssessment need = assess_replication(copy.chunk, *known.record, placement_);
+    if (need.good.empty()) {
+      // No other copy is available: record this one, wherever it is.
+      std::vector<NodeId> no_sources;
+      CO_ASSIGN_OR_RETURN(RepairPort::Made made, co_await port_.copy(holder, copy.chunk, known.record->stored_size,
+                                                                     std::move(no_sources), true));
+      co_return co_await chunks_.add_copy(std::move(made.receipt), kRecordTimeout);
+    }
+    // Keep it while copies are missing. A copy on an owner is recorded by repair.
+    bool wanted = std::ranges::find(need.add, holder) != need.add.end();
+    if (wanted || need.under()) co_return Status();
+    // The recorded copies may be damaged: verify enough of them before this one is erased.
+    std::size_t proven = 0;
+    for (const Holder& other : known.record->holders) {
+      if (std::ranges::find(need.good, other.node) == need.good.end()) continue;
+      CO_ASSIGN_OR_RETURN(bool intact, co_await port_.prove(other.node, copy.chunk, other.copy, net::Fingerprint()));
+      if (intact) ++proven;
+    }
+    if (proven < need.wanted) co_return Status();
+  }
+  if (keeps_orphans && keeps_orphans()) co_return Status();
+  co_return co_await chunks_.drop_orphan(copy.chunk, std::move(known), holder, copy.copy, kRecordTimeout);
+}
+
+Task<Status> InventoryServer::process_one(NodeId holder, ReportedCopy told) {
+  if (!told.gone) co_return co_await process_orphan(holder, told.copy);
+  CO_RETURN_IF_ERROR(co_await chunks_.remove_copy(told.copy.chunk, holder, told.copy.copy, kRecordTimeout));
+  if (on_gone) on_gone(holder, told.copy.chunk);
+  co_return Status();
+}
+
+Status InventoryServer::take(std::vector<ReportedCopy>& open, const std::vector<net::CopyId>& names, bool gone) {
+  const std::size_t first = names.empty() ? 0 : env_.random().below(names.size());
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    ASSIGN_OR_RETURN(HeldCopy copy, held_copy(names[(first + i) % names.size()]));
+    open.push_back({copy, gone});
+  }
+  return Status();
+}
+
+// Starting at a random copy, so that one that always fails or takes long does not block the same others every time.
+Task<Result<net::ReconcileCopiesResponse>> InventoryServer::process(NodeId holder,
+                                                                    net::ReconcileCopiesRequest request) {
+  std::vector<ReportedCopy> open;
+  CO_RETURN_IF_ERROR(take(open, request.gone, true));
+  CO_RETURN_IF_ERROR(take(open, request.strays, false));
+  const Instant until = env_.now() + kInventoryReportTimeout;
+  net::ReconcileCopiesResponse response;
+  Status last;
+  for (int round = 0; round < kSettleRounds && !open.empty(); ++round) {
+    if (round > 0) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kReportRetryDelay));
+    std::vector<ReportedCopy> again;
+    for (const ReportedCopy& told : open) {
+      if (env_.now() >= until)
+        co_return Error(Code::busy, "out of time; the next inventory reports the remaining copies");
+      Status settled = co_await process_one(holder, told);
+      if (settled.ok()) {
+        ++response.settled;
+      } else if (settled.is(Code::busy) || settled.is(Code::outcome_unknown)) {
+        again.push_back(told);
+      } else {
+        last = std::move(settled);
+        if (last.is(Code::cancelled)) co_return Code::cancelled;
+      }
+    }
+    open = std::move(again);
+  }
+  if (!open.empty()) co_return Code::busy;
+  // The error concerns a copy. Return it as `failed`, so that the caller does not take it for a failure of the leader.
+  if (!last.ok()) co_return Error(Code::failed, last.error().to_string());
+  co_return response;
+}
+
+void InventoryServer::serve(net::Dispatcher& dispatcher) {
+  dispatcher.on<net::CompareInventory>([this](net::RequestContext context, net::CompareInventoryRequest request) {
+    return compare(context.peer->id, std::move(request));
+  });
+  dispatcher.on<net::ReconcileCopies>([this](net::RequestContext context, net::ReconcileCopiesRequest request) {
+    return process(context.peer->id, std::move(request));
+  });
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,75 @@
+// InventoryPort for leaders on this node and on others, and the leader's message handlers.
+#pragma once
+
+#include "net/messages/repair.h"
+#include "net/peers.h"
+#include "node/client/remote/remote_holders.h"
+#include "node/managers/inventory/inventory.h"
+#include "node/managers/replication/repair_manager.h"
+
+namespace vnetfs::node {
+
+// The leaders of the partitions.
+class PartitionLeaders {
+ public:
+  virtual ~PartitionLeaders() = default;
+  virtual std::uint32_t partitions() = 0;
+  virtual std::optional<NodeId> leader(dht::PartitionNumber partition) = 0;
+  // Asks other nodes for the leader.
+  virtual Task<Status> find_leader(dht::PartitionNumber partition) = 0;
+};
+
+// The leader's part: handles CompareInventory and ReconcileCopies.
+class InventoryServer {
+ public:
+  // The arguments must outlive it.
+  InventoryServer(Env& env, const LedRecords& led, ChunkRecords& chunks, Placement& placement, RepairPort& port,
+                  PartitionLeaders& leaders);
+  void serve(net::Dispatcher& dispatcher);
+  // Called when a node has lost a copy.
+  std::function<void(const NodeId&, const ChunkId&)> on_gone;
+  // While this returns true, orphaned copies are not dropped. May be empty.
+  std::function<bool()> keeps_orphans;
+
+  Task<Result<net::CompareInventoryResponse>> compare(NodeId holder, net::CompareInventoryRequest request);
+  Task<Result<net::ReconcileCopiesResponse>> process(NodeId holder, net::ReconcileCopiesRequest request);
+
+ private:
+  struct ReportedCopy {
+    HeldCopy copy;
+    bool gone = false;  // otherwise orphaned
+  };
+  // Appends the copies to `open`, starting at a random one.
+  Status take(std::vector<ReportedCopy>& open, const std::vector<net::CopyId>& names, bool gone);
+  Task<Status> process_one(NodeId holder, ReportedCopy told);
+  Task<Status> process_orphan(NodeId holder, HeldCopy copy);
+
+  Env& env_;
+  const LedRecords& led_;
+  ChunkRecords& chunks_;
+  Placement& placement_;
+  RepairPort& port_;
+  PartitionLeaders& leaders_;
+};
+
+class InventoryClient final : public InventoryPort {
+ public:
+  // The arguments must outlive it.
+  InventoryClient(NodeId self, InventoryServer& own, net::Peers& peers, ClusterView& view, PartitionLeaders& leaders)
+      : self_(self), own_(own), peers_(peers), view_(view), leaders_(leaders) {}
+
+  std::uint32_t partitions() override { return leaders_.partitions(); }
+  std::optional<NodeId> leader(dht::PartitionNumber partition) override { return leaders_.leader(partition); }
+  Task<Status> find_leader(dht::PartitionNumber partition) override { return leaders_.find_leader(partition); }
+  Task<Result<InventoryDifference>> compare(NodeId leader, InventoryPiece piece) override;
+  Task<Status> report_copies(NodeId leader, std::vector<HeldCopy> gone, std::vector<HeldCopy> strays) override;
+
+ private:
+  const NodeId self_;
+  InventoryServer& own_;
+  net::Peers& peers_;
+  ClusterView& view_;
+  PartitionLeaders& leaders_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,127 @@
+#include "node/managers/maintenance/disk_reporter.h"
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "net/typed_handlers.h"
+#include "node/managers/maintenance/report_metrics.h"
+#include "node/server/admin/ask_members.h"
+#include "node/server/admin/limited_reports.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kAnnounceEvery = seconds(10);
+static_assert(2 * kAnnounceEvery < FreeSpace::kValid, "one lost announcement does not matter");
+constexpr Duration kAnnounceTimeout = seconds(4);
+constexpr std::size_t kFailuresKept = 256, kFailureTextMax = 1000;
+
+}  // namespace
+
+DiskReporter::DiskReporter(Env& env, dht::Membership& membership, const ChunkStore& chunks, NodeDisks disks,
+                           FreeSpace& free_space, EventLog& events)
+    : env_(env),
+      membership_(membership),
+      chunks_(chunks),
+      disks_(disks),
+      free_space_(free_space),
+      events_(events),
+      tasks_(env.loop()) {}
+
+void DiskReporter::add_problem(std::string text) {
+  events_.add("damage", text);
+  problems_.push_back(std::move(text));
+}
+
+std::uint64_t DiskReporter::dead_bytes() const {
+  const wal::values::ValueStoreStats stats = chunks_.stats();
+  return stats.stored_bytes - std::min(stats.stored_bytes, stats.live_bytes);
+}
+
+// Dead data counts as free: no grace period delays its space.
+std::uint32_t DiskReporter::free_permille() const {
+  const std::uint64_t stored = chunks_.stats().stored_bytes;
+  std::uint64_t size = std::max<std::uint64_t>(disks_.data->space().total, 1);
+  std::uint64_t left = disks_.data->available_for_chunks();
+  if (disks_.capacity > 0) {
+    size = std::min(size, disks_.capacity);
+    left = std::min(left, disks_.capacity - std::min(disks_.capacity, stored));
+  }
+  const double share = static_cast<double>(left + dead_bytes()) / static_cast<double>(size);
+  return static_cast<std::uint32_t>(std::min(share, 1.0) * 1000);
+}
+
+Task<void> DiskReporter::announce() {
+  while (true) {
+    publish_space(env_.metrics(), report(), chunks_, free_permille());
+    Status slept = co_await sleep_for(env_, kAnnounceEvery);
+    if (!slept.ok()) co_return;
+    const std::uint32_t free = free_permille();
+    free_space_.note(membership_.id(), free);
+    if (free >= kScarcePermille) continue;
+    net::AnnounceFreeSpaceRequest request;
+    request.free_permille = free;
+    auto take = [](net::AnnounceFreeSpaceResponse) {};
+    co_await ask_members<net::AnnounceFreeSpace>(env_, membership_, request, env_.now() + kAnnounceTimeout, take);
+  }
+}
+
+Task<void> DiskReporter::announce_failure(std::string why) {
+  net::AnnounceDiskFailureRequest request;
+  request.why = std::move(why);
+  auto take = [](net::AnnounceDiskFailureResponse) {};
+  co_await ask_members<net::AnnounceDiskFailure>(env_, membership_, request, env_.now() + kAnnounceTimeout, take);
+}
+
+net::DiskReport DiskReporter::report() const {
+  net::DiskReport report;
+  report.node = membership_.id();
+  report.available = std::min(disks_.data->available(), disks_.metadata->available());
+  report.nearly_full = disks_.data->nearly_full() || disks_.metadata->nearly_full();
+  report.full = disks_.data->full() || disks_.metadata->full();
+  report.bytes_dead = dead_bytes();
+  if (condemned_bytes) report.bytes_condemned = condemned_bytes();
+  if (metadata_usage) report.metadata = metadata_usage();
+  report.problems = problems_;
+  for (const auto& [node, why] : failures_) {
+    if (membership_.directory().health(node) == dht::Health::alive) continue;
+    net::DiskFailure& failure = report.failures.emplace_back();
+    failure.node = node;
+    failure.why = why;
+  }
+  return report;
+}
+
+Task<Result<net::ReportDisksResponse>> DiskReporter::reports(bool everywhere, Instant deadline) {
+  net::ReportDisksResponse all;
+  all.nodes.push_back(report());
+  if (!everywhere) co_return all;
+  net::ReportDisksRequest request;
+  auto take = [&all](net::ReportDisksResponse response) {
+    std::ranges::move(response.nodes, std::back_inserter(all.nodes));
+  };
+  co_await ask_members<net::ReportDisks>(env_, membership_, request, deadline, take);
+  co_return all;
+}
+
+void DiskReporter::serve(net::Dispatcher& dispatcher) {
+  dispatcher.on<net::AnnounceFreeSpace>([this](net::RequestContext& context, net::AnnounceFreeSpaceRequest& request) {
+    free_space_.note(context.peer->id, request.free_permille);
+    return Result<net::AnnounceFreeSpaceResponse>(net::AnnounceFreeSpaceResponse());
+  });
+  dispatcher.on<net::AnnounceDiskFailure>(
+      [this](net::RequestContext& context, net::AnnounceDiskFailureRequest& request) {
+        const NodeId node = context.peer->id;
+        request.why.resize(std::min(request.why.size(), kFailureTextMax));
+        events_.add("disk", "node " + node.short_hex() + " ends: " + request.why);
+        if (failures_.size() >= kFailuresKept) failures_.erase(failures_.begin());
+        failures_[node] = std::move(request.why);
+        return Result<net::AnnounceDiskFailureResponse>(net::AnnounceDiskFailureResponse());
+      });
+  dispatcher.on<net::ReportDisks>([this](net::RequestContext context, net::ReportDisksRequest request) {
+    return limited(context.peer, reports(request.everywhere, context.deadline));
+  });
+}
+
+}  // namespace vnetfs::node

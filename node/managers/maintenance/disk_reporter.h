@@ -1,0 +1,62 @@
+// Tells other members when this node has little free space, so that deleted data is erased sooner, and when it ends
+// because of its disk. Reports the state of the disks to administrators.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "dht/cluster/membership.h"
+#include "net/dispatcher.h"
+#include "net/messages/space.h"
+#include "node/managers/maintenance/events.h"
+#include "node/server/disks/chunk_store.h"
+#include "node/server/disks/disk_monitor.h"
+#include "node/server/scan/free_space.h"
+
+namespace vnetfs::node {
+
+// The disks of a node; the same one twice if metadata has no disk of its own.
+struct NodeDisks {
+  const DiskMonitor* data = nullptr;
+  const DiskMonitor* metadata = nullptr;
+  std::uint64_t capacity = 0;  // for chunks, as configured; 0: the whole disk
+};
+
+class DiskReporter {
+ public:
+  // The arguments must outlive it. What nodes announce is noted in `free_space`.
+  DiskReporter(Env& env, dht::Membership& membership, const ChunkStore& chunks, NodeDisks disks, FreeSpace& free_space,
+               EventLog& events);
+  void serve(net::Dispatcher& dispatcher);
+  void start() { tasks_.spawn(announce()); }
+  Task<void> stop() { return tasks_.stop(); }
+
+  // A problem that the start of this node has found.
+  void add_problem(std::string text);
+  // Tells all members why this node is about to end.
+  Task<void> announce_failure(std::string why);
+  // The size of all copies that will be erased after their grace period. Set before the first request.
+  std::function<std::uint64_t()> condemned_bytes;
+  std::function<net::MetadataUsage()> metadata_usage;
+
+ private:
+  Task<void> announce();
+  std::uint32_t free_permille() const;
+  std::uint64_t dead_bytes() const;
+  net::DiskReport report() const;
+  Task<Result<net::ReportDisksResponse>> reports(bool everywhere, Instant deadline);
+
+  Env& env_;
+  dht::Membership& membership_;
+  const ChunkStore& chunks_;
+  const NodeDisks disks_;
+  FreeSpace& free_space_;
+  EventLog& events_;
+  std::vector<std::string> problems_;
+  std::map<NodeId, std::string> failures_;  // of other nodes
+  TaskGroup tasks_;
+};
+
+}  // namespace vnetfs::node

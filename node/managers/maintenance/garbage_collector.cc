@@ -1,0 +1,230 @@
+#include "node/managers/maintenance/garbage_collector.h"
+
+#include <algorithm>
+
+#include "base/hash.h"
+#include "base/join_or_cancel.h"
+#include "node/model/schema/snapshot.h"
+#include "node/model/schema/snapshot_reference.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kSettledAtOnce = 32;
+constexpr Duration kStepTimeout = seconds(20);
+// Time for each kind of work in one partition, before other partitions get their turn. The next scan finds the rest.
+constexpr Duration kTurn = seconds(10);
+// Work that takes longer than a turn continues beside all other work, if it is among so many. Otherwise it is cancelled
+// and begins anew later.
+constexpr std::size_t kLongWorkMax = 16;
+// Work that took longer than `kLong` and failed is retried after this multiple of its time, at most after `kWaitMax`,
+// so that it does not delay other work.
+constexpr Duration kLong = seconds(1);
+constexpr int kWaitShare = 3;
+constexpr Duration kWaitMax = std::chrono::minutes(1);
+constexpr std::size_t kWaitingMax = 64 * 1024;
+constexpr std::size_t kOperationsPerBatch = 256;
+// Steps for one chunk: record the drops, erase the copies of each holder, remove the record.
+constexpr std::size_t kDropStepsMax = 2 * kHoldersMax + 2;
+
+std::uint64_t what(const dht::Key& key) { return xxh3(key.partition_key.bytes) ^ xxh3(key.name); }
+Task<void> keep_status(Task<Status> task, Status& status) { status = co_await std::move(task); }
+
+std::uint64_t what(const Id& partition_key, const Id& id) { return xxh3(partition_key.bytes) + 31 * xxh3(id.bytes); }
+
+Task<Result<bool>> has_snapshot_at(dht::Records& records, Id directory, dht::MomentId moment) {
+  const dht::ScanLimits limits;
+  for (ByteVector from = begin_of(RecordKind::snapshot); !from.empty();) {
+    CO_ASSIGN_OR_RETURN(dht::Page page, co_await records.scan(directory, std::move(from), end_of(RecordKind::snapshot),
+                                                              limits, kStepTimeout));
+    for (const dht::Record& record : page.records) {
+      CO_ASSIGN_OR_RETURN(const SnapshotRecord snapshot, decode_record<SnapshotRecord>(record.value));
+      if (snapshot.moment == moment) co_return true;
+    }
+    from = std::move(page.next);
+  }
+  co_return false;
+}
+
+}  // namespace
+
+GarbageCollector::GarbageCollector(Env& env, dht::Records& records, ChunkRecords& chunks, chunker::NodeSource& nodes,
+                                   Placement& placement, Erase erase)
+    : env_(env),
+      records_(records),
+      chunks_(chunks),
+      nodes_(nodes),
+      placement_(placement),
+      erase_(std::move(erase)),
+      long_work_(env.loop(), kLongWorkMax),
+      group_(env.loop()) {}
+
+bool GarbageCollector::may_try(What what) {
+  if (at_work_.contains(what)) return false;
+  auto waiting = not_before_.find(what);
+  if (waiting == not_before_.end()) return true;
+  if (env_.now() < waiting->second) return false;
+  not_before_.erase(waiting);
+  return true;
+}
+
+// What fails is found again by the next scan.
+Task<void> GarbageCollector::try_one(Task<Status> task, What what, Place place) {
+  const Instant begun = env_.now();
+  TaskGroup work(env_.loop());
+  Status done;
+  std::optional<Permit> long_work;
+  auto turn_over = [this, &work, &long_work, &place] {
+    long_work = long_work_.try_acquire(1);
+    if (!long_work) work.cancel();
+    place.permit.release();
+  };
+  const TimerId timer = env_.clock().call_at(begun + kTurn, UniqueFunction<void()>(turn_over));
+  at_work_.insert(what);
+  work.spawn(keep_status(std::move(task), done));
+  co_await join_or_cancel(work);
+  at_work_.erase(what);
+  env_.clock().cancel(timer);
+  const Duration took = env_.now() - begun;
+  if (done.ok() || group_.cancelled() || took < kLong) co_return;
+  if (not_before_.size() >= kWaitingMax)
+    std::erase_if(not_before_, [this](const auto& waiting) { return waiting.second <= env_.now(); });
+  if (not_before_.size() < kWaitingMax)
+    not_before_[what] = env_.now() + std::min<Duration>(took * kWaitShare, kWaitMax);
+}
+
+// Processes many items concurrently. Waits for them, except for long work.
+template <class T, class Make, class Name>
+Task<Status> GarbageCollector::run_all(std::vector<T> items, Make make, Name name) {
+  auto window = std::make_shared<Semaphore>(env_.loop(), kSettledAtOnce);
+  const Instant until = env_.now() + kTurn;
+  for (T& item : items) {
+    const What what = name(item);
+    if (!may_try(what)) continue;
+    Place place;
+    place.window = window;
+    CO_ASSIGN_OR_RETURN(place.permit, co_await window->acquire(1));
+    if (env_.now() >= until) break;
+    group_.spawn(try_one(make(std::move(item)), what, std::move(place)));
+  }
+  auto ended = co_await window->acquire(kSettledAtOnce);
+  if (!ended.ok()) co_return ended.error();
+  co_return Status();
+}
+
+Task<Status> GarbageCollector::collect(Garbage garbage) {
+  if (clean_up_) {
+    auto of_property = [](const SessionProperty& property) { return what(property.key); };
+    CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.session_properties), clean_up_, of_property));
+  }
+  if (suspended && suspended()) co_return Status();
+  // In the order of dependencies: uploads decide about references, and removed references leave unreferenced chunks.
+  auto upload = [this](StaleUpload stale) { return resolve_upload(stale); };
+  auto of_upload = [](const StaleUpload& stale) { return what(stale.name.partition_key, stale.name.id); };
+  CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.uploads), upload, of_upload));
+  auto release = [this](dht::Key key) { return process_release(std::move(key)); };
+  auto of_release = [](const dht::Key& key) { return what(key); };
+  CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.releases), release, of_release));
+
+  using Pending = std::pair<UploadKey, std::vector<ChunkId>>;
+  std::map<Id, Pending> by_upload;
+  for (PendingReference& pending : garbage.references) {
+    auto& entry = by_upload[pending.upload.id];
+    entry.first = pending.upload;
+    entry.second.push_back(pending.chunk);
+  }
+  std::vector<Pending> uploads;
+  for (auto& [id, entry] : by_upload) uploads.push_back(std::move(entry));
+  auto pending = [this](Pending of) { return resolve_references(of.first, std::move(of.second)); };
+  auto of_pending = [](const Pending& of) { return what(of.second.front(), of.first.id); };
+  CO_RETURN_IF_ERROR(co_await run_all(std::move(uploads), pending, of_pending));
+
+  auto of_chunk = [](const ChunkId& chunk) { return xxh3(chunk.bytes); };
+  auto unreferenced = [this](ChunkId chunk) { return mark_unreferenced(chunk); };
+  CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.unreferenced), unreferenced, of_chunk));
+  auto overreplicated = [this](ChunkId chunk) { return lower(chunk); };
+  CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.overreplicated), overreplicated, of_chunk));
+  auto reclaimable = [this](ReclaimableChunk chunk) { return end_chunk(chunk); };
+  auto of_reclaimable = [](const ReclaimableChunk& chunk) { return xxh3(chunk.chunk.bytes); };
+  CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.reclaimable), reclaimable, of_reclaimable));
+  co_return co_await forget_operations(std::move(garbage.operations));
+}
+
+Task<Status> GarbageCollector::resolve_upload(StaleUpload upload) {
+  Status settled = co_await chunks_.resolve_upload(upload.name, upload.version, upload.settled, nodes_, kStepTimeout);
+  if (settled.ok()) ++stats_.uploads;
+  co_return settled;
+}
+
+Task<Status> GarbageCollector::process_release(dht::Key release) {
+  Status settled = co_await chunks_.process_release(std::move(release), nodes_, kStepTimeout);
+  if (settled.ok()) ++stats_.releases;
+  co_return settled;
+}
+
+Task<Status> GarbageCollector::resolve_references(UploadKey upload, std::vector<ChunkId> chunks) {
+  if (const std::optional<dht::MomentId> moment = moment_of_upload(upload)) {
+    CO_ASSIGN_OR_RETURN(const bool needed, co_await has_snapshot_at(records_, upload.partition_key, *moment));
+    if (needed) co_return Status();
+  }
+  // References of an open upload stay.
+  auto open = co_await chunks_.open_upload_record(upload, kStepTimeout);
+  if (open.ok()) co_return Status();
+  if (!open.is(Code::expired)) co_return open.error();
+  for (const ChunkId& chunk : chunks) {
+    CO_RETURN_IF_ERROR(co_await chunks_.resolve_reference(chunk, upload.id, kStepTimeout));
+    ++stats_.references;
+  }
+  co_return Status();
+}
+
+Task<Status> GarbageCollector::mark_unreferenced(ChunkId chunk) {
+  Status done = co_await chunks_.mark_unreferenced(chunk, kStepTimeout);
+  if (done.ok()) ++stats_.condemned;
+  co_return done;
+}
+
+Task<Status> GarbageCollector::lower(ChunkId chunk) { return chunks_.lower_replicas(chunk, kStepTimeout); }
+
+// Copies on nodes that have left the cluster need not be erased. A dead node may return: try again later.
+Task<Status> GarbageCollector::erase(NodeId node, ChunkId chunk, CopyNumber up_to) {
+  HolderState health = placement_.health(node);
+  if (health >= HolderState::left) co_return Status();
+  if (health != HolderState::available)
+    co_return Error(Code::unreachable, "node " + node.short_hex() + " is not available");
+  Status erased = co_await erase_(node, chunk, up_to);
+  if (erased.ok()) ++stats_.erased_copies;
+  co_return erased;
+}
+
+Task<Status> GarbageCollector::end_chunk(ReclaimableChunk reclaimable) {
+  ChunkRecords::Erase erase_copy = [this](NodeId node, ChunkId of, CopyNumber up_to) { return erase(node, of, up_to); };
+  for (std::size_t step = 0; step < kDropStepsMax; ++step) {
+    CO_ASSIGN_OR_RETURN(DropProgress progress,
+                        co_await chunks_.drop_step(reclaimable.chunk, reclaimable.unreferenced_since, erase_copy,
+                                                   kStepTimeout, reclaimable.early));
+    if (progress == DropProgress::gone) ++stats_.forgotten_chunks;
+    if (progress != DropProgress::more) break;
+  }
+  co_return Status();
+}
+
+Task<Status> GarbageCollector::forget_operations(std::vector<VersionedKey> operations) {
+  // In the order of keys, with one partition key per batch, so that each batch concerns a single partition.
+  for (std::size_t at = 0; at < operations.size();) {
+    BatchPlan plan;
+    const Id partition_key = operations[at].key.partition_key;
+    std::size_t count = 0;
+    for (; at < operations.size() && operations[at].key.partition_key == partition_key && count < kOperationsPerBatch;
+         ++at, ++count) {
+      plan.require_version(operations[at].key, operations[at].version);
+      plan.erase(operations[at].key);
+    }
+    auto erased = co_await records_.commit(plan.take(), kStepTimeout);
+    if (erased.ok() && erased->done) stats_.operations += count;
+  }
+  co_return Status();
+}
+
+}  // namespace vnetfs::node

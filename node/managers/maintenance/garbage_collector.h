@@ -1,0 +1,78 @@
+// The garbage collector: completes or removes what unfinished operations leave behind (uploads of clients that are
+// gone, pending references, releases, unreferenced chunks, old operation records). Every step is a conditional write,
+// so several nodes may do the same work.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+
+#include "base/semaphore.h"
+#include "base/task_group.h"
+#include "node/server/references/chunk_records.h"
+#include "node/server/scan/partition_scan.h"
+
+namespace vnetfs::node {
+
+struct GarbageCollectorStats {
+  std::uint64_t uploads = 0, releases = 0, references = 0, condemned = 0, erased_copies = 0, forgotten_chunks = 0,
+                operations = 0;
+};
+
+class GarbageCollector {
+ public:
+  // Erases copies on a node.
+  using Erase = std::function<Task<Status>(NodeId, ChunkId, CopyNumber)>;
+  // The arguments must outlive it. `nodes` reads manifest nodes.
+  GarbageCollector(Env& env, dht::Records& records, ChunkRecords& chunks, chunker::NodeSource& nodes,
+                   Placement& placement, Erase erase);
+
+  // Releases open files and locks of client sessions that have ended.
+  using CleanUp = std::function<Task<Status>(SessionProperty)>;
+  void on_session_property(CleanUp clean_up) { clean_up_ = std::move(clean_up); }
+  // While this returns true, nothing else is collected. May be empty.
+  std::function<bool()> suspended;
+
+  // Processes what it can now; the next scan finds the rest. Work that takes long, such as releasing the chunks of a
+  // very large file, continues after the call. Fails only with `cancelled`.
+  Task<Status> collect(Garbage garbage);
+  // Ends all work. Call it before destruction.
+  Task<void> stop() { return group_.stop(); }
+  const GarbageCollectorStats& stats() const { return stats_; }
+
+ private:
+  using What = std::uint64_t;  // hash that identifies a piece of work
+  template <class T, class Make, class Name>
+  Task<Status> run_all(std::vector<T> items, Make make, Name name);
+  // One of the concurrent tasks of a turn, which may outlive the turn.
+  struct Place {
+    std::shared_ptr<Semaphore> window;
+    Permit permit;
+  };
+  Task<void> try_one(Task<Status> task, What what, Place place);
+  bool may_try(What what);
+  Task<Status> resolve_upload(StaleUpload upload);
+  Task<Status> process_release(dht::Key release);
+  Task<Status> resolve_references(UploadKey upload, std::vector<ChunkId> chunks);
+  Task<Status> mark_unreferenced(ChunkId chunk);
+  Task<Status> lower(ChunkId chunk);
+  Task<Status> end_chunk(ReclaimableChunk reclaimable);
+  Task<Status> forget_operations(std::vector<VersionedKey> operations);
+  Task<Status> erase(NodeId node, ChunkId chunk, CopyNumber up_to);
+
+  Env& env_;
+  dht::Records& records_;
+  ChunkRecords& chunks_;
+  chunker::NodeSource& nodes_;
+  Placement& placement_;
+  const Erase erase_;
+  CleanUp clean_up_;
+  std::map<What, Instant> not_before_;  // backoff for work that took long and failed
+  GarbageCollectorStats stats_;
+  std::set<What> at_work_;
+  Semaphore long_work_;
+  TaskGroup group_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,220 @@
+#include "node/managers/maintenance/maintenance_scan.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace vnetfs::node {
+
+namespace {
+// After scans, regular scans pause for this multiple of the time that they took, and urgent ones for the same time.
+constexpr int kIdleShare = 4;
+// The longest pause. If the process was suspended during a scan, its duration says nothing about the cost of scans.
+constexpr Duration kRestMax = std::chrono::minutes(1);
+// How often to look for partitions that are due, and the least time between two scans of the same partition.
+constexpr Duration kTick = milliseconds(100);
+constexpr Duration kAgesEvery = seconds(1);
+// Partitions that the garbage collector processes concurrently, so that one with much garbage does not delay the
+// others.
+constexpr std::size_t kCollectedAtOnce = 4;
+}  // namespace
+
+MaintenanceScanner::MaintenanceScanner(Env& env, const LedRecords& records, Placement& placement,
+                                       GarbageCollector& garbage_collector, MaintenanceScanOptions options)
+    : env_(env),
+      records_(records),
+      placement_(placement),
+      garbage_collector_(garbage_collector),
+      options_(options),
+      found_(env.loop()),
+      tasks_(env.loop()) {}
+
+void MaintenanceScanner::start() {
+  tasks_.spawn(run());
+  for (std::size_t i = 0; i < kCollectedAtOnce; ++i) tasks_.spawn(collect_garbage());
+}
+
+Task<void> MaintenanceScanner::stop() { return tasks_.stop(); }
+
+void MaintenanceScanner::prioritize(dht::PartitionNumber partition) {
+  auto watched = watched_.find(partition);
+  if (watched != watched_.end()) watched->second.prioritize = true;
+}
+
+PartitionScanOptions MaintenanceScanner::terms(dht::PartitionNumber partition) const {
+  PartitionScanOptions terms;
+  terms.now = env_.now();
+  auto ages = histories_.find(partition);
+  if (ages != histories_.end()) terms.history = &ages->second;
+  terms.upload_silence = options_.upload_silence;
+  terms.follow_up = options_.follow_up;
+  terms.reclaim_grace = options_.reclaim_grace;
+  terms.free_space = options_.free_space;
+  return terms;
+}
+
+void MaintenanceScanner::record_versions() {
+  const Instant now = env_.now();
+  if (!histories_.empty() && now - aged_ < kAgesEvery) return;
+  aged_ = now;
+  std::vector<LedRecords::Newest> held = records_.held();
+  std::erase_if(histories_, [&held](const auto& known) {
+    return !std::ranges::binary_search(held, known.first, {}, &LedRecords::Newest::first);
+  });
+  for (const auto& [partition, version] : held) histories_[partition].record(now, version);
+}
+
+void MaintenanceScanner::follow_leaderships() {
+  std::vector<dht::PartitionNumber> led = records_.led();
+  std::erase_if(watched_, [&led](const auto& watched) { return !std::ranges::binary_search(led, watched.first); });
+  std::erase_if(garbage_, [this](const auto& left) { return !watched_.contains(left.first); });
+  for (dht::PartitionNumber partition : led) watched_.try_emplace(partition);
+}
+
+bool MaintenanceScanner::current(const Watched& watched) const {
+  return watched.counts && watched.placement_changes_at == placement_.changes();
+}
+
+std::vector<dht::PartitionNumber> MaintenanceScanner::due(bool urgent) const {
+  const Instant now = env_.now();
+  std::vector<std::pair<Instant, dht::PartitionNumber>> found;
+  for (const auto& [partition, watched] : watched_) {
+    const Instant looked = watched.looked.value_or(now - options_.period);
+    bool pressing = watched.prioritize || !current(watched);
+    Duration apart = pressing ? kTick : options_.period;
+    if ((urgent && !pressing) || (watched.looked && now - looked < apart)) continue;
+    // Urgent partitions first; within each kind, those that have waited longest.
+    found.emplace_back(pressing ? looked - options_.period : looked, partition);
+  }
+  std::sort(found.begin(), found.end());
+  std::vector<dht::PartitionNumber> partitions;
+  for (const auto& [since, partition] : found) partitions.push_back(partition);
+  return partitions;
+}
+
+Task<Status> MaintenanceScanner::scan_one(dht::PartitionNumber partition, dht::Version version) {
+  auto watched = watched_.find(partition);
+  if (watched == watched_.end()) co_return Status();
+  const std::uint64_t placement_changes_at = placement_.changes();
+  watched->second.looked = env_.now();
+  watched->second.prioritize = false;
+  // The scan uses entries of these maps, which are removed only between scans.
+  auto found = co_await scan_partition(env_, records_, partition, placement_, terms(partition), watched->second.cursor);
+  if (found.is(Code::not_leader)) co_return Status();
+  if (!found.ok()) co_return found.error();
+  watched->second.counts = found->counts;
+  watched->second.placement_changes_at = placement_changes_at;
+  watched->second.version = version;
+  if (on_needs_) on_needs_(partition, std::move(found->needs));
+  garbage_[partition] = std::move(found->garbage);
+  co_return Status();
+}
+
+// Scans the partitions in order for a limited time, so that urgent ones need not wait for all others.
+Task<Status> MaintenanceScanner::scan(std::vector<dht::PartitionNumber> partitions) {
+  const Instant begun = env_.now();
+  const std::vector<LedRecords::Newest> held = records_.held();
+  for (dht::PartitionNumber partition : partitions) {
+    auto newest = std::ranges::find(held, partition, &LedRecords::Newest::first);
+    const dht::Version version = newest == held.end() ? 0 : newest->second;
+    CO_RETURN_IF_ERROR(co_await scan_one(partition, version));
+    if (env_.now() - begun >= kTick) break;
+  }
+  const Duration cost = env_.now() - begun;
+  all_idle_until_ = env_.now() + std::min<Duration>(cost, kRestMax);
+  idle_until_ = env_.now() + std::min<Duration>(cost * kIdleShare, kRestMax);
+  found_.notify_all();
+  if (on_scan_) on_scan_(records_.led());
+  co_return Status();
+}
+
+Task<void> MaintenanceScanner::run() {
+  Status waited = co_await sleep_for(env_, options_.quiet);
+  while (waited.ok()) {
+    follow_leaderships();
+    record_versions();
+    std::vector<dht::PartitionNumber> turns;
+    if (env_.now() >= all_idle_until_) turns = due(env_.now() < idle_until_);
+    if (turns.empty()) {
+      waited = co_await sleep_for(env_, kTick);
+    } else {
+      waited = co_await scan(std::move(turns));
+    }
+  }
+}
+
+// The next partition with garbage, in rotation.
+std::optional<dht::PartitionNumber> MaintenanceScanner::next_to_collect() {
+  auto next = garbage_.upper_bound(collected_last_);
+  for (std::size_t tried = 0; tried < garbage_.size(); ++tried, ++next) {
+    if (next == garbage_.end()) next = garbage_.begin();
+    if (!collecting_.contains(next->first)) return next->first;
+  }
+  return std::nullopt;
+}
+
+// Runs the garbage collector on the findings, concurrently with further scans.
+Task<void> MaintenanceScanner::collect_garbage() {
+  while (true) {
+    auto next = next_to_collect();
+    if (!next) {
+      bool woken = co_await found_.wait();
+      if (!woken) co_return;
+      continue;
+    }
+    collected_last_ = *next;
+    auto found = garbage_.extract(*next);
+    collecting_.insert(*next);
+    Status settled = co_await garbage_collector_.collect(std::move(found.mapped()));
+    collecting_.erase(*next);
+    if (settled.is(Code::cancelled)) co_return;
+    Status slept = co_await sleep_for(env_, kWalkPause);
+    if (!slept.ok()) co_return;
+  }
+}
+
+Task<void> MaintenanceScanner::catch_up(Duration within) {
+  const Instant until = env_.now() + within;
+  std::vector<LedRecords::Newest> behind = records_.held();
+  // Another node may lead a partition meanwhile, and scan it.
+  auto done = [this](const LedRecords::Newest& newest) {
+    auto watched = watched_.find(newest.first);
+    return watched == watched_.end() || watched->second.version >= newest.second;
+  };
+  std::erase_if(behind, done);
+  for (const auto& [partition, version] : behind) prioritize(partition);
+  while (!behind.empty() && env_.now() < until) {
+    Status slept = co_await sleep_for(env_, kTick / 2);
+    if (!slept.ok()) co_return;
+    std::erase_if(behind, done);
+  }
+}
+
+Duration MaintenanceScanner::age() const {
+  Duration oldest(0);
+  for (const auto& [partition, watched] : watched_)
+    if (watched.looked) oldest = std::max<Duration>(oldest, env_.now() - *watched.looked);
+  return oldest;
+}
+
+ReplicationCounts MaintenanceScanner::counts(bool& complete) const {
+  ReplicationCounts sum;
+  complete = true;
+  for (dht::PartitionNumber partition : records_.led()) {
+    auto watched = watched_.find(partition);
+    if (watched != watched_.end() && watched->second.counts) sum.add(*watched->second.counts);
+    complete = complete && watched != watched_.end() && current(watched->second);
+  }
+  return sum;
+}
+
+MaintenanceScanner::Progress MaintenanceScanner::progress() const {
+  Progress progress;
+  for (dht::PartitionNumber partition : records_.led()) {
+    ++progress.led;
+    auto watched = watched_.find(partition);
+    if (watched != watched_.end() && current(watched->second)) ++progress.current;
+  }
+  return progress;
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,119 @@
+// Creates and runs the background work of a node: maintenance scans, garbage collection, repair and rebalancing,
+// inventories, scrubbing, and the removal of nodes. Also serves reports and commands for them.
+#pragma once
+
+#include <memory>
+
+#include "node/managers/inventory/inventory_client.h"
+#include "node/managers/maintenance/disk_reporter.h"
+#include "node/managers/maintenance/disk_watch.h"
+#include "node/managers/maintenance/events.h"
+#include "node/managers/maintenance/leaderless.h"
+#include "node/managers/maintenance/maintenance_scan.h"
+#include "node/managers/removal/removal.h"
+#include "node/managers/replication/copier.h"
+#include "node/managers/replication/manager_settings.h"
+#include "node/managers/replication/repair_client.h"
+#include "node/server/disks/scrub_loop.h"
+#include "node/server/metadata/metadata.h"
+#include "node/server/service/files_stack.h"
+#include "node/server/sessions/session_service.h"
+#include "node/server/sessions/session_watch.h"
+
+namespace vnetfs::node {
+
+struct ManagersOptions {
+  std::string directory;  // the node's data directory
+  NodeDisks disks;
+  MaintenanceScanOptions maintenance;
+  InventoryOptions inventory;
+  ScrubSettings scrub;
+};
+
+class MetadataLeaders final : public PartitionLeaders {
+ public:
+  explicit MetadataLeaders(Metadata& metadata) : metadata_(metadata) {}
+  std::uint32_t partitions() override { return metadata_.table().partitions(); }
+  std::optional<NodeId> leader(dht::PartitionNumber partition) override;
+  Task<Status> find_leader(dht::PartitionNumber partition) override;
+
+ private:
+  Metadata& metadata_;
+};
+
+class Managers {
+ public:
+  // The arguments must outlive it. Registers message handlers, so the dispatcher must not be in use yet.
+  Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, Metadata& metadata, ChunkStore& chunks,
+           FilesStack& files, SessionService& sessions, ManagersOptions options);
+  // Call it when the node takes part in its cluster.
+  void start();
+  Task<void> stop();
+
+  // The disk was found in an earlier state; `replicas` tells what happens to the metadata replicas on it. Verifies all
+  // chunks.
+  void restored(const std::string& replicas);
+  // The chunk store has found and removed a damaged copy.
+  void damaged(const wal::values::Damage& damage);
+
+  MaintenanceScanner& scanner() { return scanner_; }
+  RepairManager& repair() { return repair_; }
+  GarbageCollector& garbage_collector() { return garbage_collector_; }
+  Inventory& inventory() { return inventory_; }
+  const FreeSpace& free_space() const { return free_space_; }
+  Placement& placement() { return placement_; }
+  RepairPort& copies() { return repair_client_; }
+  EventLog& events() { return events_; }
+  DiskReporter& disk_reporter() { return disk_reporter_; }
+
+ private:
+  void serve(net::Dispatcher& dispatcher);
+  net::MaintenanceReport report() const;
+  // Without the partitions that have no leader.
+  net::ReplicationReport replication_report() const;
+  Task<Result<net::ReportMaintenanceResponse>> reports(bool everywhere, Instant deadline);
+  Task<Result<net::ReportReplicationResponse>> replication(bool everywhere, Instant deadline);
+  Task<Result<net::ListEventsResponse>> list_events(net::ListEventsRequest request, Instant deadline);
+  Task<Result<net::ControlManagersResponse>> control(net::ControlManagersRequest request, Instant deadline);
+  Task<void> follow_settings();
+  Task<void> watch_leaders();
+  // Drains the node when its disk is failing.
+  Task<void> watch_disk();
+  // Why repair or rebalancing is waiting or slow; empty if it is neither.
+  std::string delay_reason(const std::string& waits, bool busy) const;
+  void member_changed(const dht::Member& now, const dht::MemberChange& change);
+
+  Env& env_;
+  dht::Membership& membership_;
+  Metadata& metadata_;
+  ChunkStore& chunks_;
+  FilesStack& files_;
+  EventLog events_;
+  MembersView view_;
+  HostRecords records_;
+  FreeSpace free_space_;
+  DiskReporter disk_reporter_;
+  MemberPlacement placement_;
+  Copier copier_;
+  RepairClient repair_client_;
+  RepairManager repair_;
+  GarbageCollector garbage_collector_;
+  MaintenanceScanner scanner_;
+  SessionWatch session_watch_;
+  MetadataLeaders leaders_;
+  InventoryServer inventory_server_;
+  InventoryClient inventory_client_;
+  Inventory inventory_;
+  RemovalCheck removal_check_;
+  NodeRemoval removal_;
+  ScrubLoop scrub_;
+  DiskWatch disk_;
+  std::string disk_warning_;
+  const bool capacity_given_;
+  LeaderlessPartitions leaderless_;
+  std::uint64_t observer_ = 0;
+  std::uint64_t under_peak_ = 0;
+  TaskGroup tasks_;
+};
+
+}  // namespace vnetfs::node

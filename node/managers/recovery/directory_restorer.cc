@@ -1,0 +1,154 @@
+#include "node/managers/recovery/directory_restorer.h"
+
+#include "base/log.h"
+#include "node/server/namespace/tree.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kDirectoryTimeout = seconds(10);
+// The owner and the permissions are lost. The root must stay usable in mounts.
+constexpr std::uint32_t kRestoredMode = 0700, kRootMode = 0755;
+
+std::string found_name(const Id& directory) { return "lost+found-" + directory.hex().substr(0, 16); }
+
+BatchPlan if_unchanged(const dht::Record& record) {
+  BatchPlan plan;
+  plan.require_version(record.key, record.version);
+  return plan;
+}
+
+}  // namespace
+
+Task<Result<std::optional<dht::Record>>> DirectoryRestorer::get(dht::Key key) {
+  return records_.get(std::move(key), kDirectoryTimeout);
+}
+
+Task<Status> DirectoryRestorer::commit(BatchPlan plan, std::uint64_t& count, const char* what, std::string name) {
+  CO_ASSIGN_OR_RETURN(const dht::Commit done, co_await records_.commit(plan.take(), kDirectoryTimeout));
+  if (!done.done) co_return Code::stale;
+  ++count;
+  env_.log().warn("recovery", what, Field("name", name));
+  co_return Status();
+}
+
+Task<Result<bool>> DirectoryRestorer::part_exists(Id directory, Part part) {
+  // In this order, since a split replaces the header by the fork.
+  const Id partition_key = partition_key_of(directory, part);
+  CO_ASSIGN_OR_RETURN(const auto header, co_await get(key_of(partition_key, RecordKind::part)));
+  if (header) co_return true;
+  CO_ASSIGN_OR_RETURN(const auto fork, co_await get(key_of(partition_key, RecordKind::fork)));
+  co_return fork.has_value();
+}
+
+Task<Result<bool>> DirectoryRestorer::plan_part(BatchPlan& plan, Id directory, Part part) {
+  CO_ASSIGN_OR_RETURN(const bool exists, co_await part_exists(directory, part));
+  if (exists) co_return false;
+  bool split = false;
+  for (int side = 0; side < 2 && !split && part.depth < kPartDepthMax; ++side) {
+    CO_ASSIGN_OR_RETURN(split, co_await part_exists(directory, part.child_of(side)));
+  }
+  const Id partition_key = partition_key_of(directory, part);
+  plan.require_absent(key_of(partition_key, RecordKind::part));
+  plan.require_absent(key_of(partition_key, RecordKind::fork));
+  PartHeader header;
+  PartFork fork;
+  header.directory = fork.directory = directory;
+  header.part = fork.part = part;
+  if (split) plan.write(key_of(partition_key, RecordKind::fork), encode_record(fork));
+  if (!split) plan.write(key_of(partition_key, RecordKind::part), encode_record(header));
+  co_return true;
+}
+
+Task<Status> DirectoryRestorer::create_directory(BatchPlan plan, Id id, Id parent, std::string name) {
+  const FileTime now = env_.clock().wall_now().time_since_epoch().count();
+  DirectoryHeader header;
+  header.id = id;
+  header.parent = parent;
+  header.name = name;
+  header.version = next_version(0, now);
+  header.attributes.mode = id == kRootDirectory ? kRootMode : kRestoredMode;
+  header.attributes.accessed = header.attributes.modified = header.attributes.changed = header.attributes.born = now;
+  header.policy = policy_;
+  CO_ASSIGN_OR_RETURN(const auto above, co_await get(key_of(parent, RecordKind::header)));
+  if (above) {
+    CO_ASSIGN_OR_RETURN(const DirectoryHeader inherited, decode_record<DirectoryHeader>(above->value));
+    header.policy = inherited.policy;
+  }
+  plan.require_absent(key_of(id, RecordKind::header));
+  plan.write(key_of(id, RecordKind::header), encode_record(header));
+  const Part whole;
+  auto planned = co_await plan_part(plan, id, whole);
+  if (!planned.ok()) co_return planned.error();
+  co_return co_await commit(std::move(plan), counts_.directories, "created a lost directory again", std::move(name));
+}
+
+Task<Status> DirectoryRestorer::restore_root() {
+  CO_ASSIGN_OR_RETURN(const auto root, co_await get(key_of(kRootDirectory, RecordKind::header)));
+  if (root) co_return Status();
+  co_return co_await create_directory(BatchPlan(), kRootDirectory, kRootDirectory, std::string());
+}
+
+Task<Status> DirectoryRestorer::restore_target(const dht::Record& record, const Entry& entry) {
+  CO_ASSIGN_OR_RETURN(const auto target, co_await get(key_of(entry.id, RecordKind::header)));
+  if (target) co_return Status();
+  std::string name(as_text(*name_in(record.key, RecordKind::entry)));
+  BatchPlan plan = if_unchanged(record);
+  if (entry.kind == EntryKind::linked) {
+    plan.require_absent(key_of(entry.id, RecordKind::header));
+    plan.erase(record.key);
+    co_return co_await commit(std::move(plan), counts_.lost_files, "removed the name of a lost file", std::move(name));
+  }
+  // The entry's part knows its directory. If it is being split, the next pass finds the entry in one of the halves.
+  CO_ASSIGN_OR_RETURN(const auto part, co_await get(key_of(record.key.partition_key, RecordKind::part)));
+  if (!part) co_return Status();
+  CO_ASSIGN_OR_RETURN(const PartHeader in, decode_record<PartHeader>(part->value));
+  co_return co_await create_directory(std::move(plan), entry.id, in.directory, std::move(name));
+}
+
+Task<Status> DirectoryRestorer::restore_name(const dht::Record& record, DirectoryHeader header, bool orphans) {
+  // Headers of the first format have no name.
+  if (header.id == kRootDirectory || header.name.empty()) co_return Status();
+  BatchPlan plan = if_unchanged(record);
+  CO_ASSIGN_OR_RETURN(const auto parent, co_await get(key_of(header.parent, RecordKind::header)));
+  if (!parent && !orphans) co_return Status();
+  if (!parent)
+    co_return co_await create_directory(std::move(plan), header.parent, kRootDirectory, found_name(header.parent));
+  // While a part is being split, the entry may be in it or in one of its halves.
+  dht::Key key;
+  for (Part part;; part = part.child(hash_of(header.name))) {
+    key = entry_key(partition_key_of(header.parent, part), header.name);
+    CO_ASSIGN_OR_RETURN(const auto found, co_await get(key));
+    if (found) {
+      CO_ASSIGN_OR_RETURN(const Entry entry, decode_entry(found->value));
+      if (entry.id == header.id || header.name == found_name(header.id)) co_return Status();
+      std::string taken = std::exchange(header.name, found_name(header.id));
+      plan.require_version(key, found->version);
+      plan.write(record.key, encode_record(header));
+      co_return co_await commit(std::move(plan), counts_.names, "the name of a directory is taken", std::move(taken));
+    }
+    plan.require_absent(key);
+    CO_ASSIGN_OR_RETURN(const auto fork, co_await get(key_of(key.partition_key, RecordKind::fork)));
+    if (!fork || part.depth == kPartDepthMax) break;
+  }
+  // A lost part is created again by this pass, and the name restored by the next one.
+  CO_ASSIGN_OR_RETURN(const auto part, co_await get(key_of(key.partition_key, RecordKind::part)));
+  if (!part) co_return Status();
+  plan.require_exists(part->key);
+  plan.write(key, encode_record(entry_of(EntryKind::directory, header.id, FileType::directory)));
+  co_return co_await commit(std::move(plan), counts_.names, "restored the name of a directory", std::move(header.name));
+}
+
+Task<Status> DirectoryRestorer::restore_halves(const dht::Record& record, PartFork fork) {
+  for (int side = 0; side < 2; ++side) {
+    BatchPlan plan = if_unchanged(record);
+    CO_ASSIGN_OR_RETURN(const bool missing, co_await plan_part(plan, fork.directory, fork.part.child_of(side)));
+    if (missing)
+      CO_RETURN_IF_ERROR(co_await commit(std::move(plan), counts_.directories,
+                                         "created a lost part of a directory again", fork.directory.hex()));
+  }
+  co_return Status();
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,44 @@
+// Joins the tree of directories again where records were lost, so that everything that has survived can be reached.
+// Every change is conditional on the records that show its need. Each one is logged, with the name concerned.
+#pragma once
+
+#include <string>
+
+#include "base/env.h"
+#include "net/messages/recovery.h"
+#include "node/model/schema/batch_plan.h"
+#include "node/model/schema/keys.h"
+
+namespace vnetfs::node {
+
+// All functions add what they have restored to `counts`, and return `stale` if a record has changed meanwhile.
+class DirectoryRestorer {
+ public:
+  // `records` must outlive it. `policy`: of directories whose parents are lost as well.
+  DirectoryRestorer(Env& env, dht::Records& records, FilePolicy policy, net::RestoredRecords& counts)
+      : env_(env), records_(records), policy_(policy), counts_(counts) {}
+
+  Task<Status> restore_root();
+  // A directory that is lost is created again, empty. The name of a file whose inode is lost is removed.
+  Task<Status> restore_target(const dht::Record& record, const Entry& entry);
+  // A directory gets its entry in its parent again. `orphans`: a missing parent is created in the root, as
+  // lost+found-ID.
+  Task<Status> restore_name(const dht::Record& record, DirectoryHeader header, bool orphans);
+  // The halves of a split part are created again, empty.
+  Task<Status> restore_halves(const dht::Record& record, PartFork fork);
+
+ private:
+  Task<Status> create_directory(BatchPlan plan, Id id, Id parent, std::string name);
+  // Adds the creation of the part to the plan, unless it exists. Returns whether it is missing.
+  Task<Result<bool>> plan_part(BatchPlan& plan, Id directory, Part part);
+  Task<Result<bool>> part_exists(Id directory, Part part);
+  Task<Result<std::optional<dht::Record>>> get(dht::Key key);
+  Task<Status> commit(BatchPlan plan, std::uint64_t& count, const char* what, std::string name);
+
+  Env& env_;
+  dht::Records& records_;
+  const FilePolicy policy_;
+  net::RestoredRecords& counts_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,173 @@
+#include "node/managers/recovery/file_census.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include "base/log.h"
+#include "node/model/schema/batch_plan.h"
+#include "node/model/schema/snapshot.h"
+#include "node/server/namespace/tree_types.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kCensusTimeout = seconds(10);
+// 128 MiB. With more files than that, the records are listed several times.
+constexpr std::size_t kTalliesMax = 8 * 1024 * 1024;
+// Files that are repaired after one listing, and their records.
+constexpr std::size_t kSuspectsMax = 65'536, kSuspectKeysMax = 4 * kSuspectsMax;
+// Names that must be unchanged when a count of links is raised. Too high a count only wastes space.
+constexpr std::size_t kNamesRequiredMax = 64;
+
+// An inode record stays, since names refer to its id. Otherwise the latest copy does: the references are as it needs.
+bool keeps_id_rather(const FileRecord& a, const FileRecord& b) {
+  auto rank = [](const FileRecord& file) {
+    return std::tuple(file.is_inode_record(), file.inode->version, file.inode->attributes.changed);
+  };
+  return rank(a) > rank(b);
+}
+
+}  // namespace
+
+Task<Status> FileCensus::run(std::uint64_t& repaired) {
+  for (std::uint64_t first = 0, last = 0; last != UINT64_MAX; first = last + 1) {
+    last = UINT64_MAX;
+    CO_ASSIGN_OR_RETURN(const std::set<std::uint64_t> suspects, co_await find_suspects(first, last));
+    if (suspects.empty()) continue;
+    std::map<Id, std::vector<dht::Key>> keys;
+    std::size_t count = 0;
+    Take take = [&](net::FileRecordKey& listed) {
+      if (suspects.contains(listed.file.prefix()) && count++ < kSuspectKeysMax)
+        keys[listed.file].push_back(dht::Key{listed.partition_key, std::move(listed.name)});
+    };
+    CO_RETURN_IF_ERROR(co_await list_all(take));
+    for (auto& file : keys) {
+      Status done = co_await repair(file.first, std::move(file.second), repaired);
+      if (done.is(Code::stale)) ++repaired;
+      if (!done.ok() && !done.is(Code::stale)) co_return done;
+    }
+  }
+  co_return co_await release_lost_holds();
+}
+
+Task<Status> FileCensus::release_lost_holds() {
+  CO_ASSIGN_OR_RETURN(const std::vector<dht::MomentHold> holds,
+                      co_await metadata_.moments().holds(SIZE_MAX, kCensusTimeout));
+  for (const dht::MomentHold& hold : holds) {
+    CO_ASSIGN_OR_RETURN(const auto record, co_await metadata_.records().get(hold.owner, kCensusTimeout));
+    if (record) {
+      const auto snapshot = decode_record<SnapshotRecord>(record->value);
+      if (!snapshot.ok() || snapshot->moment == hold.moment) continue;
+    }
+    BatchPlan plan;
+    plan.require_version(hold.owner, record ? record->version : 0);
+    dht::Batch batch = plan.take();
+    dht::MomentKeeper::release(batch, hold.moment, hold.owner);
+    CO_RETURN_IF_ERROR(co_await metadata_.records().commit(std::move(batch), kCensusTimeout));
+  }
+  co_return Status();
+}
+
+Task<Status> FileCensus::list_all(Take take) {
+  for (std::uint32_t partition = 0; partition < partitions_; ++partition) {
+    net::ListFileRecordsRequest request;
+    request.partition = partition;
+    for (bool more = true; more;) {
+      CO_ASSIGN_OR_RETURN(net::ListFileRecordsResponse page, co_await list_(request));
+      for (net::FileRecordKey& listed : page.files) take(listed);
+      more = page.more;
+      request.partition_key = page.next_partition_key;
+      request.name = std::move(page.next_name);
+    }
+  }
+  co_return Status();
+}
+
+Task<Result<std::set<std::uint64_t>>> FileCensus::find_suspects(std::uint64_t first, std::uint64_t& last) {
+  std::vector<Tally> tallies;
+  Take take = [&](net::FileRecordKey& listed) {
+    const std::uint64_t file = listed.file.prefix();
+    if (file < first || file > last) return;
+    const auto links = static_cast<std::int32_t>(std::min(listed.links, kLinksMax));
+    tallies.push_back(listed.has_inode ? Tally{file, 1, -links} : Tally{file, 0, 1});
+    if (tallies.size() < kTalliesMax) return;
+    last = first + (last - first) / 2;
+    std::erase_if(tallies, [&last](const Tally& tally) { return tally.file > last; });
+  };
+  CO_RETURN_IF_ERROR(co_await list_all(take));
+  std::sort(tallies.begin(), tallies.end(), [](const Tally& a, const Tally& b) { return a.file < b.file; });
+  std::set<std::uint64_t> suspects;
+  for (std::size_t at = 0; at < tallies.size() && suspects.size() < kSuspectsMax;) {
+    Tally sum = tallies[at];
+    for (++at; at < tallies.size() && tallies[at].file == sum.file; ++at) {
+      sum.inodes += tallies[at].inodes;
+      sum.extra_names += tallies[at].extra_names;
+    }
+    if (sum.inodes > 1 || (sum.inodes == 1 && sum.extra_names > 0)) suspects.insert(sum.file);
+    if (suspects.size() == kSuspectsMax) last = sum.file;
+  }
+  co_return suspects;
+}
+
+// A file that was moved during the listing is a suspect, too. The conditions of the batches tell the difference.
+Task<Status> FileCensus::repair(Id file, std::vector<dht::Key> keys, std::uint64_t& repaired) {
+  std::vector<FileRecord> inodes, names;
+  for (dht::Key& key : keys) {
+    CO_ASSIGN_OR_RETURN(auto record, co_await metadata_.records().get(std::move(key), kCensusTimeout));
+    if (!record) continue;
+    std::optional<FileRecord> found = FileRecord::of(std::move(*record));
+    if (found && found->file == file) (found->inode ? inodes : names).push_back(std::move(*found));
+  }
+  if (inodes.empty()) co_return Status();
+  std::iter_swap(inodes.begin(), std::min_element(inodes.begin(), inodes.end(), keeps_id_rather));
+  for (std::size_t i = 1; i < inodes.size(); ++i) {
+    CO_RETURN_IF_ERROR(co_await separate(std::move(inodes[i]), inodes.front()));
+    ++repaired;
+  }
+  if (!inodes.front().is_inode_record() || names.size() <= inodes.front().inode->links) co_return Status();
+  CO_RETURN_IF_ERROR(co_await raise_links(std::move(inodes.front()), names));
+  ++repaired;
+  co_return Status();
+}
+
+Task<Status> FileCensus::separate(FileRecord copy, const FileRecord& kept) {
+  BatchPlan plan;
+  plan.require_version(kept.record.key, kept.record.version);
+  plan.require_version(copy.record.key, copy.record.version);
+  Inode inode = std::move(*copy.inode);
+  inode.id = env_.random().id();
+  inode.version = next_version(inode.version, env_.clock().wall_now().time_since_epoch().count());
+  if (inode.manifest) inode.uploads.assign(1, env_.random().id());
+  const dht::Key old_content = key_of(copy.content_at(), RecordKind::content, copy.file.bytes);
+  CO_ASSIGN_OR_RETURN(auto content, co_await metadata_.records().get(old_content, kCensusTimeout));
+  if (content && inode.has_content_record()) {
+    plan.require_version(old_content, content->version);
+    plan.write(key_of(copy.content_at(), RecordKind::content, inode.id.bytes), std::move(content->value));
+    if (copy.content_at() != kept.content_at()) plan.erase(old_content);
+  }
+  ByteVector entry = encode_record(entry_with(std::move(inode)));
+  if (copy.trashed) copy.trashed->entry = entry;
+  plan.write(copy.record.key, copy.trashed ? encode_record(*copy.trashed) : std::move(entry));
+  co_return co_await commit(plan.take(), "a file that was moved or linked exists twice: made a copy", copy.file);
+}
+
+Task<Status> FileCensus::raise_links(FileRecord file, const std::vector<FileRecord>& names) {
+  BatchPlan plan;
+  plan.require_version(file.record.key, file.record.version);
+  for (std::size_t i = 0; i < std::min(names.size(), kNamesRequiredMax); ++i)
+    plan.require_version(names[i].record.key, names[i].record.version);
+  file.inode->links = static_cast<std::uint32_t>(names.size());
+  file.inode->version = next_version(file.inode->version, env_.clock().wall_now().time_since_epoch().count());
+  plan.write(file.record.key, encode_record(*file.inode));
+  co_return co_await commit(plan.take(), "raised the count of links of a file", file.file);
+}
+
+Task<Status> FileCensus::commit(dht::Batch batch, const char* what, Id file) {
+  CO_ASSIGN_OR_RETURN(const dht::Commit done, co_await metadata_.records().commit(std::move(batch), kCensusTimeout));
+  if (!done.done) co_return Code::stale;
+  env_.log().warn("recovery", what, Field("inode", file));
+  co_return Status();
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,53 @@
+// Repairs what a transaction leaves that only some of its partitions have lost, and that no single record shows:
+//
+// - An inode in two places, after a move or a link. Removing either would release the chunks of both. So all but one
+//   become files of their own, without references: a pass of the check must follow, which restores these.
+// - An inode with more names than its count of links. It would be removed while it has a name.
+// - The hold of a moment without its snapshot. It could not be released, and would keep all deleted data.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <set>
+#include <vector>
+
+#include "node/managers/recovery/file_records.h"
+
+namespace vnetfs::node {
+
+class FileCensus {
+ public:
+  // Asks the leader of the partition, until that succeeds.
+  using List = std::function<Task<Result<net::ListFileRecordsResponse>>(net::ListFileRecordsRequest)>;
+  // The references must outlive it.
+  FileCensus(Env& env, Metadata& metadata, std::uint32_t partitions, List list)
+      : env_(env), metadata_(metadata), partitions_(partitions), list_(std::move(list)) {}
+
+  // Goes through the files of the cluster. Adds the number of those that it has repaired, or must see again.
+  Task<Status> run(std::uint64_t& repaired);
+
+ private:
+  // Files are counted by the first bytes of their ids; their records decide.
+  struct Tally {
+    std::uint64_t file = 0;
+    std::int32_t inodes = 0, extra_names = 0;
+  };
+  using Take = std::function<void(net::FileRecordKey&)>;
+
+  Task<Status> list_all(Take take);
+  // Covers the files from `first` to `last`, which it lowers if they are too many.
+  Task<Result<std::set<std::uint64_t>>> find_suspects(std::uint64_t first, std::uint64_t& last);
+  // These return `stale` if a record has changed meanwhile.
+  Task<Status> repair(Id file, std::vector<dht::Key> keys, std::uint64_t& repaired);
+  Task<Status> separate(FileRecord copy, const FileRecord& kept);
+  Task<Status> raise_links(FileRecord file, const std::vector<FileRecord>& names);
+  Task<Status> commit(dht::Batch batch, const char* what, Id file);
+  Task<Status> release_lost_holds();
+
+  Env& env_;
+  Metadata& metadata_;
+  const std::uint32_t partitions_;
+  const List list_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,76 @@
+#include "node/managers/recovery/recovery.h"
+
+#include "net/typed_handlers.h"
+#include "node/server/admin/admin_service.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+template <class Response>
+Task<Result<Response>> empty_response(Task<Status> task) {
+  CO_RETURN_IF_ERROR(co_await std::move(task));
+  co_return Response();
+}
+
+template <class Response>
+Task<Result<Response>> if_permitted(Status permitted, Task<Result<Response>> task) {
+  CO_RETURN_IF_ERROR(std::move(permitted));
+  co_return co_await std::move(task);
+}
+
+}  // namespace
+
+Recovery::Recovery(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, Metadata& metadata,
+                   AccessRegistryAdapter& keys, FilesStack& files, Placement& placement, RepairPort& copies,
+                   const NoteRecovery& note)
+    : groups_(metadata.host().recovery()),
+      watch_(env, membership, groups_),
+      surveyor_(env, membership, metadata.host()),
+      coordinator_(env, membership, groups_, surveyor_, keys, note),
+      references_(env, membership, metadata.records(), files.reader(), placement, copies),
+      check_(env, membership, metadata, references_, note) {
+  // This node must not send requests to old leaders that do not know of the recovery yet.
+  groups_.on_learned = [&table = metadata.table()](const net::Recovery& recovery) {
+    table.require_epoch(recovery.partition, recovery.epoch);
+  };
+  for (const auto& [partition, recovery] : groups_.known().all()) groups_.on_learned(recovery);
+  serve(dispatcher);
+}
+
+void Recovery::start() {
+  watch_.start();
+  check_.start();
+}
+
+Task<void> Recovery::retire() {
+  co_await coordinator_.stop();
+  co_await check_.stop();
+}
+
+void Recovery::serve(net::Dispatcher& dispatcher) {
+  dispatcher.on<net::ListRecoveries>([this](net::RequestContext&, net::ListRecoveriesRequest& request) {
+    return Result<net::ListRecoveriesResponse>(watch_.list(request));
+  });
+  dispatcher.on<net::SurveyReplicas>(
+      [this](net::RequestContext, net::SurveyReplicasRequest request) { return surveyor_.answer(std::move(request)); });
+  dispatcher.on<net::RecordRecoveries>([this](net::RequestContext, net::RecordRecoveriesRequest request) {
+    return empty_response<net::RecordRecoveriesResponse>(coordinator_.record(std::move(request.recoveries)));
+  });
+  dispatcher.on<net::RebuildPartition>([this](net::RequestContext, net::RebuildPartitionRequest request) {
+    return empty_response<net::RebuildPartitionResponse>(groups_.rebuild(std::move(request)));
+  });
+  dispatcher.on<net::RestoreRecords>(
+      [this](net::RequestContext, net::RestoreRecordsRequest request) { return check_.answer(std::move(request)); });
+  dispatcher.on<net::ListFileRecords>(
+      [this](net::RequestContext, net::ListFileRecordsRequest request) { return check_.answer(std::move(request)); });
+  dispatcher.on<net::ReportRecovery>([this](net::RequestContext context, net::ReportRecoveryRequest request) {
+    return if_permitted(may_administer(context), coordinator_.report(request.first));
+  });
+  dispatcher.on<net::RecoverPartitions>([this](net::RequestContext context, net::RecoverPartitionsRequest request) {
+    return if_permitted(may_administer(context),
+                        coordinator_.recover(std::move(request.partitions), context.peer->credential));
+  });
+}
+
+}  // namespace vnetfs::node

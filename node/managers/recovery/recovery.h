@@ -1,0 +1,34 @@
+// Composes the parts of `vortex recover` on a node, and serves their messages. See docs/recovery.md.
+#pragma once
+
+#include "node/managers/recovery/recovery_check.h"
+#include "node/managers/recovery/recovery_watch.h"
+#include "node/server/service/files_stack.h"
+
+namespace vnetfs::node {
+
+class Recovery {
+ public:
+  // The references must outlive it. Registers message handlers, so the dispatcher must not be in use yet.
+  Recovery(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, Metadata& metadata,
+           AccessRegistryAdapter& keys, FilesStack& files, Placement& placement, RepairPort& copies,
+           const NoteRecovery& note);
+
+  // Call it when the node takes part in its cluster. Partitions can be recovered before that.
+  void start();
+  // Stops in two steps, like the metadata: retire() ends the work on records, and stop() what leaders need to serve.
+  Task<void> retire();
+  Task<void> stop() { return watch_.stop(); }
+
+ private:
+  void serve(net::Dispatcher& dispatcher);
+
+  dht::groups::GroupRecovery& groups_;
+  RecoveryWatch watch_;
+  Surveyor surveyor_;
+  RecoveryCoordinator coordinator_;
+  ReferenceRestorer references_;
+  RecoveryCheck check_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,248 @@
+#include "node/managers/recovery/recovery_check.h"
+
+#include <algorithm>
+
+#include "base/join_or_cancel.h"
+#include "base/log.h"
+#include "dht/cluster/restore_decisions.h"
+#include "dht/groups/group_recovery.h"
+#include "node/managers/recovery/call_member.h"
+#include "node/managers/recovery/file_census.h"
+#include "node/managers/recovery/snapshot_restorer.h"
+#include "node/model/schema/snapshot.h"
+#include "node/model/schema/trash.h"
+#include "node/server/scan/led_records.h"
+#include "node/server/scan/partition_scan.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kCheckPeriod = seconds(1);
+constexpr Duration kCheckTimeout = seconds(10);
+// One request covers all chunks of its files, however large they are.
+constexpr Duration kRestoreWithin = std::chrono::hours(1);
+// Files and directories in one request, which are processed concurrently.
+constexpr std::size_t kKeysRestoredAtOnce = 32;
+constexpr int kRestoreTries = 8;
+// What a pass restores can lead the next one to more, and a file that is renamed can escape one pass.
+constexpr int kPassesMin = 2, kPassesMax = 32;
+constexpr unsigned kFailuresUntilLogged = 30;
+
+// The inode in a TrashRecord, if it has chunks. An inode with a record of its own is found there.
+std::optional<Inode> chunked_file_in_trash(ByteView value) {
+  auto trashed = decode_record<TrashRecord>(value);
+  if (!trashed.ok()) return std::nullopt;
+  auto entry = decode_entry(trashed->entry);
+  if (!entry.ok() || !entry->inode || !entry->inode->manifest) return std::nullopt;
+  return std::move(entry->inode);
+}
+
+// Whether the record may depend on records in other partitions.
+bool depends_on_others(const dht::PackedRecord& record) {
+  const dht::KeyView key = record.key();
+  for (const RecordKind kind : {RecordKind::fork, RecordKind::snapshot, RecordKind::release})
+    if (name_in(key.name, kind)) return true;
+  if (name_in(key.name, RecordKind::header)) {
+    const auto chunk = chunk_record_in(record);
+    return !chunk.ok() || !*chunk;
+  }
+  if (name_in(key.name, RecordKind::trash))
+    return record.in_file() || chunked_file_in_trash(record.value()).has_value();
+  if (!name_in(key.name, RecordKind::entry)) return false;
+  if (record.in_file()) return true;
+  auto entry = decode_entry(record.value());
+  return entry.ok() && (!entry->inode || entry->inode->manifest);
+}
+
+void add_counts(net::RestoredRecords& to, const net::RestoredRecords& more) {
+  to.references += more.references;
+  to.lost_chunks += more.lost_chunks;
+  to.directories += more.directories;
+  to.names += more.names;
+  to.lost_files += more.lost_files;
+}
+
+std::string describe_counts(const net::RestoredRecords& counts, std::uint64_t files) {
+  return "the check after the recovery is complete. Restored: " + std::to_string(counts.references) +
+         " references to chunks, " + std::to_string(counts.names) + " names of directories, " + std::to_string(files) +
+         " files that were moved or linked. Lost: " + std::to_string(counts.directories) +
+         " directories (created again), " + std::to_string(counts.lost_files) +
+         " files with several names (removed), " + std::to_string(counts.lost_chunks) + " chunks";
+}
+
+}  // namespace
+
+Task<void> RecoveryCheck::run() {
+  while (true) {
+    Status slept = co_await sleep_for(env_, kCheckPeriod);
+    if (!slept.ok()) co_return;
+    if (!is_due()) continue;
+    Status checked = co_await check();
+    if (!checked.ok()) env_.log().debug("recovery", "the check begins anew", Field("why", checked.error()));
+  }
+}
+
+bool RecoveryCheck::is_due() {
+  const dht::groups::Recoveries& known = metadata_.host().recovery().known();
+  auto fenced = [](const auto& entry) { return entry.second.stage == net::RecoveryStage::fenced; };
+  if (!known.unchecked() || std::ranges::any_of(known.all(), fenced)) return false;
+  const std::vector<dht::Member> members = current_members(membership_);
+  const auto first = std::ranges::find(members, dht::Health::alive, &dht::Member::health);
+  return first != members.end() && first->id == membership_.id();
+}
+
+FilePolicy RecoveryCheck::default_policy() const {
+  FilePolicy policy;
+  policy.replicas = static_cast<std::uint8_t>(membership_.settings().replicas);
+  policy.replicas_min = std::min(policy.replicas_min, policy.replicas);
+  return policy;
+}
+
+Task<Status> RecoveryCheck::restore_cluster_records(net::RestoredRecords& counts) {
+  dht::KnownDecisions known;
+  known.members = membership_.directory().all();
+  known.settings = membership_.settings();
+  known.keys = membership_.keys();
+  CO_RETURN_IF_ERROR(co_await dht::restore_decisions(env_, metadata_.records(), std::move(known), kCheckTimeout));
+  DirectoryRestorer directories(env_, metadata_.records(), default_policy(), counts);
+  co_return co_await directories.restore_root();
+}
+
+Task<Status> RecoveryCheck::check() {
+  dht::groups::GroupRecovery& groups = metadata_.host().recovery();
+  const std::uint64_t digest = groups.known().digest();
+  std::vector<net::Recovery> checked;
+  for (const auto& [partition, recovery] : groups.known().all())
+    checked.emplace_back(recovery).stage = net::RecoveryStage::checked;
+  net::RestoredRecords counts;
+  CO_RETURN_IF_ERROR(co_await restore_cluster_records(counts));
+  FileCensus::List list = [this, digest](net::ListFileRecordsRequest request) {
+    return ask_until_done<net::ListFileRecords>(std::move(request), digest);
+  };
+  FileCensus census(env_, metadata_, membership_.settings().partitions, std::move(list));
+  std::uint64_t files = 0;
+  for (int pass = 1; pass <= kPassesMax; ++pass) {
+    const ByteVector before = encode(counts);
+    const std::uint64_t files_before = files;
+    CO_RETURN_IF_ERROR(co_await census.run(files));
+    net::RestoreRecordsRequest request;
+    // By then, lost directories that still have a name exist again.
+    request.orphans = pass > 1;
+    for (; request.partition < membership_.settings().partitions; ++request.partition)
+      CO_RETURN_IF_ERROR(co_await restore_partition(request, digest, counts));
+    if (pass >= kPassesMin && encode(counts) == before && files == files_before) break;
+  }
+  note_(describe_counts(counts, files));
+  co_return co_await groups.learn(std::move(checked));
+}
+
+Task<Status> RecoveryCheck::restore_partition(net::RestoreRecordsRequest request, std::uint64_t digest,
+                                              net::RestoredRecords& counts) {
+  while (true) {
+    CO_ASSIGN_OR_RETURN(auto restored, co_await ask_until_done<net::RestoreRecords>(request, digest));
+    add_counts(counts, restored.restored);
+    if (!restored.more) co_return Status();
+    request.partition_key = restored.next_partition_key;
+    request.name = std::move(restored.next_name);
+  }
+}
+
+template <class Method>
+Task<Result<typename Method::Response>> RecoveryCheck::ask_until_done(typename Method::Request request,
+                                                                      std::uint64_t digest) {
+  for (unsigned failures = 1; metadata_.host().recovery().known().digest() == digest; ++failures) {
+    auto response = co_await ask_leader<Method>(request);
+    if (response.ok()) co_return response;
+    if (failures % kFailuresUntilLogged == 0)
+      env_.log().warn("recovery", "the check after a recovery cannot continue", Field("partition", request.partition),
+                      Field("why", response.error()));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kCheckPeriod));
+  }
+  co_return Code::stale;
+}
+
+template <class Method>
+Task<Result<typename Method::Response>> RecoveryCheck::ask_leader(typename Method::Request request) {
+  // Any read finds the leader.
+  dht::TransactionId none;
+  none.home = request.partition;
+  auto reached = co_await metadata_.partitions().state_of(none, env_.now() + kCheckTimeout);
+  if (!reached.ok()) co_return reached.error();
+  const std::optional<net::PartitionLocation> location = metadata_.server().location_of(request.partition);
+  if (!location || !location->leader) co_return Code::not_leader;
+  if (location->leader == membership_.id()) co_return co_await answer(std::move(request));
+  co_return co_await call_member<Method>(env_, membership_, *location->leader, request, kRestoreWithin);
+}
+
+Task<Result<net::ListFileRecordsResponse>> RecoveryCheck::answer(net::ListFileRecordsRequest request) {
+  return list_file_records(env_, metadata_, std::move(request));
+}
+
+Task<Result<net::RestoreRecordsResponse>> RecoveryCheck::answer(net::RestoreRecordsRequest request) {
+  CO_RETURN_IF_ERROR(co_await metadata_.host().read_barrier(request.partition, env_.now() + kCheckTimeout));
+  net::RestoreRecordsResponse response;
+  std::vector<dht::Key> keys;
+  VisitRecord gather = [&keys, &response](const dht::PackedRecord& record) {
+    if (!depends_on_others(record)) return true;
+    response.more = keys.size() == kKeysRestoredAtOnce;
+    if (!response.more) keys.push_back(record.key().copy());
+    response.next_partition_key = record.key().partition_key;
+    response.next_name = to_vector(record.key().name);
+    return !response.more;
+  };
+  const HostRecords led(metadata_.host());
+  dht::Key from;
+  from.partition_key = request.partition_key;
+  from.name = std::move(request.name);
+  CO_RETURN_IF_ERROR(co_await walk_records(env_, led, request.partition, std::move(from), gather));
+  Status status;
+  TaskGroup work(env_.loop());
+  for (dht::Key& key : keys) work.spawn(restore_key(std::move(key), request.orphans, response.restored, status));
+  co_await join_or_cancel(work);
+  CO_RETURN_IF_ERROR(std::move(status));
+  co_return response;
+}
+
+Task<void> RecoveryCheck::restore_key(dht::Key key, bool orphans, net::RestoredRecords& counts, Status& status) {
+  Status done = Code::stale;
+  for (int tries = 0; tries < kRestoreTries && done.is(Code::stale); ++tries) {
+    auto record = co_await metadata_.records().get(key, kCheckTimeout);
+    done = record.ok() ? Status() : Status(record.error());
+    if (record.ok() && *record) done = co_await restore_record(std::move(**record), orphans, counts);
+  }
+  if (status.ok()) status = std::move(done);
+}
+
+Task<Status> RecoveryCheck::restore_record(dht::Record record, bool orphans, net::RestoredRecords& counts) {
+  DirectoryRestorer directories(env_, metadata_.records(), default_policy(), counts);
+  if (name_in(record.key, RecordKind::entry)) {
+    const auto entry = decode_entry(record.value);
+    if (entry.ok() && entry->inode) co_return co_await references_.restore(record, *entry->inode, counts);
+    if (entry.ok()) co_return co_await directories.restore_target(record, *entry);
+  } else if (name_in(record.key, RecordKind::trash)) {
+    const std::optional<Inode> trashed = chunked_file_in_trash(record.value);
+    if (trashed) co_return co_await references_.restore(record, *trashed, counts);
+  } else if (name_in(record.key, RecordKind::release)) {
+    co_await references_.release(std::move(record.key));
+  } else if (name_in(record.key, RecordKind::snapshot)) {
+    const auto snapshot = decode_record<SnapshotRecord>(record.value);
+    if (!snapshot.ok()) co_return Status();
+    SnapshotRestorer files(env_, metadata_, references_, membership_.settings().partitions, record.key.partition_key,
+                           snapshot->moment);
+    co_return co_await files.run(counts);
+  } else if (name_in(record.key, RecordKind::fork)) {
+    const auto fork = decode_record<PartFork>(record.value);
+    if (fork.ok()) co_return co_await directories.restore_halves(record, *fork);
+  } else {
+    const auto header = decode_record<DirectoryHeader>(record.value);
+    if (header.ok() && header->id == record.key.partition_key)
+      co_return co_await directories.restore_name(record, *header, orphans);
+    const auto inode = decode_record<Inode>(record.value);
+    if (inode.ok() && inode->id == record.key.partition_key)
+      co_return co_await references_.restore(record, *inode, counts);
+  }
+  co_return Status();
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,59 @@
+// Counts what depends on a node in the partitions that this member leads: votes, and copies of chunks (message 199).
+#pragma once
+
+#include "dht/cluster/membership.h"
+#include "dht/groups/host.h"
+#include "net/dispatcher.h"
+#include "net/messages/removal.h"
+#include "node/managers/inventory/inventory.h"
+#include "node/server/scan/led_records.h"
+#include "node/server/scan/placement.h"
+#include "node/server/service/file_service.h"
+
+namespace vnetfs::node {
+
+// Members have this share of the remaining time to respond. An eviction asks them three times.
+inline constexpr int kTimeoutShare = 3;
+
+// Adds a record to `found`, if it is that of a chunk or the header of a directory.
+void count_copies(const dht::PackedRecord& record, const NodeId& node, const Placement& placement,
+                  net::CheckRemovalResponse& found);
+
+class RemovalCheck {
+ public:
+  // The arguments must outlive it.
+  RemovalCheck(Env& env, dht::Membership& membership, dht::groups::Host& host, const LedRecords& records,
+               Placement& placement, FileService& files, Inventory& inventory)
+      : env_(env),
+        membership_(membership),
+        host_(host),
+        records_(records),
+        placement_(placement),
+        files_(files),
+        inventory_(inventory) {}
+  void serve(net::Dispatcher& dispatcher);
+
+  // Reads the current records of all partitions that this member leads. Leaves out a partition whose leadership is lost
+  // meanwhile.
+  Task<Result<net::CheckRemovalResponse>> check(net::CheckRemovalRequest request, Instant deadline);
+
+ private:
+  void adopt(const dht::Member& told);
+  Task<Status> confirm_copies(Instant deadline);
+  void count_votes(dht::PartitionNumber partition, const NodeId& node, net::CheckRemovalResponse& found) const;
+  Task<Status> check_partition(dht::PartitionNumber partition, NodeId node, net::CheckRemovalResponse& all,
+                               Instant deadline);
+
+  Env& env_;
+  dht::Membership& membership_;
+  dht::groups::Host& host_;
+  const LedRecords& records_;
+  Placement& placement_;
+  FileService& files_;
+  Inventory& inventory_;
+};
+
+// Adds the counts of `one` to `sum`.
+void add(net::CheckRemovalResponse& sum, const net::CheckRemovalResponse& one);
+
+}  // namespace vnetfs::node

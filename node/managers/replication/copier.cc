@@ -1,0 +1,258 @@
+#include "node/managers/replication/copier.h"
+
+#include <algorithm>
+
+#include "base/mac.h"
+#include "base/pool.h"
+#include "chunker/form.h"
+#include "chunker/unpack.h"
+#include "net/channel.h"
+#include "net/messages/repair.h"
+#include "node/server/throttle/client_metrics.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kProofsAtOnceMax = 1024;
+constexpr Duration kLately = seconds(3);
+// Shorter waits are caused by the event loop, not by the rate.
+constexpr Duration kHeldBack = milliseconds(1);
+// After a copy has failed for lack of space, others are refused for this time.
+constexpr Duration kFullFor = seconds(30);
+// Busy sources are asked again after this time.
+constexpr Duration kSourceRetryDelay = milliseconds(200);
+// The assumed speed of the disk when no rate limit applies.
+constexpr double kDiskRate = 32.0 * kMiB;
+// The least size that a copy counts as in the queue.
+constexpr std::size_t kQueuedBytesMin = 64 * kKiB;
+
+// The burst size of the rate limit: at least two of the largest chunks.
+double burst_of(double rate) { return std::max(rate, 2.0 * static_cast<double>(kChunkStoredMax)); }
+
+Task<Result<net::CopyChunkResponse>> serve_copy(Copier* copier, net::CopyChunkRequest request) {
+  CO_ASSIGN_OR_RETURN(CopyResult copied,
+                      co_await copier->copy(request.chunk, request.size, std::move(request.sources), request.urgent));
+  net::CopyChunkResponse response;
+  response.receipt = encode(copied.receipt);
+  response.moved = copied.moved;
+  response.lacks = std::move(copied.lacks);
+  response.fingerprint = copied.fingerprint;
+  if (copied.source) {
+    response.source = copied.source->node;
+    response.source_epoch = copied.source->copy.epoch;
+    response.source_sequence = copied.source->copy.sequence;
+  }
+  co_return response;
+}
+
+Task<Result<net::VerifyChunksResponse>> serve_proofs(Copier* copier, net::VerifyChunksRequest request) {
+  if (request.copies.size() > kProofsAtOnceMax) co_return Error(Code::invalid_argument, "too many copies at once");
+  net::VerifyChunksResponse response;
+  for (const net::CopyToVerify& copy : request.copies) {
+    if (copy.epoch > CopyNumber::kEpochMax || copy.sequence > CopyNumber::kSequenceMax)
+      co_return Error(Code::invalid_argument, "invalid copy number");
+    const CopyNumber at_least(copy.epoch, copy.sequence);
+    CO_ASSIGN_OR_RETURN(bool sound, co_await copier->prove(copy.chunk, at_least, copy.fingerprint));
+    response.sound.push_back(sound ? 1 : 0);
+  }
+  co_return response;
+}
+
+}  // namespace
+
+Copier::Copier(Env& env, ChunkStore& store, ChunkService& service, ChunkHolders& holders, CopierOptions options)
+    : env_(env),
+      store_(store),
+      service_(service),
+      holders_(holders),
+      options_(options),
+      urgent_(env.loop(), options),
+      others_(env.loop(), options),
+      turn_(env.loop(), 1),
+      rate_(env, TokenBucket::kUnlimited, burst_of(0)) {}
+
+void Copier::set_rate(double bytes_per_second) {
+  if (rate_.rate() != bytes_per_second) rate_.set_rate(bytes_per_second, burst_of(bytes_per_second));
+}
+
+std::string Copier::limit_reason() const {
+  if (held_back_ && env_.now() - *held_back_ < kLately) return "limited to the rate set by 'vortex rebalance rate'";
+  return service_.throttle().limit_reason();
+}
+
+Task<Result<Receipt>> Copier::durable(Receipt staged) {
+  std::vector<Receipt> one(1, std::move(staged));
+  CO_ASSIGN_OR_RETURN(std::vector<Receipt> synced, co_await service_.sync(std::move(one)));
+  co_return std::move(synced.at(0));
+}
+
+// Verifies this node's copy against the chunk id. Fails with `damaged` if it does not match.
+Task<Result<Copier::VerifiedCopy>> Copier::check(ChunkId chunk, net::Fingerprint known) {
+  CopyThrottle::BackgroundCopy reading(service_.throttle());
+  CO_ASSIGN_OR_RETURN(Chunk held, co_await store_.get(chunk));
+  service_.throttle().charge(held.length);
+  VerifiedCopy sound;
+  sound.number = held.number;
+  CO_ASSIGN_OR_RETURN(sound.fingerprint, co_await check_bytes(chunk, held.length, held.form, held.bytes, known));
+  co_return sound;
+}
+
+Task<Result<net::Fingerprint>> Copier::check_bytes(ChunkId chunk, std::uint32_t length, std::uint16_t form_bits,
+                                                   Buffer stored, net::Fingerprint known) {
+  chunker::StoredForm form;
+  form.size = length;
+  form.compressed = (form_bits & kFormCompressed) != 0;
+  form.sealed = (form_bits & kFormSealed) != 0;
+  // A new random key, which the sender of the bytes cannot have known.
+  net::Fingerprint fresh;
+  env_.random().fill(fresh.key);
+  fresh.length = length;
+  fresh.form = form_bits;
+  auto work = [chunk, form, known, fresh, stored = std::move(stored)]() -> Result<net::Fingerprint> {
+    const bool comparable = known.length > 0 && known.length == fresh.length && known.form == fresh.form;
+    if (comparable && gmac(known.key, stored) == known.mac) return known;
+    RETURN_IF_ERROR(chunker::check_stored(chunk, form, stored));
+    net::Fingerprint fingerprint = fresh;
+    fingerprint.mac = gmac(fresh.key, stored);
+    return fingerprint;
+  };
+  co_return co_await env_.pool().run(std::move(work));
+}
+
+// Verifies an existing copy, which may be old, before it gets a new number and a receipt.
+Task<Result<Receipt>> Copier::take_over(ChunkId chunk, net::Fingerprint& fingerprint) {
+  CO_ASSIGN_OR_RETURN(wal::values::ValueInfo before, co_await store_.stat(chunk));
+  auto sound = co_await check(chunk, net::Fingerprint());
+  if (sound.is(Code::damaged)) {
+    // Erase the wrong bytes, so that correct ones can be stored. A copy stored meanwhile has a higher number and is
+    // kept.
+    auto erased = co_await store_.erase(chunk, before.number);
+    if (!erased.ok()) co_return erased.error();
+  }
+  if (!sound.ok()) co_return sound.error();
+  fingerprint = sound->fingerprint;
+  CO_ASSIGN_OR_RETURN(Receipt staged, co_await service_.touch(chunk));
+  ++stats_.taken_over;
+  co_return co_await durable(std::move(staged));
+}
+
+std::size_t Copier::queue_max(bool urgent) const {
+  double rate = rate_.rate() == TokenBucket::kUnlimited ? kDiskRate : rate_.rate();
+  if (!urgent) rate = std::min(rate, service_.throttle().rate().value_or(rate));
+  return static_cast<std::size_t>(rate * to_seconds(options_.queue_wait_max));
+}
+
+Task<Status> Copier::keep_rate(std::size_t size) {
+  const Instant asked = env_.now();
+  CO_RETURN_IF_ERROR(co_await rate_.take(static_cast<double>(size)));
+  if (rate_.rate() != TokenBucket::kUnlimited && env_.now() - asked > kHeldBack) held_back_ = env_.now();
+  co_return Status();
+}
+
+Task<Result<Permit>> Copier::enter(std::size_t size, bool urgent) {
+  lane(urgent).queue.set_limit(queue_max(urgent));
+  const std::optional<Permit> queued = lane(urgent).queue.try_acquire(std::max(size, kQueuedBytesMin));
+  if (!queued) co_return Error(Code::busy, "too many copies to this node are in progress");
+  Permit turn;
+  if (!urgent) {
+    CO_ASSIGN_OR_RETURN(turn, co_await turn_.acquire(1));
+    CO_RETURN_IF_ERROR(co_await service_.throttle().admit(size));
+  }
+  CO_RETURN_IF_ERROR(co_await keep_rate(size));
+  co_return co_await lane(urgent).memory.acquire(std::max<std::size_t>(size, 1));
+}
+
+Task<Result<HeldBytes>> Copier::fetch_from(NodeId source, ChunkId chunk, bool urgent, Duration timeout,
+                                           net::Fingerprint& fingerprint) {
+  HeldBytes held;
+  if (urgent) {
+    CO_ASSIGN_OR_RETURN(held, co_await holders_.get(source, chunk, 0, kChunkStoredMax, timeout));
+  } else {
+    CO_ASSIGN_OR_RETURN(held, co_await holders_.get_to_copy(source, chunk, timeout));
+  }
+  CO_ASSIGN_OR_RETURN(fingerprint, co_await check_bytes(chunk, held.length, held.form, held.bytes, net::Fingerprint()));
+  co_return held;
+}
+
+Task<Result<HeldBytes>> Copier::fetch(ChunkId chunk, std::vector<NodeId> sources, bool urgent, CopyResult& copied) {
+  const Instant deadline = env_.now() + options_.source_timeout;
+  Error last(Code::too_few_nodes, "no source was named");
+  while (!sources.empty() && env_.now() < deadline) {
+    std::vector<NodeId> busy;
+    // Divide the time, so that a source that hangs leaves time for the others.
+    auto left = static_cast<int>(sources.size());
+    for (const NodeId& source : sources) {
+      auto held = co_await fetch_from(source, chunk, urgent, (deadline - env_.now()) / left--, copied.fingerprint);
+      if (held.is(Code::cancelled)) co_return Code::cancelled;
+      if (held.ok()) {
+        copied.moved = held->bytes.size();
+        copied.source.emplace();
+        copied.source->node = source;
+        copied.source->copy = held->number;
+        co_return held;
+      }
+      last = held.error();
+      if (held.is(Code::busy)) busy.push_back(source);
+      if (!held.is(Code::not_found) && !held.is(Code::damaged)) continue;
+      ++stats_.bad_sources;
+      copied.lacks.push_back(source);
+    }
+    sources = std::move(busy);
+    if (!sources.empty()) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kSourceRetryDelay));
+  }
+  // These errors are temporary: the same sources may respond later.
+  if (last.is(Code::busy) || last.is(Code::timed_out) || last.is(Code::unreachable)) co_return last;
+  co_return Error(Code::too_few_nodes, "no source has an intact copy (" + last.to_string() + ")");
+}
+
+Task<Result<Receipt>> Copier::keep(ChunkId chunk, HeldBytes held, bool urgent, Permit memory) {
+  CopyThrottle::BackgroundCopy copying(service_.throttle());
+  const std::size_t size = held.bytes.size();
+  bool existed = false;
+  auto staged = co_await service_.put(chunk, std::move(held.bytes), held.form, existed);
+  full_.reset();
+  if (staged.is(Code::no_space)) full_ = env_.now();
+  if (!staged.ok()) co_return staged.error();
+  CO_ASSIGN_OR_RETURN(Permit written, co_await lane(urgent).not_durable.acquire(size));
+  memory.release();
+  co_return co_await durable(std::move(*staged));
+}
+
+Task<Result<CopyResult>> Copier::copy(ChunkId chunk, std::uint32_t size, std::vector<NodeId> sources, bool urgent) {
+  CO_ASSIGN_OR_RETURN(Permit memory, co_await enter(size, urgent));
+  CopyResult copied;
+  auto there = co_await take_over(chunk, copied.fingerprint);
+  if (there.ok()) {
+    copied.receipt = std::move(*there);
+    co_return copied;
+  }
+  // A damaged copy was removed just now.
+  if (!there.is(Code::not_found) && !there.is(Code::damaged)) co_return there.error();
+  // Do not fetch data that probably cannot be stored.
+  if (full_ && env_.now() - *full_ < kFullFor) co_return Error(Code::no_space, "the node had no space recently");
+  CO_ASSIGN_OR_RETURN(HeldBytes held, co_await fetch(chunk, std::move(sources), urgent, copied));
+  CO_ASSIGN_OR_RETURN(copied.receipt, co_await keep(chunk, std::move(held), urgent, std::move(memory)));
+  ++stats_.copies;
+  stats_.bytes += copied.moved;
+  copied_bytes(env_.metrics()).add(copied.moved);
+  co_return copied;
+}
+
+Task<Result<bool>> Copier::prove(ChunkId chunk, CopyNumber at_least, net::Fingerprint known) {
+  auto sound = co_await check(chunk, known);
+  // Other errors say nothing about the copy.
+  if (!sound.ok() && !sound.is(Code::not_found) && !sound.is(Code::damaged)) co_return sound.error();
+  const bool proven = sound.ok() && sound->number >= at_least;
+  ++(proven ? stats_.proven : stats_.disproven);
+  co_return proven;
+}
+
+void Copier::serve(net::Dispatcher& dispatcher) {
+  dispatcher.on<net::CopyChunk>(
+      [this](net::RequestContext, net::CopyChunkRequest request) { return serve_copy(this, std::move(request)); });
+  dispatcher.on<net::VerifyChunks>(
+      [this](net::RequestContext, net::VerifyChunksRequest request) { return serve_proofs(this, std::move(request)); });
+}
+
+}  // namespace vnetfs::node

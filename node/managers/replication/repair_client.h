@@ -1,0 +1,32 @@
+// RepairPort for other nodes, over the network, and for this node.
+#pragma once
+
+#include "net/peers.h"
+#include "node/managers/replication/copier.h"
+#include "node/managers/replication/repair_manager.h"
+#include "node/server/service/member_holders.h"
+
+namespace vnetfs::node {
+
+class RepairClient final : public RepairPort {
+ public:
+  // The arguments must outlive it.
+  RepairClient(NodeId self, Copier& own, net::Peers& peers, ClusterView& view, MemberHolders& holders,
+               const ReceiptSealer& sealer)
+      : self_(self), own_(own), peers_(peers), view_(view), holders_(holders), sealer_(sealer) {}
+
+  Task<Result<Made>> copy(NodeId target, ChunkId chunk, std::uint32_t size, std::vector<NodeId> sources,
+                          bool urgent) override;
+  Task<Result<bool>> prove(NodeId node, ChunkId chunk, CopyNumber at_least, net::Fingerprint known) override;
+  Task<Status> erase(NodeId node, ChunkId chunk, CopyNumber up_to) override;
+
+ private:
+  const NodeId self_;
+  Copier& own_;
+  net::Peers& peers_;
+  ClusterView& view_;
+  MemberHolders& holders_;
+  const ReceiptSealer& sealer_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,161 @@
+// The replication and rebalance managers of a node: they process the tasks that maintenance scans find, most urgent
+// first, and report their progress.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+
+#include "base/event.h"
+#include "base/task_group.h"
+#include "net/messages/repair.h"
+#include "node/server/references/chunk_records.h"
+#include "node/server/scan/partition_scan.h"
+
+namespace vnetfs::node {
+
+// Creates, verifies and erases copies. Implemented over the network, and by tests.
+class RepairPort {
+ public:
+  struct Made {
+    Receipt receipt;  // durable, with a valid signature
+    std::uint64_t moved = 0;
+    std::vector<NodeId> lacks;     // sources without an intact copy
+    std::optional<Holder> source;  // the node that provided the bytes; its copy was read completely and is intact
+    net::Fingerprint fingerprint;  // of the new copy
+  };
+  virtual ~RepairPort() = default;
+  // `urgent`: does not wait for clients, nor for copies that do.
+  virtual Task<Result<Made>> copy(NodeId target, ChunkId chunk, std::uint32_t size, std::vector<NodeId> sources,
+                                  bool urgent) = 0;
+  // Makes the node read its copy completely. Returns whether it is intact and not older than `at_least`. `known`: the
+  // fingerprint of another copy, if there is one.
+  virtual Task<Result<bool>> prove(NodeId node, ChunkId chunk, CopyNumber at_least, net::Fingerprint known) = 0;
+  virtual Task<Status> erase(NodeId node, ChunkId chunk, CopyNumber up_to) = 0;
+};
+
+struct RepairOptions {
+  std::size_t tasks_at_once = 32;
+  Duration record_timeout = seconds(20);
+
+  RepairOptions() {}
+};
+
+// Set by administrators; the same on every node.
+struct RepairSettings {
+  bool repair_paused = false, rebalance_paused = false;
+  bool anyway = false;  // repair even if many members appear to be dead
+  bool operator==(const RepairSettings&) const = default;
+};
+
+struct RepairProgress {
+  bool active = false;
+  std::uint64_t done = 0, left = 0, bytes_done = 0, bytes_left = 0;
+  double rate = 0;  // recent bytes per second
+};
+
+class RepairManager {
+ public:
+  // The arguments must outlive it.
+  RepairManager(Env& env, ChunkRecords& records, Placement& placement, RepairPort& port,
+                RepairOptions options = RepairOptions());
+  void start();
+  Task<void> stop();
+
+  // Replaces the tasks of this partition.
+  void needs(dht::PartitionNumber partition, std::vector<RepairTask> needs);
+  // Discards the tasks of partitions that this node no longer leads. `led` is sorted.
+  void keep_only(const std::vector<dht::PartitionNumber>& led);
+  void apply(RepairSettings orders);
+  const RepairSettings& settings() const { return settings_; }
+
+  RepairProgress repair() const;
+  RepairProgress rebalance() const;
+  // Why pending tasks are not processed. Empty if nothing prevents it.
+  std::string blocked_reason() const;
+  // Whether so many members died recently that a network fault is more likely than their loss.
+  bool too_many_dead() const;
+
+  // Called for events that administrators should know about.
+  std::function<void(std::string kind, std::string text)> on_event;
+  // Called when all tasks of a partition are done, so that it can be scanned again.
+  std::function<void(dht::PartitionNumber)> on_settled;
+
+ private:
+  struct Item {
+    RepairTask need;
+    dht::PartitionNumber partition = 0;
+    auto operator<=>(const Item&) const = default;
+  };
+  struct Backoff {
+    dht::PartitionNumber partition = 0;
+    Urgency urgency = Urgency::misplaced;  // the highest one at which it failed
+    Instant until{};
+    Duration length{};  // increases with each failure
+  };
+  struct Counters {
+    std::uint64_t done = 0, bytes_done = 0;          // kept for a while after the end of the work
+    std::uint64_t reported = 0, bytes_reported = 0;  // the part that was reported in events
+    std::uint64_t left = 0, bytes_left = 0;          // in by_partition_
+    std::uint64_t running = 0;
+    bool active = false;
+    Instant idle_since{};
+    double rate = 0;
+    std::uint64_t bytes_counted = 0;
+  };
+  // The result of processing one chunk.
+  struct RepairOutcome {
+    bool anything = false;
+    bool to_the_end = false;  // the chunk is still referenced, and nothing is left to do
+    std::uint64_t moved = 0;
+  };
+  // Ends a period of work and reports it in an event.
+  void end(Counters& count);
+  Counters& counters(Urgency urgency) { return urgency == Urgency::misplaced ? rebalance_ : repair_; }
+  void no_longer_left(const RepairTask& need);
+  void forget(dht::PartitionNumber partition);
+  // Queues the task, unless its chunk is in progress or backs off with the same or a higher urgency.
+  void offer(dht::PartitionNumber partition, const RepairTask& need);
+  bool at_work(const RepairTask& need) const;
+  bool backs_off(const RepairTask& need) const;
+  void failed(const Item& item, const Error& why, Duration took);
+  void done(const Item& item, const RepairOutcome& outcome);
+  void offer_again(const Item& item);
+  void retry_after_backoff();
+  std::optional<Item> next();
+  Task<void> work();
+  Task<void> measure();
+  Task<Result<RepairOutcome>> repair_chunk(ChunkId chunk);
+  std::optional<NodeId> substitute(const ChunkId& chunk, const ReplicationAssessment& need,
+                                   const std::set<NodeId>& asked);
+  // Copies that were created or verified, and when.
+  struct Seen {
+    std::vector<std::pair<Holder, Instant>> copies;
+    net::Fingerprint fingerprint;  // of one of them
+  };
+  // Returns the number of transferred bytes.
+  Task<Result<std::uint64_t>> make_copy(NodeId target, ChunkId chunk, std::uint32_t size, ReplicationAssessment need,
+                                        Seen& seen);
+  Task<Status> drop_surplus(ChunkId chunk, ChunkRecords::Versioned known, ReplicationAssessment need, Seen seen);
+  static RepairProgress work_of(const Counters& counters);
+
+  Env& env_;
+  ChunkRecords& records_;
+  Placement& placement_;
+  RepairPort& port_;
+  const RepairOptions options_;
+  RepairSettings settings_;
+  std::map<dht::PartitionNumber, std::map<ChunkId, RepairTask>> by_partition_;
+  std::set<Item> queue_;  // tasks from by_partition_ that can be started, most urgent first
+  // Chunks in progress. If a chunk becomes endangered while a copy of it waits for clients, an urgent task for it runs
+  // concurrently.
+  std::set<std::pair<ChunkId, Urgency>> busy_;
+  std::map<ChunkId, Backoff> backoffs_;  // chunks that failed and are retried later
+  Counters repair_, rebalance_;
+  Event changed_;
+  std::uint64_t turn_ = 0;  // distributes reads over the sources
+  bool reported_too_many_ = false;
+  TaskGroup tasks_;
+};
+
+}  // namespace vnetfs::node

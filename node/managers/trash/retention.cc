@@ -1,0 +1,39 @@
+#include "node/managers/trash/retention.h"
+
+#include <algorithm>
+
+#include "node/managers/trash/policy_listing.h"
+
+namespace vnetfs::node {
+
+namespace {
+std::function<std::uint32_t()> free_memory_of(const Metadata& metadata, std::uint64_t most) {
+  return [&metadata, most] {
+    return static_cast<std::uint32_t>((most - std::min<std::uint64_t>(metadata.memory(), most)) * 1000 / most);
+  };
+}
+}  // namespace
+
+Retention::Retention(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, Metadata& metadata,
+                     FilesStack& files, Managers& managers, std::uint64_t memory_max)
+    : records_(metadata.host()),
+      service_(files.service()),
+      expiry_(env, membership, records_, files.tree(), managers.free_space(), free_memory_of(metadata, memory_max),
+              managers.events()),
+      schedule_(env, records_, files.tree().trash(), files.snapshots(), managers.events()) {
+  service_.serve(dispatcher);
+  expiry_.serve(dispatcher);
+  serve_policy_listing(dispatcher, files.service());
+}
+
+void Retention::start() {
+  expiry_.start();
+  schedule_.start();
+}
+
+Task<void> Retention::stop() {
+  co_await schedule_.stop();
+  co_await expiry_.stop();
+}
+
+}  // namespace vnetfs::node

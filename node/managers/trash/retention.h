@@ -1,0 +1,27 @@
+// The parts of a node that keep earlier states by policy: the trash, and snapshots on a schedule.
+#pragma once
+
+#include "node/managers/maintenance/managers.h"
+#include "node/managers/trash/snapshot_schedule.h"
+#include "node/managers/trash/trash_expiry.h"
+#include "node/managers/trash/trash_service.h"
+
+namespace vnetfs::node {
+
+class Retention {
+ public:
+  // The arguments must outlive it. Registers message handlers, so the dispatcher must not be in use yet.
+  Retention(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, Metadata& metadata, FilesStack& files,
+            Managers& managers, std::uint64_t memory_max);
+  // Call it when the node takes part in its cluster.
+  void start();
+  Task<void> stop();
+
+ private:
+  HostRecords records_;
+  TrashService service_;
+  TrashExpiry expiry_;
+  SnapshotSchedule schedule_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,59 @@
+// Takes and deletes snapshots as the retention policies ask, for the directories in the partitions that this node
+// leads. The name of a snapshot follows from its interval and the time, and a name is created only once, so it does not
+// matter if two nodes work on one directory, or if one fails at any step. Snapshots that are due together share one
+// moment, so the pauses and the number of moments do not grow with the number of directories.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "node/managers/maintenance/events.h"
+#include "node/server/namespace/snapshots.h"
+#include "node/server/scan/led_records.h"
+
+namespace vnetfs::node {
+
+// The name for the interval that contains this time, such as auto-1h-2026-12-22T12-00-00. Intervals begin at multiples
+// of their length since 1970, in UTC.
+std::string scheduled_snapshot_name(const SnapshotRule& rule, FileTime now);
+
+class SnapshotSchedule {
+ public:
+  // The arguments must outlive it.
+  SnapshotSchedule(Env& env, const LedRecords& records, TrashPolicies& policies, Snapshots& snapshots, EventLog& events)
+      : env_(env), records_(records), policies_(policies), snapshots_(snapshots), events_(events), tasks_(env.loop()) {}
+  void start() { tasks_.spawn(run()); }
+  Task<void> stop() { return tasks_.stop(); }
+
+ private:
+  // A directory with a schedule.
+  struct Scheduled {
+    Id directory;
+    dht::Version version = 0;  // of its policy
+    // Between these times no snapshot is due, and none is to be deleted.
+    FileTime idle_from = 0, idle_until = 0;
+    unsigned failures = 0;
+    Instant next_attempt;
+  };
+
+  Task<void> run();
+  Task<Status> find_schedules();
+  Task<Status> round();
+  Task<Status> follow(Scheduled& scheduled);
+  // Returns whether there was nothing to do.
+  Task<Result<bool>> follow_rule(const Scheduled& scheduled, SnapshotRule rule, FileTime now);
+  // With the latest moment of the cluster if that is after `previous` and fit for the interval, otherwise a new one.
+  Task<Result<SnapshotRecord>> take(const Scheduled& scheduled, SnapshotRule rule, FileTime now,
+                                    dht::MomentId previous);
+
+  Env& env_;
+  const LedRecords& records_;
+  TrashPolicies& policies_;
+  Snapshots& snapshots_;
+  EventLog& events_;
+  std::map<Id, Scheduled> schedules_;  // of the last round
+  TaskGroup tasks_;
+};
+
+}  // namespace vnetfs::node

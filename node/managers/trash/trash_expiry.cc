@@ -1,0 +1,195 @@
+#include "node/managers/trash/trash_expiry.h"
+
+#include <algorithm>
+
+#include "base/semaphore.h"
+#include "net/typed_handlers.h"
+#include "node/model/access/chunk_tokens.h"
+#include "node/server/admin/ask_members.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kWatchSpaceEvery = seconds(1);
+constexpr unsigned kAnnounceMemoryOneIn = 3;
+// Between rounds: this time, or a multiple of the time for walking through a large trash.
+constexpr Duration kExpiryPauseMin = seconds(2), kExpiryPauseMax = std::chrono::minutes(1);
+constexpr int kExpiryIdleShare = 10;
+constexpr std::size_t kDueAtOnce = 16'384;  // in one partition and round
+constexpr std::size_t kPurgedPiece = 256, kPiecesAtOnce = 8;
+constexpr Duration kPurgeTimeout = seconds(10);
+// A VersionHistory forgets greater ages.
+constexpr Duration kAgeKnown = std::chrono::hours(24 * 7);
+
+// Values that are not in memory are missing from `records`, and named by `keys`.
+Task<void> purge_piece(Tree& tree, std::vector<dht::Record> records, std::vector<dht::Key> keys, Status& status,
+                       Permit) {
+  for (dht::Key& key : keys) {
+    auto record = co_await tree.records().get(std::move(key), kPurgeTimeout);
+    if (!record.ok()) status = record.error();
+    if (!record.ok()) co_return;
+    if (*record) records.push_back(std::move(**record));
+  }
+  auto purged = co_await tree.purge(std::move(records), kPurgeTimeout);
+  if (!purged.ok()) status = purged.error();
+}
+
+}  // namespace
+
+TrashExpiry::TrashExpiry(Env& env, dht::Membership& membership, const LedRecords& records, Tree& tree,
+                         const FreeSpace& disks, std::function<std::uint32_t()> free_memory, EventLog& events)
+    : env_(env),
+      membership_(membership),
+      records_(records),
+      tree_(tree),
+      disks_(disks),
+      free_memory_(std::move(free_memory)),
+      events_(events),
+      memory_(env.clock()),
+      tasks_(env.loop()) {}
+
+void TrashExpiry::start() {
+  tasks_.spawn(watch_space());
+  tasks_.spawn(run());
+}
+
+Task<void> TrashExpiry::watch_space() {
+  for (unsigned turn = 0;; ++turn) {
+    net::AnnounceFreeMemoryRequest request;
+    request.free_permille = free_memory_();
+    const bool was_scarce = memory_.permille(membership_.id()) < kScarcePermille;
+    memory_.note(membership_.id(), request.free_permille);
+    const std::uint32_t kept = trash_kept_permille(std::min(disks_.least(), memory_.least()));
+    const bool used = std::ranges::any_of(bins_, [](const auto& bin) { return bin.second.items > 0; });
+    if (kept < 1000 && kept_permille_ == 1000 && used)
+      events_.add("trash", "disk space or memory for metadata is scarce on a node: the trash is emptied early");
+    kept_permille_ = kept;
+    tree_.trash().suspend(kept == 0);
+    const bool scarce = request.free_permille < kScarcePermille;
+    if (scarce != was_scarce || (scarce && turn % kAnnounceMemoryOneIn == 0)) {
+      auto take = [](net::AnnounceFreeMemoryResponse) {};
+      co_await ask_members<net::AnnounceFreeMemory>(env_, membership_, request, env_.now() + seconds(2), take);
+    }
+    Status slept = co_await sleep_for(env_, kWatchSpaceEvery);
+    if (!slept.ok()) co_return;
+  }
+}
+
+Task<void> TrashExpiry::run() {
+  while (true) {
+    const std::vector<dht::PartitionNumber> led = records_.led();
+    std::erase_if(bins_, [&led](const auto& bin) { return !std::ranges::binary_search(led, bin.first); });
+    for (const auto& [partition, version] : records_.held()) {
+      if (!std::ranges::binary_search(led, partition)) continue;
+      Bin& bin = bins_[partition];
+      bin.first = std::min(bin.first, version);
+      bin.history.record(env_.now(), version);
+    }
+    walked_ = Duration(0);
+    bool more = false;
+    for (dht::PartitionNumber partition : led) {
+      if (partition >= tree_.trash().bins().size()) break;
+      // What fails is found again in the next round.
+      auto left = co_await expire(partition);
+      if (left.is(Code::cancelled)) co_return;
+      more = more || (left.ok() && *left);
+    }
+    const Duration idle = kept_permille_ == 0 ? walked_ : walked_ * kExpiryIdleShare;
+    const Duration pause = more ? walked_ + kWalkPause : std::clamp(idle, kExpiryPauseMin, kExpiryPauseMax);
+    Status slept = co_await sleep_for(env_, std::min(pause, kExpiryPauseMax));
+    if (!slept.ok()) co_return;
+  }
+}
+
+// The age of a version does not depend on wall clocks, but is known only for what was removed while this node has led
+// the partition. For the rest, the time of the removal decides, too.
+bool TrashExpiry::is_due(const TrashLabel& label, dht::Version version, const Bin& bin) const {
+  const Duration kept = Duration(seconds(label.kept_s)) / 1000 * kept_permille_;
+  if (version <= bin.history.unchanged_for(kept, env_.now())) return true;
+  const bool young = version > bin.first && version > bin.history.unchanged_for(std::min(kept, kAgeKnown), env_.now());
+  return !young && label.removed <= env_.clock().wall_now().time_since_epoch().count() - kept.count();
+}
+
+Task<Result<bool>> TrashExpiry::expire(dht::PartitionNumber partition) {
+  Bin& bin = bins_[partition];
+  const dht::Key first = key_of(tree_.trash().bins()[partition], RecordKind::trash);
+  std::uint64_t items = 0, bytes = 0;
+  std::vector<dht::Key> due;
+  VisitRecord visit = [&](const dht::PackedRecord& record) {
+    const dht::KeyView key = record.key();
+    if (key.partition_key != first.partition_key || !name_in(key.name, RecordKind::trash)) return false;
+    const std::optional<TrashLabel> label = trash_label_in(key.name);
+    if (!label) return true;
+    ++items;
+    bytes += label->size;
+    if (due.size() < kDueAtOnce && is_due(*label, record.version(), bin)) due.push_back(key.copy());
+    return true;
+  };
+  const Instant begun = env_.now();
+  CO_RETURN_IF_ERROR(co_await walk_records(env_, records_, partition, first, std::move(visit)));
+  walked_ += env_.now() - begun;
+  bin.items = items;
+  bin.bytes = bytes;
+  const bool more = due.size() == kDueAtOnce;
+  if (!due.empty()) CO_RETURN_IF_ERROR(co_await purge(partition, std::move(due)));
+  co_return more;
+}
+
+Task<Status> TrashExpiry::purge(dht::PartitionNumber partition, std::vector<dht::Key> due) {
+  Status status;
+  Semaphore window(env_.loop(), kPiecesAtOnce);
+  TaskGroup group(env_.loop());
+  for (std::size_t at = 0; at < due.size();) {
+    auto permit = co_await window.acquire(1);
+    if (!permit.ok()) status = permit.error();
+    const dht::Partition* state = records_.state(partition);
+    if (!status.ok() || state == nullptr) break;
+    std::vector<dht::Record> records;
+    std::vector<dht::Key> elsewhere;
+    for (const std::size_t end = std::min(at + kPurgedPiece, due.size()); at < end; ++at) {
+      const dht::PackedRecord* packed = state->records().find(dht::KeyView(due[at]));
+      if (packed != nullptr && packed->in_file()) elsewhere.push_back(due[at]);
+      if (packed == nullptr || packed->in_file()) continue;
+      dht::Record& record = records.emplace_back();
+      record.key = std::move(due[at]);
+      record.version = packed->version();
+      record.value = to_vector(packed->value());
+    }
+    group.spawn(purge_piece(tree_, std::move(records), std::move(elsewhere), status, std::move(*permit)));
+  }
+  co_await join_or_cancel(group);
+  co_return status;
+}
+
+Task<Result<net::ReportTrashResponse>> TrashExpiry::report(net::RequestContext context, bool everywhere) {
+  if (!reads_everything(*context.peer))
+    co_return Error(Code::permission_denied, "the size of the trash is only shown to keys with r:/");
+  net::ReportTrashResponse all;
+  all.kept_permille = kept_permille_;
+  for (const auto& [partition, bin] : bins_) {
+    if (records_.state(partition) == nullptr) continue;
+    all.items += bin.items;
+    all.bytes += bin.bytes;
+  }
+  auto take = [&all](net::ReportTrashResponse other) {
+    all.items += other.items;
+    all.bytes += other.bytes;
+    all.kept_permille = std::min(all.kept_permille, other.kept_permille);
+  };
+  const net::ReportTrashRequest each;
+  if (everywhere) co_await ask_members<net::ReportTrash>(env_, membership_, each, context.deadline, take);
+  co_return all;
+}
+
+void TrashExpiry::serve(net::Dispatcher& dispatcher) {
+  dispatcher.on<net::AnnounceFreeMemory>([this](net::RequestContext& context, net::AnnounceFreeMemoryRequest& request) {
+    memory_.note(context.peer->id, request.free_permille);
+    return Result<net::AnnounceFreeMemoryResponse>(net::AnnounceFreeMemoryResponse());
+  });
+  dispatcher.on<net::ReportTrash>([this](net::RequestContext context, net::ReportTrashRequest request) {
+    return report(std::move(context), request.everywhere);
+  });
+}
+
+}  // namespace vnetfs::node

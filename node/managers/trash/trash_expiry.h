@@ -1,0 +1,67 @@
+// Purges what has been in the trash long enough, in the partitions that this node leads, and counts the rest. When disk
+// space or memory for metadata is scarce on any node, the time shrinks.
+#pragma once
+
+#include <algorithm>
+#include <functional>
+#include <map>
+
+#include "dht/cluster/membership.h"
+#include "net/messages/trash.h"
+#include "node/managers/maintenance/events.h"
+#include "node/server/namespace/tree.h"
+#include "node/server/scan/free_space.h"
+#include "node/server/scan/led_records.h"
+#include "node/server/scan/version_history.h"
+
+namespace vnetfs::node {
+
+// The trash is gone before the grace period of deleted chunks is at its shortest, since that period follows the trash.
+inline constexpr std::uint32_t kNoTrashPermille = 100;
+static_assert(kNearlyNothingPermille < kNoTrashPermille && kNoTrashPermille < kScarcePermille);
+
+// The share of its time for which the trash keeps something when this share is free, both in thousandths.
+constexpr std::uint32_t trash_kept_permille(std::uint32_t free_permille) {
+  const std::uint32_t above = std::clamp(free_permille, kNoTrashPermille, kScarcePermille) - kNoTrashPermille;
+  return above * 1000 / (kScarcePermille - kNoTrashPermille);
+}
+
+class TrashExpiry {
+ public:
+  // The arguments must outlive it. `free_memory`: the free share of this node's memory for metadata, in thousandths.
+  TrashExpiry(Env& env, dht::Membership& membership, const LedRecords& records, Tree& tree, const FreeSpace& disks,
+              std::function<std::uint32_t()> free_memory, EventLog& events);
+  // Messages 226 and 229.
+  void serve(net::Dispatcher& dispatcher);
+  void start();
+  Task<void> stop() { return tasks_.stop(); }
+
+ private:
+  struct Bin {
+    std::uint64_t items = 0, bytes = 0;
+    VersionHistory history;
+    dht::Version first = UINT64_MAX;  // in the history
+  };
+  Task<void> watch_space();
+  Task<void> run();
+  // Returns whether more is due than it has purged.
+  Task<Result<bool>> expire(dht::PartitionNumber partition);
+  Task<Status> purge(dht::PartitionNumber partition, std::vector<dht::Key> due);
+  bool is_due(const TrashLabel& label, dht::Version version, const Bin& bin) const;
+  Task<Result<net::ReportTrashResponse>> report(net::RequestContext context, bool everywhere);
+
+  Env& env_;
+  dht::Membership& membership_;
+  const LedRecords& records_;
+  Tree& tree_;
+  const FreeSpace& disks_;
+  const std::function<std::uint32_t()> free_memory_;
+  EventLog& events_;
+  FreeSpace memory_;
+  std::uint32_t kept_permille_ = 1000;
+  std::map<dht::PartitionNumber, Bin> bins_;  // of the partitions that this node leads; removed only between rounds
+  Duration walked_{0};                        // the time spent on walking through bins in this round
+  TaskGroup tasks_;
+};
+
+}  // namespace vnetfs::node

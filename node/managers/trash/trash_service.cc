@@ -1,0 +1,257 @@
+#include "node/managers/trash/trash_service.h"
+
+#include <algorithm>
+
+#include "node/model/protocol/wire.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// A response ends when it has so many items, or after a page with which their records have so many bytes.
+constexpr std::uint32_t kTrashItemsAtOnce = 1000, kTrashBytesAtOnce = 256 * kKiB;
+// Allows for clocks that run at different speeds.
+constexpr Duration kPolicyKnownAfter = TrashPolicies::kCached * 5 / 4;
+
+// Nothing if the record cannot be read; the deep check reports that.
+std::optional<net::TrashItem> item_of(std::uint32_t partition, const dht::Record& record) {
+  const std::optional<TrashLabel> label = trash_label_in(record.key.name);
+  auto trashed = decode_record<TrashRecord>(record.value);
+  if (!label || !trashed.ok()) return std::nullopt;
+  auto entry = decode_entry(trashed->entry);
+  if (!entry.ok()) return std::nullopt;
+  net::TrashItem item;
+  item.key.partition = partition;
+  item.key.name = record.key.name;
+  item.path = std::move(trashed->path);
+  item.type = static_cast<std::uint8_t>(entry->type);
+  item.size = label->size;
+  item.removed = label->removed;
+  item.expires = label->removed + Duration(seconds(label->kept_s)).count();
+  item.id = label->id;
+  return item;
+}
+
+bool is_at(const Path& wanted, bool below, const std::string& text) {
+  auto path = Path::parse(text);
+  return path.ok() && (below ? wanted.covers(*path) : wanted.names == path->names);
+}
+
+}  // namespace
+
+template <class Method>
+void TrashService::serve_one(net::Dispatcher& dispatcher) {
+  using Request = typename Method::Request;
+  auto checked = [](TrashService* self, net::RequestContext context,
+                    Request request) -> Task<Result<typename Method::Response>> {
+    CO_ASSIGN_OR_RETURN(Caller caller, self->files_.caller_of(context));
+    if (self->policies_.bins().empty()) co_return Error(Code::busy, "the node is starting");
+    co_return co_await self->answer(std::move(caller), std::move(request), time_left(self->env_, context));
+  };
+  dispatcher.on<Method>([this, checked](net::RequestContext context, Request request) {
+    return checked(this, std::move(context), std::move(request));
+  });
+}
+
+void TrashService::serve(net::Dispatcher& dispatcher) {
+  serve_one<net::ListTrash>(dispatcher);
+  serve_one<net::RestoreFromTrash>(dispatcher);
+  serve_one<net::EmptyTrash>(dispatcher);
+  serve_one<net::GetRetention>(dispatcher);
+  serve_one<net::SetRetention>(dispatcher);
+}
+
+// Reads only the range of the path, so that positions contain no other paths.
+Task<Result<TrashService::Found>> TrashService::find(Path path, bool below, net::TrashKey after, Duration timeout) {
+  const Instant begun = env_.now();
+  const TrashRange range = trash_range(path.to_string(), below);
+  Found found;
+  std::size_t bytes = 0;
+  while (after.partition < policies_.bins().size()) {
+    const bool full = found.records.size() >= kTrashItemsAtOnce || bytes >= kTrashBytesAtOnce;
+    if (full || env_.now() - begun > timeout / 4) {
+      found.listed.next = std::move(after);
+      break;
+    }
+    ByteVector from = after.name;
+    from.push_back(0);
+    from = std::clamp(from, range.begin, range.end);
+    dht::ScanLimits limits;
+    limits.records = kTrashItemsAtOnce - static_cast<std::uint32_t>(found.records.size());
+    limits.bytes = kTrashBytesAtOnce;
+    const Id bin = policies_.bins()[after.partition];
+    CO_ASSIGN_OR_RETURN(dht::Page page,
+                        co_await tree_.records().scan(bin, std::move(from), range.end, limits, timeout * 3 / 4));
+    for (dht::Record& record : page.records) {
+      after.name = record.key.name;
+      std::optional<net::TrashItem> item = item_of(after.partition, record);
+      if (!item || !is_at(path, below, item->path)) continue;
+      bytes += record.key.name.size() + record.value.size();
+      found.listed.items.push_back(std::move(*item));
+      found.records.push_back(std::move(record));
+    }
+    if (!page.next.empty()) continue;
+    ++after.partition;
+    after.name.clear();
+  }
+  co_return found;
+}
+
+Task<Result<net::ListTrashResponse>> TrashService::answer(Caller caller, net::ListTrashRequest request,
+                                                          Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Path path, Path::parse(request.path));
+  if (!caller.may(Permission::read, path)) co_return caller.denied("read", path);
+  CO_ASSIGN_OR_RETURN(Found found, co_await find(std::move(path), request.below, std::move(request.after), timeout));
+  co_return std::move(found.listed);
+}
+
+Task<Result<net::EmptyTrashResponse>> TrashService::answer(Caller caller, net::EmptyTrashRequest request,
+                                                           Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Path path, Path::parse(request.path));
+  if (!caller.may(Permission::read, path)) co_return caller.denied("read", path);
+  if (!caller.may(Permission::write, path)) co_return caller.denied("write", path);
+  const Instant until = env_.now() + timeout / 2;
+  CO_ASSIGN_OR_RETURN(Found found, co_await find(std::move(path), true, std::move(request.after), timeout / 2));
+  net::EmptyTrashResponse response;
+  response.next = std::move(found.listed.next);
+  // Partition by partition, so that batches are no transactions, and in pieces, so that the response is in time.
+  constexpr std::size_t kPiece = 64;
+  const std::vector<net::TrashItem>& items = found.listed.items;
+  for (std::size_t at = 0; at < items.size();) {
+    const std::uint32_t partition = items[at].key.partition;
+    std::vector<dht::Record> piece;
+    while (at < items.size() && items[at].key.partition == partition && piece.size() < kPiece)
+      piece.push_back(std::move(found.records[at++]));
+    CO_ASSIGN_OR_RETURN(std::size_t purged, co_await tree_.purge(std::move(piece), timeout / 2));
+    response.purged += purged;
+    if (env_.now() < until) continue;
+    response.next = items[at - 1].key;
+    break;
+  }
+  co_return response;
+}
+
+Task<Result<Inode>> TrashService::try_restore(const Caller& caller, const net::RestoreFromTrashRequest& request,
+                                              Change change) {
+  // The same error for what is missing and for what the caller may not know of.
+  const Error missing(Code::expired, "it is not in the trash any more");
+  if (request.key.partition >= policies_.bins().size() || !trash_label_in(request.key.name)) co_return missing;
+  CO_ASSIGN_OR_RETURN(Resolved at,
+                      co_await files_.names().resolve_file(caller, request.to, FollowSymlinks::no, change.timeout));
+  if (at.file) co_return Code::exists;
+  dht::Key key;
+  key.partition_key = policies_.bins()[request.key.partition];
+  key.name = request.key.name;
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tree_.records().get(key, change.timeout));
+  if (!record) {
+    CO_ASSIGN_OR_RETURN(std::optional<Inode> before, co_await tree_.result_of(at.directory.id, at.name, change));
+    if (before) co_return std::move(*before);
+    co_return missing;
+  }
+  CO_ASSIGN_OR_RETURN(TrashRecord trashed, decode_record<TrashRecord>(record->value));
+  CO_ASSIGN_OR_RETURN(Path from, Path::parse(trashed.path));
+  if (!caller.may(Permission::read, from)) co_return missing;
+  if (!caller.may(Permission::write, from)) co_return caller.denied("write", from);
+  co_return co_await tree_.restore(std::move(*record), std::move(at.directory), std::move(at.name), std::move(change),
+                                   caller.rights);
+}
+
+Task<Result<net::FileResponse>> TrashService::answer(Caller caller, net::RestoreFromTrashRequest request,
+                                                     Duration timeout) {
+  Change change = change_of(std::move(request.conditions), timeout);
+  auto restored = co_await try_restore(caller, request, std::move(change));
+  // The client repeats the request.
+  if (restored.is(Code::stale)) co_return Error(Code::busy, "the directory was renamed meanwhile");
+  if (!restored.ok()) co_return restored.error();
+  net::FileResponse response;
+  response.inode = encode_record(*restored);
+  co_return response;
+}
+
+Task<Result<net::RetentionResponse>> TrashService::describe(Id directory, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(RetentionPolicy policy, co_await policies_.read(directory, timeout));
+  net::RetentionResponse response;
+  response.policy = encode_record(policy);
+  CO_ASSIGN_OR_RETURN(response.trash_s, co_await policies_.kept_in(directory, timeout));
+  co_return response;
+}
+
+Task<Result<net::RetentionResponse>> TrashService::answer(Caller caller, net::GetRetentionRequest request,
+                                                          Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Namespace::Base directory, co_await files_.names().find_directory(caller, std::move(request.path),
+                                                                                        Permission::read, timeout));
+  co_return co_await describe(directory.id, timeout);
+}
+
+Task<Status> TrashService::check_schedules(Id directory, RetentionPolicy policy, Duration timeout) {
+  if (policy.snapshots.empty()) co_return Status();
+  const dht::Key own = policies_.retention_key(directory);
+  std::map<std::uint32_t, std::uint32_t> most_kept;  // by interval
+  auto count = [&most_kept](const RetentionPolicy& each) {
+    for (const SnapshotRule& rule : each.snapshots)
+      most_kept[rule.every_s] = std::max(most_kept[rule.every_s], rule.kept);
+  };
+  count(policy);
+  for (const Id& bin : policies_.bins()) {
+    ByteVector from = begin_of(RecordKind::retention);
+    while (!from.empty()) {
+      CO_ASSIGN_OR_RETURN(dht::Page page, co_await tree_.records().scan(bin, from, end_of(RecordKind::retention),
+                                                                        dht::ScanLimits(), timeout));
+      for (const dht::Record& record : page.records) {
+        auto other = decode_record<RetentionPolicy>(record.value);
+        if (other.ok() && record.key != own) count(*other);
+      }
+      from = std::move(page.next);
+    }
+  }
+  std::uint64_t moments = 0;
+  for (const auto& interval : most_kept) moments += interval.second;
+  if (moments <= kScheduledMomentsMax) co_return Status();
+  co_return Error(Code::bad_config, "snapshots: the schedules of all directories would keep " +
+                                        std::to_string(moments) + " points in time, and the limit is " +
+                                        std::to_string(kScheduledMomentsMax) +
+                                        "; keep fewer, or use an interval that other directories use");
+}
+
+Task<Result<bool>> TrashService::try_set(Id directory, const net::SetRetentionRequest& request, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(RetentionPolicy wanted, decode_record<RetentionPolicy>(request.policy));
+  const dht::Key key = policies_.retention_key(directory);
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tree_.records().get(key, timeout));
+  RetentionPolicy policy;
+  if (record) {
+    CO_ASSIGN_OR_RETURN(policy, decode_record<RetentionPolicy>(record->value));
+  }
+  if (request.trash) policy.trash_s = wanted.trash_s;
+  if (request.snapshots) policy.snapshots = std::move(wanted.snapshots);
+  CO_RETURN_IF_ERROR(validate(policy));
+  if (request.snapshots) CO_RETURN_IF_ERROR(co_await check_schedules(directory, policy, timeout));
+  BatchPlan plan;
+  const std::size_t exists = plan.require_exists(key_of(directory, RecordKind::header));
+  plan.require_version(key, record ? record->version : 0);
+  if (policy.trash_s || !policy.snapshots.empty()) {
+    plan.write(key, encode_record(policy));
+  } else {
+    plan.erase(key);
+  }
+  CO_ASSIGN_OR_RETURN(dht::Commit commit, co_await tree_.records().commit(plan.take(), timeout));
+  if (!commit.done && commit.failed == exists) co_return Error(Code::not_found, "the directory has been removed");
+  co_return commit.done;
+}
+
+Task<Result<net::RetentionResponse>> TrashService::answer(Caller caller, net::SetRetentionRequest request,
+                                                          Duration timeout) {
+  const Path everything;
+  for (Permission right : {Permission::read, Permission::write, Permission::admin})
+    if (request.snapshots && !caller.may(right, everything))
+      co_return Error(
+          Code::permission_denied,
+          "scheduling snapshots needs an administration key (rwa:/), because they concern the whole cluster");
+  CO_ASSIGN_OR_RETURN(Namespace::Base directory,
+                      co_await files_.names().find_directory(caller, request.path, Permission::write, timeout));
+  CO_ASSIGN_OR_RETURN(bool set, co_await try_set(directory.id, request, timeout));
+  if (!set) co_return Error(Code::busy, "the policy was changed by another client meanwhile");
+  if (request.trash) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kPolicyKnownAfter));
+  co_return co_await describe(directory.id, timeout);
+}
+
+}  // namespace vnetfs::node

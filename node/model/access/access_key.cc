@@ -1,0 +1,40 @@
+#include "node/model/access/access_key.h"
+
+#include "base/hash.h"
+#include "net/token_format.h"
+
+namespace vnetfs::node {
+
+namespace {
+constexpr net::TokenFormat kFormat{"vxkey", '1', "access key"};
+}  // namespace
+
+std::string AccessKeyText::id_of(const net::Secret& secret) {
+  Id id = hmac_sha256(secret.view(), as_bytes("vortex access key id"));
+  return to_hex(ByteView(id.bytes).first(16));
+}
+
+net::PresentedCredential AccessKeyText::present() const {
+  net::PresentedCredential presented;
+  presented.credential_kind = net::CredentialKind::access_key;
+  presented.credential = id();
+  presented.secret = secret;
+  presented.cluster = cluster;
+  return presented;
+}
+
+std::string AccessKeyText::to_text() const {
+  ByteVector bytes = encode(*this);
+  std::string text = kFormat.to_text(bytes);
+  net::wipe(bytes);
+  return text;
+}
+
+Result<AccessKeyText> AccessKeyText::parse(std::string_view text) {
+  ASSIGN_OR_RETURN(ByteVector fields, kFormat.parse(text));
+  auto key = decode<AccessKeyText>(fields);
+  if (!key.ok()) return Error(Code::invalid_argument, "the access key is invalid: unknown format");
+  return key;
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,316 @@
+#include "node/model/access/access_registry.h"
+
+#include <algorithm>
+
+#include "base/deadline.h"
+#include "base/hash.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::uint8_t kRecordFormat = 1;
+// Each round of concurrent redemptions lets one of them succeed, so few rounds are needed.
+constexpr int kRedeemTries = 100;
+// Another round is needed only if a key was revoked in the meantime.
+constexpr int kRevokeTries = 100;
+
+struct KeyRecord {
+  std::uint8_t format = kRecordFormat;
+  net::Secret secret;
+  std::string label;
+  std::vector<AccessRule> rules;
+  std::int64_t created_ns = 0;
+  Id handle_secret;
+  VORTEX_FIELDS(format, secret, label, rules, created_ns, handle_secret)
+};
+
+struct TokenRecord {
+  std::uint8_t format = kRecordFormat;
+  net::Secret secret;
+  std::int64_t created_ns = 0, expires_ns = 0;
+  std::uint32_t uses_left = 0;
+  std::vector<NodeId> redeemed_by;
+  VORTEX_FIELDS(format, secret, created_ns, expires_ns, uses_left, redeemed_by)
+};
+
+dht::Key key_named(std::string_view partition_key, const std::string& id) {
+  dht::Key key;
+  key.partition_key = sha256(as_bytes(partition_key));
+  key.name = to_vector(as_bytes(id));
+  return key;
+}
+dht::Key access_key_key(const std::string& id) { return key_named("vortex access keys", id); }
+dht::Key join_token_key(const std::string& id) { return key_named("vortex join tokens", id); }
+
+constexpr std::size_t kCredentialIdSize = 32;
+// As AccessKeyText::id_of() and JoinToken::id_of() make them.
+bool is_credential_id(std::string_view name) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  return name.size() == kCredentialIdSize && name.find_first_not_of(kDigits) == std::string_view::npos;
+}
+
+template <class T>
+Result<T> read_value(ByteView bytes) {
+  auto value = decode<T>(bytes);
+  if (!value.ok() || value->format != kRecordFormat)
+    return Error(Code::damaged, "the record of an access key or join token is damaged");
+  return value;
+}
+
+template <class T>
+Result<T> read_record(const dht::Record& record) {
+  return read_value<T>(record.value);
+}
+
+net::AccessKey key_in(KeyRecord record) {
+  net::AccessKey key;
+  key.secret = record.secret;
+  key.rights = std::make_shared<const Rights>(std::move(record.rules), std::move(record.label), record.handle_secret);
+  return key;
+}
+
+JoinTokenInfo info_of(const std::string& id, const TokenRecord& record) {
+  JoinTokenInfo info;
+  info.id = id;
+  info.created_ns = record.created_ns;
+  info.expires_ns = record.expires_ns;
+  info.uses_left = record.uses_left;
+  info.redeemed_by = record.redeemed_by;
+  return info;
+}
+
+bool administers(const AccessKeyInfo& key) { return Rights(key.rules).administer(); }
+
+dht::Condition must_exist(dht::Key key) {
+  dht::Condition there;
+  there.key = std::move(key);
+  there.must = dht::Must::exist;
+  return there;
+}
+
+dht::Batch removal_of(dht::Key key) {
+  dht::Batch batch;
+  batch.conditions.push_back(must_exist(key));
+  dht::Write write;
+  write.key = std::move(key);
+  batch.writes.push_back(std::move(write));
+  return batch;
+}
+
+Status check_rules(const std::vector<AccessRule>& rules, const std::string& label) {
+  if (rules.empty()) return Error(Code::invalid_argument, "an access key needs at least one rule");
+  if (rules.size() > kAccessRulesMax)
+    return Error(Code::invalid_argument,
+                 "an access key can have at most " + std::to_string(kAccessRulesMax) + " rules");
+  if (label.size() > kLabelMax)
+    return Error(Code::invalid_argument, "a label can have at most " + std::to_string(kLabelMax) + " bytes");
+  return Status();
+}
+
+Status check_terms(const TokenTerms& terms) {
+  if (terms.uses < 1 || terms.uses > kTokenUsesMax)
+    return Error(Code::invalid_argument, "the number of uses must be from 1 to " + std::to_string(kTokenUsesMax));
+  if (terms.life <= Duration(0) || terms.life > kTokenLifeMax)
+    return Error(Code::invalid_argument, "the lifetime of a token must be positive and at most one year");
+  return Status();
+}
+
+}  // namespace
+
+bool AccessRegistry::keeps(const Id& partition_key) {
+  return partition_key == access_key_key("").partition_key || partition_key == join_token_key("").partition_key;
+}
+
+std::int64_t AccessRegistry::wall_now() const { return env_.clock().wall_now().time_since_epoch().count(); }
+
+Task<Result<std::vector<dht::Record>>> AccessRegistry::all(Id partition_key, Duration timeout, std::size_t max) {
+  std::vector<dht::Record> records;
+  ByteVector from;
+  Instant deadline = env_.now() + timeout;
+  do {
+    CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(partition_key, from, ByteVector(), dht::ScanLimits(),
+                                                               deadline - env_.now()));
+    // The partition key is also a valid chunk id, with records of other kinds.
+    auto named = [](const dht::Record& record) { return is_credential_id(as_text(record.key.name)); };
+    std::ranges::copy_if(std::make_move_iterator(page.records.begin()), std::make_move_iterator(page.records.end()),
+                         std::back_inserter(records), named);
+    from = std::move(page.next);
+  } while (!from.empty() && records.size() < max);
+  co_return records;
+}
+
+Task<Status> AccessRegistry::add(dht::Key key, ByteVector value, Duration timeout) {
+  dht::Batch batch;
+  dht::Condition fresh;
+  fresh.key = key;
+  batch.conditions.push_back(std::move(fresh));
+  dht::Write write;
+  write.key = std::move(key);
+  write.value = std::move(value);
+  batch.writes.push_back(std::move(write));
+  CO_ASSIGN_OR_RETURN(dht::Commit commit, co_await records_.commit(std::move(batch), timeout));
+  if (!commit.done) co_return Code::exists;
+  co_return Status();
+}
+
+Task<Result<net::Secret>> AccessRegistry::create_key(std::vector<AccessRule> rules, std::string label,
+                                                     Duration timeout) {
+  CO_RETURN_IF_ERROR(check_rules(rules, label));
+  KeyRecord record;
+  record.secret = net::Secret::random(env_.random());
+  record.handle_secret = env_.random().id();
+  record.label = std::move(label);
+  record.rules = std::move(rules);
+  record.created_ns = wall_now();
+  CO_RETURN_IF_ERROR(co_await add(access_key_key(AccessKeyText::id_of(record.secret)), encode(record), timeout));
+  co_return record.secret;
+}
+
+Task<Result<std::vector<AccessKeyInfo>>> AccessRegistry::keys(Duration timeout) {
+  CO_ASSIGN_OR_RETURN(std::vector<dht::Record> records, co_await all(access_key_key("").partition_key, timeout));
+  std::vector<AccessKeyInfo> keys;
+  for (const dht::Record& each : records) {
+    CO_ASSIGN_OR_RETURN(KeyRecord record, read_record<KeyRecord>(each));
+    AccessKeyInfo& info = keys.emplace_back();
+    info.id = as_text(each.key.name);
+    info.label = std::move(record.label);
+    info.rules = std::move(record.rules);
+    info.created_ns = record.created_ns;
+  }
+  co_return keys;
+}
+
+Task<Status> AccessRegistry::revoke_key(std::string id, Duration timeout) {
+  Instant deadline = env_.now() + timeout;
+  for (int i = 0; i < kRevokeTries && env_.now() < deadline; ++i) {
+    CO_ASSIGN_OR_RETURN(std::vector<AccessKeyInfo> existing, co_await keys(deadline - env_.now()));
+    auto revoked = std::ranges::find(existing, id, &AccessKeyInfo::id);
+    if (revoked == existing.end()) co_return Code::not_found;
+    dht::Batch batch = removal_of(access_key_key(id));
+    if (administers(*revoked)) {
+      auto remains = [&id](const AccessKeyInfo& key) { return key.id != id && administers(key); };
+      auto other = std::ranges::find_if(existing, remains);
+      if (other == existing.end())
+        co_return Error(Code::precondition_failed,
+                        "no other key can administer the cluster; create one first: vortex key create rwa:/");
+      // The other key may be revoked at the same time.
+      batch.conditions.push_back(must_exist(access_key_key(other->id)));
+    }
+    CO_ASSIGN_OR_RETURN(dht::Commit commit, co_await records_.commit(std::move(batch), deadline - env_.now()));
+    if (commit.done) co_return Status();
+  }
+  co_return Error(Code::busy, "too many access keys are being revoked at the same time; try again");
+}
+
+Task<Result<net::AccessKey>> AccessRegistry::find_key(std::string id, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(access_key_key(id), timeout));
+  if (!found) co_return Code::not_found;
+  CO_ASSIGN_OR_RETURN(KeyRecord record, read_record<KeyRecord>(*found));
+  co_return key_in(std::move(record));
+}
+
+Task<Result<std::map<std::string, net::AccessKey>>> AccessRegistry::all_keys(std::size_t max, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(std::vector<dht::Record> records, co_await all(access_key_key("").partition_key, timeout, max));
+  std::map<std::string, net::AccessKey> keys;
+  for (const dht::Record& each : records) {
+    auto record = read_record<KeyRecord>(each);
+    if (record.ok() && keys.size() < max) keys[std::string(as_text(each.key.name))] = key_in(std::move(*record));
+  }
+  co_return keys;
+}
+
+Result<net::AccessKey> AccessRegistry::find_key_locally(const std::string& id, const ReadLocally& read) {
+  ASSIGN_OR_RETURN(std::optional<ByteVector> value, read(access_key_key(id)));
+  if (!value) return Code::not_found;
+  ASSIGN_OR_RETURN(KeyRecord record, read_value<KeyRecord>(*value));
+  net::AccessKey key = key_in(std::move(record));
+  key.unconfirmed = true;
+  return key;
+}
+
+dht::Write AccessRegistry::restoring(const net::AccessKey& key) const {
+  const auto& rights = dynamic_cast<const Rights&>(*key.rights);
+  KeyRecord record;
+  record.secret = key.secret;
+  record.handle_secret = rights.handle_secret();
+  record.label = rights.label();
+  record.rules = rights.rules();
+  record.created_ns = wall_now();
+  dht::Write write;
+  write.key = access_key_key(AccessKeyText::id_of(key.secret));
+  write.value = encode(record);
+  return write;
+}
+
+Id AccessRegistry::keys_partition_key() { return access_key_key("").partition_key; }
+
+Task<Result<JoinTokenInfo>> AccessRegistry::add_token(net::Secret secret, TokenTerms terms, Duration timeout) {
+  CO_RETURN_IF_ERROR(check_terms(terms));
+  TokenRecord record;
+  record.secret = secret;
+  record.created_ns = wall_now();
+  record.expires_ns = record.created_ns + terms.life.count();
+  record.uses_left = terms.uses;
+  std::string id = net::JoinToken::id_of(secret);
+  CO_RETURN_IF_ERROR(co_await add(join_token_key(id), encode(record), timeout));
+  co_return info_of(id, record);
+}
+
+Task<Result<std::vector<JoinTokenInfo>>> AccessRegistry::tokens(Duration timeout) {
+  CO_ASSIGN_OR_RETURN(std::vector<dht::Record> records, co_await all(join_token_key("").partition_key, timeout));
+  std::vector<JoinTokenInfo> tokens;
+  for (const dht::Record& each : records) {
+    CO_ASSIGN_OR_RETURN(TokenRecord record, read_record<TokenRecord>(each));
+    tokens.push_back(info_of(std::string(as_text(each.key.name)), record));
+  }
+  co_return tokens;
+}
+
+Task<Status> AccessRegistry::revoke_token(std::string id, Duration timeout) {
+  dht::Batch batch = removal_of(join_token_key(id));
+  CO_ASSIGN_OR_RETURN(dht::Commit commit, co_await records_.commit(std::move(batch), timeout));
+  if (!commit.done) co_return Code::not_found;
+  co_return Status();
+}
+
+Task<Result<net::Secret>> AccessRegistry::find_token(std::string id, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(join_token_key(id), timeout));
+  if (!found) co_return Code::not_found;
+  CO_ASSIGN_OR_RETURN(TokenRecord record, read_record<TokenRecord>(*found));
+  co_return record.secret;
+}
+
+Task<Status> AccessRegistry::redeem(std::string id, NodeId joiner, Duration timeout) {
+  Instant deadline = env_.now() + timeout;
+  dht::Key key = join_token_key(id);
+  for (int i = 0; i < kRedeemTries && env_.now() < deadline; ++i) {
+    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(key, deadline - env_.now()));
+    if (!found) co_return Code::expired;
+    CO_ASSIGN_OR_RETURN(TokenRecord record, read_record<TokenRecord>(*found));
+    // The joining node may repeat the request because it has not received our answer, even after the token expired.
+    if (std::ranges::find(record.redeemed_by, joiner) != record.redeemed_by.end()) co_return Status();
+    if (record.uses_left == 0)
+      co_return Error(Code::expired, "the join token has been used; 'vortex token create' creates another one");
+    if (wall_now() >= record.expires_ns)
+      co_return Error(Code::expired, "the join token has expired; 'vortex token create' creates another one");
+    --record.uses_left;
+    record.redeemed_by.push_back(joiner);
+    dht::Batch batch;
+    dht::Condition unchanged;
+    unchanged.key = key;
+    unchanged.version = found->version;
+    batch.conditions.push_back(std::move(unchanged));
+    dht::Write write;
+    write.key = key;
+    write.value = encode(record);
+    batch.writes.push_back(std::move(write));
+    auto commit = co_await records_.commit(std::move(batch), deadline - env_.now());
+    // An unknown outcome is resolved by reading the record again.
+    if (commit.ok() && commit->done) co_return Status();
+    if (!commit.ok() && !commit.is(Code::outcome_unknown)) co_return std::move(commit).error();
+  }
+  co_return Error(Code::busy, "too many nodes use this join token at the same time; try again");
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,90 @@
+// The cluster's access keys and join tokens, stored as records that every node reads.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/env.h"
+#include "dht/records.h"
+#include "net/credentials.h"
+#include "net/join_token.h"
+#include "node/model/access/access_key.h"
+#include "node/model/access/rights.h"
+
+namespace vnetfs::node {
+
+inline constexpr std::size_t kLabelMax = 128;
+inline constexpr std::uint32_t kTokenUsesMax = 1'000;
+inline constexpr Duration kTokenLifeMax = std::chrono::hours(24 * 365);
+
+struct AccessKeyInfo {
+  std::string id;
+  std::string label;
+  std::vector<AccessRule> rules;
+  std::int64_t created_ns = 0;  // wall time
+};
+
+struct JoinTokenInfo {
+  std::string id;
+  std::int64_t created_ns = 0, expires_ns = 0;  // wall time
+  std::uint32_t uses_left = 0;
+  std::vector<NodeId> redeemed_by;
+};
+
+struct TokenTerms {
+  std::uint32_t uses = 1;
+  Duration life = std::chrono::hours(24);
+
+  TokenTerms() {}
+};
+
+// Every method is linearizable. A revoked key cannot open new connections; RevokedKeyMonitor closes the existing ones.
+// An expired token stays until it is revoked, so that a node that presents it gets a specific error.
+class AccessRegistry {
+ public:
+  AccessRegistry(Env& env, dht::Records& records) : env_(env), records_(records) {}
+
+  // Generates the secret. This is the only time that it is returned for display.
+  Task<Result<net::Secret>> create_key(std::vector<AccessRule> rules, std::string label, Duration timeout);
+  Task<Result<std::vector<AccessKeyInfo>>> keys(Duration timeout);
+  // `precondition_failed`: no other key could administer the cluster.
+  Task<Status> revoke_key(std::string id, Duration timeout);
+  Task<Result<net::AccessKey>> find_key(std::string id, Duration timeout);
+  // All keys by their ids, or the first `max` of them.
+  Task<Result<std::map<std::string, net::AccessKey>>> all_keys(std::size_t max, Duration timeout);
+  // The value of a record as this node has it, though it may be outdated; nothing if the record does not exist.
+  // `not_leader` if this node has no replica of it.
+  using ReadLocally = std::function<Result<std::optional<ByteVector>>(const dht::Key&)>;
+  // Reads a key in this way, and returns it as unconfirmed.
+  static Result<net::AccessKey> find_key_locally(const std::string& id, const ReadLocally& read);
+  // The write that stores a key again after its record was lost.
+  dht::Write restoring(const net::AccessKey& key) const;
+  // The partition key of all access keys.
+  static Id keys_partition_key();
+
+  // `exists` when there is a token with this secret.
+  Task<Result<JoinTokenInfo>> add_token(net::Secret secret, TokenTerms terms, Duration timeout);
+  Task<Result<std::vector<JoinTokenInfo>>> tokens(Duration timeout);
+  Task<Status> revoke_token(std::string id, Duration timeout);
+  Task<Result<net::Secret>> find_token(std::string id, Duration timeout);
+  // Uses the token once; a node that has redeemed it before does not use it again. `expired` when no use is left or the
+  // time is over.
+  Task<Status> redeem(std::string id, NodeId joiner, Duration timeout);
+
+  // True for partition keys of access keys and join tokens, whose records must not be shown to anyone.
+  static bool keeps(const Id& partition_key);
+
+ private:
+  std::int64_t wall_now() const;
+  // All records with this partition key.
+  Task<Result<std::vector<dht::Record>>> all(Id partition_key, Duration timeout, std::size_t max = SIZE_MAX);
+  Task<Status> add(dht::Key key, ByteVector value, Duration timeout);
+
+  Env& env_;
+  dht::Records& records_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,81 @@
+#include "node/model/access/access_registry_adapter.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// Handshakes wait for these lookups and have a timeout of their own.
+constexpr Duration kAdapterTimeout = seconds(5);
+// After this time, the client is admitted for diagnostics if its key is known here.
+constexpr Duration kKeyTimeout = seconds(1);
+
+dht::TokenView view_of(const JoinTokenInfo& info) {
+  dht::TokenView view;
+  view.id = info.id;
+  view.expires = WallTime(Duration(info.expires_ns));
+  view.uses_left = info.uses_left;
+  view.redeemed = static_cast<std::uint32_t>(info.redeemed_by.size());
+  return view;
+}
+
+}  // namespace
+
+Task<Result<dht::TokenView>> AccessRegistryAdapter::add_token(net::Secret secret, dht::TokenTerms terms,
+                                                              Duration timeout) {
+  TokenTerms ours;
+  ours.uses = terms.uses;
+  ours.life = terms.lifetime;
+  CO_ASSIGN_OR_RETURN(JoinTokenInfo info, co_await registry_.add_token(secret, ours, timeout));
+  co_return view_of(info);
+}
+
+Task<Result<std::vector<dht::TokenView>>> AccessRegistryAdapter::tokens() {
+  CO_ASSIGN_OR_RETURN(std::vector<JoinTokenInfo> all, co_await registry_.tokens(kAdapterTimeout));
+  std::vector<dht::TokenView> views;
+  for (const JoinTokenInfo& info : all) views.push_back(view_of(info));
+  co_return views;
+}
+
+Task<Status> AccessRegistryAdapter::revoke_token(std::string id) {
+  co_return co_await registry_.revoke_token(std::move(id), kAdapterTimeout);
+}
+
+Task<Result<net::Secret>> AccessRegistryAdapter::find_token(std::string id) {
+  co_return co_await registry_.find_token(std::move(id), kAdapterTimeout);
+}
+
+Task<Status> AccessRegistryAdapter::redeem_token(std::string id, NodeId joiner) {
+  co_return co_await registry_.redeem(std::move(id), joiner, kAdapterTimeout);
+}
+
+Result<net::AccessKey> AccessRegistryAdapter::recall(const std::string& id) const {
+  // The replica also shows whether the key was revoked.
+  Result<net::AccessKey> found(Code::not_leader);
+  if (read_locally_) found = AccessRegistry::find_key_locally(id, read_locally_);
+  if (found.ok() || found.is(Code::not_found)) return found;
+  if (auto key = known_.find(id)) return std::move(*key);
+  return found;
+}
+
+void AccessRegistryAdapter::set_recovery_key(const net::Secret& secret) {
+  recovery_key_id_ = AccessKeyText::id_of(secret);
+  recovery_key_.secret = secret;
+  recovery_key_.unconfirmed = true;
+  recovery_key_.rights = std::make_shared<const Rights>(Rights::everything().rules(), "recovery");
+}
+
+Task<Result<net::AccessKey>> AccessRegistryAdapter::find_access_key(std::string id) {
+  if (!id.empty() && id == recovery_key_id_) co_return recovery_key_;
+  auto found = co_await registry_.find_key(id, kKeyTimeout);
+  const bool unreadable = !found.ok() && !found.is(Code::not_found) && !found.is(Code::cancelled);
+  if (unreadable) {
+    auto recalled = recall(id);
+    if (recalled.ok()) co_return recalled;
+    found = co_await registry_.find_key(id, kAdapterTimeout - kKeyTimeout);
+  }
+  if (found.ok()) known_.remember(id, *found);
+  if (found.is(Code::not_found)) known_.forget(id);
+  co_return found;
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,149 @@
+#include "node/model/access/chunk_tokens.h"
+
+#include <algorithm>
+
+#include "base/endian.h"
+#include "base/hash.h"
+#include "chunker/form.h"
+#include "node/model/access/rights.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// A seal begins with the size (3 bytes) and the scope (1) of its terms. The rest is a MAC.
+constexpr unsigned kScopeShift = 24;
+static_assert(kChunkSizeMax < 1 << kScopeShift);
+
+net::TokenSeal seal_of(const Id& id, ChunkTerms terms, std::uint8_t level, std::int64_t expires,
+                       const std::string& access_key, const Id& key) {
+  const std::uint32_t packed = std::uint32_t(terms.scope) << kScopeShift | terms.plain_size;
+  ByteVector message;
+  Encoder encoder(message);
+  encoder(id, packed, level, expires, access_key);
+  const Id mac = hmac_sha256(key.bytes, message);
+  net::TokenSeal seal{};
+  store_le(seal.data(), packed);
+  std::copy_n(mac.bytes.begin(), seal.size() - sizeof packed, seal.begin() + sizeof packed);
+  return seal;
+}
+
+ChunkTerms terms_if_whole(const chunker::Extent& extent) {
+  const bool raw = !extent.compressed && !extent.sealed;
+  const bool part = extent.chunk_offset > 0 || (raw && chunker::kHeaderSize + extent.length != extent.stored_size);
+  if (part) return ChunkTerms{TokenScope::none, 0};
+  return ChunkTerms{TokenScope::whole, raw ? 0 : static_cast<std::uint32_t>(extent.length)};
+}
+
+}  // namespace
+
+ChunkTerms ChunkTerms::of(const net::ChunkToken& token) {
+  const auto packed = load_le<std::uint32_t>(token.seal.data());
+  return ChunkTerms{static_cast<TokenScope>(packed >> kScopeShift), packed % (1u << kScopeShift)};
+}
+
+Id ChunkTokenSealer::key_of(ByteView secret) { return hmac_sha256(secret, as_bytes("vortex chunk token 2")); }
+
+std::int64_t ChunkTokenSealer::expiry() const {
+  return (clock_.wall_now() + kChunkTokenLife).time_since_epoch().count();
+}
+
+net::ChunkTokens ChunkTokenSealer::issue(const chunker::Manifest& manifest, const std::string& access_key) const {
+  std::vector<Grant> grants;
+  for (const chunker::Record& record : manifest.records) grant(grants, manifest.level, record, TokenScope::all);
+  return sign(manifest.level, expiry(), grants, access_key);
+}
+
+net::ChunkTokens ChunkTokenSealer::issue(const FileLayout& layout, const std::string& access_key) const {
+  const std::uint8_t level = layout.manifest.level;
+  std::vector<Grant> grants;
+  std::uint64_t offset = 0;
+  for (const chunker::Record& record : layout.manifest.records) {
+    const std::uint64_t length = chunker::record_length(level, record);
+    // Only the index of a write log tells what it has replaced.
+    const bool replaced = layout.log || layout.is_patched(offset, length);
+    grant(grants, level, record, replaced ? TokenScope::none : TokenScope::whole);
+    offset += length;
+  }
+  grants.push_back(Grant{FileLayout::id_of(encode(layout)), ChunkTerms{TokenScope::layout, 0}});
+  return sign(level, expiry(), grants, access_key);
+}
+
+net::ChunkTokens ChunkTokenSealer::extend(const net::ChunkToken& node, const std::vector<chunker::Record>& records,
+                                          const std::string& access_key) const {
+  CHECK(node.level > 0);
+  const auto level = static_cast<std::uint8_t>(node.level - 1);
+  std::vector<Grant> grants;
+  for (const chunker::Record& record : records) grant(grants, level, record, ChunkTerms::of(node).scope);
+  return sign(level, node.expires, grants, access_key);
+}
+
+void ChunkTokenSealer::grant(std::vector<Grant>& grants, std::uint8_t level, const chunker::Record& record,
+                             TokenScope scope) {
+  Grant next{Id(), ChunkTerms{scope, 0}};
+  if (level > 0) {
+    next.id = chunker::decode_reference(record)->node;
+  } else {
+    const chunker::Extent extent = *chunker::decode_extent(record);
+    if (extent.is_hole()) return;
+    next.id = extent.chunk;
+    if (scope == TokenScope::whole) next.terms = terms_if_whole(extent);
+  }
+  if (grants.empty() || grants.back().id != next.id) grants.push_back(next);
+}
+
+net::ChunkTokens ChunkTokenSealer::sign(std::uint8_t level, std::int64_t expires, const std::vector<Grant>& grants,
+                                        const std::string& access_key) const {
+  net::ChunkTokens tokens;
+  const std::vector<Id> keys = keys_();
+  if (keys.empty()) return tokens;
+  tokens.level = level;
+  tokens.expires = expires;
+  for (const Grant& granted : grants) {
+    net::ChunkTokens::Sealed& sealed = tokens.chunks.emplace_back();
+    sealed.chunk = granted.id;
+    sealed.seal = seal_of(granted.id, granted.terms, level, expires, access_key, keys.front());
+  }
+  return tokens;
+}
+
+bool ChunkTokenSealer::valid(const ChunkId& chunk, const net::ChunkToken& token, const std::string& access_key) const {
+  return ChunkTerms::of(token).scope != TokenScope::layout && is_signed(chunk, token, access_key);
+}
+
+// A client can store any layout as a file, and gets a token with the same id for its chunk.
+bool ChunkTokenSealer::valid_for_layout(ByteView encoded, const net::ChunkToken& token,
+                                        const std::string& access_key) const {
+  return ChunkTerms::of(token).scope == TokenScope::layout && is_signed(FileLayout::id_of(encoded), token, access_key);
+}
+
+bool ChunkTokenSealer::is_signed(const Id& id, const net::ChunkToken& token, const std::string& access_key) const {
+  if (clock_.wall_now().time_since_epoch().count() >= token.expires) return false;
+  const ChunkTerms terms = ChunkTerms::of(token);
+  auto fits = [&](const Id& key) {
+    return equal_constant_time(seal_of(id, terms, token.level, token.expires, access_key, key), token.seal);
+  };
+  return std::ranges::any_of(keys_(), fits);
+}
+
+Error only_part_readable() {
+  return Error(Code::permission_denied, "permission denied: only a part of the chunk belongs to the file");
+}
+
+Status check_plain_size(const ChunkTerms& terms, ByteView stored) {
+  const auto header = chunker::decode_header(stored);
+  if (!header.ok()) return header.error();
+  return header->plain_size == terms.plain_size ? Status() : Status(only_part_readable());
+}
+
+bool needs_tokens(const net::PeerInfo& peer) {
+  return peer.role != net::Role::member && !(peer.rights && peer.rights->administrator());
+}
+
+bool reads_everything(const net::PeerInfo& peer) {
+  if (peer.role == net::Role::member) return true;
+  const auto* rights = dynamic_cast<const Rights*>(peer.rights.get());
+  return rights && rights->allow(Permission::read, "/");
+}
+
+}  // namespace vnetfs::node

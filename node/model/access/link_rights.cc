@@ -1,0 +1,108 @@
+#include "node/model/access/link_rights.h"
+
+#include <algorithm>
+
+#include "base/limits.h"
+#include "node/model/schema/object_names.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// Rules that do not fit are left out, which only restricts the link further.
+constexpr std::size_t kLinkRightsBytesMax = 2 * kPathMax;
+
+// Appends the rules of `from`, as far as `limit` permits the same.
+void add_common_rules(const Rights& from, const Rights& limit, std::vector<AccessRule>& common) {
+  for (const AccessRule& rule : from.rules()) {
+    AccessRule both;
+    both.prefix = rule.prefix;
+    for (Permission permission : {Permission::read, Permission::write})
+      if (limit.allow(permission, rule.prefix)) both.permissions |= static_cast<std::uint8_t>(permission);
+    both.permissions &= rule.permissions;
+    if (both.permissions != 0 && std::ranges::find(common, both) == common.end()) common.push_back(std::move(both));
+  }
+}
+
+Rights common_rights(const Rights& one, const Rights& other) {
+  std::vector<AccessRule> common;
+  add_common_rules(one, other, common);
+  add_common_rules(other, one, common);
+  common.resize(std::min(common.size(), kAccessRulesMax));
+  return Rights(std::move(common));
+}
+
+// Clients choose the attributes of new entries, so there may be several with this name.
+Rights link_rights_in(const std::vector<Xattr>& xattrs, Rights limit) {
+  for (const Xattr& xattr : xattrs)
+    if (xattr.name == kLinkRightsAttribute) limit = common_rights(limit, decode_link_rights(xattr.value));
+  return limit;
+}
+
+bool restricts_nothing(const Rights& rights) {
+  return rights.allow(Permission::read, "/") && rights.allow(Permission::write, "/");
+}
+
+}  // namespace
+
+Rights decode_link_rights(ByteView value) {
+  std::vector<AccessRule> rules;
+  for (std::string_view text = as_text(value); !text.empty() && rules.size() < kAccessRulesMax;) {
+    const std::size_t end = std::min(text.find('\0'), text.size());
+    if (auto rule = parse_access_rule(text.substr(0, end)); rule.ok()) rules.push_back(std::move(*rule));
+    text.remove_prefix(std::min(end + 1, text.size()));
+  }
+  return Rights(std::move(rules));
+}
+
+void narrow_link_rights(std::vector<Xattr>& xattrs, const Rights& rights) {
+  if (restricts_nothing(rights)) return;
+  const Rights common = link_rights_in(xattrs, common_rights(rights, rights));
+  std::string text;
+  for (const AccessRule& rule : common.rules()) {
+    const std::string one = to_string(rule) + '\0';
+    if (text.size() + one.size() <= kLinkRightsBytesMax) text += one;
+  }
+  Xattr narrowed;
+  narrowed.name = kLinkRightsAttribute;
+  narrowed.value = to_vector(as_bytes(text));
+  std::erase_if(xattrs, [](const Xattr& xattr) { return xattr.name == kLinkRightsAttribute; });
+  const auto later = std::ranges::find_if(xattrs, [](const Xattr& xattr) { return xattr.name > kLinkRightsAttribute; });
+  xattrs.insert(later, std::move(narrowed));
+}
+
+void LinkRights::add(const Path& path, const Attributes& attributes) {
+  if (std::ranges::find(attributes.xattrs, kLinkRightsAttribute, &Xattr::name) == attributes.xattrs.end()) return;
+  restrictions_.push_back(Restriction{path.to_string(), link_rights_in(attributes.xattrs, Rights::everything())});
+}
+
+Status LinkRights::follow(const Path& link, const Attributes& attributes, const LinkTarget& target) {
+  // A public bucket does not publish its noncurrent versions, and S3 must not store them elsewhere.
+  if (std::ranges::count(link.names, kVersionsDirectory) + std::ranges::count(target.names, kVersionsDirectory) > 0)
+    return Error(Code::invalid_path, "a symbolic link leads to or from the noncurrent versions of a bucket");
+  add(link, attributes);
+  return Status();
+}
+
+void LinkRights::leave(const Path& directory, const Attributes& attributes) { add(directory, attributes); }
+
+bool LinkRights::may_enter(const Path& path) const {
+  const std::string text = path.to_string();
+  return std::ranges::all_of(restrictions_, [&](const Restriction& one) { return one.rights.allow_traversal(text); });
+}
+
+bool LinkRights::permit(Permission permission, const Path& target) const {
+  const std::string text = target.to_string();
+  return std::ranges::all_of(restrictions_, [&](const Restriction& one) {
+    if (!one.rights.allow(permission, text)) return false;
+    // What is stored or moved through the link must not end up where the key can read it, unless it could before.
+    return permission == Permission::read || (!one.rights.reveal(one.path, text) && !one.rights.reveal(text, one.path));
+  });
+}
+
+Error LinkRights::denied(const Path& requested) {
+  return Error(Code::permission_denied, "permission denied: a symbolic link in " + requested.to_string() +
+                                            " leads beyond the rights of the access key that created or moved it");
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,67 @@
+// Options of every change to the namespace: conditions, a deadline, and an operation id.
+#pragma once
+
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "base/time.h"
+#include "node/model/schema/inode.h"
+
+namespace vnetfs::node {
+
+// Conditions on the file to be changed. If they do not hold, the change fails with `precondition_failed`, or with
+// `exists` if the file must be absent.
+struct Precondition {
+  bool absent = false;
+  std::optional<std::uint64_t> version;
+  std::optional<chunker::Etag> etag;
+  std::optional<Id> inode;      // `not_found` when the name belongs to another file
+  std::optional<Id> lock_hold;  // `expired` unless this hold of locks on the file exists (LockHold)
+
+  Precondition() {}
+  bool any() const { return absent || version || etag || inode || lock_hold; }
+};
+
+// Fails with `exists` or `precondition_failed` when the inode violates the conditions.
+Status check(const Precondition& only_if, const Inode& inode);
+
+struct Change {
+  Duration timeout = seconds(10);
+  Precondition only_if;
+  // An operation with an id is executed once, however often it is requested, and an unknown outcome is resolved within
+  // the timeout. Without an id it is reported as unknown.
+  std::optional<OperationId> operation;
+  // Earlier operations in the same directory whose outcome the caller knows: their records can be removed.
+  std::vector<OperationId> settled;
+  // A retry: also looks for the operation where the name was kept before its directory part was split.
+  bool is_retry = false;
+  // A client session that has the removed or replaced file open: if this was its last name, the file stays until the
+  // session releases it.
+  std::optional<Id> kept_for;
+  // Of keep_open(): it fails if its client has cancelled this attempt (node/model/schema/attempt.h).
+  std::optional<Id> attempt;
+
+  Change() {}
+};
+// Records of operations are removed after this time, measured by the leader of their partition.
+inline constexpr Duration kOperationsKept = std::chrono::minutes(15);
+
+// Only the fields that are set are changed.
+struct AttributeChange {
+  std::optional<std::uint32_t> mode, uid, gid;
+  std::optional<FileTime> accessed, modified;
+  std::vector<Xattr> xattrs;             // to be set
+  std::vector<std::string> xattrs_gone;  // to be removed; `not_found` when one does not exist
+  bool xattrs_new = false;               // `exists` when one of `xattrs` already exists
+  bool xattrs_there = false;             // `not_found` when one of `xattrs` does not exist
+  std::optional<FilePolicy> policy;      // of directories
+
+  AttributeChange() {}
+  VORTEX_FIELDS(mode, uid, gid, accessed, modified, xattrs, xattrs_gone, xattrs_new, xattrs_there, policy)
+};
+
+// Applies the mode, owner, group, access time and modification time of a change: the parts that cannot fail.
+void set_mode_owner_and_times(Attributes& attributes, const AttributeChange& change);
+
+}  // namespace vnetfs::node

@@ -1,0 +1,18 @@
+#include "node/model/protocol/chunk_holders.h"
+
+namespace vnetfs::node {
+
+Task<Result<HeldBytes>> ChunkHolders::get_part(NodeId, ByteVector, std::uint64_t, std::uint64_t, Duration) {
+  co_return Code::unsupported;
+}
+
+Task<Result<Receipt>> prove(ChunkHolders& holders, NodeId node, ChunkId chunk, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Receipt found, co_await holders.touch(node, chunk, timeout));
+  if (!found.checked) co_return Error(Code::permission_denied, "the holder has not verified its copy");
+  std::vector<Receipt> staged(1, std::move(found));
+  CO_ASSIGN_OR_RETURN(std::vector<Receipt> durable, co_await holders.sync(node, std::move(staged), timeout));
+  if (durable.size() != 1) co_return Error(Code::internal, "the holder returned a wrong number of receipts");
+  co_return std::move(durable.front());
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,51 @@
+// Access to the nodes that hold chunks. Implemented over the network, and by tests.
+#pragma once
+
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/task.h"
+#include "base/time.h"
+#include "node/model/protocol/token_cache.h"
+#include "node/model/schema/receipt.h"
+
+namespace vnetfs::node {
+
+struct HeldBytes {
+  Buffer bytes;
+  std::uint32_t length = 0;  // of the whole copy
+  std::uint16_t form = 0;    // of this copy, which may differ from other copies
+  CopyNumber number;
+};
+
+class ChunkHolders {
+ public:
+  virtual ~ChunkHolders() = default;
+  // The chunk's owners by the ring, preferred ones first. Fewer than `count` when there are fewer nodes.
+  virtual std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) = 0;
+
+  // Receipts for staged copies. touch() fails with `not_found` when the node does not have the bytes; they must be put
+  // then.
+  virtual Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,
+                                    Duration timeout) = 0;
+  virtual Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) = 0;
+  // Makes staged copies durable and returns durable receipts. `stale` when the node has restarted since it issued one
+  // of the receipts.
+  virtual Task<Result<std::vector<Receipt>>> sync(NodeId node, std::vector<Receipt> staged, Duration timeout) = 0;
+  // Reads a range of the stored form, truncated at its end.
+  virtual Task<Result<HeldBytes>> get(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
+                                      Duration timeout) = 0;
+  // The tokens that get() needs; null on members, which need none. Without a valid one, get() fails with `expired` or
+  // `permission_denied`.
+  virtual TokenCache* tokens() { return nullptr; }
+  // For clients with tokens: has a member read a range of one extent of the file with this encoded FileLayout.
+  virtual Task<Result<HeldBytes>> get_part(NodeId node, ByteVector layout, std::uint64_t offset, std::uint64_t length,
+                                           Duration timeout);
+  // Reads the whole copy for replication, with lower priority than the node's clients.
+  virtual Task<Result<HeldBytes>> get_to_copy(NodeId node, ChunkId chunk, Duration timeout) = 0;
+};
+
+// Has the holder verify its copy against the chunk id and make it durable.
+Task<Result<Receipt>> prove(ChunkHolders& holders, NodeId node, ChunkId chunk, Duration timeout);
+
+}  // namespace vnetfs::node

@@ -1,0 +1,75 @@
+// The metadata operations that storing and fetching files need: names, uploads and chunk records. Implemented over the
+// network (node/client/remote/) and, on a member itself, directly (node/server/service/).
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "node/model/protocol/change.h"
+#include "node/model/protocol/edit_order.h"
+#include "node/model/schema/chunk_record.h"
+
+namespace vnetfs::node {
+
+struct OpenedFile {
+  Inode inode;
+  std::optional<ByteVector> content;  // of a small file, or the encoded patches of a file in chunks
+  // The path or handle by which it was opened, and can be opened again when its tokens are not valid any more.
+  std::string path;
+};
+
+struct OpenedUpload {
+  UploadKey upload;
+  FilePolicy policy;
+  std::uint8_t copies_min =
+      1;  // copies that must be durable: as the policy says, or one on every node if there are fewer nodes
+  VORTEX_FIELDS(upload, policy, copies_min)
+};
+
+struct CommitOrder {
+  UploadKey upload;
+  chunker::Manifest manifest;
+  bool keeps_uploads =
+      false;              // an edit: the existing uploads stay, and the change names the ETag of the edited content
+  Attributes attributes;  // used if the file is new
+
+  CommitOrder() {}
+};
+
+// What reading chunks needs.
+class ChunkLocator {
+ public:
+  virtual ~ChunkLocator() = default;
+  virtual Task<Result<OpenedFile>> open(std::string path, Duration timeout) = 0;
+  // Opens the file again to renew its tokens. If the token for this chunk was refused, the member that refused it
+  // issues the new ones.
+  virtual Task<Result<OpenedFile>> open_again(std::string path, ChunkId, Duration timeout) {
+    return open(std::move(path), timeout);
+  }
+  // One result for each chunk; nothing for a chunk without a record.
+  virtual Task<Result<std::vector<std::optional<ChunkRecord>>>> find_chunks(std::vector<ChunkId> chunks,
+                                                                            Duration timeout) = 0;
+};
+
+inline constexpr std::size_t kReferredAtOnce = 256;
+
+class MetadataClient : public ChunkLocator {
+ public:
+  // `too_large` when the directory's policy does not allow inline content of this size.
+  virtual Task<Result<Inode>> store_small(std::string path, ByteVector content, Attributes attributes,
+                                          Change change) = 0;
+  // `replicas`: copies of each chunk, 0 for the directory's policy. `too_few_nodes` when the cluster has fewer nodes.
+  virtual Task<Result<OpenedUpload>> open_upload(std::string path, std::uint8_t replicas, Duration timeout) = 0;
+  virtual Task<Status> renew_upload(UploadKey upload, Duration timeout) = 0;
+  virtual Task<Status> add_copies(UploadKey upload, std::vector<StoredCopies> copies, Duration timeout) = 0;
+  // Adds up to kReferredAtOnce chunks of files that were opened recently to the upload, without sending them. `expired`
+  // or `not_found` when a file must be opened again.
+  virtual Task<Status> refer(UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) = 0;
+  virtual Task<Result<Inode>> commit(std::string path, CommitOrder order, Change change) = 0;
+  // Changes a part of the file. Concurrent changes do not make it fail.
+  virtual Task<Result<Inode>> edit(std::string path, EditOrder order, Change change) = 0;
+  virtual Task<Status> abort_upload(UploadKey upload, Duration timeout) = 0;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,103 @@
+// Chunk records (which nodes hold a chunk) and references (which files and uploads need it), with the rules by which
+// they change. Pure values.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "node/model/schema/receipt.h"
+#include "node/model/schema/upload.h"
+
+namespace vnetfs::node {
+
+struct Holder {
+  NodeId node;
+  CopyNumber copy;         // the latest copy known to be durable there
+  std::uint8_t shard = 0;  // of an erasure-coded chunk
+  bool operator==(const Holder&) const = default;
+  VORTEX_FIELDS(node, copy, shard)
+};
+
+// The node's copies up to this number are being erased and do not count. Later copies are not affected.
+struct Drop {
+  NodeId node;
+  CopyNumber up_to;
+  bool erased = false;  // erased; the drop stays while a receipt for one of these copies may still arrive
+  bool operator==(const Drop&) const = default;
+  VORTEX_FIELDS(node, up_to, erased)
+};
+
+inline constexpr std::size_t kHoldersMax = 64;
+
+// Flags of a copy's stored form. Copies of one chunk may differ in form, since the chunk id is the hash of the content.
+inline constexpr std::uint16_t kFormCompressed = 1, kFormSealed = 2;
+std::uint16_t form_of(const chunker::ChunkHeader& header);
+
+struct ChunkRecord {
+  static constexpr std::uint8_t kFormat = 1;
+  std::uint32_t stored_size = 0;
+  std::uint16_t form = 0;
+  chunker::CodePolicy code;
+  std::uint8_t replicas = 3;        // the highest number that any reference asks for
+  bool checked = false;             // every holder has verified its copy against the chunk id
+  Id stored_by;                     // while not `checked`, only files stored with this access key may share the chunk
+  FileTime unreferenced_since = 0;  // when the last reference went; 0 while there are references
+  std::vector<Holder> holders;      // by node
+  std::vector<Drop> drops;          // by node
+  VORTEX_FIELDS(stored_size, form, code, replicas, checked, stored_by, unreferenced_since, holders, drops)
+};
+
+// Key: (chunk, upload). A chunk is kept as long as it has a reference, confirmed or not.
+struct Reference {
+  static constexpr std::uint8_t kFormat = 2;
+  static constexpr std::size_t kAddedBytes = 8;
+  UploadKey upload;
+  bool confirmed = false;  // the upload is committed; otherwise the upload record decides
+  Id inode;                // of the file, once confirmed
+  std::uint8_t replicas = 3;
+  // Since format 2: the beginning of the hash of the access key that stored the chunk, or referred to it with the
+  // permission to read it; 0 if a member did.
+  std::uint64_t stored_by = 0;
+  VORTEX_FIELDS(upload, confirmed, inode, replicas, stored_by)
+};
+
+// The copies that a store has made of one chunk.
+struct StoredCopies {
+  ChunkId chunk;
+  std::uint32_t stored_size = 0;
+  std::uint16_t form = 0;
+  chunker::CodePolicy code;
+  std::uint8_t replicas = 3;
+  Id stored_by;
+  std::vector<Receipt> receipts;  // durable copies; the seals have been verified
+  // Stored by a member for a change of a file, from content that the client may not know. Not part of messages.
+  bool by_member = false;
+  VORTEX_FIELDS(chunk, stored_size, form, code, replicas, stored_by, receipts)
+};
+
+// Adds these copies to the record; an unreferenced chunk becomes referenced again. Errors: `too_few_nodes` when fewer
+// than `copies_min` receipts count (a copy that a drop may erase does not count); `permission_denied` when the chunk
+// cannot be shared with this access key until every copy has been verified.
+Result<ChunkRecord> with_copies(std::optional<ChunkRecord> before, const StoredCopies& stored, std::size_t copies_min);
+// Adds a durable copy. False when a drop under way may erase it.
+bool add_copy(ChunkRecord& record, const Receipt& receipt);
+// Removes the node as a holder of copies up to this number. False when it is not recorded as a holder, or with a newer
+// copy.
+bool remove_copy(ChunkRecord& record, const NodeId& node, const CopyNumber& up_to);
+// Removes a node that has left the cluster. False when the record does not name it.
+bool forget_node(ChunkRecord& record, const NodeId& node);
+// Starts a drop of orphaned copies, on a node that is not recorded as a holder. False when nothing changes.
+bool begin_orphan_drop(ChunkRecord& record, const NodeId& node, const CopyNumber& up_to);
+// Turns a holder into a drop of its recorded copy.
+bool begin_drop(ChunkRecord& record, const NodeId& node);
+// Removes the drop, after the copies were erased.
+bool end_drop(ChunkRecord& record, const NodeId& node, const CopyNumber& up_to);
+// Marks the drop as erased but keeps it: used while the chunk has no holders. False when nothing changes.
+bool note_erased(ChunkRecord& record, const Drop& drop);
+// True when a drop has copies that are not erased yet.
+bool to_erase(const ChunkRecord& record);
+const Holder* holder_of(const ChunkRecord& record, const NodeId& node);
+
+}  // namespace vnetfs::node

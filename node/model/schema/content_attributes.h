@@ -1,0 +1,60 @@
+// Extended attributes that describe the content of a file, and are valid for no other one: its ETag, checksum and parts
+// for S3, and the metadata of the client that stored it, such as an MD5 or the time of the original.
+//
+// The node removes them when the content changes. But programs copy attributes from one file to another, as editors do
+// when they save; so the first attribute names the inner ETag of the content that all of them describe.
+#pragma once
+
+#include <algorithm>
+
+#include "node/model/schema/xattrs.h"
+
+namespace vnetfs::node {
+
+// The inner ETag, a space, and the ETag for S3. Empty if the content has changed since it was described.
+inline constexpr std::string_view kEtagAttribute = "user.s3.etag";
+inline constexpr std::string_view kChecksumAttribute = "user.s3.checksum", kPartsAttribute = "user.s3.parts";
+// In place of the inner ETag, which depends on the division into chunks: the content that is stored with the attribute.
+inline constexpr std::string_view kAccompanyingContent = "*";
+
+inline bool describes_content(const Xattr& xattr) {
+  return xattr.name == kEtagAttribute || xattr.name == kChecksumAttribute || xattr.name == kPartsAttribute ||
+         xattr.name.starts_with("user.s3.x-amz-meta-");
+}
+
+inline void forget_description(std::vector<Xattr>& xattrs) {
+  std::erase_if(xattrs, [](const Xattr& xattr) { return describes_content(xattr) && xattr.name != kEtagAttribute; });
+  const auto etag = std::ranges::find(xattrs, kEtagAttribute, &Xattr::name);
+  if (etag != xattrs.end()) etag->value.clear();
+}
+
+// A description of the content `from` now names the content `to`. One of any other content than these is forgotten.
+inline void move_description(std::vector<Xattr>& xattrs, std::string_view from, std::string_view to) {
+  const auto etag = std::ranges::find(xattrs, kEtagAttribute, &Xattr::name);
+  if (etag == xattrs.end() || etag->value.empty()) return;
+  const std::string_view text = as_text(etag->value), named = text.substr(0, text.find(' '));
+  if (named != from && named != to) return forget_description(xattrs);
+  etag->value = to_vector(as_bytes(std::string(to).append(text.substr(named.size()))));
+}
+
+// The attributes without those that describe another content.
+inline std::vector<Xattr> valid_xattrs(const Inode& file) {
+  std::vector<Xattr> xattrs = file.attributes.xattrs;
+  const std::string content = to_hex(file.etag);
+  move_description(xattrs, content, content);
+  return xattrs;
+}
+
+// The attributes to store with a copy of the content.
+inline std::vector<Xattr> xattrs_for_copy(const Inode& file) {
+  std::vector<Xattr> xattrs = valid_xattrs(file);
+  move_description(xattrs, to_hex(file.etag), kAccompanyingContent);
+  return xattrs;
+}
+
+// For a file that has just got its content.
+inline void attach_description(Inode& file) {
+  move_description(file.attributes.xattrs, kAccompanyingContent, to_hex(file.etag));
+}
+
+}  // namespace vnetfs::node

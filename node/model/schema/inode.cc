@@ -1,0 +1,52 @@
+#include "node/model/schema/inode.h"
+
+#include <utility>
+
+namespace vnetfs::node {
+
+namespace {
+
+Id root_directory() {
+  Id id;
+  id.bytes.back() = 1;
+  return id;
+}
+
+}  // namespace
+
+const Id kRootDirectory = root_directory();
+
+Entry entry_with(Inode inode) {
+  Entry entry = entry_of(EntryKind::inode, inode.id, inode.type);
+  entry.inode = std::move(inode);
+  return entry;
+}
+
+Entry entry_of(EntryKind kind, const Id& id, FileType type) {
+  Entry entry;
+  entry.kind = kind;
+  entry.id = id;
+  entry.type = type;
+  return entry;
+}
+
+Inode to_inode(DirectoryHeader header) {
+  Inode inode;
+  inode.id = header.id;
+  inode.type = FileType::directory;
+  inode.version = header.version;
+  inode.attributes = std::move(header.attributes);
+  inode.policy = std::move(header.policy);
+  return inode;
+}
+
+Result<Entry> decode_entry(ByteView bytes) {
+  ASSIGN_OR_RETURN(Entry entry, decode_record<Entry>(bytes));
+  bool whole = entry.inode.has_value() == (entry.kind == EntryKind::inode) &&
+               (entry.kind == EntryKind::directory) == (entry.type == FileType::directory) &&
+               (!entry.inode || (entry.inode->id == entry.id && entry.inode->type == entry.type));
+  if (!whole) return Error(Code::damaged, "a directory entry is inconsistent");
+  return entry;
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,197 @@
+// The records of directories: entries, inodes, directory headers and directory parts.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "chunker/manifest.h"
+#include "node/model/schema/policy.h"
+#include "node/model/schema/record_codec.h"
+
+namespace vnetfs::node {
+
+enum class FileType : std::uint8_t {
+  regular = 0,
+  directory = 1,
+  symlink = 2,
+  // Without content; they have a meaning only in mounts.
+  fifo = 3,
+  socket = 4,
+  character_device = 5,
+  block_device = 6,
+};
+constexpr FileType max_enum_value(FileType) { return FileType::block_device; }
+constexpr bool is_special(FileType type) { return type >= FileType::fifo; }
+
+// Nanoseconds since 1970.
+using FileTime = std::int64_t;
+
+struct Xattr {
+  std::string name;
+  ByteVector value;
+  bool operator==(const Xattr&) const = default;
+  VORTEX_FIELDS(name, value)
+};
+
+inline constexpr std::uint32_t kModeMask = 07777;
+inline constexpr std::uint32_t kLinksMax = 65'000;
+
+struct Attributes {
+  std::uint32_t mode = 0644;  // permission bits; enforced by mounts only
+  std::uint32_t uid = 0, gid = 0;
+  FileTime accessed = 0, modified = 0, changed = 0, born = 0;
+  std::vector<Xattr> xattrs;  // sorted by name
+  bool operator==(const Attributes&) const = default;
+  VORTEX_FIELDS(mode, uid, gid, accessed, modified, changed, born, xattrs)
+};
+
+// When an inode would refer to more uploads than this, all its chunks are referenced anew under a single one.
+inline constexpr std::size_t kUploadsMax = 64;
+
+struct Inode {
+  static constexpr std::uint8_t kFormat = 3;
+  static constexpr std::size_t kAddedBytes = 2;
+  Id id;  // random, never reused
+  FileType type = FileType::regular;
+  std::uint64_t version = 0;  // the version that users see: grows with every change, and differs between inodes
+  std::uint32_t links = 1;
+  Attributes attributes;
+  std::uint64_t size = 0;
+  chunker::Etag etag{};
+  std::string target;                         // of a symbolic link
+  std::optional<chunker::Manifest> manifest;  // none: the content, if any, is in a record of its own
+  std::vector<Id> uploads;           // whose references hold the manifest's chunks; each chunk has at least one
+  std::optional<FilePolicy> policy;  // of a directory: inherited by what is created in it
+  // Since format 2:
+  std::optional<std::uint64_t> device;  // number of a device file
+  // Since format 3:
+  bool patched = false;  // the content record has small changes (node/model/schema/patches.h) on top of the manifest
+
+  bool small() const { return type == FileType::regular && !manifest; }
+  // The file's content record is needed to read it. (An empty file has none.)
+  bool uses_content_record() const { return small() || patched; }
+  bool has_content_record() const { return patched || (small() && size > 0); }
+  VORTEX_FIELDS(id, type, version, links, attributes, size, etag, target, manifest, uploads, policy, device, patched)
+};
+
+enum class EntryKind : std::uint8_t {
+  inode = 0,      // a file with a single name; the entry contains the inode
+  linked = 1,     // a file that has or had several names; the inode is a record of its own
+  directory = 2,  // a directory; its header is a record of its own
+};
+constexpr EntryKind max_enum_value(EntryKind) { return EntryKind::directory; }
+
+// Key: (directory, name).
+struct Entry {
+  static constexpr std::uint8_t kFormat = 3;  // changes with the format of Inode
+  static constexpr std::size_t kAddedBytes = Inode::kAddedBytes;
+  EntryKind kind = EntryKind::inode;
+  Id id;
+  FileType type = FileType::regular;
+  std::optional<Inode> inode;
+  VORTEX_FIELDS(kind, id, type, inode)
+};
+// Makes an entry that contains the inode, and one that refers to an inode or a directory.
+Entry entry_with(Inode inode);
+Entry entry_of(EntryKind kind, const Id& id, FileType type);
+// Decodes an entry and checks that its fields are consistent.
+Result<Entry> decode_entry(ByteView bytes);
+
+// Exists as long as the directory. Its id is the directory's inode id.
+struct DirectoryHeader {
+  static constexpr std::uint8_t kFormat = 2;
+  static constexpr std::size_t kAddedBytes = 4;
+  Id id;
+  Id parent;                  // the root is its own parent
+  std::uint64_t version = 0;  // of its attributes
+  Attributes attributes;
+  std::optional<FilePolicy> policy;
+  std::string name;  // in the parent; since format 2, so it may be missing until the directory is renamed
+  VORTEX_FIELDS(id, parent, version, attributes, policy, name)
+};
+
+// The inode that clients see. Its modification time may have to be taken from the directory's parts.
+Inode to_inode(DirectoryHeader header);
+
+// A part of a directory: the entries whose name hash begins with `depth` bits equal to `prefix`.
+struct Part {
+  std::uint8_t depth = 0;  // 0: all entries
+  std::uint32_t prefix = 0;
+  auto operator<=>(const Part&) const = default;
+  VORTEX_FIELDS(depth, prefix)
+
+  Part child(std::uint32_t hash) const {
+    Part part;
+    part.depth = static_cast<std::uint8_t>(depth + 1);
+    part.prefix = hash >> (32 - part.depth);
+    return part;
+  }
+  Part child_of(int side) const {
+    Part part;
+    part.depth = static_cast<std::uint8_t>(depth + 1);
+    part.prefix = prefix << 1 | static_cast<std::uint32_t>(side);
+    return part;
+  }
+  Part parent() const {
+    Part part;
+    part.depth = static_cast<std::uint8_t>(depth - 1);
+    part.prefix = prefix >> 1;
+    return part;
+  }
+};
+// All parts of a directory are removed in one batch, which limits their number. Parts of the greatest depth are not
+// split.
+inline constexpr std::uint8_t kPartDepthMax = 9;
+
+// Exists while entries can be created in this part.
+struct PartHeader {
+  static constexpr std::uint8_t kFormat = 1;
+  Id directory;
+  Part part;
+  VORTEX_FIELDS(directory, part)
+};
+// Replaces the header when the part is split in two.
+struct PartFork {
+  static constexpr std::uint8_t kFormat = 1;
+  Id directory;
+  Part part;
+  bool moving = false;  // entries may still be here
+  VORTEX_FIELDS(directory, part, moving)
+};
+
+// When the entries of a part last changed.
+struct PartModified {
+  static constexpr std::uint8_t kFormat = 1;
+  FileTime at = 0;
+  VORTEX_FIELDS(at)
+};
+
+// The content of a small file, or the patches of a file in chunks, stored next to its inode.
+struct SmallContent {
+  static constexpr std::uint8_t kFormat = 1;
+  chunker::Etag etag{};
+  ByteVector bytes;
+  VORTEX_FIELDS(etag, bytes)
+};
+
+// Records that a client's operation was executed, so that a retry does not execute it again.
+using OperationId = std::array<std::uint8_t, 16>;
+struct OperationRecord {
+  static constexpr std::uint8_t kFormat = 2;
+  static constexpr std::size_t kAddedBytes = 8 + sizeof(chunker::Etag);
+  FileTime at = 0;
+  Id id;  // the inode that it created or changed, and its version then
+  std::uint64_t version = 0;
+  // Since format 2: the content of a file that it created or changed.
+  std::uint64_t size = 0;
+  chunker::Etag etag{};
+  VORTEX_FIELDS(at, id, version, size, etag)
+};
+
+// The root's id is the same in every cluster.
+extern const Id kRootDirectory;
+
+}  // namespace vnetfs::node

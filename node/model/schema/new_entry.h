@@ -1,0 +1,32 @@
+// An entry that a client has made under a write lease on its directory (docs/directory-leases.md).
+#pragma once
+
+#include <string>
+
+#include "node/model/schema/inode.h"
+
+namespace vnetfs::node {
+
+struct NewEntry {
+  std::string name;
+  std::uint64_t seed = 0;  // of its id
+  FileType type = FileType::regular;
+  Attributes attributes;
+  ByteVector content;        // of a small file, or the target of a symbolic link
+  std::uint64_t device = 0;  // of a device file
+  VORTEX_FIELDS(name, seed, type, attributes, content, device)
+};
+
+// Fails if no member would store it.
+Status validate(const NewEntry& entry);
+
+// Programs see the second 8 bytes of an id as the inode number, before the entry is stored. So these follow from the
+// seed and from a salt of the access key: a client cannot imitate the files of another key. The member draws the rest,
+// so that ids are unique and spread over hash tables whatever clients send.
+inline constexpr std::size_t kInodeNumberAt = 8;
+Id id_of(const NewEntry& entry, std::uint64_t salt, Id drawn);
+
+// Without id and version.
+Inode inode_of(const NewEntry& entry);
+
+}  // namespace vnetfs::node

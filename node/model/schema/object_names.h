@@ -1,0 +1,21 @@
+// The names of directories and attributes of the S3 gateway (node/gateway/README.md) that nodes and mounts observe.
+#pragma once
+
+#include <string_view>
+
+namespace vnetfs::node {
+
+// In any directory: the objects that cannot have their natural path in it, and the noncurrent versions of its objects.
+inline constexpr std::string_view kEscapedDirectory = ".vortex-keys", kVersionsDirectory = ".vortex-versions";
+
+// The place of a file among the versions of its key. A file that is renamed to another key loses it.
+inline constexpr std::string_view kVersionAttribute = "user.s3.version";
+// Of a directory that exists only because keys name it.
+inline constexpr std::string_view kImpliedAttribute = "user.s3.implied";
+// Of such a directory that has been mounted, and therefore outlives its last object.
+inline constexpr std::string_view kMountedAttribute = "system.vortex.mounted";
+// Among the attributes with which a file is stored; it is not kept. If the replaced file has other names, they keep the
+// old content.
+inline constexpr std::string_view kOnlyThisNameAttribute = "vortex.only-this-name";
+
+}  // namespace vnetfs::node

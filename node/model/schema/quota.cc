@@ -1,0 +1,63 @@
+#include "node/model/schema/quota.h"
+
+#include <algorithm>
+
+#include "base/units.h"
+#include "node/model/schema/inode.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::uint8_t kQuotaKind = 0x70, kQuotasChangedKind = 0x71;
+// Clients of all versions recognize the error by these words.
+constexpr std::string_view kQuotaExceeded = "quota exceeded: ";
+
+dht::Key key_among_quotas(std::uint8_t kind) {
+  dht::Key key;
+  key.partition_key = kRootDirectory;
+  key.name.push_back(kind);
+  return key;
+}
+
+}  // namespace
+
+TreeUsage operator+(const TreeUsage& a, const TreeUsage& b) {
+  return {a.bytes + std::min(b.bytes, kUnlimited - a.bytes), a.files + std::min(b.files, kUnlimited - a.files)};
+}
+
+TreeUsage operator-(const TreeUsage& a, const TreeUsage& b) {
+  return {a.bytes - std::min(a.bytes, b.bytes), a.files - std::min(a.files, b.files)};
+}
+
+bool exceeds(const TreeUsage& used, const TreeUsage& added, const TreeUsage& limit) {
+  const TreeUsage after = used + added;
+  return !added.empty() && (after.bytes > limit.bytes || (added.files > 0 && after.files > limit.files));
+}
+
+dht::Key quota_key(const Id& directory) {
+  dht::Key key = key_among_quotas(kQuotaKind);
+  for (const std::uint8_t byte : directory.bytes) key.name.push_back(byte);
+  return key;
+}
+
+std::optional<Id> directory_of_quota(const dht::Key& key) {
+  if (key.name.size() != 1 + Id::kSize || key.name.front() != kQuotaKind) return std::nullopt;
+  Id directory;
+  std::copy_n(key.name.begin() + 1, Id::kSize, directory.bytes.begin());
+  return directory;
+}
+
+dht::Key quotas_changed_key() { return key_among_quotas(kQuotasChangedKind); }
+
+Error quota_exceeded(const std::string& path, const TreeUsage& limit, bool bytes) {
+  const std::string amount =
+      bytes ? format_size(limit.bytes) : std::to_string(limit.files) + (limit.files == 1 ? " file" : " files");
+  return Error(Code::no_space, std::string(kQuotaExceeded) + path + " is limited to " + amount);
+}
+
+bool is_quota_exceeded(const Error& error) {
+  return error.is(Code::no_space) && error.message().find(kQuotaExceeded) != std::string_view::npos;
+}
+
+}  // namespace vnetfs::node

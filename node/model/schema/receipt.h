@@ -1,0 +1,47 @@
+// A holder's signed statement about its copy of a chunk. Clients pass receipts on and cannot forge or change them.
+#pragma once
+
+#include <array>
+#include <functional>
+#include <utility>
+#include <vector>
+
+#include "base/codec.h"
+#include "base/id.h"
+#include "node/server/disks/chunk_store.h"
+
+namespace vnetfs::node {
+
+struct Receipt {
+  NodeId node;
+  ChunkId chunk;
+  CopyNumber copy;
+  std::uint32_t length = 0;  // size of the stored form
+  std::uint16_t form = 0;
+  // The holder has verified the bytes against the chunk id. Otherwise the sender of the bytes vouches for them.
+  bool checked = false;
+  bool durable = false;  // otherwise staged: the receipt can be used to have the holder sync the copy
+  std::array<std::uint8_t, 16> seal{};
+  VORTEX_FIELDS(node, chunk, copy, length, form, checked, durable, seal)
+};
+
+// Signs receipts, and verifies them, with keys that only members know.
+class ReceiptSealer {
+ public:
+  // The current keys, newest first: the first signs, all of them verify. None while the node belongs to no cluster.
+  using Keys = std::function<std::vector<Id>()>;
+  explicit ReceiptSealer(Keys keys) : keys_(std::move(keys)) {}
+  // With a single key that never changes.
+  explicit ReceiptSealer(ByteView secret);
+  // Derives a key from the cluster secret.
+  static Id key_of(ByteView secret);
+
+  void seal(Receipt& receipt) const;
+  bool sealed(const Receipt& receipt) const;
+
+ private:
+  static std::array<std::uint8_t, 16> seal_of(const Receipt& receipt, const Id& key);
+  Keys keys_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,30 @@
+#include "node/model/schema/snapshot.h"
+
+#include <algorithm>
+
+namespace vnetfs::node {
+
+std::optional<SnapshotPath> snapshot_path_in(std::string_view path, std::size_t ignored) {
+  for (std::size_t slash = path.find('/', ignored); slash != std::string_view::npos;
+       slash = path.find('/', slash + 1)) {
+    std::string_view behind = path.substr(slash + 1);
+    if (!behind.starts_with(kSnapshotsName)) continue;
+    behind.remove_prefix(kSnapshotsName.size());
+    if (!behind.empty() && behind.front() != '/') continue;
+    SnapshotPath found;
+    found.directory = slash == 0 ? "/" : path.substr(0, slash);
+    behind.remove_prefix(std::min(behind.find_first_not_of('/'), behind.size()));
+    const std::size_t end = std::min(behind.find('/'), behind.size());
+    found.name = behind.substr(0, end);
+    found.rest = end == behind.size() ? "/" : behind.substr(end);
+    return found;
+  }
+  return std::nullopt;
+}
+
+Error snapshots_are_read_only() {
+  return Error(Code::unsupported,
+               "snapshots are read-only; 'vortex snapshot create' and 'vortex snapshot delete' create and delete them");
+}
+
+}  // namespace vnetfs::node

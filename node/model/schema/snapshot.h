@@ -1,0 +1,40 @@
+// Snapshots of directories, and the paths that lead to them: PATH/.snapshots/NAME.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/error.h"
+#include "node/model/schema/keys.h"
+
+namespace vnetfs::node {
+
+// Reserved in every directory.
+inline constexpr std::string_view kSnapshotsName = ".snapshots";
+
+// In the partition of the directory. As long as it exists, the directory cannot be removed, and the cluster keeps all
+// records of the moment.
+struct SnapshotRecord {
+  static constexpr std::uint8_t kFormat = 1;
+  dht::MomentId moment = 0;
+  FileTime created = 0;
+  std::optional<OperationId> operation;  // that created it
+  VORTEX_FIELDS(moment, created, operation)
+};
+
+inline dht::Key snapshot_key(const Id& directory, std::string_view name) {
+  return key_of(directory, RecordKind::snapshot, as_bytes(name));
+}
+
+struct SnapshotPath {
+  std::string directory;  // PATH; may begin with a handle
+  std::string name;       // empty for PATH/.snapshots itself
+  std::string rest;       // the path in the snapshot, which begins with a slash
+};
+// Nothing if no component is `.snapshots`. Ignores the first bytes, which may be a handle.
+std::optional<SnapshotPath> snapshot_path_in(std::string_view path, std::size_t ignored);
+// For changes in a snapshot, and for attempts to create or delete one like an ordinary directory.
+Error snapshots_are_read_only();
+
+}  // namespace vnetfs::node

@@ -1,0 +1,54 @@
+// Uploads and releases: the records that create and remove references to chunks. Deletion never relies on clocks alone:
+// committing and aborting an upload both change the upload record, so only one of them succeeds.
+#pragma once
+
+#include <vector>
+
+#include "node/model/schema/inode.h"
+
+namespace vnetfs::node {
+
+enum class UploadState : std::uint8_t {
+  open = 0,       // the writer may still commit it
+  committed = 1,  // the file has the new content; the references can be confirmed
+  aborted = 2,    // its references are garbage; so are pending references whose upload record is missing
+};
+constexpr UploadState max_enum_value(UploadState) { return UploadState::aborted; }
+
+// The key of an upload record: the partition key of the directory part in which it was opened, and a random id.
+struct UploadKey {
+  Id partition_key;
+  Id id;
+  bool operator==(const UploadKey&) const = default;
+  VORTEX_FIELDS(partition_key, id)
+};
+
+struct Upload {
+  static constexpr std::uint8_t kFormat = 2;
+  static constexpr std::size_t kAddedBytes = 1;
+  UploadState state = UploadState::open;
+  FileTime opened = 0, renewed = 0;
+  std::uint8_t replicas = 3,
+               copies_min = 1;  // copies wanted of its chunks, and copies required before a chunk counts as stored
+  Id stored_by;                 // hash of the access key, as in chunk records
+  // Set by the commit, for confirming the references: the file and its new content.
+  Id inode;
+  std::optional<chunker::Manifest> manifest;
+  // Since format 2: a part of the manifest is gone, so its references are confirmed when they are found.
+  bool scattered = false;
+  VORTEX_FIELDS(state, opened, renewed, replicas, copies_min, stored_by, inode, manifest, scattered)
+};
+
+// Written in the batch that replaces or removes content: the references of these uploads to the chunks of `manifest`
+// are to be removed, except to chunks that `kept` contains. Removed when that is done.
+struct Release {
+  static constexpr std::uint8_t kFormat = 1;
+  FileTime at = 0;
+  Id inode;
+  std::vector<Id> uploads;
+  chunker::Manifest manifest;
+  std::optional<chunker::Manifest> kept;
+  VORTEX_FIELDS(at, inode, uploads, manifest, kept)
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,19 @@
+// The limit for extended attributes, which are stored with the inode.
+#pragma once
+
+#include "node/model/schema/inode.h"
+
+namespace vnetfs::node {
+
+// Names, values and `kXattrOverhead` for each, as they are encoded. Linux allows values of 64 KiB. An inode must fit a
+// message of 128 KiB, and with its patches one of 256 KiB.
+inline constexpr std::size_t kXattrsBytesMax = 68 * kKiB, kXattrOverhead = 8;
+
+inline Status check_xattrs(const std::vector<Xattr>& xattrs) {
+  std::size_t bytes = 0;
+  for (const Xattr& xattr : xattrs) bytes += xattr.name.size() + xattr.value.size() + kXattrOverhead;
+  if (bytes <= kXattrsBytesMax) return {};
+  return Error(Code::too_large, "the extended attributes exceed " + std::to_string(kXattrsBytesMax) + " bytes");
+}
+
+}  // namespace vnetfs::node

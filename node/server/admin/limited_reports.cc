@@ -1,0 +1,95 @@
+#include "node/server/admin/limited_reports.h"
+
+#include <algorithm>
+#include <array>
+#include <string_view>
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::array<std::string_view, 5> kNodeEvents = {"disk", "health", "membership", "member", "restored"};
+// Whether disks are full is not among them, nor are the counters of HTTP, which reveal the sizes of files.
+constexpr std::array<std::string_view, 11> kNodeMetrics = {"vortex_dht_",
+                                                           "vortex_heartbeats_",
+                                                           "vortex_members_",
+                                                           "vortex_net_conn",
+                                                           "vortex_node_info",
+                                                           "vortex_raft_groups ",
+                                                           "vortex_raft_groups_damaged",
+                                                           "vortex_raft_groups_leaderless",
+                                                           "vortex_raft_groups_leading",
+                                                           "vortex_raft_groups_misplaced",
+                                                           "vortex_value_store_damaged"};
+
+void limit(net::WorkReport& work) {
+  const bool paused = work.paused;
+  work = net::WorkReport();
+  work.paused = paused;
+}
+
+}  // namespace
+
+void limit(net::ReportNodesResponse& response) {
+  for (net::NodeReport& node : response.nodes) {
+    node.used = node.chunks = node.chunks_damaged = node.metadata_bytes = 0;
+    node.disk_available = node.capacity;
+  }
+}
+
+void limit(net::ReportPartitionsResponse& response) {
+  for (net::PartitionReport& partition : response.partitions)
+    partition.applied = partition.lag = partition.records = partition.bytes = 0;
+}
+
+void limit(net::ReportMaintenanceResponse& response) {
+  for (net::MaintenanceReport& node : response.nodes) {
+    node.counts = net::ChunkCounts();
+    node.under_peak = 0;
+    limit(node.repair);
+    limit(node.rebalance);
+    node.scrub.values = node.scrub.bytes = node.scrub.damaged = 0;
+  }
+}
+
+void limit(net::ReportReplicationResponse& response) {
+  for (net::ReplicationReport& node : response.nodes) {
+    node.below_policy = node.unreadable = node.copies_wanted = 0;
+    node.chunks = node.degraded = net::FailureTolerance();
+    for (net::LeaderlessPartition& partition : node.leaderless) {
+      partition.applied = partition.records = 0;
+      partition.counted = false;
+      partition.counts = net::ChunkCounts();
+    }
+  }
+}
+
+void limit(net::ReportDisksResponse& response) {
+  for (net::DiskReport& disk : response.nodes) {
+    disk.available = disk.bytes_dead = disk.bytes_condemned = 0;
+    disk.nearly_full = disk.full = false;
+    disk.metadata = net::MetadataUsage();
+  }
+}
+
+std::string limited_metrics(std::string_view text) {
+  // Each metric begins with this and its name.
+  constexpr std::string_view kHelp = "# HELP ";
+  std::string shown;
+  while (!text.empty()) {
+    const std::size_t next = text.find(kHelp, 1);
+    const std::string_view metric = text.substr(0, next);
+    auto begins = [&metric, kHelp](std::string_view name) { return metric.substr(kHelp.size()).starts_with(name); };
+    if (metric.starts_with(kHelp) && std::ranges::any_of(kNodeMetrics, begins)) shown += metric;
+    text.remove_prefix(metric.size());
+  }
+  return shown;
+}
+
+void limit(net::ListEventsResponse& response) {
+  std::erase_if(response.events, [](const net::EventReport& event) {
+    return std::ranges::find(kNodeEvents, event.kind) == kNodeEvents.end();
+  });
+}
+
+}  // namespace vnetfs::node

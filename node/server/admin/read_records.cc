@@ -1,0 +1,83 @@
+// Returns raw records, for the consistency check in node/server/namespace/audit.h. Those that contain secrets are left
+// out.
+#include "net/messages/read_records.h"
+#include "net/typed_handlers.h"
+#include "node/model/access/access_registry.h"
+#include "node/server/admin/admin_service.h"
+#include "node/server/scan/led_records.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kBytesAtOnce = 512 * kKiB;
+constexpr std::size_t kRecordsAtOnce = 4096;
+
+// Values that are not in memory are read after the walk.
+struct Gathered {
+  net::ReadRecordsResponse response;
+  std::vector<std::size_t> elsewhere;  // indexes in the response of records without a value yet
+  std::size_t bytes = 0;
+};
+
+bool gather(Gathered& into, const dht::PackedRecord& record) {
+  dht::Key key = record.key().copy();
+  net::ReadRecordsResponse& response = into.response;
+  if (into.bytes >= kBytesAtOnce || response.records.size() == kRecordsAtOnce) {
+    response.more = true;
+    response.next_partition_key = key.partition_key;
+    response.next_name = std::move(key.name);
+    return false;
+  }
+  if (AccessRegistry::keeps(key.partition_key) || dht::DecisionStore::is_secret(key)) return true;
+  into.bytes += record.size() + key.name.size() + sizeof(Id);
+  net::ReadRecord& read = response.records.emplace_back();
+  read.partition_key = key.partition_key;
+  read.name = std::move(key.name);
+  if (record.in_file()) {
+    into.elsewhere.push_back(response.records.size() - 1);
+  } else {
+    read.value = to_vector(record.value());
+  }
+  return true;
+}
+
+}  // namespace
+
+Task<Result<net::ReadRecordsResponse>> AdminService::read_records(net::ReadRecordsRequest request, Duration timeout) {
+  Instant deadline = env_.now() + timeout;
+  HostRecords led(metadata_.host());
+  Gathered gathered;
+  dht::Key from;
+  from.partition_key = request.partition_key;
+  from.name = std::move(request.name);
+  auto visit = [&gathered](const dht::PackedRecord& record) { return gather(gathered, record); };
+  CO_RETURN_IF_ERROR(co_await walk_records(env_, led, request.partition, std::move(from), visit));
+  for (std::size_t index : gathered.elsewhere) {
+    net::ReadRecord& read = gathered.response.records[index];
+    dht::Key key;
+    key.partition_key = read.partition_key;
+    key.name = read.name;
+    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record,
+                        co_await metadata_.records().get(std::move(key), deadline - env_.now()));
+    // Records that were removed meanwhile are left out below.
+    if (record) read.value = std::move(record->value);
+  }
+  auto gone = [](const net::ReadRecord& read) { return read.value.empty(); };
+  std::erase_if(gathered.response.records, gone);
+  co_return std::move(gathered.response);
+}
+
+void AdminService::serve_read_records(net::Dispatcher& dispatcher) {
+  auto read = [](AdminService* self, net::RequestContext context,
+                 net::ReadRecordsRequest request) -> Task<Result<net::ReadRecordsResponse>> {
+    CO_RETURN_IF_ERROR(may_administer(context));
+    Duration left = context.deadline - self->env_.now();
+    co_return co_await self->read_records(std::move(request), left);
+  };
+  dispatcher.on<net::ReadRecords>([this, read](net::RequestContext context, net::ReadRecordsRequest request) {
+    return read(this, std::move(context), std::move(request));
+  });
+}
+
+}  // namespace vnetfs::node

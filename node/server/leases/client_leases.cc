@@ -1,0 +1,343 @@
+#include "node/server/leases/client_leases.h"
+
+#include <algorithm>
+
+#include "node/model/protocol/kept_directories.h"
+#include "node/server/service/response_memory.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kClientsMax = 1024;
+constexpr std::size_t kDirectoriesMax = 4096;                    // of one client
+constexpr std::size_t kAllDirectoriesMax = dht::kLeasesHeldMax;  // of all clients: each may need a lease of its own
+// A client that was silent for this time is forgotten when another one arrives.
+constexpr Duration kSilent = seconds(10);
+// A request of watch() is answered after this time, if nothing was recalled.
+constexpr Duration kWatchTime = milliseconds(400);
+// How long a client relies on a response. The leases of this node last longer, since they are extended early.
+constexpr Duration kReliedMax = milliseconds(1400);
+// A directory is recalled if its lease ends earlier: its leader does not extend it.
+constexpr Duration kLeftMin = milliseconds(600);
+static_assert(kReliedMax < dht::kLeaseTime && kLeftMin > kWatchTime);
+// After a client has delayed a change, its access key gets no further directories for this time. It doubles with each
+// delay until there was none for a while. Short at first: a machine that is switched off also causes a delay.
+constexpr Duration kDelayedPauseMin = seconds(2), kDelayedPauseMax = std::chrono::minutes(10);
+constexpr Duration kDelaysForgotten = std::chrono::minutes(10);
+// What confirmations take longer than kConfirmedSoon adds up, and counts as a delay when it reaches kLateMax.
+constexpr Duration kConfirmedSoon = milliseconds(50), kLateMax = seconds(1);
+constexpr Duration kAcquireTimeout = seconds(1);
+constexpr std::size_t kEntriesAtOnce = 1000;
+constexpr std::size_t kEntriesBytesMax = 640 * kKiB;  // one more entry always fits the response
+
+// An access key may use as much as it leaves to the others, as in net/load.h: a single one gets half.
+constexpr bool fits(std::size_t max, std::size_t all, std::size_t of_key) { return all < max && of_key < max - all; }
+
+// What only those need who read or change the file.
+ByteVector without_content(Inode inode) {
+  inode.manifest.reset();
+  inode.uploads.clear();
+  inode.policy.reset();
+  return encode_record(inode);
+}
+
+void add_entries(net::KeepDirectoryResponse& response, DetailedListing listing) {
+  std::size_t bytes = 0;
+  response.more = listing.more;
+  for (ListedInode& listed : listing.entries) {
+    net::KeptFile entry;
+    entry.name = std::move(listed.name);
+    entry.inode = without_content(std::move(listed.inode));
+    entry.covered = listed.in_entry;
+    bytes += entry.name.size() + entry.inode.size() + 64;
+    response.entries.push_back(std::move(entry));
+    if (bytes < kEntriesBytesMax) continue;
+    response.more = response.more || &listed != &listing.entries.back();
+    return;
+  }
+}
+
+}  // namespace
+
+ClientLeases::ClientLeases(FileService& files, dht::ReadLeases& leases)
+    : env_(files.env()),
+      files_(files),
+      leases_(leases),
+      clients_gauge_(env_.metrics().gauge("vortex_leases_clients", "Clients that keep directories through this node")) {
+  leases_.on_recall([this](std::vector<Id> directories) { return recall(std::move(directories)); });
+}
+
+void ClientLeases::serve(net::Dispatcher& dispatcher) {
+  auto on_watch = [](ClientLeases* self, net::RequestContext context,
+                     net::WatchLeasesRequest request) -> Task<Result<net::WatchLeasesResponse>> {
+    CO_ASSIGN_OR_RETURN(Caller caller, self->files_.caller_of(context));
+    co_return co_await self->watch(std::move(caller), std::move(request));
+  };
+  dispatcher.on<net::WatchLeases>([this, on_watch](net::RequestContext context, net::WatchLeasesRequest request) {
+    return on_watch(this, std::move(context), std::move(request));
+  });
+  auto on_keep = [](ClientLeases* self, ResponseMemory* memory, net::RequestContext context,
+                    net::KeepDirectoryRequest request) -> Task<Result<net::KeepDirectoryResponse>> {
+    CO_ASSIGN_OR_RETURN(Caller caller, self->files_.caller_of(context));
+    CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory->reserve_listing(caller.key, kEntriesAtOnce));
+    const Duration timeout = time_left(self->env_, context);
+    co_return co_await self->keep(std::move(caller), std::move(request), timeout);
+  };
+  auto listings = std::make_shared<ResponseMemory>(env_.loop());
+  dispatcher.on<net::KeepDirectory>(
+      [this, on_keep, listings](net::RequestContext context, net::KeepDirectoryRequest request) {
+        return on_keep(this, listings.get(), std::move(context), std::move(request));
+      });
+}
+
+void ClientLeases::stop() {
+  stopping_ = true;
+  for (const auto& [number, client] : clients_) {
+    while (!client->directories.empty()) {
+      const Id directory = client->directories.begin()->first;
+      recall(*client, directory);
+    }
+    client->changed.notify_all();
+  }
+}
+
+// --- clients ---
+
+ClientLeases::ClientPtr ClientLeases::find(std::uint64_t number, const Caller& caller) const {
+  auto found = clients_.find(number);
+  return found != clients_.end() && found->second->key == caller.key ? found->second : nullptr;
+}
+
+Result<std::uint64_t> ClientLeases::add(const Caller& caller) {
+  forget_silent();
+  std::size_t of_key = 0;
+  for (const auto& [name, client] : clients_) of_key += client->key == caller.key;
+  if (!fits(kClientsMax, clients_.size(), of_key))
+    return Error(Code::busy, "too many clients keep directories through this node");
+  std::uint64_t number = 0;
+  while (number == 0 || clients_.contains(number)) number = env_.random().id().prefix();  // not to be guessed
+  auto client = std::make_shared<Client>(env_.loop());
+  client->key = caller.key;
+  clients_.emplace(number, std::move(client));
+  clients_gauge_.set(clients_.size());
+  return number;
+}
+
+void ClientLeases::forget_silent() {
+  const Instant now = env_.now();
+  std::erase_if(clients_, [now](const auto& known) {
+    const Client& client = *known.second;
+    return now >= client.relies_until && now >= client.heard + kSilent;
+  });
+}
+
+void ClientLeases::confirm(Client& client, std::uint64_t last) {
+  client.confirmed = std::max(client.confirmed, std::min(last, client.last));
+  const Instant now = env_.now();
+  Duration waited{};
+  for (; !client.recalls.empty() && client.recalls.front().number <= client.confirmed; client.recalls.pop_front()) {
+    const Recall& done = client.recalls.front();
+    // After that time the delay has been noted already.
+    if (done.awaited && now < done.relied_until) waited = std::max<Duration>(waited, now - *done.awaited);
+  }
+  if (waited > kConfirmedSoon) note_late(client.key, waited);
+}
+
+void ClientLeases::recall(Client& client, const Id& directory) {
+  client.directories.erase(directory);
+  Recall& recall = client.recalls.emplace_back();
+  recall.number = ++client.last;
+  recall.directory = directory;
+  recall.relied_until = client.relies_until;
+  client.changed.notify_all();
+}
+
+ClientLeases::Delays& ClientLeases::delays_of(const std::string& key) {
+  const Instant now = env_.now();
+  std::erase_if(delays_, [now](const auto& known) { return now >= known.second.forgotten_at; });
+  const auto [delays, fresh] = delays_.try_emplace(key);
+  if (fresh) delays->second.forgotten_at = now + kDelaysForgotten;
+  return delays->second;
+}
+
+void ClientLeases::note_late(const std::string& key, Duration waited) {
+  Delays& delays = delays_of(key);
+  delays.late += waited - kConfirmedSoon;
+  if (delays.late < kLateMax) return;
+  delays.late = Duration(0);
+  note_delay(key);
+}
+
+bool ClientLeases::is_barred(const std::string& key) const {
+  const auto delays = delays_.find(key);
+  return delays != delays_.end() && delays->second.pause > kDelayedPauseMin &&
+         env_.now() < delays->second.refused_until;
+}
+
+void ClientLeases::note_delay(const std::string& key) {
+  const Instant now = env_.now();
+  Delays& delays = delays_of(key);
+  if (now < delays.refused_until) return;
+  delays.pause = std::clamp(2 * delays.pause, kDelayedPauseMin, kDelayedPauseMax);
+  delays.refused_until = now + delays.pause;
+  delays.forgotten_at = delays.refused_until + kDelaysForgotten;
+}
+
+void ClientLeases::extend(Client& client) {
+  const Instant now = env_.now();
+  Instant until = now + kReliedMax;
+  std::erase_if(client.directories, [now](const auto& kept) { return now >= kept.second.until; });
+  const bool barred = is_barred(client.key);
+  std::vector<Id> ending;
+  for (const auto& [directory, kept] : client.directories) {
+    // This also has the lease extended.
+    const bool held = !barred && leases_.held(directory) == kept.lease;
+    const Instant end = leases_.held_until(directory);
+    if (held && end >= now + kLeftMin) {
+      until = std::min(until, end);
+    } else {
+      ending.push_back(directory);
+    }
+  }
+  for (const Id& directory : ending) recall(client, directory);
+  client.relies_until = std::max(client.relies_until, until);
+}
+
+Task<bool> ClientLeases::wait(ClientPtr client, Instant until) {
+  Event& changed = client->changed;
+  TimerId timer = env_.clock().call_at(until, UniqueFunction<void()>([&changed] { changed.notify_all(); }));
+  const bool woken = co_await changed.wait();
+  env_.clock().cancel(timer);
+  co_return woken;
+}
+
+// --- requests ---
+
+Task<Result<net::WatchLeasesResponse>> ClientLeases::watch(Caller caller, net::WatchLeasesRequest request) {
+  const Instant arrived = env_.now();
+  Instant answer_at = arrived + kWatchTime;
+  net::WatchLeasesResponse response;
+  response.client = request.client;
+  ClientPtr client = find(request.client, caller);
+  if (!client) {
+    if (stopping_) co_return Error(Code::closed, "the node is stopping");
+    CO_ASSIGN_OR_RETURN(response.client, add(caller));
+    client = clients_.at(response.client);
+    answer_at = arrived;
+  } else {
+    confirm(*client, request.confirmed);
+  }
+  client->heard = arrived;
+  const std::uint64_t number = ++client->watches;
+  client->changed.notify_all();
+  while (client->recalls.empty() && client->watches == number && !stopping_ && env_.now() < answer_at) {
+    const bool woken = co_await wait(client, answer_at);
+    if (!woken) co_return Code::cancelled;
+  }
+  if (client->watches != number) co_return Error(Code::stale, "the client has sent another request");
+  if (stopping_ && client->recalls.empty()) co_return Error(Code::closed, "the node is stopping");
+  // A client that ignores recalls gets no more time.
+  if (!stopping_ && client->confirmed >= client->told) extend(*client);
+  response.last = client->told = client->last;
+  for (const Recall& recall : client->recalls) response.recalled.push_back(recall.directory);
+  response.valid_ms = static_cast<std::uint32_t>(to_ms(std::max(client->relies_until - arrived, Duration(0))));
+  co_return response;
+}
+
+Task<Result<net::KeepDirectoryResponse>> ClientLeases::keep(Caller caller, net::KeepDirectoryRequest request,
+                                                            Duration timeout) {
+  net::KeepDirectoryResponse response;
+  ClientPtr client = find(request.client, caller);
+  if (!client) co_return response;
+  Namespace& names = files_.names();
+  CO_ASSIGN_OR_RETURN(const Id directory, co_await names.file_id(caller, request.path, Permission::read, timeout));
+  if (!client->directories.contains(directory) && !has_room(*client)) co_return response;
+  if (leases_.held(directory) == 0) {
+    // This ends a write lease, whose return would recall the read lease.
+    CO_RETURN_IF_ERROR(co_await names.tree().list(directory, std::string(), 1, timeout));
+    std::vector<Id> wanted(1, directory);
+    Status acquired = co_await leases_.acquire(std::move(wanted), std::min(timeout, kAcquireTimeout));
+    if (acquired.is(Code::cancelled)) co_return Code::cancelled;
+    if (!acquired.ok()) co_return response;
+  }
+  const std::uint64_t lease = leases_.held(directory);
+  net::KeepDirectoryResponse found;
+  if (request.after.empty()) {
+    CO_ASSIGN_OR_RETURN(Inode inode, co_await names.stat(caller, request.path, FollowSymlinks::no, timeout));
+    found.directory = without_content(std::move(inode));
+  }
+  CO_ASSIGN_OR_RETURN(DetailedListing listing,
+                      co_await names.list_details(std::move(caller), std::move(request.path), std::move(request.after),
+                                                  kEntriesAtOnce, timeout));
+  if (!may_keep(*client, directory, lease)) co_return response;
+  found.granted = true;
+  add_entries(found, std::move(listing));
+  co_return found;
+}
+
+bool ClientLeases::has_room(const Client& client) const {
+  auto delays = delays_.find(client.key);
+  if (delays != delays_.end() && env_.now() < delays->second.refused_until) return false;
+  if (client.directories.size() >= kDirectoriesMax || client.recalls.size() >= kDirectoriesMax) return false;
+  std::size_t all = 0, of_key = 0;
+  for (const auto& [number, other] : clients_) {
+    all += other->directories.size();
+    if (other->key == client.key) of_key += other->directories.size();
+  }
+  return fits(kAllDirectoriesMax, all, of_key);
+}
+
+bool ClientLeases::may_keep(Client& client, const Id& directory, std::uint64_t lease) {
+  // Other parts of a large directory have other partition keys.
+  if (stopping_ || files_.names().tree().parts().is_split(directory)) return false;
+  auto known = client.directories.find(directory);
+  if (known != client.directories.end() && known->second.lease != lease) {
+    // The client may have entries from before the lease was interrupted.
+    recall(client, directory);
+    return false;
+  }
+  // What the client was told about its other directories applies to this one, too.
+  const bool held = lease != 0 && leases_.held(directory) == lease;
+  if (!held || leases_.held_until(directory) < client.relies_until) return false;
+  // A directory that the client has read again stays.
+  if (known == client.directories.end() && !has_room(client)) return false;
+  Kept& kept = client.directories[directory];
+  kept.lease = lease;
+  kept.until = env_.now() + kDirectoryKept * 3 / 2;
+  return true;
+}
+
+Task<Status> ClientLeases::recall(std::vector<Id> directories) {
+  struct Waiting {
+    ClientPtr client;
+    std::uint64_t number = 0;
+    Instant until;
+  };
+  const Instant began = env_.now();
+  std::ranges::sort(directories);
+  std::vector<Waiting> all;
+  for (const auto& [name, client] : clients_) {
+    for (const Id& directory : directories)
+      if (client->directories.contains(directory)) recall(*client, directory);
+    // Also those that were recalled before, and may still be in use.
+    for (Recall& recalled : client->recalls) {
+      if (!std::ranges::binary_search(directories, recalled.directory)) continue;
+      if (!recalled.awaited) recalled.awaited = began;
+      Waiting& one = all.emplace_back();
+      one.client = client;
+      one.number = recalled.number;
+      one.until = recalled.relied_until;
+    }
+  }
+  for (const Waiting& one : all) {
+    while (one.client->confirmed < one.number && env_.now() < one.until) {
+      const bool woken = co_await wait(one.client, one.until);
+      if (!woken) co_return Code::cancelled;
+    }
+    if (one.client->confirmed < one.number && one.until > began) note_delay(one.client->key);
+  }
+  co_return Status();
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,214 @@
+// The part of WriteLeaseService for directories.
+#include <algorithm>
+#include <set>
+
+#include "base/join_or_cancel.h"
+#include "base/log.h"
+#include "node/model/protocol/wire.h"
+#include "node/model/schema/session.h"
+#include "node/server/admin/ask_members.h"
+#include "node/server/leases/write_lease_service.h"
+#include "node/server/namespace/leased_directory.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// How long a member waits for its clients to store their entries before it responds.
+constexpr Duration kDirectoriesStored = milliseconds(1500), kDirectoriesPoll = milliseconds(2);
+constexpr Duration kSilentLeasesPoll = milliseconds(100);
+static_assert(kDirectoriesStored < kMembersAnswerWithin);
+// How long the members are asked again: longer than a commit waits when the leader of its partition fails.
+constexpr Duration kSlowClientsAwaited = seconds(10);
+// Meanwhile, the other members are awaited, a quota is set, and all are told.
+constexpr Duration kDirectoriesPaused = 2 * kMembersAnswerWithin + seconds(1);
+// Times that the members set otherwise are taken from the client, if its clock is about right.
+constexpr Duration kClientClockOff = std::chrono::minutes(10);
+// A client that holds leases asks for recalls again within this time.
+constexpr Duration kWatchesAgain = milliseconds(250);
+
+Error not_leased(const char* why) { return Error(Code::unsupported, std::string("no write lease is granted: ") + why); }
+
+Result<std::vector<NewEntry>> decode_new_entries(const std::vector<ByteVector>& encoded, FileTime now) {
+  if (encoded.size() > net::kAddedEntriesMax) return Code::too_large;
+  std::vector<NewEntry> entries;
+  std::set<std::string> names;
+  for (const ByteVector& bytes : encoded) {
+    ASSIGN_OR_RETURN(NewEntry entry, decode<NewEntry>(bytes));
+    RETURN_IF_ERROR(validate(entry));
+    if (!names.insert(entry.name).second) return Error(Code::invalid_argument, "two entries have the same name");
+    for (FileTime* time : {&entry.attributes.changed, &entry.attributes.born})
+      *time = std::clamp(*time, now - kClientClockOff.count(), now + kClientClockOff.count());
+    entries.push_back(std::move(entry));
+  }
+  return entries;
+}
+
+// Forgets leases that have ended through other members, until it finds one that may not have.
+Task<bool> has_leases_left(dht::Records& records, std::deque<net::LeasedFile>& leases, Duration timeout) {
+  while (!leases.empty()) {
+    const net::LeasedFile lease = leases.front();
+    auto hold = co_await records.get(lock_hold_key(lease.file, lease.hold), timeout);
+    if (!hold.ok() || *hold) co_return true;
+    std::erase(leases, lease);
+  }
+  co_return false;
+}
+
+}  // namespace
+
+Task<Result<net::NewEntryTerms>> WriteLeaseService::terms_for(const Caller& caller, Id directory, Duration timeout) {
+  if (!has_room_()) co_return not_leased("space is scarce");
+  if (QuotaGuard* quotas = files_->names().tree().quotas()) {
+    Growth nothing = Growth::of(directory, 0, 0);
+    auto room = co_await quotas->reserve(std::move(nothing), timeout);
+    if (!room.ok() || *room) co_return not_leased("a quota applies");
+  }
+  net::NewEntryTerms terms;
+  CO_ASSIGN_OR_RETURN(terms.inline_max, co_await files_->inline_max(directory, std::string(), timeout));
+  terms.uid = caller.uid;
+  terms.gid = caller.gid;
+  terms.salt = key_tag(caller.key);
+  co_return terms;
+}
+
+Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::RequestContext context,
+                                                                    net::LeaseDirectoryRequest request) {
+  CO_ASSIGN_OR_RETURN(const Caller caller, files_->caller_of(context));
+  const Duration timeout = time_left(env_, context);
+  Namespace& names = files_->names();
+  CO_ASSIGN_OR_RETURN(const Namespace::Base found,
+                      co_await names.find_directory(caller, std::move(request.directory), Permission::write, timeout));
+  if (!caller.may(Permission::read, found.path)) co_return caller.denied("read", found.path);
+  net::LeaseDirectoryResponse response;
+  CO_ASSIGN_OR_RETURN(response.terms, co_await terms_for(caller, found.id, timeout));
+  net::LeasedFile leased;
+  leased.file = found.id;
+  leased.hold = request.hold;
+  const WriteLease lease = lease_of(caller, request.session, request.hold);
+  CO_ASSIGN_OR_RETURN(const ClientPtr client, co_await admit(lease.session, caller.key, leased, timeout));
+  client->directories = true;
+  LeasedDirectory directory(names.tree(), found.id, lease, time_left(env_, context));
+  const Status granted = co_await directory.grant();
+  if (!granted.ok() && !granted.is(Code::outcome_unknown)) std::erase(client->leases, leased);
+  CO_RETURN_IF_ERROR(granted);
+  granted_.add(1);
+  // If these fail, the client returns the lease.
+  CO_ASSIGN_OR_RETURN(response.names, co_await directory.names(net::kLeasedNamesMax));
+  CO_ASSIGN_OR_RETURN(const Inode inode, co_await directory.inode());
+  if (env_.now() < directories_after_) co_return Error(Code::busy, "a quota is being set");
+  client->answered = env_.now();
+  response.inode = encode_record(inode);
+  response.terms.inline_max = std::min(response.terms.inline_max, inline_max_of(inode.policy.value_or(FilePolicy())));
+  co_return response;
+}
+
+Task<Result<net::AddEntriesResponse>> WriteLeaseService::handle(net::RequestContext context,
+                                                                net::AddEntriesRequest request) {
+  CopyThrottle::ClientRequest timed(files_->throttle(), RequestKind::write_name, context);
+  CO_ASSIGN_OR_RETURN(const Caller caller, files_->caller_of(context));
+  LeasedDirectory::Addition addition;
+  const FileTime now = env_.clock().wall_now().time_since_epoch().count();
+  CO_ASSIGN_OR_RETURN(addition.entries, decode_new_entries(request.entries, now));
+  for (const NewEntry& entry : addition.entries) timed.received(entry.content.size());
+  addition.salt = key_tag(caller.key);
+  addition.modified = request.modified;
+  addition.change.operation = request.conditions.operation;
+  addition.change.is_retry = request.conditions.is_retry;
+  if (!addition.change.operation) co_return Error(Code::invalid_argument, "adding entries requires an operation id");
+  Namespace& names = files_->names();
+  CO_ASSIGN_OR_RETURN(const Resolved at, co_await names.resolve(caller, request.directory, Permission::write,
+                                                                FollowSymlinks::no, time_left(env_, context)));
+  if (!at.root()) co_return Error(Code::invalid_argument, "not the handle of a directory");
+  for (NewEntry& entry : addition.entries)
+    if (entry.type == FileType::symlink) narrow_link_rights(entry.attributes.xattrs, *caller.rights);
+  const WriteLease lease = lease_of(caller, request.session, request.hold);
+  LeasedDirectory directory(names.tree(), at.directory.id, lease, time_left(env_, context));
+  CO_ASSIGN_OR_RETURN(const LeasedDirectory::Added added, co_await directory.add(addition));
+  net::AddEntriesResponse response;
+  response.go_on = added.held && !added.limited && has_room_();
+  // The metadata may have too few replicas for contents by now.
+  if (std::ranges::any_of(addition.entries, [](const NewEntry& entry) {
+        return entry.type == FileType::regular && !entry.content.empty();
+      })) {
+    auto inline_max = co_await files_->inline_max(at.directory.id, std::string(), time_left(env_, context));
+    response.go_on = response.go_on && inline_max.ok() && *inline_max > 0;
+  }
+  for (std::size_t i = 0; i < added.entries.size(); ++i) {
+    net::AddedEntry& entry = response.entries.emplace_back();
+    entry.id = added.entries[i].id;
+    entry.version = added.entries[i].version;
+    if (entry.id.is_zero() || addition.entries[i].type != FileType::directory) continue;
+    entry.handle = names.handle_below(caller, at, addition.entries[i].name, entry.id);
+  }
+  buffered_.add(added.entries.size());
+  co_return response;
+}
+
+Task<Result<net::RecallDirectoriesResponse>> WriteLeaseService::handle(net::RequestContext,
+                                                                       net::RecallDirectoriesRequest request) {
+  net::RecallDirectoriesResponse response;
+  co_await recall_own_directories(request.pause, response.storing);
+  co_return response;
+}
+
+Task<void> WriteLeaseService::recall_directories(Instant deadline, bool pause) {
+  const Instant until = env_.now() + std::min(kSlowClientsAwaited, (deadline - env_.now()) / 2);
+  net::RecallDirectoriesRequest request;
+  request.pause = pause;
+  bool storing = false;
+  auto take = [&storing](net::RecallDirectoriesResponse response) { storing = storing || response.storing; };
+  do {
+    storing = false;
+    TaskGroup own(env_.loop());
+    own.spawn(recall_own_directories(pause, storing));
+    co_await ask_members<net::RecallDirectories>(env_, membership_, request, deadline, take);
+    co_await join_or_cancel(own);
+    if (own.cancelled()) co_return;
+  } while (storing && env_.now() + kDirectoriesStored < until);
+  if (storing) env_.log().warn("sessions", "a snapshot or a new quota lacks files that a mount has not stored in time");
+}
+
+// A recall without a file concerns all directories. The client returns it like a lease.
+Task<void> WriteLeaseService::recall_own_directories(bool pause, bool& storing) {
+  if (pause) directories_after_ = env_.now() + kDirectoriesPaused;
+  auto listens = [this](const LeaseClient& client) {
+    return client.watching > 0 || env_.now() < client.answered + kWatchesAgain;
+  };
+  net::LeasedFile all;
+  std::vector<ClientPtr> asked, holders;
+  for (const auto& [session, client] : clients_) {
+    if (client->directories) holders.push_back(client);
+    if (!client->directories || !listens(*client) || client->recalled.size() >= WriteLease::kOfSessionMax) continue;
+    if (asked.empty()) all.hold = env_.random().id();
+    asked.push_back(client);
+    client->awaited.insert(all.hold);
+    client->recalled.push_back(all);
+    client->changed.notify_all();
+  }
+  auto is_awaited = [&](const ClientPtr& client) {
+    const bool told = std::ranges::find(client->recalled, all) == client->recalled.end();
+    return client->awaited.contains(all.hold) && (told || listens(*client));
+  };
+  const Instant until = env_.now() + kDirectoriesStored;
+  Status slept;
+  while (slept.ok() && env_.now() < until && std::ranges::any_of(asked, is_awaited))
+    slept = co_await sleep_for(env_, kDirectoriesPoll);
+  storing = storing || std::ranges::any_of(asked, is_awaited);
+  for (const ClientPtr& client : asked) {
+    client->awaited.erase(all.hold);
+    std::erase(client->recalled, all);
+  }
+  // A client that has lost contact with this member stores its entries through others, and returns its leases there.
+  for (const ClientPtr& client : holders) {
+    bool left = !storing && !listens(*client);
+    while (left && slept.ok()) {
+      left = co_await has_leases_left(records_, client->leases, kMembersAnswerWithin - kDirectoriesStored);
+      if (!left || env_.now() + kSilentLeasesPoll >= until) break;
+      slept = co_await sleep_for(env_, kSilentLeasesPoll);
+    }
+    storing = storing || left;
+  }
+}
+
+}  // namespace vnetfs::node

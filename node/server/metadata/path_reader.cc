@@ -1,0 +1,99 @@
+#include "node/server/metadata/path_reader.h"
+
+#include "dht/partition/partition_machine.h"
+#include "node/model/schema/write_lease.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kPathStepsMax = 64;
+// Without an answer in this time, the steps are read one by one, which also finds a new leader.
+constexpr Duration kPathTimeout = seconds(1);
+
+// The record, if it is in memory and no transaction may have changed it already.
+const dht::PackedRecord* certain(const dht::ReadResult& read) {
+  const bool unsure = read.writer || (read.record && read.record->in_file());
+  return unsure ? nullptr : read.record.get();
+}
+
+}  // namespace
+
+PathReader::PathReader(net::Dispatcher& dispatcher, dht::groups::Host& host, net::Peers& peers,
+                       const dht::PartitionTable& table, dht::AddressOf address_of)
+    : host_(host), peers_(peers), table_(table), address_of_(std::move(address_of)) {
+  dispatcher.on<net::ReadPath>([this](net::RequestContext&, net::ReadPathRequest& request) {
+    return Result<net::ReadPathResponse>(read(request));
+  });
+}
+
+const dht::Partition* PathReader::leads(dht::PartitionNumber partition) {
+  if (!host_.may_read_now(partition)) return nullptr;
+  const auto* machine = static_cast<const dht::PartitionMachine*>(host_.machine(partition));
+  return machine ? &machine->state() : nullptr;
+}
+
+net::ReadPathResponse PathReader::read(const net::ReadPathRequest& request) {
+  net::ReadPathResponse response;
+  if (table_.partitions() == 0) return response;
+  const dht::PartitionNumber partition = dht::partition_of(request.directory, table_.partitions());
+  const dht::Partition* state = leads(partition);
+  Id directory = request.directory;
+  for (const std::string& name : request.names) {
+    if (!state || response.steps.size() == kPathStepsMax) break;
+    if (dht::partition_of(directory, table_.partitions()) != partition) break;
+    // A directory that was split has no header here: its entries may be elsewhere.
+    if (!certain(state->get(key_of(directory, RecordKind::part)))) break;
+    const dht::ReadResult found = state->get(entry_key(directory, name));
+    const dht::PackedRecord* record = certain(found);
+    if (!record && (found.record || found.writer)) break;
+    // A client may have the entry in its buffer.
+    const dht::ReadResult lease = record ? dht::ReadResult() : state->get(key_of(directory, kWriteLeaseKind));
+    if (lease.record || lease.writer) break;
+    net::PathStep& step = response.steps.emplace_back();
+    if (!record) break;
+    step.version = record->version();
+    step.entry = to_vector(record->value());
+    auto entry = decode_entry(step.entry);
+    if (!entry.ok() || entry->kind != EntryKind::directory) break;
+    directory = entry->id;
+    if (dht::partition_of(directory, table_.partitions()) != partition) break;
+    const dht::ReadResult part = state->get(key_of(directory, RecordKind::part));
+    if (const dht::PackedRecord* header = certain(part)) step.part_version = header->version();
+  }
+  return response;
+}
+
+Task<std::vector<PathStep>> PathReader::read_path(Id directory, std::vector<std::string> names, Duration timeout) {
+  std::vector<PathStep> steps;
+  if (table_.partitions() == 0) co_return steps;
+  const dht::PartitionNumber partition = dht::partition_of(directory, table_.partitions());
+  net::ReadPathRequest request;
+  request.directory = directory;
+  request.names = std::move(names);
+  net::ReadPathResponse response;
+  if (leads(partition)) {
+    response = read(request);
+  } else {
+    auto leader = table_.next_target(partition, std::vector<NodeId>(), address_of_);
+    if (!leader) co_return steps;
+    const net::CallOptions options(std::min(timeout, kPathTimeout));
+    auto reply = co_await peers_.call<net::ReadPath>(std::move(*leader), std::move(request), options);
+    if (!reply.ok()) co_return steps;
+    response = std::move(reply->response);
+  }
+  for (net::PathStep& read : response.steps) {
+    PathStep step;
+    step.version = read.version;
+    step.part_version = read.part_version;
+    if (read.version != 0) {
+      auto entry = decode_entry(read.entry);
+      if (!entry.ok()) break;
+      step.entry = std::move(*entry);
+    }
+    steps.push_back(std::move(step));
+  }
+  co_return steps;
+}
+
+}  // namespace vnetfs::node

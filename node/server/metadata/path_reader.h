@@ -1,0 +1,33 @@
+// Reads the steps of a path from the leader of a partition. Directories are near each other, so that one request is
+// often enough for a path of any depth.
+#pragma once
+
+#include "dht/groups/host.h"
+#include "dht/partition/partition.h"
+#include "dht/records_client/partition_table.h"
+#include "net/dispatcher.h"
+#include "net/messages/names.h"
+#include "node/server/namespace/path_source.h"
+
+namespace vnetfs::node {
+
+class PathReader final : public PathSource {
+ public:
+  // The arguments must outlive it. Registers its message handler, so the dispatcher must not be in use yet.
+  PathReader(net::Dispatcher& dispatcher, dht::groups::Host& host, net::Peers& peers, const dht::PartitionTable& table,
+             dht::AddressOf address_of);
+
+  Task<std::vector<PathStep>> read_path(Id directory, std::vector<std::string> names, Duration timeout) override;
+
+ private:
+  // The steps that this node can answer now, as the leader of the directory's partition.
+  net::ReadPathResponse read(const net::ReadPathRequest& request);
+  const dht::Partition* leads(dht::PartitionNumber partition);
+
+  dht::groups::Host& host_;
+  net::Peers& peers_;
+  const dht::PartitionTable& table_;
+  const dht::AddressOf address_of_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,145 @@
+// Changing modes, owners, times, extended attributes and policies.
+#include <algorithm>
+
+#include "node/model/access/link_rights.h"
+#include "node/model/protocol/access_time.h"
+#include "node/model/schema/xattrs.h"
+#include "node/server/namespace/run_with_retries.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+Status set_xattr(std::vector<Xattr>& xattrs, const Xattr& xattr, const AttributeChange& change) {
+  if (xattr.name.empty() || xattr.name.size() > kNameMax || xattr.name.find('\0') != std::string::npos)
+    return Error(Code::invalid_argument, "the name of an extended attribute must have 1 to 255 bytes and no NUL");
+  auto before = [](const Xattr& a, const std::string& name) { return a.name < name; };
+  auto position = std::lower_bound(xattrs.begin(), xattrs.end(), xattr.name, before);
+  bool there = position != xattrs.end() && position->name == xattr.name;
+  if (there && change.xattrs_new)
+    return Error(Code::exists, "the extended attribute \"" + xattr.name + "\" already exists");
+  if (!there && change.xattrs_there)
+    return Error(Code::not_found, "there is no extended attribute \"" + xattr.name + "\"");
+  if (xattr.name == kLinkRightsAttribute) {
+    narrow_link_rights(xattrs, decode_link_rights(xattr.value));
+  } else if (there) {
+    position->value = xattr.value;
+  } else {
+    xattrs.insert(position, xattr);
+  }
+  return Status();
+}
+
+Status apply(const AttributeChange& change, Attributes& attributes, FileTime now) {
+  set_mode_owner_and_times(attributes, change);
+  attributes.changed = now;
+  for (const std::string& name : change.xattrs_gone) {
+    auto same = [&name](const Xattr& xattr) { return xattr.name == name; };
+    if (std::erase_if(attributes.xattrs, same) == 0)
+      return Error(Code::not_found, "there is no extended attribute \"" + name + "\"");
+  }
+  for (const Xattr& xattr : change.xattrs) RETURN_IF_ERROR(set_xattr(attributes.xattrs, xattr, change));
+  return check_xattrs(attributes.xattrs);
+}
+
+}  // namespace
+
+Task<Tree::Attempt> Tree::try_set(const FoundDirectory& directory, std::string name, const Change& change,
+                                  RetryState& retry, const AttributeChange& attributes) {
+  CO_ASSIGN_OR_RETURN(Slot slot, co_await find_file_to_change(directory, name, change.only_if.inode, retry));
+  if (!slot.exists()) co_return Code::not_found;
+  if (slot.entry.kind == EntryKind::directory)
+    co_return co_await set_directory_at(slot.entry.id, std::move(slot.location), change, retry, attributes);
+  if (attributes.policy) co_return Error(Code::not_directory, "only directories have a policy");
+  auto loaded = co_await load_inode(slot, retry);
+  if (loaded.is(Code::stale)) co_return std::nullopt;
+  if (!loaded.ok()) co_return loaded.error();
+  const bool read = is_access_by_reading(attributes);
+  if (!read) CO_RETURN_IF_ERROR(check_lease(options_.leases, *loaded, change.only_if));
+  CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
+  FileTime now = wall_now();
+  Inode inode = loaded->inode;
+  if (read) {
+    Attributes& times = inode.attributes;
+    if (loaded->lease || !is_access_due(*attributes.accessed, times.accessed, times.modified, times.changed))
+      co_return inode;
+    times.accessed = *attributes.accessed;
+  } else {
+    CO_RETURN_IF_ERROR(apply(attributes, inode.attributes, now));
+    inode.version = next_version(inode.version, now);
+  }
+  NamespacePlan plan;
+  if (!attributes.xattrs.empty()) plan.adds_data();
+  plan.unchanged(slot);
+  if (change.only_if.lock_hold) plan.locked_by(inode.id, *change.only_if.lock_hold);
+  if (slot.entry.kind == EntryKind::inode) {
+    plan.write(slot.location.key(), encode_record(entry_with(inode)));
+  } else {
+    plan.require_version(loaded->key, loaded->version);
+    plan.write(loaded->key, encode_record(inode));
+  }
+  // Repeating it does no harm.
+  if (!read) plan.operation(slot.location, change, inode.id, inode.version, now);
+  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await commit(std::move(plan), change, retry));
+  if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
+  co_return inode;
+}
+
+Task<Tree::Attempt> Tree::try_set_directory(const FoundDirectory& directory, std::string, const Change& change,
+                                            RetryState& retry, const AttributeChange& attributes) {
+  EntryLocation location;
+  location.directory = location.partition_key = directory.id;
+  co_return co_await set_directory_at(directory.id, std::move(location), change, retry, attributes);
+}
+
+// The operation is recorded at the name it was requested for, where a retry looks for it. Without a name, the directory
+// itself was found by its id.
+Task<Tree::Attempt> Tree::set_directory_at(Id id, EntryLocation location, const Change& change, RetryState& retry,
+                                           const AttributeChange& attributes) {
+  if (is_access_by_reading(attributes)) co_return Code::is_directory;
+  auto loaded = co_await load_header(id, retry);
+  if (loaded.is(Code::stale)) co_return Error(Code::not_found, "the directory has been removed");
+  if (!loaded.ok()) co_return loaded.error();
+  DirectoryHeader& header = loaded->header;
+  const bool named = !location.name.empty();
+  const bool renamed = header.parent != location.directory || (!header.name.empty() && header.name != location.name);
+  if (named && renamed) co_return std::nullopt;
+  CO_RETURN_IF_ERROR(check(change.only_if, to_inode(header)));
+  if (attributes.policy) CO_RETURN_IF_ERROR(validate(*attributes.policy));
+  FileTime now = wall_now();
+  NamespacePlan plan;
+  if (!attributes.xattrs.empty()) plan.adds_data();
+  header.version = next_version(header.version, now);
+  CO_RETURN_IF_ERROR(apply(attributes, header.attributes, now));
+  if (attributes.policy) header.policy = attributes.policy;
+  // A modification time that is set stays until the entries change, so the times recorded by the parts are removed.
+  if (attributes.modified) {
+    CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await parts_.all(id, time_left(retry)));
+    for (const PartState& part : parts)
+      if (part.modified) plan.erase(key_of(part.partition_key, RecordKind::modified));
+  }
+  if (named) plan.in_part(location);
+  plan.unleased(id);
+  plan.require_version(loaded->key, loaded->version);
+  plan.write(loaded->key, encode_record(header));
+  plan.operation(location, change, id, header.version, now);
+  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await commit(std::move(plan), change, retry));
+  if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
+  if (!attributes.modified) {
+    auto with_times = co_await directory(id, time_left(retry));
+    if (with_times.ok() && with_times->version == header.version) co_return std::move(*with_times);
+  }
+  co_return to_inode(header);
+}
+
+Task<Result<Inode>> Tree::set(FoundDirectory directory, std::string name, AttributeChange attributes, Change change) {
+  co_return co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_set,
+                                      std::move(attributes));
+}
+
+Task<Result<Inode>> Tree::set_directory(Id id, AttributeChange attributes, Change change) {
+  co_return co_await run_with_retries(id, std::string(), std::move(change), &Tree::try_set_directory,
+                                      std::move(attributes));
+}
+
+}  // namespace vnetfs::node

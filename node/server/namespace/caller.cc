@@ -1,0 +1,59 @@
+#include "node/server/namespace/caller.h"
+
+#include "base/hash.h"
+
+#include <algorithm>
+
+#include "node/model/access/unfinished_uploads.h"
+
+namespace vnetfs::node {
+
+Caller Caller::root() {
+  Caller caller;
+  caller.name = "a member";
+  caller.rights = std::make_shared<const Rights>(Rights::everything());
+  return caller;
+}
+
+bool Caller::may(Permission permission, const Path& path) const {
+  return rights && rights->allow(permission, path.to_string());
+}
+
+bool Caller::has_same_rights_everywhere() const {
+  auto at_root = [](const AccessRule& rule) { return rule.prefix == "/"; };
+  // A key that may only write can read unfinished uploads.
+  return !rights || (std::ranges::all_of(rights->rules(), at_root) && rights->allow(Permission::read, "/"));
+}
+
+Status Caller::check_exposure(const Path& from, const Path& to) const {
+  // Through its name in the upload, the key could read what others store under the new name.
+  const std::string source = from.to_string();
+  const std::string_view uploads = uploads_directory_above(source);
+  if (rights && !uploads.empty() && !rights->allow(Permission::read, uploads)) return denied("move or link", from);
+  if (rights && !rights->reveal(from.to_string(), to.to_string())) return Status();
+  return Error(Code::permission_denied, "permission denied: key \"" + name + "\" cannot read " + from.to_string() +
+                                            ", and would be able to read it as " + to.to_string());
+}
+
+Status Caller::check_replicas(std::uint32_t replicas) const {
+  if (replicas <= replicas_max) return Status();
+  return Error(Code::permission_denied, "permission denied: more than " + std::to_string(replicas_max) +
+                                            " copies require an administration key");
+}
+
+Error Caller::denied(std::string_view action, const Path& path) const {
+  return Error(Code::permission_denied,
+               "permission denied: key \"" + name + "\" cannot " + std::string(action) + " " + path.to_string());
+}
+
+void Caller::own(Attributes& attributes) const {
+  if (attributes.uid == 0) attributes.uid = uid;
+  if (attributes.gid == 0) attributes.gid = gid;
+}
+
+Id Caller::handle_key() const {
+  const Id secret = rights ? rights->handle_secret() : Id();
+  return hmac_sha256(secret.bytes, as_bytes(key));
+}
+
+}  // namespace vnetfs::node

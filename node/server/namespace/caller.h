@@ -1,0 +1,40 @@
+// The client or member that sent a request, and its permissions.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "node/model/access/rights.h"
+#include "node/model/schema/inode.h"
+#include "node/model/schema/path.h"
+
+namespace vnetfs::node {
+
+struct Caller {
+  std::string name;  // for messages
+  std::string key;   // id of its access key; empty for a member
+  std::shared_ptr<const Rights> rights;
+  // The owner of new files.
+  std::uint32_t uid = 0, gid = 0;
+  // The highest number of copies that it may require for files.
+  std::uint32_t replicas_max = kReplicasMax;
+
+  // A member acting on its own behalf, with all permissions.
+  static Caller root();
+  bool may(Permission permission, const Path& path) const;
+  bool has_same_rights_everywhere() const;
+  // `permission_denied` when moving or linking `from` to `to` would let the caller read what it cannot read now: write
+  // permission does not imply read permission.
+  Status check_exposure(const Path& from, const Path& to) const;
+  Status check_replicas(std::uint32_t replicas) const;
+  // The error for a request that is not permitted; `action` is a verb: "read".
+  Error denied(std::string_view action, const Path& path) const;
+  // Sets the owner of a new file, unless the request names one.
+  void own(Attributes& attributes) const;
+  // Signs and verifies its file handles.
+  Id handle_key() const;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,359 @@
+// Creating files, directories and symbolic links, and replacing the contents of files.
+#include <algorithm>
+#include <functional>
+
+#include "dht/partition/key_space.h"
+#include "node/model/schema/content_attributes.h"
+#include "node/model/schema/object_names.h"
+#include "node/model/schema/patches.h"
+#include "node/model/schema/path.h"
+#include "node/model/schema/upload_series.h"
+#include "node/model/schema/xattrs.h"
+#include "node/server/namespace/other_name_check.h"
+#include "node/server/namespace/quota_checks.h"
+#include "node/server/namespace/run_with_retries.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// An id for a directory is searched for in so many times the number of partitions.
+constexpr std::uint32_t kIdTries = 16;
+
+void stamp(Attributes& attributes, FileTime now) {
+  if (attributes.modified == 0) attributes.modified = now;
+  if (attributes.accessed == 0) attributes.accessed = attributes.modified;
+  attributes.changed = attributes.born = now;
+  attributes.mode &= kModeMask;
+}
+
+Status check_content(const NewContent& content) {
+  if (content.manifest) {
+    RETURN_IF_ERROR(chunker::validate(*content.manifest));
+    const bool matches = content.manifest->size == content.size && content.manifest->etag == content.etag;
+    if ((content.patches.empty() && !matches) || !content.small.empty())
+      return Error(Code::invalid_argument, "the manifest does not match the content");
+    if (content.patches.size() > kPatchesMax) return Code::too_large;
+    return Status();
+  }
+  if (content.small.size() > kInlineMax) return Code::too_large;
+  if (content.small.size() != content.size || content.upload || content.keeps_uploads)
+    return Error(Code::invalid_argument, "the size does not match the content");
+  return Status();
+}
+
+void fill(Inode& inode, const NewContent& content) {
+  inode.size = content.size;
+  inode.etag = content.etag;
+  inode.manifest = content.manifest;
+  inode.patched = !content.patches.empty();
+  if (!content.keeps_uploads) inode.uploads.clear();
+}
+
+// Extended attributes describe the content that they come with. But access control lists stay, like the mode: without
+// its list, a file would grant its group all that the mask permits.
+Status replace_xattrs(std::vector<Xattr>& present, std::vector<Xattr> given) {
+  auto is_list = [](const Xattr& xattr) { return xattr.name.starts_with("system.posix_acl_"); };
+  std::erase_if(given, is_list);
+  for (Xattr& xattr : present)
+    if (is_list(xattr)) given.insert(std::ranges::lower_bound(given, xattr.name, {}, &Xattr::name), std::move(xattr));
+  present = std::move(given);
+  return check_xattrs(present);
+}
+
+// The target of a copy keeps its extended attributes, except those that describe the content.
+Status copy_description(std::vector<Xattr>& present, const std::vector<Xattr>& source) {
+  if (std::ranges::none_of(source, describes_content)) return Status();
+  std::erase_if(present, describes_content);
+  std::ranges::copy_if(source, std::back_inserter(present), describes_content);
+  std::ranges::sort(present, {}, &Xattr::name);
+  return check_xattrs(present);
+}
+
+void write_content(NamespacePlan& plan, const Id& partition_key, const Inode& inode, const NewContent& content) {
+  if (!inode.has_content_record()) return;
+  plan.write_content(partition_key, inode, content.manifest ? content.patches : content.small);
+}
+
+}  // namespace
+
+// Adds to the plan that the upload is committed, on condition that it is open.
+Task<Status> Tree::plan_upload(NamespacePlan& plan, const NewContent& content, Inode& inode, RetryState& retry) {
+  dht::Key key = key_of(content.upload->partition_key, RecordKind::upload, content.upload->id.bytes);
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, time_left(retry)));
+  if (!record) co_return Error(Code::expired, "the upload has expired; store the file again");
+  CO_ASSIGN_OR_RETURN(Upload upload, decode_record<Upload>(record->value));
+  if (upload.state != UploadState::open) co_return Error(Code::expired, "the upload has expired; store the file again");
+  upload.state = UploadState::committed;
+  upload.inode = inode.id;
+  upload.manifest = content.added ? content.added : content.manifest;
+  plan.require_version(key, record->version);
+  plan.write(std::move(key), encode_record(upload));
+  co_return add_upload(inode.uploads, content.upload->id);
+}
+
+Task<Tree::Attempt> Tree::try_make(NamespacePlan plan, EntryLocation location, Entry entry, Inode inode,
+                                   const Change& change, RetryState& retry) {
+  FileTime now = wall_now();
+  plan.adds_data();
+  if (!plan.growth) plan.growth = Growth::of(location.directory, inode.size, 1);
+  plan.in_part(location);
+  std::size_t free = plan.name_free(location);
+  plan.write(location.key(), encode_record(entry));
+  plan.modified(location, now);
+  plan.operation(location, change, inode, now);
+  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await commit(std::move(plan), change, retry));
+  if (outcome.kind == CommitOutcome::Kind::already_executed) take_result(inode, outcome.operation);
+  if (outcome.kind != CommitOutcome::Kind::retry) {
+    entry_made(location);
+    co_return inode;
+  }
+  if (outcome.failed == free && outcome.found) {
+    Slot seen;
+    seen.location = location;
+    seen.version = outcome.found->version;
+    CO_ASSIGN_OR_RETURN(seen.entry, decode_entry(outcome.found->value));
+    retry.seen = std::move(seen);
+  }
+  co_return std::nullopt;
+}
+
+Task<Status> Tree::plan_copied(NamespacePlan& plan, const CopiedFile& copied, RetryState& retry) {
+  auto slot = co_await find(copied.directory, copied.name, retry);
+  const bool there = slot.ok() && slot->exists() && slot->entry.id == copied.inode;
+  if (!there && (slot.ok() || slot.is(Code::not_found))) co_return Error(Code::stale, "the copied file is gone");
+  if (!slot.ok()) co_return slot.error();
+  CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await load_inode(*slot, retry));
+  if (loaded.inode.version != copied.version) co_return Error(Code::stale, "the copied file has changed");
+  plan.require_version(slot->location.key(), slot->version);
+  if (slot->entry.kind == EntryKind::linked) plan.require_version(loaded.key, loaded.version);
+  co_return Status();
+}
+
+Task<Tree::Attempt> Tree::try_put(const FoundDirectory& directory, std::string name, const Change& change,
+                                  RetryState& retry, const NewContent& content, const Attributes& attributes,
+                                  bool only_this_name) {
+  Slot slot;
+  bool may_be_new = !change.only_if.version && !change.only_if.etag && !change.only_if.inode;
+  if (retry.seen) {
+    slot = std::move(*retry.seen);
+    retry.seen.reset();
+  } else if (may_be_new && retry.attempts == 0) {
+    CO_ASSIGN_OR_RETURN(slot.location, co_await location_to_change(directory, name, retry));
+  } else {
+    CO_ASSIGN_OR_RETURN(slot, co_await find_file_to_change(directory, name, change.only_if.inode, retry));
+  }
+  if (slot.exists())
+    co_return co_await try_replace(std::move(slot), change, retry, content, attributes, only_this_name);
+  if (!may_be_new) co_return Code::not_found;
+  NamespacePlan plan;
+  Inode inode;
+  inode.id = env_.random().id();
+  inode.version = first_version();
+  inode.attributes = attributes;
+  remove_other_name(inode.attributes);
+  stamp(inode.attributes, wall_now());
+  fill(inode, content);
+  if (inode.attributes.xattrs.size() != attributes.xattrs.size()) {
+    Status planned = co_await plan_other_name(*this, plan, directory.id, other_name_in(attributes), time_left(retry));
+    if (planned.is(Code::not_found) || planned.is(Code::stale)) co_return std::nullopt;
+    CO_RETURN_IF_ERROR(std::move(planned));
+  }
+  attach_description(inode);
+  if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(plan, *content.copied, retry));
+  if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(plan, content, inode, retry));
+  write_content(plan, slot.location.partition_key, inode, content);
+  Entry entry = entry_with(inode);
+  co_return co_await try_make(std::move(plan), std::move(slot.location), std::move(entry), std::move(inode), change,
+                              retry);
+}
+
+Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryState& retry, const NewContent& content,
+                                      const Attributes& attributes, bool only_this_name) {
+  if (change.only_if.absent) co_return Code::exists;
+  if (slot.entry.type == FileType::directory) co_return Code::is_directory;
+  if (slot.entry.type == FileType::symlink) co_return Error(Code::exists, "the name is a symbolic link");
+  if (is_special(slot.entry.type)) co_return Error(Code::invalid_argument, "not a regular file");
+  auto loaded = co_await load_inode(slot, retry);
+  if (loaded.is(Code::stale)) co_return std::nullopt;
+  if (!loaded.ok()) co_return loaded.error();
+  if (!content.same) CO_RETURN_IF_ERROR(check_lease(options_.leases, *loaded, change.only_if));
+  CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
+  if (content.replaces && (!loaded->inode.manifest || loaded->inode.manifest->etag != *content.replaces))
+    co_return Error(Code::precondition_failed, "the file was compacted meanwhile");
+  FileTime now = wall_now();
+  Inode inode = loaded->inode;
+  // The name gets a file of its own, which takes over the attributes.
+  const bool separates = only_this_name && inode.links > 1 && !change.only_if.inode && !content.keeps_uploads;
+  if (separates) {
+    inode.id = env_.random().id();
+    inode.links = 1;
+    inode.version = first_version();
+  }
+  const Id partition_key = separates ? slot.location.partition_key : loaded->key.partition_key;
+  fill(inode, content);
+  if (!content.same) {
+    inode.version = next_version(inode.version, now) + content.steps.size();
+    inode.attributes.changed = now;
+    inode.attributes.modified = attributes.modified != 0 ? attributes.modified : now;
+    if (content.attributes) set_mode_owner_and_times(inode.attributes, *content.attributes);
+    if (inode.etag != loaded->inode.etag) forget_description(inode.attributes.xattrs);
+    if (content.copied) CO_RETURN_IF_ERROR(copy_description(inode.attributes.xattrs, attributes.xattrs));
+    if (!attributes.xattrs.empty() && !content.copied)
+      CO_RETURN_IF_ERROR(replace_xattrs(inode.attributes.xattrs, attributes.xattrs));
+    remove_other_name(inode.attributes);
+    attach_description(inode);
+  }
+  NamespacePlan plan;
+  // Changes that free space are possible on a full disk.
+  if (content.upload || (content.size > 0 && content.size >= loaded->inode.size)) plan.adds_data();
+  plan.growth = growth_by_content(slot, loaded->inode, inode);
+  plan.unchanged(slot);
+  if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(plan, *content.copied, retry));
+  if (loaded->key != slot.location.key()) plan.require_version(loaded->key, loaded->version);
+  if (change.only_if.lock_hold) plan.locked_by(inode.id, *change.only_if.lock_hold);
+  if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(plan, content, inode, retry));
+  std::optional<chunker::Manifest> kept;
+  if (content.keeps_uploads) kept = content.manifest;
+  if (separates) {
+    const Precondition none;
+    const Trash not_kept;
+    plan.growth = Growth::of(slot.location.directory, inode.size, 0);
+    Status removed = co_await plan_removal(plan, slot, none, std::nullopt, not_kept, retry);
+    if (removed.is(Code::stale)) co_return std::nullopt;
+    CO_RETURN_IF_ERROR(std::move(removed));
+    plan.modified(slot.location, now);
+  } else {
+    plan.release_content(partition_key, loaded->inode, kept, now, env_.random().id());
+  }
+  write_content(plan, partition_key, inode, content);
+  if (slot.entry.kind == EntryKind::inode || separates) {
+    plan.write(slot.location.key(), encode_record(entry_with(inode)));
+  } else {
+    plan.write(loaded->key, encode_record(inode));
+  }
+  plan.operation(slot.location, change, inode, now);
+  plan.steps(slot.location, content.steps, inode, now);
+  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await commit(std::move(plan), change, retry));
+  if (outcome.step_known) co_return Error(Code::stale, "one of the changes was executed before");
+  if (outcome.kind == CommitOutcome::Kind::already_executed) take_result(inode, outcome.operation);
+  if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
+  co_return inode;
+}
+
+Task<Tree::Attempt> Tree::try_symlink(const FoundDirectory& directory, std::string name, const Change& change,
+                                      RetryState& retry, const std::string& target, const Attributes& attributes) {
+  if (retry.seen) co_return Code::exists;
+  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await location_to_change(directory, name, retry));
+  Inode inode;
+  inode.id = env_.random().id();
+  inode.type = FileType::symlink;
+  inode.version = first_version();
+  inode.attributes = attributes;
+  stamp(inode.attributes, wall_now());
+  inode.attributes.mode = 0777;
+  inode.target = target;
+  inode.size = target.size();
+  inode.etag = chunker::etag_of_inline(as_bytes(target));
+  NamespacePlan plan;
+  Entry entry = entry_with(inode);
+  co_return co_await try_make(std::move(plan), std::move(location), std::move(entry), std::move(inode), change, retry);
+}
+
+Task<Tree::Attempt> Tree::try_make_special(const FoundDirectory& directory, std::string name, const Change& change,
+                                           RetryState& retry, const SpecialFile& file, const Attributes& attributes) {
+  if (retry.seen) co_return Code::exists;
+  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await location_to_change(directory, name, retry));
+  Inode inode;
+  inode.id = env_.random().id();
+  inode.type = file.type;
+  inode.device = file.device;
+  inode.version = first_version();
+  inode.attributes = attributes;
+  stamp(inode.attributes, wall_now());
+  NamespacePlan plan;
+  Entry entry = entry_with(inode);
+  co_return co_await try_make(std::move(plan), std::move(location), std::move(entry), std::move(inode), change, retry);
+}
+
+Id Tree::new_directory(const EntryLocation& entry, Id id) {
+  // The directories below the root are spread over the partitions, and so are the trees below them.
+  std::uint32_t partitions = 0;
+  if (entry.directory != kRootDirectory && options_.partitions_near)
+    partitions = options_.partitions_near(entry.partition_key);
+  if (partitions == 0) return id;
+  const dht::PartitionNumber wanted = dht::partition_of(entry.partition_key, partitions);
+  // One in `partitions` ids belongs there. The first bytes stay random.
+  const auto end = id.bytes.end() - sizeof(std::uint32_t);
+  for (std::uint32_t tries = 0; tries < kIdTries * partitions; ++tries) {
+    if (dht::partition_of(id, partitions) == wanted) break;
+    for (auto byte = end; byte != id.bytes.end() && ++*byte == 0; ++byte) {
+    }
+  }
+  return id;
+}
+
+Task<Tree::Attempt> Tree::try_mkdir(const FoundDirectory& directory, std::string name, const Change& change,
+                                    RetryState& retry, const Attributes& attributes) {
+  if (retry.seen) co_return Code::exists;
+  auto parent = co_await load_header(directory.id, retry);
+  if (parent.is(Code::stale)) co_return removed(directory, retry);
+  if (!parent.ok()) co_return parent.error();
+  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await location_to_change(directory, name, retry));
+  DirectoryHeader header;
+  header.id = new_directory(location, env_.random().id());
+  header.parent = directory.id;
+  header.name = name;
+  header.version = first_version();
+  header.attributes = attributes;
+  stamp(header.attributes, wall_now());
+  header.policy = parent->header.policy;
+  NamespacePlan plan;
+  plan.write_directory(header);
+  Entry entry = entry_of(EntryKind::directory, header.id, FileType::directory);
+  Inode inode = to_inode(std::move(header));
+  co_return co_await try_make(std::move(plan), std::move(location), std::move(entry), std::move(inode), change, retry);
+}
+
+Task<Result<Inode>> Tree::put(FoundDirectory directory, std::string name, const NewContent& content,
+                              Attributes attributes, Change change) {
+  CO_RETURN_IF_ERROR(check_name(name));
+  auto directive = [](const Xattr& xattr) { return xattr.name == kOnlyThisNameAttribute; };
+  const bool only_this_name = std::erase_if(attributes.xattrs, directive) > 0;
+  CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
+  CO_RETURN_IF_ERROR(check_content(content));
+  if (content.keeps_uploads && !change.only_if.etag)
+    co_return Error(Code::invalid_argument, "an edit must name the ETag of the content that it changes");
+  co_return co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_put,
+                                      std::cref(content), std::move(attributes), only_this_name);
+}
+
+Task<Result<Inode>> Tree::symlink(FoundDirectory directory, std::string name, std::string target, Attributes attributes,
+                                  Change change) {
+  CO_RETURN_IF_ERROR(check_name(name));
+  CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
+  // Any text will do: a target that is no valid path leads nowhere.
+  if (target.empty() || target.size() > kPathMax || target.find('\0') != std::string::npos)
+    co_return Error(Code::invalid_path,
+                    "the target of a symbolic link must have 1 to " + std::to_string(kPathMax) + " bytes and no NUL");
+  co_return co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_symlink,
+                                      std::move(target), std::move(attributes));
+}
+
+Task<Result<Inode>> Tree::make_special(FoundDirectory directory, std::string name, SpecialFile file,
+                                       Attributes attributes, Change change) {
+  CO_RETURN_IF_ERROR(check_name(name));
+  CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
+  if (!is_special(file.type)) co_return Error(Code::invalid_argument, "not the type of a special file");
+  co_return co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_make_special,
+                                      file, std::move(attributes));
+}
+
+Task<Result<Inode>> Tree::mkdir(FoundDirectory directory, std::string name, Attributes attributes, Change change) {
+  CO_RETURN_IF_ERROR(check_name(name));
+  CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
+  co_return co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_mkdir,
+                                      std::move(attributes));
+}
+
+}  // namespace vnetfs::node

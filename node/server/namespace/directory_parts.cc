@@ -1,0 +1,126 @@
+#include "node/server/namespace/directory_parts.h"
+
+namespace vnetfs::node {
+
+EntryLocation DirectoryParts::locate(const Id& directory, const std::string& name) const {
+  EntryLocation location;
+  location.directory = directory;
+  location.name = name;
+  location.partition_key = directory;
+  auto hints = hints_.find(directory);
+  if (hints == hints_.end()) return location;
+  std::uint32_t hash = hash_of(name);
+  for (auto fork = hints->second.find(location.part); fork != hints->second.end();
+       fork = hints->second.find(location.part)) {
+    location.old_partition_key.reset();
+    if (fork->second) location.old_partition_key = location.partition_key;
+    location.part = location.part.child(hash);
+    location.partition_key = partition_key_of(directory, location.part);
+  }
+  return location;
+}
+
+dht::Version DirectoryParts::version_at(const Id& partition_key, const FoundDirectory& place) const {
+  auto known = places_.find(partition_key);
+  const bool there = known != places_.end() && known->second.parent == place.parent && known->second.name == place.name;
+  return there ? known->second.header : 0;
+}
+
+void DirectoryParts::note_parent(const Id& partition_key, const FoundDirectory& place, dht::Version header) {
+  if (!places_.contains(partition_key) && places_.size() >= options_.parents_max) places_.erase(places_.begin());
+  Place& known = places_[partition_key];
+  if (header < known.header) return;  // results may arrive out of order
+  known.header = header;
+  known.parent = *place.parent;
+  known.name = place.name;
+}
+
+Status DirectoryParts::read_markers(const std::vector<dht::Record>& records, PartState& state) {
+  for (const dht::Record& record : records) {
+    if (name_in(record.key, kWriteLeaseKind)) {
+      ASSIGN_OR_RETURN(state.lease, decode_record<WriteLease>(record.value));
+    }
+    if (name_in(record.key, RecordKind::part)) state.header = record.version;
+    if (name_in(record.key, RecordKind::fork)) {
+      ASSIGN_OR_RETURN(PartFork fork, decode_record<PartFork>(record.value));
+      state.fork = record.version;
+      state.moving = fork.moving;
+    }
+    if (name_in(record.key, RecordKind::modified)) {
+      ASSIGN_OR_RETURN(PartModified part_time, decode_record<PartModified>(record.value));
+      state.modified = part_time.at;
+    }
+  }
+  return Status();
+}
+
+Task<Result<PartState>> DirectoryParts::read_part(Id directory, Part part, Duration timeout) {
+  PartState state;
+  state.part = part;
+  state.partition_key = partition_key_of(directory, part);
+  dht::ScanLimits limits;
+  CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(state.partition_key, begin_of(kWriteLeaseKind),
+                                                             end_of(RecordKind::modified), limits, timeout));
+  CO_RETURN_IF_ERROR(read_markers(page.records, state));
+  co_return state;
+}
+
+void DirectoryParts::cache(const Id& directory, const PartState& state) {
+  if (state.fork == 0) return;
+  if (!hints_.contains(directory) && hints_.size() >= options_.hints_max) hints_.erase(hints_.begin());
+  // Results may arrive out of order: a finished move stays finished.
+  bool& moving = hints_[directory].try_emplace(state.part, true).first->second;
+  moving = moving && state.moving;
+}
+
+Task<Status> DirectoryParts::refresh(Id directory, Part part, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(PartState state, co_await read_part(directory, part, timeout));
+  cache(directory, state);
+  if (state.header != 0 || state.fork != 0) co_return Status();
+  forget(directory);
+  co_return Error(Code::not_found, "the directory has been removed");
+}
+
+Task<Result<std::vector<PartState>>> DirectoryParts::all(Id directory, Duration timeout) {
+  std::vector<PartState> found;
+  std::vector<Part> todo(1);
+  while (!todo.empty()) {
+    Part part = todo.back();
+    todo.pop_back();
+    CO_ASSIGN_OR_RETURN(PartState state, co_await read_part(directory, part, timeout));
+    cache(directory, state);
+    if (state.header == 0 && state.fork == 0) co_return Error(Code::not_found, "the directory does not exist");
+    found.push_back(state);
+    if (state.fork == 0) continue;
+    todo.push_back(part.child_of(1));
+    todo.push_back(part.child_of(0));
+  }
+  co_return found;
+}
+
+void DirectoryParts::collect(const Forks* forks, const Id& directory, Part part, std::vector<PartState>& out) const {
+  auto fork = forks->find(part);
+  bool forked = fork != forks->end();
+  if (!forked || fork->second) {
+    PartState state;
+    state.part = part;
+    state.partition_key = partition_key_of(directory, part);
+    state.moving = forked;
+    out.push_back(state);
+  }
+  if (!forked) return;
+  collect(forks, directory, part.child_of(0), out);
+  collect(forks, directory, part.child_of(1), out);
+}
+
+std::vector<PartState> DirectoryParts::cached(const Id& directory) const {
+  static const Forks kNone;
+  auto hints = hints_.find(directory);
+  const Forks* forks = &kNone;
+  if (hints != hints_.end()) forks = &hints->second;
+  std::vector<PartState> out;
+  collect(forks, directory, Part(), out);
+  return out;
+}
+
+}  // namespace vnetfs::node

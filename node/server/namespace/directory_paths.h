@@ -1,0 +1,41 @@
+// Finds the present paths of the directories that handles name. A directory may have been moved since its handle was
+// issued, and what is stored in it afterwards must not be accessible with the permissions of its former path.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "node/model/access/file_handle.h"
+#include "node/server/namespace/caller.h"
+#include "node/server/namespace/tree.h"
+
+namespace vnetfs::node {
+
+class DirectoryPaths {
+ public:
+  // A move takes effect on handles after this time at the latest.
+  static constexpr Duration kKnownFor = seconds(1);
+
+  explicit DirectoryPaths(Tree& tree) : tree_(tree) {}
+
+  // The path for which the permissions of a handle are checked: `issued`, which is the path in the handle, or the
+  // present one if a directory was moved. `expired` if the caller may not read that. `right`: what the caller needs.
+  Task<Result<Path>> present_path(const Caller& caller, const FileHandle& handle, const Path& issued, Permission right,
+                                  Duration timeout);
+
+ private:
+  struct Known {
+    Id parent;
+    std::string name;
+    Instant until;
+  };
+  enum class Source { cache, records };
+  // `not_found` if the directory has been removed, `stale` if the directories above it do not lead to the root.
+  Task<Result<Path>> path_of(Id directory, const Path& issued, Source source, Duration timeout);
+  Task<Result<Known>> read(Id directory, const Path& issued, Duration timeout);
+
+  Tree& tree_;
+  std::map<Id, Known> known_;  // by directory
+};
+
+}  // namespace vnetfs::node

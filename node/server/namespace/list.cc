@@ -1,0 +1,160 @@
+// Listing directories in the order of names, merged from all their parts.
+#include <algorithm>
+
+#include "base/join_or_cancel.h"
+#include "base/suggest.h"
+#include "node/server/namespace/tree.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kListMax = 10'000;
+constexpr std::uint32_t kPartPageMin = 16;
+constexpr std::uint32_t kListBytes = 1 * kMiB;
+
+// One part's page: all its entries from the cursor up to `covered_to`; empty means up to the end.
+struct PartPage {
+  PartState state;
+  std::vector<Listed> entries;
+  ByteVector covered_to;
+  Status status;
+};
+
+ByteVector behind(const std::string& after) {
+  ByteVector from = begin_of(RecordKind::entry);
+  from.insert(from.end(), after.begin(), after.end());
+  // The least greater name, since names contain no NUL.
+  if (!after.empty()) from.push_back(0);
+  return from;
+}
+
+Status take_entries(std::vector<dht::Record> records, std::vector<Listed>& out) {
+  out.reserve(records.size());
+  for (dht::Record& record : records) {
+    auto name = name_in(record.key, RecordKind::entry);
+    if (!name) continue;
+    Listed& listed = out.emplace_back();
+    listed.name = std::string(as_text(*name));
+    ASSIGN_OR_RETURN(listed.entry, decode_entry(record.value));
+  }
+  return Status();
+}
+
+Task<Status> read_part(dht::Records& records, PartPage& page, std::string after, dht::ScanLimits limits,
+                       Duration timeout) {
+  const Id key = page.state.partition_key;
+  const bool moving = page.state.moving;
+  page.state.header = page.state.fork = 0;
+  dht::Page scanned;
+  if (after.empty()) {
+    // The first page includes the part's markers, which are read at the same moment.
+    CO_ASSIGN_OR_RETURN(
+        scanned, co_await records.scan(key, begin_of(kWriteLeaseKind), end_of(RecordKind::entry), limits, timeout));
+    CO_RETURN_IF_ERROR(DirectoryParts::read_markers(scanned.records, page.state));
+  }
+  // Snapshots and locks may have filled it.
+  const bool no_entries = scanned.records.empty() || !name_in(scanned.records.back().key, RecordKind::entry);
+  if (!after.empty() || (no_entries && !scanned.next.empty())) {
+    CO_ASSIGN_OR_RETURN(scanned, co_await records.scan(key, behind(after), end_of(RecordKind::entry), limits, timeout));
+    page.state.header = page.state.fork = 0;
+    // The markers are read after the entries: a part that is not split now was not split then.
+    CO_ASSIGN_OR_RETURN(dht::Page markers,
+                        co_await records.scan(key, begin_of(RecordKind::part), end_of(RecordKind::modified),
+                                              dht::ScanLimits(), timeout));
+    CO_RETURN_IF_ERROR(DirectoryParts::read_markers(markers.records, page.state));
+  }
+  bool as_remembered = page.state.header != 0;
+  if (moving) as_remembered = page.state.fork != 0;
+  if (!as_remembered) co_return Code::stale;
+  page.covered_to = std::move(scanned.next);
+  co_return take_entries(std::move(scanned.records), page.entries);
+}
+
+Task<void> read_into(dht::Records& records, PartPage& page, std::string after, dht::ScanLimits limits,
+                     Duration timeout) {
+  page.status = co_await read_part(records, page, std::move(after), limits, timeout);
+}
+
+// Merges the pages in the order of names, as far as all parts are covered.
+Listing merge(std::vector<PartPage>& pages, std::size_t max) {
+  Listing listing;
+  ByteVector covered_to;
+  for (const PartPage& page : pages) {
+    if (page.covered_to.empty()) continue;
+    listing.more = true;
+    if (covered_to.empty() || page.covered_to < covered_to) covered_to = page.covered_to;
+  }
+  // Entries are large, so they are moved only once.
+  std::vector<Listed*> all;
+  for (PartPage& page : pages)
+    for (Listed& listed : page.entries) all.push_back(&listed);
+  auto by_name = [](const Listed* a, const Listed* b) { return a->name < b->name; };
+  if (pages.size() > 1) std::stable_sort(all.begin(), all.end(), by_name);
+  // An entry that was moved meanwhile is found in both parts.
+  auto same = [](const Listed* a, const Listed* b) { return a->name == b->name; };
+  all.erase(std::unique(all.begin(), all.end(), same), all.end());
+  auto covered = [&covered_to](const Listed* listed) { return behind(listed->name) <= covered_to; };
+  if (!covered_to.empty()) all.erase(std::partition_point(all.begin(), all.end(), covered), all.end());
+  if (all.size() > max) {
+    all.resize(max);
+    listing.more = true;
+  }
+  listing.entries.reserve(all.size());
+  for (Listed* listed : all) listing.entries.push_back(std::move(*listed));
+  return listing;
+}
+
+}  // namespace
+
+Task<Result<Listing>> Tree::list_page(Id directory, std::string after, std::size_t max, RetryState& retry) {
+  std::vector<PartPage> pages;
+  for (PartState& state : parts_.cached(directory)) {
+    PartPage page;
+    page.state = state;
+    pages.push_back(std::move(page));
+  }
+  dht::ScanLimits limits;
+  std::size_t share = max + 5;
+  if (pages.size() > 1) share = std::max<std::size_t>(kPartPageMin, max * 5 / 4 / pages.size());
+  limits.records = static_cast<std::uint32_t>(share);
+  limits.bytes = kListBytes;
+  // Parts whose entries are moving are read before the parts that receive them, so that no entry is missed.
+  for (PartPage& page : pages)
+    if (page.state.moving) co_await read_into(records_, page, after, limits, time_left(retry));
+  TaskGroup group(env_.loop());
+  for (PartPage& page : pages)
+    if (!page.state.moving) group.spawn(read_into(records_, page, after, limits, time_left(retry)));
+  co_await join_or_cancel(group);
+  for (PartPage& page : pages) {
+    if (page.status.ok()) continue;
+    if (!page.status.is(Code::stale)) co_return page.status.error();
+    CO_RETURN_IF_ERROR(co_await parts_.refresh(directory, page.state.part, time_left(retry)));
+    co_return Code::stale;
+  }
+  const std::optional<WriteLease>& lease = pages.front().state.lease;
+  if (std::exchange(retry.recalled, true) || !lease) co_return merge(pages, max);
+  CO_RETURN_IF_ERROR(co_await await_lease(directory, lease, retry));
+  co_return Code::stale;
+}
+
+Task<Result<Listing>> Tree::list(Id directory, std::string after, std::size_t max, Duration timeout) {
+  RetryState retry = begin(timeout);
+  max = std::clamp<std::size_t>(max, 1, kListMax);
+  retry.recalled = options_.leases == nullptr || parts_.is_split(directory);
+  // Only a first page is read together with the lease.
+  if (!retry.recalled && !after.empty()) {
+    CO_ASSIGN_OR_RETURN(const PartState root, co_await parts_.read_part(directory, Part(), time_left(retry)));
+    CO_RETURN_IF_ERROR(co_await await_lease(directory, root.lease, retry));
+  }
+  while (true) {
+    auto listing = co_await list_page(directory, after, max, retry);
+    if (!listing.is(Code::stale)) {
+      // A page can be empty although more follows; then read on.
+      if (!listing.ok() || !listing->more || !listing->entries.empty()) co_return listing;
+    }
+    CO_RETURN_IF_ERROR(co_await back_off(retry));
+  }
+}
+
+}  // namespace vnetfs::node

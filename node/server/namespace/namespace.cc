@@ -1,0 +1,263 @@
+#include "node/server/namespace/namespace.h"
+
+#include "base/join_or_cancel.h"
+#include "base/semaphore.h"
+#include "node/model/schema/snapshot.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kDetailsAtOnce = 32;
+Task<void> complete(Tree& tree, Id directory, Listed listed, std::optional<Result<Inode>>& out, Permit,
+                    LeaseReader reader, Duration timeout) {
+  auto inode = co_await tree.lookup(directory, std::move(listed.name), timeout, std::nullopt, std::nullopt, reader);
+  out.emplace(std::move(inode));
+}
+
+}  // namespace
+
+Task<Result<Inode>> Namespace::stat(Caller caller, std::string path, FollowSymlinks follow, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Resolved at,
+                      co_await resolve(std::move(caller), std::move(path), Permission::read, follow, timeout));
+  if (at.root()) co_return co_await tree_.directory(at.directory.id, timeout);
+  CO_ASSIGN_OR_RETURN(Inode inode, co_await tree_.lookup(at.directory.id, at.name, timeout, std::move(at.slot), at.file,
+                                                         LeaseReader(at.lock_hold)));
+  CO_RETURN_IF_ERROR(check_found(at, inode));
+  co_return inode;
+}
+
+Task<Result<Namespace::Found>> Namespace::look_up(Caller caller, std::string path, FollowSymlinks follow,
+                                                  Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve(caller, std::move(path), Permission::read, follow, timeout));
+  Found found;
+  FileHandle handle;
+  handle.parent = at.directory.id;
+  handle.path = at.path.to_string();
+  handle.lock_hold = at.lock_hold;
+  handle.expires = at.expires;
+  if (at.root()) {
+    CO_ASSIGN_OR_RETURN(found.inode, co_await tree_.directory(at.directory.id, timeout));
+  } else {
+    CO_ASSIGN_OR_RETURN(found.inode, co_await tree_.lookup(at.directory.id, at.name, timeout, std::move(at.slot),
+                                                           at.file, LeaseReader(at.lock_hold)));
+    CO_RETURN_IF_ERROR(check_found(at, found.inode));
+  }
+  handle.id = found.inode.id;
+  handle.directory = found.inode.type == FileType::directory;
+  // Changes through a handle do not pass the links again.
+  const bool gains =
+      at.links && caller.may(Permission::write, at.path) && !at.links->permit(Permission::write, at.path);
+  if (!gains) found.handle = handles_.issue(std::move(handle), caller.handle_key());
+  co_return found;
+}
+
+Task<Result<Id>> Namespace::file_id(Caller caller, std::string path, Permission right, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve(caller, path, right, FollowSymlinks::yes, timeout));
+  if (at.root()) co_return at.directory.id;
+  // A handle does not tell whether the file was moved away. A reader must not lock what it can no longer read.
+  if (at.file && !caller.may(Permission::write, at.path)) {
+    CO_ASSIGN_OR_RETURN(Inode inode, co_await stat(std::move(caller), std::move(path), FollowSymlinks::yes, timeout));
+    co_return inode.id;
+  }
+  if (at.file) co_return *at.file;
+  CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree_.entry(at.directory.id, at.name, timeout));
+  if (!entry) co_return Code::not_found;
+  co_return entry->id;
+}
+
+std::string Namespace::handle_under_lock(const Caller& caller, const std::string& handle, const Id& hold) const {
+  std::string_view text = handle;
+  if (!FileHandles::begins(text)) return std::string();
+  auto taken = handles_.take(text, caller.handle_key());
+  if (!taken.ok() || taken->directory || !text.empty()) return std::string();
+  taken->lock_hold = hold;
+  return handles_.issue(std::move(*taken), caller.handle_key());
+}
+
+std::string Namespace::handle_below(const Caller& caller, const Resolved& parent, const std::string& name,
+                                    const Id& id) const {
+  Path path = parent.path;
+  path.names.push_back(name);
+  FileHandle handle;
+  handle.id = id;
+  handle.parent = parent.directory.id;
+  handle.directory = true;
+  handle.path = path.to_string();
+  handle.expires = parent.expires;
+  return handles_.issue(std::move(handle), caller.handle_key());
+}
+
+Task<Status> Namespace::keep_open(Caller caller, std::string handle, Id session, Duration timeout,
+                                  std::optional<Id> attempt) {
+  CO_ASSIGN_OR_RETURN(Resolved at,
+                      co_await resolve(caller, std::move(handle), Permission::read, FollowSymlinks::yes, timeout));
+  if (at.root()) co_return Code::is_directory;
+  Change change;
+  change.timeout = timeout;
+  change.only_if.inode = at.file;
+  change.attempt = attempt;
+  const bool read_only = !caller.may(Permission::write, at.path);
+  co_return co_await tree_.keep_open(at.directory, at.name, session, std::move(change), read_only);
+}
+
+Status Namespace::check_found(const Resolved& at, const Inode& inode) {
+  if (at.file && inode.id != *at.file) return Error(Code::not_found, "the file was moved, removed or replaced");
+  if (at.wants_directory && inode.type != FileType::directory) return Code::not_directory;
+  return Status();
+}
+
+Task<Result<std::string>> Namespace::readlink(Caller caller, std::string path, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Inode inode, co_await stat(std::move(caller), std::move(path), FollowSymlinks::no, timeout));
+  if (inode.type != FileType::symlink) co_return Error(Code::invalid_argument, "not a symbolic link");
+  co_return std::move(inode.target);
+}
+
+Task<Result<SmallFile>> Namespace::read_small(Caller caller, std::string path, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve(std::move(caller), std::move(path), Permission::read,
+                                                    FollowSymlinks::yes, timeout));
+  if (at.root()) co_return Code::is_directory;
+  CO_ASSIGN_OR_RETURN(SmallFile file, co_await tree_.read_small(at.directory.id, at.name, timeout, std::move(at.slot),
+                                                                at.file, LeaseReader(at.lock_hold)));
+  CO_RETURN_IF_ERROR(check_found(at, file.inode));
+  co_return file;
+}
+
+Task<Result<Listing>> Namespace::list(Caller caller, std::string path, std::string after, std::size_t max,
+                                      Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Base directory,
+                      co_await find_directory(std::move(caller), std::move(path), Permission::read, timeout));
+  co_return co_await tree_.list(directory.id, std::move(after), max, timeout);
+}
+
+Task<Result<DetailedListing>> Namespace::list_details(Caller caller, std::string path, std::string after,
+                                                      std::size_t max, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Base at, co_await find_directory(std::move(caller), std::move(path), Permission::read, timeout));
+  const Id directory = at.id;
+  CO_ASSIGN_OR_RETURN(Listing listing, co_await tree_.list(directory, std::move(after), max, timeout));
+  std::vector<std::optional<Result<Inode>>> inodes(listing.entries.size());
+  const LeaseReader reader = LeaseReader::for_listing(tree_.env().now(), timeout);
+  Loop& loop = tree_.env().loop();
+  Semaphore window(loop, kDetailsAtOnce);
+  TaskGroup group(loop);
+  for (std::size_t i = 0; i < listing.entries.size(); ++i) {
+    Listed& listed = listing.entries[i];
+    if (listed.entry.inode) {
+      inodes[i].emplace(std::move(*listed.entry.inode));
+      continue;
+    }
+    auto permit = co_await window.acquire(1);
+    if (!permit.ok()) break;
+    group.spawn(complete(tree_, directory, listed, inodes[i], std::move(*permit), reader, timeout));
+  }
+  co_await join_or_cancel(group);
+  DetailedListing out;
+  out.more = listing.more;
+  out.entries.reserve(listing.entries.size());
+  for (std::size_t i = 0; i < listing.entries.size(); ++i) {
+    if (!inodes[i]) co_return Code::cancelled;
+    // Removed since it was listed.
+    if (inodes[i]->is(Code::not_found)) continue;
+    if (!inodes[i]->ok()) co_return inodes[i]->error();
+    ListedInode& entry = out.entries.emplace_back();
+    entry.name = std::move(listing.entries[i].name);
+    entry.inode = std::move(**inodes[i]);
+    entry.in_entry = listing.entries[i].entry.kind == EntryKind::inode;
+  }
+  co_return out;
+}
+
+Task<Result<FilePolicy>> Namespace::policy(Caller caller, std::string path, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Inode inode, co_await stat(std::move(caller), std::move(path), FollowSymlinks::yes, timeout));
+  if (inode.type != FileType::directory) co_return Code::not_directory;
+  co_return inode.policy.value_or(FilePolicy());
+}
+
+Task<void> Namespace::enter(std::optional<FoundDirectory>& directory, std::string name, Duration timeout) {
+  if (!directory) co_return;
+  auto slot = co_await tree_.slot(directory->id, name, timeout);
+  if (slot.ok() && slot->exists() && slot->entry.type == FileType::directory) {
+    directory = FoundDirectory(slot->entry.id, directory->id, std::move(name));
+  } else {
+    directory.reset();
+  }
+}
+
+Task<Result<Inode>> Namespace::mkdir_in(const Caller& caller, std::optional<FoundDirectory>& directory,
+                                        const Path& path, const Attributes& attributes, Change change) {
+  const std::string& name = path.names.back();
+  if (name == kSnapshotsName) directory.reset();
+  if (directory) {
+    // Most directories above exist, and looking is much faster than an attempt to create them.
+    std::optional<FoundDirectory> next = directory;
+    co_await enter(next, name, change.timeout);
+    Result<Inode> made = Code::exists;
+    if (!next) made = co_await tree_.mkdir(*directory, name, attributes, change);
+    if (made.ok()) next = FoundDirectory(made->id, directory->id, name);
+    if (!next && made.is(Code::exists)) {
+      // Created by another client meanwhile, or not a directory.
+      next = directory;
+      co_await enter(next, name, change.timeout);
+    }
+    directory = std::move(next);
+    // Otherwise the directory was moved or removed.
+    if (!made.is(Code::stale)) co_return made;
+  }
+  co_return co_await mkdir(caller, path.to_string(), attributes, std::move(change));
+}
+
+Task<Result<Inode>> Namespace::mkdir_all(Caller caller, std::string path, Attributes attributes, Change change) {
+  CO_ASSIGN_OR_RETURN(Path parsed, Path::parse(path));
+  caller.own(attributes);
+  if (parsed.root()) co_return co_await stat(std::move(caller), "/", FollowSymlinks::yes, change.timeout);
+  // Then it may not create any of the directories above either.
+  if (!caller.may(Permission::write, parsed))
+    co_return co_await mkdir_last(std::move(caller), std::move(path), std::move(attributes), std::move(change), false);
+  Path upper;
+  bool unmade = false;  // a missing parent that the caller may not create
+  // The directory `upper`. Nothing once a symbolic link leads there: then each step resolves the whole path.
+  std::optional<FoundDirectory> directory = FoundDirectory(kRootDirectory);
+  for (std::size_t i = 0; i + 1 < parsed.names.size(); ++i) {
+    upper.names.push_back(parsed.names[i]);
+    if (!caller.may(Permission::write, upper)) {
+      unmade = true;
+      co_await enter(directory, parsed.names[i], change.timeout);
+      continue;
+    }
+    // The operation id belongs to the last directory only.
+    Change each = change;
+    each.operation.reset();
+    Attributes usual = attributes;
+    usual.xattrs.clear();
+    auto made = co_await mkdir_in(caller, directory, upper, usual, std::move(each));
+    if (made.ok()) unmade = false;
+    if (made.is(Code::not_found) && unmade) co_return caller.denied("create the directories above", upper);
+    // An existing name may be a link or a file: the next step finds out.
+    if (!made.ok() && !made.is(Code::exists)) co_return made;
+  }
+  co_return co_await mkdir_last(std::move(caller), std::move(path), std::move(attributes), std::move(change), unmade);
+}
+
+// Creates the last directory of mkdir_all(), which may exist. An existing one is returned if the caller may write or
+// read it.
+Task<Result<Inode>> Namespace::mkdir_last(Caller caller, std::string path, Attributes attributes, Change change,
+                                          bool unmade) {
+  CO_ASSIGN_OR_RETURN(Path parsed, Path::parse(path));
+  const Permission right = caller.may(Permission::write, parsed) ? Permission::write : Permission::read;
+  const Error denied = caller.denied("create", parsed);
+  if (right == Permission::write) {
+    auto made = co_await mkdir(caller, path, std::move(attributes), change);
+    if (made.is(Code::not_found) && unmade) co_return denied;
+    if (!made.is(Code::exists)) co_return made;
+  }
+  auto found = co_await resolve(std::move(caller), std::move(path), right, FollowSymlinks::yes, change.timeout);
+  if (found.is(Code::not_found) && right == Permission::read) co_return denied;
+  if (!found.ok()) co_return found.error();
+  if (found->root()) co_return co_await tree_.directory(kRootDirectory, change.timeout);
+  auto inode = co_await tree_.lookup(found->directory.id, found->name, change.timeout, std::move(found->slot));
+  if (inode.is(Code::not_found) && right == Permission::read) co_return denied;
+  if (inode.ok() && inode->type != FileType::directory) co_return Code::not_directory;
+  co_return inode;
+}
+
+}  // namespace vnetfs::node

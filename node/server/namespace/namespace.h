@@ -1,0 +1,186 @@
+// The namespace as clients see it: paths, symbolic links and permissions. Built on Tree, which identifies directories
+// by their ids.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "node/model/access/file_handle.h"
+#include "node/model/access/link_rights.h"
+#include "node/server/namespace/caller.h"
+#include "node/server/namespace/directory_paths.h"
+#include "node/server/namespace/tree.h"
+
+namespace vnetfs::node {
+
+// A path with all symbolic links resolved, or a handle.
+struct Resolved {
+  Path path;                 // without symbolic links; permissions are checked for this path, too
+  FoundDirectory directory;  // contains the name
+  std::string name;          // empty if the path names `directory` itself: the root, or the directory of a handle
+  bool wants_directory = false;
+  std::optional<Slot> slot;         // the entry, if it was read on the way
+  std::optional<LinkRights> links;  // if symbolic links were followed
+  std::optional<Id> file;           // the file's id, if its handle was given instead of a path
+  std::optional<Id> lock_hold;      // as in the handle
+  std::int64_t expires = 0;         // of the handle; 0: the path began at the root
+
+  bool root() const { return name.empty(); }
+  // Changes made through a handle only apply to its file, not to another one that has its name now.
+  void restrict(Change& change) const {
+    if (file) change.only_if.inode = file;
+    change.only_if.lock_hold = lock_hold;
+  }
+};
+
+enum class FollowSymlinks : std::uint8_t { no, yes };
+enum class UseTrash : std::uint8_t { no, yes };
+
+struct ListedInode {
+  std::string name;
+  Inode inode;
+  bool in_entry = false;  // the inode is a part of the entry, and not a record of its own
+};
+struct DetailedListing {
+  std::vector<ListedInode> entries;
+  bool more = false;
+};
+
+struct RemovedTree {
+  std::uint64_t entries = 0;
+  bool done = false;  // false: call again to continue
+};
+
+class Namespace {
+ public:
+  static constexpr unsigned kLinksFollowedMax = 40;
+
+  explicit Namespace(Tree& tree, FileHandles handles = FileHandles()) : tree_(tree), handles_(std::move(handles)) {}
+  // A directory, and its path without symbolic links.
+  struct Base {
+    Id id;
+    Path path;
+  };
+  // All paths begin at this directory, and cannot leave it. Permissions are checked for its path.
+  Namespace(Tree& tree, Base base) : tree_(tree), base_(std::move(base)) {}
+  Tree& tree() { return tree_; }
+
+  // Resolves a path; the last component need not exist. `permission_denied` unless the caller has the permission both
+  // on the path as given and on the resolved path, and the symbolic links on the way permit it (LinkRights).
+  Task<Result<Resolved>> resolve(Caller caller, std::string path, Permission right, FollowSymlinks follow,
+                                 Duration timeout);
+
+  // Resolves the path of a file to be written.
+  Task<Result<Resolved>> resolve_file(Caller caller, std::string path, FollowSymlinks follow, Duration timeout);
+
+  // Resolves a path to the directory that it names.
+  Task<Result<Base>> find_directory(Caller caller, std::string path, Permission right, Duration timeout);
+
+  Task<Result<Inode>> stat(Caller caller, std::string path, FollowSymlinks follow, Duration timeout);
+  struct Found {
+    Inode inode;
+    std::string handle;  // empty if none can be issued
+  };
+  // Like stat(), and issues a handle.
+  Task<Result<Found>> look_up(Caller caller, std::string path, FollowSymlinks follow, Duration timeout);
+  // The id of a file or directory for which the caller has the permission.
+  Task<Result<Id>> file_id(Caller caller, std::string path, Permission right, Duration timeout);
+  // A handle for the same file, through which it can be changed only while this hold of locks exists.
+  std::string handle_under_lock(const Caller& caller, const std::string& handle, const Id& hold) const;
+  // A handle for the directory with this name and id, in the directory of the handle that `parent` was resolved from.
+  std::string handle_below(const Caller& caller, const Resolved& parent, const std::string& name, const Id& id) const;
+  // Keeps a file for a client session that has it open: it stays when its last name is removed.
+  Task<Status> keep_open(Caller caller, std::string handle, Id session, Duration timeout,
+                         std::optional<Id> attempt = std::nullopt);
+  Task<Result<std::string>> readlink(Caller caller, std::string path, Duration timeout);
+  Task<Result<SmallFile>> read_small(Caller caller, std::string path, Duration timeout);
+  Task<Result<Listing>> list(Caller caller, std::string path, std::string after, std::size_t max, Duration timeout);
+  Task<Result<DetailedListing>> list_details(Caller caller, std::string path, std::string after, std::size_t max,
+                                             Duration timeout);
+  // The policy that new files and directories in this directory inherit.
+  Task<Result<FilePolicy>> policy(Caller caller, std::string path, Duration timeout);
+
+  Task<Result<Inode>> put(Caller caller, std::string path, NewContent content, Attributes attributes, Change change);
+  // True when Tree::put() failed because the name is a symbolic link, which is to be followed.
+  static bool is_link(const Result<Inode>& made, const Change& change) {
+    return made.is(Code::exists) && !change.only_if.absent;
+  }
+  Task<Result<Inode>> mkdir(Caller caller, std::string path, Attributes attributes, Change change);
+  // Creates missing parents, too; succeeds when the directory exists.
+  Task<Result<Inode>> mkdir_all(Caller caller, std::string path, Attributes attributes, Change change);
+  Task<Result<Inode>> symlink(Caller caller, std::string target, std::string path, Attributes attributes,
+                              Change change);
+  Task<Result<Inode>> make_special(Caller caller, std::string path, SpecialFile file, Attributes attributes,
+                                   Change change);
+  Task<Result<Inode>> link(Caller caller, std::string path, std::string to, Change change);
+  Task<Result<Inode>> set(Caller caller, std::string path, FollowSymlinks follow, AttributeChange attributes,
+                          Change change);
+  Task<Status> unlink(Caller caller, std::string path, Change change, UseTrash use = UseTrash::yes);
+  Task<Status> rmdir(Caller caller, std::string path, Change change);
+  // The same, but `in_use` if the directory has a quota, or policies that it has not inherited.
+  Task<Status> rmdir_plain(Caller caller, std::string path, Change change);
+  Task<Status> rename(Caller caller, std::string path, std::string to, RenameOptions options, Change change);
+  // Removes a file, or a directory with its contents, about `max` entries in one call. Any caller can continue at any
+  // time. The operation id stands for the whole removal: after it was completed, a retry does not remove what was
+  // created in its place.
+  Task<Result<RemovedTree>> remove_tree(Caller caller, std::string path, std::uint64_t max, Change change);
+
+ private:
+  // Repeats a change whose directory was renamed or removed between the resolution of its path and the commit.
+  // `attempt` receives references to objects in this coroutine's frame.
+  template <class Answer, class... Params, class... Args>
+  Task<Answer> repeat_if_moved(Task<Answer> (Namespace::*attempt)(const Caller&, std::string, const Change&, Params...),
+                               Caller caller, std::string path, Change change, Args... args);
+  Task<Result<Inode>> try_put(const Caller& caller, std::string path, const Change& change, const NewContent& content,
+                              const Attributes& attributes);
+  Task<Result<Inode>> try_mkdir(const Caller& caller, std::string path, const Change& change,
+                                const Attributes& attributes);
+  Task<Result<Inode>> try_symlink(const Caller& caller, std::string path, const Change& change,
+                                  const std::string& target, const Attributes& attributes);
+  Task<Result<Inode>> try_make_special(const Caller& caller, std::string path, const Change& change,
+                                       const SpecialFile& file, const Attributes& attributes);
+  Task<Result<Inode>> try_link(const Caller& caller, std::string path, const Change& change, const std::string& to);
+  Task<Result<Inode>> try_set(const Caller& caller, std::string path, const Change& change, FollowSymlinks follow,
+                              const AttributeChange& attributes);
+  Task<Status> try_unlink(const Caller& caller, std::string path, const Change& change, UseTrash use);
+  Task<Status> try_rmdir(const Caller& caller, std::string path, const Change& change);
+  Task<Status> try_rmdir_plain(const Caller& caller, std::string path, const Change& change);
+  Task<Status> try_rename(const Caller& caller, std::string path, const Change& change, const std::string& to,
+                          RenameOptions options);
+
+  Task<Status> try_remove_tree(const Caller& caller, std::string path, const Change& change, std::uint64_t max,
+                               RemovedTree& removed);
+
+  // For the handle of a file. `not_found` if the file has lost the name in the handle, unless a client session of the
+  // caller's access key has it open: its present path is unknown, and the caller may have no access to that.
+  Task<Status> check_in_reach(const Caller& caller, Resolved& file, Duration timeout);
+  struct Walk;
+  Task<Result<Slot>> next_slot(Walk& walk, const std::string& name, Duration timeout);
+  Task<Status> step(Walk& walk, std::string name, bool last, FollowSymlinks follow, Duration timeout);
+  Task<Status> follow_link(Walk& walk, std::string name, Entry entry, bool last, Duration timeout);
+  // Leaves all directories but the first `depth`, as the target of a symbolic link demands.
+  Task<Status> leave_directories(Walk& walk, std::size_t depth, Duration timeout);
+  // The error if the inode found for this path is not the one that a handle names, or not a directory as required.
+  static Status check_found(const Resolved& at, const Inode& inode);
+  // Resolves a name to be created, moved or removed: a trailing slash does not follow a symbolic link.
+  Task<Result<Resolved>> resolve_name(Caller caller, std::string path, Duration timeout);
+  // `invalid_path` if the name is reserved, and does not exist from before that.
+  Task<Status> check_reserved(const Resolved& at, Duration timeout);
+  // Sets `directory` to the one that has this name in it, or to nothing if there is none.
+  Task<void> enter(std::optional<FoundDirectory>& directory, std::string name, Duration timeout);
+  // Creates the last directory of the path in `directory`, if that is known, and enters it.
+  Task<Result<Inode>> mkdir_in(const Caller& caller, std::optional<FoundDirectory>& directory, const Path& path,
+                               const Attributes& attributes, Change change);
+  Task<Result<Inode>> mkdir_last(Caller caller, std::string path, Attributes attributes, Change change, bool unmade);
+  Task<Error> missing(Resolved at, Duration timeout);
+  Task<Result<Tree::Trash>> trash_for(const Resolved& at, Duration timeout);
+
+  Tree& tree_;
+  const FileHandles handles_;
+  const std::optional<Base> base_;
+  DirectoryPaths paths_{tree_};
+};
+
+}  // namespace vnetfs::node

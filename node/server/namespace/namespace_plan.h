@@ -1,0 +1,79 @@
+// Batches of changes to directories.
+#pragma once
+
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "node/model/schema/batch_plan.h"
+#include "node/server/namespace/entry_location.h"
+#include "node/server/namespace/new_content.h"
+#include "node/server/namespace/quota_guard.h"
+
+namespace vnetfs::node {
+
+class NamespacePlan : public BatchPlan {
+ public:
+  // What the change adds, for quotas.
+  std::optional<Growth> growth;
+
+  // Requires that the part exists, and that the directory is still where a path led to it.
+  void in_part(const EntryLocation& location);
+  // Requires that the name is still in its place, and refers to what was found there.
+  void unchanged(const Slot& slot);
+  // Requires that this hold of locks on the file exists.
+  void locked_by(const Id& file, const Id& hold);
+  // Requires that the directory has no write lease.
+  void unleased(const Id& directory);
+  // Requires that the name does not exist, not even in the buffer of a client.
+  std::size_t name_free(const EntryLocation& location);
+  // Sets the time of the part's last change. Every change of names does, which requires that there is no write lease.
+  void modified(const EntryLocation& location, FileTime now);
+  void write_modified(const Id& partition_key, FileTime at);
+  // Writes the records of an empty directory, and the content record of a file.
+  void write_directory(const DirectoryHeader& header);
+  void write_content(const Id& partition_key, const Inode& inode, const ByteVector& bytes);
+  // Requires that the operation was not executed before, and records it with its result.
+  void operation(const EntryLocation& location, const Change& change, const Id& id, std::uint64_t version,
+                 FileTime now);
+  // The same for a change of a file's content, which is a part of the result.
+  void operation(const EntryLocation& location, const Change& change, const Inode& result, FileTime now);
+  // Changes the versions of all part headers of a directory, so that changes through its old path fail.
+  void renew_parts(const Id& directory, const std::vector<PartState>& parts);
+  // Records the operation of each step. Their versions lead up to that of the result.
+  void steps(const EntryLocation& location, const std::vector<ChangeStep>& all, const Inode& result, FileTime now);
+  // Removes a directory with all its parts, on condition that they are empty and that it has no snapshots.
+  void remove_directory(const Id& directory, const std::vector<PartState>& parts);
+  // Releases the inode's content: removes a small file's content record, or writes a release record for its chunks,
+  // except those that `kept` contains.
+  void release_content(const Id& partition_key, const Inode& inode, const std::optional<chunker::Manifest>& kept,
+                       FileTime now, const Id& release);
+
+  // The release records that the plan writes.
+  const std::vector<dht::Key>& releases() const { return releases_; }
+  // The location whose part header was missing, by the number of the failed condition.
+  const EntryLocation* part_missing(std::size_t failed) const;
+  bool operation_known(std::size_t failed) const { return operation_ && *operation_ == failed; }
+  bool lock_lost(std::size_t failed) const { return lock_ && *lock_ == failed; }
+  // True when the failed condition was that one of the steps was not executed before.
+  bool step_known(std::size_t failed) const;
+  // The part in which the operation is recorded.
+  Part operation_part() const { return operation_part_; }
+  // True when the failed condition was that a directory to be removed is empty.
+  bool has_entries(std::size_t failed) const;
+  // True when the failed condition was that it has no snapshots.
+  bool has_snapshots(std::size_t failed) const { return snapshots_ == failed; }
+
+ private:
+  void operation(const EntryLocation& location, const Change& change, const OperationRecord& record);
+
+  std::vector<std::pair<std::size_t, EntryLocation>> parts_;
+  std::vector<dht::Key> releases_;
+  std::vector<Id> unleased_;
+  std::optional<std::size_t> operation_, lock_, snapshots_;
+  Part operation_part_;
+  std::vector<std::size_t> empty_;
+  std::vector<std::size_t> steps_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,28 @@
+// Reading several steps of a path at once.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/task.h"
+#include "base/time.h"
+#include "node/server/namespace/entry_location.h"
+
+namespace vnetfs::node {
+
+struct PathStep {
+  dht::Version version = 0;  // of the entry; 0: it does not exist
+  Entry entry;
+  // For a directory: the version of its part header at the same moment; 0: not known.
+  dht::Version part_version = 0;
+};
+
+class PathSource {
+ public:
+  virtual ~PathSource() = default;
+  // The entries of the names, each in the directory that the one before refers to, all at one moment. Returns as many
+  // as one node has, which may be none: then they are read one by one.
+  virtual Task<std::vector<PathStep>> read_path(Id directory, std::vector<std::string> names, Duration timeout) = 0;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,175 @@
+// Removing directory trees.
+#include <algorithm>
+
+#include "base/decrease.h"
+#include "base/join_or_cancel.h"
+#include "base/semaphore.h"
+#include "node/server/namespace/namespace.h"
+#include "node/server/namespace/quota_checks.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kRemovePage = 256;
+constexpr std::size_t kRemovalsAtOnce = 128;
+// Directories that are emptied by tasks of their own. Others are emptied by the task that finds them.
+constexpr std::size_t kBranchesAtOnce = 96;
+
+// Removes what is below a directory, up to `max` entries, in several directories at once.
+class TreeRemoval {
+ public:
+  TreeRemoval(Tree& tree, std::uint64_t max, RemovedTree& removed, Duration timeout)
+      : tree_(tree),
+        max_(max),
+        removed_(removed),
+        timeout_(timeout),
+        removals_(tree.env().loop(), kRemovalsAtOnce),
+        branches_(tree.env().loop(), kBranchesAtOnce) {}
+
+  // `path` is that of the directory.
+  Task<Status> run(Id directory, Path path) {
+    Status emptied = co_await empty(directory, std::move(path));
+    note(std::move(emptied));
+    co_return status_;
+  }
+
+ private:
+  bool goes_on() const { return status_.ok() && removed_.entries + removing_ < max_; }
+  void note(Status status) {
+    if (status_.ok()) status_ = std::move(status);
+  }
+  Task<Status> empty(Id directory, Path path);
+  Task<void> remove_entries(Id directory, const Path& path, const Listing& listing, const Tree::Trash& trash);
+  Task<void> remove_branch(Id directory, Path path, const Listed& listed, const Tree::Trash& trash, Permit);
+  // Removes a file, or an empty directory.
+  Task<void> remove(Id directory, const Listed& listed, const Tree::Trash& trash, Permit);
+
+  Tree& tree_;
+  const std::uint64_t max_;
+  RemovedTree& removed_;
+  const Duration timeout_;
+  std::uint64_t removing_ = 0;
+  Status status_;  // the first error
+  Semaphore removals_, branches_;
+};
+
+Task<void> TreeRemoval::remove(Id directory, const Listed& listed, const Tree::Trash& trash, Permit) {
+  if (!goes_on()) co_return;
+  Change change;
+  change.timeout = timeout_;
+  Status gone;
+  ++removing_;
+  if (listed.entry.kind == EntryKind::directory) {
+    gone = co_await tree_.rmdir(directory, listed.name, std::move(change), trash);
+  } else {
+    gone = co_await tree_.unlink(directory, listed.name, std::move(change), trash);
+  }
+  decrease(removing_);
+  if (gone.ok()) ++removed_.entries;
+  // Removed, replaced or filled meanwhile: the next listing shows.
+  const bool changed = gone.is(Code::not_found) || gone.is(Code::is_directory) || gone.is(Code::not_directory) ||
+                       gone.is(Code::not_empty);
+  if (!changed) note(std::move(gone));
+}
+
+Task<void> TreeRemoval::remove_branch(Id directory, Path path, const Listed& listed, const Tree::Trash& trash, Permit) {
+  path.names.push_back(listed.name);
+  Status emptied = co_await empty(listed.entry.id, std::move(path));
+  note(std::move(emptied));
+  co_await remove(directory, listed, trash, Permit());
+}
+
+Task<void> TreeRemoval::remove_entries(Id directory, const Path& path, const Listing& listing,
+                                       const Tree::Trash& trash) {
+  TaskGroup group(tree_.env().loop());
+  for (const Listed& listed : listing.entries) {
+    if (!goes_on()) break;
+    if (listed.entry.kind != EntryKind::directory) {
+      auto permit = co_await removals_.acquire(1);
+      if (!permit.ok()) note(permit.error());
+      if (permit.ok()) group.spawn(remove(directory, listed, trash, std::move(*permit)));
+    } else if (std::optional<Permit> own = branches_.try_acquire(1)) {
+      group.spawn(remove_branch(directory, path, listed, trash, std::move(*own)));
+    } else {
+      co_await remove_branch(directory, path, listed, trash, Permit());
+    }
+  }
+  co_await join_or_cancel(group);
+}
+
+Task<Status> TreeRemoval::empty(Id directory, Path path) {
+  // The directory could not be removed in the end.
+  dht::ScanLimits one;
+  one.records = 1;
+  CO_ASSIGN_OR_RETURN(dht::Page snapshots, co_await tree_.records().scan(directory, begin_of(RecordKind::snapshot),
+                                                                         end_of(RecordKind::snapshot), one, timeout_));
+  if (!snapshots.records.empty())
+    co_return Error(Code::precondition_failed,
+                    path.names.back() + " has snapshots; delete them first ('vortex snapshot list' shows them)");
+  std::string after;
+  while (goes_on()) {
+    auto listing = co_await tree_.list(directory, after, kRemovePage, timeout_);
+    if (listing.is(Code::not_found)) co_return Status();
+    if (!listing.ok()) co_return listing.error();
+    if (listing->entries.empty()) break;
+    CO_ASSIGN_OR_RETURN(const Tree::Trash trash, co_await tree_.trash().terms(directory, path, false, timeout_));
+    co_await remove_entries(directory, path, *listing, trash);
+    if (!listing->more) break;
+    after = listing->entries.back().name;
+  }
+  co_return Status();
+}
+
+}  // namespace
+
+// One round of remove_tree(). `stale` when another one is needed, because the directory was changed or moved meanwhile.
+Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, const Change& change, std::uint64_t max,
+                                        RemovedTree& removed) {
+  const Duration timeout = change.timeout;
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, std::move(path), timeout));
+  if (at.root()) co_return Error(Code::in_use, "the root directory cannot be removed");
+  CO_RETURN_IF_ERROR(co_await check_quota_stays(tree_, caller, at, timeout));
+  if (change.is_retry && removed.entries == 0) {
+    CO_ASSIGN_OR_RETURN(removed.done, co_await tree_.was_executed(at.directory.id, at.name, change));
+    if (removed.done) co_return Status();
+  }
+  CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree_.entry(at.directory.id, at.name, timeout));
+  if (!entry) co_return Code::not_found;
+  // A slash behind a symbolic link must not remove the directory to which it leads.
+  if (at.wants_directory && entry->kind != EntryKind::directory) co_return Code::not_directory;
+  CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(at, timeout));
+  Status gone;
+  if (entry->kind == EntryKind::directory) {
+    if (trash) {
+      at.path = trash->directory;
+      at.path.names.push_back(at.name);
+    }
+    TreeRemoval removal(tree_, max, removed, timeout);
+    CO_RETURN_IF_ERROR(co_await removal.run(entry->id, at.path));
+    if (removed.entries >= max) co_return Status();
+    gone = co_await tree_.rmdir(at.directory, at.name, change, trash);
+  } else {
+    gone = co_await tree_.unlink(at.directory, at.name, change, trash);
+  }
+  // Something was created in the directory, or in its place, meanwhile.
+  if (gone.is(Code::not_empty) || gone.is(Code::is_directory) || gone.is(Code::not_directory)) co_return Code::stale;
+  CO_RETURN_IF_ERROR(std::move(gone));
+  ++removed.entries;
+  removed.done = true;
+  co_return Status();
+}
+
+Task<Result<RemovedTree>> Namespace::remove_tree(Caller caller, std::string path, std::uint64_t max, Change change) {
+  const Instant deadline = tree_.env().now() + change.timeout;
+  RemovedTree removed;
+  Status status = Code::stale;
+  while (status.is(Code::stale) && removed.entries < max && tree_.env().now() < deadline)
+    status = co_await try_remove_tree(caller, path, change, max, removed);
+  // Another client has removed the rest.
+  if (status.is(Code::not_found) && removed.entries > 0) removed.done = true;
+  if (!status.ok() && !status.is(Code::stale) && !removed.done) co_return status.error();
+  co_return removed;
+}
+
+}  // namespace vnetfs::node

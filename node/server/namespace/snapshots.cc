@@ -1,0 +1,202 @@
+#include "node/server/namespace/snapshots.h"
+
+#include "node/model/schema/batch_plan.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kNamedWithin = seconds(10), kForgottenWithin = seconds(30);
+static_assert(kNamedWithin < dht::MomentKeeper::kConfirmedWithin);
+
+// The first conditions of a batch that creates a snapshot.
+constexpr std::size_t kDirectoryExists = 0, kNameIsFree = 1;
+
+void require_free(BatchPlan& plan, const Snapshots::Location& place) {
+  CHECK(plan.require_exists(key_of(place.directory.id, RecordKind::header)) == kDirectoryExists);
+  CHECK(plan.require_absent(snapshot_key(place.directory.id, place.name)) == kNameIsFree);
+}
+
+dht::Batch naming_batch(const Snapshots::Location& place, const SnapshotRecord& snapshot) {
+  BatchPlan plan;
+  require_free(plan, place);
+  plan.write(snapshot_key(place.directory.id, place.name), encode_record(snapshot));
+  return plan.take();
+}
+
+Error directory_removed() { return Error(Code::not_found, "the directory was removed meanwhile"); }
+
+Error missing(const Snapshots::Location& place) {
+  return Error(Code::not_found, "the directory has no snapshot named " + place.name);
+}
+
+}  // namespace
+
+Task<Result<std::optional<Snapshots::Location>>> Snapshots::find(Caller caller, std::string path, Permission right,
+                                                                 Duration timeout) {
+  const std::size_t handle = FileHandles::begins(path) ? FileHandles::size_of(path) : 0;
+  std::optional<SnapshotPath> parts = snapshot_path_in(path, handle);
+  if (!parts) co_return std::optional<Location>();
+  // Permission for a part of the directory is not enough: the caller could find out the names of its snapshots.
+  Location place;
+  CO_ASSIGN_OR_RETURN(place.directory,
+                      co_await names_.find_directory(std::move(caller), std::move(parts->directory), right, timeout));
+  CO_ASSIGN_OR_RETURN(std::optional<Entry> stored,
+                      co_await names_.tree().entry(place.directory.id, std::string(kSnapshotsName), timeout));
+  if (stored) co_return std::optional<Location>();
+  place.name = std::move(parts->name);
+  place.rest = std::move(parts->rest);
+  co_return std::optional<Location>(std::move(place));
+}
+
+Task<Result<std::optional<dht::Record>>> Snapshots::read(const Location& place, Duration timeout) {
+  return names_.tree().records().get(snapshot_key(place.directory.id, place.name), timeout);
+}
+
+Task<Result<std::optional<SnapshotRecord>>> Snapshots::created_before(const Location& place, const Change& change) {
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> there, co_await read(place, change.timeout));
+  if (!there) co_return std::optional<SnapshotRecord>();
+  CO_ASSIGN_OR_RETURN(SnapshotRecord existing, decode_record<SnapshotRecord>(there->value));
+  if (change.operation && existing.operation == change.operation) co_return std::optional<SnapshotRecord>(existing);
+  co_return Error(Code::exists, "the directory has a snapshot named " + place.name + " already");
+}
+
+Task<Result<SnapshotRecord>> Snapshots::create(Location place, Change change, std::optional<dht::MomentId> latest) {
+  auto created = std::make_shared<PendingResult<SnapshotRecord>>(env_.loop());
+  tasks_.spawn(create_for(std::move(place), std::move(change), latest, created));
+  co_return co_await created->wait();
+}
+
+Task<void> Snapshots::create_for(Location place, Change change, std::optional<dht::MomentId> latest,
+                                 std::shared_ptr<PendingResult<SnapshotRecord>> waiting) {
+  auto created = co_await keep_and_name(std::move(place), std::move(change), latest);
+  waiting->set(std::move(created));
+}
+
+Task<Result<SnapshotRecord>> Snapshots::keep_and_name(Location place, Change change,
+                                                      std::optional<dht::MomentId> latest) {
+  CO_RETURN_IF_ERROR(check_name(place.name));
+  CO_ASSIGN_OR_RETURN(std::optional<SnapshotRecord> earlier, co_await created_before(place, change));
+  if (earlier) co_return std::move(*earlier);
+  if (store_buffered) co_await store_buffered(env_.now() + change.timeout);
+  BatchPlan plan;
+  require_free(plan, place);
+  std::vector<dht::Condition> conditions = plan.take().conditions;
+  if (latest) conditions.push_back(dht::MomentKeeper::is_latest(*latest));
+  auto moment = co_await moments_.keep(std::move(conditions), change.timeout);
+  if (moment.is(Code::precondition_failed)) {
+    CO_ASSIGN_OR_RETURN(earlier, co_await created_before(place, change));
+    if (earlier) co_return std::move(*earlier);
+    if (latest) co_return Error(Code::stale, "another snapshot was taken meanwhile");
+    co_return directory_removed();
+  }
+  if (!moment.ok()) co_return moment.error();
+  SnapshotRecord snapshot;
+  snapshot.moment = *moment;
+  snapshot.created = env_.clock().wall_now().time_since_epoch().count();
+  snapshot.operation = change.operation;
+  auto named = co_await name(place, std::move(snapshot));
+  co_return named;
+}
+
+// The snapshot exists from this commit on. If that fails, the moment is given up.
+Task<Result<SnapshotRecord>> Snapshots::name(const Location& place, SnapshotRecord snapshot) {
+  dht::Batch batch = naming_batch(place, snapshot);
+  dht::MomentHold hold;
+  hold.moment = snapshot.moment;
+  hold.owner = snapshot_key(place.directory.id, place.name);
+  hold.taken = snapshot.created;
+  dht::MomentKeeper::confirm(batch, hold);
+  auto committed = co_await names_.tree().records().commit(std::move(batch), kNamedWithin);
+  if (committed.ok() && committed->done) co_return snapshot;
+  CO_ASSIGN_OR_RETURN(bool given_up, co_await moments_.give_up(snapshot.moment));
+  // The commit has taken effect although no response arrived.
+  if (!given_up) co_return snapshot;
+  if (!committed.ok()) co_return committed.error();
+  if (committed->failed == kDirectoryExists) co_return directory_removed();
+  if (committed->failed == kNameIsFree) co_return Code::exists;
+  co_return Error(Code::busy, "creating the snapshot took too long");
+}
+
+Task<Result<SnapshotRecord>> Snapshots::share(Location place, dht::MomentHold existing) {
+  SnapshotRecord snapshot;
+  snapshot.moment = existing.moment;
+  snapshot.created = existing.taken;
+  dht::Batch batch = naming_batch(place, snapshot);
+  dht::MomentKeeper::share(batch, existing, snapshot_key(place.directory.id, place.name));
+  CO_ASSIGN_OR_RETURN(const dht::Commit commit,
+                      co_await names_.tree().records().commit(std::move(batch), kNamedWithin));
+  if (commit.done) co_return snapshot;
+  if (commit.failed == kDirectoryExists) co_return directory_removed();
+  if (commit.failed == kNameIsFree) co_return Code::exists;
+  co_return Error(Code::stale, "another snapshot was deleted meanwhile");
+}
+
+Task<Result<dht::MomentHold>> Snapshots::latest(Duration timeout) {
+  CO_ASSIGN_OR_RETURN(std::vector<dht::MomentHold> holds, co_await moments_.holds(1, timeout));
+  co_return holds.empty() ? dht::MomentHold() : std::move(holds.front());
+}
+
+Task<Result<bool>> Snapshots::existed_at(dht::MomentId moment, dht::Key key, dht::Version version, Duration timeout) {
+  dht::MomentRecords then(env_, partitions_, moment);
+  auto record = co_await then.get(std::move(key), timeout);
+  if (record.is(Code::expired)) co_return false;
+  if (!record.ok()) co_return record.error();
+  co_return record->has_value() && (*record)->version == version;
+}
+
+// Successful if this operation has deleted it before.
+Task<Status> Snapshots::removed_before(const Location& place, Change change) {
+  CO_ASSIGN_OR_RETURN(bool executed,
+                      co_await names_.tree().was_executed(place.directory.id, place.name, std::move(change)));
+  if (executed) co_return Status();
+  co_return missing(place);
+}
+
+Task<Status> Snapshots::remove(Location place, Change change) {
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> there, co_await read(place, change.timeout));
+  if (!there) co_return co_await removed_before(place, std::move(change));
+  CO_ASSIGN_OR_RETURN(SnapshotRecord snapshot, decode_record<SnapshotRecord>(there->value));
+  BatchPlan plan;
+  plan.require_version(there->key, there->version);
+  plan.erase(there->key);
+  if (change.operation) {
+    OperationRecord operation;
+    operation.at = env_.clock().wall_now().time_since_epoch().count();
+    dht::Key key = key_of(place.directory.id, RecordKind::operation, *change.operation);
+    plan.require_absent(key);
+    plan.write(std::move(key), encode_record(operation));
+  }
+  dht::Batch batch = plan.take();
+  dht::MomentKeeper::release(batch, snapshot.moment, there->key);
+  auto removed = co_await names_.tree().records().commit(std::move(batch), change.timeout);
+  if (!removed.ok()) co_return removed.error();
+  if (!removed->done) co_return co_await removed_before(place, std::move(change));
+  tasks_.spawn(moments_.forget_if_released(snapshot.moment, kForgottenWithin));
+  co_return Status();
+}
+
+Task<Result<std::vector<Snapshots::Named>>> Snapshots::list(Id directory, Duration timeout) {
+  std::vector<Named> all;
+  ByteVector from = begin_of(RecordKind::snapshot);
+  while (!from.empty()) {
+    CO_ASSIGN_OR_RETURN(dht::Page page, co_await names_.tree().records().scan(
+                                            directory, from, end_of(RecordKind::snapshot), dht::ScanLimits(), timeout));
+    for (const dht::Record& record : page.records) {
+      Named& named = all.emplace_back();
+      named.name = as_text(ByteView(record.key.name).subspan(1));
+      CO_ASSIGN_OR_RETURN(named.snapshot, decode_record<SnapshotRecord>(record.value));
+    }
+    from = std::move(page.next);
+  }
+  co_return all;
+}
+
+Task<Result<std::unique_ptr<SnapshotView>>> Snapshots::open(Location place, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> there, co_await read(place, timeout));
+  if (!there) co_return missing(place);
+  CO_ASSIGN_OR_RETURN(SnapshotRecord snapshot, decode_record<SnapshotRecord>(there->value));
+  co_return std::make_unique<SnapshotView>(env_, partitions_, snapshot.moment, std::move(place.directory));
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,235 @@
+#include "node/server/namespace/trash_changes.h"
+
+#include <algorithm>
+#include <functional>
+#include <iterator>
+
+#include "node/model/access/link_rights.h"
+#include "node/server/namespace/run_with_retries.h"
+
+namespace vnetfs::node {
+
+namespace {
+constexpr std::size_t kPurgedInBatch = 64, kPurgedBytesInBatch = 256 * kKiB;
+
+// The QuotaRecord of a directory in the trash is in the bin of its TrashRecord.
+dht::Key trashed_quota_key(Tree& tree, const Id& entry_partition_key, const Id& directory) {
+  constexpr std::uint8_t kTrashedQuotaKind = 0x63;
+  dht::Key key = quota_key(directory);
+  key.partition_key = tree.trash().bin_near(entry_partition_key);
+  key.name.front() = kTrashedQuotaKind;
+  return key;
+}
+}  // namespace
+
+bool TrashChanges::keep(const EntryLocation& from, TrashRecord record, std::uint64_t size, const TrashTerms& terms) {
+  TrashLabel label;
+  // A directory stays as long as what was in it.
+  label.kept_s = std::max(terms.kept_s, record.trash_s.value_or(0));
+  record.path = (terms.directory.root() ? "" : terms.directory.to_string()) + "/" + from.name;
+  // No request could name a longer path.
+  if (label.kept_s == 0 || record.path.size() > kPathMax) return false;
+  label.removed = tree_.wall_now();
+  label.size = size;
+  label.id = tree_.env_.random().next();
+  record.partition_key = from.partition_key;
+  plan_.write(trash_key(tree_.trash_.bin_near(from.partition_key), record.path, label), encode_record(record));
+  return true;
+}
+
+bool TrashChanges::keep_file(const EntryLocation& from, const Entry& entry, std::uint64_t size,
+                             const Tree::Trash& terms) {
+  if (!terms || terms->kept_s == 0) return false;
+  TrashRecord record;
+  record.entry = encode_record(entry);
+  return keep(from, std::move(record), size, *terms);
+}
+
+Task<Status> TrashChanges::keep_directory(EntryLocation from, DirectoryHeader header, const Tree::Trash& terms) {
+  if (tree_.trash_.bins().empty()) co_return Status();
+  plan_.erase(tree_.trash_.retention_key(header.id));
+  if (!terms) co_return Status();
+  CO_ASSIGN_OR_RETURN(RetentionPolicy own, co_await tree_.trash_.read(header.id, tree_.time_left(retry_)));
+  TrashRecord record;
+  record.entry = encode_record(entry_of(EntryKind::directory, header.id, FileType::directory));
+  record.header = encode_record(header);
+  record.trash_s = own.trash_s;
+  QuotaGuard* quotas = tree_.quotas();
+  if (!keep(from, std::move(record), 0, *terms) || quotas == nullptr) co_return Status();
+  CO_ASSIGN_OR_RETURN(const bool limited, co_await quotas->has_quota(header.id, tree_.time_left(retry_)));
+  if (!limited) co_return Status();
+  CO_ASSIGN_OR_RETURN(auto quota, co_await tree_.records_.get(quota_key(header.id), tree_.time_left(retry_)));
+  if (quota) plan_.write(trashed_quota_key(tree_, from.partition_key, header.id), std::move(quota->value));
+  co_return Status();
+}
+
+Task<Result<bool>> TrashChanges::count_names(Id file, int added) {
+  if (tree_.trash_.bins().empty()) co_return false;
+  const dht::Key key = key_of(file, RecordKind::trashed_names);
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tree_.records_.get(key, tree_.time_left(retry_)));
+  TrashedNames names;
+  if (record) {
+    CO_ASSIGN_OR_RETURN(names, decode_record<TrashedNames>(record->value));
+  }
+  plan_.require_version(key, record ? record->version : 0);
+  if (added > 0) ++names.count;
+  if (added < 0 && names.count > 0) --names.count;
+  if (added != 0 && names.count > 0) plan_.write(key, encode_record(names));
+  if (added != 0 && names.count == 0) plan_.erase(key);
+  co_return names.count > 0;
+}
+
+Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, Entry& entry, const EntryLocation& to) {
+  ASSIGN_OR_RETURN(DirectoryHeader header, decode_record<DirectoryHeader>(record.header));
+  // Nodes rely on it that a removed directory never returns.
+  entry.id = header.id = tree_.new_directory(to, tree_.env_.random().id());
+  header.parent = to.directory;
+  header.name = to.name;
+  header.version = tree_.first_version();
+  header.attributes.changed = tree_.wall_now();
+  plan_.write_directory(header);
+  RetentionPolicy policy;
+  policy.trash_s = record.trash_s;
+  if (policy.trash_s) plan_.write(tree_.trash_.retention_key(header.id), encode_record(policy));
+  return to_inode(std::move(header));
+}
+
+Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, Entry& entry, const EntryLocation& to,
+                                          const MoverRights& mover) {
+  if (entry.kind == EntryKind::directory) {
+    const dht::Key kept = trashed_quota_key(tree_, record.partition_key, entry.id);
+    CO_ASSIGN_OR_RETURN(auto quota, co_await tree_.records_.get(kept, tree_.time_left(retry_)));
+    CO_ASSIGN_OR_RETURN(Inode directory, restore_directory(record, entry, to));
+    if (!quota) co_return directory;
+    plan_.erase(kept);
+    plan_.write(quota_key(directory.id), std::move(quota->value));
+    plan_.write(quotas_changed_key(), ByteVector());
+    co_return directory;
+  }
+  const FileTime now = tree_.wall_now();
+  Slot slot;
+  slot.entry = entry;
+  CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await tree_.load_inode(std::move(slot), retry_));
+  Inode& inode = loaded.inode;
+  inode.attributes.changed = now;
+  inode.version = next_version(inode.version, now);
+  if (mover && inode.type == FileType::symlink) narrow_link_rights(inode.attributes.xattrs, *mover);
+  if (entry.kind == EntryKind::inode) {
+    entry = entry_with(inode);
+    CO_RETURN_IF_ERROR(co_await tree_.plan_content_move(plan_, inode, record.partition_key, to.partition_key, retry_));
+    co_return std::move(inode);
+  }
+  if (inode.links >= kLinksMax) co_return Error(Code::too_large, "the file has the maximum number of hard links");
+  ++inode.links;
+  plan_.require_version(loaded.key, loaded.version);
+  plan_.write(loaded.key, encode_record(inode));
+  auto counted = co_await count_names(inode.id, -1);
+  if (!counted.ok()) co_return counted.error();
+  co_return std::move(inode);
+}
+
+Task<Status> TrashChanges::purge(const dht::Record& trashed) {
+  CO_ASSIGN_OR_RETURN(const TrashRecord record, decode_record<TrashRecord>(trashed.value));
+  Slot slot;
+  CO_ASSIGN_OR_RETURN(slot.entry, decode_entry(record.entry));
+  plan_.require_version(trashed.key, trashed.version);
+  plan_.erase(trashed.key);
+  if (slot.entry.kind == EntryKind::directory)
+    plan_.erase(trashed_quota_key(tree_, record.partition_key, slot.entry.id));
+  if (slot.entry.kind == EntryKind::inode)
+    plan_.release_content(record.partition_key, *slot.entry.inode, std::nullopt, tree_.wall_now(),
+                          tree_.env_.random().id());
+  if (slot.entry.kind != EntryKind::linked) co_return Status();
+  const Id file = slot.entry.id;
+  CO_ASSIGN_OR_RETURN(bool others, co_await count_names(file, -1));
+  if (others) co_return Status();
+  auto loaded = co_await tree_.load_inode(std::move(slot), retry_);
+  if (loaded.is(Code::stale)) co_return Status();
+  if (!loaded.ok()) co_return loaded.error();
+  plan_.require_version(loaded->key, loaded->version);
+  if (loaded->inode.links > 0) co_return Status();
+  const std::optional<Id> no_session;
+  CO_ASSIGN_OR_RETURN(bool open, co_await tree_.plan_open(plan_, file, true, no_session, retry_));
+  if (open) co_return Status();
+  plan_.erase(loaded->key);
+  plan_.release_content(file, loaded->inode, std::nullopt, tree_.wall_now(), tree_.env_.random().id());
+  co_return Status();
+}
+
+Task<Result<std::size_t>> TrashChanges::purge_all(Tree& tree, std::vector<dht::Record> batch, Duration timeout) {
+  const Change change;
+  RetryState retry = tree.begin(timeout);
+  while (!batch.empty()) {
+    NamespacePlan plan;
+    TrashChanges changes(tree, plan, retry);
+    for (const dht::Record& trashed : batch) CO_RETURN_IF_ERROR(co_await changes.purge(trashed));
+    auto outcome = co_await tree.commit(std::move(plan), change, retry);
+    if (!outcome.ok() && !outcome.is(Code::outcome_unknown)) co_return outcome.error();
+    if (outcome.ok() && outcome->kind == CommitOutcome::Kind::committed) break;
+    CO_RETURN_IF_ERROR(co_await tree.back_off(retry));
+    std::vector<dht::Record> left;
+    for (dht::Record& trashed : batch) {
+      CO_ASSIGN_OR_RETURN(dht::Version version, co_await tree.version_of(trashed.key, retry));
+      if (version == trashed.version) left.push_back(std::move(trashed));
+    }
+    batch = std::move(left);
+  }
+  co_return batch.size();
+}
+
+Task<Tree::Attempt> Tree::try_restore(const FoundDirectory& directory, std::string name, const Change& change,
+                                      RetryState& retry, const dht::Record& trashed, const MoverRights& mover) {
+  if (retry.seen) co_return Code::exists;
+  CO_ASSIGN_OR_RETURN(const TrashRecord record, decode_record<TrashRecord>(trashed.value));
+  CO_ASSIGN_OR_RETURN(Entry entry, decode_entry(record.entry));
+  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await location_to_change(directory, name, retry));
+  NamespacePlan plan;
+  plan.require_version(trashed.key, trashed.version);
+  plan.erase(trashed.key);
+  TrashChanges changes(*this, plan, retry);
+  auto inode = co_await changes.restore(record, entry, location, mover);
+  if (retry.attempts > 0 || inode.is(Code::stale)) {
+    CO_ASSIGN_OR_RETURN(dht::Version version, co_await version_of(trashed.key, retry));
+    if (version != trashed.version) co_return Error(Code::expired, "it is not in the trash any more");
+  }
+  if (inode.is(Code::stale)) co_return Error(Code::damaged, "a record of the file is missing");
+  if (!inode.ok()) co_return inode.error();
+  co_return co_await try_make(std::move(plan), std::move(location), std::move(entry), std::move(*inode), change, retry);
+}
+
+Task<Result<Inode>> Tree::restore(dht::Record trashed, FoundDirectory directory, std::string name, Change change,
+                                  MoverRights mover) {
+  CO_RETURN_IF_ERROR(check_name(name));
+  co_return co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_restore,
+                                      std::cref(trashed), std::move(mover));
+}
+
+Task<Result<std::size_t>> Tree::purge(std::vector<dht::Record> trashed, Duration timeout) {
+  // An inode with a record of its own needs a batch of its own: a transaction, with a count that others may share.
+  std::vector<std::vector<dht::Record>> batches, alone;
+  std::size_t bytes = 0;
+  for (dht::Record& each : trashed) {
+    auto record = decode_record<TrashRecord>(each.value);
+    auto entry = record.ok() ? decode_entry(record->entry) : Result<Entry>(record.error());
+    if (!entry.ok()) continue;  // the deep check reports it
+    if (entry->kind == EntryKind::linked) {
+      alone.emplace_back().push_back(std::move(each));
+      continue;
+    }
+    if (batches.empty() || batches.back().size() == kPurgedInBatch || bytes >= kPurgedBytesInBatch) {
+      batches.emplace_back();
+      bytes = 0;
+    }
+    bytes += each.value.size();
+    batches.back().push_back(std::move(each));
+  }
+  std::ranges::move(alone, std::back_inserter(batches));
+  std::size_t purged = 0;
+  for (std::vector<dht::Record>& batch : batches) {
+    CO_ASSIGN_OR_RETURN(std::size_t count, co_await TrashChanges::purge_all(*this, std::move(batch), timeout));
+    purged += count;
+  }
+  co_return purged;
+}
+
+}  // namespace vnetfs::node

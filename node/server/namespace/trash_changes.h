@@ -1,0 +1,38 @@
+// The steps of Tree's operations that concern the trash. Restoring and purging both remove the record of the trash on
+// condition of its version, so only one of them takes effect. Until then a file keeps its references to chunks.
+#pragma once
+
+#include "node/server/namespace/tree.h"
+
+namespace vnetfs::node {
+
+class TrashChanges {
+ public:
+  // For one attempt of an operation.
+  TrashChanges(Tree& tree, NamespacePlan& plan, RetryState& retry) : tree_(tree), plan_(plan), retry_(retry) {}
+
+  // Keeps the name of a file if the terms say so, and returns whether they do. `entry`: as it is to be restored.
+  bool keep_file(const EntryLocation& from, const Entry& entry, std::uint64_t size, const Tree::Trash& terms);
+  // The same for a directory. In any case, removes its retention policy.
+  Task<Status> keep_directory(EntryLocation from, DirectoryHeader header, const Tree::Trash& terms);
+  // Requires that the number of names that an inode record has in the trash is unchanged, and adds -1, 0 or 1 to it.
+  // Returns whether there are any then.
+  Task<Result<bool>> count_names(Id file, int added);
+
+  // Adds all but the new entry, which `entry` becomes. `stale` when a record of the file is missing.
+  Task<Result<Inode>> restore(const TrashRecord& record, Entry& entry, const EntryLocation& to,
+                              const MoverRights& mover);
+  Task<Status> purge(const dht::Record& trashed);
+  // Purges them in one batch. Returns how many were still there.
+  static Task<Result<std::size_t>> purge_all(Tree& tree, std::vector<dht::Record> batch, Duration timeout);
+
+ private:
+  bool keep(const EntryLocation& from, TrashRecord record, std::uint64_t size, const TrashTerms& terms);
+  Result<Inode> restore_directory(const TrashRecord& record, Entry& entry, const EntryLocation& to);
+
+  Tree& tree_;
+  NamespacePlan& plan_;
+  RetryState& retry_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,77 @@
+// Decides whether and for how long removed names are kept in the trash, and where their records are.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/env.h"
+#include "node/model/schema/path.h"
+#include "node/model/schema/trash.h"
+
+namespace vnetfs::node {
+
+struct TrashOptions {
+  // The number of partitions; 0 while it is not known. If not set, there is no trash.
+  std::function<std::uint32_t()> partitions;
+  Duration kept{0};  // where no directory has a policy
+  TrashOptions() {}
+};
+
+// For the names that are removed from one directory.
+struct TrashTerms {
+  Path directory;
+  std::uint32_t kept_s = 0;
+};
+
+class TrashPolicies {
+ public:
+  // A node uses a policy, and the place of a directory, for this time after it began to read them.
+  static constexpr Duration kCached = seconds(2);
+
+  TrashPolicies(Env& env, dht::Records& records, TrashOptions options)
+      : env_(env), records_(records), options_(std::move(options)) {}
+
+  // By partition. Empty if there is no trash.
+  const std::vector<Id>& bins();
+  // These two require that there are bins.
+  const Id& bin_near(const Id& partition_key);
+  dht::Key retention_key(const Id& directory);
+  // The directory's own policy, which is empty if it has none.
+  Task<Result<RetentionPolicy>> read(Id directory, Duration timeout);
+
+  // Nothing if the trash is not to be used. `path`: of the directory. `by_handle`: it may have been renamed since.
+  Task<Result<std::optional<TrashTerms>>> terms(Id directory, Path path, bool by_handle, Duration timeout);
+  // The time that applies in the directory, even if the trash is suspended.
+  Task<Result<std::uint32_t>> kept_in(Id directory, Duration timeout);
+
+  // The directory was moved, or its policy was changed.
+  void forget(const Id& directory) { known_.erase(directory); }
+  // While space is very scarce, nothing is put into the trash.
+  void suspend(bool suspended) { suspended_ = suspended; }
+
+ private:
+  struct Known {
+    Id parent;
+    std::string name;
+    std::optional<std::uint32_t> trash_s;
+    Instant until;
+  };
+  // `stale` when the directory does not exist.
+  Task<Result<Known>> load(Id directory, Duration timeout);
+  // Follows the parents to the root, or without `with_path` only to the first policy. Nothing if the directory does not
+  // exist or its path is too long.
+  Task<Result<std::optional<TrashTerms>>> ascend(Id directory, bool with_path, Duration timeout);
+  Task<Result<TrashTerms>> try_ascend(Id directory, bool with_path, Instant deadline);
+
+  Env& env_;
+  dht::Records& records_;
+  const TrashOptions options_;
+  std::vector<Id> bins_;
+  std::map<Id, Known> known_;
+  bool suspended_ = false;
+};
+
+}  // namespace vnetfs::node

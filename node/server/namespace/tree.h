@@ -1,0 +1,250 @@
+// The directory tree, stored in linearizable records. Identifies directories by id; namespace.h adds paths and
+// permissions. Chunk records are separate (node/server/references/).
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/env.h"
+#include "base/task_group.h"
+#include "dht/records.h"
+#include "node/model/schema/upload.h"
+#include "node/server/namespace/directory_parts.h"
+#include "node/server/namespace/namespace_plan.h"
+#include "node/server/namespace/new_content.h"
+#include "node/server/namespace/path_source.h"
+#include "node/server/namespace/trash_policies.h"
+#include "node/server/namespace/tree_types.h"
+
+namespace vnetfs::node {
+
+struct TreeOptions {
+  PartOptions parts;
+  // The number of partitions, if a new directory may be placed into the partition of this key; 0 if not. Operations on
+  // a directory and its parent are faster if both are in one partition.
+  std::function<std::uint32_t(const Id& partition_key)> partitions_near;
+  // If set, it is asked before the steps of a path are read one by one. Must outlive the tree.
+  PathSource* paths = nullptr;
+  TrashOptions trash;
+  // If set, changes observe its quotas. Must outlive the tree.
+  QuotaGuard* quotas = nullptr;
+  LeaseGuard* leases = nullptr;  // the same for write leases
+  TreeOptions() {}
+};
+
+// Every method is linearizable and retries on conflicts. A failed change has had no effect, unless the error is
+// `outcome_unknown`. Errors correspond to those of the POSIX calls. A change fails with `stale` when a path led to its
+// directory and does not any more: the path must be resolved again.
+class Tree {
+ public:
+  Tree(Env& env, dht::Records& records, TreeOptions options = TreeOptions());
+  Task<void> stop();  // ends background work; call it before destruction
+
+  // Creates the root directory; does nothing when it exists.
+  Task<Status> create_root(Attributes attributes, FilePolicy policy, Duration timeout);
+
+  // The entry of the name, if it exists. Cheaper than lookup().
+  Task<Result<std::optional<Entry>>> entry(Id directory, std::string name, Duration timeout);
+  Task<Result<Slot>> slot(Id directory, std::string name, Duration timeout);
+  // The slot of the first name, and of those that follow, each in the directory that the one before refers to, as far
+  // as they can be read at once.
+  Task<Result<std::vector<Slot>>> slots(Id directory, std::vector<std::string> names, Duration timeout);
+  // The inode of the name. `known`: its slot, if the caller has just read it. `file`: the file that had this name; if
+  // it has lost it, but has an inode record of its own, that one is returned.
+  Task<Result<Inode>> lookup(Id directory, std::string name, Duration timeout, std::optional<Slot> known = std::nullopt,
+                             std::optional<Id> file = std::nullopt, std::optional<LeaseReader> reader = std::nullopt);
+  Task<Result<Inode>> directory(Id id, Duration timeout);
+  Task<Result<Id>> parent(Id directory, Duration timeout);
+  // A small file, or the patches of a file in chunks. `stale` for a file without a content record.
+  Task<Result<SmallFile>> read_small(Id directory, std::string name, Duration timeout,
+                                     std::optional<Slot> known = std::nullopt, std::optional<Id> file = std::nullopt,
+                                     std::optional<LeaseReader> reader = std::nullopt);
+  // Entries with names greater than `after`, in order. An entry that exists during the whole listing is returned
+  // exactly once.
+  Task<Result<Listing>> list(Id directory, std::string after, std::size_t max, Duration timeout);
+
+  // Creates or replaces a file, which takes the modification time (0: now) and, unless it is a copy, any xattrs. Other
+  // attributes are for new files. `exists` without such a condition: it is a link. `content` must outlive the call.
+  Task<Result<Inode>> put(FoundDirectory directory, std::string name, const NewContent& content, Attributes attributes,
+                          Change change);
+  Task<Result<Inode>> symlink(FoundDirectory directory, std::string name, std::string target, Attributes attributes,
+                              Change change);
+  Task<Result<Inode>> make_special(FoundDirectory directory, std::string name, SpecialFile file, Attributes attributes,
+                                   Change change);
+  Task<Result<Inode>> mkdir(FoundDirectory directory, std::string name, Attributes attributes, Change change);
+  Task<Result<Inode>> set(FoundDirectory directory, std::string name, AttributeChange attributes, Change change);
+  Task<Result<Inode>> set_directory(Id id, AttributeChange attributes, Change change);
+  using Trash = std::optional<TrashTerms>;  // none: the name is not kept in the trash
+  Task<Status> unlink(FoundDirectory directory, std::string name, Change change, Trash trash = std::nullopt);
+  Task<Status> rmdir(FoundDirectory directory, std::string name, Change change, Trash trash = std::nullopt);
+  // Gives what this record of the trash has a new name. `expired` when the record is gone.
+  Task<Result<Inode>> restore(dht::Record trashed, FoundDirectory directory, std::string name, Change change,
+                              MoverRights mover = nullptr);
+  // Removes records of the trash for good, and returns how many were still there. `timeout` is for each batch.
+  Task<Result<std::size_t>> purge(std::vector<dht::Record> trashed, Duration timeout);
+  Task<Result<Inode>> link(FoundDirectory directory, std::string name, FoundDirectory to_directory, std::string to_name,
+                           Change change, MoverRights mover = nullptr);
+  Task<Status> rename(FoundDirectory directory, std::string name, FoundDirectory to_directory, std::string to_name,
+                      RenameOptions options, Change change);
+
+  // Keeps the file for a client session that has it open: it stays when its last name is removed. This gives it an
+  // inode record of its own. `read_only`: the client may not change the file. Such clients leave half of the list of
+  // sessions to the others, which need a place in it to lock or remove the file.
+  Task<Status> keep_open(FoundDirectory directory, std::string name, Id session, Change change, bool read_only = false);
+  // Ends that for these sessions. Removes the file if it has no names and is not open any more.
+  Task<Status> release_open(Id file, std::vector<Id> these, Duration timeout, std::optional<Id> attempt = std::nullopt);
+
+  // True when the operation that `change` names was executed on this name.
+  Task<Result<bool>> was_executed(Id directory, std::string name, Change change);
+  // The result of the operation that `change` names, if it was executed on this name: id, version, size and ETag.
+  Task<Result<std::optional<Inode>>> result_of(Id directory, std::string name, Change change);
+  // The partition key for an upload to this name, so that its commit concerns a single partition.
+  Id upload_partition_key(const Id& directory, const std::string& name) {
+    return parts_.locate(directory, name).partition_key;
+  }
+  // Removes up to `max` operation records of a removed directory. Others are removed by the garbage collector when they
+  // are old enough.
+  Task<Status> forget_operations(Id partition_key, std::size_t max);
+
+  // Called with each release record that this object has written, so that it is processed soon.
+  void on_release(std::function<void(const dht::Key&)> observer) { on_release_ = std::move(observer); }
+
+  DirectoryParts& parts() { return parts_; }
+  TrashPolicies& trash() { return trash_; }
+  // Null if there are no quotas.
+  QuotaGuard* quotas() const {
+    return options_.quotas && options_.quotas->may_have_quotas() ? options_.quotas : nullptr;
+  }
+  Env& env() { return env_; }
+  dht::Records& records() { return records_; }
+
+ private:
+  friend class LeasedDirectory;
+  friend class TrashChanges;
+  // The result of one attempt; nothing when the operation must be retried.
+  using Attempt = Result<std::optional<Inode>>;
+
+  template <class... Params, class... Args>
+  Task<Result<Inode>> run_with_retries(FoundDirectory directory, std::string name, Change change,
+                                       Task<Attempt> (Tree::*attempt)(const FoundDirectory&, std::string, const Change&,
+                                                                      RetryState&, Params...),
+                                       Args... args);
+  RetryState begin(Duration timeout) const;
+  Duration time_left(const RetryState& retry) const;
+  Task<Status> back_off(RetryState& retry);
+  Task<Result<CommitOutcome>> commit(NamespacePlan plan, const Change& change, RetryState& retry);
+  Task<Result<std::optional<OperationRecord>>> executed(Id directory, std::string name, const Change& change,
+                                                        RetryState& retry);
+
+  Task<Attempt> try_put(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
+                        const NewContent& content, const Attributes& attributes, bool only_this_name);
+  Task<Attempt> try_replace(Slot slot, const Change& change, RetryState& retry, const NewContent& content,
+                            const Attributes& attributes, bool only_this_name);
+  Task<Attempt> try_symlink(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
+                            const std::string& target, const Attributes& attributes);
+  Task<Attempt> try_make_special(const FoundDirectory& directory, std::string name, const Change& change,
+                                 RetryState& retry, const SpecialFile& file, const Attributes& attributes);
+  Task<Attempt> try_mkdir(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
+                          const Attributes& attributes);
+  Task<Attempt> try_make(NamespacePlan plan, EntryLocation location, Entry entry, Inode inode, const Change& change,
+                         RetryState& retry);
+  Task<Attempt> try_set(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
+                        const AttributeChange& attributes);
+  Task<Attempt> try_set_directory(const FoundDirectory& directory, std::string name, const Change& change,
+                                  RetryState& retry, const AttributeChange& attributes);
+  Task<Attempt> set_directory_at(Id id, EntryLocation location, const Change& change, RetryState& retry,
+                                 const AttributeChange& attributes);
+  Task<Attempt> try_unlink(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
+                           const Trash& trash);
+  Task<Attempt> try_rmdir(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
+                          const Trash& trash);
+  Task<Attempt> try_restore(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
+                            const dht::Record& trashed, const MoverRights& mover);
+  Task<Attempt> try_link(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
+                         const FoundDirectory& from_directory, const std::string& from_name, const MoverRights& mover);
+  Task<Attempt> try_rename(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
+                           const FoundDirectory& to_directory, const std::string& to_name,
+                           const RenameOptions& options);
+  Task<Attempt> try_keep_open(const FoundDirectory& directory, std::string name, const Change& change,
+                              RetryState& retry, const Id& session, bool read_only);
+
+  // Recalls the write lease that the directory was found to have, if any, and waits until it has ended.
+  Task<Status> await_lease(Id directory, std::optional<WriteLease> lease, RetryState& retry);
+  // `not_found` when there is no such directory.
+  Task<Result<Slot>> find(Id directory, std::string name, RetryState& retry);
+  Task<Result<Slot>> known_or_found(std::optional<Slot>& known, const Id& directory, const std::string& name,
+                                    const std::optional<Id>& file, RetryState& retry);
+  Task<Result<Slot>> find_to_change(const FoundDirectory& directory, std::string name, RetryState& retry);
+  // Also finds a file that has lost this name, but has an inode record of its own.
+  Task<Result<Slot>> find_file_to_change(const FoundDirectory& directory, std::string name, std::optional<Id> file,
+                                         RetryState& retry);
+  Task<Result<Slot>> or_nameless(Result<Slot> found, Id directory, std::string name, std::optional<Id> file,
+                                 RetryState& retry);
+  // The location for a change of this name. If the entry is still in a part that is being split, it is moved first.
+  Task<Result<EntryLocation>> location_to_change(const FoundDirectory& directory, std::string name, RetryState& retry);
+  // Sets the version of the part's header that proves that the directory is still where a path led. `stale` if it is
+  // not.
+  Task<Status> require_parent(EntryLocation& location, const FoundDirectory& directory, RetryState& retry);
+  static Error removed(const FoundDirectory& directory, RetryState& retry);
+  // The current version of a record; 0 if it does not exist.
+  Task<Result<dht::Version>> version_of(dht::Key key, RetryState& retry);
+  // True when the entry has not changed since it was read. Then anything that was read in between was true at the same
+  // moment.
+  Task<Result<bool>> unchanged(const Slot& slot, RetryState& retry);
+  // Loads the inode of an entry. `stale` when it was removed since the entry was read.
+  Task<Result<LoadedInode>> load_inode(Slot slot, RetryState& retry);
+  Task<Result<LoadedHeader>> load_header(Id id, RetryState& retry);
+  // All parts of the directory. `stale` when it was removed.
+  Task<Result<std::vector<PartState>>> parts_of(LoadedHeader loaded, RetryState& retry);
+  Task<Result<Inode>> inode_of(Slot slot, RetryState& retry);
+  Task<Result<ByteVector>> content_of(Id partition_key, Inode inode, RetryState& retry);
+  Task<Result<Listing>> list_page(Id directory, std::string after, std::size_t max, RetryState& retry);
+
+  Task<Status> plan_upload(NamespacePlan& plan, const NewContent& content, Inode& inode, RetryState& retry);
+  // Adds that the copied file is unchanged. `stale` when it is not.
+  Task<Status> plan_copied(NamespacePlan& plan, const CopiedFile& copied, RetryState& retry);
+  // Adds the removal of a name to the plan, on condition that the slot's version is unchanged. `stale` when the inode
+  // was removed meanwhile.
+  Task<Status> plan_removal(NamespacePlan& plan, Slot slot, const Precondition& only_if,
+                            const std::optional<Id>& kept_for, const Trash& trash, RetryState& retry);
+  // Requires that the sessions that have the file open do not change, and adds one. Returns whether there are any.
+  Task<Result<bool>> plan_open(NamespacePlan& plan, Id file, bool own_record, const std::optional<Id>& session,
+                               RetryState& retry, bool read_only = false);
+  Task<Status> plan_content_move(NamespacePlan& plan, const Inode& inode, Id from, Id to, RetryState& retry);
+  Task<Result<std::vector<Ancestor>>> ancestors(Id from, const std::vector<Ancestor>& below, RetryState& retry);
+  Task<Result<MovePaths>> move_paths(Id from, Id to, RetryState& retry);
+  // True when none of these directories was moved. Then they were all there at one moment after they were read.
+  Task<Result<bool>> unchanged(const MovePaths& paths, RetryState& retry);
+  static Status check_rename(const Slot& from, const Slot& to, const MovePaths& paths, RenameOptions options);
+  Task<Status> plan_rename(NamespacePlan& plan, const Slot& from, const Slot& to, RenameOptions options,
+                           const std::optional<Id>& kept_for, RetryState& retry);
+  Task<Attempt> commit_rename(Slot from, Slot to, const MovePaths& paths, const Change& change, RetryState& retry,
+                              RenameOptions options);
+  Task<Status> plan_move(NamespacePlan& plan, Slot from, EntryLocation to, const RenameOptions& options,
+                         RetryState& retry);
+  // The directory gets a new place in its header, and its parts get new versions.
+  Task<Status> plan_directory_move(NamespacePlan& plan, Id directory, EntryLocation to, const MoverRights& mover,
+                                   RetryState& retry);
+
+  // Changes the end of a random id, so that the new directory is in the partition of its entry if possible.
+  Id new_directory(const EntryLocation& entry, Id id);
+  void entry_made(const EntryLocation& location);
+  Task<void> maintain(Id part, Id directory, std::string name);
+  FileTime wall_now() const;
+  std::uint64_t first_version();
+
+  Env& env_;
+  dht::Records& records_;
+  const TreeOptions options_;
+  DirectoryParts parts_;
+  TrashPolicies trash_;
+  std::function<void(const dht::Key&)> on_release_;
+  std::set<Id> maintained_;  // partition keys of parts that are being maintained
+  TaskGroup group_;
+};
+
+}  // namespace vnetfs::node

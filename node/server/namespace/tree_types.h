@@ -1,0 +1,53 @@
+// Arguments and results of operations on the directory tree.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "node/model/access/rights.h"
+#include "node/model/schema/inode.h"
+
+namespace vnetfs::node {
+
+struct Listed {
+  std::string name;
+  Entry entry;
+};
+struct Listing {
+  std::vector<Listed> entries;  // by name
+  bool more = false;            // continue after the last name
+};
+
+// The rights of the client that gives something a new name, which restrict links from then on (LinkRights). May be
+// null.
+using MoverRights = std::shared_ptr<const Rights>;
+
+struct RenameOptions {
+  bool no_replace = false;
+  bool exchange = false;      // the two names exchange their files
+  bool files_only = false;    // the caller may not move a directory to this target
+  std::string other_name;     // no file may have it (node/model/protocol/other_name.h); empty: no such condition
+  bool keeps_version = true;  // kVersionAttribute stays
+  MoverRights mover;
+  RenameOptions() {}
+};
+
+// A fifo, socket or device file.
+struct SpecialFile {
+  FileType type = FileType::fifo;
+  std::optional<std::uint64_t> device;
+};
+
+struct SmallFile {
+  Inode inode;
+  ByteVector bytes;
+};
+
+std::uint64_t next_version(std::uint64_t version, FileTime now);
+// Sets what the record of an earlier execution tells about the inode.
+void take_result(Inode& inode, const OperationRecord& operation);
+
+}  // namespace vnetfs::node

@@ -1,0 +1,66 @@
+#include "node/server/quotas/ancestry.h"
+
+#include <algorithm>
+
+#include "node/model/schema/keys.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kAncestorsMax = 10'000;
+
+// Parents that are read one after the other can form a circle while directories are moved.
+Error too_many_ancestors() { return Error(Code::busy, "the directories above are being moved, or are too many"); }
+
+}  // namespace
+
+Task<Result<std::optional<DirectoryHeader>>> Ancestry::header_of(Id directory, Duration timeout) {
+  const Instant asked = env_.now();
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record,
+                      co_await records_.get(key_of(directory, RecordKind::header), timeout));
+  std::optional<DirectoryHeader> header;
+  if (!record) co_return header;
+  CO_ASSIGN_OR_RETURN(header, decode_record<DirectoryHeader>(record->value));
+  if (parents_.size() >= kParentsMax) parents_.clear();
+  parents_[directory] = Parent{header->parent, asked + kParentValid};
+  co_return header;
+}
+
+Task<Result<std::vector<Id>>> Ancestry::of(Id directory, Read read, Duration timeout) {
+  std::vector<Id> found;
+  while (directory != kRootDirectory) {
+    if (found.size() == kAncestorsMax) {
+      parents_.clear();
+      co_return too_many_ancestors();
+    }
+    auto known = parents_.find(directory);
+    if (read == Read::cached && known != parents_.end() && env_.now() < known->second.until) {
+      found.push_back(directory);
+      directory = known->second.id;
+      continue;
+    }
+    CO_ASSIGN_OR_RETURN(std::optional<DirectoryHeader> header, co_await header_of(directory, timeout));
+    if (!header) co_return found;
+    found.push_back(directory);
+    directory = header->parent;
+  }
+  found.push_back(directory);
+  co_return found;
+}
+
+Task<Result<Path>> Ancestry::path_of(Id directory, Duration timeout) {
+  Path path;
+  while (directory != kRootDirectory) {
+    if (path.names.size() == kAncestorsMax) co_return too_many_ancestors();
+    CO_ASSIGN_OR_RETURN(std::optional<DirectoryHeader> header, co_await header_of(directory, timeout));
+    if (!header) co_return Error(Code::not_found, "the directory has been removed");
+    // A header of the first format has no name.
+    path.names.push_back(header->name.empty() ? "(directory " + directory.short_hex() + ")" : header->name);
+    directory = header->parent;
+  }
+  std::ranges::reverse(path.names);
+  co_return path;
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,42 @@
+// Serves the requests about quotas, with permission checks.
+#pragma once
+
+#include <functional>
+
+#include "dht/cluster/membership.h"
+#include "net/dispatcher.h"
+#include "node/server/quotas/quotas.h"
+#include "node/server/service/file_service.h"
+
+namespace vnetfs::node {
+
+class QuotaService {
+ public:
+  // The arguments must outlive it.
+  QuotaService(Quotas& quotas, FileService& files, dht::Membership& membership)
+      : env_(files.env()), quotas_(quotas), files_(files), membership_(membership) {}
+
+  // Messages 230 to 234.
+  void serve(net::Dispatcher& dispatcher);
+  // Awaited before a quota is set: has clients store the files that they have closed. May be empty.
+  std::function<Task<void>(Instant deadline)> store_buffered;
+
+ private:
+  template <class Method>
+  void serve_method(net::Dispatcher& dispatcher);
+  Task<Result<net::SetQuotaResponse>> answer(net::RequestContext context, net::SetQuotaRequest request);
+  Task<Result<net::GetQuotasResponse>> answer(net::RequestContext context, net::GetQuotasRequest request);
+  Task<Result<net::ListQuotasResponse>> answer(net::RequestContext context, net::ListQuotasRequest request);
+  Task<Result<net::CountUsageResponse>> answer(net::RequestContext context, net::CountUsageRequest request);
+  Task<Result<net::AnnounceQuotasResponse>> answer(net::RequestContext context, net::AnnounceQuotasRequest request);
+  // Nothing when the quota or its directory was removed.
+  Task<Result<std::optional<net::QuotaReport>>> report(const Caller& caller, Id directory, bool recent,
+                                                       Instant deadline);
+
+  Env& env_;
+  Quotas& quotas_;
+  FileService& files_;
+  dht::Membership& membership_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,73 @@
+// The quotas as one node enforces them for the changes that it commits.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "base/semaphore.h"
+#include "base/task_group.h"
+#include "node/server/namespace/quota_guard.h"
+#include "node/server/quotas/ancestry.h"
+#include "node/server/quotas/quota_account.h"
+#include "node/server/quotas/quota_table.h"
+
+namespace vnetfs::node {
+
+class Quotas final : public QuotaGuard {
+ public:
+  static constexpr std::size_t kCountsAtOnce = 4;
+
+  // The arguments must outlive it. `nodes`: the number of those that may commit changes.
+  Quotas(Env& env, dht::Records& records, CountingLeaders* leaders, std::function<std::size_t()> nodes);
+  ~Quotas() override;
+  // Call it before destruction. Later changes that need a count fail.
+  Task<void> stop();
+
+  Task<Result<std::unique_ptr<Reservation>>> reserve(Growth growth, Duration timeout) override;
+  bool may_have_quotas() const override { return table_.may_have_quotas(); }
+  Task<Result<bool>> has_quota(Id directory, Duration timeout) override;
+
+  // The directories whose quotas apply in this one, the nearest first.
+  Task<Result<std::vector<Id>>> above(Id directory, Ancestry::Read read, Duration timeout);
+  // The usage of a directory with a quota. `recent`: it may be some seconds old.
+  Task<Result<TreeUsage>> usage(Id directory, bool recent, Instant deadline);
+
+  QuotaTable& table() { return table_; }
+  Ancestry& ancestry() { return ancestry_; }
+  UsageCounter& counter() { return counter_; }
+
+ private:
+  struct Account;
+  struct Demand;
+  class Room;
+  // The quotas that concern a change.
+  struct Concerned {
+    std::vector<Id> to, from;
+    bool operator==(const Concerned&) const = default;
+  };
+  Task<Result<Concerned>> concerned_by(const Growth& growth, Ancestry::Read read, Instant deadline);
+  Task<Result<std::vector<Demand>>> demands_of(const Growth& growth, const Concerned& quotas, Instant deadline);
+  Task<Result<TreeUsage>> usage_of(NamedUsage named, Instant deadline);
+  Task<Result<std::unique_ptr<Reservation>>> find_room(const Growth& growth, const Concerned& quotas, Instant deadline);
+  Task<Error> refusal(const Demand& demand, Instant deadline);
+
+  std::shared_ptr<Account> account_of(const Id& directory);
+  void ask_for_count(const std::shared_ptr<Account>& account);
+  Task<void> count(std::shared_ptr<Account> account);
+  // Returns when a count has ended or failed; `busy` at the deadline.
+  Task<Status> wait_for_count(std::shared_ptr<Account> account, Instant deadline);
+  Duration left(Instant deadline) const { return std::max<Duration>(deadline - env_.now(), milliseconds(1)); }
+
+  Env& env_;
+  const std::function<std::size_t()> nodes_;
+  QuotaTable table_;
+  Ancestry ancestry_;
+  UsageCounter counter_;
+  std::map<Id, std::shared_ptr<Account>> accounts_;  // shared, since a quota may be removed while changes use it
+  Semaphore counts_;
+  TaskGroup group_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,233 @@
+#include "node/server/references/chunk_records.h"
+
+#include <algorithm>
+
+#include "base/join_or_cancel.h"
+#include "base/semaphore.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::uint32_t kReferencesRead = 64;
+constexpr std::size_t kFoundAtOnce = 32;
+
+dht::Key upload_key(const UploadKey& upload) {
+  return key_of(upload.partition_key, RecordKind::upload, upload.id.bytes);
+}
+
+Task<void> find_one(ChunkRecords& chunks, ChunkId chunk, std::optional<ChunkRecord>& out, Duration timeout,
+                    Status& status, Permit) {
+  auto found = co_await chunks.get(chunk, timeout);
+  if (found.ok()) out = std::move(*found);
+  if (!found.ok() && status.ok()) status = found.error();
+}
+
+Error contended() { return Error(Code::busy, "too many concurrent changes of the same chunk"); }
+
+}  // namespace
+
+FileTime ChunkRecords::wall_now() const { return env_.clock().wall_now().time_since_epoch().count(); }
+
+Task<Result<bool>> ChunkRecords::commit(BatchPlan plan, Duration timeout) {
+  auto committed = co_await records_.commit(plan.take(), timeout);
+  if (!committed.ok()) co_return committed.error();
+  co_return committed->done;
+}
+
+Task<Result<ChunkRecords::Versioned>> ChunkRecords::read(ChunkId chunk, Duration timeout) {
+  Versioned known;
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(chunk_key(chunk), timeout));
+  if (found) {
+    CO_ASSIGN_OR_RETURN(known.record, decode_record<ChunkRecord>(found->value));
+    known.version = found->version;
+  }
+  co_return known;
+}
+
+Task<Result<std::optional<ChunkRecord>>> ChunkRecords::get(ChunkId chunk, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Versioned known, co_await read(chunk, timeout));
+  co_return std::move(known.record);
+}
+
+Task<Result<std::vector<std::optional<ChunkRecord>>>> ChunkRecords::find(std::vector<ChunkId> chunks,
+                                                                         Duration timeout) {
+  std::vector<std::optional<ChunkRecord>> found(chunks.size());
+  Status status;
+  Semaphore window(env_.loop(), kFoundAtOnce);
+  TaskGroup group(env_.loop());
+  for (std::size_t i = 0; i < chunks.size(); ++i) {
+    auto permit = co_await window.acquire(1);
+    if (!permit.ok()) status = permit.error();
+    if (!status.ok()) break;
+    group.spawn(find_one(*this, chunks[i], found[i], timeout, status, std::move(*permit)));
+  }
+  co_await join_or_cancel(group);
+  CO_RETURN_IF_ERROR(std::move(status));
+  co_return found;
+}
+
+Task<Result<bool>> ChunkRecords::refers(ChunkId chunk, Id upload, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(reference_key(chunk, upload), timeout));
+  if (!found) co_return false;
+  CO_ASSIGN_OR_RETURN(Reference reference, decode_record<Reference>(found->value));
+  co_return reference.stored_by != 0;
+}
+
+Task<Result<bool>> ChunkRecords::used_by(ChunkId chunk, Id stored_by, Duration timeout) {
+  dht::ScanLimits limits;
+  limits.records = kReferencesRead;
+  CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(chunk, begin_of(RecordKind::reference),
+                                                             end_of(RecordKind::reference), limits, timeout));
+  for (const dht::Record& record : page.records) {
+    CO_ASSIGN_OR_RETURN(Reference reference, decode_record<Reference>(record.value));
+    if (reference.stored_by == stored_by.prefix()) co_return true;
+  }
+  co_return false;
+}
+
+Task<Result<UploadKey>> ChunkRecords::open_upload(Id partition_key, Upload terms, Duration timeout) {
+  UploadKey name;
+  name.partition_key = partition_key;
+  name.id = env_.random().id();
+  CO_RETURN_IF_ERROR(co_await open_upload_as(name, std::move(terms), timeout));
+  co_return name;
+}
+
+Task<Status> ChunkRecords::open_upload_as(UploadKey name, Upload terms, Duration timeout) {
+  Upload upload;
+  upload.replicas = terms.replicas;
+  upload.copies_min = terms.copies_min;
+  upload.stored_by = terms.stored_by;
+  upload.opened = upload.renewed = wall_now();
+  BatchPlan plan;
+  plan.adds_data();
+  dht::Key key = upload_key(name);
+  plan.require_absent(key);
+  plan.write(std::move(key), encode_record(upload));
+  CO_ASSIGN_OR_RETURN(bool done, co_await commit(std::move(plan), timeout));
+  if (!done) co_return Error(Code::internal, "the random id of a new upload is already in use");
+  co_return Status();
+}
+
+Task<Result<Upload>> ChunkRecords::open_upload_record(UploadKey name, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(upload_key(name), timeout));
+  if (!record) co_return Error(Code::expired, "the upload has expired; store the file again");
+  CO_ASSIGN_OR_RETURN(Upload upload, decode_record<Upload>(record->value));
+  if (upload.state != UploadState::open) co_return Error(Code::expired, "the upload has expired; store the file again");
+  co_return upload;
+}
+
+Task<Status> ChunkRecords::renew_upload(UploadKey name, Duration timeout) {
+  dht::Key key = upload_key(name);
+  for (unsigned tries = 0; tries < kTriesMax; ++tries) {
+    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
+    if (!record) co_return Error(Code::expired, "the upload has expired; store the file again");
+    CO_ASSIGN_OR_RETURN(Upload upload, decode_record<Upload>(record->value));
+    if (upload.state != UploadState::open)
+      co_return Error(Code::expired, "the upload has expired; store the file again");
+    upload.renewed = wall_now();
+    BatchPlan plan;
+    plan.require_version(key, record->version);
+    plan.write(key, encode_record(upload));
+    CO_ASSIGN_OR_RETURN(bool done, co_await commit(std::move(plan), timeout));
+    if (done) co_return Status();
+  }
+  co_return contended();
+}
+
+Task<Status> ChunkRecords::abort_upload(UploadKey name, Duration timeout) {
+  dht::Key key = upload_key(name);
+  for (unsigned tries = 0; tries < kTriesMax; ++tries) {
+    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
+    if (!record) co_return Status();
+    CO_ASSIGN_OR_RETURN(Upload upload, decode_record<Upload>(record->value));
+    if (upload.state == UploadState::aborted) co_return Status();
+    if (upload.state == UploadState::committed)
+      co_return Error(Code::precondition_failed, "the upload is already committed");
+    upload.state = UploadState::aborted;
+    BatchPlan plan;
+    plan.require_version(key, record->version);
+    plan.write(key, encode_record(upload));
+    CO_ASSIGN_OR_RETURN(bool done, co_await commit(std::move(plan), timeout));
+    if (done) co_return Status();
+  }
+  co_return contended();
+}
+
+// Assumes first that chunk and reference are new, which takes a single commit.
+Task<Status> ChunkRecords::refer(ChunkId chunk, UploadKey upload, StoredCopies stored, std::size_t copies_min,
+                                 Duration timeout) {
+  Versioned known;
+  dht::Version referred = 0;
+  dht::Key key = chunk_key(chunk), reference = reference_key(chunk, upload.id);
+  Reference pending;
+  pending.upload = upload;
+  pending.replicas = stored.replicas;
+  if (!stored.by_member) pending.stored_by = stored.stored_by.prefix();
+  for (unsigned tries = 0; tries < kTriesMax; ++tries) {
+    CO_ASSIGN_OR_RETURN(ChunkRecord record, with_copies(known.record, stored, copies_min));
+    BatchPlan plan;
+    plan.adds_data();
+    plan.require_version(key, known.version);
+    plan.write(key, encode_record(record));
+    plan.require_version(reference, referred);
+    if (referred == 0) plan.write(reference, encode_record(pending));
+    auto committed = co_await records_.commit(plan.take(), timeout);
+    // An unknown outcome is resolved by reading again; the write is idempotent.
+    if (!committed.ok() && !committed.is(Code::outcome_unknown)) co_return committed.error();
+    if (committed.ok() && committed->done) co_return Status();
+    CO_ASSIGN_OR_RETURN(known, co_await read(chunk, timeout));
+    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(reference, timeout));
+    referred = 0;
+    if (found) referred = found->version;
+  }
+  co_return contended();
+}
+
+Task<Status> ChunkRecords::add_copies(StoredCopies stored, UploadKey upload, std::size_t copies_min, Duration timeout) {
+  ChunkId chunk = stored.chunk;
+  co_return co_await refer(chunk, upload, std::move(stored), copies_min, timeout);
+}
+
+Task<Status> ChunkRecords::add_reference(ChunkId chunk, UploadKey upload, std::uint8_t replicas, Id stored_by,
+                                         Duration timeout) {
+  dht::Key key = chunk_key(chunk), reference = reference_key(chunk, upload.id);
+  Reference pending;
+  pending.upload = upload;
+  pending.replicas = replicas;
+  pending.stored_by = stored_by.prefix();
+  for (unsigned tries = 0; tries < kTriesMax; ++tries) {
+    CO_ASSIGN_OR_RETURN(Versioned known, co_await read(chunk, timeout));
+    // An unreferenced chunk may lose its copies, so its bytes must be sent again.
+    if (!known.record || known.record->holders.empty() || known.record->unreferenced_since != 0)
+      co_return Code::not_found;
+    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(reference, timeout));
+    if (found) co_return Status();
+    known.record->replicas = std::max(known.record->replicas, replicas);
+    BatchPlan plan;
+    plan.adds_data();
+    plan.require_version(key, known.version);
+    plan.require_absent(reference);
+    plan.write(key, encode_record(*known.record));
+    plan.write(reference, encode_record(pending));
+    auto done = co_await commit(std::move(plan), timeout);
+    if (!done.ok() && !done.is(Code::outcome_unknown)) co_return done.error();
+    if (done.ok() && *done) co_return Status();
+  }
+  co_return contended();
+}
+
+Task<Status> ChunkRecords::mark_checked(ChunkId chunk, std::vector<NodeId> proven, Duration timeout) {
+  Change mark = [proven = std::move(proven)](std::optional<ChunkRecord>& record) -> Result<bool> {
+    if (!record) return Code::not_found;
+    if (record->checked) return false;
+    record->checked = true;
+    auto doubtful = [&proven](const Holder& holder) { return std::ranges::find(proven, holder.node) == proven.end(); };
+    std::erase_if(record->holders, doubtful);
+    return true;
+  };
+  co_return co_await change(chunk, std::move(mark), timeout);
+}
+
+}  // namespace vnetfs::node

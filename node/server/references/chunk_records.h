@@ -1,0 +1,124 @@
+// Operations on uploads, references and chunk records: what a store, a removal, the garbage collector and the managers
+// do. Every step can be repeated, and any node may do it.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <vector>
+
+#include "base/env.h"
+#include "dht/records.h"
+#include "node/model/schema/batch_plan.h"
+#include "node/model/schema/chunk_record.h"
+#include "node/model/schema/keys.h"
+#include "node/model/schema/manifest_walk.h"
+
+namespace vnetfs::node {
+
+// What remains to be done after a step.
+enum class DropProgress : std::uint8_t {
+  nothing,  // no further step is due now
+  more,     // further steps are due
+  gone,     // the chunk and its record are gone
+};
+
+class ChunkRecords {
+ public:
+  ChunkRecords(Env& env, dht::Records& records) : env_(env), records_(records) {}
+
+  // -- stores --
+  // Takes the numbers of copies and the access key from `terms`.
+  Task<Result<UploadKey>> open_upload(Id partition_key, Upload terms, Duration timeout);
+  // The same with a given key, whose id must be new.
+  Task<Status> open_upload_as(UploadKey upload, Upload terms, Duration timeout);
+  // `expired` when the upload is not open any more.
+  Task<Result<Upload>> open_upload_record(UploadKey upload, Duration timeout);
+  // Tells the garbage collector that the writer is alive. `expired` when the upload was aborted.
+  Task<Status> renew_upload(UploadKey upload, Duration timeout);
+  // Records the copies, and a reference of the upload to the chunk.
+  Task<Status> add_copies(StoredCopies stored, UploadKey upload, std::size_t copies_min, Duration timeout);
+  // Adds a reference to a chunk that has one already. `not_found` when the chunk is gone or unreferenced. `stored_by`:
+  // the hash of the access key whose client may read the chunk and refer to it in a manifest; zero if a member refers.
+  Task<Status> add_reference(ChunkId chunk, UploadKey upload, std::uint8_t replicas, Id stored_by, Duration timeout);
+  // Completes a committed upload: its references name the inode from now on, and the upload record is removed.
+  Task<Status> confirm(UploadKey upload, chunker::NodeSource& nodes, Duration timeout) {
+    return confirm(upload, nodes, false, timeout);
+  }
+  // Called when the writer gives up. `precondition_failed` when the upload is committed.
+  Task<Status> abort_upload(UploadKey upload, Duration timeout);
+
+  Task<Result<std::optional<ChunkRecord>>> get(ChunkId chunk, Duration timeout);
+  // Several at once; nothing for a chunk without a record.
+  Task<Result<std::vector<std::optional<ChunkRecord>>>> find(std::vector<ChunkId> chunks, Duration timeout);
+  // Whether the client has stored the chunk with this upload.
+  Task<Result<bool>> refers(ChunkId chunk, Id upload, Duration timeout);
+  // Whether a file or upload that was stored with this access key needs the chunk. Only some of the references are read
+  // if there are many.
+  Task<Result<bool>> used_by(ChunkId chunk, Id stored_by, Duration timeout);
+
+  // -- released content --
+  // Removes the references that the release record lists, then the record. Does nothing when there is none.
+  Task<Status> process_release(dht::Key release, chunker::NodeSource& nodes, Duration timeout);
+  Task<Result<std::vector<dht::Key>>> releases(Id partition_key, std::size_t max, Duration timeout);
+
+  // -- garbage collection --
+  // Confirms or removes a pending reference, depending on its upload. The reference of an open upload stays.
+  Task<Status> resolve_reference(ChunkId chunk, Id upload, Duration timeout);
+  // Aborts an open upload whose record still has this version, removes an aborted one, completes a committed one.
+  // `settled`: remove a committed upload even if not all of its references can be found.
+  Task<Status> resolve_upload(UploadKey upload, dht::Version version, bool settled, chunker::NodeSource& nodes,
+                              Duration timeout);
+  // Marks a chunk without references for deletion.
+  Task<Status> mark_unreferenced(ChunkId chunk, Duration timeout);
+  // Takes the next step in deleting a chunk that has been unreferenced since `unreferenced_since` (0: only finish its
+  // drops): turns holders into drops, or erases copies, or removes the record. Of a chunk that is still referenced it
+  // only erases dropped copies. `keep_record`: does not remove the record, so that it rejects late receipts. Fails when
+  // no holder has erased its copies.
+  using Erase = std::function<Task<Status>(NodeId, ChunkId, CopyNumber)>;
+  Task<Result<DropProgress>> drop_step(ChunkId chunk, FileTime unreferenced_since, Erase erase, Duration timeout,
+                                       bool keep_record = false);
+  // Lowers the record's number of replicas to the highest that any reference asks for, unless a snapshot has references
+  // that were removed since.
+  Task<Status> lower_replicas(ChunkId chunk, Duration timeout);
+  // Marks the chunk as verified. Holders that are not in `proven` are removed from the record.
+  Task<Status> mark_checked(ChunkId chunk, std::vector<NodeId> proven, Duration timeout);
+
+  // -- replication and rebalancing of referenced chunks --
+  // Adds a durable, verified copy. `not_found` when the chunk is gone or unreferenced, `stale` when the copy is being
+  // erased.
+  Task<Status> add_copy(Receipt receipt, Duration timeout);
+  // Removes the node as a holder of copies up to this number.
+  Task<Status> remove_copy(ChunkId chunk, NodeId node, CopyNumber up_to, Duration timeout);
+  // Turns these holders into drops, without erasing anything yet. False when the record has changed since `version`.
+  Task<Result<bool>> begin_drops(ChunkId chunk, dht::Version version, std::vector<NodeId> nodes, Duration timeout);
+  // Removes nodes that have left the cluster.
+  Task<Status> forget_nodes(ChunkId chunk, std::vector<NodeId> nodes, Duration timeout);
+  // Records orphaned copies as to be erased, in a new chunk record if there is none. Does nothing when the node is a
+  // recorded holder, or when the record has changed since `known` was read.
+  struct Versioned {
+    std::optional<ChunkRecord> record;
+    dht::Version version = 0;
+  };
+  Task<Status> drop_orphan(ChunkId chunk, Versioned known, NodeId node, CopyNumber up_to, Duration timeout);
+
+  Task<Result<Versioned>> read(ChunkId chunk, Duration timeout);
+
+ private:
+  static constexpr unsigned kTriesMax = 100;
+
+  // Reads the record, applies `change` and writes it on condition that it has not changed; repeats on conflict.
+  // `change` returns false to write nothing.
+  using Change = std::function<Result<bool>(std::optional<ChunkRecord>&)>;
+  Task<Status> change(ChunkId chunk, Change change, Duration timeout);
+  Task<Result<bool>> commit(BatchPlan plan, Duration timeout);
+  Task<Status> refer(ChunkId chunk, UploadKey upload, StoredCopies stored, std::size_t copies_min, Duration timeout);
+  Task<Status> confirm(UploadKey upload, chunker::NodeSource& nodes, bool settled, Duration timeout);
+  Task<Status> confirm_reference(ChunkId chunk, UploadKey upload, Id inode, Duration timeout);
+  Task<Status> drop_references(ChunkId chunk, std::vector<Id> uploads, Duration timeout);
+  FileTime wall_now() const;
+
+  Env& env_;
+  dht::Records& records_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,232 @@
+// Completing committed uploads, and reclaiming what aborted uploads, replaced files and removed files leave behind.
+#include "node/model/schema/upload_series.h"
+#include "node/server/references/chunk_records.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kErasedAtOnce = 256;
+
+void require_unreferenced(BatchPlan& plan, const ChunkId& chunk) {
+  plan.require_unused(key_of(chunk, RecordKind::reference), end_of(RecordKind::reference));
+}
+
+}  // namespace
+
+Task<Status> ChunkRecords::confirm_reference(ChunkId chunk, UploadKey upload, Id inode, Duration timeout) {
+  dht::Key key = reference_key(chunk, upload.id);
+  for (unsigned tries = 0; tries < kTriesMax; ++tries) {
+    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
+    // The chunk is referenced by another upload, or the reference was removed again.
+    if (!record) co_return Status();
+    CO_ASSIGN_OR_RETURN(Reference reference, decode_record<Reference>(record->value));
+    if (reference.confirmed) co_return Status();
+    reference.confirmed = true;
+    reference.inode = inode;
+    BatchPlan plan;
+    plan.require_version(key, record->version);
+    plan.write(key, encode_record(reference));
+    CO_ASSIGN_OR_RETURN(bool done, co_await commit(std::move(plan), timeout));
+    if (done) co_return Status();
+  }
+  co_return Code::busy;
+}
+
+Task<Status> ChunkRecords::confirm(UploadKey name, chunker::NodeSource& nodes, bool settled, Duration timeout) {
+  dht::Key key = key_of(name.partition_key, RecordKind::upload, name.id.bytes);
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
+  if (!record) co_return Status();
+  CO_ASSIGN_OR_RETURN(Upload upload, decode_record<Upload>(record->value));
+  if (upload.state != UploadState::committed) co_return Error(Code::precondition_failed, "the upload is not committed");
+  if (upload.manifest) {
+    Id inode = upload.inode;
+    ChunkRecords* self = this;
+    ManifestWalk walk(env_, nodes, [self, name, inode, timeout](ChunkId chunk) {
+      return self->confirm_reference(chunk, name, inode, timeout);
+    });
+    CO_RETURN_IF_ERROR(co_await walk.run(*upload.manifest));
+    // A later edit may have removed a manifest node while chunks below it are still in use. Keep the upload record:
+    // references that are found later are confirmed by it, and `settled` says that enough time has passed since.
+    if (walk.missing() > 0 && !(settled && upload.scattered)) {
+      if (upload.scattered) co_return Status();
+      upload.scattered = true;
+      BatchPlan marked;
+      marked.require_version(key, record->version);
+      marked.write(key, encode_record(upload));
+      auto written = co_await commit(std::move(marked), timeout);
+      if (!written.ok()) co_return written.error();
+      co_return Status();
+    }
+  }
+  // All references in use name the inode now. A pending reference without an upload record is garbage.
+  BatchPlan plan;
+  plan.require_version(key, record->version);
+  plan.erase(key);
+  auto erased = co_await commit(std::move(plan), timeout);
+  if (!erased.ok()) co_return erased.error();
+  co_return Status();
+}
+
+Task<Status> ChunkRecords::resolve_reference(ChunkId chunk, Id upload_id, Duration timeout) {
+  dht::Key key = reference_key(chunk, upload_id);
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
+  if (!record) co_return Status();
+  CO_ASSIGN_OR_RETURN(Reference reference, decode_record<Reference>(record->value));
+  if (reference.confirmed) co_return Status();
+  dht::Key upload_key = key_of(reference.upload.partition_key, RecordKind::upload, upload_id.bytes);
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(upload_key, timeout));
+  Upload upload;
+  upload.state = UploadState::aborted;
+  if (found) {
+    CO_ASSIGN_OR_RETURN(upload, decode_record<Upload>(found->value));
+  }
+  if (upload.state == UploadState::open) co_return Status();
+  // The references of a committed upload are confirmed by its manifest. What is left after that is garbage: manifest
+  // nodes of changes that had to be applied again.
+  if (upload.state == UploadState::committed && !upload.scattered) co_return Status();
+  if (upload.state == UploadState::committed)
+    co_return co_await confirm_reference(chunk, reference.upload, upload.inode, timeout);
+  // On condition that the reference has not changed since before the upload was read: a concurrent confirmation wins.
+  BatchPlan plan;
+  plan.require_version(key, record->version);
+  plan.erase(key);
+  CO_ASSIGN_OR_RETURN(bool done, co_await commit(std::move(plan), timeout));
+  if (!done) co_return Status();
+  co_return co_await mark_unreferenced(chunk, timeout);
+}
+
+Task<Status> ChunkRecords::resolve_upload(UploadKey name, dht::Version version, bool settled,
+                                          chunker::NodeSource& nodes, Duration timeout) {
+  dht::Key key = key_of(name.partition_key, RecordKind::upload, name.id.bytes);
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
+  if (!record) co_return Status();
+  CO_ASSIGN_OR_RETURN(Upload upload, decode_record<Upload>(record->value));
+  if (upload.state == UploadState::committed)
+    co_return co_await confirm(name, nodes, settled && record->version == version, timeout);
+  if (upload.state == UploadState::open && record->version != version) co_return Status();
+  BatchPlan plan;
+  plan.require_version(key, record->version);
+  if (upload.state == UploadState::open) {
+    upload.state = UploadState::aborted;
+    plan.write(key, encode_record(upload));
+  } else {
+    plan.erase(key);
+  }
+  auto done = co_await commit(std::move(plan), timeout);
+  if (!done.ok()) co_return done.error();
+  co_return Status();
+}
+
+Task<Status> ChunkRecords::drop_references(ChunkId chunk, std::vector<Id> uploads, Duration timeout) {
+  std::vector<dht::Key> keys;
+  for (const Id& upload : uploads) {
+    if (!in_series(upload)) {
+      keys.push_back(reference_key(chunk, upload));
+      continue;
+    }
+    CO_ASSIGN_OR_RETURN(auto references, co_await references_of(records_, chunk, upload, timeout));
+    for (dht::Record& reference : references) keys.push_back(std::move(reference.key));
+  }
+  for (std::size_t at = 0; at < keys.size(); at += kErasedAtOnce) {
+    BatchPlan plan;
+    for (std::size_t i = at; i < std::min(at + kErasedAtOnce, keys.size()); ++i) plan.erase(std::move(keys[i]));
+    auto done = co_await commit(std::move(plan), timeout);
+    if (!done.ok()) co_return done.error();
+  }
+  co_return co_await mark_unreferenced(chunk, timeout);
+}
+
+Task<Result<std::vector<dht::Key>>> ChunkRecords::releases(Id partition_key, std::size_t max, Duration timeout) {
+  dht::ScanLimits limits;
+  limits.records = static_cast<std::uint32_t>(max);
+  CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(partition_key, begin_of(RecordKind::release),
+                                                             end_of(RecordKind::release), limits, timeout));
+  std::vector<dht::Key> keys;
+  for (dht::Record& record : page.records) keys.push_back(std::move(record.key));
+  co_return keys;
+}
+
+Task<Status> ChunkRecords::process_release(dht::Key key, chunker::NodeSource& nodes, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
+  if (!record) co_return Status();
+  CO_ASSIGN_OR_RETURN(Release release, decode_record<Release>(record->value));
+  ChunkRecords* self = this;
+  std::vector<Id> uploads = release.uploads;
+  ManifestWalk walk(env_, nodes,
+                    [self, uploads, timeout](ChunkId chunk) { return self->drop_references(chunk, uploads, timeout); });
+  if (!release.kept) {
+    CO_RETURN_IF_ERROR(co_await walk.run(std::move(release.manifest)));
+  } else {
+    auto gone = co_await chunks_only_in(env_, nodes, std::move(release.manifest), std::move(*release.kept));
+    // The new content was replaced as well, so the chunks that it kept cannot be determined. Their references stay:
+    // that wastes space but loses no data.
+    if (!gone.ok() && !gone.is(Code::stale)) co_return gone.error();
+    if (gone.ok()) CO_RETURN_IF_ERROR(co_await walk.visit_all(std::move(*gone)));
+  }
+  BatchPlan plan;
+  plan.require_version(key, record->version);
+  plan.erase(key);
+  auto done = co_await commit(std::move(plan), timeout);
+  if (!done.ok()) co_return done.error();
+  co_return Status();
+}
+
+Task<Status> ChunkRecords::mark_unreferenced(ChunkId chunk, Duration timeout) {
+  for (unsigned tries = 0; tries < kTriesMax; ++tries) {
+    CO_ASSIGN_OR_RETURN(Versioned known, co_await read(chunk, timeout));
+    if (!known.record || known.record->unreferenced_since != 0) co_return Status();
+    known.record->unreferenced_since = std::max<FileTime>(wall_now(), 1);
+    BatchPlan plan;
+    plan.require_version(chunk_key(chunk), known.version);
+    require_unreferenced(plan, chunk);
+    plan.write(chunk_key(chunk), encode_record(*known.record));
+    CO_ASSIGN_OR_RETURN(dht::Commit done, co_await records_.commit(plan.take(), timeout));
+    if (done.done || done.failed == 1) co_return Status();
+  }
+  co_return Code::busy;
+}
+
+Task<Result<DropProgress>> ChunkRecords::drop_step(ChunkId chunk, FileTime unreferenced_since, Erase erase,
+                                                   Duration timeout, bool keep_record) {
+  CO_ASSIGN_OR_RETURN(Versioned known, co_await read(chunk, timeout));
+  if (!known.record) co_return DropProgress::nothing;
+  ChunkRecord& record = *known.record;
+  const bool bare = record.unreferenced_since != 0 && record.holders.empty();
+  bool dead = record.unreferenced_since != 0 && record.unreferenced_since == unreferenced_since;
+  BatchPlan plan;
+  plan.require_version(chunk_key(chunk), known.version);
+  DropProgress progress = DropProgress::more;
+  if (dead && !record.holders.empty()) {
+    require_unreferenced(plan, chunk);
+    while (!record.holders.empty()) begin_drop(record, NodeId(record.holders.front().node));
+    plan.write(chunk_key(chunk), encode_record(record));
+  } else if (bare ? to_erase(record) : !record.drops.empty()) {
+    // The drops were recorded by an earlier step, so any newer copy has a higher number. An unreachable holder does not
+    // keep the others from erasing.
+    Status last;
+    bool erased = false;
+    for (const Drop& drop : std::vector<Drop>(record.drops)) {
+      Status done;
+      if (!drop.erased) done = co_await erase(drop.node, chunk, drop.up_to);
+      // A store may be about to record a copy that was just erased: while the record stays, its drop rejects that
+      // receipt.
+      if (done.ok()) erased = (bare ? note_erased(record, drop) : end_drop(record, drop.node, drop.up_to)) || erased;
+      if (!done.ok()) last = std::move(done);
+    }
+    if (!erased) co_return std::move(last).error();
+    plan.write(chunk_key(chunk), encode_record(record));
+  } else if (dead && !keep_record) {
+    CHECK_MSG(record.holders.empty(), "copies of a chunk without a record could not be found");
+    require_unreferenced(plan, chunk);
+    plan.erase(chunk_key(chunk));
+    progress = DropProgress::gone;
+  } else {
+    co_return DropProgress::nothing;
+  }
+  CO_ASSIGN_OR_RETURN(bool done, co_await commit(std::move(plan), timeout));
+  if (!done) co_return DropProgress::more;
+  co_return progress;
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,68 @@
+// Which nodes have little free space, as they announce. There, deleted chunks are erased sooner.
+#pragma once
+
+#include <algorithm>
+#include <map>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/id.h"
+#include "node/model/schema/chunk_record.h"
+
+namespace vnetfs::node {
+
+// Space is scarce below this share of the capacity, in thousandths.
+inline constexpr std::uint32_t kScarcePermille = 200;
+// The grace period falls to the shortest one when only this much is free.
+inline constexpr std::uint32_t kNearlyNothingPermille = 50;
+inline constexpr Duration kShortestGrace = seconds(30);
+
+// The grace period for deleted chunks on a node with this much free space, if it is `full` with enough space.
+inline Duration shortened_grace(Duration full, std::uint32_t free_permille) {
+  if (free_permille >= kScarcePermille || full <= kShortestGrace) return full;
+  const std::uint32_t above = free_permille - std::min(free_permille, kNearlyNothingPermille);
+  return kShortestGrace + (full - kShortestGrace) / (kScarcePermille - kNearlyNothingPermille) * above;
+}
+
+class FreeSpace {
+ public:
+  // How long an announcement is valid; nodes repeat it more often.
+  static constexpr Duration kValid = seconds(30);
+
+  // `clock` must outlive it.
+  explicit FreeSpace(const Clock& clock) : clock_(clock) {}
+  void note(const NodeId& node, std::uint32_t free_permille) {
+    nodes_.erase(node);
+    if (free_permille >= kScarcePermille) return;
+    Announced& announced = nodes_[node];
+    announced.permille = free_permille;
+    announced.until = clock_.now() + kValid;
+  }
+  // The grace period of a deleted chunk: that of the holder with the least free space.
+  Duration grace(const std::vector<Holder>& holders, Duration full) const {
+    std::uint32_t least = kScarcePermille;
+    if (!nodes_.empty())
+      for (const Holder& holder : holders) least = std::min(least, permille(holder.node));
+    return shortened_grace(full, least);
+  }
+  std::uint32_t permille(const NodeId& node) const {
+    auto known = nodes_.find(node);
+    return known == nodes_.end() || clock_.now() >= known->second.until ? kScarcePermille : known->second.permille;
+  }
+  // Of the node with the least free space.
+  std::uint32_t least() const {
+    std::uint32_t least = kScarcePermille;
+    for (const auto& [node, announced] : nodes_) least = std::min(least, permille(node));
+    return least;
+  }
+
+ private:
+  struct Announced {
+    std::uint32_t permille = 0;
+    Instant until{};
+  };
+  const Clock& clock_;
+  std::map<NodeId, Announced> nodes_;
+};
+
+}  // namespace vnetfs::node

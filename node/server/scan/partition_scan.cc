@@ -1,0 +1,314 @@
+#include "node/server/scan/partition_scan.h"
+
+#include <algorithm>
+
+#include "node/model/schema/last_batch.h"
+#include "node/model/schema/session.h"
+#include "node/model/schema/temporary_snapshot.h"
+#include "node/model/schema/write_lease.h"
+#include "node/server/scan/tolerance.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+enum class Kind : std::uint8_t {
+  upload,
+  release,
+  reference,
+  unreferenced,
+  overreplicated,
+  reclaimable,
+  operation,
+  session_property,
+  endangered,
+  missing,
+  misplaced,
+};
+static_assert(kFindingKinds == static_cast<std::size_t>(Kind::misplaced) + 1);
+
+std::optional<Id> id_behind(ByteView name) {
+  if (name.size() != Id::kSize) return std::nullopt;
+  Id id;
+  std::copy(name.begin(), name.end(), id.bytes.begin());
+  return id;
+}
+
+// Visits the records in order. Those of a chunk are adjacent: its chunk record comes first, then its references.
+class PartitionScanner {
+ public:
+  PartitionScanner(const LedRecords& records, dht::PartitionNumber partition, Placement& placement,
+                   const PartitionScanOptions& terms, const ScanCursor& cursor)
+      : records_(records), partition_(partition), placement_(placement), terms_(terms), from_(cursor.from) {}
+
+  void take(const dht::PackedRecord& record) {
+    const dht::KeyView key = record.key();
+    if (key.name.empty()) return;
+    if (open_ && key.partition_key != chunk_) close();
+    // Large values of uploads and releases are not in memory; the garbage collector reads these.
+    switch (static_cast<RecordKind>(key.name.front())) {
+      case RecordKind::header:
+        header(record);
+        break;
+      case RecordKind::operation:
+        operation(record);
+        break;
+      case RecordKind::open_file:
+      case RecordKind::locks:
+        session_property(record);
+        break;
+      case RecordKind::snapshot:
+        temporary_snapshot(key);
+        break;
+      case RecordKind::upload:
+        upload(record);
+        break;
+      case RecordKind::release:
+        release(record);
+        break;
+      case RecordKind::reference:
+        reference(record);
+        break;
+      default:
+        if (name_in(key.name, kWriteLeaseKind)) session_property(record);
+        break;
+    }
+  }
+  ScanResult finish(ScanCursor& cursor) {
+    if (open_) close();
+    std::sort(found_.needs.begin(), found_.needs.end());
+    // Findings before the start of their kind are reported by the next scan.
+    for (std::size_t kind = 0; kind < kFindingKinds; ++kind) found_.more = found_.more || next_[kind] || from_[kind];
+    cursor.from = std::move(next_);
+    return std::move(found_);
+  }
+
+ private:
+  template <class T>
+  void note(Kind kind, const dht::KeyView& key, std::vector<T>& list, T item) {
+    const auto at = static_cast<std::size_t>(kind);
+    if (next_[at] || (from_[at] && compare(key, dht::KeyView(*from_[at])) < 0)) return;
+    if (noted_[at]++ < kFindingsMax) {
+      list.push_back(std::move(item));
+    } else {
+      next_[at] = key.copy();
+    }
+  }
+
+  bool unchanged_for(dht::Version version, Duration age) const {
+    return terms_.history && version <= terms_.history->unchanged_for(age, terms_.now);
+  }
+
+  void header(const dht::PackedRecord& record) {
+    auto chunk = chunk_record_in(record);
+    if (!chunk.ok()) ++found_.counts.unreadable;
+    if (!chunk.ok() || !*chunk) return;
+    open_ = true;
+    chunk_ = record.key().partition_key;
+    record_ = std::move(**chunk);
+    version_ = record.version();
+    references_ = 0;
+    replicas_ = 0;
+  }
+
+  void temporary_snapshot(const dht::KeyView& key) {
+    const std::optional<Id> session = session_of_snapshot(key.name);
+    if (!session) return;
+    note(Kind::session_property, key, found_.garbage.session_properties, SessionProperty{key.copy(), {*session}});
+  }
+
+  void reference(const dht::PackedRecord& record) {
+    const dht::KeyView key = record.key();
+    auto upload = id_behind(key.name.subspan(1));
+    auto reference = decode_record<Reference>(record.value());
+    const bool readable = upload && reference.ok();
+    if (open_) {
+      ++references_;
+      replicas_ = std::max(replicas_, readable ? reference->replicas : record_.replicas);
+      found_.counts.unreadable += readable ? 0 : 1;
+    }
+    if (!readable || reference->confirmed) return;
+    PendingReference pending;
+    pending.chunk = key.partition_key;
+    pending.upload = reference->upload;
+    note(Kind::reference, key, found_.garbage.references, std::move(pending));
+  }
+
+  // Whether a snapshot has a reference to the chunk that does not exist any more.
+  bool in_snapshot(const ChunkId& chunk) const {
+    const dht::Partition* state = records_.state(partition_);
+    if (!state || state->moments().kept().empty()) return false;
+    const ByteVector from = begin_of(RecordKind::reference);
+    return state->moments().find_used(dht::KeyView(chunk, from), end_of(RecordKind::reference)) != nullptr;
+  }
+
+  void count_tolerance(const std::vector<NodeId>& holders) {
+    std::vector<std::size_t> zones(holders.size());
+    std::ranges::transform(holders, zones.begin(), [this](const NodeId& node) { return placement_.zone(node); });
+    net::FailureTolerance tolerance = tolerance_of(std::move(zones), 1);
+    found_.counts.tolerance.lower_to(tolerance);
+    for (std::uint8_t* failures : {&tolerance.nodes, &tolerance.zones})
+      if (*failures + 1 >= record_.replicas) *failures = net::FailureTolerance::kUnlimited;
+    found_.counts.degraded.lower_to(tolerance);
+  }
+
+  void close() {
+    open_ = false;
+    ReplicationCounts& totals = found_.counts;
+    const ByteVector header = begin_of(RecordKind::header);
+    const dht::KeyView key(chunk_, header);
+    // The chunk remains in use, with its number of replicas.
+    const bool kept = record_.unreferenced_since == 0 && replicas_ < record_.replicas && in_snapshot(chunk_);
+    if (references_ == 0 && record_.unreferenced_since == 0 && !kept)
+      note(Kind::unreferenced, key, found_.garbage.unreferenced, chunk_);
+    bool reclaimable = record_.unreferenced_since != 0 && references_ == 0;
+    // A chunk without holders or drops can be removed immediately. After drops, a receipt for an erased copy may still
+    // arrive.
+    const bool bare = record_.unreferenced_since != 0 && record_.holders.empty();
+    bool due = reclaimable && ((bare && record_.drops.empty()) || unchanged_for(version_, terms_.reclaim_grace));
+    const bool early = reclaimable && !due && !bare && terms_.free_space &&
+                       unchanged_for(version_, terms_.free_space->grace(record_.holders, terms_.reclaim_grace));
+    due = due || early;
+    if (due || (bare ? to_erase(record_) : !record_.drops.empty())) {
+      ReclaimableChunk chunk;
+      chunk.chunk = chunk_;
+      if (due) chunk.unreferenced_since = record_.unreferenced_since;
+      chunk.early = early;
+      note(Kind::reclaimable, key, found_.garbage.reclaimable, chunk);
+    }
+    if (references_ == 0 && !kept) {
+      ++totals.condemned;
+      totals.bytes_condemned += record_.stored_size * record_.holders.size();
+      return;
+    }
+    if (replicas_ < record_.replicas && !kept) note(Kind::overreplicated, key, found_.garbage.overreplicated, chunk_);
+    ReplicationAssessment need = assess_replication(chunk_, record_, placement_);
+    ++totals.chunks;
+    totals.bytes += record_.stored_size;
+    totals.lost += need.lost ? 1 : 0;
+    totals.endangered += need.endangered ? 1 : 0;
+    totals.under += need.under() ? 1 : 0;
+    totals.misplaced += need.misplaced ? 1 : 0;
+    totals.below_policy += !need.under() && need.good.size() < record_.replicas ? 1 : 0;
+    totals.copies_wanted = std::max<std::size_t>(totals.copies_wanted, record_.replicas);
+    totals.bytes_missing += need.add.size() * record_.stored_size;
+    count_tolerance(need.good);
+    if (need.idle()) return;
+    RepairTask task;
+    Kind kind = Kind::misplaced;
+    if (need.under() && !need.add.empty()) kind = Kind::missing;
+    if (need.endangered && !need.add.empty()) kind = Kind::endangered;
+    if (kind == Kind::missing) task.urgency = Urgency::missing;
+    if (kind == Kind::endangered) task.urgency = Urgency::endangered;
+    task.chunk = chunk_;
+    task.size = need.add.size() * record_.stored_size;
+    note(kind, key, found_.needs, task);
+  }
+
+  void upload(const dht::PackedRecord& record) {
+    const dht::KeyView key = record.key();
+    auto id = id_behind(key.name.subspan(1));
+    if (!id) return;
+    StaleUpload stale;
+    stale.name.partition_key = key.partition_key;
+    stale.name.id = *id;
+    stale.version = record.version();
+    stale.settled = unchanged_for(record.version(), terms_.unconfirmed_kept);
+    Duration age = terms_.upload_silence;
+    if (!record.in_file()) {
+      auto upload = decode_record<Upload>(record.value());
+      if (!upload.ok()) return;
+      if (upload->state != UploadState::open) age = terms_.follow_up;
+    }
+    if (unchanged_for(record.version(), age)) note(Kind::upload, key, found_.garbage.uploads, stale);
+  }
+
+  void release(const dht::PackedRecord& record) {
+    if (!unchanged_for(record.version(), terms_.follow_up)) return;
+    note(Kind::release, record.key(), found_.garbage.releases, record.key().copy());
+  }
+
+  void operation(const dht::PackedRecord& record) {
+    const Duration kept = is_last_batch(record.key().name) ? kLastBatchKept : terms_.operations_kept;
+    if (!unchanged_for(record.version(), kept)) return;
+    VersionedKey old;
+    old.key = record.key().copy();
+    old.version = record.version();
+    note(Kind::operation, record.key(), found_.garbage.operations, std::move(old));
+  }
+
+  void session_property(const dht::PackedRecord& record) {
+    SessionProperty property;
+    if (!record.in_file()) {
+      auto sessions = sessions_named(record.key().name, record.value());
+      if (!sessions.ok()) return;
+      // Nothing is locked. The record is kept for as long as those of operations.
+      if (sessions->empty()) return operation(record);
+      property.sessions = std::move(*sessions);
+    }
+    property.key = record.key().copy();
+    note(Kind::session_property, record.key(), found_.garbage.session_properties, std::move(property));
+  }
+
+  const LedRecords& records_;
+  const dht::PartitionNumber partition_;
+  Placement& placement_;
+  const PartitionScanOptions& terms_;
+  const std::array<std::optional<dht::Key>, kFindingKinds> from_;
+  std::array<std::optional<dht::Key>, kFindingKinds> next_;
+  std::array<std::size_t, kFindingKinds> noted_{};
+  ScanResult found_;
+  bool open_ = false;
+  Id chunk_;
+  ChunkRecord record_;
+  dht::Version version_ = 0;
+  std::size_t references_ = 0;
+  std::uint8_t replicas_ = 0;
+};
+
+}  // namespace
+
+void ReplicationCounts::add(const ReplicationCounts& other) {
+  chunks += other.chunks;
+  condemned += other.condemned;
+  lost += other.lost;
+  endangered += other.endangered;
+  under += other.under;
+  misplaced += other.misplaced;
+  below_policy += other.below_policy;
+  copies_wanted = std::max(copies_wanted, other.copies_wanted);
+  bytes += other.bytes;
+  bytes_missing += other.bytes_missing;
+  bytes_condemned += other.bytes_condemned;
+  unreadable += other.unreadable;
+  tolerance.lower_to(other.tolerance);
+  degraded.lower_to(other.degraded);
+}
+
+Result<std::optional<ChunkRecord>> chunk_record_in(const dht::PackedRecord& record) {
+  const dht::KeyView key = record.key();
+  const bool header = key.name.size() == 1 && name_in(key.name, RecordKind::header);
+  if (!header || key.partition_key == move_lock_partition_key()) return std::optional<ChunkRecord>();
+  if (record.in_file()) return Error(Code::damaged, "a large header record was not read");
+  // Headers of directories and inodes begin with their own id.
+  const ByteView value = record.value();
+  if (value.size() > Id::kSize && equal(value.subspan(1, Id::kSize), key.partition_key.bytes))
+    return std::optional<ChunkRecord>();
+  ASSIGN_OR_RETURN(ChunkRecord chunk, decode_record<ChunkRecord>(value));
+  return std::optional<ChunkRecord>(std::move(chunk));
+}
+
+Task<Result<ScanResult>> scan_partition(Env& env, const LedRecords& records, dht::PartitionNumber partition,
+                                        Placement& placement, PartitionScanOptions terms, ScanCursor& cursor) {
+  PartitionScanner scanner(records, partition, placement, terms, cursor);
+  PartitionScanner* to = &scanner;
+  VisitRecord visit = [to](const dht::PackedRecord& record) {
+    to->take(record);
+    return true;
+  };
+  dht::Key first;
+  CO_RETURN_IF_ERROR(co_await walk_records(env, records, partition, std::move(first), std::move(visit)));
+  co_return scanner.finish(cursor);
+}
+
+}  // namespace vnetfs::node

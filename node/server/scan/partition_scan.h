@@ -1,0 +1,119 @@
+// Scans all records of a partition that this node leads: counts chunks, and finds work for the managers.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "net/messages/replication.h"
+#include "node/model/schema/keys.h"
+#include "node/model/schema/upload.h"
+#include "node/server/scan/assess_replication.h"
+#include "node/server/scan/free_space.h"
+#include "node/server/scan/led_records.h"
+#include "node/server/scan/version_history.h"
+
+namespace vnetfs::node {
+
+// How long records must be unchanged before the garbage collector processes them.
+struct PartitionScanOptions {
+  Instant now{};
+  const VersionHistory* history = nullptr;          // of this partition; null if unknown
+  Duration upload_silence = std::chrono::hours(1);  // open uploads, since they were last renewed
+  Duration follow_up = seconds(30);                 // work after a commit, which the committing node does first
+  Duration reclaim_grace = std::chrono::hours(1);   // chunks without references
+  const FreeSpace* free_space = nullptr;            // may shorten reclaim_grace
+  Duration operations_kept = std::chrono::minutes(15);
+  // Committed uploads whose manifest has changed since, so that late references to them can still be confirmed.
+  Duration unconfirmed_kept = std::chrono::hours(24);
+
+  PartitionScanOptions() {}
+};
+
+// The maximum number of findings of each kind in one scan.
+inline constexpr std::size_t kFindingsMax = 4096;
+inline constexpr std::size_t kFindingKinds = 11;
+// For each kind with more findings than that, the key from which the next scan reports them. So all of them are
+// reported in turn, even if some cannot be resolved.
+struct ScanCursor {
+  std::array<std::optional<dht::Key>, kFindingKinds> from;
+};
+
+struct PendingReference {
+  ChunkId chunk;
+  UploadKey upload;
+};
+struct StaleUpload {
+  UploadKey name;
+  dht::Version version = 0;  // an open upload is aborted if it still has this version
+  bool settled = false;      // remove it even if some of its references cannot be found
+};
+struct ReclaimableChunk {
+  ChunkId chunk;
+  FileTime unreferenced_since = 0;  // remove it if it is unreferenced since then; 0: only process its drops
+  // The grace period was shortened: only the copies are erased. The record stays until the full period has passed,
+  // since its drops reject late receipts.
+  bool early = false;
+};
+struct VersionedKey {
+  dht::Key key;
+  dht::Version version = 0;
+};
+// A record of an open file or of locks, and the client sessions to which they belong.
+struct SessionProperty {
+  dht::Key key;
+  std::vector<Id> sessions;  // empty if the record is too large to be in memory
+};
+
+// For the garbage collector.
+struct Garbage {
+  std::vector<StaleUpload> uploads;  // committed, aborted, or not renewed
+  std::vector<dht::Key> releases;
+  std::vector<PendingReference> references;
+  std::vector<ChunkId> unreferenced;          // and not marked for deletion yet
+  std::vector<ChunkId> overreplicated;        // with more replicas than any reference requires
+  std::vector<ReclaimableChunk> reclaimable;  // marked for deletion for long enough, or with drops
+  std::vector<VersionedKey> operations;       // expired, and records of locks that were released long ago
+  std::vector<SessionProperty> session_properties;
+};
+
+struct ReplicationCounts {
+  std::uint64_t chunks = 0, condemned = 0, lost = 0, endangered = 0, under = 0, misplaced = 0;
+  std::uint64_t below_policy = 0;     // not under-replicated, but only because there are fewer nodes than copies wanted
+  std::size_t copies_wanted = 0;      // the highest number of copies that a chunk should have
+  std::uint64_t bytes = 0;            // stored sizes, each chunk once
+  std::uint64_t bytes_missing = 0;    // to be copied now
+  std::uint64_t bytes_condemned = 0;  // all copies of chunks without references
+  std::uint64_t unreadable = 0;       // chunk records and references
+  net::FailureTolerance tolerance;
+  net::FailureTolerance degraded;  // of chunks that tolerate less than their own number of copies could
+  void add(const ReplicationCounts& other);
+};
+
+// A task for the replication and rebalance managers, most urgent first.
+enum class Urgency : std::uint8_t { endangered, missing, misplaced };
+struct RepairTask {
+  Urgency urgency = Urgency::misplaced;
+  ChunkId chunk;
+  std::uint64_t size = 0;  // bytes to be copied
+  auto operator<=>(const RepairTask&) const = default;
+};
+
+struct ScanResult {
+  Garbage garbage;
+  ReplicationCounts counts;
+  std::vector<RepairTask> needs;
+  bool more = false;  // there were more findings than reported
+};
+
+// Decodes the record if it is a chunk record. An error means that it may be one, so the chunk must not be taken as
+// absent.
+Result<std::optional<ChunkRecord>> chunk_record_in(const dht::PackedRecord& record);
+
+// Reports findings from `cursor` on and updates it. Fails with `not_leader` if this node does not lead the partition
+// until the end.
+Task<Result<ScanResult>> scan_partition(Env& env, const LedRecords& records, dht::PartitionNumber partition,
+                                        Placement& placement, PartitionScanOptions terms, ScanCursor& cursor);
+
+}  // namespace vnetfs::node

@@ -1,0 +1,88 @@
+// Which nodes should hold a chunk, and the state of those that do.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "base/clock.h"
+#include "dht/members/member_directory.h"
+#include "node/client/remote/members_view.h"
+#include "node/server/scan/full_nodes.h"
+
+namespace vnetfs::node {
+
+enum class HolderState : std::uint8_t {
+  available,    // responds, as far as known
+  unavailable,  // dead, but may return soon
+  lost,         // dead for so long that others took over its data; its copies count again if it returns
+  left,         // another node has its address; it may return with its copies from a new one
+  gone,         // evicted: its copies no longer count
+};
+
+class Placement {
+ public:
+  virtual ~Placement() = default;
+  // The first `count` owners, or fewer if there are fewer nodes. Unavailable nodes are included, lost ones are not.
+  virtual std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) = 0;
+  virtual HolderState health(const NodeId& node) const = 0;
+  // Equal for the nodes of one zone.
+  virtual std::size_t zone(const NodeId&) const { return 0; }
+  // Whether the node has recently refused a copy for lack of space.
+  virtual bool full(const NodeId& node) const = 0;
+  virtual void note_full(const NodeId& node) = 0;
+  virtual std::vector<NodeId> all_full() const = 0;
+  // The number of nodes that own chunks.
+  virtual std::size_t size() = 0;
+  // The number of members, without those that died long ago, and how many of these do not respond.
+  virtual std::size_t members() const = 0;
+  virtual std::size_t silent() const = 0;
+  // Increases whenever a result of the above methods changes, and only then. Earlier counts are outdated then.
+  virtual std::uint64_t changes() const = 0;
+};
+
+// How long a death is considered recent. Older ones do not indicate a fault that affects many nodes at once.
+inline constexpr Duration kRecentDeath = std::chrono::hours(1);
+
+class MemberPlacement final : public Placement {
+ public:
+  // Since when a member has been dead according to other nodes, if they know more than this one.
+  using DeadSince = std::function<std::optional<Instant>(const NodeId&)>;
+  // The arguments must outlive it.
+  MemberPlacement(const Clock& clock, const dht::MemberDirectory& directory, DeadSince told = nullptr)
+      : clock_(clock), directory_(directory), reported_dead_since_(std::move(told)), view_(directory), full_(clock) {}
+  std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override;
+  HolderState health(const NodeId& node) const override;
+  std::size_t zone(const NodeId& node) const override;
+  bool full(const NodeId& node) const override { return full_.full(node); }
+  void note_full(const NodeId& node) override { full_.note(node); }
+  std::vector<NodeId> all_full() const override { return full_.all(); }
+  std::size_t size() override { return view_.places(); }
+  std::size_t members() const override;
+  std::size_t silent() const override;
+  std::uint64_t changes() const override;
+
+ private:
+  struct Dead {
+    std::size_t recent = 0, long_since = 0;
+  };
+  Dead dead() const;
+  // Updates the cached state from the directory.
+  void refresh() const;
+
+  const Clock& clock_;
+  const dht::MemberDirectory& directory_;
+  const DeadSince reported_dead_since_;
+  MembersView view_;
+  FullNodes full_;
+  // Since when each member has been dead, by its index in the directory. `heard_` and `placed_` are the changes of the
+  // directory that are included.
+  mutable std::vector<std::optional<Instant>> dead_since_;
+  mutable std::uint64_t heard_ = 0, placed_ = 0, changes_ = 1;
+  mutable std::map<NodeId, std::size_t> zones_;  // as of placement change `zones_at_` of the directory
+  mutable std::uint64_t zones_at_ = 0;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,97 @@
+#include "node/server/service/background_job.h"
+
+#include <algorithm>
+
+#include "base/deadline.h"
+
+namespace vnetfs::node {
+
+Task<Result<OpenedUpload>> FileService::open_own_upload(Id directory, std::string name, Id upload, Duration timeout) {
+  OpenedUpload opened;
+  CO_ASSIGN_OR_RETURN(opened.policy, co_await policy_in(directory, timeout));
+  std::size_t nodes = opened.policy.replicas;
+  if (options_.active_nodes) nodes = std::max<std::size_t>(options_.active_nodes(), 1);
+  opened.copies_min = static_cast<std::uint8_t>(std::min<std::size_t>(opened.policy.replicas_min, nodes));
+  Upload terms;
+  terms.replicas = opened.policy.replicas;
+  terms.copies_min = opened.copies_min;
+  opened.upload.partition_key = names_.tree().upload_partition_key(directory, name);
+  opened.upload.id = upload;
+  CO_RETURN_IF_ERROR(co_await chunks_.open_upload_as(opened.upload, terms, timeout));
+  co_return opened;
+}
+
+Task<Result<OpenedFile>> FileService::BackgroundJob::read() {
+  Tree& tree = service_.names_.tree();
+  while (true) {
+    OpenedFile file;
+    CO_ASSIGN_OR_RETURN(file.inode, co_await tree.lookup(directory_, name_, kStepTimeout, std::nullopt, file_));
+    if (file.inode.id != file_) co_return Code::not_found;
+    if (!file.inode.patched) co_return file;
+    auto patches = co_await tree.read_small(directory_, name_, kStepTimeout, std::nullopt, file_);
+    if (patches.ok() && patches->inode.id == file_) {
+      file.inode = std::move(patches->inode);
+      file.content = std::move(patches->bytes);
+      co_return file;
+    }
+    // Look again if the patches were written to chunks meanwhile.
+    if (patches.ok()) co_return Code::not_found;
+    if (!patches.is(Code::stale)) co_return patches.error();
+  }
+}
+
+Task<Result<Inode>> FileService::BackgroundJob::commit(const Inode& before, NewContent content) {
+  content.size = before.size;
+  content.etag = before.etag;
+  content.replaces = before.manifest->etag;
+  content.same = true;
+  Change change;
+  change.timeout = kStepTimeout;
+  change.only_if.inode = file_;
+  change.only_if.version = before.version;
+  change.only_if.etag = before.etag;
+  service_.env_.random().fill(change.operation.emplace());
+  auto stored = co_await service_.names_.tree().put(directory_, name_, content, Attributes(), std::move(change));
+  if (stored.ok()) service_.follow(*content.upload);
+  co_return stored;
+}
+
+Task<void> FileService::BackgroundJob::run(std::shared_ptr<BackgroundJob> self, BackgroundJobs& running) {
+  Status done = co_await self->work();
+  running.erase(self->file_);
+  self->result_ = std::move(done);
+  self->ended_.notify_all();
+}
+
+Task<Result<bool>> FileService::BackgroundJob::wait() {
+  while (!result_) {
+    bool woken = co_await ended_.wait();
+    if (!woken) co_return Code::cancelled;
+  }
+  if (!result_->ok()) co_return result_->error();
+  co_return true;
+}
+
+Task<Status> FileService::BackgroundJob::wait(Duration timeout) {
+  auto ended = co_await with_timeout<bool>(service_.env_, timeout, wait());
+  if (ended.is(Code::timed_out))
+    co_return Error(Code::busy, "the file has had many changes, and its chunks are being reorganized; try again");
+  if (!ended.ok()) co_return ended.error();
+  co_return Status();
+}
+
+std::shared_ptr<FileService::BackgroundJob> FileService::BackgroundJob::begin(std::shared_ptr<BackgroundJob> work,
+                                                                              BackgroundJobs& running,
+                                                                              std::size_t max) {
+  auto begun = running.find(work->file_);
+  if (begun != running.end()) return begun->second;
+  auto of_key = std::ranges::count_if(
+      running, [&work](const auto& other) { return other.second->access_key == work->access_key; });
+  TaskGroup& group = work->service_.group_;
+  if (running.size() >= max || static_cast<std::size_t>(of_key) >= max / 4 || group.cancelled()) return nullptr;
+  running.emplace(work->file_, work);
+  group.spawn(run(work, running));
+  return work;
+}
+
+}  // namespace vnetfs::node

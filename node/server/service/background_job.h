@@ -1,0 +1,53 @@
+// Work on a file that leaves its content as it is. It is not limited by the timeout of a request.
+#pragma once
+
+#include "base/event.h"
+#include "node/server/service/file_service.h"
+
+namespace vnetfs::node {
+
+class FileService::BackgroundJob {
+ public:
+  static constexpr Duration kStepTimeout = seconds(30);
+
+  // `name`: where the file was found in the directory.
+  BackgroundJob(FileService& service, const Id& directory, std::string name, const Id& file, std::string changed_with)
+      : access_key(std::move(changed_with)),
+        service_(service),
+        directory_(directory),
+        name_(std::move(name)),
+        file_(file),
+        ended_(service.env_.loop()) {}
+  virtual ~BackgroundJob() = default;
+
+  // Runs the work, which is in `running` until it has ended, unless the file has such work already. Returns the work
+  // that runs. Null if that of `max` files does, or of a quarter as many that were changed with this access key.
+  static std::shared_ptr<BackgroundJob> begin(std::shared_ptr<BackgroundJob> work, BackgroundJobs& running,
+                                              std::size_t max);
+  // Returns the result of the work, or `busy` if that takes longer. `not_found` when the file has another name now.
+  Task<Status> wait(Duration timeout);
+
+  const std::string access_key;  // whose changes have made it necessary
+
+ protected:
+  virtual Task<Status> work() = 0;
+  // Whether a change waits for the work.
+  bool awaited() const { return ended_.waiting() > 0; }
+  Task<Result<OpenedFile>> read();
+  // Commits the content in place of that of the file as it was read, without a new version.
+  Task<Result<Inode>> commit(const Inode& before, NewContent content);
+
+  FileService& service_;
+  const Id directory_;
+  const std::string name_;
+  const Id file_;
+
+ private:
+  static Task<void> run(std::shared_ptr<BackgroundJob> self, BackgroundJobs& running);
+  Task<Result<bool>> wait();
+
+  std::optional<Status> result_;
+  Event ended_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,98 @@
+#include "node/server/service/consolidation.h"
+
+#include "node/client/transfer/storer.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// Files at a time.
+constexpr std::size_t kConsolidationsMax = 64;
+// After an error, or a change of the file.
+constexpr unsigned kTriesMax = 100;
+constexpr Duration kTryAgain = milliseconds(100);
+
+}  // namespace
+
+Task<Status> FileService::Consolidation::refer(chunker::Manifest manifest, const OpenedUpload& upload) {
+  FileService* service = &service_;
+  const OpenedUpload* to = &upload;
+  Instant* renewed = &renewed_;
+  ManifestWalk walk(service_.env_, service_.edited_nodes_, [service, to, renewed](ChunkId chunk) {
+    return service->refer_to_copied(chunk, to, renewed, kStepTimeout);
+  });
+  walk.skip(referred_);
+  CO_RETURN_IF_ERROR(co_await walk.run(manifest));
+  if (walk.missing() > 0) co_return Code::not_found;
+  CO_ASSIGN_OR_RETURN(referred_, co_await nodes_of(service_.edited_nodes_, std::move(manifest)));
+  co_return Status();
+}
+
+Task<Status> FileService::Consolidation::commit_under(OpenedFile file, UploadKey upload) {
+  NewContent content;
+  content.manifest = file.inode.manifest;
+  if (file.inode.patched) content.patches = std::move(*file.content);
+  content.upload = upload;
+  auto stored = co_await commit(file.inode, std::move(content));
+  if (!stored.ok()) co_return stored.error();
+  co_return Status();
+}
+
+Task<Status> FileService::Consolidation::consolidate(const OpenedUpload& upload) {
+  FileMutexes::User user(service_.file_mutexes_, NameInDirectory(directory_, name_));
+  std::optional<Permit> turn;
+  std::optional<std::uint64_t> unreadable;  // the version whose chunks were not found
+  Status done;
+  for (unsigned tries = 0; tries < kTriesMax; ++tries) {
+    auto file = co_await read();
+    if (file.is(Code::not_found)) co_return file.error();
+    if (file.ok() && !file->inode.manifest) co_return Status();
+    done = file.ok() ? Status() : Status(file.error());
+    const std::uint64_t version = file.ok() ? file->inode.version : 0;
+    if (done.ok()) done = co_await refer(*file->inode.manifest, upload);
+    const bool referred = done.ok();
+    if (done.ok()) done = co_await commit_under(std::move(*file), upload.upload);
+    if (done.ok() || done.is(Code::cancelled) || done.is(Code::expired)) break;
+    if (!referred && done.is(Code::not_found)) {
+      // The content was replaced, and its chunks are gone already. If it was not, they are missing.
+      if (unreadable == version) co_return Error(Code::damaged, "chunks of the file are missing");
+      unreadable = version;
+    }
+    // The file has changed. Only the difference remains to be referred to: other changes wait for that.
+    if (referred && !turn) {
+      CO_ASSIGN_OR_RETURN(turn, co_await user.mutex().acquire(1));
+      continue;
+    }
+    turn.reset();
+    CO_RETURN_IF_ERROR(co_await sleep_for(service_.env_, kTryAgain));
+  }
+  if (done.is(Code::expired)) co_return Error(Code::busy, "the upload has expired; try again");
+  // Clients that wait for this have not set these conditions.
+  const bool changed = done.is(Code::precondition_failed) || done.is(Code::not_found) || done.is(Code::stale);
+  if (changed) co_return Error(Code::busy, "the file is being changed all the time");
+  co_return done;
+}
+
+Task<Status> FileService::Consolidation::work() {
+  const Id id = service_.env_.random().id();
+  CO_ASSIGN_OR_RETURN(OpenedUpload upload, co_await service_.open_own_upload(directory_, name_, id, kStepTimeout));
+  renewed_ = service_.env_.now();
+  Status done = co_await consolidate(upload);
+  // A committed upload stays. What cannot be aborted now is left to the garbage collector.
+  (void)(co_await service_.chunks_.abort_upload(upload.upload, kAbortTimeout)).ok();
+  co_return done;
+}
+
+std::shared_ptr<FileService::BackgroundJob> FileService::consolidate(const Id& directory, std::string name,
+                                                                     const Id& file, const std::string& access_key) {
+  auto work = std::make_shared<Consolidation>(*this, directory, std::move(name), file, access_key);
+  return BackgroundJob::begin(std::move(work), consolidations_, kConsolidationsMax);
+}
+
+void FileService::consolidate_early(const Id& directory, std::string name, const Inode& file,
+                                    const std::string& access_key) {
+  if (file.uploads.size() >= options_.uploads_max * 3 / 4)
+    (void)consolidate(directory, std::move(name), file.id, access_key);
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,148 @@
+// Copying files by reference.
+#include "node/client/transfer/storer.h"
+#include "node/model/protocol/refer_time.h"
+#include "node/model/schema/content_attributes.h"
+#include "node/model/schema/patches.h"
+#include "node/server/namespace/snapshots.h"
+#include "node/server/service/file_service.h"
+#include "node/server/service/local_metadata_client.h"
+
+namespace vnetfs::node {
+
+// References a chunk of a file that is being copied. Renews the upload from time to time, so that the garbage collector
+// does not abort it.
+Task<Status> FileService::refer_to_copied(ChunkId chunk, const OpenedUpload* upload, Instant* renewed,
+                                          Duration timeout) {
+  if (env_.now() - *renewed > kRenewUploadEvery) {
+    *renewed = env_.now();
+    Status heard = co_await chunks_.renew_upload(upload->upload, timeout);
+    if (heard.is(Code::expired) || heard.is(Code::cancelled)) co_return heard;
+  }
+  co_return co_await chunks_.add_reference(chunk, upload->upload, upload->policy.replicas, Id(), timeout);
+}
+
+Task<Result<FileService::CopySource>> FileService::read_to_copy(const Caller& caller, std::string path,
+                                                                Duration timeout) {
+  CO_ASSIGN_OR_RETURN(ReadAt place, co_await read_at(caller, std::move(path), timeout));
+  if (place.list_of) co_return Code::is_directory;
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await place.names->resolve(caller, std::move(place.path), Permission::read,
+                                                                 FollowSymlinks::yes, timeout));
+  if (at.root()) co_return Code::is_directory;
+  Tree& tree = place.names->tree();
+  CopySource source;
+  const LeaseReader reader(at.lock_hold);
+  auto small = co_await tree.read_small(at.directory.id, at.name, timeout, std::move(at.slot), std::nullopt, reader);
+  if (small.ok()) {
+    source.inode = std::move(small->inode);
+    source.content = std::move(small->bytes);
+  } else {
+    if (!small.is(Code::stale)) co_return small.error();
+    CO_ASSIGN_OR_RETURN(source.inode, co_await tree.lookup(at.directory.id, at.name, timeout));
+  }
+  const bool other = at.file && source.inode.id != *at.file;
+  if (other) co_return Error(Code::not_found, "the file was moved, removed or replaced");
+  if (source.inode.type == FileType::directory) co_return Code::is_directory;
+  if (at.wants_directory) co_return Code::not_directory;
+  if (source.inode.type != FileType::regular) co_return Error(Code::invalid_argument, "not a regular file");
+  // It has been given a content record since.
+  if (!small.ok() && source.inode.uses_content_record()) co_return Code::stale;
+  if (place.snapshot) co_return source;
+  CopiedFile& copied = source.copied.emplace();
+  copied.directory = at.directory.id;
+  copied.name = std::move(at.name);
+  copied.inode = source.inode.id;
+  copied.version = source.inode.version;
+  co_return source;
+}
+
+// All chunks are referenced, or stored, before the commit, as in a store.
+Task<Result<chunker::Manifest>> FileService::upload_copied(const OpenedUpload& upload, CopySource& source,
+                                                           Duration timeout) {
+  if (source.inode.manifest) {
+    Instant renewed = env_.now();
+    const OpenedUpload* to_copy = &upload;
+    Instant* last = &renewed;
+    ManifestWalk walk(env_, nodes_, [this, to_copy, last, timeout](ChunkId chunk) {
+      return refer_to_copied(chunk, to_copy, last, timeout);
+    });
+    Status referred = co_await walk.run(*source.inode.manifest);
+    if (referred.is(Code::not_found) || (referred.ok() && walk.missing() > 0))
+      co_return Error(Code::stale, "the source was replaced during the copy");
+    if (!referred.ok()) co_return referred.error();
+    co_return *source.inode.manifest;
+  }
+  CO_RETURN_IF_ERROR(storable(upload.policy));
+  LocalMetadataClient files(*this, Caller::root());
+  const StoreOptions options;
+  UploadRun run(env_, files, *options_.holders, upload, options);
+  MemorySource nothing((ByteView()));
+  StreamPrefix all;
+  all.bytes = std::move(source.content);
+  auto manifest = co_await run.add_all(std::move(all), nothing, 0);
+  co_await run.stop();
+  co_return manifest;
+}
+
+Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path, std::string to,
+                                          const Change& change) {
+  if (change.is_retry) {
+    // A completed copy is not repeated: it may take long, and the source may have been removed.
+    CO_ASSIGN_OR_RETURN(Resolved at, co_await names_.resolve_file(caller, to, FollowSymlinks::yes, change.timeout));
+    CO_ASSIGN_OR_RETURN(bool done, co_await names_.tree().was_executed(at.directory.id, at.name, change));
+    if (done) co_return co_await names_.stat(caller, std::move(to), FollowSymlinks::yes, change.timeout);
+  }
+  CO_ASSIGN_OR_RETURN(CopySource source, co_await read_to_copy(caller, std::move(path), change.timeout));
+  if (source.inode.patched) {
+    // The log goes another way from here on. A compaction of the target must not take it for its own.
+    CO_ASSIGN_OR_RETURN(Patches patches, Patches::decode(source.content));
+    if (patches.log) patches.log->id = env_.random().next();
+    source.content = patches.encode();
+  }
+  Attributes attributes = source.inode.attributes;
+  attributes.modified = attributes.accessed = 0;
+  attributes.xattrs = xattrs_for_copy(source.inode);
+  caller.own(attributes);
+  if (!source.inode.manifest) {
+    NewContent small = NewContent::of(ByteView(source.content));
+    small.copied = source.copied;
+    auto stored = co_await store_inline(caller, to, small, attributes, change);
+    // Files in the other directory are not kept inline, or its metadata do not have enough replicas (yet).
+    const bool in_chunks = stored.is(Code::too_large) && options_.holders != nullptr;
+    if (!in_chunks) co_return stored;
+  }
+  CO_ASSIGN_OR_RETURN(OpenedUpload upload, co_await open_upload(caller, to, 0, change.timeout));
+  auto manifest = co_await upload_copied(upload, source, change.timeout);
+  Result<Inode> copied = Code::internal;
+  if (manifest.ok()) {
+    NewContent content;
+    content.size = manifest->size;
+    content.etag = manifest->etag;
+    content.manifest = std::move(*manifest);
+    if (source.inode.patched) {
+      content.size = source.inode.size;
+      content.etag = source.inode.etag;
+      content.patches = std::move(source.content);
+    }
+    content.upload = upload.upload;
+    content.copied = std::move(source.copied);
+    copied = co_await commit_content(caller, std::move(to), std::move(content), std::move(attributes), change);
+    if (copied.ok() || copied.is(Code::outcome_unknown)) co_return copied;
+  } else {
+    copied = manifest.error();
+  }
+  (void)(co_await chunks_.abort_upload(upload.upload, change.timeout)).ok();
+  co_return copied;
+}
+
+Task<Result<Inode>> FileService::copy(Caller caller, std::string path, std::string to, Change change) {
+  const Instant deadline = env_.now() + change.timeout;
+  while (true) {
+    auto copied = co_await try_copy(caller, path, to, change);
+    if (!copied.is(Code::stale)) co_return copied;
+    // The source has changed since it was read, or a directory was renamed.
+    CO_ASSIGN_OR_RETURN(bool again, co_await may_repeat(deadline, change));
+    if (!again) co_return Error(Code::busy, "the file is being changed all the time");
+  }
+}
+
+}  // namespace vnetfs::node

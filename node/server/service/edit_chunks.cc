@@ -1,0 +1,240 @@
+// Changing the manifest of a file.
+#include <algorithm>
+#include <set>
+
+#include "node/client/transfer/file_reader.h"
+#include "node/server/service/file_edit.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kExtentsPerStep = 1024;
+// A block that consists of more extents than this is written as a whole with the next change, so that it can be read
+// quickly, and chunks of which only a little is in use can be erased.
+constexpr std::uint64_t kBlock = 1 * kMiB;
+constexpr std::size_t kBlockExtentsMax = 64;
+constexpr std::size_t kBlocksAtOnce = 8;
+
+using Extents = std::vector<chunker::Extent>;
+
+// Divides the extents of the new bytes among the ranges.
+class ExtentQueue {
+ public:
+  explicit ExtentQueue(const Extents& extents) : extents_(extents) {}
+
+  Extents take(std::uint64_t length) {
+    Extents taken;
+    while (length > 0) {
+      CHECK(next_ < extents_.size());
+      const chunker::Extent& extent = extents_[next_];
+      const std::uint64_t count = std::min(length, extent.length - used_);
+      taken.push_back(extent.part(used_, count));
+      length -= count;
+      used_ += count;
+      if (used_ < extent.length) break;
+      ++next_;
+      used_ = 0;
+    }
+    return taken;
+  }
+
+ private:
+  const Extents& extents_;
+  std::size_t next_ = 0;
+  std::uint64_t used_ = 0;
+};
+
+}  // namespace
+
+Task<Result<NewContent>> FileService::Edit::apply_in_chunks(OpenedFile file, Patches patches, bool collected,
+                                                            std::uint64_t size, std::uint64_t end) {
+  const bool edits = file.inode.manifest.has_value();
+  chunker::Manifest base;
+  if (edits) base = *file.inode.manifest;
+  const bool converts = !edits && file.content && !file.content->empty();
+  if (converts) {
+    CO_ASSIGN_OR_RETURN(base, co_await in_chunks(std::move(*file.content)));
+  }
+  ManifestChanges changes(service_.edited_nodes_, std::move(base));
+  blocks_bytes_ = 0;
+  if (!patches.empty()) {
+    CO_ASSIGN_OR_RETURN(patches, co_await with_whole_blocks(file, std::move(patches)));
+    CO_RETURN_IF_ERROR(co_await write_patches(changes, std::move(patches)));
+  }
+  const std::uint64_t size_now = collected ? end : file.inode.size;
+  CO_RETURN_IF_ERROR(co_await resize(changes, size_now));
+  if (!collected) CO_RETURN_IF_ERROR(co_await change_manifest(changes, size));
+  std::vector<chunker::ManifestNode> nodes = changes.new_nodes();
+  for (const chunker::ManifestNode& node : nodes) service_.edited_nodes_.keep(node.id, node.bytes);
+  if (!nodes.empty()) {
+    CO_ASSIGN_OR_RETURN(UploadRun * run, co_await uploading());
+    CO_RETURN_IF_ERROR(co_await run->add_nodes(std::move(nodes)));
+  }
+  if (run_) CO_RETURN_IF_ERROR(co_await run_->finish());
+  NewContent content;
+  content.manifest = changes.manifest();
+  content.size = content.manifest->size;
+  content.etag = content.manifest->etag;
+  content.upload = order_.upload;
+  if (run_) content.upload = run_->opened().upload;
+  content.keeps_uploads = edits;
+  co_return content;
+}
+
+// Adds the whole content of blocks with many extents that the patches change.
+Task<Result<Patches>> FileService::Edit::with_whole_blocks(const OpenedFile& file, Patches patches) {
+  const std::uint64_t stored_size = file.inode.manifest->size;
+  std::set<std::uint64_t> blocks;
+  for (const auto& [offset, bytes] : patches.all()) blocks.insert(offset / kBlock);
+  FileReader reader(env_, files_, *service_.options_.holders, file);
+  chunker::ManifestReader manifest(service_.edited_nodes_, *file.inode.manifest);
+  Patches whole;
+  std::size_t written = 0;
+  for (const std::uint64_t block : blocks) {
+    const std::uint64_t begin = block * kBlock;
+    if (begin >= stored_size || written == kBlocksAtOnce) break;
+    const std::uint64_t length = std::min(kBlock, stored_size - begin);
+    CO_ASSIGN_OR_RETURN(chunker::ExtentLookup found, co_await manifest.find(begin, length, kBlockExtentsMax + 1));
+    if (found.extents.size() <= kBlockExtentsMax) continue;
+    blocks_bytes_ += 2 * length;  // as read, and as a patch
+    CO_RETURN_IF_ERROR(memory_.resize(extents_bytes_ + blocks_bytes_));
+    CO_ASSIGN_OR_RETURN(Buffer bytes, co_await reader.read(begin, length));
+    whole.write(begin, bytes.view());
+    ++written;
+  }
+  if (whole.empty()) co_return patches;
+  for (const auto& [offset, bytes] : patches.all()) whole.write(offset, bytes);
+  co_return whole;
+}
+
+// Stores the patches: large ones in chunks of their own, the others together.
+Task<Status> FileService::Edit::write_patches(ManifestChanges& changes, Patches patches) {
+  CO_ASSIGN_OR_RETURN(UploadRun * run, co_await uploading());
+  std::vector<FileRange> together;
+  ByteVector joined;
+  for (const auto& [offset, bytes] : patches.all()) {
+    if (bytes.size() <= kPatchesMax) {
+      FileRange& range = together.emplace_back();
+      range.offset = offset;
+      range.length = bytes.size();
+      joined.insert(joined.end(), bytes.begin(), bytes.end());
+      continue;
+    }
+    // A chunk for each block, so that it can be erased when the block is written anew.
+    for (std::uint64_t at = 0; at < bytes.size();) {
+      const std::uint64_t begin = offset + at;
+      const std::uint64_t length = std::min<std::uint64_t>(kBlock - begin % kBlock, bytes.size() - at);
+      Extents extents;
+      MemorySource source(ByteView(bytes).subspan(at, length));
+      CO_RETURN_IF_ERROR(co_await run->add_stream(ByteVector(), 0, source, begin, &extents, nullptr));
+      CO_RETURN_IF_ERROR(co_await replace(changes, begin, begin + length, std::move(extents)));
+      at += length;
+    }
+  }
+  if (together.empty()) co_return Status();
+  Extents extents;
+  MemorySource source(joined);
+  CO_RETURN_IF_ERROR(co_await run->add_stream(ByteVector(), 0, source, 0, &extents, nullptr));
+  ExtentQueue queue(extents);
+  for (const FileRange& range : together) {
+    Extents written = queue.take(range.length);
+    CO_RETURN_IF_ERROR(co_await replace(changes, range.offset, range.offset + range.length, std::move(written)));
+  }
+  co_return Status();
+}
+
+Task<Status> FileService::Edit::replace(ManifestChanges& changes, std::uint64_t begin, std::uint64_t end,
+                                        Extents extents) {
+  CO_RETURN_IF_ERROR(co_await changes.replace(begin, end, std::move(extents)));
+  co_return memory_.resize(extents_bytes_ + blocks_bytes_ + kNodeMemory * changes.new_bytes());
+}
+
+Task<Status> FileService::Edit::resize(ManifestChanges& changes, std::uint64_t size) {
+  const std::uint64_t old_size = changes.manifest().size;
+  if (size == old_size) co_return Status();
+  Extents replacement;
+  if (size > old_size) replacement.push_back(chunker::Extent::hole(size - old_size));
+  co_return co_await replace(changes, std::min(size, old_size), old_size, std::move(replacement));
+}
+
+Task<Status> FileService::Edit::change_manifest(ManifestChanges& changes, std::uint64_t size) {
+  CO_RETURN_IF_ERROR(co_await find_new_extents());
+  CO_RETURN_IF_ERROR(co_await resize(changes, size));
+  for (const FileRange& hole : order_.holes) {
+    const std::uint64_t end = end_of_hole(hole, size);
+    if (end <= hole.offset) continue;
+    Extents punched(1, chunker::Extent::hole(end - hole.offset));
+    CO_RETURN_IF_ERROR(co_await replace(changes, hole.offset, end, std::move(punched)));
+  }
+  ExtentQueue queue(*new_extents_);
+  for (const FileRange& range : ranges_) {
+    Extents written = queue.take(range.length);
+    CO_RETURN_IF_ERROR(co_await replace(changes, range.offset, range.offset + range.length, std::move(written)));
+  }
+  co_return Status();
+}
+
+Task<Result<UploadRun*>> FileService::Edit::uploading() {
+  if (run_) co_return run_.get();
+  OpenedUpload opened;
+  if (order_.upload) {
+    CO_ASSIGN_OR_RETURN(Upload terms, co_await service_.chunks_.open_upload_record(*order_.upload, left()));
+    CO_ASSIGN_OR_RETURN(opened.policy, co_await service_.policy_in(directory_.id, left()));
+    opened.upload = *order_.upload;
+    opened.policy.replicas = terms.replicas;
+    opened.copies_min = terms.copies_min;
+  } else {
+    CO_ASSIGN_OR_RETURN(opened, co_await service_.open_upload(caller_, path_, 0, left()));
+  }
+  CO_RETURN_IF_ERROR(storable(opened.policy));
+  StoreOptions options;
+  options.record_timeout = left();
+  run_ = std::make_unique<UploadRun>(env_, files_, *service_.options_.holders, std::move(opened), options);
+  co_return run_.get();
+}
+
+void FileService::Edit::release_memory() {
+  // The extents of bytes in the request are few.
+  if (order_.manifest) new_extents_.reset();
+  extents_bytes_ = blocks_bytes_ = 0;
+  memory_.release();
+}
+
+// The extents of the new bytes. They are the same in every attempt.
+Task<Status> FileService::Edit::find_new_extents() {
+  if (new_extents_) co_return Status();
+  Extents extents;
+  if (!order_.bytes.empty()) {
+    CO_ASSIGN_OR_RETURN(UploadRun * run, co_await uploading());
+    MemorySource nothing((ByteView()));
+    const std::uint64_t offset = ranges_.size() == 1 ? ranges_.front().offset : 0;
+    CO_RETURN_IF_ERROR(co_await run->add_stream(order_.bytes, 0, nothing, offset, &extents, nullptr));
+  }
+  if (order_.manifest) {
+    if (!manifest_checked_)
+      CO_RETURN_IF_ERROR(co_await service_.check_manifest(caller_, *order_.manifest, *order_.upload, left()));
+    manifest_checked_ = true;
+    chunker::ManifestReader reader(service_.edited_nodes_, *order_.manifest);
+    for (std::uint64_t at = 0; at < order_.manifest->size;) {
+      const std::uint64_t rest = order_.manifest->size - at;
+      CO_ASSIGN_OR_RETURN(chunker::ExtentLookup found, co_await reader.find(at, rest, kExtentsPerStep));
+      extents_bytes_ = (extents.size() + found.extents.size()) * kExtentMemory;
+      CO_RETURN_IF_ERROR(memory_.resize(extents_bytes_ + blocks_bytes_));
+      for (const chunker::FileExtent& placed : found.extents) extents.push_back(placed.extent);
+      at = found.covered_to;
+    }
+  }
+  new_extents_ = std::move(extents);
+  co_return Status();
+}
+
+Task<Result<chunker::Manifest>> FileService::Edit::in_chunks(ByteVector content) {
+  CO_ASSIGN_OR_RETURN(UploadRun * run, co_await uploading());
+  MemorySource nothing((ByteView()));
+  StreamPrefix all;
+  all.bytes = std::move(content);
+  co_return co_await run->add_all(std::move(all), nothing, 0);
+}
+
+}  // namespace vnetfs::node

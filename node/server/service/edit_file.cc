@@ -1,0 +1,384 @@
+// Changing the content of files. The member applies a change to the content that it finds, and commits the result on
+// condition that this content is still there. If it is not, the change is applied again, without sending data again.
+#include <algorithm>
+
+#include "base/hash.h"
+#include "node/client/transfer/file_reader.h"
+#include "node/model/protocol/kill_points.h"
+#include "node/server/namespace/hide_content.h"
+#include "node/server/namespace/other_name_check.h"
+#include "node/server/service/background_job.h"
+#include "node/server/service/file_edit.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kBackoffMax = milliseconds(50);
+// Changes up to this size are collected beside the inode until there are enough for a chunk.
+constexpr std::size_t kPatchMax = 32 * kKiB;
+// How many small changes are committed together.
+constexpr std::size_t kStepsMax = 64;
+constexpr std::size_t kStepsBytesMax = 512 * kKiB;
+// Each range may become an entry of the write log, and readers refuse a log that is far beyond its limit.
+constexpr std::size_t kStepsRangesMax = kEditRangesMax;
+
+// The ETag after a change: it depends on the content before.
+chunker::Etag etag_after(const chunker::Etag& before, const std::vector<FileRange>& ranges, const ByteVector& bytes,
+                         std::uint64_t size) {
+  ByteVector changed = encode(before);
+  Encoder encoder(changed);
+  encoder(ranges, bytes, size);
+  return chunker::etag_of_inline(changed);
+}
+
+void write_into(Patches& patches, const std::vector<FileRange>& ranges, ByteView bytes) {
+  for (const FileRange& range : ranges) {
+    patches.write(range.offset, bytes.first(range.length));
+    bytes = bytes.subspan(range.length);
+  }
+}
+
+// The offsets of the ranges in a file of this size, and its size after they were written.
+std::uint64_t place_ranges(std::vector<FileRange>& ranges, bool append, std::uint64_t size) {
+  if (append) ranges.front().offset = size;
+  for (const FileRange& range : ranges) size = std::max(size, range.offset + range.length);
+  return size;
+}
+
+}  // namespace
+
+FileService::Edit::Edit(FileService& service, Caller caller, std::string path, EditOrder order, Change change)
+    : service_(service),
+      env_(service.env_),
+      tree_(service.names_.tree()),
+      files_(service, caller, true),
+      caller_(std::move(caller)),
+      path_(std::move(path)),
+      order_(std::move(order)),
+      change_(std::move(change)),
+      deadline_(env_.now() + change_.timeout),
+      memory_(service.edit_memory_, caller_.key, caller_.rights && caller_.rights->administrator()) {
+  const bool little = !order_.manifest && !order_.bytes.empty() && order_.bytes.size() <= kPatchMax;
+  const bool simple = !order_.size && order_.holes.empty() && !change_.only_if.any();
+  // A repeated request may have been executed already.
+  if (!little || !simple || !change_.operation || change_.is_retry) return;
+  small_ = std::make_shared<SmallEdit>();
+  small_->ranges = order_.ranges;
+  small_->append = order_.append;
+  small_->size_min = order_.size_min;
+  small_->bytes = order_.bytes;
+  small_->operation = *change_.operation;
+}
+
+class FileService::Edit::Offer {
+ public:
+  Offer(FileService& service, NameInDirectory name, std::shared_ptr<SmallEdit> edit)
+      : service_(service), name_(std::move(name)), edit_(std::move(edit)) {
+    if (edit_) service_.small_edits_[name_].push_back(edit_);
+  }
+  Offer(const Offer&) = delete;
+  Offer& operator=(const Offer&) = delete;
+  ~Offer() {
+    if (!edit_) return;
+    auto offered = service_.small_edits_.find(name_);
+    std::erase(offered->second, edit_);
+    if (offered->second.empty()) service_.small_edits_.erase(offered);
+  }
+
+ private:
+  FileService& service_;
+  const NameInDirectory name_;
+  const std::shared_ptr<SmallEdit> edit_;
+};
+
+Task<Result<Inode>> FileService::Edit::run() {
+  auto stored = co_await repeat();
+  if (stored.ok()) hide_content(caller_, found_, *stored);
+  co_return stored;
+}
+
+Task<Result<Inode>> FileService::Edit::repeat() {
+  for (unsigned tries = 0;; ++tries) {
+    auto stored = co_await attempt();
+    release_memory();
+    const Wait waits = std::exchange(waits_, Wait::nothing);
+    if (!stored.ok() && waits != Wait::nothing) {
+      std::shared_ptr<BackgroundJob> running = waits == Wait::compaction
+                                                   ? service_.compact(directory_.id, name_, file_, caller_.key)
+                                                   : service_.consolidate(directory_.id, name_, file_, caller_.key);
+      if (!running) co_return Error(Code::busy, "the chunks of many files are being reorganized; try again");
+      Status done = co_await running->wait(left());
+      if (!done.ok() && !done.is(Code::not_found)) co_return done.error();
+      continue;
+    }
+    if (!stored.ok()) co_return stored.error();
+    if (*stored) co_return std::move(**stored);
+    if (env_.now() >= deadline_) co_return Error(Code::busy, "too many concurrent changes of the same file");
+    const Duration limit = std::min<Duration>(kBackoffMax, milliseconds(1) * (1 << std::min(tries, 6u)));
+    const Duration wait(static_cast<Duration::rep>(env_.random().below(static_cast<std::uint64_t>(limit.count()))));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, wait));
+  }
+}
+
+Task<void> FileService::Edit::stop(bool committed) {
+  co_await stop_series(committed);
+  if (!run_) co_return;
+  co_await run_->stop();
+  if (!committed && !order_.upload) (void)(co_await files_.abort_upload(run_->opened().upload, kAbortTimeout)).ok();
+}
+
+Task<FileService::Edit::Attempt> FileService::Edit::attempt() {
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await service_.names_.resolve_file(caller_, path_, FollowSymlinks::yes, left()));
+  directory_ = at.directory;
+  name_ = at.name;
+  found_ = at.path;
+  if (small_) {
+    small_->file = at.file;
+    small_->lock_hold = at.lock_hold;
+    small_->directory = at.directory;
+  }
+  const Offer offer(service_, NameInDirectory(directory_.id, name_), small_);
+  FileMutexes::User user(service_.file_mutexes_, NameInDirectory(directory_.id, name_));
+  std::optional<Permit> permit = user.mutex().try_acquire(1);
+  if (!permit) {
+    CO_ASSIGN_OR_RETURN(permit, co_await user.mutex().acquire(1));
+    at.slot.reset();  // the file has changed since the path was resolved
+  }
+  if (small_ && small_->result) {
+    if (!small_->result->ok()) co_return small_->result->error();
+    co_return **small_->result;
+  }
+  // An earlier request may have been executed although its response was lost.
+  std::optional<Inode> before;
+  if (change_.is_retry) {
+    CO_ASSIGN_OR_RETURN(before, co_await tree_.result_of(directory_.id, name_, change_));
+  }
+  if (before) co_return before;
+  auto stored = co_await attempt_at(std::move(at));
+  if (stored.ok() || !change_.is_retry) co_return stored;
+  auto executed = co_await tree_.result_of(directory_.id, name_, change_);
+  if (!executed.ok()) co_return Code::outcome_unknown;
+  if (*executed) co_return executed;
+  co_return stored;
+}
+
+Task<Result<std::optional<OpenedFile>>> FileService::Edit::read(Resolved at) {
+  std::optional<OpenedFile> file;
+  if (at.slot && at.slot->entry.inode && at.slot->entry.inode->uses_content_record()) {
+    auto small = co_await tree_.read_small(directory_.id, name_, left(), std::exchange(at.slot, std::nullopt));
+    if (small.ok()) {
+      file.emplace();
+      file->inode = std::move(small->inode);
+      file->content = std::move(small->bytes);
+      co_return file;
+    }
+  }
+  while (true) {
+    auto inode = co_await tree_.lookup(directory_.id, name_, left(), std::exchange(at.slot, std::nullopt), at.file);
+    if (inode.is(Code::not_found)) co_return std::nullopt;
+    if (!inode.ok()) co_return inode.error();
+    file.emplace();
+    file->inode = std::move(*inode);
+    if (!file->inode.uses_content_record()) co_return file;
+    auto small = co_await tree_.read_small(directory_.id, name_, left(), std::nullopt, at.file);
+    if (small.ok()) {
+      file->inode = std::move(small->inode);
+      file->content = std::move(small->bytes);
+      co_return file;
+    }
+    // It has no content record any more, or was removed: look again.
+    if (!small.is(Code::stale) && !small.is(Code::not_found)) co_return small.error();
+  }
+}
+
+Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
+  Change now = change_;
+  at.restrict(now);
+  const Precondition only_if = now.only_if;
+  CO_ASSIGN_OR_RETURN(std::optional<OpenedFile> file, co_await read(std::move(at)));
+  Attributes attributes;
+  now.timeout = left();
+  now.only_if = Precondition();
+  now.only_if.lock_hold = only_if.lock_hold;
+  if (file) {
+    const Inode& inode = file->inode;
+    if (inode.type == FileType::directory) co_return Code::is_directory;
+    if (inode.type == FileType::symlink) co_return std::nullopt;  // created since the path was resolved
+    if (inode.type != FileType::regular) co_return Error(Code::invalid_argument, "not a regular file");
+    CO_RETURN_IF_ERROR(check(only_if, inode));
+    now.only_if.version = inode.version;
+    now.only_if.etag = inode.etag;
+    now.only_if.inode = inode.id;
+  } else {
+    if (!order_.create || only_if.version || only_if.etag || only_if.inode) co_return Code::not_found;
+    now.only_if.absent = true;
+    attributes = *order_.create;
+    caller_.own(attributes);
+    remove_other_name(attributes);  // it would reveal a file, and the rights for that path are not checked here
+    file.emplace();
+    file->content.emplace();
+  }
+  const std::uint64_t version = file->inode.version;
+  std::optional<chunker::Etag> replaces;
+  if (file->inode.manifest) replaces = file->inode.manifest->etag;
+  file_ = file->inode.id;
+  auto content = co_await apply(std::move(*file));
+  if (content.is(Code::not_found) || content.is(Code::stale)) {
+    // The content was replaced, and its chunks are gone already. If it was not, they are missing.
+    if (unreadable_ == version) co_return Error(Code::damaged, "chunks of the file are missing");
+    unreadable_ = version;
+    co_return std::nullopt;
+  }
+  if (!content.ok()) co_return content.error();
+  content->replaces = replaces;
+  if (!steps_.empty()) {
+    steps_.back().etag = content->etag;
+    content->steps = steps_;
+    now.operation.reset();
+  }
+  kill_point(env_, kill_points::kCommitting);
+  auto stored = co_await tree_.put(directory_, name_, *content, std::move(attributes), std::move(now));
+  // A quota may have room for this change, but not for the others.
+  if ((stored.is(Code::stale) || stored.is(Code::no_space)) && !steps_.empty()) {
+    alone_ = true;
+    co_return std::nullopt;
+  }
+  if (stored.is(Code::outcome_unknown)) {
+    if (small_) small_->result.emplace(stored.error());
+    for (const auto& other : others_) other->result.emplace(stored.error());
+  }
+  // The file was changed, or its directory was renamed.
+  const bool again = stored.is(Code::precondition_failed) || stored.is(Code::not_found) || stored.is(Code::exists) ||
+                     stored.is(Code::stale);
+  if (again) co_return std::nullopt;
+  if (!stored.ok()) co_return stored.error();
+  kill_point(env_, kill_points::kCommitted);
+  if (content->upload) service_.follow(*content->upload);
+  service_.consolidate_early(directory_.id, name_, *stored, caller_.key);
+  if (logged_) (void)service_.compact(directory_.id, name_, stored->id, caller_.key);
+  if (!steps_.empty()) stored = end_steps(*stored);
+  // It must not be committed again by another request.
+  if (small_) small_->result.emplace(stored);
+  co_return std::move(*stored);
+}
+
+Task<Result<NewContent>> FileService::Edit::apply(OpenedFile file) {
+  const std::uint64_t old_size = file.inode.size;
+  const std::uint64_t size = std::max(order_.size.value_or(old_size), order_.size_min);
+  others_.clear();
+  steps_.clear();
+  logged_ = false;
+  ranges_ = order_.ranges;
+  std::uint64_t end = place_ranges(ranges_, order_.append, size);
+  if (end > chunker::kFileSizeMax) co_return Error(Code::too_large, "the file would exceed the maximum file size");
+  CO_ASSIGN_OR_RETURN(const std::uint32_t small_max, co_await service_.inline_max(directory_.id, name_, left()));
+  // A file in chunks becomes a small one only when it is truncated.
+  const bool small = end <= small_max && !order_.manifest && (!file.inode.manifest || end < old_size);
+  if (small) co_return co_await apply_small(std::move(file), size, end);
+  Patches patches;
+  if (file.inode.patched) {
+    CO_ASSIGN_OR_RETURN(patches, Patches::decode(*file.content));
+  }
+  const bool writes_little = !order_.manifest && !order_.bytes.empty() && order_.bytes.size() <= kPatchMax;
+  const bool collected =
+      writes_little && file.inode.manifest && small_max > 0 && order_.holes.empty() && size >= old_size;
+  const bool early = collected && service_.options_.holders && env_.buggify("edit: append to the write log");
+  if (collected) {
+    write_into(patches, ranges_, order_.bytes);
+    if (small_ && !alone_) end = take_others(file.inode, patches, end);
+    if (patches.encoded_size() <= kPatchesMax && !early) co_return apply_patches(std::move(file), patches, end);
+  }
+  if (!service_.options_.holders) co_return Error(Code::unsupported, "this member cannot change files in place");
+  if (file.inode.manifest && file.inode.uploads.size() >= service_.options_.uploads_max) {
+    waits_ = Wait::consolidation;
+    co_return Error(Code::busy, "too many uploads refer to the file");
+  }
+  if (patches.has_logged() || early || (collected && begins_log(file.inode, patches)))
+    co_return co_await apply_in_log(std::move(file), std::move(patches), collected, size, end);
+  co_return co_await apply_in_chunks(std::move(file), std::move(patches), collected, size, end);
+}
+
+// The manifest stays as it is.
+NewContent FileService::Edit::apply_patches(OpenedFile file, const Patches& patches, std::uint64_t end) const {
+  NewContent content;
+  content.size = end;
+  content.etag = steps_.empty() ? etag_after(file.inode.etag, ranges_, order_.bytes, end) : steps_.back().etag;
+  content.manifest = std::move(file.inode.manifest);
+  content.patches = patches.encode();
+  content.keeps_uploads = true;
+  return content;
+}
+
+std::uint64_t FileService::Edit::take_others(const Inode& inode, Patches& patches, std::uint64_t end) {
+  ChangeStep& own = steps_.emplace_back();
+  own.operation = small_->operation;
+  own.size = end;
+  own.etag = etag_after(inode.etag, ranges_, order_.bytes, end);
+  std::size_t bytes = 0, range_count = 0;
+  for (const std::shared_ptr<SmallEdit>& other : service_.small_edits_.at(NameInDirectory(directory_.id, name_))) {
+    // Found in the same way: the commit requires that the path still leads there.
+    const bool same_path = other->directory.parent == directory_.parent && other->directory.name == directory_.name;
+    const bool same_file = same_path && other->file == small_->file && other->lock_hold == small_->lock_hold;
+    if (other == small_ || other->result || !same_file) continue;
+    std::vector<FileRange> ranges = other->ranges;
+    const std::uint64_t size = place_ranges(ranges, other->append, std::max(end, other->size_min));
+    bytes += other->bytes.size();
+    range_count += ranges.size();
+    const bool full = steps_.size() == kStepsMax || bytes > kStepsBytesMax || range_count > kStepsRangesMax;
+    if (size > chunker::kFileSizeMax || full) break;
+    write_into(patches, ranges, other->bytes);
+    ChangeStep step;
+    step.operation = other->operation;
+    step.size = end = size;
+    step.etag = etag_after(steps_.back().etag, ranges, other->bytes, size);
+    steps_.push_back(step);
+    others_.push_back(other);
+  }
+  if (others_.empty()) steps_.clear();
+  return end;
+}
+
+Inode FileService::Edit::end_steps(const Inode& stored) {
+  std::vector<Inode> results;
+  std::uint64_t version = stored.version - steps_.size();
+  for (const ChangeStep& step : steps_) {
+    Inode& result = results.emplace_back(stored);
+    result.version = ++version;
+    result.size = step.size;
+    result.etag = step.etag;
+  }
+  for (std::size_t i = 0; i < others_.size(); ++i) others_[i]->result.emplace(std::move(results[i + 1]));
+  return results.front();
+}
+
+Task<Result<NewContent>> FileService::Edit::apply_small(OpenedFile file, std::uint64_t size, std::uint64_t end) {
+  ByteVector bytes;
+  if (!file.inode.manifest && file.content) bytes = std::move(*file.content);
+  if (file.inode.manifest && size > 0) {
+    if (!service_.options_.holders) co_return Error(Code::unsupported, "this member cannot change files in place");
+    FileReader reader(env_, files_, *service_.options_.holders, std::move(file));
+    CO_ASSIGN_OR_RETURN(Buffer kept, co_await reader.read(0, size));
+    bytes = to_vector(kept.view());
+  }
+  bytes.resize(size);
+  for (const FileRange& hole : order_.holes)
+    for (std::uint64_t at = hole.offset; at < end_of_hole(hole, size); ++at) bytes[at] = 0;
+  bytes.resize(end);
+  ByteView rest(order_.bytes);
+  for (const FileRange& range : ranges_) {
+    std::copy_n(rest.begin(), range.length, bytes.begin() + static_cast<std::ptrdiff_t>(range.offset));
+    rest = rest.subspan(range.length);
+  }
+  co_return NewContent::of(std::move(bytes));
+}
+
+Task<Result<Inode>> FileService::edit(Caller caller, std::string path, EditOrder order, Change change) {
+  CO_RETURN_IF_ERROR(validate(order));
+  Edit edit(*this, std::move(caller), std::move(path), std::move(order), std::move(change));
+  auto stored = co_await edit.run();
+  co_await edit.stop(stored.ok() || stored.is(Code::outcome_unknown));
+  co_return stored;
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,119 @@
+#include "node/server/service/file_parts.h"
+
+#include <deque>
+
+#include "chunker/form.h"
+#include "net/channel.h"
+#include "net/messages/file_parts.h"
+#include "node/client/transfer/file_extents.h"
+#include "node/server/service/record_locator.h"
+#include "node/server/service/response_memory.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kHeaderTimeout = seconds(2);
+
+// The layouts of the files with write logs that were read last. Each costs loading the index of its log.
+class LoggedLayouts {
+ public:
+  using Layout = std::shared_ptr<const FileLayout>;
+  explicit LoggedLayouts(FileService& service) : service_(service), loading_(service.env().loop()) {}
+
+  // Returns a layout without a log.
+  Task<Result<Layout>> resolve(ByteView encoded, std::string access_key, ChunkReader& reader) {
+    CO_ASSIGN_OR_RETURN(FileLayout layout, decode<FileLayout>(encoded));
+    if (!layout.log) co_return std::make_shared<const FileLayout>(std::move(layout));
+    const Id id = FileLayout::id_of(encoded);
+    if (Layout known = find(id)) co_return known;
+    // One index at a time for each key, so that its requests do not delay those of others.
+    CO_ASSIGN_OR_RETURN(const auto turn, co_await loading_.reserve(access_key, ResponseMemory::kKeyBytesMax));
+    if (Layout known = find(id)) co_return known;
+    FileExtents extents(service_.env().loop(), reader, service_.cached_nodes(), layout.manifest, layout.log);
+    CO_ASSIGN_OR_RETURN(const LogIndex* index, co_await extents.index());
+    if (kept_.size() == kKeptMax) kept_.pop_back();
+    kept_.emplace_front(id, std::make_shared<const FileLayout>(layout.without_log(*index)));
+    co_return kept_.front().second;
+  }
+
+ private:
+  static constexpr std::size_t kKeptMax = 8;  // of a few MiB at most
+
+  Layout find(const Id& id) const {
+    for (const auto& [known, layout] : kept_)
+      if (known == id) return layout;
+    return nullptr;
+  }
+
+  FileService& service_;
+  ResponseMemory loading_;
+  std::deque<std::pair<Id, Layout>> kept_;
+};
+
+// The extent that contains the whole range.
+Task<Result<chunker::FileExtent>> extent_with(FileService& service, chunker::Manifest manifest, FileRange range) {
+  const Error outside(Code::invalid_argument, "the range is not within one extent of the file");
+  if (range.length == 0 || range.offset >= manifest.size) co_return outside;
+  chunker::ManifestReader reader(service.cached_nodes(), std::move(manifest));
+  CO_ASSIGN_OR_RETURN(const chunker::ExtentLookup found, co_await reader.find(range.offset, 1, 1));
+  if (found.extents.empty()) co_return outside;
+  const chunker::FileExtent& placed = found.extents.front();
+  if (placed.extent.is_hole() || range.length > placed.offset + placed.extent.length - range.offset) co_return outside;
+  co_return placed;
+}
+
+Task<Result<net::Reply<net::ReadFilePart>>> read_file_part(FileService& service, ResponseMemory& memory,
+                                                           LoggedLayouts& layouts, net::RequestContext context,
+                                                           net::ReadFilePartRequest request) {
+  CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::get_chunk, context);
+  const std::string key = context.peer->credential;
+  if (!service.tokens() || !service.tokens()->valid_for_layout(request.layout, request.token, key))
+    co_return Error(Code::expired, "the permission to read the file is not valid any more; open it again");
+  if (!service.holders()) co_return Error(Code::unsupported, "this member cannot read chunks");
+  RecordLocator locator(service.chunks());
+  ChunkReader reader(service.env(), locator, *service.holders());
+  CO_ASSIGN_OR_RETURN(const LoggedLayouts::Layout layout, co_await layouts.resolve(request.layout, key, reader));
+  FileRange range;
+  range.offset = request.offset;
+  range.length = request.length;
+  CO_ASSIGN_OR_RETURN(const chunker::FileExtent placed, co_await extent_with(service, layout->manifest, range));
+  const std::size_t unpacked = placed.extent.compressed ? kChunkStoredMax : range.length;
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(key, unpacked + range.length));
+  CO_ASSIGN_OR_RETURN(Buffer bytes,
+                      co_await reader.read(placed.extent, placed.offset, range.offset - placed.offset, range.length));
+  if (layout->is_patched(range.offset, range.length)) {
+    bytes = Buffer::copy_of(bytes.view());
+    layout->erase_patched(range.offset, bytes.writable());
+  }
+  timed.sent(bytes.size());
+  co_return net::Reply<net::ReadFilePart>(net::ReadFilePartResponse(), std::move(bytes));
+}
+
+}  // namespace
+
+void serve_file_parts(net::Dispatcher& dispatcher, FileService& service) {
+  FileService* self = &service;
+  auto memory = std::make_shared<ResponseMemory>(service.env().loop());
+  auto layouts = std::make_shared<LoggedLayouts>(service);
+  dispatcher.on<net::ReadFilePart>(
+      [self, memory, layouts](net::RequestContext context, net::ReadFilePartRequest request) {
+        return read_file_part(*self, *memory, *layouts, std::move(context), std::move(request));
+      });
+}
+
+Task<Status> check_whole(FileService& service, ChunkId chunk, net::ChunkToken token) {
+  const ChunkTerms terms = ChunkTerms::of(token);
+  if (ChunkTerms::withhold_data(token)) co_return only_part_readable();
+  if (terms.plain_size == 0) co_return Status();
+  std::vector<NodeId> owners;
+  if (service.holders()) owners = service.holders()->owners(chunk, ReadOptions().copies);
+  for (const NodeId& owner : owners) {
+    auto header = co_await service.holders()->get(owner, chunk, 0, chunker::kHeaderSize, kHeaderTimeout);
+    if (header.is(Code::cancelled)) co_return Code::cancelled;
+    if (header.ok()) co_return check_plain_size(terms, header->bytes);
+  }
+  co_return only_part_readable();
+}
+
+}  // namespace vnetfs::node

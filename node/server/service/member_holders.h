@@ -1,0 +1,31 @@
+// Access to chunk holders from a member: its own chunk store directly, other nodes over the network.
+#pragma once
+
+#include "node/client/remote/remote_holders.h"
+#include "node/server/service/chunk_service.h"
+
+namespace vnetfs::node {
+
+class MemberHolders final : public ChunkHolders {
+ public:
+  // The arguments must outlive it.
+  MemberHolders(NodeId self, ChunkStore& store, ChunkService& service, RemoteHolders& others)
+      : self_(self), store_(store), service_(service), others_(others) {}
+
+  std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override { return others_.owners(chunk, count); }
+  Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
+  Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) override;
+  Task<Result<std::vector<Receipt>>> sync(NodeId node, std::vector<Receipt> staged, Duration timeout) override;
+  Task<Result<HeldBytes>> get(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
+                              Duration timeout) override;
+  Task<Result<HeldBytes>> get_to_copy(NodeId node, ChunkId chunk, Duration timeout) override;
+  Task<Status> erase(NodeId node, ChunkId chunk, CopyNumber up_to, Duration timeout);
+
+ private:
+  const NodeId self_;
+  ChunkStore& store_;
+  ChunkService& service_;
+  RemoteHolders& others_;
+};
+
+}  // namespace vnetfs::node

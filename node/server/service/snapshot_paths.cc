@@ -1,0 +1,139 @@
+// Paths that contain `.snapshots`: reading in snapshots, and creating and deleting them like directories.
+#include <algorithm>
+
+#include "node/server/namespace/snapshots.h"
+#include "node/server/service/file_service.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::uint32_t kSnapshotsMode = 0555;
+
+Inode snapshot_inode(const Id& directory, std::string_view name, FileTime created) {
+  Inode inode;
+  ByteVector text = to_vector(directory.bytes);
+  text.insert(text.end(), name.begin(), name.end());
+  inode.id = sha256(text);
+  inode.type = FileType::directory;
+  inode.links = 1;
+  inode.attributes.mode = kSnapshotsMode;
+  inode.attributes.modified = inode.attributes.changed = inode.attributes.accessed = created;
+  return inode;
+}
+
+// A snapshot pauses all changes, and keeps deleted data of the whole cluster.
+Status may_create(const Caller& caller) {
+  const Path everything;
+  for (Permission right : {Permission::read, Permission::write, Permission::admin})
+    if (!caller.may(right, everything))
+      return Error(Code::permission_denied,
+                   "creating a snapshot needs an administration key (rwa:/), because it concerns the whole cluster");
+  return Status();
+}
+
+}  // namespace
+
+FileService::ReadAt::ReadAt() = default;
+FileService::ReadAt::ReadAt(ReadAt&&) noexcept = default;
+FileService::ReadAt& FileService::ReadAt::operator=(ReadAt&&) noexcept = default;
+FileService::ReadAt::~ReadAt() = default;
+
+bool FileService::may_be_snapshot(const std::string& path) const {
+  return options_.snapshots != nullptr && path.find(kSnapshotsName) != std::string::npos;
+}
+
+Task<Result<FileService::ReadAt>> FileService::read_at(Caller caller, std::string path, Duration timeout) {
+  ReadAt at;
+  at.names = &names_;
+  if (may_be_snapshot(path)) {
+    CO_ASSIGN_OR_RETURN(auto place, co_await options_.snapshots->find(caller, path, Permission::read, timeout));
+    if (place && place->name.empty()) {
+      at.list_of = place->directory.id;
+      co_return at;
+    }
+    if (place) {
+      path = place->rest;
+      CO_ASSIGN_OR_RETURN(at.snapshot, co_await options_.snapshots->open(std::move(*place), timeout));
+      at.names = &at.snapshot->names();
+    }
+  }
+  at.path = std::move(path);
+  co_return at;
+}
+
+Task<Result<DetailedListing>> FileService::list_snapshots(Id directory, std::string after, std::size_t max,
+                                                          Duration timeout) {
+  CO_ASSIGN_OR_RETURN(auto all, co_await options_.snapshots->list(directory, timeout));
+  DetailedListing listing;
+  for (Snapshots::Named& named : all) {
+    if (named.name <= after) continue;
+    listing.more = listing.entries.size() == std::max<std::size_t>(max, 1);
+    if (listing.more) break;
+    ListedInode& entry = listing.entries.emplace_back();
+    entry.inode = snapshot_inode(directory, named.name, named.snapshot.created);
+    entry.name = std::move(named.name);
+  }
+  co_return listing;
+}
+
+Task<Result<DetailedListing>> FileService::list_details(Caller caller, std::string path, std::string after,
+                                                        std::size_t max, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(ReadAt at, co_await read_at(caller, std::move(path), timeout));
+  if (at.list_of) co_return co_await list_snapshots(*at.list_of, std::move(after), max, timeout);
+  co_return co_await at.names->list_details(std::move(caller), std::move(at.path), std::move(after), max, timeout);
+}
+
+Task<Result<Listing>> FileService::list(Caller caller, std::string path, std::string after, std::size_t max,
+                                        Duration timeout) {
+  CO_ASSIGN_OR_RETURN(ReadAt at, co_await read_at(caller, std::move(path), timeout));
+  if (!at.list_of)
+    co_return co_await at.names->list(std::move(caller), std::move(at.path), std::move(after), max, timeout);
+  CO_ASSIGN_OR_RETURN(DetailedListing all, co_await list_snapshots(*at.list_of, std::move(after), max, timeout));
+  Listing listing;
+  listing.more = all.more;
+  for (ListedInode& each : all.entries) {
+    Listed& listed = listing.entries.emplace_back();
+    listed.name = std::move(each.name);
+    listed.entry = entry_of(EntryKind::directory, each.inode.id, FileType::directory);
+  }
+  co_return listing;
+}
+
+Task<Result<OpenedFile>> FileService::open_snapshot_path(Caller caller, std::string path, FollowSymlinks follow_link,
+                                                         bool content, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(ReadAt at, co_await read_at(caller, std::move(path), timeout));
+  if (at.list_of) {
+    OpenedFile list;
+    list.inode = snapshot_inode(*at.list_of, kSnapshotsName, 0);
+    co_return list;
+  }
+  co_return co_await open_in(*at.names, std::move(caller), std::move(at.path), follow_link, content, timeout);
+}
+
+Task<Result<std::optional<Inode>>> FileService::make_snapshot(Caller caller, std::string path, const Change& change) {
+  if (!may_be_snapshot(path)) co_return std::optional<Inode>();
+  CO_ASSIGN_OR_RETURN(auto place,
+                      co_await options_.snapshots->find(caller, std::move(path), Permission::write, change.timeout));
+  if (!place) co_return std::optional<Inode>();
+  if (place->name.empty()) co_return Code::exists;
+  if (place->rest != "/") co_return snapshots_are_read_only();
+  CO_RETURN_IF_ERROR(may_create(caller));
+  const Id directory = place->directory.id;
+  const std::string name = place->name;
+  CO_ASSIGN_OR_RETURN(SnapshotRecord made,
+                      co_await options_.snapshots->create(std::move(*place), change, std::nullopt));
+  co_return std::optional<Inode>(snapshot_inode(directory, name, made.created));
+}
+
+Task<Result<bool>> FileService::remove_snapshot(Caller caller, std::string path, bool directory, Change change) {
+  if (!may_be_snapshot(path)) co_return false;
+  CO_ASSIGN_OR_RETURN(auto place, co_await options_.snapshots->find(std::move(caller), std::move(path),
+                                                                    Permission::write, change.timeout));
+  if (!place) co_return false;
+  if (!directory || place->name.empty() || place->rest != "/") co_return snapshots_are_read_only();
+  CO_RETURN_IF_ERROR(co_await options_.snapshots->remove(std::move(*place), std::move(change)));
+  co_return true;
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,106 @@
+#include "node/server/sessions/mount_reports.h"
+
+#include <algorithm>
+
+#include "net/channel.h"
+#include "node/model/schema/session.h"
+#include "node/server/service/file_service.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kReportsListedMax = 200;
+static_assert(kReportsListedMax * (2 * SessionRecord::kTextMax + 256) < kFrameBodyMax);
+constexpr Duration kExpiryPeriod = seconds(1);
+
+Task<Result<net::ReportMountResponse>> take_report(MountReports& reports, FileService& files,
+                                                   net::RequestContext context, net::ReportMountRequest request) {
+  CO_ASSIGN_OR_RETURN(const Caller caller, files.caller_of(context));
+  CO_RETURN_IF_ERROR(reports.add(caller.key, session_id(caller.key, request.session), std::move(request.activity)));
+  co_return net::ReportMountResponse();
+}
+
+Task<Result<net::ListMountReportsResponse>> list_reports(MountReports& reports, FileService& files,
+                                                         net::RequestContext context,
+                                                         net::ListMountReportsRequest request) {
+  CO_ASSIGN_OR_RETURN(const Caller caller, files.caller_of(context));
+  std::optional<std::string> only;
+  if (!caller.rights->administer()) only = caller.key;
+  co_return reports.list(only, request.after);
+}
+
+}  // namespace
+
+MountReports::MountReports(Env& env)
+    : env_(env),
+      operations_(env.metrics().counter("vortex_mount_operations_total", "Requests of kernels to mounts")),
+      bytes_read_(env.metrics().counter("vortex_mount_read_bytes_total", "Bytes that kernels have read from mounts")),
+      bytes_written_(env.metrics().counter("vortex_mount_written_bytes_total", "Bytes written to mounts")),
+      errors_(env.metrics().counter("vortex_mount_errors_total",
+                                    "Requests to mounts that failed with EIO, ETIMEDOUT, ENOSPC or EDQUOT")),
+      losses_(env.metrics().counter("vortex_mount_losses_total", "Times that mounts dropped the changes of a file")),
+      mounts_(env.metrics().gauge("vortex_mounts_reporting", "Mounts that report to this node")),
+      buffered_(env.metrics().gauge("vortex_mount_buffered_bytes", "Bytes written to mounts and not stored yet")),
+      tasks_(env.loop()) {}
+
+void MountReports::serve(net::Dispatcher& dispatcher, FileService& files) {
+  dispatcher.on<net::ReportMount>([this, &files](net::RequestContext context, net::ReportMountRequest request) {
+    return take_report(*this, files, std::move(context), std::move(request));
+  });
+  dispatcher.on<net::ListMountReports>(
+      [this, &files](net::RequestContext context, net::ListMountReportsRequest request) {
+        return list_reports(*this, files, std::move(context), std::move(request));
+      });
+}
+
+Status MountReports::add(const std::string& access_key, const Id& session, net::MountActivity activity) {
+  if (std::max(activity.host.size(), activity.mount_point.size()) > SessionRecord::kTextMax) return Code::too_large;
+  if (reports_.size() >= kMountsMax / 2 && !reports_.contains(session)) {
+    auto same_key = [&access_key](const auto& report) { return report.second.access_key == access_key; };
+    const auto own = static_cast<std::size_t>(std::ranges::count_if(reports_, same_key));
+    if (reports_.size() + own >= kMountsMax) return Error(Code::busy, "too many mounts report to this node");
+  }
+  operations_.add(activity.recent.operations);
+  bytes_read_.add(activity.recent.bytes_read);
+  bytes_written_.add(activity.recent.bytes_written);
+  errors_.add(activity.recent.errors);
+  losses_.add(activity.recent.losses);
+  Reported& report = reports_[session];
+  report.access_key = access_key;
+  report.activity = std::move(activity);
+  report.at = env_.now();
+  if (!tasks_.cancelled() && !std::exchange(expiring_, true)) tasks_.spawn(expire());
+  return Status();
+}
+
+net::ListMountReportsResponse MountReports::list(const std::optional<std::string>& access_key,
+                                                 std::optional<Id> after) const {
+  net::ListMountReportsResponse response;
+  for (auto at = after ? reports_.upper_bound(*after) : reports_.begin(); at != reports_.end(); ++at) {
+    if (access_key && at->second.access_key != *access_key) continue;
+    response.more = response.reports.size() == kReportsListedMax;
+    if (response.more) break;
+    net::MountReport& listed = response.reports.emplace_back();
+    listed.session = at->first;
+    listed.age_ms = static_cast<std::uint64_t>(to_ms(env_.now() - at->second.at));
+    listed.activity = at->second.activity;
+  }
+  return response;
+}
+
+Task<void> MountReports::expire() {
+  while (!reports_.empty()) {
+    const Status slept = co_await sleep_for(env_, kExpiryPeriod);
+    if (!slept.ok()) break;
+    const Instant now = env_.now();
+    std::erase_if(reports_, [now](const auto& report) { return now - report.second.at >= kKeptFor; });
+    std::uint64_t buffered = 0;
+    for (const auto& [session, report] : reports_) buffered += report.activity.buffered;
+    mounts_.set(reports_.size());
+    buffered_.set(buffered);
+  }
+  expiring_ = false;
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,169 @@
+// Message handlers for client sessions, open files and locks.
+#include <algorithm>
+
+#include "net/channel.h"
+#include "net/messages/attempts.h"
+#include "net/messages/sessions.h"
+#include "node/model/protocol/lock_rules.h"
+#include "node/model/protocol/wire.h"
+#include "node/model/schema/attempt.h"
+#include "node/server/sessions/session_service.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kListedMax = 200;  // of the largest sessions, these fit a response
+static_assert(kListedMax * (4 * SessionRecord::kTextMax + 128) < kFrameBodyMax);
+constexpr Duration kWaitMax = seconds(10);
+
+Result<net::SessionResponse> answer(const Status& status) {
+  if (!status.ok()) return status.error();
+  return net::SessionResponse();
+}
+
+Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestContext context,
+                                         net::RenewSessionRequest request) {
+  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+  for (const std::string* text : {&request.program, &request.host, &request.mount_point})
+    if (text->size() > SessionRecord::kTextMax) co_return Code::too_large;
+  SessionRecord record;
+  record.access_key = caller.key;
+  record.key_name = caller.name.substr(0, SessionRecord::kTextMax);
+  record.program = std::move(request.program);
+  record.host = std::move(request.host);
+  record.mount_point = std::move(request.mount_point);
+  record.process = request.process;
+  record.opened = request.opened_ns;
+  record.renewals = request.renewals;
+  const Id session = session_id(caller.key, request.session);
+  Duration timeout = time_left(service.files().env(), context);
+  co_return answer(co_await service.registry().renew(session, std::move(record), timeout));
+}
+
+Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestContext context,
+                                         net::EndSessionRequest request) {
+  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+  const Id session = session_id(caller.key, request.session);
+  co_return answer(co_await service.registry().end(session, time_left(service.files().env(), context)));
+}
+
+Task<Result<net::ListSessionsResponse>> serve(SessionService& service, net::RequestContext context,
+                                              net::ListSessionsRequest request) {
+  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+  const bool all = caller.rights->administer();
+  CO_ASSIGN_OR_RETURN(auto found, co_await service.registry().list(request.after, kListedMax,
+                                                                   time_left(service.files().env(), context)));
+  net::ListSessionsResponse response;
+  if (found.size() == kListedMax) response.next = found.back().id;
+  for (SessionRegistry::Listed& session : found) {
+    if (!all && session.record.access_key != caller.key) continue;
+    net::ListedSession& listed = response.sessions.emplace_back();
+    listed.id = session.id;
+    listed.key = std::move(session.record.key_name);
+    listed.program = std::move(session.record.program);
+    listed.host = std::move(session.record.host);
+    listed.mount_point = std::move(session.record.mount_point);
+    listed.process = session.record.process;
+    listed.opened_ns = session.record.opened;
+  }
+  co_return response;
+}
+
+Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestContext context,
+                                         net::RemoveOpenFileRequest request) {
+  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+  const Id session = session_id(caller.key, request.session);
+  Change change = change_of(std::move(request.conditions), time_left(service.files().env(), context));
+  co_return answer(co_await service.remove_open(std::move(caller), session, std::move(request.path),
+                                                std::move(request.replacement), std::move(change)));
+}
+
+// Only sessions that exist may keep files and locks.
+Task<Status> must_exist(SessionService& service, Id session, Duration timeout) {
+  std::vector<Id> one(1, session);
+  CO_ASSIGN_OR_RETURN(std::vector<Id> ended, co_await service.registry().ended(std::move(one), timeout));
+  if (ended.empty()) co_return Status();
+  co_return Error(Code::expired, "the client session has ended, because it was not renewed in time");
+}
+
+Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestContext context,
+                                         net::KeepOpenFileRequest request) {
+  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+  const Id session = session_id(caller.key, request.session);
+  Duration timeout = time_left(service.files().env(), context);
+  const Id attempt = attempt_id(session, request.attempt);
+  if (request.handle.empty()) co_return answer(co_await service.release_open(request.file, session, timeout, attempt));
+  CO_RETURN_IF_ERROR(co_await must_exist(service, session, timeout));
+  co_return answer(co_await service.keep_open(std::move(caller), session, std::move(request.handle), timeout, attempt));
+}
+
+Task<Result<net::LockFileResponse>> serve(SessionService& service, net::RequestContext context,
+                                          net::LockFileRequest request) {
+  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+  SessionService::LockOrder order;
+  order.session = session_id(caller.key, request.session);
+  order.handle = std::move(request.handle);
+  CO_ASSIGN_OR_RETURN(order.lock, decode<AdvisoryLock>(request.lock));
+  order.test = request.test;
+  order.ticket = request.ticket;
+  order.wait = std::min<Duration>(milliseconds(request.wait_ms), kWaitMax);
+  order.attempt = attempt_id(order.session, request.attempt);
+  const Id session = order.session;
+  Duration timeout = time_left(service.files().env(), context);
+  if (!order.test) CO_RETURN_IF_ERROR(co_await must_exist(service, session, timeout));
+  CO_ASSIGN_OR_RETURN(LockAnswer locked, co_await service.lock(std::move(caller), std::move(order), timeout));
+  net::LockFileResponse response;
+  response.outcome = locked.outcome;
+  response.handle = std::move(locked.handle);
+  if (locked.blocked_by) {
+    // Other clients' sessions are not disclosed.
+    if (locked.blocked_by->session != session) locked.blocked_by->session = Id();
+    locked.blocked_by->hold = Id();
+    response.blocked_by = encode(*locked.blocked_by);
+  }
+  co_return response;
+}
+
+Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestContext context,
+                                         net::UnlockFileRequest request) {
+  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+  CO_ASSIGN_OR_RETURN(AdvisoryLock range, decode<AdvisoryLock>(request.lock));
+  range.session = session_id(caller.key, request.session);
+  CO_RETURN_IF_ERROR(complete(range));
+  Duration timeout = time_left(service.files().env(), context);
+  const Id attempt = attempt_id(range.session, request.attempt);
+  if (request.ticket != 0)
+    co_return answer(co_await service.locks().withdraw(request.file, range.session, request.ticket, timeout, attempt));
+  co_return answer(co_await service.locks().unlock(request.file, range, timeout, attempt));
+}
+
+Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestContext context,
+                                         net::CancelAttemptRequest request) {
+  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+  const Id attempt = attempt_id(session_id(caller.key, request.session), request.attempt);
+  co_return answer(co_await service.cancel_attempt(request.file, attempt, time_left(service.files().env(), context)));
+}
+
+template <class Method>
+void serve_with(net::Dispatcher& dispatcher, SessionService& service) {
+  SessionService* self = &service;
+  dispatcher.on<Method>([self](net::RequestContext context, typename Method::Request request) {
+    return serve(*self, std::move(context), std::move(request));
+  });
+}
+
+}  // namespace
+
+void SessionService::serve(net::Dispatcher& dispatcher) {
+  serve_with<net::RenewSession>(dispatcher, *this);
+  serve_with<net::EndSession>(dispatcher, *this);
+  serve_with<net::ListSessions>(dispatcher, *this);
+  serve_with<net::RemoveOpenFile>(dispatcher, *this);
+  serve_with<net::KeepOpenFile>(dispatcher, *this);
+  serve_with<net::LockFile>(dispatcher, *this);
+  serve_with<net::UnlockFile>(dispatcher, *this);
+  serve_with<net::CancelAttempt>(dispatcher, *this);
+}
+
+}  // namespace vnetfs::node

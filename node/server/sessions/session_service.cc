@@ -1,0 +1,136 @@
+#include "node/server/sessions/session_service.h"
+
+#include <algorithm>
+
+#include "dht/records_client/moment_keeper.h"
+#include "node/model/protocol/lock_rules.h"
+#include "node/model/schema/attempt.h"
+#include "node/model/schema/batch_plan.h"
+#include "node/model/schema/snapshot.h"
+#include "node/server/namespace/lease_guard.h"
+
+namespace vnetfs::node {
+
+namespace {
+constexpr Duration kCleanUpTimeout = seconds(20);
+
+// The partitions notice by themselves that the moment is not needed any more.
+Task<Status> delete_temporary_snapshot(dht::Records& records, dht::Key key) {
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records.get(key, kCleanUpTimeout));
+  if (!record) co_return Status();
+  CO_ASSIGN_OR_RETURN(SnapshotRecord snapshot, decode_record<SnapshotRecord>(record->value));
+  BatchPlan plan;
+  plan.require_version(key, record->version);
+  plan.erase(key);
+  dht::Batch batch = plan.take();
+  dht::MomentKeeper::release(batch, snapshot.moment, key);
+  CO_RETURN_IF_ERROR(co_await records.commit(std::move(batch), kCleanUpTimeout));
+  co_return Status();
+}
+
+Task<Result<std::size_t>> times_open(dht::Records& records, Id file, Id session, Duration timeout) {
+  const dht::Key key = key_of(file, RecordKind::open_file);
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records.get(key, timeout));
+  if (!record) co_return std::size_t(0);
+  CO_ASSIGN_OR_RETURN(const OpenFileRecord open, decode_record<OpenFileRecord>(record->value));
+  co_return std::size_t(std::ranges::count(open.sessions, session));
+}
+
+Task<Result<std::size_t>> times_cancelled(dht::Records& records, Id file, Id attempt, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(auto record, co_await records.get(cancelled_attempt_key(file, attempt), timeout));
+  co_return std::size_t(record.has_value());
+}
+}  // namespace
+
+SessionService::SessionService(FileService& files, dht::Records& records, std::size_t of_key_max)
+    : files_(files),
+      records_(records),
+      registry_(files.env(), records),
+      locks_(files.env(), records, registry_, of_key_max),
+      open_files_(
+          "open files", of_key_max,
+          [&records](Id file, Id session, Duration timeout) { return times_open(records, file, session, timeout); }),
+      cancelled_("cancelled requests", of_key_max, [&records](Id file, Id attempt, Duration timeout) {
+        return times_cancelled(records, file, attempt, timeout);
+      }) {}
+
+Task<Status> SessionService::keep_open(Caller caller, Id session, std::string handle, Duration timeout,
+                                       std::optional<Id> attempt) {
+  // A path could lead to another file the second time.
+  std::string_view rest = handle;
+  if (!FileHandles::begins(rest) || FileHandles::size_of(rest) != rest.size())
+    co_return Error(Code::invalid_argument, "a file is kept open by its handle");
+  CO_ASSIGN_OR_RETURN(const Id file, co_await files_.names().file_id(caller, handle, Permission::read, timeout));
+  CO_RETURN_IF_ERROR(co_await open_files_.raise(file, session, 1, timeout));
+  CO_RETURN_IF_ERROR(
+      co_await files_.names().keep_open(std::move(caller), std::move(handle), session, timeout, attempt));
+  open_files_.set(file, session, 1);
+  co_return Status();
+}
+
+Task<Status> SessionService::release_open(Id file, Id session, Duration timeout, std::optional<Id> attempt) {
+  std::vector<Id> sessions(1, session);
+  CO_RETURN_IF_ERROR(co_await files_.names().tree().release_open(file, std::move(sessions), timeout, attempt));
+  open_files_.set(file, session, 0);
+  co_return Status();
+}
+
+Task<Status> SessionService::remove_open(Caller caller, Id session, std::string path,
+                                         std::optional<std::string> replacement, Change change) {
+  change.kept_for = session;
+  if (!replacement) co_return co_await files_.names().unlink(std::move(caller), std::move(path), std::move(change));
+  const RenameOptions options;
+  co_return co_await files_.names().rename(std::move(caller), std::move(*replacement), std::move(path), options,
+                                           std::move(change));
+}
+
+Task<Result<LockAnswer>> SessionService::lock(Caller caller, LockOrder order, Duration timeout) {
+  AdvisoryLock& wanted = order.lock;
+  wanted.session = order.session;
+  CO_RETURN_IF_ERROR(complete(wanted));
+  const Permission right = wanted.exclusive ? Permission::write : Permission::read;
+  CO_ASSIGN_OR_RETURN(Id file, co_await files_.names().file_id(caller, order.handle, right, timeout));
+  LockAnswer answer;
+  if (order.test || order.ticket == 0) {
+    CO_ASSIGN_OR_RETURN(answer, co_await locks_.try_lock(file, wanted, order.test, order.wait, timeout, order.attempt));
+  } else {
+    CO_ASSIGN_OR_RETURN(answer, co_await locks_.lock(file, wanted, order.ticket, order.wait, timeout, order.attempt));
+  }
+  if (answer.granted() && !order.test)
+    answer.handle = files_.names().handle_under_lock(caller, order.handle, answer.hold);
+  co_return answer;
+}
+
+Task<Status> SessionService::cancel_attempt(Id file, Id attempt, Duration timeout) {
+  const Status counted = co_await cancelled_.raise(file, attempt, 1, timeout);
+  // The client has to repeat it: without this, it cannot release its locks.
+  if (counted.is(Code::too_large))
+    co_return Error(Code::busy, "too many requests of this access key were lost recently; try again");
+  if (!counted.ok()) co_return counted;
+  BatchPlan plan;
+  plan.write(cancelled_attempt_key(file, attempt), encode_record(CancelledAttempt()));
+  CO_RETURN_IF_ERROR(co_await records_.commit(plan.take(), timeout));
+  cancelled_.set(file, attempt, 1);
+  co_return Status();
+}
+
+Task<Status> SessionService::clean_up(SessionProperty property) {
+  const Id file = property.key.partition_key;
+  if (property.sessions.empty()) {
+    // The record is large, so the scan has not read it.
+    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(property.key, kCleanUpTimeout));
+    if (!record) co_return Status();
+    CO_ASSIGN_OR_RETURN(property.sessions, sessions_named(property.key.name, record->value));
+  }
+  CO_ASSIGN_OR_RETURN(std::vector<Id> ended, co_await registry_.ended(std::move(property.sessions), kCleanUpTimeout));
+  if (ended.empty()) co_return Status();
+  if (name_in(property.key, RecordKind::snapshot))
+    co_return co_await delete_temporary_snapshot(records_, std::move(property.key));
+  if (name_in(property.key, kWriteLeaseKind))
+    co_return co_await end_write_lease(records_, file, ended.front(), std::nullopt, kCleanUpTimeout);
+  if (name_in(property.key, RecordKind::locks))
+    co_return co_await locks_.release_sessions(file, std::move(ended), kCleanUpTimeout);
+  co_return co_await files_.names().tree().release_open(file, std::move(ended), kCleanUpTimeout);
+}
+
+}  // namespace vnetfs::node
