@@ -378,6 +378,10 @@ def uploads_of_limited_keys(cluster, s3):
     ann = with_key(cluster, s3, "rw:/home/ann")
     expect_refusal(ann.ask("POST", "/home/bob/large", {"uploads": ""}), "AccessDenied", "an upload to another directory")
     upload_in_parts(ann, "/home/ann/abandoned", {1: (b"1", {})})
+    cluster.run("store", "-", "/home/ann/.vortex-uploads/file", stdin=b"1")
+    expect_refusal(s3.ask("DELETE", "/home"), "BucketNotEmpty", "a file that is no part of an upload")
+    cluster.run("rm", "/home/ann/.vortex-uploads/file")
+    upload_in_parts(ann, "/home/ann/abandoned", {1: (b"1", {})})
     expect_status(s3.ask("DELETE", "/home"), 204, "an unfinished upload does not keep its bucket")
 
 

@@ -127,7 +127,7 @@ Task<Status> remove_empty_bucket(node::ClientParts& client, std::string path) {
     for (const node::RemoteNamespace::Named& named : page.entries) {
       if (named.inode.type != node::FileType::directory) co_return Code::not_empty;
       const std::string below = path + "/" + named.name;
-      if (named.name == node::kUploadsDirectory) {
+      if (node::is_uploads_directory(path) && node::is_upload_id(named.name)) {
         CO_RETURN_IF_ERROR(co_await client.names.remove_tree(below, client.timeout));
       } else {
         CO_RETURN_IF_ERROR(co_await remove_empty_bucket(client, below));
