@@ -164,9 +164,12 @@ Task<Reply> put_policy(S3Request& at, ObjectFile bucket, std::string text) {
   const auto possible = read_public_policy(text, at.bucket);
   if (possible.is(Code::unsupported)) co_return refuse(s3::kNotImplemented, std::string(possible.error().message()));
   if (!possible.ok()) co_return refuse(s3::kMalformedPolicy, std::string(possible.error().message()));
-  const auto change_listing = *possible == PublicAccess::objects_and_list ? publish : withdraw;
-  Status published = co_await change_listing(at.client, at.bucket, bucket.inode, Publication::listing);
-  if (published.ok()) published = co_await publish(at.client, at.bucket, std::move(bucket.inode), Publication::policy);
+  // In this order, so that a failure never leaves the list public without a policy that says so.
+  const bool listed = *possible == PublicAccess::objects_and_list;
+  Status published;
+  if (!listed) published = co_await withdraw(at.client, at.bucket, bucket.inode, Publication::listing);
+  if (published.ok()) published = co_await publish(at.client, at.bucket, bucket.inode, Publication::policy);
+  if (published.ok() && listed) published = co_await publish(at.client, at.bucket, bucket.inode, Publication::listing);
   co_return co_await spread(at, std::move(published), 204);
 }
 
