@@ -3,8 +3,6 @@
 #include <algorithm>
 
 #include "base/log.h"
-#include "node/model/schema/batch_plan.h"
-#include "node/model/schema/last_batch.h"
 
 namespace vnetfs::node {
 
@@ -17,28 +15,6 @@ constexpr Duration kRecallPollMin = milliseconds(1), kRecallPollMax = millisecon
 constexpr Duration kRecallAgain = milliseconds(250);
 // If a round takes longer, this member was suspended or had no majority. The holder may have suffered the same.
 constexpr Duration kRecallRoundMax = seconds(1);
-
-// Commits the plan together with the end of the lease. Returns false if there is no such lease.
-Task<Result<bool>> erase_lease(dht::Records& records, BatchPlan plan, Id file, Id session, std::optional<Id> hold,
-                               Duration timeout) {
-  const dht::Key key = key_of(file, kWriteLeaseKind);
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records.get(key, timeout));
-  if (!record) co_return false;
-  CO_ASSIGN_OR_RETURN(const WriteLease lease, decode_record<WriteLease>(record->value));
-  if (lease.session != session || lease.hold != hold.value_or(lease.hold)) co_return false;
-  plan.require_version(key, record->version);
-  plan.erase(key);
-  plan.erase(lock_hold_key(file, lease.hold));
-  // The record never changes: if the condition fails, the lease has ended already.
-  CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await records.commit(plan.take(), timeout));
-  co_return commit.done;
-}
-
-BatchPlan erasure_of(const dht::Key& key) {
-  BatchPlan plan;
-  plan.erase(key);
-  return plan;
-}
 
 }  // namespace
 

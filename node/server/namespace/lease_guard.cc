@@ -1,6 +1,7 @@
 #include "node/server/namespace/lease_guard.h"
 
 #include "node/model/schema/batch_plan.h"
+#include "node/model/schema/last_batch.h"
 #include "node/model/schema/record_codec.h"
 #include "node/model/schema/session.h"
 #include "node/server/namespace/entry_location.h"
@@ -36,6 +37,32 @@ Status check_lease(LeaseGuard* guard, const LoadedInode& loaded, const Precondit
   guard->recall(loaded.inode.id, *loaded.lease);
   return file_is_leased();
 }
+
+namespace {
+
+// Commits the plan together with the end of the lease. Returns false if there is no such lease.
+Task<Result<bool>> erase_lease(dht::Records& records, BatchPlan plan, Id file, Id session, std::optional<Id> hold,
+                               Duration timeout) {
+  const dht::Key key = key_of(file, kWriteLeaseKind);
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records.get(key, timeout));
+  if (!record) co_return false;
+  CO_ASSIGN_OR_RETURN(const WriteLease lease, decode_record<WriteLease>(record->value));
+  if (lease.session != session || lease.hold != hold.value_or(lease.hold)) co_return false;
+  plan.require_version(key, record->version);
+  plan.erase(key);
+  plan.erase(lock_hold_key(file, lease.hold));
+  // The record never changes: if the condition fails, the lease has ended already.
+  CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await records.commit(plan.take(), timeout));
+  co_return commit.done;
+}
+
+BatchPlan erasure_of(const dht::Key& key) {
+  BatchPlan plan;
+  plan.erase(key);
+  return plan;
+}
+
+}  // namespace
 
 Task<Status> end_write_lease(dht::Records& records, Id file, Id session, std::optional<Id> hold, Duration timeout) {
   CO_RETURN_IF_ERROR(co_await erase_lease(records, BatchPlan(), file, session, hold, timeout));
