@@ -13,7 +13,7 @@ import sys
 import threading
 import time
 
-Step = collections.namedtuple("Step", "name preset targets tests paths")
+Step = collections.namedtuple("Step", "name preset targets tests paths has_clusters", defaults=[False])
 
 CORE = ("base/", "net/", "wal/", "chunker/", "dht/", "node/")
 SIMULATED = (*CORE, "tests/sim/", "tests/scenarios/", "tests/support/", "tests/checkers/")
@@ -28,18 +28,20 @@ def unit_step(name, *paths):
 # Of steps with equal changes, the earlier one runs first.
 STEPS = [
     Step("scenarios", "asan-quick", ["vortex-sim"], "^sim_", SIMULATED),
-    Step("real processes", "asan-quick", ["vortex", "vortex-node"], COMMANDS, (*CORE, "tools/")),
+    Step("real processes", "asan-quick", ["vortex", "vortex-node"], COMMANDS, (*CORE, "tools/"), True),
     *(unit_step(module[:-1], module) for module in CORE),
     unit_step("api", "node/api/"),
     unit_step("gateway", "node/gateway/"),
     unit_step("tools", "tools/"),
     unit_step("sim", "tests/sim/"),
-    Step("threads", "tsan", [], ".", ("base/", "wal/", "chunker/", "node/api/", "tests/threads/")),
+    Step("threads", "tsan", [], ".", ("base/", "wal/", "chunker/", "node/api/", "tests/threads/"), True),
     Step("fuzz targets", "fuzz", [], ".", ("net/", "wal/", "chunker/", "dht/partition/", "node/model/schema/", "node/gateway/",
                                            "tools/backup/", "tools/salvage/", "tests/fuzz/")),
 ]
 # A third of the cases of the longest random tests, which take five times as long under a sanitizer.
 FEWER_CASES = {"VORTEX_STRESS_SEEDS": "60", "VORTEX_RAFT_SEEDS": "1..20", "VORTEX_POWER_CUTS": "210", "VORTEX_TEST_CASES": "200"}
+# An interrupted test would leave its nodes running. So these tests begin only if this much time is left, and may overrun.
+CLUSTER_TESTS_SECONDS = 240
 FAILED_TEST = re.compile(r"Test +#\d+: .*\*\*\*(?!Skipped)")
 
 
@@ -76,7 +78,7 @@ def run_until(deadline, command):
     def interrupt():
         expired.set()
         if process.poll() is None:
-            os.killpg(process.pid, signal.SIGINT)  # so that tests of real processes remove their clusters
+            os.killpg(process.pid, signal.SIGINT)
 
     timer = threading.Timer(deadline - time.monotonic(), interrupt)
     timer.start()
@@ -103,6 +105,10 @@ def run_step(step, deadline):
     built = run_until(deadline, ["scripts/build", step.preset, *step.targets])
     if built != "passed":
         return built
+    if step.has_clusters:
+        if time.monotonic() + CLUSTER_TESTS_SECONDS > deadline:
+            return "out of time"
+        deadline += 6 * CLUSTER_TESTS_SECONDS
     return run_until(deadline, ["ctest", "--test-dir", f"build/{step.preset}", "--output-on-failure", "--no-tests=error",
                                 "-j", str(os.cpu_count()), "-R", step.tests])
 
