@@ -14,7 +14,7 @@ constexpr Duration kAccessCheckPeriod = seconds(1), kAccessStopMax = seconds(5);
 
 void AccessTimes::note_read(MountedInode& inode) {
   const OpenFile& file = *inode.file;
-  if (inode.snapshot || file.handle.empty() || file.removed || group_.cancelled()) return;
+  if (inode.snapshot || file.handle.empty() || group_.cancelled()) return;
   const FileTime now = env_.clock().wall_now().time_since_epoch().count();
   const FileStatus status = shown(inode, file.status());
   if (!is_access_due(now, status.accessed, status.modified, status.changed)) return;
