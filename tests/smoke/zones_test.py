@@ -12,7 +12,7 @@ import sys
 
 from cluster import PATIENCE, Cluster, CommandFailed, until
 
-NODES, BASE_PORT = 5, 18340
+NODES = 5
 FIRST_ZONE = ("1", "4")
 NO_SPACE = 10
 
