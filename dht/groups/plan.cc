@@ -59,30 +59,39 @@ std::vector<Replica> ready_learners(const GroupFacts& facts) {
   return ready;
 }
 
-// Voters that should lose their vote, most urgent first.
-std::vector<Replica> unwanted_voters(const GroupFacts& facts) {
-  std::vector<Replica> lost, gone, far;
+// Voters that should lose their vote now, most urgent first. Those that work keep it until all their successors are
+// ready: the wanted nodes are spread over the zones, but a mix of old and new voters may have its majority in one.
+std::vector<Replica> unwanted_voters(const GroupFacts& facts, std::size_t learners_ready) {
+  std::vector<Replica> lost, gone, unavailable, working;
+  std::size_t successors = learners_ready;
   for (const Replica& voter : facts.configuration.voters) {
+    const NodeAvailability state = facts.state(voter.node);
     if (holds(facts.lost, voter)) {
       lost.push_back(voter);
-    } else if (facts.state(voter.node) == NodeAvailability::gone) {
+    } else if (state == NodeAvailability::gone) {
       gone.push_back(voter);
-    } else if (!names(facts.wanted, voter.node)) {
-      far.push_back(voter);
+    } else if (names(facts.wanted, voter.node)) {
+      ++successors;
+    } else if (state == NodeAvailability::unavailable) {
+      unavailable.push_back(voter);
+    } else {
+      // The leader comes last.
+      working.insert(voter == facts.self ? working.end() : working.begin(), voter);
     }
   }
-  lost.insert(lost.end(), gone.begin(), gone.end());
-  lost.insert(lost.end(), far.begin(), far.end());
+  if (successors < votes_wanted(facts)) working.clear();
+  for (const auto* more : {&gone, &unavailable, &working}) lost.insert(lost.end(), more->begin(), more->end());
   return lost;
 }
 
-// Transfers leadership, so that this leader can lose its vote.
-std::optional<Step> hand_over(const GroupFacts& facts) {
+// Transfers leadership, so that this leader can lose its vote. Only to a voter that remains in `target`: any other one
+// would transfer it back.
+std::optional<Step> hand_over(const GroupFacts& facts, const Configuration& target) {
   for (bool only_wanted : {true, false})
     for (const Replica& voter : facts.configuration.voters) {
-      if (voter == facts.self || holds(facts.lost, voter) || !facts.caught_up(voter)) continue;
+      if (voter == facts.self || !holds(target.voters, voter) || holds(facts.lost, voter)) continue;
       NodeAvailability state = facts.state(voter.node);
-      if (state != NodeAvailability::available || !facts.may_lead(voter.node)) continue;
+      if (state != NodeAvailability::available || !facts.may_lead(voter.node) || !facts.caught_up(voter)) continue;
       if (only_wanted && !names(facts.wanted, voter.node)) continue;
       Step step;
       step.kind = Step::Kind::transfer;
@@ -93,7 +102,7 @@ std::optional<Step> hand_over(const GroupFacts& facts) {
 }
 
 std::optional<Step> move_votes(const GroupFacts& facts) {
-  std::vector<Replica> ready = ready_learners(facts), unwanted = unwanted_voters(facts);
+  std::vector<Replica> ready = ready_learners(facts), unwanted = unwanted_voters(facts, ready.size());
   Configuration target = facts.configuration;
   auto remove_vote = [&target](const Replica& voter) { std::erase(target.voters, voter); };
   auto give_vote = [&target](const Replica& learner) {
@@ -105,8 +114,11 @@ std::optional<Step> move_votes(const GroupFacts& facts) {
     bool lost = holds(facts.lost, voter);
     bool spare = target.voters.size() > wanted;
     if (ready.empty() && !spare && !lost) break;
-    if (voter == facts.self)
-      if (auto other = hand_over(facts)) return other;
+    if (voter == facts.self) {
+      if (auto other = hand_over(facts, target)) return other;
+      // One of the new voters may lead afterwards.
+      if (target != facts.configuration) break;
+    }
     if (target.voters.size() == 1 && ready.empty()) break;
     remove_vote(voter);
     if (ready.empty() || target.voters.size() >= wanted) continue;

@@ -28,6 +28,32 @@ GroupFacts leader_to_go() {
   return facts;
 }
 
+// The same, but the group should be on these nodes, and has learners on those.
+GroupFacts moving_to(const std::vector<std::uint8_t>& wanted, const std::vector<std::uint8_t>& learners) {
+  GroupFacts facts = leader_to_go();
+  facts.wanted.clear();
+  facts.configuration.learners.clear();
+  for (std::uint8_t number : wanted) facts.wanted.push_back(replica_on(number).node);
+  for (std::uint8_t number : learners) facts.configuration.learners.push_back(replica_on(number));
+  return facts;
+}
+
+// Carries out steps until none is left, and returns the nodes of the voters.
+std::vector<std::uint8_t> voters_at_end(GroupFacts& facts) {
+  for (int steps = 0;; ++steps) {
+    REQUIRE(steps < 10);
+    const Step step = next_step(facts);
+    if (step.kind == Step::Kind::nothing) break;
+    if (step.kind == Step::Kind::add_learner) facts.configuration.learners.push_back(replica_on(step.node.bytes[0]));
+    if (step.kind == Step::Kind::change) facts.configuration = step.target;
+    if (step.kind == Step::Kind::transfer) facts.self = replica_on(step.node.bytes[0]);
+    REQUIRE(facts.configuration.is_voter(facts.self));
+  }
+  std::vector<std::uint8_t> numbers;
+  for (const raft::Replica& voter : facts.configuration.voters) numbers.push_back(voter.node.bytes[0]);
+  return numbers;
+}
+
 }  // namespace
 
 TEST_CASE("a leader that is to be removed transfers its leadership to a voter that can lead") {
@@ -49,4 +75,21 @@ TEST_CASE("a leader that is to be removed leaves without a transfer if no other 
   REQUIRE(step.kind == Step::Kind::change);
   EXPECT(!step.target.is_voter(replica_on(1)));
   EXPECT(step.target.is_voter(replica_on(4)));
+}
+
+TEST_CASE("a group moves to other nodes altogether, also if all its learners are ready at once") {
+  GroupFacts facts = moving_to({4, 5, 6}, {4, 5, 6});
+  EXPECT(voters_at_end(facts) == std::vector<std::uint8_t>{4, 5, 6});
+}
+
+TEST_CASE("working voters are replaced together, and one that is down at once") {
+  GroupFacts facts = moving_to({1, 4, 5}, {});
+  facts.caught_up = [](const raft::Replica& replica) { return replica != replica_on(5); };
+  EXPECT(voters_at_end(facts) == std::vector<std::uint8_t>{1, 2, 3});
+  facts.state = [](const NodeId& node) {
+    return node == replica_on(3).node ? NodeAvailability::unavailable : NodeAvailability::available;
+  };
+  EXPECT(voters_at_end(facts) == std::vector<std::uint8_t>{1, 2, 4});
+  facts.caught_up = [](const raft::Replica&) { return true; };
+  EXPECT(voters_at_end(facts) == std::vector<std::uint8_t>{1, 4, 5});
 }
