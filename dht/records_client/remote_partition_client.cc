@@ -101,7 +101,7 @@ template <class Method>
 Task<Result<typename Method::Response>> RemotePartitionClient::ask(PartitionNumber partition,
                                                                    typename Method::Request request, Instant deadline) {
   std::vector<NodeId> asked;
-  bool any_responded = false;
+  bool member_responded = false;
   Error last(Code::unreachable);
   while (asked.size() < options_.hops_max) {
     if (!table_.find(partition)) {
@@ -125,16 +125,16 @@ Task<Result<typename Method::Response>> RemotePartitionClient::ask(PartitionNumb
       if (!may_retry(last.code()) || !(Method::kInfo.idempotent || was_not_executed(last.code()))) co_return last;
       continue;
     }
-    any_responded = true;
     if (!response->redirect) {
       table_.confirm(partition, node);
       co_return std::move(*response);
     }
     last = Error(Code::not_leader);
     table_.learn(*response->redirect);
+    if (std::ranges::count(response->redirect->members, node, &net::PartitionMember::id) > 0) member_responded = true;
   }
-  // If no member responds, the partition may have moved to other nodes.
-  if (!any_responded) table_.forget(partition);
+  // If no member responds, the partition may have moved to other nodes. Former members need not know where.
+  if (!member_responded) table_.forget(partition);
   co_return last;
 }
 

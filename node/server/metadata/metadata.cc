@@ -298,6 +298,12 @@ std::vector<std::pair<net::Target, std::vector<dht::PartitionNumber>>> Metadata:
 }
 
 void Metadata::left(dht::groups::GroupId group) {
+  // In the ring topology, this node may never learn a later location. Its redirects must not name it as a member.
+  if (const net::PartitionLocation* known = table_.find(group)) {
+    net::PartitionLocation location = *known;
+    std::erase_if(location.members, [this](const auto& member) { return member.id == membership_.id(); });
+    table_.learn(location);
+  }
   if (note_members(group)) tell_partners();
 }
 

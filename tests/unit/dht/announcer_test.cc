@@ -1,6 +1,7 @@
 // Announcements of partitions spread from member to member.
 #include "dht/records_client/announcer.h"
 
+#include "dht/records_client/remote_partition_client.h"
 #include "net/server.h"
 #include "tests/scenarios/records_node.h"
 #include "tests/unit/test.h"
@@ -28,6 +29,12 @@ class AnnouncingMember final : public Program {
         if (table_.learn(place)) announcer_.changed(place.partition);
       return Result<net::AnnouncePartitionsResponse>(net::AnnouncePartitionsResponse());
     });
+    end_.dispatcher.on<net::GetRecord>([this](net::RequestContext&, net::GetRecordRequest& request) {
+      const net::PartitionLocation* known = table_.find(request.partition);
+      net::GetRecordResponse response;
+      response.redirect = known ? *known : net::PartitionLocation();
+      return Result<net::GetRecordResponse>(std::move(response));
+    });
   }
   Task<void> run() override {
     Address everywhere;
@@ -46,7 +53,14 @@ class AnnouncingMember final : public Program {
   void learn(const net::PartitionLocation& place) {
     if (table_.learn(place)) announcer_.changed(place.partition);
   }
-  const PartitionTable& table() const { return table_; }
+  PartitionTable& table() { return table_; }
+  // Tries to read from partition 2. No member serves it; each redirects to what it knows.
+  Task<Status> read() {
+    RemotePartitionClient client(env_, end_.peers, table_, nullptr, [] { return std::vector<net::Target>(); });
+    Key key;
+    auto answer = co_await client.get(2, key, env_.now() + seconds(5));
+    co_return answer.error();
+  }
   std::size_t heard = 0;
 
  private:
@@ -119,5 +133,29 @@ TEST_CASE(
   world.run_for(seconds(5));
   EXPECT_EQ(heard(), before);
   EXPECT(before <= 2 * shared.nodes * kAnnounceRounds * 3);
+  for (std::size_t number = 1; number <= shared.nodes; ++number) world.machine(number).kill();
+}
+
+TEST_CASE("a location is forgotten if only former members respond") {
+  World world(1);
+  RecordsSetup shared;
+  shared.world = &world;
+  shared.nodes = 2;
+  for (std::size_t number = 1; number <= shared.nodes; ++number)
+    world.add_machine().start([&shared, number](Env& env) -> std::unique_ptr<Program> {
+      return std::make_unique<AnnouncingMember>(env, shared, number);
+    });
+  world.run_for(seconds(1));
+  AnnouncingMember &reader = world.machine(1).as<AnnouncingMember>(), &other = world.machine(2).as<AnnouncingMember>();
+  net::PartitionLocation place = place_of(shared, 5, 2);
+  place.members.front().address = shared.target(2).address;
+  auto read = [](Env&, AnnouncingMember& member) { return member.read(); };
+  reader.table().learn(place);
+  other.table().learn(place);
+  EXPECT(world.run(world.machine(1), read, reader).is(Code::not_leader));
+  EXPECT(reader.table().find(2) != nullptr);
+  other.table().forget(2);
+  EXPECT(world.run(world.machine(1), read, reader).is(Code::not_leader));
+  EXPECT(reader.table().find(2) == nullptr);
   for (std::size_t number = 1; number <= shared.nodes; ++number) world.machine(number).kill();
 }
