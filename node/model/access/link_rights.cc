@@ -11,6 +11,8 @@ namespace {
 
 // Rules that do not fit are left out, which only restricts the link further.
 constexpr std::size_t kLinkRightsBytesMax = 2 * kPathMax;
+// Of one resolution. Targets such as "a/../a/.." could make it collect gigabytes of rules otherwise.
+constexpr std::size_t kRestrictionsMax = 128;
 
 // Appends the rules of `from`, as far as `limit` permits the same.
 void add_common_rules(const Rights& from, const Rights& limit, std::vector<AccessRule>& common) {
@@ -73,7 +75,9 @@ void narrow_link_rights(std::vector<Xattr>& xattrs, const Rights& rights) {
 
 void LinkRights::add(const Path& path, const Attributes& attributes) {
   if (std::ranges::find(attributes.xattrs, kLinkRightsAttribute, &Xattr::name) == attributes.xattrs.end()) return;
-  restrictions_.push_back(Restriction{path.to_string(), link_rights_in(attributes.xattrs, Rights::everything())});
+  const Rights limit =
+      restrictions_.size() < kRestrictionsMax ? Rights::everything() : Rights(std::vector<AccessRule>());
+  restrictions_.push_back(Restriction{path.to_string(), link_rights_in(attributes.xattrs, limit)});
 }
 
 Status LinkRights::follow(const Path& link, const Attributes& attributes, const LinkTarget& target) {

@@ -140,3 +140,14 @@ TEST_CASE("a key that moves the link of an administrator, or its directory, rest
   }
   EXPECT(rig.refuses("/tenant/report"));
 }
+
+TEST_CASE("a link cannot make a node collect rules without a limit") {
+  LinkRig rig;
+  rig.move(rig.tenant, "/tenant/a", "/tenant/c");
+  std::string detour;
+  for (int i = 0; i < 100; ++i) detour += "c/../";
+  rig.plant(rig.tenant, detour + "own", "/tenant/long");
+  rig.plant(rig.tenant, detour + "long", "/tenant/longer");
+  EXPECT(rig.read("/tenant/long").ok());
+  EXPECT(rig.refuses("/tenant/longer"));
+}
