@@ -81,6 +81,10 @@ def other_keys(cluster):
     expect(usage(cluster, "/team/ada", "--key", key) == [("/team/ada", 7, 1), ("/team", None, None)],
            "the usage of others is hidden")
     expect([q["path"] for q in cluster.json("--key", key, "quota", "list")["quotas"]] == ["/team/ada"], "its own quota")
+    write(key, cluster.run("key", "create", "rw:/free", "r:/team"))
+    cluster.run("--key", key, "ln", "-s", "/team", "/free/trap")
+    refused(cluster, DENIED, "symbolic link", "quota", "remove", "/free/trap")
+    cluster.run("rm", "/free/trap")
 
 
 def over_http(cluster):

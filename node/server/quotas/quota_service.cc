@@ -13,7 +13,7 @@ constexpr std::size_t kQuotasListed = 64;
 Task<Result<net::SetQuotaResponse>> QuotaService::answer(net::RequestContext context, net::SetQuotaRequest request) {
   CO_RETURN_IF_ERROR(may_administer(context));
   CO_ASSIGN_OR_RETURN(const Namespace::Base directory,
-                      co_await files_.names().find_directory(Caller::root(), std::move(request.path), Permission::read,
+                      co_await files_.names().find_directory(Caller::root(), std::move(request.path), Permission::write,
                                                              time_left(env_, context)));
   QuotaTable& table = quotas_.table();
   CO_RETURN_IF_ERROR(co_await table.refresh(time_left(env_, context)));
