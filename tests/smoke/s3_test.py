@@ -448,6 +448,8 @@ def links_of_limited_keys(cluster, s3):
     for directory in ("dav", "copy", "restored", "d"):
         expect_refusal(s3.ask("GET", f"/tenant/{directory}/report"), "AccessDenied", f"the link in {directory}")
         expect(s3.ask("GET", f"/tenant/{directory}/inside").body == b"own", f"the other link in {directory}")
+    cluster.run(*tenant, "mv", "/tenant/copy", "/tenant/moved")
+    expect(cluster.json("fetch", "-r", "/tenant/moved", cluster.file("moved"))["xattrs_left_out"] == 0, "fetch ignores the rules")
 
 
 def directories_with_settings(cluster, s3):
@@ -508,6 +510,9 @@ def versions_and_other_clients(cluster, s3):
     cluster.run("trash", "restore", "/mixed")
     expect(list_keys(s3, "mixed")[0] == ["o", "undeleted"], "a deleted object stays deleted in a restored bucket")
     expect(versions(s3, "mixed") == before, f"with the same versions: {versions(s3, 'mixed')}")
+    cluster.run("backup", "create", "--no-snapshot", "/mixed", cluster.file("mixed"))
+    cluster.run("restore", cluster.file("mixed"), "/mixed", "--overwrite")
+    expect(versions(s3, "mixed") == before, f"a backup that replaces the files keeps their ids: {versions(s3, 'mixed')}")
 
 
 def ranges_and_gzip(s3):

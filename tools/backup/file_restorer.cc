@@ -6,6 +6,7 @@
 #include "node/client/remote/store_with_retries.h"
 #include "node/client/transfer/storer.h"
 #include "node/model/protocol/wire.h"
+#include "node/model/schema/object_names.h"
 #include "tools/backup/content_source.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/temporary_name.h"
@@ -78,7 +79,14 @@ Task<Status> FileRestorer::replace(const FileToRestore& file) {
   // Renaming also leaves both names if they belong to the same file.
   if (!renamed.ok() || !file.same_as.empty())
     (void)(co_await to_.names.remove(temporary, net::RemoveWhat::file, to_.timeout)).ok();
-  co_return renamed;
+  // And it removes the version id of an S3 object.
+  const std::vector<node::Xattr>& xattrs = file.entry.inode.attributes.xattrs;
+  const auto version = std::ranges::find(xattrs, node::kVersionAttribute, &node::Xattr::name);
+  if (!renamed.ok() || version == xattrs.end()) co_return renamed;
+  node::AttributeChange change;
+  change.xattrs.push_back(*version);
+  CO_RETURN_IF_ERROR(co_await to_.names.set(file.path, false, std::move(change), to_.timeout));
+  co_return Status();
 }
 
 Task<Status> FileRestorer::make(const FileToRestore& file, std::string path) {

@@ -121,6 +121,8 @@ Status set_attributes(const std::string& path, const node::Attributes& attribute
   bool all = true;
   // Access control lists come last, since they may forbid writing.
   for (const node::Xattr& xattr : std::views::reverse(attributes.xattrs)) {
+    // The cluster keeps these for itself.
+    if (xattr.name.starts_with("system.vortex.")) continue;
     const bool set = is_transferred(xattr) &&
                      ::lsetxattr(path.c_str(), xattr.name.c_str(), xattr.value.data(), xattr.value.size(), 0) == 0;
     all = all && set;
