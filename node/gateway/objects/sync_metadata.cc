@@ -12,19 +12,23 @@ namespace {
 
 // Both clients wait five minutes for a response.
 constexpr std::uint64_t kHashedFileMax = 4 * kGiB;
-constexpr std::uint64_t kHashedAtOnce = 8 * kMiB;
+constexpr std::uint64_t kReadForMd5 = 8 * kMiB;
+// Before the thread does other work again: holes arrive without any wait.
+constexpr std::size_t kHashedAtOnce = 256 * kKiB;
 constexpr std::size_t kKnownMd5sMax = 16'384;
 
 Task<Result<ByteVector>> compute_md5(node::ClientParts& client, const node::OpenedFile& file) {
   node::FileReader reader(client.env, client.files, client.holders, file);
   const auto md5 = make_md5();
-  for (std::uint64_t offset = 0; offset < file.inode.size; offset += kHashedAtOnce) {
-    CO_ASSIGN_OR_RETURN(const Buffer bytes, co_await reader.read(offset, kHashedAtOnce));
-    auto hash = [&md5, &bytes] {
-      md5->update(bytes.view());
-      return true;
-    };
-    co_await client.env.pool().run(hash);
+  for (std::uint64_t offset = 0; offset < file.inode.size; offset += kReadForMd5) {
+    CO_ASSIGN_OR_RETURN(const Buffer bytes, co_await reader.read(offset, kReadForMd5));
+    for (std::size_t done = 0; done < bytes.size(); done += kHashedAtOnce) {
+      auto hash = [&md5, &bytes, done] {
+        md5->update(bytes.view().subspan(done, std::min(kHashedAtOnce, bytes.size() - done)));
+        return true;
+      };
+      co_await client.env.pool().run(hash);
+    }
   }
   co_return md5->finish();
 }

@@ -31,7 +31,8 @@ Task<Reply> SlowResponse::send(Task<Reply> work) {
   Reply reply = co_await std::move(work);
   co_await signs_of_life_.stop();
   if (reply.error) reply.body = error_xml(reply, http_.request().path, std::string());
-  const std::string_view body = std::string_view(reply.body).substr(declaration.size());
+  std::string_view body = reply.body;
+  if (body.starts_with(declaration)) body.remove_prefix(declaration.size());
   Status sent = co_await http_.write(as_bytes(body));
   if (sent.ok()) sent = co_await http_.end_body();
   if (!sent.ok()) http_.close();
