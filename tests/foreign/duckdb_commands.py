@@ -8,7 +8,8 @@ ROWS = 400_000
 
 class DuckdbCommands(Commands):
     program = "duckdb"
-    probe = ["-c", "SET autoinstall_known_extensions = false; LOAD httpfs"]
+    # The extension has no signature if a distribution has built it.
+    probe = ["-unsigned", "-c", "SET autoinstall_known_extensions = false; LOAD httpfs"]
 
     def configure(self):
         self.top = "s3://" + self.bucket
@@ -16,7 +17,7 @@ class DuckdbCommands(Commands):
     def query(self, statement):
         secret = f"KEY_ID '{self.s3.key}', SECRET '{self.s3.secret}', ENDPOINT '{self.s3.address}', URL_STYLE 'path', USE_SSL false"
         setup = f"LOAD httpfs; SET s3_uploader_max_filesize = '50GB'; CREATE SECRET (TYPE s3, {secret})"
-        return self.text("-csv", "-noheader", "-c", f"{setup}; {statement}").splitlines()[-1]
+        return self.text("-unsigned", "-csv", "-noheader", "-c", f"{setup}; {statement}").splitlines()[-1]
 
     def check_tables(self, cluster):
         rows = f"(SELECT i, i % 3 AS part, md5(i::text) AS text FROM range({ROWS}) numbers(i))"
