@@ -18,8 +18,7 @@
 #include "node/gateway/s3/copied_content.h"
 #include "node/gateway/s3/s3_objects.h"
 #include "node/gateway/s3/slow_response.h"
-#include "node/model/access/rights.h"
-#include "node/model/access/unfinished_uploads.h"
+#include "node/model/access/private_uploads.h"
 
 namespace vnetfs::gateway {
 
@@ -43,25 +42,32 @@ std::string text_parameter(const HttpRequest& request, std::string_view name) {
 }
 
 // The time, so that the uploads of one key are listed in the order in which they began; the length of the prefix whose
-// directory has the parts; and random bytes.
+// directory has the parts, plus kPrivateUpload; and random bytes, which end with a signature if the upload is private.
 using UploadId = std::array<std::uint8_t, node::kUploadIdDigits / 2>;
 constexpr std::size_t kUploadTimeBytes = 6;
+constexpr std::size_t kPrivateUpload = 0x8000;
+static_assert(kKeyMax < kPrivateUpload);
 
-std::string new_upload_id(Env& env, std::size_t prefix_length) {
+std::string random_upload_id(Env& env, std::size_t place) {
   UploadId bytes;
   env.random().fill(bytes);
   auto now_ms = static_cast<std::uint64_t>(env.clock().wall_now().time_since_epoch() / milliseconds(1));
   for (std::size_t i = kUploadTimeBytes; i > 0; --i, now_ms >>= 8) bytes[i - 1] = static_cast<std::uint8_t>(now_ms);
-  bytes[kUploadTimeBytes] = static_cast<std::uint8_t>(prefix_length >> 8);
-  bytes[kUploadTimeBytes + 1] = static_cast<std::uint8_t>(prefix_length);
+  bytes[kUploadTimeBytes] = static_cast<std::uint8_t>(place >> 8);
+  bytes[kUploadTimeBytes + 1] = static_cast<std::uint8_t>(place);
   return to_hex(bytes);
 }
 
-// For a new upload.
-Result<std::string> first_writable_prefix(const S3Request& at) {
+Result<std::string> new_upload_directory(const S3Request& at) {
   const auto* rights = dynamic_cast<const node::Rights*>(at.access.rights.get());
-  for (const std::string& prefix : natural_prefixes(at.key))
-    if (rights && rights->allow(node::Permission::write, uploads_of(at.bucket, prefix))) return prefix;
+  for (const std::string& prefix : natural_prefixes(at.key)) {
+    const std::string uploads = uploads_of(at.bucket, prefix);
+    if (!rights || !rights->allow(node::Permission::write, uploads)) continue;
+    if (rights->allow(node::Permission::read, uploads))
+      return uploads + "/" + random_upload_id(at.client.env, prefix.size());
+    const std::string id = random_upload_id(at.client.env, prefix.size() + kPrivateUpload);
+    return uploads + "/" + node::signed_upload_id(*rights, id);
+  }
   return Error(Code::permission_denied, "an upload in parts requires the right to write to the object's directory");
 }
 
@@ -71,16 +77,22 @@ Result<std::string> upload_directory(const S3Request& at) {
   UploadId bytes;
   RETURN_IF_ERROR(path_of_bucket(at.bucket));
   if (!from_hex(id, bytes)) return Error(Code::not_found, "there is no such upload");
-  const std::size_t length = std::size_t(bytes[kUploadTimeBytes]) << 8 | bytes[kUploadTimeBytes + 1];
+  const std::size_t place = std::size_t(bytes[kUploadTimeBytes]) << 8 | bytes[kUploadTimeBytes + 1];
+  // Some clients resume any upload that they find for their object.
+  const auto* rights = dynamic_cast<const node::Rights*>(at.access.rights.get());
+  if (place >= kPrivateUpload && at.request.method == "PUT" && (!rights || node::signed_upload_id(*rights, id) != id))
+    return Error(Code::permission_denied, "only the access key that began this upload can add parts to it");
   for (const std::string& prefix : natural_prefixes(at.key))
-    if (prefix.size() == length) return uploads_of(at.bucket, prefix) + "/" + id;
+    if (prefix.size() == place % kPrivateUpload) return uploads_of(at.bucket, prefix) + "/" + id;
   return Error(Code::not_found, "the upload is for another key");
 }
 
 Task<Status> remove_upload(node::ClientParts& client, std::string directory) {
   CO_RETURN_IF_ERROR(co_await client.names.remove_tree(directory, client.timeout));
   // The last upload removes the directory of all.
-  (void)(co_await client.names.remove(parent_of(directory), net::RemoveWhat::directory, client.timeout)).ok();
+  const std::string uploads = parent_of(directory);
+  const Status removed = co_await client.names.remove(uploads, net::RemoveWhat::directory, client.timeout);
+  if (removed.ok()) co_await remove_implied(client, parent_of(uploads));
   co_return Status();
 }
 
@@ -360,10 +372,9 @@ Task<Reply> create_upload(S3Request& at) {
   if (!checksum.ok()) co_return refuse(s3::kInvalidRequest, std::string(checksum.error().message()));
   set_attribute(*metadata, text_attribute(kUploadKeyAttribute, at.key));
   if (!checksum->empty()) set_attribute(*metadata, text_attribute(kAnnouncedAttribute, *checksum));
-  const auto prefix = first_writable_prefix(at);
-  if (!prefix.ok()) co_return explain(prefix.error(), s3::kNoSuchKey);
-  const std::string id = new_upload_id(at.client.env, prefix->size());
-  const std::string directory = uploads_of(at.bucket, *prefix) + "/" + id;
+  const auto chosen = new_upload_directory(at);
+  if (!chosen.ok()) co_return explain(chosen.error(), s3::kNoSuchKey);
+  const std::string directory = *chosen, id = directory.substr(directory.size() - node::kUploadIdDigits);
   node::Attributes attributes;
   attributes.mode = 0755;
   attributes.xattrs = std::move(*metadata);

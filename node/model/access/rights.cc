@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/limits.h"
-#include "node/model/access/unfinished_uploads.h"
+#include "node/model/access/private_uploads.h"
 #include "node/model/schema/path.h"
 
 namespace vnetfs::node {
@@ -39,7 +39,7 @@ Rights Rights::everything() {
 bool Rights::allow(Permission permission, std::string_view path) const {
   auto permits = [&](const AccessRule& rule) { return has(rule, permission) && covers(rule.prefix, path); };
   if (std::ranges::any_of(rules_, permits)) return true;
-  return permission == Permission::read && !uploads_directory_above(path).empty() && allow(Permission::write, path);
+  return permission == Permission::read && is_in_own_upload(*this, path) && allow(Permission::write, path);
 }
 
 bool Rights::allow_traversal(std::string_view path) const {

@@ -4,6 +4,7 @@
 
 #include "base/join_or_cancel.h"
 #include "base/log.h"
+#include "node/model/access/private_uploads.h"
 #include "node/model/protocol/wire.h"
 #include "node/model/schema/session.h"
 #include "node/server/admin/ask_members.h"
@@ -120,8 +121,11 @@ Task<Result<net::AddEntriesResponse>> WriteLeaseService::handle(net::RequestCont
   CO_ASSIGN_OR_RETURN(const Resolved at, co_await names.resolve(caller, request.directory, Permission::write,
                                                                 FollowSymlinks::no, time_left(env_, context)));
   if (!at.root()) co_return Error(Code::invalid_argument, "not the handle of a directory");
-  for (NewEntry& entry : addition.entries)
-    if (entry.type == FileType::symlink) narrow_link_rights(entry.attributes.xattrs, *caller.rights);
+  for (NewEntry& entry : addition.entries) {
+    if (entry.type != FileType::symlink) continue;
+    CO_RETURN_IF_ERROR(check_link_target(*caller.rights, as_text(entry.content)));
+    narrow_link_rights(entry.attributes.xattrs, *caller.rights);
+  }
   const WriteLease lease = lease_of(caller, request.session, request.hold);
   LeasedDirectory directory(names.tree(), at.directory.id, lease, time_left(env_, context));
   CO_ASSIGN_OR_RETURN(const LeasedDirectory::Added added, co_await directory.add(addition));

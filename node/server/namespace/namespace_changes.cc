@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <functional>
 
+#include "node/model/access/private_uploads.h"
 #include "node/model/schema/object_names.h"
 #include "node/model/schema/quota.h"
 #include "node/server/namespace/hide_content.h"
@@ -85,6 +86,7 @@ Task<Result<Inode>> Namespace::try_symlink(const Caller& caller, std::string pat
 Task<Result<Inode>> Namespace::symlink(Caller caller, std::string target, std::string path, Attributes attributes,
                                        Change change) {
   caller.own(attributes);
+  if (caller.rights) CO_RETURN_IF_ERROR(check_link_target(*caller.rights, target));
   if (caller.rights) narrow_link_rights(attributes.xattrs, *caller.rights);
   co_return co_await repeat_if_moved(&Namespace::try_symlink, std::move(caller), std::move(path), std::move(change),
                                      std::cref(target), std::cref(attributes));

@@ -1,7 +1,7 @@
 // Resolving paths to directories and names.
 #include <algorithm>
 
-#include "node/model/access/unfinished_uploads.h"
+#include "node/model/access/private_uploads.h"
 #include "node/model/protocol/directory_address.h"
 #include "node/model/schema/snapshot.h"
 #include "node/server/namespace/namespace.h"
@@ -12,7 +12,8 @@ namespace {
 
 // A key that may only write could read what others store through its link.
 bool leads_into_upload(const Path& named, const Path& found) {
-  return !uploads_directory_above(found.to_string()).empty() && uploads_directory_above(named.to_string()).empty();
+  const std::string from = named.to_string(), to = found.to_string();
+  return !upload_id_in(to).empty() && upload_id_in(to) != upload_id_in(from);
 }
 
 }  // namespace

@@ -3,7 +3,7 @@
 
 #include "base/hash.h"
 #include "node/model/access/access_registry.h"
-#include "node/model/access/unfinished_uploads.h"
+#include "node/model/access/private_uploads.h"
 #include "node/model/schema/batch_plan.h"
 #include "tests/unit/node/tree_rig.h"
 
@@ -85,13 +85,17 @@ TEST_CASE("a handle has the permissions of the path to which its directory was m
 
 TEST_CASE("a key that may only write reads the parts of an upload, and nothing else through them") {
   TreeRig rig;
-  const std::string id(kUploadIdDigits, 'a'), uploads = "/in/.vortex-uploads", upload = uploads + "/" + id;
+  const std::vector<AccessRule> rules(1, *parse_access_rule("w:/"));
+  Caller caller;
+  caller.name = caller.key = "writer";
+  caller.rights = std::make_shared<const Rights>(rules, "", sha256(as_bytes("writer")));
+  const std::string id = signed_upload_id(*caller.rights, std::string(kUploadIdDigits, 'a'));
+  const std::string of_other = signed_upload_id(Rights(rules, "", sha256(as_bytes("other"))), id);
+  const std::string uploads = "/in/.vortex-uploads", upload = uploads + "/" + id;
+  EXPECT(!caller.rights->allow(Permission::read, uploads + "/" + of_other));
   for (const std::string& directory : {std::string("/in"), uploads, upload, std::string("/in/d"), "/in/d/" + id})
     REQUIRE(rig.mkdir(directory).ok());
   for (const std::string& file : {upload + "/part", "/in/d/" + id + "/secret"}) REQUIRE(rig.put(file, "s").ok());
-  Caller caller;
-  caller.name = caller.key = "writer";
-  caller.rights = std::make_shared<const Rights>(std::vector<AccessRule>(1, *parse_access_rule("w:/")));
   auto look_up = [&](const std::string& path) {
     return rig.run([&](Env&) { return rig.names.look_up(caller, path, FollowSymlinks::no, seconds(1)); });
   };
@@ -110,8 +114,13 @@ TEST_CASE("a key that may only write reads the parts of an upload, and nothing e
   // Others would store their files there.
   EXPECT(link(upload + "/part", "/in/report").is(Code::permission_denied));
   EXPECT(!rename(uploads, "/in/inbox").ok());
-  REQUIRE(rig.run([&](Env&) { return rig.names.symlink(rig.root, upload, "/in/l", Attributes(), Change()); }).ok());
-  EXPECT(rig.put("/in/l/report", "s").is(Code::permission_denied));
+  auto symlink = [&](const std::string& target, const std::string& path) {
+    return rig.run([&](Env&) { return rig.names.symlink(caller, target, path, Attributes(), Change()); });
+  };
+  EXPECT(symlink(upload, "/in/l").is(Code::permission_denied));
+  EXPECT(symlink(".vortex-uploads", "/in/l").is(Code::permission_denied));
+  REQUIRE(symlink(id, uploads + "/" + of_other).ok());
+  EXPECT(rig.put(uploads + "/" + of_other + "/part", "s").is(Code::permission_denied));
   const std::string handle = look_up(upload)->handle;
   REQUIRE(rig.rename(upload, "/in/moved").ok());
   rig.world.run_for(DirectoryPaths::kKnownFor);

@@ -1,0 +1,47 @@
+// Joining the parts of an upload reads them. So a key that may only write gets a private upload, whose directory it may
+// read. The gateway signs the id of such an upload for that key, with a secret that only members know.
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+
+#include "base/hash.h"
+#include "node/model/access/rights.h"
+#include "node/model/access/unfinished_uploads.h"
+
+namespace vnetfs::node {
+
+// Empty unless the path is that of an upload, or of something in it.
+inline std::string_view upload_id_in(std::string_view path) {
+  const std::string_view uploads = uploads_directory_above(path);
+  return uploads.empty() ? uploads : path.substr(uploads.size() + 1, kUploadIdDigits);
+}
+
+// The id with the signature of this key in place of its last digits.
+inline std::string signed_upload_id(const Rights& rights, std::string_view id) {
+  constexpr std::size_t kSignatureDigits = 16;
+  const std::string text(id.substr(0, kUploadIdDigits - kSignatureDigits));
+  const Id key = hmac_sha256(rights.handle_secret().bytes, as_bytes("private uploads"));
+  return text + hmac_sha256(key.bytes, as_bytes(text)).hex().substr(0, kSignatureDigits);
+}
+
+// Whether the path is that of a private upload of this key, or of something in it.
+inline bool is_in_own_upload(const Rights& rights, std::string_view path) {
+  const std::string_view id = upload_id_in(path);
+  if (id.empty() || rights.handle_secret() == Id()) return false;
+  return equal_constant_time(as_bytes(id), as_bytes(signed_upload_id(rights, id)));
+}
+
+// Mounts follow symbolic links themselves. With a link into its upload, a key could read what others store through it.
+inline Status check_link_target(const Rights& rights, std::string_view target) {
+  auto only_writes = [&rights](const AccessRule& rule) {
+    return rights.allow(Permission::write, rule.prefix) && !rights.allow(Permission::read, rule.prefix);
+  };
+  if (target.find(kUploadsDirectory) == target.npos || std::ranges::none_of(rights.rules(), only_writes))
+    return Status();
+  return Error(Code::permission_denied,
+               "permission denied: a key that may only write cannot create a link to unfinished uploads");
+}
+
+}  // namespace vnetfs::node
