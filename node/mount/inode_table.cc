@@ -43,7 +43,12 @@ MountedInode& InodeTable::add(MountedInode& directory, std::string_view name, co
 }
 
 void InodeTable::add(MountedInode& directory, std::string_view name, MountedInode& inode) {
-  if (find(directory, name) == &inode) return;
+  if (auto known = names_.find(Key{&directory, name}); known != names_.end() && known->second->inode == &inode) {
+    // Requests use the first name. Other clients may have removed the others, or given them to other files.
+    unlink(*known->second);
+    known->second->next = std::exchange(inode.names, known->second.get());
+    return;
+  }
   pin(inode);
   remove(directory, name);
   auto fresh = std::make_unique<MountedName>();
