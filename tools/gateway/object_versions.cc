@@ -36,7 +36,10 @@ VersionLabel ObjectVersions::new_label(std::uint64_t sequence, bool null) {
 Task<Result<std::optional<ObjectFile>>> ObjectVersions::find(std::string id) {
   std::optional<std::uint64_t> before;
   for (unsigned tries = 0;; ++tries) {
-    CO_ASSIGN_OR_RETURN(ObjectPlace place, co_await locate_object(client_, paths_, SymbolicLinks::refuse));
+    auto located = co_await locate_object(client_, paths_, SymbolicLinks::refuse);
+    // A symbolic link or a special file that has taken the name is no version, and hides none.
+    if (located.is(Code::invalid_path)) located = ObjectPlace();
+    CO_ASSIGN_OR_RETURN(ObjectPlace place, std::move(located));
     if (place.file && version_id_of(place.file->inode) == id) co_return std::move(place.file);
     const std::uint64_t now = place.file ? place.file->inode.version : 0;
     if (before == now) co_return std::nullopt;
