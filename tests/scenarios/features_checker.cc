@@ -1,5 +1,7 @@
 #include "tests/scenarios/features_checker.h"
 
+#include <span>
+
 #include "node/schema/quota.h"
 
 namespace vnetfs::sim::features {
@@ -23,6 +25,7 @@ Result<bool> Checker::note(const std::string& what, const Status& result) {
   if (result.is(Code::cancelled) || result.is(Code::failed)) return result.error();
   const std::string text = what + ": " + (result.ok() ? "ok" : result.error().to_string());
   env_.log().info("features", text);
+  usage_at_.push_back(model_.usage(true));
   const bool known = result.ok() || !is_transient(result.error());
   run_.measure(result.ok() ? "requests done" : known ? "requests refused" : "requests unanswered", 1);
   if (result.is(Code::internal) || result.is(Code::damaged)) return violation(text);
@@ -42,11 +45,12 @@ Task<Result<T>> Checker::repeat_until_answered(std::function<Task<Result<T>>()> 
   }
 }
 
-Status Checker::check_quota_refusal(const std::string& what, std::uint64_t needed) {
+Status Checker::check_quota_refusal(const std::string& what, std::uint64_t needed, std::size_t since) {
   run_.measure("refused by the quota", 1);
-  if (!model_.quota_exact || (needed > 0 && model_.usage(true) + needed > kQuotaBytes)) return Status();
+  const std::uint64_t usage = std::ranges::max(std::span(usage_at_).subspan(since));
+  if (!model_.quota_exact || (needed > 0 && usage + needed > kQuotaBytes)) return Status();
   return violation(what + ": the quota refuses " + std::to_string(needed) + " bytes in addition to " +
-                   std::to_string(model_.usage(true)));
+                   std::to_string(usage));
 }
 
 Task<Result<bool>> Checker::change(std::string what, Expected expected, Task<Status> request) {
@@ -61,7 +65,7 @@ Task<Result<bool>> Checker::change(std::string what, Expected expected, Task<Sta
   if (!result.ok()) {
     if (expected.after.empty() || expected.may_refuse) co_return false;
     if (!node::is_quota_exceeded(result.error())) co_return violation(what + ": " + result.error().to_string());
-    CO_RETURN_IF_ERROR(check_quota_refusal(what, expected.quota_needed));
+    CO_RETURN_IF_ERROR(check_quota_refusal(what, expected.quota_needed, requests() - 1));
     co_return false;
   }
   if (expected.after.empty()) co_return violation(what + ": succeeds although " + expected.forbidden);

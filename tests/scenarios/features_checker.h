@@ -29,8 +29,10 @@ class Checker {
 
   // Adds the result of a request to the trace and the measures. Returns false if its outcome is unknown.
   Result<bool> note(const std::string& what, const Status& result);
-  // Fails unless the quota can have lacked room for these bytes.
-  Status check_quota_refusal(const std::string& what, std::uint64_t needed);
+  // The number of requests so far.
+  std::size_t requests() const { return usage_at_.size(); }
+  // Fails unless the quota can have lacked room for these bytes at some time, from this request on.
+  Status check_quota_refusal(const std::string& what, std::uint64_t needed, std::size_t since);
   // Returns when no earlier request can take effect any more.
   Task<Status> wait_for_late_effects() { return sleep_for(env_, kActorTimeout + seconds(15)); }
 
@@ -46,6 +48,7 @@ class Checker {
   LibraryActor& admin_;
   Model model_;
   std::map<std::uint64_t, net::TrashKey> trash_keys_;  // of all items that were ever listed, by id
+  std::vector<std::uint64_t> usage_at_;                // the largest possible usage of the quota before each request
   bool answers_required_ = false;
   bool has_leftovers_ = false;  // an interrupted request has left a temporary file
 };

@@ -279,7 +279,8 @@ std::string Model::observe(FileNumber number, const Found& found) {
   if (found.target != file.target) return "the target is \"" + found.target + "\" instead of \"" + file.target + "\"";
   if (!file.target.empty()) return std::string();
   if (!file.contents.contains(found.content))
-    return "the content is " + summary_of(found.content) + " instead of " + summary_of(*file.contents.rbegin());
+    return "file " + std::to_string(number) + " has " + summary_of(found.content) + " instead of " +
+           summary_of(*file.contents.rbegin());
   if (!file.buffered) file.contents = {found.content};
   return std::string();
 }

@@ -30,6 +30,10 @@ Status with_definite_stale(Status result) {
 
 }  // namespace
 
+std::string FileProgram::describe(const std::string& action) const {
+  return actor_.name() + " " + action + " file " + std::to_string(number_) + ", opened as " + path_;
+}
+
 Task<Status> FileProgram::open(std::string path, bool keep) {
   Model& model = checker_.model();
   if (const File* file = model.file_at(path)) {
@@ -75,7 +79,7 @@ Task<Status> FileProgram::write(Dice& dice, std::string bytes) {
   edit.bytes = edit.kind == Edit::overwrite && dice.one_in(2) ? bytes.substr(0, content_.size() - edit.offset) : bytes;
   // A quota can drop some writes, while later ones are stored.
   for (const std::string& before : std::set(modelled().contents)) modelled().contents.insert(edit.applied_to(before));
-  modelled().buffered = true;
+  if (!std::exchange(modelled().buffered, true)) first_write_ = checker_.requests();
   modelled().version.clear();
   content_ = edit.applied_to(content_);
   node::OpenFiles::WritePosition position;
@@ -141,7 +145,8 @@ Task<Status> FileProgram::close_after(std::string what, Error error) {
   const bool out_of_reach = actor_.caller().key != Key::admin && modelled().moved_away != opened_.moved_away;
   const bool unanswered = code_info(error.code()).retry_may_help || error.is(Code::outcome_unknown);
   if (node::is_quota_exceeded(error)) {
-    CO_RETURN_IF_ERROR(checker_.check_quota_refusal(what, content_.size() + 1));
+    const std::size_t largest = std::ranges::max(modelled().contents, {}, &std::string::size).size();
+    CO_RETURN_IF_ERROR(checker_.check_quota_refusal(what, largest, first_write_));
   } else if (!lost_name && !out_of_reach && !unanswered) {
     co_return violation(what + ": " + error.to_string());
   }

@@ -14,7 +14,6 @@ class FileProgram {
   FileProgram(Env& env, Checker& checker, MountActor& actor) : env_(env), checker_(checker), actor_(actor) {}
   MountActor& actor() { return actor_; }
   bool is_open() const { return descriptor_ != nullptr; }
-  FileNumber file() const { return number_; }
 
   // Creates the file if it does not exist. Does nothing for a symbolic link, and for a file that is open already.
   // `keep`: has the cluster keep the file now, as it does for one that is open for some seconds.
@@ -27,7 +26,7 @@ class FileProgram {
 
  private:
   File& modelled() { return checker_.model().files[number_]; }
-  std::string describe(const std::string& action) const { return actor_.name() + " " + action + " the open " + path_; }
+  std::string describe(const std::string& action) const;
   // Waits until the mount must have noticed what other clients have written.
   Task<Status> catch_up();
   Task<Status> close_after(std::string what, Error error);
@@ -39,8 +38,9 @@ class FileProgram {
   SimulatedMount::Descriptor descriptor_;
   std::string path_;  // when it was opened
   FileNumber number_ = 0;
-  File opened_;          // the state of the model at that time
-  std::string content_;  // with all writes of this program
+  File opened_;                  // the state of the model at that time
+  std::string content_;          // with all writes of this program
+  std::size_t first_write_ = 0;  // the number of the request that began the buffered writes
   bool kept_ = false;
 };
 
