@@ -4,24 +4,24 @@
 
 #include "base/log.h"
 #include "net/basic_service.h"
-#include "node/access/access_key.h"
-#include "node/access/access_registry_adapter.h"
-#include "node/access/revoked_key_monitor.h"
-#include "node/admin/admin_service.h"
-#include "node/admin/history_service.h"
-#include "node/chunks/chunk_store.h"
-#include "node/disks/disk_monitor.h"
-#include "node/leases/client_leases.h"
-#include "node/maintenance/managers.h"
-#include "node/metadata/metadata.h"
-#include "node/quotas/known_leaders.h"
-#include "node/quotas/quota_service.h"
-#include "node/recovery/recovery.h"
-#include "node/service/files_stack.h"
-#include "node/service/small_file_handlers.h"
-#include "node/sessions/mount_reports.h"
-#include "node/sessions/write_lease_service.h"
-#include "node/trash/retention.h"
+#include "node/managers/maintenance/managers.h"
+#include "node/managers/recovery/recovery.h"
+#include "node/managers/trash/retention.h"
+#include "node/model/access/access_key.h"
+#include "node/model/access/access_registry_adapter.h"
+#include "node/model/access/revoked_key_monitor.h"
+#include "node/server/admin/admin_service.h"
+#include "node/server/admin/history_service.h"
+#include "node/server/disks/chunk_store.h"
+#include "node/server/disks/disk_monitor.h"
+#include "node/server/leases/client_leases.h"
+#include "node/server/leases/write_lease_service.h"
+#include "node/server/metadata/metadata.h"
+#include "node/server/quotas/known_leaders.h"
+#include "node/server/quotas/quota_service.h"
+#include "node/server/service/files_stack.h"
+#include "node/server/service/small_file_handlers.h"
+#include "node/server/sessions/mount_reports.h"
 
 namespace vnetfs::node {
 
@@ -187,7 +187,7 @@ Task<Status> Node::Parts::open() {
   auto note = [this](std::string text) { managers->events().add("recovery", std::move(text)); };
   recovery = std::make_unique<Recovery>(env, dispatcher, *membership, *metadata, *registry, *files,
                                         managers->placement(), managers->copies(), note);
-  admin = std::make_unique<AdminService>(env, *membership, *metadata, *chunks, *registry, options.version);
+  admin = std::make_unique<AdminService>(env, *membership, *metadata, *chunks, *data_disk, *registry, options.version);
   admin->serve(dispatcher);
   record_history();
   decisions = std::make_unique<dht::DecisionStore>(env, metadata->records());

@@ -14,7 +14,7 @@ namespace vnetfs::net {
 struct NewEntryTerms {
   std::uint32_t inline_max = 0;    // bytes of a file
   std::uint32_t uid = 0, gid = 0;  // of the access key; they take the place of 0
-  std::uint64_t salt = 0;          // for the ids (node/schema/new_entry.h)
+  std::uint64_t salt = 0;          // for the ids (node/model/schema/new_entry.h)
   VORTEX_FIELDS(inline_max, uid, gid, salt)
 };
 
@@ -43,7 +43,7 @@ struct AddEntriesRequest {
   Id hold;
   std::vector<ByteVector> entries;  // fields of NewEntry, with different names
   std::int64_t modified = 0;        // of the directory; 0: it stays
-  ChangeConditions conditions;      // only `operation`, which is required, and `again`
+  ChangeConditions conditions;      // only `operation`, which is required, and `is_retry`
   VORTEX_FIELDS(session, directory, hold, entries, modified, conditions)
 };
 struct AddedEntry {

@@ -1,5 +1,5 @@
 // File system operations of clients and gateways. Paths are absolute. Fields marked as records contain the encoding
-// that node/schema/ specifies, beginning with the format version.
+// that node/model/schema/ specifies, beginning with the format version.
 #pragma once
 
 #include <array>
@@ -23,8 +23,8 @@ struct ChangeConditions {
   std::optional<std::array<std::uint8_t, 16>> etag;
   std::optional<OperationId> operation;
   std::vector<OperationId> settled;  // operations in the same directory whose results need not be kept any more
-  bool again = false;                // the request may have been sent before
-  VORTEX_FIELDS(absent, version, etag, operation, settled, again)
+  bool is_retry = false;             // the request may have been sent before
+  VORTEX_FIELDS(absent, version, etag, operation, settled, is_retry)
 };
 
 struct FileResponse {
@@ -118,8 +118,14 @@ struct RenameFileResponse {
   VORTEX_FIELDS()
 };
 
-enum class RemoveWhat : std::uint8_t { file = 0, directory = 1, tree = 2 };
-constexpr RemoveWhat max_enum_value(RemoveWhat) { return RemoveWhat::tree; }
+enum class RemoveWhat : std::uint8_t {
+  file = 0,
+  directory = 1,
+  tree = 2,
+  plain_directory = 3,  // `in_use` if it has a quota, or policies of its own
+  file_without_trash = 4,
+};
+constexpr RemoveWhat max_enum_value(RemoveWhat) { return RemoveWhat::file_without_trash; }
 struct RemoveFileRequest {
   std::string path;
   RemoveWhat what = RemoveWhat::file;

@@ -13,9 +13,9 @@
 #include "net/messages/read_records.h"
 #include "net/messages/references.h"
 #include "net/messages/repair.h"
-#include "node/access/file_layout.h"
-#include "node/transfer/file_editor.h"
-#include "node/transfer/file_reader.h"
+#include "node/client/transfer/file_editor.h"
+#include "node/client/transfer/file_reader.h"
+#include "node/model/access/file_layout.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/scenario.h"
@@ -252,7 +252,7 @@ Task<Status> smuggle(LimitedClient& editor, chunker::Manifest hidden, Attacks& a
     order.upload = upload.upload;
     order.manifest = hidden;
     node::Change change = editor.end.names.change(kAccessTimeout);
-    change.again = again;
+    change.is_retry = again;
     auto committed = co_await editor.end.files.commit("/open/new", order, std::move(change));
     attacks.expect(committed.is(Code::permission_denied), "a file was committed with the chunk of another one");
     node::EditOrder edit;

@@ -2,7 +2,7 @@
 
 #include <span>
 
-#include "node/schema/quota.h"
+#include "node/model/schema/quota.h"
 
 namespace vnetfs::sim::features {
 

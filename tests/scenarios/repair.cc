@@ -4,7 +4,7 @@
 #include <set>
 
 #include "base/hash.h"
-#include "node/namespace/audit.h"
+#include "node/server/namespace/audit.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/repair_node.h"
 #include "tests/sim/scenario.h"
@@ -199,9 +199,9 @@ class ConsistencyChecker {
     visit([this](const dht::PackedRecord& record) {
       const dht::KeyView key = record.key();
       if (node::name_in(key.name, node::RecordKind::reference)) referred_.insert(key.partition_key);
-      if (!node::name_in(key.name, node::RecordKind::header)) return true;
-      auto chunk = node::chunk_record_in(key.partition_key, record.value());
-      if (chunk) chunks_[key.partition_key] = std::move(*chunk);
+      auto chunk = node::chunk_record_in(record);
+      CHECK(chunk.ok());
+      if (*chunk) chunks_[key.partition_key] = std::move(**chunk);
       return true;
     });
   }

@@ -2,7 +2,7 @@
 // second node dies: chunks with only one copy left must be copied at once.
 #include <algorithm>
 
-#include "node/schema/keys.h"
+#include "node/model/schema/keys.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/repair_node.h"
 #include "tests/sim/scenario.h"
@@ -69,10 +69,9 @@ Task<void> background_reader(Env& env, Roster* roster, NodeId node, std::vector<
 std::vector<std::pair<ChunkId, node::ChunkRecord>> chunks_of(const Roster& roster) {
   std::vector<std::pair<ChunkId, node::ChunkRecord>> chunks;
   auto take = [&chunks](const dht::PackedRecord& record) {
-    const dht::Key key = record.key().copy();
-    if (!node::name_in(key, node::RecordKind::header)) return true;
-    auto chunk = node::chunk_record_in(key.partition_key, record.value());
-    if (chunk && chunk->unreferenced_since == 0) chunks.emplace_back(key.partition_key, std::move(*chunk));
+    auto chunk = node::chunk_record_in(record);
+    CHECK(chunk.ok());
+    if (*chunk && (*chunk)->unreferenced_since == 0) chunks.emplace_back(record.key().partition_key, **chunk);
     return true;
   };
   dht::LocalPartitions& partitions = *roster.facts().partitions;

@@ -15,11 +15,10 @@ import stat
 import struct
 import subprocess
 import sys
+import tempfile
 import time
 
 from cluster import PATIENCE, Cluster, CommandFailed, until
-
-BASE_PORT = 17550
 
 
 def expect(what, wanted):
@@ -124,6 +123,41 @@ def synchronized(cluster):
     expect((done["files"], done["skipped"], done["removed"]) == (0, 2, 2), f"the rest is removed: {done}")
     expect(cluster.run("tree", "/mirror") == b"/mirror\n  a\n  kept/\n    c\n", "the same tree")
     expect(cluster.json("stat", "/mirror/kept/c")["mode"] == "0600", "a changed mode")
+
+
+def extended_attributes(cluster):
+    """store, fetch and sync carry user.* attributes and access control lists."""
+    def stored(name):
+        return cluster.json("xattr", "list", "/tagged" + name)["xattrs"]
+
+    # Not beside the cluster: before Linux 6.6, tmpfs has no user.* attributes.
+    with tempfile.TemporaryDirectory(dir=os.getcwd()) as top:
+        here, back = top + "/tagged", top + "/back"
+        os.makedirs(here + "/in")
+        for name, size in (("/small", 10), ("/in/large", 200_000)):
+            with open(here + name, "wb") as file:
+                file.write(os.urandom(size))
+        names = ("", "/small", "/in", "/in/large")
+        for name in names:
+            os.setxattr(here + name, "user.name", b"of " + name.encode())
+            subprocess.run(["setfacl", "-m", "u:4711:r", here + name], check=True)
+        cluster.run("store", "-r", here, "/")
+        expect(cluster.json("fetch", "-r", "/tagged", back)["xattrs_left_out"] == 0, "no attribute is left out")
+        for name in names:
+            for attribute in ("user.name", "system.posix_acl_access"):
+                expect(os.getxattr(back + name, attribute) == os.getxattr(here + name, attribute), f"{attribute} of '{name}'")
+
+        cluster.run("xattr", "set", "/tagged/small", "user.s3.content-type", "text/plain")
+        for name in names:
+            os.removexattr(here + name, "user.name")
+            os.setxattr(here + name, "user.other", b"new")
+        expect(cluster.json("sync", here, "/tagged")["files"] == 0, "no content is stored again")
+        expect(all({"user.name", "user.other"} <= set(stored(name)) for name in names), "sync adds attributes")
+        cluster.run("sync", "--delete", here, "/tagged")
+        expect(not any("user.name" in stored(name) for name in names), "sync --delete removes attributes")
+        expect("user.s3.content-type" in stored("/small"), "those of S3 stay")
+        cluster.run("xattr", "set", "/tagged/small", "security.capability", "x")
+        expect(cluster.json("fetch", "/tagged/small", top + "/one")["xattrs_left_out"] == 1, "privileges are not fetched")
 
 
 def modes(cluster):
@@ -236,14 +270,14 @@ def keys(cluster):
     expect(len(cluster.json("--key", limited, "where", "/inbox/again")["extents"]) == 3, "where it is")
     cluster.run("rm", "/known", "/inbox/first", "/inbox/again")
     cluster.run("--key", drop, "ln", "-s", "/tree/deep/1", "/inbox/trap")
-    fails(cluster, 2, "store", cluster.file("letter"), "/inbox/trap")
+    fails(cluster, 6, "store", cluster.file("letter"), "/inbox/trap")
     expect(cluster.run("cat", "/tree/deep/1") != b"a letter", "a store is not redirected by the link of another key")
     cluster.run("--key", drop, "ln", "-s", "/tree/deep", "/inbox/folder")
     cluster.run("store", "-", "/inbox/1", stdin=b"a letter")
     os.mkdir(cluster.file("no letters"))
-    fails(cluster, 2, "sync", "--delete", cluster.file("no letters"), "/inbox/folder")
-    fails(cluster, 2, "mv", "/inbox/1", "/inbox/folder")
-    fails(cluster, 2, "rm", "/inbox/folder/1")
+    fails(cluster, 6, "sync", "--delete", cluster.file("no letters"), "/inbox/folder")
+    fails(cluster, 6, "mv", "/inbox/1", "/inbox/folder/")
+    fails(cluster, 6, "rm", "/inbox/folder/1")
     expect(cluster.run("cat", "/tree/deep/1") != b"a letter", "nor are removals and moves")
     cluster.run("rm", "/inbox/1", "/inbox/folder")
 
@@ -570,9 +604,9 @@ def examined(cluster):
 
 def main(programs):
     failures = 0
-    with Cluster(programs, 3, BASE_PORT) as cluster:
-        for part in (trees, synchronized, modes, resumed, interrupted, links, keys, secrets, way_back, versions,
-                     snapshots, parts, long_names, places, metrics, keeping, looking_around, truth, started_together,
+    with Cluster(programs, 3) as cluster:
+        for part in (trees, synchronized, extended_attributes, modes, resumed, interrupted, links, keys, secrets, way_back,
+                     versions, snapshots, parts, long_names, places, metrics, keeping, looking_around, truth, started_together,
                      fields, on_a_terminal, figures, examined):
             try:
                 part(cluster)

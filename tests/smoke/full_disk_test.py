@@ -16,7 +16,6 @@ import mount_trouble
 from cluster import Cluster, CommandFailed, until
 
 NODES = 3
-BASE_PORT = 17860
 DISK_MIB = 128
 FILE_BYTES = 3_000_000
 NO_SPACE = 10
@@ -78,6 +77,9 @@ def run(cluster):
     while store(cluster, f"/{len(contents)}", contents):
         pass
     must(len(contents) > 5, f"only {len(contents)} files fit")
+    until("status does not say that stores fail", lambda: "the cluster is full" in str(cluster.json("status")["warnings"]))
+    space = cluster.json("df")
+    must(space["bytes_left"] < space["bytes_capacity"] / 10, f"df shows free space: {space}")
     mount_trouble.cluster_full(cluster, cluster.file("mounted"))
     fill_with_others(cluster)
     until("status does not mention that the disks are full", lambda: warns_of_full_disks(cluster))
@@ -96,7 +98,7 @@ def run(cluster):
 def main(programs):
     # A node that has not noticed the full disks yet would put files into the trash, and keep them once there is space.
     flags = ("--partitions", "16", "--reclaim-grace", "5s", "--trash", "0")
-    cluster = Cluster(programs, NODES, BASE_PORT, transport="plain", flags=flags)
+    cluster = Cluster(programs, NODES, transport="plain", flags=flags)
     try:
         if os.geteuid() != 0 or not mount_disks(cluster):
             print("full disks: skipped, file systems cannot be mounted")

@@ -17,7 +17,6 @@ import time
 
 from cluster import Cluster, until
 
-BASE_PORT = 18100
 PAUSE = 5.0
 ALL_PAUSED = 3.0  # seconds
 TOO_FEW_NODES, REFUSED, TIMED_OUT = 5, 6, 8  # exit statuses
@@ -141,6 +140,7 @@ def diagnostics(cluster):
         expect(status["nodes_total"] == 3 and status["partitions_without_leader"] > 0, f"status: {status}")
         expect(len(cluster.json("--key", reader, "nodes", node=3)["nodes"]) == 3, "nodes, with another key")
         until("doctor does not find the reason", lambda: "no leader" in outcome(cluster, "doctor")[1])
+        expect("vortex evict" not in outcome(cluster, "doctor")[1], "doctor suggests no eviction, which needs a majority")
         for patience in ("3", "30", "300"):  # a busy node needs more time for an answer
             ended, told = outcome(cluster, "--timeout", patience, "cat", "/file")
             if ended == TOO_FEW_NODES:
@@ -155,7 +155,7 @@ def diagnostics(cluster):
 
 
 def main(programs, strict):
-    with Cluster(programs, 3, BASE_PORT) as cluster:
+    with Cluster(programs, 3) as cluster:
         cluster.wait_healthy()
         diagnostics(cluster)
         clients_continue(cluster, strict)

@@ -22,11 +22,11 @@ from cluster import Cluster, until
 from http_test import connect, expect, expect_refusal, expect_status, list_keys
 from s3_client import NAMESPACE, S3
 
-BASE_PORT = 18200
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 MONITORING = os.path.join(SOURCE, "scripts", "package.d", "monitoring")
 NO_PATHS = ["a", "a/b", "a/b/c", "a-", "d/e", "d", "/", "/lead", "x//y", "x/", ".", "..", "../up", "x/./y", "x/../../up", "y" * 256,
-            "é" * 512, "z" * 700 + "/below", ".snapshots/s/f", ".vortex-uploads/u", ".vortex-keys/=a", "x/.vortex-versions"]
+            "é" * 512, "z" * 700 + "/below", ".snapshots/s/f", ".vortex-uploads/u", "q/.vortex-uploads/u",
+            ".vortex-keys/=a", "x/.vortex-versions"]
 
 
 def with_key(cluster, s3, *rules):
@@ -171,6 +171,8 @@ def lifecycle(cluster, s3):
         put(s3, "/aging/" + key, b"1")
     for key in ("logs/upload", "other"):
         s3.ask("POST", "/aging/" + key, {"uploads": ""})
+    upload_in_parts(with_key(cluster, s3, "w:/aging/logs/ann"), "/aging/logs/ann/upload", {})
+    expect(len(s3.ask("GET", "/aging", {"uploads": "", "prefix": "logs/ann/"}).texts("Key")) == 1, "the upload of a limited key")
     noncurrent = "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays>{}</NoncurrentVersionExpiration>"
     rules = f"""<LifecycleConfiguration>
       <Rule><ID>logs</ID><Status>Enabled</Status><Filter><Prefix>logs/</Prefix></Filter><Expiration><Days>1</Days></Expiration>
@@ -183,6 +185,7 @@ def lifecycle(cluster, s3):
     expect('rule-id="logs"' in s3.ask("PUT", "/aging/logs/3").headers["x-amz-expiration"], "when an object expires")
     until("objects, versions and markers expire", lambda: [one[0] for one in versions(s3, "aging")] == ["kept", "kept", "other", "other"])
     until("an upload expires", lambda: s3.ask("GET", "/aging", {"uploads": ""}).texts("Key") == ["other"])
+    until("so does the limited key's", lambda: s3.ask("GET", "/aging", {"uploads": "", "prefix": "logs/ann/"}).texts("Key") == [])
     # A client that can set attributes cannot have the key delete in another bucket.
     put(s3, "/forged")
     put(s3, "/forged/logs/1")
@@ -229,15 +232,156 @@ def forms_and_parts(s3):
     expect(list_keys(s3, "site")[0] == [], "nothing of that is stored")
     expect_status(form(s3, name, content, allowed), 204, "upload with a form")
     expect(s3.ask("GET", "/site/up/moon.jpg").body == content, "its file")
-    upload = {"uploadId": s3.ask("POST", "/site/parts", {"uploads": ""}).texts("UploadId")[0]}
-    listed = ""
-    for number, part in ((2, bytes(5 << 20)), (7, b"end")):
-        etag = s3.ask("PUT", "/site/parts", {"partNumber": str(number), **upload}, body=part).headers["etag"]
-        listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"
-    expect_status(s3.ask("POST", "/site/parts", upload, body=f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode()), 200, "complete")
+    upload, listed = upload_in_parts(s3, "/site/parts", {2: (bytes(5 << 20), {}), 7: (b"end", {})})
+    expect_status(s3.ask("POST", "/site/parts", upload, body=listed), 200, "complete")
     answer = s3.ask("GET", "/site/parts", {"partNumber": "2"})
     expect((answer.status, answer.body, answer.headers["x-amz-mp-parts-count"]) == (206, b"end", "2"), "a part of an object")
     expect(s3.ask("GET", "/site/parts", {"attributes": ""}).texts("Size") == [str(5 << 20), "3"], "the sizes of its parts")
+
+
+def upload_in_parts(s3, path, parts, **headers):
+    """Returns the query of the upload, and the list with which it can be completed."""
+    begun = expect_status(s3.ask("POST", path, {"uploads": ""}, headers), 200, f"begin to upload {path}")
+    upload, listed = {"uploadId": begun.texts("UploadId")[0]}, ""
+    for number, (part, checksum) in parts.items():
+        stored = expect_status(s3.ask("PUT", path, {"partNumber": str(number), **upload}, checksum, part), 200, f"part {number}")
+        listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{stored.headers['etag']}</ETag></Part>"
+    return upload, f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode()
+
+
+def checksum(algorithm, content):
+    return {"x-amz-checksum-" + algorithm: base64.b64encode(hashlib.new(algorithm, content).digest()).decode()}
+
+
+def descriptions_of_content(cluster, s3):
+    def described(key, agent="test"):
+        headers = s3.ask("HEAD", "/described/" + key, headers={"x-amz-checksum-mode": "ENABLED", "user-agent": agent}).headers
+        return {name: value for name, value in headers.items() if name.startswith(("etag", "x-amz-meta-", "x-amz-checksum-"))}
+
+    put(s3, "/described")
+    cluster.run("mkdir", "/described/in-chunks")
+    cluster.run("policy", "set", "/described/in-chunks", "inline-max=0")
+    metadata = {"x-amz-meta-md5chksum": "old", "x-amz-meta-s3cmd-attrs": "md5:old", "content-type": "text/plain"}
+    first = bytes(5 << 20)
+    contents = {"small": b"old", "parts": first + b"old"}
+    put(s3, "/described/in/small", b"old", **metadata, **checksum("sha1", b"old"))
+    parts = {1: (first, checksum("sha1", first)), 2: (b"old", checksum("sha1", b"old"))}
+    upload, listed = upload_in_parts(s3, "/described/in/parts", parts, **metadata, **{"x-amz-checksum-algorithm": "SHA1"})
+    expect_status(s3.ask("POST", "/described/in/parts", upload, body=listed), 200, "complete")
+    cluster.run("backup", "create", "/described/in", cluster.file("backup"))
+    cluster.run("restore", cluster.file("backup"), "/described/restored")
+    cluster.run("cp", "-r", "/described/in", "/described/in-chunks/tree")
+    put(s3, "/described/existing", b"other", **{"x-amz-meta-other": "1"})
+    for key, content in contents.items():
+        path, before = "/described/in/" + key, described("in/" + key)
+        expect(len(before) == 5, f"the ETag, the checksum and the metadata: {before}")
+        cluster.run("cp", path, "/described/existing")
+        for copy in ("restored/" + key, "in-chunks/tree/" + key, "existing"):
+            expect(described(copy) == before, f"{copy} is described like its source: {described(copy)}")
+        label = cluster.json("xattr", "list", path)["xattrs"]["user.s3.etag"]
+        changed = content[:-3] + b"new"
+        cluster.run("store", "-", path, stdin=changed)
+        after = described("in/" + key)
+        expect(list(after) == ["etag"] and after["etag"] != before["etag"], f"nothing describes the old content: {after}")
+        left = cluster.json("xattr", "list", path)["xattrs"]
+        expect(left == {"user.s3.content-type": "text/plain", "user.s3.etag": ""}, f"nor in the attributes: {left}")
+        md5 = hashlib.md5(changed)
+        expect(described("in/" + key, "rclone/v1")["x-amz-meta-md5chksum"] == base64.b64encode(md5.digest()).decode(), "the MD5 for rclone")
+        expect(described("in/" + key, "")["x-amz-meta-s3cmd-attrs"] == "md5:" + md5.hexdigest(), "and for s3cmd")
+        # As an editor does that saves to a new file.
+        cluster.run("xattr", "set", path, "user.s3.etag", label)
+        cluster.run("xattr", "set", path, "user.s3.x-amz-meta-md5chksum", "old")
+        put(s3, "/described/copy", **{"x-amz-copy-source": path})
+        expect(described("in/" + key) == after == described("copy"), "attributes that were copied from another content do not count")
+
+
+def copy_sources(s3):
+    for key in ("a b", "a+b"):
+        put(s3, "/site/" + key, key.encode())
+    for source, key in (("a+b", b"a b"), ("a%20b", b"a b"), ("a%2Bb", b"a+b")):
+        put(s3, "/site/copy", **{"x-amz-copy-source": "site/" + source})
+        expect(s3.ask("GET", "/site/copy").body == key, f"the source {source} is {key}")
+    answer = s3.ask("PUT", "/site/summed", headers={"x-amz-copy-source": "site/copy", "x-amz-checksum-algorithm": "SHA1"})
+    again = s3.ask("PUT", "/site/copy", headers={"x-amz-copy-source": "site/summed"})
+    wanted = list(checksum("sha1", b"a+b").values())
+    expect(answer.texts("ChecksumSHA1") == again.texts("ChecksumSHA1") == wanted, "a copy gets the checksum that it asks for")
+
+
+def checksums_and_habits_of_minio(s3):
+    def put_with_trailer(announced, trailer):
+        body = b"1\r\nx\r\n0\r\n" + "".join(f"{name}:{value}\n" for name, value in trailer.items()).encode() + b"\r\n\r\n"
+        return s3.ask("PUT", "/site/sum", headers={"x-amz-trailer": announced}, body=body, payload="STREAMING-UNSIGNED-PAYLOAD-TRAILER")
+
+    right, wrong, unknown = checksum("sha1", b"x"), checksum("sha1", b"y"), {"x-amz-checksum-xxhash64": "AAAAAAAAAAA="}
+    expect_status(put_with_trailer(*right, right), 200, "a trailer that ends with a line feed")
+    expect_refusal(put_with_trailer(*wrong, wrong), "BadDigest", "a wrong one")
+    expect_refusal(put_with_trailer(*unknown, unknown), "InvalidRequest", "one with an unknown algorithm")
+    expect_refusal(put_with_trailer("", wrong), "InvalidRequest", "one that was not announced")
+    for algorithm in ("md5", "sha512"):
+        put(s3, "/site/sum", b"x", **checksum(algorithm, b"x"))
+        expect_refusal(s3.ask("PUT", "/site/sum", headers=checksum(algorithm, b"y"), body=b"x"), "BadDigest", f"a wrong {algorithm}")
+    for headers in (unknown, {**wrong, **checksum("md5", b"x")}):
+        expect_refusal(s3.ask("PUT", "/site/sum", headers=headers, body=b"x"), "InvalidRequest", f"the checksums {headers}")
+    expect_refusal(form(s3, {"key": "sum", **unknown}, b"x", [{"bucket": "site"}, {"key": "sum"}, unknown]), "InvalidRequest", "in a form")
+    upload, listed = upload_in_parts(s3, "/site/sum", {1: (b"x", right)}, **{"x-amz-checksum-algorithm": "SHA1"})
+    expect_refusal(s3.ask("POST", "/site/sum", upload, wrong, listed), "BadDigest", "a wrong checksum of the parts' checksums")
+    composite = checksum("sha1", hashlib.sha1(b"x").digest())
+    expect_status(s3.ask("POST", "/site/sum", upload, composite, listed), 200, "the right one, without the number of parts")
+    events = {"events": ["s3:ObjectRemoved:*", "s3:ObjectAccessed:*"]}
+    expect_refusal(s3.ask("GET", "/site", events), "NotImplemented", "notifications")
+
+
+def copied_parts(cluster, s3):
+    def copies_ended():
+        metrics = connect(s3.address)("GET", "/_/metrics", **password(s3))[1].decode()
+        return sum(map(float, re.findall(r'^vortex_http_requests_total{.*method="PUT".*} (.*)', metrics, re.MULTILINE)))
+
+    with open(cluster.file("sparse"), "wb") as file:
+        file.truncate(6 << 30)
+    cluster.run("store", file.name, "/site/sparse")
+    upload, _ = upload_in_parts(s3, "/site/huge", {})
+    part, source = {"partNumber": "1", **upload}, {"x-amz-copy-source": "/site/sparse"}
+    expect_refusal(s3.ask("PUT", "/site/huge", part, source), "InvalidRequest", "a part of more than 5 GiB")
+    before = copies_ended()
+    leaving = http.client.HTTPConnection(s3.address)
+    leaving.request("PUT", s3.presigned("PUT", "/site/huge", 3600, query={**part, **source, "x-amz-copy-source-range": f"bytes=1-{5 << 30}"}))
+    expect(leaving.getresponse().status == 200, "the response to a long copy begins at once")
+    leaving.close()
+    until("the copy does not end", lambda: copies_ended() > before)
+    expect(s3.ask("GET", "/site/huge", upload).texts("PartNumber") == [], "a copy ends with its client")
+    size = (64 << 20) + 1
+    answer = s3.ask("PUT", "/site/huge", part, {**source, "x-amz-copy-source-range": f"bytes=1-{size}"})
+    expect(answer.texts("ETag") == [f'"{hashlib.md5(bytes(size)).hexdigest()}"'], "the result of a long copy")
+    expect_status(s3.ask("DELETE", "/site/huge", upload), 204, "abort the upload")
+    expect_status(s3.ask("DELETE", "/site/sparse"), 204, "delete the source")
+
+
+def uploads_of_limited_keys(cluster, s3):
+    put(s3, "/home")
+    parts = {1: (os.urandom(5 << 20), {}), 2: (b"end", {})}
+    for rule, path in (("rw:/home/ann", "/home/ann/a/large"), ("w:/home/drop", "/home/drop/large"), ("w:/", "/home/large")):
+        limited = with_key(cluster, s3, rule)
+        upload, listed = upload_in_parts(limited, path, parts)
+        expect(limited.ask("GET", path, upload).texts("PartNumber") == ["1", "2"], f"{rule} lists its parts")
+        expect(list_keys(s3, "home")[0] == [], "they are no objects")
+        uploads = limited.ask("GET", "/home", {"uploads": ""})
+        expect(uploads.texts("UploadId") == ([upload["uploadId"]] if "r" in rule[:2] else []), f"the uploads that {rule} sees")
+        expect_status(limited.ask("POST", path, upload, body=listed), 200, f"{rule} completes its upload")
+        expect(s3.ask("GET", path).body == parts[1][0] + b"end", "the object")
+        upload, _ = upload_in_parts(limited, path, {})
+        if rule.startswith("w"):
+            copied = limited.ask("PUT", path, {"partNumber": "1", **upload}, {"x-amz-copy-source": path})
+            expect_refusal(copied, "AccessDenied", "a part that it could read")
+        expect_status(limited.ask("DELETE", path, upload), 204, f"{rule} aborts an upload")
+        expect_status(s3.ask("DELETE", path), 204, "delete the object")
+    ann = with_key(cluster, s3, "rw:/home/ann")
+    expect_refusal(ann.ask("POST", "/home/bob/large", {"uploads": ""}), "AccessDenied", "an upload to another directory")
+    upload_in_parts(ann, "/home/ann/abandoned", {1: (b"1", {})})
+    cluster.run("store", "-", "/home/ann/.vortex-uploads/file", stdin=b"1")
+    expect_refusal(s3.ask("DELETE", "/home"), "BucketNotEmpty", "a file that is no part of an upload")
+    cluster.run("rm", "/home/ann/.vortex-uploads/file")
+    upload_in_parts(ann, "/home/ann/abandoned", {1: (b"1", {})})
+    expect_status(s3.ask("DELETE", "/home"), 204, "an unfinished upload does not keep its bucket")
 
 
 def public_buckets(cluster, s3, other):
@@ -247,6 +391,7 @@ def public_buckets(cluster, s3, other):
     put(s3, "/private")
     put(s3, "/private/secret", b"secret")
     cluster.run("ln", "-s", "/private/secret", "/site/link")
+    cluster.run("ln", "-s", ".vortex-versions/=page", "/site/earlier")
     set_versioning(s3, "site", "Enabled")
     old = put(s3, "/site/page", b"old")
     put(s3, "/site/page", b"new")
@@ -263,14 +408,110 @@ def public_buckets(cluster, s3, other):
                status("/site/page", "PUT"), status("/site/page", "DELETE"), status("/private/secret")]
     expect(set(refused) == {401}, f"and nothing else: {refused}")
     expect(status("/site/.vortex-versions/=page/" + old) == 404, "noncurrent versions have no key")
+    expect(status("/site/earlier/" + old) == 404, "and no link leads to them")
+    listing = {**statement, "Action": ["s3:GetBucketLocation", "s3:ListBucket"], "Resource": ["arn:aws:s3:::site"]}
+    for statements, wanted in (([listing, statement], 200), ([statement], 401), ([statement, listing], 200)):
+        expect_status(s3.ask("PUT", "/site", {"policy": ""}, body=json.dumps({"Statement": statements}).encode()), 204, "another policy")
+        shown = json.loads(s3.ask("GET", "/site", {"policy": ""}).body)["Statement"]
+        expect((status("/site"), len(shown)) == (wanted, len(statements)), f"the list is public if the policy says so: {shown}")
     cluster.run("snapshot", "create", "/site", "then")
     expect(status("/site/.snapshots/then/page") == 404, "snapshots are not public")
     expect_status(s3.ask("DELETE", "/site", {"policy": ""}), 204, "withdraw the policy")
-    expect(status("/site/page") == 401, "the objects are private at once")
+    expect(status("/site/page") == status("/site") == 401, "the objects are private at once")
     expect(not [key for key in cluster.json("key", "list")["keys"] if "public" in key["label"]], "the key of the bucket is revoked")
     expect_status(s3.ask("PUT", "/site", {"acl": ""}, headers={"x-amz-acl": "public-read"}), 200, "publish with a list")
     expect([status("/site"), status("/site/marked"), status("/site/page"), status("/site", versions="")] == [200, 200, 401, 401],
            "the list and the marked objects are public")
+
+
+def as_key(cluster, *rules):
+    """Returns the options of a command for a new access key."""
+    path = cluster.file("limited.key")
+    with open(path, "wb") as file:
+        file.write(cluster.run("key", "create", *rules))
+    return "--key", path
+
+
+def links_of_limited_keys(cluster, s3):
+    ask, tenant = connect(s3.address), as_key(cluster, "rw:/tenant")
+    cluster.run("mkdir", "-p", "/tenant/d")
+    put(s3, "/tenant/own", b"own")
+    shared = s3.presigned("GET", "/tenant/d/report")
+    cluster.run(*tenant, "ln", "-s", "/private/secret", "/tenant/d/report")
+    cluster.run(*tenant, "ln", "-s", "../own", "/tenant/d/inside")
+    expect(s3.ask("GET", "/tenant/d/inside").body == b"own", "a link within the rights of its key")
+    expect(ask("GET", shared)[0] == 403, "a shared link")
+    expect_refusal(s3.ask("PUT", "/tenant/loot", headers={"x-amz-copy-source": "/tenant/d/report"}), "AccessDenied", "CopyObject")
+    expect(ask("COPY", "/tenant/d/report", Destination="/tenant/loot", **password(s3))[0] == 403, "COPY")
+    expect(ask("COPY", "/tenant/d/", Destination="/tenant/dav", **password(s3))[0] == 201, "copy the directory")
+    cluster.run("cp", "-r", "/tenant/d", "/tenant/copy")
+    cluster.run("backup", "create", "--no-snapshot", "/tenant/d", cluster.file("links"))
+    cluster.run("restore", cluster.file("links"), "/tenant/restored")
+    cluster.run("rm", "-r", "/tenant/d")
+    cluster.run("trash", "restore", "/tenant/d")
+    for directory in ("dav", "copy", "restored", "d"):
+        expect_refusal(s3.ask("GET", f"/tenant/{directory}/report"), "AccessDenied", f"the link in {directory}")
+        expect(s3.ask("GET", f"/tenant/{directory}/inside").body == b"own", f"the other link in {directory}")
+
+
+def directories_with_settings(cluster, s3):
+    put(s3, "/homes")
+    settings = {"quota": ("quota", "set", "/homes/quota", "--files", "100"), "trash": ("policy", "set", "/homes/trash", "trash=1h"),
+                "copies": ("policy", "set", "/homes/copies", "replicas=2"), "marked": ("xattr", "set", "/homes/marked", "user.a", "1"),
+                "snapshot": ("snapshot", "create", "/homes/snapshot", "then")}
+    for name in (*settings, "plain"):
+        put(s3, f"/homes/{name}/below/o")
+    put(s3, "/homes/quota/")
+    for words in settings.values():
+        cluster.run(*words)
+    for key in (*(name + "/below/o" for name in (*settings, "plain")), "quota/"):
+        expect_status(s3.ask("DELETE", "/homes/" + key), 204, f"delete {key}")
+    left = {os.path.basename(entry["path"]) for entry in cluster.json("ls", "/homes")["entries"]}
+    expect(left == set(settings), f"directories with settings outlive their objects: {left}")
+    expect(list_keys(s3, "homes", delimiter="/") == ([], []), "and are not listed")
+
+
+def move_onto_snapshots(cluster, s3):
+    ask = connect(s3.address)
+    put(s3, "/moving")
+    files = ("from/new", "to/old", "to/below/old")
+    for key in files:
+        put(s3, "/moving/" + key)
+    cluster.run("snapshot", "create", "/moving/to/below", "then")
+    for method in ("MOVE", "COPY"):
+        expect(ask(method, "/moving/from/", Destination="/moving/to", **password(s3))[0] == 409, f"{method} onto snapshots")
+        expect(set(list_keys(s3, "moving")[0]) == set(files), "changes nothing")
+
+
+def hard_links(cluster, s3):
+    put(s3, "/twins")
+    for old, new in ((b"old", bytes(100_000)), (os.urandom(100_000), b"new")):
+        put(s3, "/twins/a", old)
+        for name in "bc":
+            cluster.run("ln", "/twins/a", "/twins/" + name)
+        put(s3, "/twins/b", new)
+        expect(connect(s3.address)("PUT", "/twins/c", new, **password(s3))[0] == 204, "replace a name with plain HTTP")
+        expect([cluster.run("cat", "/twins/" + name) for name in "abc"] == [old, new, new], "the other name keeps its content")
+        cluster.check_deeply()
+        cluster.run("rm", "/twins/b", "/twins/c")
+
+
+def versions_and_other_clients(cluster, s3):
+    put(s3, "/mixed")
+    set_versioning(s3, "mixed", "Enabled")
+    for key, body in (("early", b"3"), ("o", b"1"), ("o", b"2"), ("o", b"overwritten"), ("deleted", b"1"), ("undeleted", b"1")):
+        put(s3, "/mixed/" + key, body)
+    cluster.run("mv", "/mixed/early", "/mixed/o")
+    put(s3, "/mixed/o", b"4")
+    contents = [s3.ask("GET", "/mixed/o", {"versionId": one[1]}).body for one in versions(s3, "mixed", prefix="o")]
+    expect(contents == [b"4", b"3", b"2", b"1"], f"a renamed file is the latest version of its new key: {contents}")
+    s3.ask("DELETE", "/mixed/deleted")
+    s3.ask("DELETE", "/mixed/undeleted", {"versionId": s3.ask("DELETE", "/mixed/undeleted").headers["x-amz-version-id"]})
+    before = versions(s3, "mixed")
+    cluster.run("rm", "-r", "/mixed")
+    cluster.run("trash", "restore", "/mixed")
+    expect(list_keys(s3, "mixed")[0] == ["o", "undeleted"], "a deleted object stays deleted in a restored bucket")
+    expect(versions(s3, "mixed") == before, f"with the same versions: {versions(s3, 'mixed')}")
 
 
 def ranges_and_gzip(s3):
@@ -353,7 +594,7 @@ def exclusive_creation(nodes, s3):
 
 
 def main(programs):
-    with Cluster(programs, 3, BASE_PORT, flags=("--http-lifecycle-day", "1s")) as cluster:
+    with Cluster(programs, 3, flags=("--http-lifecycle-day", "1s")) as cluster:
         nodes = cluster.json("dev", "status", "--data", cluster.data)["nodes"]
         made = cluster.json("key", "create", "rwa:/")
         clients = [S3(node["http"], made["s3_access_key_id"], made["s3_secret_access_key"]) for node in nodes]
@@ -363,7 +604,17 @@ def main(programs):
         racing_versions(cluster, clients)
         lifecycle(cluster, s3)
         forms_and_parts(s3)
+        copy_sources(s3)
+        uploads_of_limited_keys(cluster, s3)
+        copied_parts(cluster, s3)
+        checksums_and_habits_of_minio(s3)
+        descriptions_of_content(cluster, s3)
         public_buckets(cluster, s3, other)
+        links_of_limited_keys(cluster, s3)
+        directories_with_settings(cluster, s3)
+        move_onto_snapshots(cluster, s3)
+        hard_links(cluster, s3)
+        versions_and_other_clients(cluster, s3)
         ranges_and_gzip(s3)
         signatures_v2(s3)
         monitoring(s3)

@@ -6,9 +6,10 @@
 #include "base/hash.h"
 #include "chunker/aead.h"
 #include "chunker/compress.h"
-#include "node/schema/patches.h"
-#include "node/schema/path.h"
-#include "node/schema/xattrs.h"
+#include "node/model/schema/content_attributes.h"
+#include "node/model/schema/patches.h"
+#include "node/model/schema/path.h"
+#include "node/model/schema/xattrs.h"
 
 namespace vnetfs::backup {
 
@@ -146,6 +147,7 @@ Result<std::vector<Extent>> decode_extents(ByteView bytes) {
 node::Inode portable(node::Inode inode) {
   if (inode.type == node::FileType::directory) inode.links = 1;
   if (inode.links <= 1) inode.id = Id();
+  inode.attributes.xattrs = node::xattrs_for_copy(inode);
   if (!inode.small()) inode.etag = chunker::Etag();
   inode.version = 0;
   inode.attributes.changed = inode.attributes.born = 0;
@@ -182,8 +184,6 @@ Result<std::string> EntryOrder::add(const Entry& entry) {
   directory_ = directory;
   std::string path;
   for (const std::string& name : names_) path.append("/").append(name);
-  // The directory was listed by its path.
-  if (path.size() > kPathMax + 1 + kNameMax) return invalid("a path is too long");
   return path;
 }
 

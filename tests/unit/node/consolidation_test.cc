@@ -1,5 +1,5 @@
 // Replacing the many uploads of a file that is changed again and again.
-#include "node/transfer/file_editor.h"
+#include "node/client/transfer/file_editor.h"
 #include "tests/unit/node/file_rig.h"
 
 namespace vnetfs::node {
@@ -58,7 +58,7 @@ Task<Result<std::size_t>> write(FileRig* rig, SlowMember* member, std::uint64_t 
     if (written.ok()) EXPECT_LE(written->uploads.size(), kUploads);
     if (written.ok()) co_return tries;
     if (!again || tries == 200) co_return written.error();
-    options.change.again = true;
+    options.change.is_retry = true;
   }
 }
 

@@ -1,8 +1,8 @@
 // Entries that a mount buffers under write leases on directories. In the simulator, only what needs no request takes no
 // time.
 #include "net/messages/directory_leases.h"
-#include "node/client/remote_quotas.h"
-#include "node/protocol/wire.h"
+#include "node/client/remote/remote_quotas.h"
+#include "node/model/protocol/wire.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/sim/fabric.h"
 #include "tests/unit/node/mount_rig.h"
@@ -318,6 +318,75 @@ Task<Status> list_behind_snapshots(Env&, FakeKernel& kernel) {
   co_return Status();
 }
 
+// The directory is moved under a quota that is used up.
+Task<Status> wait_for_room(Env& env, BufferingKernel& one, FakeKernel& two) {
+  Mount& mount = one.mount;
+  CO_ASSIGN_OR_RETURN(MountedInode * limited, co_await one.make(mount.root(), "limited", FileType::directory));
+  CO_RETURN_IF_ERROR(co_await one.make(*limited, "filler", FileType::regular));
+  CO_RETURN_IF_ERROR(co_await set_quota(two.client.files, "/limited", 1000, std::nullopt, kPatience));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(40)));
+  CO_ASSIGN_OR_RETURN(MountedInode * moved, co_await one.make(mount.root(), "moved", FileType::directory));
+  CO_RETURN_IF_ERROR(co_await one.put(*moved, "old", std::string(800, 'o')));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(100)));
+  CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*moved, "new", std::string(800, 'n')));
+  CO_RETURN_IF_ERROR(co_await two.client.names.rename("/moved", "/limited/moved", true, kPatience));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * kPatience));
+  EXPECT(file->buffered != nullptr);
+  const Status refused = co_await mount.sync(*moved);
+  EXPECT((!refused.ok() && is_quota_exceeded(refused.error())));
+  CO_RETURN_IF_ERROR(co_await mount.remove(*moved, "old", net::RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, kPatience));
+  const std::string text = co_await content_at(two, "/limited/moved/new");
+  EXPECT(text == std::string(800, 'n'));
+  co_return Status();
+}
+
+Task<Status> repeat_batch_late(Env& env, FakeKernel& kernel) {
+  std::vector<NewEntry> entries(1);
+  entries[0].name = "removed";
+  Change change = kernel.client.names.change(kPatience);
+  CO_RETURN_IF_ERROR(co_await send_entries(kernel, entries, change));
+  CO_RETURN_IF_ERROR(co_await kernel.client.names.remove("/removed", net::RemoveWhat::file, kPatience));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, kOperationsKept * 5 / 4));
+  change.is_retry = true;
+  CO_RETURN_IF_ERROR(co_await send_entries(kernel, entries, change));
+  auto found = co_await kernel.find("removed");
+  EXPECT(found.is(Code::not_found));
+  co_return Status();
+}
+
+Task<void> take_snapshot(FakeKernel* kernel) {
+  auto taken = co_await kernel->client.names.create_snapshot("/", "now", kPatience);
+  EXPECT(taken.ok());
+}
+
+// The holder does not ask for recalls, as if it could not reach the member that has granted the lease.
+Task<Status> snapshot_silent_mount(Env& env, FakeKernel& one, FakeKernel& two) {
+  net::LeaseDirectoryRequest lease;
+  CO_ASSIGN_OR_RETURN(lease.session, co_await one.session.session(kPatience));
+  lease.directory = "/";
+  CO_RETURN_IF_ERROR(co_await one.client.files.call<net::LeaseDirectory>(lease, true, kPatience));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
+  TaskGroup snapshot(env.loop());
+  snapshot.spawn(take_snapshot(&two));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(3)));
+  NewEntry entry;
+  entry.name = "file";
+  net::AddEntriesRequest batch;
+  batch.session = lease.session;
+  batch.directory = "/";
+  batch.entries.push_back(encode(entry));
+  batch.conditions = terms_of(one.client.names.change(kPatience));
+  CO_RETURN_IF_ERROR(co_await one.client.files.call<net::AddEntries>(batch, true, kPatience));
+  net::ReturnWriteLeaseRequest end;
+  end.session = lease.session;
+  end.lease.file = one.mount.root().id;
+  CO_RETURN_IF_ERROR(co_await one.client.files.call<net::ReturnWriteLease>(end, true, kPatience));
+  co_await snapshot.join();
+  CO_RETURN_IF_ERROR(co_await two.client.names.stat("/.snapshots/now/file", false, kPatience));
+  co_return Status();
+}
+
 }  // namespace
 
 TEST_CASE("a mount makes a tree without a request, and others find it as the mount has shown it") {
@@ -350,5 +419,17 @@ TEST_CASE("entries of a revoked lease are stored if their names are free, and re
 TEST_CASE("a member checks the entries that a client has buffered") { MountRig().run(send_hostile_entries); }
 
 TEST_CASE("a short page of a directory with many snapshots has an entry") { MountRig().run(list_behind_snapshots); }
+
+TEST_CASE("buffered entries that a quota refuses are stored when there is room") {
+  MountRig().run(with_buffering<wait_for_room>);
+}
+
+TEST_CASE("a batch of entries that is repeated after a long outage brings back no removed file") {
+  MountRig().run(repeat_batch_late);
+}
+
+TEST_CASE("a snapshot waits for a mount that has lost contact with its member") {
+  MountRig().run(snapshot_silent_mount);
+}
 
 }  // namespace vnetfs::node

@@ -2,7 +2,7 @@
 #include <array>
 
 #include "chunker/pack.h"
-#include "node/transfer/file_reader.h"
+#include "node/client/transfer/file_reader.h"
 #include "tests/sim/dice.h"
 #include "tests/unit/node/file_rig.h"
 
@@ -293,7 +293,7 @@ TEST_CASE("a completed copy is not repeated, even if its source is gone") {
   auto copy = [&] { return rig.run([&](Env&) { return rig.service.copy(rig.root, "/f", "/g", change); }); };
   REQUIRE(copy().ok());
   REQUIRE(rig.unlink("/f").ok());
-  change.again = true;
+  change.is_retry = true;
   EXPECT(copy().ok());
   (*change.operation)[0] = 2;
   EXPECT(copy().is(Code::not_found));

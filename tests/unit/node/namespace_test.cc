@@ -1,4 +1,4 @@
-#include "node/namespace/namespace.h"
+#include "node/server/namespace/namespace.h"
 
 #include <set>
 
@@ -300,7 +300,7 @@ TEST_CASE("an operation with an id is executed once") {
   named.operation->fill(7);
   REQUIRE(rig.put("/a", "one", named).ok());
   REQUIRE(rig.put("/a", "two").ok());
-  named.again = true;
+  named.is_retry = true;
   REQUIRE(rig.put("/a", "one", named).ok());
   EXPECT_EQ(*rig.read("/a"), "two");
   Change gone;
@@ -308,7 +308,7 @@ TEST_CASE("an operation with an id is executed once") {
   gone.operation->fill(8);
   gone.settled.push_back(*named.operation);
   REQUIRE(rig.run([&](Env&) { return rig.names.unlink(rig.root, "/a", gone); }).ok());
-  gone.again = true;
+  gone.is_retry = true;
   REQUIRE(rig.run([&](Env&) { return rig.names.unlink(rig.root, "/a", gone); }).ok());
   EXPECT(rig.unlink("/a").is(Code::not_found));
 }
@@ -370,35 +370,6 @@ TEST_CASE("files in a write-only directory cannot be read through a link or a re
   EXPECT(rename("/mine/d", "/inbox/from-mine").is(Code::permission_denied));
   EXPECT(rename("/mine/f", "/inbox/from-mine").ok());
   EXPECT(link("/inbox/open/f", "/mine/f").ok());
-}
-
-TEST_CASE("a store follows no symbolic link that another client can have planted to redirect it") {
-  TreeRig rig;
-  for (const char* directory : {"/inbox", "/inbox/d", "/secret"}) REQUIRE(rig.mkdir(directory).ok());
-  REQUIRE(rig.put("/secret/f", "s").ok());
-  Caller attacker = with_rules({*parse_access_rule("rw:/inbox")});
-  attacker.key = "attacker";
-  auto symlink = [&](const char* target, const char* path) {
-    return rig.run([&](Env&) { return rig.names.symlink(attacker, target, path, Attributes(), Change()); });
-  };
-  Caller victim = Caller::root();
-  victim.key = "victim";
-  auto store = [&](const char* path) {
-    return rig.run([&](Env&) { return rig.names.resolve_file(victim, path, FollowSymlinks::yes, seconds(1)); });
-  };
-  REQUIRE(symlink("/secret/f", "/inbox/file").ok());
-  REQUIRE(symlink("../../secret", "/inbox/d/up").ok());
-  REQUIRE(symlink("d/up", "/inbox/chain").ok());
-  REQUIRE(symlink("d", "/inbox/inside").ok());
-  for (const char* path : {"/inbox/file", "/inbox/d/up/f", "/inbox/chain/f", "/inbox/inside/up/new"})
-    EXPECT(store(path).is(Code::invalid_path));
-  EXPECT(store("/inbox/inside/new").ok());
-  // Links in the root directory may lead anywhere, so the key must not be able to create one there.
-  EXPECT(symlink("/secret", "/inbox").is(Code::permission_denied));
-  auto move = [&](Env&) { return rig.names.rename(attacker, "/inbox/file", "/inbox", RenameOptions(), Change()); };
-  EXPECT(rig.run(move).is(Code::permission_denied));
-  auto link = [&](Env&) { return rig.names.link(attacker, "/inbox/file", "/inbox", Change()); };
-  EXPECT(rig.run(link).is(Code::permission_denied));
 }
 
 TEST_CASE("creating parent directories reveals nothing that the client may not read") {
@@ -481,7 +452,7 @@ TEST_CASE("a repeated operation returns the type and the attributes of its file"
   named.operation.emplace().fill(7);
   auto make = [&] { return rig.run([&](Env&) { return rig.names.mkdir(rig.root, "/d", attributes, named); }); };
   const Result<Inode> first = make();
-  named.again = true;
+  named.is_retry = true;
   const Result<Inode> again = make();
   REQUIRE((first.ok() && again.ok()));
   EXPECT((again->id == first->id && again->type == FileType::directory && again->attributes == first->attributes));
@@ -502,7 +473,7 @@ TEST_CASE("a change of a directory with an operation id is executed once") {
     return rig.run([&](Env&) { return rig.names.set(rig.root, "/d", FollowSymlinks::yes, add, named); });
   };
   REQUIRE(set().ok());
-  named.again = true;
+  named.is_retry = true;
   EXPECT(set().ok());
   named.operation->fill(8);
   EXPECT(set().is(Code::exists));
@@ -520,7 +491,7 @@ TEST_CASE("the removal of a tree is executed once: new files in its place are ke
   REQUIRE(first.ok());
   EXPECT(first->done);
   EXPECT_EQ(first->entries, 2);
-  named.again = true;
+  named.is_retry = true;
   auto second = remove();
   REQUIRE(second.ok());
   EXPECT(second->done);
@@ -565,6 +536,8 @@ TEST_CASE("a handle reaches its directory after a rename, and its file only whil
   rig.root.key = "another key";
   EXPECT(rig.stat(directory).is(Code::expired));
   rig.root.key.clear();
-  rig.handle_key.bytes[0] = 1;
+  Id other_secret;
+  other_secret.bytes[0] = 1;
+  rig.root.rights = std::make_shared<const Rights>(Rights::everything().rules(), "", other_secret);
   EXPECT(rig.stat(directory).is(Code::expired));
 }

@@ -1,0 +1,102 @@
+"""Plants bugs in a copy of the simulator, and runs scenarios."""
+
+import os
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+import time
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+ROOT = os.path.dirname(os.path.dirname(HERE))
+# By folder. Cheap seeds first: the number of seeds of each scenario per round.
+SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old-disks", 4)],
+             "removal": [("evictions", 20), ("administrators", 4)], "access": [("chunk-access", 1)],
+             "recovery": [("recovery", 10)], "names": [("names", 20)], "edits": [("shared-files", 4)],
+             "leases": [("write-leases", 10)], "mounts": [("mount-histories", 10)],
+             "directories": [("directory-leases", 10)]}
+ROUNDS = int(os.environ.get("VORTEX_MUTANT_ROUNDS", "50"))
+# {name: folder}
+PATCHES = {file[:-6]: folder for folder in SCENARIOS for file in sorted(os.listdir(os.path.join(HERE, folder)))}
+
+
+def commands_of(build):
+    """How BUILD compiles each source or file of several sources, and how it links the simulator."""
+    lines = subprocess.run(["ninja", "-C", build, "-t", "commands", "vortex-sim"], capture_output=True, text=True, check=True).stdout
+    compiles, link = {}, None
+    for line in lines.splitlines():
+        source = re.search(r" -c (\S+)", line)
+        if source:
+            compiles[os.path.join(build, source.group(1))] = line
+        elif re.search(r" -o bin/vortex-sim\b", line):
+            link = line
+    return compiles, link
+
+
+def words(command):
+    """The compiler's own arguments, without the launcher and other commands."""
+    found = shlex.split(command.split("&&")[1] if command.startswith(": &&") else command)
+    compiler = next(i for i, word in enumerate(found) if re.search(r"(g\+\+|c\+\+|clang\S*)$", word))
+    return found[compiler:]
+
+
+def unit_with(path, compiles):
+    """What is compiled that has this source in it, and its text."""
+    line = f'#include "{os.path.join(ROOT, path)}"'
+    for unit in compiles:
+        with open(unit, encoding="utf-8") as file:
+            text = file.read()
+        if unit == os.path.join(ROOT, path) or line in text:
+            return unit, text
+    sys.exit(f"{path} is not part of the simulator")
+
+
+def build_mutant(build, patch, scratch):
+    with open(patch, encoding="utf-8") as text:
+        path = re.search(r"^\+\+\+ b/(.*)$", text.read(), re.M).group(1)
+    compiles, link = commands_of(build)
+    unit, text = unit_with(path, compiles)
+    mutant = os.path.join(scratch, os.path.basename(path))
+    subprocess.run(["cp", os.path.join(ROOT, path), mutant], check=True)
+    subprocess.run(["patch", "-s", mutant, patch], check=True)
+    source = mutant
+    if unit != os.path.join(ROOT, path):
+        source = os.path.join(scratch, "unit.cxx")
+        with open(source, "w", encoding="utf-8") as file:
+            file.write(text.replace(os.path.join(ROOT, path), mutant))
+    target, program = source + ".o", os.path.join(scratch, "vortex-sim")
+    compile_words = words(compiles[unit])
+    for flag, value in (("-o", target), ("-c", source), ("-MF", target + ".d"), ("-MT", target)):
+        if flag in compile_words:
+            compile_words[compile_words.index(flag) + 1] = value
+    subprocess.run(compile_words, cwd=build, check=True)
+    link_words = words(link)
+    out = link_words.index("-o")
+    link_words[out + 1] = program
+    # Before the libraries, so that the archive's own member is not used.
+    link_words.insert(out + 2, target)
+    subprocess.run(link_words, cwd=build, check=True)
+    return program
+
+
+def hunt(program, scenarios):
+    began = time.monotonic()
+    for number in range(ROUNDS):
+        for scenario, step in scenarios:
+            first = 1 + number * step
+            ended = subprocess.run([program, "--scenario", scenario, "--seeds", f"{first}..{first + step - 1}"],
+                                   capture_output=True, text=True, check=False)
+            if ended.returncode == 0:
+                continue
+            seen = re.findall(r"seed (\d+): (.*)", ended.stdout + ended.stderr)
+            seed, text = min((int(number), text[:140]) for number, text in seen) if seen else ("?", "failed")
+            return seed, scenario, time.monotonic() - began, text
+    return None
+
+
+def plant_each(build, names):
+    for name in names:
+        folder = PATCHES[name]
+        with tempfile.TemporaryDirectory() as scratch:
+            yield name, hunt(build_mutant(build, os.path.join(HERE, folder, name + ".patch"), scratch), SCENARIOS[folder])

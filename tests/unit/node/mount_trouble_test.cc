@@ -1,0 +1,193 @@
+// What programs have written to a mount is stored, or they are told: when files are removed and restored, and when the
+// cluster is in trouble.
+#include "net/messages/members.h"
+#include "node/client/remote/remote_trash.h"
+#include "tests/scenarios/access_keys.h"
+#include "tests/unit/node/mount_rig.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kTroubleTimeout = seconds(30);
+
+Task<Status> enable_trash(Env& env, FakeKernel& kernel) {
+  RemoteTrash trash(env, kernel.client.files, kernel.client.names, kTroubleTimeout);
+  RetentionPolicy policy;
+  policy.trash_s = 3600;
+  CO_RETURN_IF_ERROR(co_await trash.set_policy("/", policy, true, false));
+  co_return Status();
+}
+
+Task<Status> restore_from_trash(Env& env, FakeKernel& kernel, std::string path) {
+  RemoteTrash trash(env, kernel.client.files, kernel.client.names, kTroubleTimeout);
+  const TrashFilter all;
+  CO_RETURN_IF_ERROR(co_await trash.restore(std::move(path), all, ""));
+  co_return Status();
+}
+
+Task<Result<MountedInode*>> make_mounted_directory(Mount& mount, std::string name) {
+  NewInode made;
+  made.type = FileType::directory;
+  CO_ASSIGN_OR_RETURN(const Mount::Entry entry, co_await mount.make(mount.root(), std::move(name), made));
+  co_return entry.inode;
+}
+
+Task<Status> write_restored(Env& env, FakeKernel& one, FakeKernel& two) {
+  CO_RETURN_IF_ERROR(co_await enable_trash(env, two));
+  for (const std::string name : {"open", "closed"}) {
+    CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await one.create(name));
+    CO_RETURN_IF_ERROR(co_await one.write(*file, 0, "named "));
+    CO_RETURN_IF_ERROR(co_await one.mount.remove(one.mount.root(), name, net::RemoveWhat::file));
+    CO_RETURN_IF_ERROR(co_await one.write(*file, 6, "removed "));
+    if (name == "open") CO_RETURN_IF_ERROR(co_await restore_from_trash(env, two, "/open"));
+    CO_RETURN_IF_ERROR(co_await one.write(*file, 14, "synced"));
+    CO_RETURN_IF_ERROR(co_await one.store(*file));
+    file.reset();
+    if (name == "closed") CO_RETURN_IF_ERROR(co_await restore_from_trash(env, two, "/closed"));
+    CO_ASSIGN_OR_RETURN(const std::string text, co_await two.read_all(name));
+    EXPECT_EQ(text, "named removed synced");
+  }
+  co_return Status();
+}
+
+// A mount of /home, with a key for nothing else.
+Task<Result<std::unique_ptr<FakeKernel>>> mount_home(Env& env, MountedCluster cluster, FakeKernel& root) {
+  CO_RETURN_IF_ERROR(co_await root.start());
+  CO_RETURN_IF_ERROR(co_await make_mounted_directory(root.mount, "home"));
+  CO_ASSIGN_OR_RETURN(cluster.key, co_await sim::make_key(root.client, "rw:/home"));
+  MountOptions options;
+  options.path = "/home";
+  auto home = std::make_unique<FakeKernel>(env, cluster, options);
+  CO_RETURN_IF_ERROR(co_await home->start());
+  co_return home;
+}
+
+Task<Status> outlive_directory(Env& env, MountedCluster cluster) {
+  FakeKernel root(env, cluster);
+  CO_ASSIGN_OR_RETURN(const std::unique_ptr<FakeKernel> home, co_await mount_home(env, cluster, root));
+  Mount& mount = home->mount;
+  CO_ASSIGN_OR_RETURN(MountedInode * directory, co_await make_mounted_directory(mount, "temporary"));
+  CO_ASSIGN_OR_RETURN(Mount::Created file, co_await mount.create(*directory, "file", NewInode(), true));
+  CO_RETURN_IF_ERROR(co_await mount.remove(*directory, "file", net::RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await mount.remove(mount.root(), "temporary", net::RemoveWhat::directory));
+  for (const std::size_t size : {10u, 200'000u, 20u}) {
+    const std::string written(size, char('a' + size % 26));
+    CO_RETURN_IF_ERROR(co_await home->write(*file.descriptor, 0, written));
+    CO_RETURN_IF_ERROR(co_await home->store(*file.descriptor));
+    CO_ASSIGN_OR_RETURN(const std::string text, co_await home->read(*file.descriptor, 0, size));
+    EXPECT(text == written);
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
+  }
+  file.descriptor.reset();
+  CO_RETURN_IF_ERROR(co_await home->stop());
+  co_return co_await root.stop();
+}
+
+// The file is renamed elsewhere before it is kept, and the name that is removed here belongs to another one.
+Task<Status> report_loss(Env&, FakeKernel& one, FakeKernel& two) {
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await one.create("log"));
+  CO_RETURN_IF_ERROR(co_await one.write(*file, 0, "text"));
+  CO_RETURN_IF_ERROR(co_await two.client.names.rename("/log", "/log.1", true, kTroubleTimeout));
+  CO_RETURN_IF_ERROR(co_await two.create("log"));
+  CO_RETURN_IF_ERROR(co_await one.mount.remove(one.mount.root(), "log", net::RemoveWhat::file));
+  // Child processes close their copies of the descriptor.
+  for (int copy = 0; copy < 3; ++copy) {
+    const Status closed = co_await one.mount.files().flush(*file);
+    EXPECT(closed.is(Code::stale));
+  }
+  const Status synced = co_await one.store(*file);
+  EXPECT(synced.is(Code::stale));
+  co_return co_await one.mount.files().flush(*file);
+}
+
+// The node to which the first mount sends its append is suspended, and the second mount appends meanwhile.
+Task<Status> append_past_silent_node(Env& env, MountedCluster cluster) {
+  FakeKernel one(env, cluster), two(env, cluster);
+  CO_RETURN_IF_ERROR(co_await one.start());
+  CO_RETURN_IF_ERROR(co_await two.start());
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor here, co_await two.create("log"));
+  CO_ASSIGN_OR_RETURN(here, co_await one.open("log"));
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor there, co_await two.open("log"));
+  CO_RETURN_IF_ERROR(co_await one.write(*here, 0, "one\n", true));
+  CO_RETURN_IF_ERROR(co_await two.write(*there, 0, "two\n", true));
+  CO_RETURN_IF_ERROR(co_await two.store(*there));
+  const net::Target gateway = one.client.session.next();
+  one.client.session.ended(gateway);
+  const auto number = static_cast<std::size_t>(gateway.address.host.back() - '0');
+  cluster.world->machine(number).pause();
+  const Status stored = co_await one.store(*here);
+  EXPECT(stored.ok());
+  cluster.world->machine(number).resume();
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
+  CO_ASSIGN_OR_RETURN(const std::string text, co_await two.read_all("log"));
+  EXPECT_EQ(text, "two\none\n");
+  here.reset();
+  there.reset();
+  CO_RETURN_IF_ERROR(co_await one.stop());
+  co_return co_await two.stop();
+}
+
+Task<Status> restore_mounted_directory(Env& env, MountedCluster cluster) {
+  FakeKernel root(env, cluster);
+  CO_ASSIGN_OR_RETURN(const std::unique_ptr<FakeKernel> home, co_await mount_home(env, cluster, root));
+  CO_RETURN_IF_ERROR(co_await enable_trash(env, root));
+  CO_RETURN_IF_ERROR(co_await home->create("file"));
+  for (const bool noticed : {true, false}) {
+    CO_RETURN_IF_ERROR(co_await root.client.names.remove("/home/file", net::RemoveWhat::file, kTroubleTimeout));
+    CO_RETURN_IF_ERROR(co_await root.client.names.remove("/home", net::RemoveWhat::directory, kTroubleTimeout));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
+    if (noticed) {
+      auto missing = co_await home->mount.status(home->mount.root());
+      EXPECT(missing.is(Code::not_found));
+    }
+    CO_RETURN_IF_ERROR(co_await restore_from_trash(env, root, "/home"));
+    // The kernel asks for the attributes of a directory before it looks up a name.
+    CO_RETURN_IF_ERROR(co_await home->mount.status(home->mount.root()));
+    CO_RETURN_IF_ERROR(co_await home->read_all("file"));
+  }
+  CO_RETURN_IF_ERROR(co_await home->stop());
+  co_return co_await root.stop();
+}
+
+// Each eviction replaces the secret.
+Task<Status> outlive_secrets(Env& env, MountedCluster cluster) {
+  FakeKernel root(env, cluster);
+  CO_ASSIGN_OR_RETURN(const std::unique_ptr<FakeKernel> home, co_await mount_home(env, cluster, root));
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await home->create("removed"));
+  CO_RETURN_IF_ERROR(co_await home->mount.remove(home->mount.root(), "removed", net::RemoveWhat::file));
+  const net::ReplaceSecretRequest replace;
+  for (int secret = 0; secret < 2; ++secret) {
+    CO_RETURN_IF_ERROR(co_await root.client.session.ask<net::ReplaceSecret>(replace, kTroubleTimeout));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, kTroubleTimeout));
+  }
+  CO_RETURN_IF_ERROR(co_await home->write(*file, 0, "text"));
+  CO_RETURN_IF_ERROR(co_await home->store(*file));
+  file.reset();
+  CO_RETURN_IF_ERROR(co_await home->stop());
+  co_return co_await root.stop();
+}
+
+}  // namespace
+
+TEST_CASE("a mounted file that is restored from the trash has what was written after its removal") {
+  MountRig().run(write_restored);
+}
+
+TEST_CASE("a mounted file can be written after it and its directory were removed") {
+  MountRig().run(outlive_directory);
+}
+
+TEST_CASE("each close() of a mounted file reports lost changes until fsync() has") { MountRig().run(report_loss); }
+
+TEST_CASE("a contended append succeeds while a node is suspended") { MountRig().run(append_past_silent_node); }
+
+TEST_CASE("a mount works again when its directory is restored from the trash") {
+  MountRig().run(restore_mounted_directory);
+}
+
+TEST_CASE("a removed file that is open stays usable when the cluster secret is replaced twice") {
+  MountRig().run(outlive_secrets);
+}
+
+}  // namespace vnetfs::node
