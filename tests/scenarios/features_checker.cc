@@ -55,7 +55,11 @@ Status Checker::check_quota_refusal(const std::string& what, std::uint64_t neede
 
 Task<Result<bool>> Checker::change(std::string what, Expected expected, Task<Status> request) {
   const Status result = co_await std::move(request);
+  // A refusal is not final if an earlier attempt was lost with its node: that might still be executed.
+  const bool required = answers_required_;
+  if ((expected.after.empty() || expected.may_refuse) && result.is(Code::outcome_unknown)) answers_required_ = false;
   CO_ASSIGN_OR_RETURN(const bool known, note(what, result));
+  answers_required_ = required;
   if (!known) {
     CO_RETURN_IF_ERROR(co_await wait_for_late_effects());
     expected.after.insert(expected.after.begin(), model_);
