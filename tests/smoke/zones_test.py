@@ -7,6 +7,7 @@ usage: zones_test.py PROGRAMS   (the folder with vortex and vortex-node)
 
 import json
 import os
+import re
 import subprocess
 import sys
 
@@ -72,7 +73,8 @@ def wrong_addresses(cluster, programs):
     with subprocess.Popen([*node, f"127.0.1.1:{port}", "--advertise", f"127.0.0.1:{port}"],
                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as unreachable:
         try:
-            until("doctor does not name the node", lambda: f"127.0.0.1:{port} is alive, but" in findings(cluster))
+            until("doctor does not name the node and the cause",
+                  lambda: re.search(f"127.0.0.1:{port} is not responding.*does not listen at this address", findings(cluster)))
             expect(cluster.json("status")["nodes_total"] == NODES + 1, "the node has joined")
         finally:
             unreachable.kill()

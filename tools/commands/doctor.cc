@@ -107,7 +107,8 @@ class Doctor {
       if (!report_of(member.id))
         find(Severity::warning,
              name_of(member) + " is not responding; if it has stopped, that will be confirmed within seconds",
-             "if it stays alive, it is overloaded or the network is unreliable: check its log on " +
+             "if it stays alive, it is overloaded, or does not listen at this address (see --listen and --advertise): "
+             "check its log on " +
                  member.address.host);
       return;
     }
