@@ -156,10 +156,12 @@ def copied_ranges(cluster, here, there):
 
 
 def statistics(cluster, here):
-    with opened(here + "/removed", os.O_CREAT | os.O_WRONLY) as file:
-        os.unlink(here + "/removed")
-        os.write(file, bytes(5000))  # stays in the buffer
-        mount = reported(cluster, here, "bytes_buffered", lambda count: count == 5000)
+    with opened(here + "/buffered", os.O_CREAT | os.O_WRONLY) as file:
+        def refilled(count):
+            os.pwrite(file, bytes(5000), 0)  # the buffer is stored now and then
+            return count == 5000
+
+        mount = reported(cluster, here, "bytes_buffered", refilled)
     expect(mount["bytes_written"] > 9 * MIB and mount["bytes_read"] > MIB // 2 and mount["operations"] > 50, f"totals: {mount}")
     expect(mount["errors"] == 6 and mount["losses"] == 1, f"the refused allocations: {mount}")
     until("top does not show the mount",

@@ -101,9 +101,10 @@ def schedule(cluster):
     before = described(cluster, "/album")
     cluster.run("policy", "set", "/album", "snapshots=365d:300")
     refused(cluster, 2, "policy", "set", "/scratch", "snapshots=364d:300")
-    cluster.run("mkdir", "/second-album")
-    cluster.run("policy", "set", "/second-album", "snapshots=365d:300")
-    cluster.run("policy", "set", "/second-album", "snapshots=none")
+    cluster.run("policy", "set", "/scratch", "snapshots=365d:300")
+    until("no snapshot is shared", lambda: cluster.json("snapshot", "list", "/scratch")["snapshots"])
+    cluster.run("policy", "set", "/scratch", "snapshots=none")
+    cluster.run("snapshot", "delete", "/scratch", os.path.basename(cluster.json("snapshot", "list", "/scratch")["snapshots"][0]["path"]))
     until("no snapshot is taken", lambda: cluster.json("snapshot", "list", "/album")["snapshots"])
     cluster.run("policy", "set", "/album", "snapshots=none")
     snapshot = cluster.json("snapshot", "list", "/album")["snapshots"][0]["path"]
