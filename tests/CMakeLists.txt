@@ -163,6 +163,8 @@ if(NOT VORTEX_SANITIZE)
   vortex_test(cluster netns ${python} ${here}/netns/test_netns.py ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
   # It requires that no node is late, so nothing else may use the processors.
   set_tests_properties(netns PROPERTIES RUN_SERIAL TRUE)
+  # The longest tests start first.
+  set_tests_properties(smoke_kill_points_test smoke_mount_test unit_dht unit_node PROPERTIES COST 200)
 endif()
 
 # The public API under many threads, against real nodes. For the thread sanitizer only the code with several threads is built: the API and

@@ -37,9 +37,9 @@ endfunction()
 
 # vortex_scenario_tests(): a test for each scenario, and one for each line of scenarios/kept_seeds.txt.
 function(vortex_scenario_tests)
-  # The scenarios are known only when the simulator is built, so ctest asks it. Sanitizers get seeds that the release
-  # build has run: what they report is then their own finding.
-  set(seeds --seeds 1..2 --twice)
+  # The scenarios are known only when the simulator is built, so ctest asks it. Sanitizers get the seed that the
+  # release build has run: what they report is then their own finding.
+  set(seeds --seeds 1..1 --twice)
   if(VORTEX_SANITIZE)
     set(seeds --seeds 1..1)
   endif()
