@@ -29,7 +29,7 @@ def must(true, what):
 
 
 def all_points():
-    header = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "node", "protocol/kill_points.h")
+    header = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "node", "model/protocol/kill_points.h")
     with open(header) as file:
         return re.findall(r'std::string_view k\w+ = "([^"]+)"', file.read())
 
