@@ -3,6 +3,7 @@
 #include "net/messages/directory_leases.h"
 #include "node/client/remote/remote_quotas.h"
 #include "node/model/protocol/wire.h"
+#include "node/server/quotas/ancestry.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/sim/fabric.h"
 #include "tests/unit/node/mount_rig.h"
@@ -325,18 +326,27 @@ Task<Status> wait_for_room(Env& env, BufferingKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await one.make(*limited, "filler", FileType::regular));
   CO_RETURN_IF_ERROR(co_await set_quota(two.client.files, "/limited", 1000, std::nullopt, kPatience));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(40)));
-  CO_ASSIGN_OR_RETURN(MountedInode * moved, co_await one.make(mount.root(), "moved", FileType::directory));
+  // Moving the leased directory itself would recall its lease, and count what was buffered.
+  CO_ASSIGN_OR_RETURN(MountedInode * outer, co_await one.make(mount.root(), "outer", FileType::directory));
+  CO_ASSIGN_OR_RETURN(MountedInode * moved, co_await one.make(*outer, "moved", FileType::directory));
   CO_RETURN_IF_ERROR(co_await one.put(*moved, "old", std::string(800, 'o')));
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(100)));
+  CO_RETURN_IF_ERROR(co_await mount.sync(*moved));
   CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*moved, "new", std::string(800, 'n')));
-  CO_RETURN_IF_ERROR(co_await two.client.names.rename("/moved", "/limited/moved", true, kPatience));
+  CO_RETURN_IF_ERROR(co_await two.client.names.rename("/outer", "/limited/outer", true, kPatience));
+  // The lease stays in use, and the file buffered, until the members have forgotten the former parents.
+  const Instant forgotten = env.now() + Ancestry::kParentValid * 3 / 2;
+  for (int number = 0; env.now() < forgotten; ++number) {
+    auto made = co_await one.make(*moved, std::to_string(number), FileType::regular);
+    if (!made.ok() && !is_quota_exceeded(made.error())) co_return made.error();
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(200)));
+  }
   CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * kPatience));
   EXPECT(file->buffered != nullptr);
   const Status refused = co_await mount.sync(*moved);
   EXPECT((!refused.ok() && is_quota_exceeded(refused.error())));
   CO_RETURN_IF_ERROR(co_await mount.remove(*moved, "old", net::RemoveWhat::file));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, kPatience));
-  const std::string text = co_await content_at(two, "/limited/moved/new");
+  const std::string text = co_await content_at(two, "/limited/outer/moved/new");
   EXPECT(text == std::string(800, 'n'));
   co_return Status();
 }
