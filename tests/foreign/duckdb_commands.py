@@ -21,8 +21,9 @@ class DuckdbCommands(Commands):
 
     def check_tables(self, cluster):
         rows = f"(SELECT i, i % 3 AS part, md5(i::text) AS text FROM range({ROWS}) numbers(i))"
+        # DuckDB cuts letters that are not ASCII off the end of a directory that it writes to.
         for path, options, pattern in ((AWKWARD + ".parquet", "FORMAT parquet", ""), (AWKWARD + ".csv", "FORMAT csv", ""),
-                                       (AWKWARD, "FORMAT parquet, PARTITION_BY (part)", "/*/*.parquet")):
+                                       (AWKWARD + "-parts", "FORMAT parquet, PARTITION_BY (part)", "/*/*.parquet")):
             self.query(f"COPY {rows} TO '{self.top}/{path}' ({options})")
             found = self.query(f"SELECT count(*), sum(i) FROM '{self.top}/{path}{pattern}' WHERE text = md5(i::text)")
             expect(found == f"{ROWS},{sum(range(ROWS))}", f"the rows of {path}: {found}")

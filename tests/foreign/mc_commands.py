@@ -68,7 +68,8 @@ class McCommands(TreeCommands):
         self.expect_object("moved", SMALL)
         self.ask("POST", AWKWARD, {"uploads": ""})
         self.expect_output(AWKWARD, "ls", "--incomplete", self.top)
-        self.run("rm", "--incomplete", self.object)
+        # For a single key, mc requires that the object exists, with any server.
+        self.run("rm", "--incomplete", "--recursive", "--force", self.top)
         expect(self.text("ls", "--incomplete", self.top) == "", "the upload is aborted")
 
     def check_buckets(self, _):
@@ -85,7 +86,7 @@ class McCommands(TreeCommands):
         self.run("cors", "set", self.top, self.local("cors", rules))
         self.expect_output("PUT", "cors", "get", self.top)
         self.run("cors", "remove", self.top)
-        self.expect_failure("Not implemented", "watch", self.top)
+        self.expect_failure("is not supported", "watch", self.top)
 
     def check_public_buckets(self, _):
         self.ask("PUT", "object", body=SMALL)

@@ -1,6 +1,5 @@
 """s5cmd, rclone, s3cmd and restic."""
 
-import json
 import os
 
 from commands import AWKWARD, DECOYS, LARGE, SMALL, TreeCommands, download
@@ -52,7 +51,7 @@ class S5cmdCommands(TreeCommands):
         self.expect_output("Enabled", "bucket-version", top)
         for content in (b"1", b"2"):
             self.run("pipe", f"{top}/{AWKWARD}", input=content)
-        listed = [json.loads(line)["version_id"] for line in self.text("--json", "ls", "--all-versions", top + "/*").splitlines()]
+        listed = [line.split()[-1] for line in self.text("ls", "--all-versions", top + "/*").splitlines()]
         expect(sorted(self.run("cat", "--version-id", one, f"{top}/{AWKWARD}") for one in listed) == [b"1", b"2"], "both versions")
         self.run("rm", "--all-versions", top + "/*")
         self.run("rb", top)
