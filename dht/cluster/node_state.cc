@@ -9,8 +9,8 @@ namespace vnetfs::dht {
 
 namespace {
 constexpr std::size_t kContactsBytesMax = 4 * kMiB;
-// Format 1 of `identity` differs only in that it has no padding.
-constexpr FileFrame kIdentity = {"identity", 0x44495856, 2, FileFrame::Layout::to_end, kStateCopyBytes};  // "VXID"
+// The format of `identity` stands for the whole data directory: it is raised when stored records change.
+constexpr FileFrame kIdentity = {"identity", 0x44495856, 3, FileFrame::Layout::to_end, kStateCopyBytes};  // "VXID"
 constexpr FileFrame kContacts = {"members", 0x424d5856, 1, FileFrame::Layout::to_end, 0};                 // "VXMB"
 
 struct StateFields {
@@ -26,6 +26,10 @@ struct StateFields {
 template <class Body>
 Result<Body> decode_framed(const FileFrame& frame, ByteView file) {
   ASSIGN_OR_RETURN(ByteView bytes, remove_frame(frame, file));
+  if (load_le<std::uint16_t>(file.data() + sizeof frame.magic) < frame.format)
+    return Error(Code::unsupported_version,
+                 "the data directory was written by an older version; save the files with 'vortex backup create' of "
+                 "that version, and use 'vortex restore' in a new cluster");
   Decoder decoder(bytes);
   Body body{};
   decoder.get(body);

@@ -275,6 +275,13 @@ TEST_CASE("a node's state is restored from its file, and a corrupted file is ref
     REQUIRE(!decode_state(hurt).ok());
   }
   for (std::size_t size = 0; size < file.size(); ++size) REQUIRE(!decode_state(ByteView(file).first(size)).ok());
+
+  const std::size_t covered = file.size() - sizeof(std::uint64_t);
+  --file[4];
+  store_le(file.data() + covered, xxh3(ByteView(file).first(covered)));
+  auto older = decode_state(file);
+  REQUIRE(older.is(Code::unsupported_version));
+  EXPECT(older.error().to_string().find("vortex restore") != std::string::npos);
 }
 
 TEST_CASE("the list of members has the bytes of format 1") {
