@@ -70,6 +70,16 @@ Status copy_description(std::vector<Xattr>& present, const std::vector<Xattr>& s
   return check_xattrs(present);
 }
 
+// For a file whose content, which had the ETag `before`, has just been replaced.
+Status update_xattrs(Inode& file, const chunker::Etag& before, bool copied, const std::vector<Xattr>& given) {
+  if (file.etag != before) forget_description(file.attributes.xattrs);
+  if (copied) RETURN_IF_ERROR(copy_description(file.attributes.xattrs, given));
+  if (!given.empty() && !copied) RETURN_IF_ERROR(replace_xattrs(file.attributes.xattrs, given));
+  remove_other_name(file.attributes);
+  attach_description(file);
+  return Status();
+}
+
 void write_content(NamespacePlan& plan, const Id& partition_key, const Inode& inode, const NewContent& content) {
   if (!inode.has_content_record()) return;
   plan.write_content(partition_key, inode, content.manifest ? content.patches : content.small);
@@ -197,12 +207,7 @@ Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryStat
     inode.attributes.changed = now;
     inode.attributes.modified = attributes.modified != 0 ? attributes.modified : now;
     if (content.attributes) set_mode_owner_and_times(inode.attributes, *content.attributes);
-    if (inode.etag != loaded->inode.etag) forget_description(inode.attributes.xattrs);
-    if (content.copied) CO_RETURN_IF_ERROR(copy_description(inode.attributes.xattrs, attributes.xattrs));
-    if (!attributes.xattrs.empty() && !content.copied)
-      CO_RETURN_IF_ERROR(replace_xattrs(inode.attributes.xattrs, attributes.xattrs));
-    remove_other_name(inode.attributes);
-    attach_description(inode);
+    CO_RETURN_IF_ERROR(update_xattrs(inode, loaded->inode.etag, content.copied.has_value(), attributes.xattrs));
   }
   NamespacePlan plan;
   // Changes that free space are possible on a full disk.
