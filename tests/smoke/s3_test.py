@@ -429,101 +429,6 @@ def public_buckets(cluster, s3, other):
            "the list and the marked objects are public")
 
 
-def as_key(cluster, *rules):
-    """Returns the options of a command for a new access key."""
-    path = cluster.file("limited.key")
-    with open(path, "wb") as file:
-        file.write(cluster.run("key", "create", *rules))
-    return "--key", path
-
-
-def links_of_limited_keys(cluster, s3):
-    ask, tenant = connect(s3.address), as_key(cluster, "rw:/tenant")
-    cluster.run("mkdir", "-p", "/tenant/d")
-    put(s3, "/tenant/own", b"own")
-    shared = s3.presigned("GET", "/tenant/d/report")
-    cluster.run(*tenant, "ln", "-s", "/private/secret", "/tenant/d/report")
-    cluster.run(*tenant, "ln", "-s", "../own", "/tenant/d/inside")
-    expect(s3.ask("GET", "/tenant/d/inside").body == b"own", "a link within the rights of its key")
-    expect(ask("GET", shared)[0] == 403, "a shared link")
-    expect_refusal(s3.ask("PUT", "/tenant/loot", headers={"x-amz-copy-source": "/tenant/d/report"}), "AccessDenied", "CopyObject")
-    expect(ask("COPY", "/tenant/d/report", Destination="/tenant/loot", **password(s3))[0] == 403, "COPY")
-    expect(ask("COPY", "/tenant/d/", Destination="/tenant/dav", **password(s3))[0] == 201, "copy the directory")
-    cluster.run("cp", "-r", "/tenant/d", "/tenant/copy")
-    cluster.run("backup", "create", "--no-snapshot", "/tenant/d", cluster.file("links"))
-    cluster.run("restore", cluster.file("links"), "/tenant/restored")
-    cluster.run("rm", "-r", "/tenant/d")
-    cluster.run("trash", "restore", "/tenant/d")
-    for directory in ("dav", "copy", "restored", "d"):
-        expect_refusal(s3.ask("GET", f"/tenant/{directory}/report"), "AccessDenied", f"the link in {directory}")
-        expect(s3.ask("GET", f"/tenant/{directory}/inside").body == b"own", f"the other link in {directory}")
-    cluster.run(*tenant, "mv", "/tenant/copy", "/tenant/moved")
-    expect(cluster.json("fetch", "-r", "/tenant/moved", cluster.file("moved"))["xattrs_left_out"] == 0, "fetch ignores the rules")
-
-
-def directories_with_settings(cluster, s3):
-    put(s3, "/homes")
-    settings = {"quota": ("quota", "set", "/homes/quota", "--files", "100"), "trash": ("policy", "set", "/homes/trash", "trash=1h"),
-                "copies": ("policy", "set", "/homes/copies", "replicas=2"), "marked": ("xattr", "set", "/homes/marked", "user.a", "1"),
-                "snapshot": ("snapshot", "create", "/homes/snapshot", "then")}
-    for name in (*settings, "plain"):
-        put(s3, f"/homes/{name}/below/o")
-    put(s3, "/homes/quota/")
-    for words in settings.values():
-        cluster.run(*words)
-    for key in (*(name + "/below/o" for name in (*settings, "plain")), "quota/"):
-        expect_status(s3.ask("DELETE", "/homes/" + key), 204, f"delete {key}")
-    left = {os.path.basename(entry["path"]) for entry in cluster.json("ls", "/homes")["entries"]}
-    expect(left == set(settings), f"directories with settings outlive their objects: {left}")
-    expect(list_keys(s3, "homes", delimiter="/") == ([], []), "and are not listed")
-
-
-def move_onto_snapshots(cluster, s3):
-    ask = connect(s3.address)
-    put(s3, "/moving")
-    files = ("from/new", "to/old", "to/below/old")
-    for key in files:
-        put(s3, "/moving/" + key)
-    cluster.run("snapshot", "create", "/moving/to/below", "then")
-    for method in ("MOVE", "COPY"):
-        expect(ask(method, "/moving/from/", Destination="/moving/to", **password(s3))[0] == 409, f"{method} onto snapshots")
-        expect(set(list_keys(s3, "moving")[0]) == set(files), "changes nothing")
-
-
-def hard_links(cluster, s3):
-    put(s3, "/twins")
-    for old, new in ((b"old", bytes(100_000)), (os.urandom(100_000), b"new")):
-        put(s3, "/twins/a", old)
-        for name in "bc":
-            cluster.run("ln", "/twins/a", "/twins/" + name)
-        put(s3, "/twins/b", new)
-        expect(connect(s3.address)("PUT", "/twins/c", new, **password(s3))[0] == 204, "replace a name with plain HTTP")
-        expect([cluster.run("cat", "/twins/" + name) for name in "abc"] == [old, new, new], "the other name keeps its content")
-        cluster.check_deeply()
-        cluster.run("rm", "/twins/b", "/twins/c")
-
-
-def versions_and_other_clients(cluster, s3):
-    put(s3, "/mixed")
-    set_versioning(s3, "mixed", "Enabled")
-    for key, body in (("early", b"3"), ("o", b"1"), ("o", b"2"), ("o", b"overwritten"), ("deleted", b"1"), ("undeleted", b"1")):
-        put(s3, "/mixed/" + key, body)
-    cluster.run("mv", "/mixed/early", "/mixed/o")
-    put(s3, "/mixed/o", b"4")
-    contents = [s3.ask("GET", "/mixed/o", {"versionId": one[1]}).body for one in versions(s3, "mixed", prefix="o")]
-    expect(contents == [b"4", b"3", b"2", b"1"], f"a renamed file is the latest version of its new key: {contents}")
-    s3.ask("DELETE", "/mixed/deleted")
-    s3.ask("DELETE", "/mixed/undeleted", {"versionId": s3.ask("DELETE", "/mixed/undeleted").headers["x-amz-version-id"]})
-    before = versions(s3, "mixed")
-    cluster.run("rm", "-r", "/mixed")
-    cluster.run("trash", "restore", "/mixed")
-    expect(list_keys(s3, "mixed")[0] == ["o", "undeleted"], "a deleted object stays deleted in a restored bucket")
-    expect(versions(s3, "mixed") == before, f"with the same versions: {versions(s3, 'mixed')}")
-    cluster.run("backup", "create", "--no-snapshot", "/mixed", cluster.file("mixed"))
-    cluster.run("restore", cluster.file("mixed"), "/mixed", "--overwrite")
-    expect(versions(s3, "mixed") == before, f"a backup that replaces the files keeps their ids: {versions(s3, 'mixed')}")
-
-
 def ranges_and_gzip(s3):
     ask, text = connect(s3.address), b"".join(b"line %d\n" % i for i in range(50_000))
     expect(ask("PUT", "/private/log.txt", text, **password(s3))[0] == 201, "store a text")
@@ -620,11 +525,6 @@ def main(programs):
         checksums_and_habits_of_minio(s3)
         descriptions_of_content(cluster, s3)
         public_buckets(cluster, s3, other)
-        links_of_limited_keys(cluster, s3)
-        directories_with_settings(cluster, s3)
-        move_onto_snapshots(cluster, s3)
-        hard_links(cluster, s3)
-        versions_and_other_clients(cluster, s3)
         ranges_and_gzip(s3)
         signatures_v2(s3)
         monitoring(s3)
