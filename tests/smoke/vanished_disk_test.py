@@ -41,7 +41,9 @@ def run(cluster, disk, mounted):
     os.kill(process_of(disk, mounted)[0], signal.SIGKILL)
     until("the mount goes on without its process", lambda: is_gone(mounted))
     until("a node without a disk stays alive", lambda: "is dead" in str(cluster.json("status")["warnings"]))
-    must(os.strerror(errno.ENOTCONN) in cluster.end_of_log(f"node-{VICTIM}.log"), "the node does not log why it has ended")
+    # A call that was in progress fails with ECONNABORTED, later ones with ENOTCONN.
+    log = cluster.end_of_log(f"node-{VICTIM}.log")
+    must(any(os.strerror(code) in log for code in (errno.ECONNABORTED, errno.ENOTCONN)), "the node does not log why it has ended")
     cluster.run("cat", "/file")
 
 
