@@ -1,5 +1,5 @@
 // The S3 gateway keeps the parts of an upload in a directory ".vortex-uploads/ID" until it joins them, with the rights
-// of the client. So a key may read such a directory if it may write to it. Only those who were told the id can name it.
+// of the client. For keys that may only write, see private_uploads.h.
 #pragma once
 
 #include <string_view>
