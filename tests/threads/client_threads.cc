@@ -2,6 +2,7 @@
 // KEY_FILE HOST:PORT…
 #define DOCTEST_CONFIG_IMPLEMENT
 #include <atomic>
+#include <condition_variable>
 #include <mutex>
 #include <set>
 #include <thread>
@@ -52,19 +53,26 @@ class Failures {
   std::set<std::string> all_;
 };
 
-// Counts calls whose completion is pending.
+// Counts calls whose completion is pending. It may be destroyed as soon as wait() returns.
 class Answers {
  public:
-  void begin() { ++open_; }
+  void begin() {
+    std::lock_guard lock(mutex_);
+    ++open_;
+  }
   void end() {
-    if (--open_ == 0) open_.notify_all();
+    std::lock_guard lock(mutex_);
+    if (--open_ == 0) none_open_.notify_all();
   }
   void wait() {
-    for (int open = open_; open > 0; open = open_) open_.wait(open);
+    std::unique_lock lock(mutex_);
+    none_open_.wait(lock, [this] { return open_ == 0; });
   }
 
  private:
-  std::atomic<int> open_ = 0;
+  std::mutex mutex_;
+  std::condition_variable none_open_;
+  int open_ = 0;
 };
 
 template <class Body>
@@ -102,7 +110,7 @@ vortex::Result<vortex::Version> write_all(Client& client, const std::string& pat
 void use_everything(Client& client, unsigned number, Failures& wrong) {
   constexpr std::size_t kRounds = 12;
   const std::string home = "/shared/" + std::to_string(number);
-  Answers answers;
+  Answers answers, fetches;
   wrong.expect_ok(client.make_directory(home, true), "mkdir");
   for (std::size_t round = 0; round < kRounds; ++round) {
     const std::string path = home + "/" + std::to_string(round);
@@ -112,10 +120,10 @@ void use_everything(Client& client, unsigned number, Failures& wrong) {
     } else {
       wrong.expect_ok(write_all(client, path, content), "write a stream");
     }
-    answers.begin();
+    fetches.begin();
     client.fetch_async(path, {}, [&, content](vortex::Result<Bytes> fetched) {
       if (wrong.expect_ok(fetched, "fetch, asynchronous")) wrong.expect(*fetched == content, "fetched wrong bytes");
-      answers.end();
+      fetches.end();
     });
     answers.begin();
     client.store_async(path + ".later", content, {}, [&, path](vortex::Result<vortex::Version> stored) {
@@ -127,6 +135,7 @@ void use_everything(Client& client, unsigned number, Failures& wrong) {
     });
     auto streamed = read_all(client, path);
     if (wrong.expect_ok(streamed, "read a stream")) wrong.expect(*streamed == content, "a stream has wrong bytes");
+    fetches.wait();  // a fetch that is retried on another node would find the file renamed
     wrong.expect_ok(client.rename(path, path + ".moved"), "rename");
     wrong.expect_ok(client.list(home), "list");
   }
