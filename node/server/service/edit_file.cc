@@ -46,6 +46,13 @@ std::uint64_t place_ranges(std::vector<FileRange>& ranges, bool append, std::uin
   return size;
 }
 
+Status check_editable(const Precondition& only_if, const Inode& inode) {
+  const bool replaced = only_if.inode && *only_if.inode != inode.id;
+  if (replaced || inode.type == FileType::regular) return check(only_if, inode);
+  if (inode.type == FileType::directory) return Code::is_directory;
+  return Error(Code::invalid_argument, "not a regular file");
+}
+
 }  // namespace
 
 FileService::Edit::Edit(FileService& service, Caller caller, std::string path, EditOrder order, Change change)
@@ -203,10 +210,9 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
   now.only_if.lock_hold = only_if.lock_hold;
   if (file) {
     const Inode& inode = file->inode;
-    if (inode.type == FileType::directory) co_return Code::is_directory;
-    if (inode.type == FileType::symlink) co_return std::nullopt;  // created since the path was resolved
-    if (inode.type != FileType::regular) co_return Error(Code::invalid_argument, "not a regular file");
-    CO_RETURN_IF_ERROR(check(only_if, inode));
+    // A link was created since the path was resolved. A handle would lead to it again.
+    if (inode.type == FileType::symlink && !only_if.inode) co_return std::nullopt;
+    CO_RETURN_IF_ERROR(check_editable(only_if, inode));
     now.only_if.version = inode.version;
     now.only_if.etag = inode.etag;
     now.only_if.inode = inode.id;
