@@ -4,12 +4,16 @@
 
 #include "base/endian.h"
 #include "dht/groups/limits.h"
+#include "net/limits.h"
 #include "net/messages/raft.h"
 
 namespace vnetfs::dht::groups {
 
 namespace {
 constexpr std::size_t kMessageHead = 192;  // approximate size of a message without its entries
+// A frame that the peer refuses is sent again. Raft would notice the loss only after half a second, and a group that
+// needs this peer for its majority would commit nothing meanwhile.
+constexpr unsigned kBusyTries = 3;
 constexpr std::size_t kEntryOverhead = 32;
 }  // namespace
 
@@ -97,9 +101,13 @@ Task<Result<net::Reply<Method>>> RaftTransport::call(net::Target to, Queue& queu
   // Everything that the messages acknowledge is durable by now.
   request.start = starts_.id();
   request.position = starts_.position();
-  net::CallOptions options(timeout, pack(queue, bytes_max, request));
+  const net::CallOptions options(timeout, pack(queue, bytes_max, request));
   frames_.add();
-  co_return co_await peers_.call<Method>(std::move(to), std::move(request), std::move(options));
+  for (unsigned tries = 1;; ++tries) {
+    auto reply = co_await peers_.call<Method>(to, request, options);
+    if (!reply.is(Code::busy) || tries == kBusyTries) co_return reply;
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, milliseconds(net::kBusyRetryMs)));
+  }
 }
 
 Task<void> RaftTransport::carry(NodeId node, PeerQueues& box, Lane lane) {
