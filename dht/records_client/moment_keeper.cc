@@ -298,7 +298,8 @@ Task<Result<MomentId>> MomentKeeper::keep(std::vector<Condition> conditions, Dur
     if (!may_retry(kept.error().code())) co_return kept.error();
   }
   if (kept.ok()) co_return Code::timed_out;
-  co_return std::move(kept).error().with_context("cannot pause all changes for a moment");
+  // Also if the outcome of a command is unknown, it is certain that the moment will not be used.
+  co_return Error(Code::busy, "cannot pause all changes for a moment: " + kept.error().to_string());
 }
 
 Task<Result<bool>> MomentKeeper::give_up(MomentId moment) {
