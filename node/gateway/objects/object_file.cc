@@ -20,6 +20,10 @@ bool lacks_escaped(const KeyPaths& paths, const Error& error) {
 }
 
 Task<Result<bool>> remove_escaped(node::ClientParts& client, const KeyPaths& paths) {
+  // Usually there is no such file. A removal could not tell that for certain after an attempt without an answer.
+  const auto inode = co_await client.names.stat(paths.escaped, false, client.timeout);
+  if (!inode.ok() && is_absent(inode.error())) co_return false;
+  if (!inode.ok() && !inode.is(Code::permission_denied)) co_return inode.error();
   Status removed = co_await remove_file(client, paths.escaped, node::Precondition());
   if (!removed.ok() && lacks_escaped(paths, removed.error())) co_return false;
   CO_RETURN_IF_ERROR(std::move(removed));
