@@ -302,7 +302,8 @@ Task<Reply> list_objects(S3Request& at) {
   if (!found.ok()) co_return explain(found.error(), s3::kNoSuchBucket);
   if (found->keys.empty() && found->prefixes.empty()) {
     auto bucket = co_await at.client.names.stat(*path, true, at.client.timeout);
-    if (bucket.is(Code::not_found)) co_return refuse(s3::kNoSuchBucket);
+    const bool missing = bucket.ok() ? bucket->type != node::FileType::directory : bucket.is(Code::not_found);
+    if (missing) co_return refuse(s3::kNoSuchBucket);
   }
   co_return xml_reply(list_xml(at.bucket, *query, *found));
 }
