@@ -1,5 +1,5 @@
-// Extended attributes that describe the content of a file, and are valid for no other one: its ETag, checksum and parts
-// for S3, and the metadata of the client that stored it, such as an MD5 or the time of the original.
+// Extended attributes that describe the content of a file, and are valid for no other one: its ETag, checksum, parts
+// and encoding for S3, and the metadata of the client that stored it, such as an MD5 or the time of the original.
 //
 // The node removes them when the content changes. But programs copy attributes from one file to another, as editors do
 // when they save; so the first attribute names the inner ETag of the content that all of them describe.
@@ -19,7 +19,7 @@ inline constexpr std::string_view kAccompanyingContent = "*";
 
 inline bool describes_content(const Xattr& xattr) {
   return xattr.name == kEtagAttribute || xattr.name == kChecksumAttribute || xattr.name == kPartsAttribute ||
-         xattr.name.starts_with("user.s3.x-amz-meta-");
+         xattr.name == "user.s3.content-encoding" || xattr.name.starts_with("user.s3.x-amz-meta-");
 }
 
 inline void forget_description(std::vector<Xattr>& xattrs) {
