@@ -2,6 +2,7 @@
 
 #include "base/join_or_cancel.h"
 #include "base/semaphore.h"
+#include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/snapshot.h"
 
 namespace vnetfs::node {
@@ -219,7 +220,9 @@ Task<Result<Inode>> Namespace::mkdir_all(Caller caller, std::string path, Attrib
   std::optional<FoundDirectory> directory = FoundDirectory(kRootDirectory);
   for (std::size_t i = 0; i + 1 < parsed.names.size(); ++i) {
     upper.names.push_back(parsed.names[i]);
-    if (!caller.may(Permission::write, upper)) {
+    // A key for a single file may write to its upload, but not to the directory of all uploads (private_uploads.h).
+    const bool of_uploads = i + 2 == parsed.names.size() && parsed.names[i] == kUploadsDirectory;
+    if (!of_uploads && !caller.may(Permission::write, upper)) {
       unmade = true;
       co_await enter(directory, parsed.names[i], change.timeout);
       continue;
