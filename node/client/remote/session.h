@@ -110,14 +110,14 @@ Task<Result<typename Method::Response>> Session::ask(typename Method::Request re
     if (reply.ok()) co_return std::move(reply->response);
     failed(to, reply.error());
     const Duration pause = milliseconds(reply.error().retry_after_ms());
-    // The node has no contact to a majority. That may be temporary, as during an election.
-    const bool isolated = reply.is(Code::too_few_nodes) && pause > Duration(0);
+    // The node is overloaded, or has no contact to a majority, as during an election. It has not executed the request.
+    const bool later = (reply.is(Code::busy) || reply.is(Code::too_few_nodes)) && pause > Duration(0);
     const bool elsewhere = reply.is(Code::unreachable) || (Method::kInfo.idempotent && reply.is(Code::closed));
     const bool tried_all = tries > members_.members.size() || gateway_.address == to.address;
-    const bool again = isolated || (elsewhere && !tried_all);
+    const bool again = later || (elsewhere && !tried_all);
     if (!again || env_.now() + pause >= deadline) co_return std::move(reply).error();
     // After `unreachable`, a delay means that this node is not tried at the moment; the next one can be asked soon.
-    const Duration wait = isolated ? pause : std::min(pause, kNextNodeAfter);
+    const Duration wait = later ? pause : std::min(pause, kNextNodeAfter);
     if (wait > Duration(0)) CO_RETURN_IF_ERROR(co_await sleep_for(env_, wait));
   }
 }
