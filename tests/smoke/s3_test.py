@@ -256,12 +256,13 @@ def checksum(algorithm, content):
 def descriptions_of_content(cluster, s3):
     def described(key, agent="test"):
         headers = s3.ask("HEAD", "/described/" + key, headers={"x-amz-checksum-mode": "ENABLED", "user-agent": agent}).headers
-        return {name: value for name, value in headers.items() if name.startswith(("etag", "x-amz-meta-", "x-amz-checksum-"))}
+        return {name: value for name, value in headers.items() if name.startswith(("etag", "x-amz-meta-", "x-amz-checksum-", "content-enc"))}
 
     put(s3, "/described")
     cluster.run("mkdir", "/described/in-chunks")
     cluster.run("policy", "set", "/described/in-chunks", "inline-max=0")
-    metadata = {"x-amz-meta-md5chksum": "old", "x-amz-meta-s3cmd-attrs": "md5:old", "content-type": "text/plain"}
+    metadata = {"x-amz-meta-md5chksum": "old", "x-amz-meta-s3cmd-attrs": "md5:old", "content-type": "text/plain",
+                "content-encoding": "gzip"}
     first = bytes(5 << 20)
     contents = {"small": b"old", "parts": first + b"old"}
     put(s3, "/described/in/small", b"old", **metadata, **checksum("sha1", b"old"))
@@ -274,7 +275,7 @@ def descriptions_of_content(cluster, s3):
     put(s3, "/described/existing", b"other", **{"x-amz-meta-other": "1"})
     for key, content in contents.items():
         path, before = "/described/in/" + key, described("in/" + key)
-        expect(len(before) == 5, f"the ETag, the checksum and the metadata: {before}")
+        expect(len(before) == 6, f"the ETag, the checksum, the encoding and the metadata: {before}")
         cluster.run("cp", path, "/described/existing")
         for copy in ("restored/" + key, "in-chunks/tree/" + key, "existing"):
             expect(described(copy) == before, f"{copy} is described like its source: {described(copy)}")
@@ -359,21 +360,25 @@ def copied_parts(cluster, s3):
 def uploads_of_limited_keys(cluster, s3):
     put(s3, "/home")
     parts = {1: (os.urandom(5 << 20), {}), 2: (b"end", {})}
-    for rule, path in (("rw:/home/ann", "/home/ann/a/large"), ("w:/home/drop", "/home/drop/large"), ("w:/", "/home/large")):
+    for rule, path in (("rw:/home/ann", "/home/ann/a/large"), ("w:/home/drop", "/home/drop/large"), ("w:/", "/home/large"),
+                       ("rw:/home/single", "/home/single"), ("w:/home/single", "/home/single")):
         limited = with_key(cluster, s3, rule)
         upload, listed = upload_in_parts(limited, path, parts)
         expect(limited.ask("GET", path, upload).texts("PartNumber") == ["1", "2"], f"{rule} lists its parts")
         expect(list_keys(s3, "home")[0] == [], "they are no objects")
         uploads = limited.ask("GET", "/home", {"uploads": ""})
-        expect(uploads.texts("UploadId") == ([upload["uploadId"]] if "r" in rule[:2] else []), f"the uploads that {rule} sees")
+        expect(uploads.texts("UploadId") == ([upload["uploadId"]] if rule == "rw:/home/ann" else []), f"the uploads that {rule} sees")
         expect_status(limited.ask("POST", path, upload, body=listed), 200, f"{rule} completes its upload")
         expect(s3.ask("GET", path).body == parts[1][0] + b"end", "the object")
         upload, _ = upload_in_parts(limited, path, {})
         if rule.startswith("w"):
             copied = limited.ask("PUT", path, {"partNumber": "1", **upload}, {"x-amz-copy-source": path})
             expect_refusal(copied, "AccessDenied", "a part that it could read")
-            expect_refusal(s3.ask("PUT", path, {"partNumber": "1", **upload}, body=b"1"), "AccessDenied", "one of another key")
-            expect_refusal(with_key(cluster, s3, rule).ask("GET", path, upload), "AccessDenied", "the parts for another key")
+            listed = {"uploadId": s3.ask("GET", "/home", {"uploads": "", "prefix": path[6:]}).texts("UploadId")[0]}
+            expect_refusal(s3.ask("PUT", path, {"partNumber": "1", **listed}, body=b"1"), "AccessDenied", "one of another key")
+            other = with_key(cluster, s3, rule)
+            expect_refusal(other.ask("GET", path, listed), "AccessDenied", "the parts for another key")
+            expect_refusal(other.ask("GET", path, upload), "NoSuchUpload", "the same with the id that the client has got")
         expect_status(limited.ask("DELETE", path, upload), 204, f"{rule} aborts an upload")
         expect_status(s3.ask("DELETE", path), 204, "delete the object")
     ann = with_key(cluster, s3, "rw:/home/ann")
@@ -382,6 +387,7 @@ def uploads_of_limited_keys(cluster, s3):
     expect(s3.ask("GET", "/home", {"delimiter": "/"}).texts("Prefix") == [""], "which goes with it")
     expect_refusal(ann.ask("POST", "/home/bob/large", {"uploads": ""}), "AccessDenied", "an upload to another directory")
     upload_in_parts(ann, "/home/ann/abandoned", {1: (b"1", {})})
+    expect_refusal(ann.ask("POST", "/home/ann", {"uploads": ""}), "AccessDenied", "parts beside its directory, outside of its quota")
     cluster.run("store", "-", "/home/ann/.vortex-uploads/file", stdin=b"1")
     expect_refusal(s3.ask("DELETE", "/home"), "BucketNotEmpty", "a file that is no part of an upload")
     cluster.run("rm", "/home/ann/.vortex-uploads/file")

@@ -10,7 +10,7 @@ import sys
 from cluster import Cluster
 from http_test import connect, expect, expect_refusal, expect_status, list_keys
 from s3_client import S3
-from s3_test import password, put, set_versioning, versions
+from s3_test import password, put, set_versioning, upload_in_parts, versions
 
 
 def as_key(cluster, *rules):
@@ -43,6 +43,45 @@ def links_of_limited_keys(cluster, s3):
         expect(s3.ask("GET", f"/tenant/{directory}/inside").body == b"own", f"the other link in {directory}")
     cluster.run(*tenant, "mv", "/tenant/copy", "/tenant/moved")
     expect(cluster.json("fetch", "-r", "/tenant/moved", cluster.file("moved"))["xattrs_left_out"] == 0, "fetch ignores the rules")
+
+
+def links_into_missing_directories(cluster, s3):
+    put(s3, "/dangling")
+    cluster.run("ln", "-s", "missing/file", "/dangling/link")
+    for body in (b"small", os.urandom(100_000)):
+        expect_refusal(s3.ask("PUT", "/dangling/link", body=body), "InvalidRequest", "a store that no retry helps")
+    cluster.run("store", "-", "/file", stdin=b"1")
+    expect_refusal(s3.ask("GET", "/file"), "NoSuchBucket", "a file in the root is no bucket")
+
+
+def private_uploads(cluster, s3):
+    put(s3, "/inbox")
+    made = cluster.json("key", "create", "w:/inbox")
+    with open(cluster.file("writer.key"), "w", encoding="ascii") as file:
+        file.write(made["key"])
+    writer = S3(s3.address, made["s3_access_key_id"], made["s3_secret_access_key"])
+    upload, _ = upload_in_parts(writer, "/inbox/o", {1: (b"1", {})})
+    named = f"/inbox/.vortex-uploads/{upload['uploadId']}"
+    cluster.run("mkdir", "-p", named)
+    cluster.run("store", "-", named + "/secret", stdin=b"secret")
+    with cluster.start("--key", cluster.file("writer.key"), "cat", named + "/secret") as read:
+        expect(b"denied" in read.communicate()[1], "a key cannot read what others store under the id of its upload")
+    cluster.run("mv", "/inbox/.vortex-uploads", "/inbox/moved")
+    cluster.run("ln", "-s", "/private", "/inbox/.vortex-uploads")
+    refused = writer.ask("POST", "/inbox/o", {"uploads": ""})
+    expect(refused.status == 403 and b".vortex-uploads/ID" in refused.body, f"no error names the directory: {refused.body}")
+
+
+def long_copies(cluster, s3):
+    put(s3, "/long")
+    set_versioning(s3, "long", "Enabled")
+    put(s3, "/long/copy", b"earlier")
+    source = put(s3, "/long/source", bytes(65 << 20))
+    copied = s3.ask("PUT", "/long/copy", headers={"x-amz-copy-source": "long/source", "x-amz-checksum-algorithm": "CRC32"})
+    listed = [one[1] for one in versions(s3, "long", prefix="copy")]
+    expect(len(listed) == 2 and copied.headers.get("x-amz-version-id") == listed[0], f"a slow response names the version: {copied.headers}")
+    expect(copied.headers.get("x-amz-copy-source-version-id") == source, "and that of the source")
+    cluster.run("rm", "-r", "/long")
 
 
 def directories_with_settings(cluster, s3):
@@ -115,6 +154,9 @@ def main(programs):
         made = cluster.json("key", "create", "rwa:/")
         s3 = S3(node["http"], made["s3_access_key_id"], made["s3_secret_access_key"])
         links_of_limited_keys(cluster, s3)
+        links_into_missing_directories(cluster, s3)
+        private_uploads(cluster, s3)
+        long_copies(cluster, s3)
         directories_with_settings(cluster, s3)
         move_onto_snapshots(cluster, s3)
         hard_links(cluster, s3)

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "node/gateway/http/xml.h"
+#include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/quota.h"
 
 namespace vnetfs::gateway {
@@ -37,6 +38,16 @@ const S3Error& s3_error_for(Code code, const S3Error& missing) {
   }
 }
 
+// Errors of the nodes contain paths, and the name of a private upload is a secret (private_uploads.h).
+std::string without_upload_names(std::string message) {
+  const std::string uploads = std::string(node::kUploadsDirectory) + "/";
+  for (std::size_t at = message.find(uploads); at != message.npos; at = message.find(uploads, at)) {
+    at += uploads.size();
+    if (node::is_upload_id(message.substr(at, node::kUploadIdDigits))) message.replace(at, node::kUploadIdDigits, "ID");
+  }
+  return message;
+}
+
 }  // namespace
 
 Reply refuse(const S3Error& error) { return refuse(error, error.message); }
@@ -44,7 +55,7 @@ Reply refuse(const S3Error& error) { return refuse(error, error.message); }
 Reply refuse(const S3Error& error, std::string message) {
   Reply reply(error.status);
   reply.error = &error;
-  reply.message = std::move(message);
+  reply.message = without_upload_names(std::move(message));
   return reply;
 }
 

@@ -36,6 +36,14 @@ Task<Status> ObjectTarget::check() {
   co_return Status();
 }
 
+Task<Status> ObjectTarget::fix_version() {
+  node::Change change;
+  node::Attributes attributes;
+  CO_RETURN_IF_ERROR(co_await prepare(change, attributes));
+  if (!version_id().empty()) announced_ = label_;
+  co_return Status();
+}
+
 // A file with the natural path may hide one with the escaped path, unless a condition has found that there is none.
 void ObjectTarget::name_other_path(node::Attributes& attributes) const {
   std::erase_if(attributes.xattrs, [](const node::Xattr& one) { return one.name == node::kOtherNameAttribute; });
@@ -60,7 +68,7 @@ Task<Status> ObjectTarget::prepare(node::Change& change, node::Attributes& attri
     change.only_if.absent = !place.file;
     if (place.file) change.only_if.version = place.file->inode.version;
     if (!versioned) co_return Status();
-    auto label = co_await versions_.prepare_replacement(place.file, versioning);
+    auto label = co_await versions_.prepare_replacement(place.file, versioning, announced_);
     if (label.ok()) {
       label_ = *label;
       set_attribute(attributes.xattrs, label->attribute());
@@ -76,8 +84,15 @@ Task<Status> ObjectTarget::recover(Error error) {
     path_ = versions_.paths().escaped;
     co_return Status();
   }
-  if (error.is(Code::not_found) || error.is(Code::not_directory))
+  if (error.is(Code::not_found) || error.is(Code::not_directory)) {
+    if (missing_ > 0) {
+      // The directories of the key were made. What is missing may be that of the target of a symbolic link.
+      auto place = co_await locate_object(client_, versions_.paths(), SymbolicLinks::refuse);
+      if (place.is(Code::invalid_path))
+        co_return Error(Code::invalid_path, path_ + " is a symbolic link into a directory that does not exist");
+    }
     co_return co_await make_directories_above(client_, path_, missing_++);
+  }
   // The directory has given its name to a file meanwhile.
   if (error.is(Code::exists) && !conditional_ && path_ == versions_.paths().escaped &&
       !versions_.paths().natural.empty()) {

@@ -19,6 +19,9 @@ class ObjectTarget {
   const std::string& path() const { return path_; }
   // Fails if a condition does not hold already, so that no content is transferred in vain.
   Task<Status> check();
+  // Decides version_id() now, for a response that begins before the commit. Then prepare() fails with `busy` if another
+  // client has stored a later version meanwhile.
+  Task<Status> fix_version();
 
   // The steps of one attempt to commit: prepare() sets the path, and adds to the change and the attributes; recover()
   // removes the cause of a failure, or returns the error for the request; finish() follows the success.
@@ -41,7 +44,7 @@ class ObjectTarget {
   const FindVersioning versioning_;
   const ObjectConditions conditions_;
   std::string path_;
-  std::optional<VersionLabel> label_;
+  std::optional<VersionLabel> label_, announced_;
   unsigned conflicts_ = 0, missing_ = 0;  // failed attempts
   bool conditional_ = false;              // the last attempt depends on what was read
   bool lacks_object_ = false;

@@ -96,10 +96,15 @@ Task<Result<std::uint64_t>> ObjectVersions::retire_current(const std::optional<O
 }
 
 Task<Result<VersionLabel>> ObjectVersions::prepare_replacement(const std::optional<ObjectFile>& current,
-                                                               Versioning versioning) {
+                                                               Versioning versioning,
+                                                               std::optional<VersionLabel> announced) {
   CO_ASSIGN_OR_RETURN(const std::uint64_t greatest, co_await keep_current(current, versioning));
   // One number is left for the marker of a deletion that has removed the file and not added its marker yet.
-  co_return new_label(std::max(sequence_now(client_.env), greatest + 2), versioning == Versioning::suspended);
+  const std::uint64_t least = greatest + 2;
+  if (!announced) co_return new_label(std::max(sequence_now(client_.env), least), versioning == Versioning::suspended);
+  if (announced->sequence < least || versioning != Versioning::enabled)
+    co_return Error(Code::busy, "another client has changed the object meanwhile; try again");
+  co_return *announced;
 }
 
 Task<Result<Deletion>> ObjectVersions::remove_unversioned(ObjectConditions conditions) {

@@ -29,8 +29,10 @@ class ObjectVersions {
   Task<Result<std::optional<ObjectFile>>> find(std::string id);
 
   // Before the current file, if any, is replaced: keeps it as a noncurrent version, and returns the label for the new
-  // one. Fails with `precondition_failed` if the caller has to read the file again.
-  Task<Result<VersionLabel>> prepare_replacement(const std::optional<ObjectFile>& current, Versioning versioning);
+  // one. Fails with `precondition_failed` if the caller has to read the file again. `announced`: an earlier result that
+  // must be returned again; `busy` if it would not be the latest version any more.
+  Task<Result<VersionLabel>> prepare_replacement(const std::optional<ObjectFile>& current, Versioning versioning,
+                                                 std::optional<VersionLabel> announced);
 
   // Deletes the object: with versioning by adding a delete marker. `precondition_failed` if a condition does not hold.
   Task<Result<Deletion>> remove_current(Versioning versioning, ObjectConditions conditions);

@@ -62,9 +62,13 @@ Task<Result<Versioning>> BucketCache::versioning(std::string bucket) {
 
 Task<Status> BucketCache::wait_for_all_nodes() { return sleep_for(env_, kSettingsSpread); }
 
-Task<Status> BucketCache::probe() {
+Task<Result<node::Inode>> BucketCache::find_file(std::string path) {
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await lookups_.acquire(1));
-  CO_RETURN_IF_ERROR(co_await find_("/"));
+  co_return co_await find_(std::move(path));
+}
+
+Task<Status> BucketCache::probe() {
+  CO_RETURN_IF_ERROR(co_await find_file("/"));
   co_return Status();
 }
 

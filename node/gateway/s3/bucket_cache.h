@@ -36,6 +36,8 @@ class BucketCache {
   Task<Status> wait_for_all_nodes();
   // Fails if this node cannot read the root directory now.
   Task<Status> probe();
+  // Not cached, and with the rights of the node.
+  Task<Result<node::Inode>> find_file(std::string path);
 
  private:
   struct Known {

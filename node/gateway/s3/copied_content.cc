@@ -11,8 +11,6 @@ namespace vnetfs::gateway {
 namespace {
 
 constexpr std::uint64_t kCopiedContentMax = 5 * kGiB;
-// Copying more than this gets a slow response.
-constexpr std::uint64_t kLongCopy = 64 * kMiB;
 // Before other requests are served again.
 constexpr std::size_t kCopiedAtOnce = 256 * kKiB;
 
@@ -37,7 +35,8 @@ class CopiedContent final : public node::ByteSource {
 
 }  // namespace
 
-Task<Reply> copy_content(S3Request& at, node::SourceRange range, std::string algorithm, StoreCopy store) {
+Task<Reply> copy_content(S3Request& at, node::SourceRange range, std::string algorithm, HttpResponse head,
+                         StoreCopy store) {
   if (range.length > kCopiedContentMax)
     co_return refuse(s3::kInvalidRequest, "a request can copy at most 5 GiB; copy the object in smaller parts");
   SlowResponse response(at.client.env, at.http);
@@ -45,7 +44,7 @@ Task<Reply> copy_content(S3Request& at, node::SourceRange range, std::string alg
   ObjectChecksum checksum;
   checksum.algorithm = std::move(algorithm);
   HashedSource hashed(content, std::move(checksum));
-  if (range.length > kLongCopy) co_return co_await response.send(store(hashed));
+  if (is_long_copy(range)) co_return co_await response.send(std::move(head), store(hashed));
   co_return co_await store(hashed);
 }
 

@@ -61,14 +61,14 @@ node::SourceRange whole_range(const ObjectFile& source) {
   return whole;
 }
 
+void describe_source(const ObjectFile& source, HttpResponse& response) {
+  if (label_of(source.inode)) response.add("x-amz-copy-source-version-id", version_id_of(source.inode));
+}
+
 // Content and attributes in one step; by reference unless there is `content`. Nothing if the source has changed.
-Task<std::optional<Reply>> copy_file(S3Request& at, const ObjectFile& source, KeyPaths to, bool itself,
+// `guarded`: the condition of the target is that it is still the source.
+Task<std::optional<Reply>> copy_file(S3Request& at, const ObjectFile& source, ObjectTarget& target, bool guarded,
                                      std::vector<node::Xattr> metadata, HashedSource* content) {
-  ObjectConditions conditions = conditions_in(at.request);
-  // Content that is newer than the source must not be replaced by it.
-  const bool guarded = itself && !conditions.any();
-  if (guarded) conditions.match = etag_of(source.inode);
-  ObjectTarget target = target_of(at, std::move(to), std::move(conditions));
   node::StoreOptions options = object_options(at.client, content ? source.inode.size : 0);
   const std::int64_t modified = options.attributes.modified;
   options.attributes.xattrs = std::move(metadata);
@@ -83,7 +83,7 @@ Task<std::optional<Reply>> copy_file(S3Request& at, const ObjectFile& source, Ke
   if (!copied.ok()) co_return explain_store(copied.error(), target);
   Reply reply = copy_result(labels(), modified);
   describe_stored(at, target, *copied, reply.head);
-  if (label_of(source.inode)) reply.head.add("x-amz-copy-source-version-id", version_id_of(source.inode));
+  describe_source(source, reply.head);
   co_return reply;
 }
 
@@ -94,6 +94,24 @@ Reply refuse_changing_source() {
 Task<Reply> without_repetition(Task<std::optional<Reply>> copy) {
   std::optional<Reply> reply = co_await std::move(copy);
   co_return reply ? std::move(*reply) : refuse_changing_source();
+}
+
+// Reads the source, to compute a checksum that it does not have.
+Task<Reply> copy_with_checksum(S3Request& at, const ObjectFile& source, ObjectTarget& target, bool guarded,
+                               std::vector<node::Xattr> metadata, std::string algorithm) {
+  const node::SourceRange range = whole_range(source);
+  HttpResponse head;
+  if (is_long_copy(range)) {
+    const Status fixed = co_await target.fix_version();
+    if (guarded && fixed.is(Code::precondition_failed)) co_return refuse_changing_source();
+    if (!fixed.ok()) co_return explain_store(fixed.error(), target);
+    if (!target.version_id().empty()) head.add("x-amz-version-id", target.version_id());
+    describe_source(source, head);
+  }
+  StoreCopy store = [&](HashedSource& content) {
+    return without_repetition(copy_file(at, source, target, guarded, metadata, &content));
+  };
+  co_return co_await copy_content(at, range, std::move(algorithm), std::move(head), std::move(store));
 }
 
 Task<std::optional<Reply>> copy_once(S3Request& at, NamedObject name, KeyPaths to) {
@@ -112,16 +130,19 @@ Task<std::optional<Reply>> copy_once(S3Request& at, NamedObject name, KeyPaths t
   if (directory) directory = co_await becomes_directory(at, to);
   const std::string algorithm = lower_case(at.request.header("x-amz-checksum-algorithm"));
   if (!algorithm.empty() && !make_checksum("x-amz-checksum-" + algorithm)) co_return refuse(s3::kUnverifiableChecksum);
-  if (!directory && !algorithm.empty() && algorithm != checksum_of(source.inode).value_or(ObjectChecksum()).algorithm) {
-    StoreCopy store = [&](HashedSource& content) {
-      return without_repetition(copy_file(at, source, to, itself, *metadata, &content));
-    };
-    co_return co_await copy_content(at, whole_range(source), algorithm, std::move(store));
+  if (directory) {
+    auto made = co_await make_directory_key(at.client, to.directory, std::move(*metadata));
+    if (!made.ok()) co_return explain(made.error(), s3::kNoSuchBucket);
+    co_return copy_result(labels_of(*made), made->attributes.modified);
   }
-  if (!directory) co_return co_await copy_file(at, source, std::move(to), itself, std::move(*metadata), nullptr);
-  auto made = co_await make_directory_key(at.client, to.directory, std::move(*metadata));
-  if (!made.ok()) co_return explain(made.error(), s3::kNoSuchBucket);
-  co_return copy_result(labels_of(*made), made->attributes.modified);
+  ObjectConditions conditions = conditions_in(at.request);
+  // Content that is newer than the source must not be replaced by it.
+  const bool guarded = itself && !conditions.any();
+  if (guarded) conditions.match = etag_of(source.inode);
+  ObjectTarget target = target_of(at, std::move(to), std::move(conditions));
+  if (!algorithm.empty() && algorithm != checksum_of(source.inode).value_or(ObjectChecksum()).algorithm)
+    co_return co_await copy_with_checksum(at, source, target, guarded, std::move(*metadata), algorithm);
+  co_return co_await copy_file(at, source, target, guarded, std::move(*metadata), nullptr);
 }
 
 }  // namespace

@@ -42,11 +42,12 @@ std::string text_parameter(const HttpRequest& request, std::string_view name) {
 }
 
 // The time, so that the uploads of one key are listed in the order in which they began; the length of the prefix whose
-// directory has the parts, plus kPrivateUpload; and random bytes, which end with a signature if the upload is private.
+// directory has the parts, plus flags; and random bytes. In the name of the directory of a private upload they end with
+// a signature, and in the id that its client gets with zeros.
 using UploadId = std::array<std::uint8_t, node::kUploadIdDigits / 2>;
 constexpr std::size_t kUploadTimeBytes = 6;
-constexpr std::size_t kPrivateUpload = 0x8000;
-static_assert(kKeyMax < kPrivateUpload);
+constexpr std::size_t kPrivateUpload = 0x8000, kGuestUpload = 0x4000;
+static_assert(kKeyMax < kGuestUpload);
 
 std::string random_upload_id(Env& env, std::size_t place) {
   UploadId bytes;
@@ -58,33 +59,60 @@ std::string random_upload_id(Env& env, std::size_t place) {
   return to_hex(bytes);
 }
 
-Result<std::string> new_upload_directory(const S3Request& at) {
-  const auto* rights = dynamic_cast<const node::Rights*>(at.access.rights.get());
-  for (const std::string& prefix : natural_prefixes(at.key)) {
-    const std::string uploads = uploads_of(at.bucket, prefix);
-    if (!rights || !rights->allow(node::Permission::write, uploads)) continue;
-    if (rights->allow(node::Permission::read, uploads))
-      return uploads + "/" + random_upload_id(at.client.env, prefix.size());
-    const std::string id = random_upload_id(at.client.env, prefix.size() + kPrivateUpload);
-    return uploads + "/" + node::signed_upload_id(*rights, id);
-  }
-  return Error(Code::permission_denied, "an upload in parts requires the right to write to the object's directory");
+std::string without_signature(std::string id) {
+  return id.replace(id.size() - node::kUploadSignatureDigits, id.npos, node::kUploadSignatureDigits, '0');
 }
 
-// The directory of the upload that the request names.
-Result<std::string> upload_directory(const S3Request& at) {
-  const std::string id = text_parameter(at.request, "uploadId");
+Task<Result<std::string>> new_upload_id(S3Request& at, const KeyPaths& paths) {
+  const Error denied(Code::permission_denied, "the access key does not permit to store this object");
+  const auto* rights = dynamic_cast<const node::Rights*>(at.access.rights.get());
+  if (!rights) co_return denied;
+  const std::vector<std::string> prefixes = natural_prefixes(at.key);
+  for (const std::string& prefix : prefixes) {
+    const std::string uploads = uploads_of(at.bucket, prefix);
+    if (!rights->allow(node::Permission::write, uploads)) continue;
+    if (rights->allow(node::Permission::read, uploads)) co_return random_upload_id(at.client.env, prefix.size());
+    co_return without_signature(random_upload_id(at.client.env, prefix.size() + kPrivateUpload));
+  }
+  if (paths.natural.empty() || !rights->allow(node::Permission::write, paths.natural)) co_return denied;
+  // The key is for this path alone. If that is a directory, parts beside it would escape its quota.
+  const auto file = co_await at.buckets.find_file(paths.natural);
+  if (!file.ok() && !file.is(Code::not_found)) co_return file.error();
+  if (file.ok() && file->type == node::FileType::directory) co_return denied;
+  co_return without_signature(random_upload_id(at.client.env, prefixes.back().size() + kPrivateUpload + kGuestUpload));
+}
+
+Result<std::string> upload_directory(const S3Request& at, const std::string& id) {
   UploadId bytes;
   RETURN_IF_ERROR(path_of_bucket(at.bucket));
   if (!from_hex(id, bytes)) return Error(Code::not_found, "there is no such upload");
   const std::size_t place = std::size_t(bytes[kUploadTimeBytes]) << 8 | bytes[kUploadTimeBytes + 1];
-  // Some clients resume any upload that they find for their object.
+  const std::vector<std::string> prefixes = natural_prefixes(at.key);
+  const auto prefix = std::ranges::find(prefixes, place % kGuestUpload, &std::string::size);
   const auto* rights = dynamic_cast<const node::Rights*>(at.access.rights.get());
-  if (place >= kPrivateUpload && at.request.method == "PUT" && (!rights || node::signed_upload_id(*rights, id) != id))
+  if (prefix == prefixes.end() || !rights) return Error(Code::not_found, "the upload is for another key");
+  const std::string uploads = uploads_of(at.bucket, *prefix);
+  if (place < kPrivateUpload) return uploads + "/" + id;
+  const std::string own = node::signed_upload_id(*rights, id, (place & kGuestUpload) != 0 ? uploads : std::string());
+  if (id == without_signature(id)) return uploads + "/" + own;
+  // A listing shows the name of the directory, and some clients resume any upload that they find for their object.
+  if (at.request.method == "PUT" && id != own)
     return Error(Code::permission_denied, "only the access key that began this upload can add parts to it");
-  for (const std::string& prefix : natural_prefixes(at.key))
-    if (prefix.size() == place % kPrivateUpload) return uploads_of(at.bucket, prefix) + "/" + id;
-  return Error(Code::not_found, "the upload is for another key");
+  return uploads + "/" + id;
+}
+
+Task<Status> make_upload_directory(S3Request& at, std::string directory, node::Attributes attributes) {
+  node::RemoteNamespace& names = at.client.names;
+  // A guest can create the directory of all uploads only together with its own.
+  const bool guest = node::is_in_guest_upload(dynamic_cast<const node::Rights&>(*at.access.rights), directory);
+  auto made = co_await names.make_directory(directory, guest, attributes, at.client.timeout);
+  // `not_found` after an attempt without an answer is an unknown outcome. No other request uses this name.
+  for (unsigned tries = 0; made.is(Code::not_found) || (made.is(Code::outcome_unknown) && tries == 0); ++tries) {
+    CO_RETURN_IF_ERROR(co_await make_directories_above(at.client, directory, tries));
+    made = co_await names.make_directory(directory, guest, attributes, at.client.timeout);
+  }
+  if (!made.ok() && !made.is(Code::exists)) co_return made.error();
+  co_return Status();
 }
 
 Task<Status> remove_upload(node::ClientParts& client, std::string directory) {
@@ -133,7 +161,7 @@ Result<std::string> announced_checksum(const HttpRequest& request) {
 // The upload of the request; `not_found` if it does not exist, or is for another key.
 Task<Result<Upload>> find_upload(S3Request& at) {
   Upload upload;
-  CO_ASSIGN_OR_RETURN(upload.directory, upload_directory(at));
+  CO_ASSIGN_OR_RETURN(upload.directory, upload_directory(at, text_parameter(at.request, "uploadId")));
   CO_ASSIGN_OR_RETURN(node::Inode inode, co_await at.client.names.stat(upload.directory, false, at.client.timeout));
   for (node::Xattr& xattr : inode.attributes.xattrs) {
     if (xattr.name == kUploadKeyAttribute) {
@@ -358,7 +386,7 @@ Task<Reply> copy_part(S3Request& at, std::string path, std::string algorithm) {
   Reply refused = co_await find_copied_range(at, range);
   if (refused.error) co_return refused;
   StoreCopy store = [&](HashedSource& content) { return store_copied_part(at, path, content, range.length); };
-  co_return co_await copy_content(at, range, std::move(algorithm), std::move(store));
+  co_return co_await copy_content(at, range, std::move(algorithm), HttpResponse(), std::move(store));
 }
 
 }  // namespace
@@ -372,21 +400,17 @@ Task<Reply> create_upload(S3Request& at) {
   if (!checksum.ok()) co_return refuse(s3::kInvalidRequest, std::string(checksum.error().message()));
   set_attribute(*metadata, text_attribute(kUploadKeyAttribute, at.key));
   if (!checksum->empty()) set_attribute(*metadata, text_attribute(kAnnouncedAttribute, *checksum));
-  const auto chosen = new_upload_directory(at);
-  if (!chosen.ok()) co_return explain(chosen.error(), s3::kNoSuchKey);
-  const std::string directory = *chosen, id = directory.substr(directory.size() - node::kUploadIdDigits);
+  const auto id = co_await new_upload_id(at, *paths);
+  if (!id.ok()) co_return explain(id.error(), s3::kNoSuchKey);
+  const auto directory = upload_directory(at, *id);
+  if (!directory.ok()) co_return explain(directory.error(), s3::kNoSuchKey);
   node::Attributes attributes;
   attributes.mode = 0755;
   attributes.xattrs = std::move(*metadata);
-  auto made = co_await at.client.names.make_directory(directory, false, attributes, at.client.timeout);
-  for (unsigned tries = 0; made.is(Code::not_found); ++tries) {
-    Status above = co_await make_directories_above(at.client, directory, tries);
-    if (!above.ok()) co_return explain(above.error(), s3::kNoSuchBucket);
-    made = co_await at.client.names.make_directory(directory, false, attributes, at.client.timeout);
-  }
+  const Status made = co_await make_upload_directory(at, *directory, std::move(attributes));
   if (!made.ok()) co_return explain(made.error(), s3::kNoSuchBucket);
   XmlWriter xml("InitiateMultipartUploadResult");
-  xml.add("Bucket", at.bucket).add("Key", at.key).add("UploadId", id);
+  xml.add("Bucket", at.bucket).add("Key", at.key).add("UploadId", *id);
   Reply reply = xml_reply(xml.finish());
   const std::size_t space = checksum->find(' ');
   if (space == std::string::npos) co_return reply;
@@ -446,7 +470,7 @@ Task<Reply> complete_upload(S3Request& at) {
   Task<Reply> join = join_parts(at, std::move(object), target);
   if (size <= kLongJoin) co_return co_await std::move(join);
   SlowResponse response(at.client.env, at.http);
-  co_return co_await response.send(std::move(join));
+  co_return co_await response.send(HttpResponse(), std::move(join));
 }
 
 Task<Reply> abort_upload(S3Request& at) {

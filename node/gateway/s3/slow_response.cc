@@ -20,10 +20,9 @@ Task<void> SlowResponse::show_signs_of_life() {
   }
 }
 
-Task<Reply> SlowResponse::send(Task<Reply> work) {
-  HttpResponse response;
-  response.add("Content-Type", "application/xml");
-  Status begun = co_await http_.begin_response(std::move(response), std::nullopt);
+Task<Reply> SlowResponse::send(HttpResponse head, Task<Reply> work) {
+  head.add("Content-Type", "application/xml");
+  Status begun = co_await http_.begin_response(std::move(head), std::nullopt);
   const std::string declaration = XmlWriter::declaration();
   if (begun.ok()) begun = co_await http_.write(as_bytes(declaration));
   if (!begun.ok()) co_return already_sent();

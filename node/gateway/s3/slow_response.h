@@ -12,8 +12,9 @@ class SlowResponse {
  public:
   SlowResponse(Env& env, HttpConnection& http) : env_(env), http_(http), signs_of_life_(env.loop()) {}
 
-  // Waits for the work, whose reply must be XML, and sends that. The work does not begin if the client is gone.
-  Task<Reply> send(Task<Reply> work);
+  // Waits for the work, whose reply must be XML, and sends that. The work does not begin if the client is gone. The
+  // response has the header fields of `head`; those of the reply come too late.
+  Task<Reply> send(HttpResponse head, Task<Reply> work);
   bool client_gone() const { return client_gone_; }
 
  private:

@@ -39,6 +39,7 @@ Rights Rights::everything() {
 bool Rights::allow(Permission permission, std::string_view path) const {
   auto permits = [&](const AccessRule& rule) { return has(rule, permission) && covers(rule.prefix, path); };
   if (std::ranges::any_of(rules_, permits)) return true;
+  if (permission != Permission::admin && is_in_guest_upload(*this, path)) return true;
   return permission == Permission::read && is_in_own_upload(*this, path) && allow(Permission::write, path);
 }
 
