@@ -312,6 +312,8 @@ void OpenFiles::discard(MountedInode& inode) {
 
 void OpenFiles::give_up(MountedInode& inode, const Error& why) {
   discard(inode);
+  // A read that is under way would fill the size that the file had with zeros.
+  ++inode.file->states;
   ++losses_;
   ++inode.file->losses;
   inode.file->loss = why;
