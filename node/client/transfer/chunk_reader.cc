@@ -19,6 +19,8 @@ namespace {
 // After a change of the cluster secret, a holder may refuse a new token until it knows the secret.
 constexpr unsigned kRenewalsMax = 20;
 constexpr Duration kRenewalPause = milliseconds(200);
+// How often the holders are asked again if one was busy, and no other one could provide the chunk.
+constexpr unsigned kBusyReadsMax = 4;
 // Overwrites divide a chunk into many extents. So many chunks of such extents are kept, to fetch each only once.
 constexpr std::size_t kPlainKept = 4;
 
@@ -105,7 +107,9 @@ Task<void> ChunkReader::ask(Race& race, NodeId node, bool hedge) {
     bool bad = !race.part && (bytes.is(Code::damaged) || bytes.is(Code::not_found));
     if (bad && options_.on_bad_copy) options_.on_bad_copy(race.chunk, node, bytes.error());
     // Report other errors in preference to a missing copy, and first of all a token that must be renewed.
-    const bool tells_more = !bytes.is(Code::not_found) || race.last.is(Code::not_found);
+    // A busy holder is worth asking again, unlike one that is down.
+    const bool hides_busy = race.last.is(Code::busy) && !bytes.is(Code::expired) && !bytes.is(Code::permission_denied);
+    const bool tells_more = !hides_busy && (!bytes.is(Code::not_found) || race.last.is(Code::not_found));
     if (tells_more && !race.last.is(Code::expired) && !race.denied) race.last = bytes.error();
     if (holders_.tokens() && bytes.is(Code::permission_denied)) {
       holders_.tokens()->need();
@@ -204,6 +208,10 @@ Task<Result<HeldBytes>> ChunkReader::get(Wanted wanted) {
     if (renewed.ok()) bytes = co_await get_from_holders(wanted);
     // A concurrent read has removed the token because it had expired.
     if (bytes.is(Code::permission_denied) && tokens && !tokens->find(wanted.chunk)) bytes = Code::expired;
+    if (bytes.is(Code::busy) && tries < kBusyReadsMax) {
+      CO_RETURN_IF_ERROR(co_await sleep_for(env_, kRenewalPause));
+      continue;
+    }
     if (!bytes.is(Code::expired) || file_.path.empty() || tries == kRenewalsMax) co_return bytes;
     if (tries > 0) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kRenewalPause));
     if (used) tokens->remove(wanted.chunk, *used);
