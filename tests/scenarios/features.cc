@@ -1,6 +1,6 @@
 // All features at once. Mounts, S3, WebDAV and the library use one small tree with a trash, snapshots, versions, a
-// quota, symbolic and hard links, open files and limited keys. Meanwhile nodes fail and are evicted, a zone loses
-// power, and then all of them. Every answer must agree with one model (features_model.h).
+// quota, symbolic and hard links, open files, uploads in parts, limited keys and a public bucket. Meanwhile nodes fail
+// and are evicted, a zone loses power, and then all of them. Every answer must agree with one model (features_model.h).
 #include "tests/scenarios/features_cluster.h"
 #include "tests/scenarios/features_workload.h"
 #include "tests/scenarios/killed_at_end.h"
@@ -46,7 +46,7 @@ Task<Status> follow_phases(Env& env, Workload& workload, Phases& phases) {
 }
 
 Task<void> run_clients(Env& env, Run* run, const ZonedCluster* cluster, Phases* phases) {
-  Workload workload(env, *run, cluster->plan(), cluster->keys());
+  Workload workload(env, *run, cluster->plan(), cluster->keys(), cluster->key_records());
   Status status = co_await workload.start("clients");
   if (status.ok()) status = co_await follow_phases(env, workload, *phases);
   const FailureKind kind = status.is(Code::failed) ? FailureKind::safety : FailureKind::liveness;
@@ -93,6 +93,8 @@ void all_features(Run& run) {
   KilledAtEnd killed(world);
   if (!cluster.start()) return;
   world.add_machine("clients").start(program(run_clients, &run, &cluster, &phases));
+  // Making a bucket public has created another key.
+  if (!enter_phase(run, phases, Phase::idle, 0) || !cluster.read_keys()) return;
   if (!enter_phase(run, phases, Phase::answered_steps, 200)) return;
   if (!enter_phase(run, phases, Phase::steps, 0) || !work_under_faults(run, cluster, phases)) return;
   if (!work_without_zone(run, cluster, phases) || !enter_phase(run, phases, Phase::closing_files, 0)) return;

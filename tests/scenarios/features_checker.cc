@@ -54,10 +54,16 @@ Status Checker::check_quota_refusal(const std::string& what, std::uint64_t neede
 }
 
 Task<Result<bool>> Checker::change(std::string what, Expected expected, Task<Status> request) {
+  const Instant begun = env_.now();
   const Status result = co_await std::move(request);
-  // A refusal is not final if an earlier attempt was lost with its node: that might still be executed.
+  // A refusal is not final if an earlier attempt was lost with its node: that might still be executed. Such a request
+  // does not wait for its timeout, and changes nothing.
   const bool required = answers_required_;
-  if ((expected.after.empty() || expected.may_refuse) && result.is(Code::outcome_unknown)) answers_required_ = false;
+  const bool refusable = expected.after.empty() || expected.may_refuse;
+  if (required && refusable && result.is(Code::outcome_unknown) && env_.now() < begun + kActorTimeout / 2) {
+    answers_required_ = false;
+    expected.after.clear();
+  }
   CO_ASSIGN_OR_RETURN(const bool known, note(what, result));
   answers_required_ = required;
   if (!known) {
@@ -130,18 +136,22 @@ Task<Status> Checker::find_in_trash(std::string path) {
 
 Task<Result<FoundTree>> Checker::read_tree() {
   FoundTree tree;
-  for (const std::string& directory : all_directories()) {
+  for (std::vector<std::string> directories(1, "/"); !directories.empty();) {
+    const std::string directory = std::move(directories.back());
+    directories.pop_back();
     CO_ASSIGN_OR_RETURN(const auto listing, co_await admin_.client().names.list(directory, "", 100, kActorTimeout));
     for (const auto& entry : listing.entries) {
-      const std::string path = directory + "/" + entry.name;
-      if (entry.inode.type == node::FileType::directory) continue;
+      const std::string path = (directory == "/" ? "/" : directory + "/") + entry.name;
       if (entry.name.starts_with(".vortex-")) {
-        has_leftovers_ = true;
+        has_leftovers_ = has_leftovers_ || entry.name != ".vortex-versions";
+      } else if (entry.inode.type == node::FileType::directory) {
+        directories.push_back(path);
+        if (directory != "/") tree.subdirectories.insert(path);
       } else if (entry.inode.type == node::FileType::symlink) {
-        tree[path].target = entry.inode.target;
+        tree.files[path].target = entry.inode.target;
       } else {
         CO_ASSIGN_OR_RETURN(Found found, co_await admin_.read(path));
-        tree[path] = std::move(found);
+        tree.files[path] = std::move(found);
       }
     }
   }

@@ -50,7 +50,7 @@ class Checker {
   std::map<std::uint64_t, net::TrashKey> trash_keys_;  // of all items that were ever listed, by id
   std::vector<std::uint64_t> usage_at_;                // the largest possible usage of the quota before each request
   bool answers_required_ = false;
-  bool has_leftovers_ = false;  // an interrupted request has left a temporary file
+  bool has_leftovers_ = false;  // an interrupted request has left a temporary file, or an upload
 };
 
 }  // namespace vnetfs::sim::features

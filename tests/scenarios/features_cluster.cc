@@ -8,7 +8,7 @@ namespace vnetfs::sim::features {
 
 namespace {
 
-constexpr Duration kAdministeredWithin = seconds(240), kAdminRequestTimeout = seconds(10);
+constexpr Duration kAdministeredWithin = seconds(240), kAdminRequestTimeout = seconds(10), kScannedWithin = seconds(60);
 const std::array<std::string, 3> kZoneNames = {"east", "north", "west"};
 
 using AdminWork = std::function<Task<Status>(FullClient&)>;
@@ -31,6 +31,13 @@ Task<Status> create_key(FullClient& admin, Key key, KeyTexts* keys) {
   request.rules = rules_of(key);
   CO_ASSIGN_OR_RETURN(const auto made, co_await admin.session.ask<net::CreateKey>(request, kAdminRequestTimeout));
   CO_ASSIGN_OR_RETURN((*keys)[key], node::AccessKeyText::parse(made.key));
+  co_return Status();
+}
+
+Task<Status> list_keys(FullClient& admin, std::vector<std::string>* ids) {
+  const net::ListKeysRequest request;
+  CO_ASSIGN_OR_RETURN(const auto listed, co_await admin.session.ask<net::ListKeys>(request, kAdminRequestTimeout));
+  for (const net::KeyReport& key : listed.keys) ids->push_back(key.id);
   co_return Status();
 }
 
@@ -101,7 +108,20 @@ bool ZonedCluster::start() {
   keys_[Key::admin] = start_cluster(world_, plan_);
   for (Key key : {Key::tenant, Key::payroll})
     administer("creating a key", [this, key](FullClient& admin) { return create_key(admin, key, &keys_); });
-  return world_.failure() == FailureKind::none;
+  return read_keys();
+}
+
+bool ZonedCluster::read_keys() {
+  std::vector<std::string> ids;
+  if (!administer("listing the keys", [&ids](FullClient& admin) { return list_keys(admin, &ids); })) return false;
+  Machine& machine = world_.machine(1);
+  node::Node& node = *dynamic_cast<FullNode&>(*machine.program()).node();
+  for (const std::string& id : ids) {
+    auto key = world_.run(machine, [&node, &id](Env&) { return node.find_access_key(id); });
+    if (!run_.expect(key.ok(), FailureKind::liveness, "a node does not find an access key")) return false;
+    key_records_[id] = std::move(*key);
+  }
+  return true;
 }
 
 bool ZonedCluster::administer(const std::string& what, AdminWork work) {
@@ -157,7 +177,14 @@ bool ZonedCluster::restore_power() {
 }
 
 bool ZonedCluster::check_deeply() {
-  const auto report = world_.run(world_.add_machine("auditor"), deep_check, plan_, keys_.at(Key::admin));
+  Machine& auditor = world_.add_machine("auditor");
+  auto report = world_.run(auditor, deep_check, plan_, keys_.at(Key::admin));
+  // A chunk is marked after its last reference is gone. If the power fails in between, the next scan does that.
+  auto is_unmarked = [](const std::string& finding) { return finding.ends_with("is not marked for deletion"); };
+  if (report.ok() && !report->sound() && std::ranges::all_of(report->findings, is_unmarked)) {
+    world_.run_for(kScannedWithin);
+    report = world_.run(auditor, deep_check, plan_, keys_.at(Key::admin));
+  }
   if (!run_.expect(report.ok(), FailureKind::liveness, report.ok() ? "" : report.error().to_string())) return false;
   return run_.expect(report->sound(), FailureKind::safety,
                      "the deep check reports: " + (report->findings.empty() ? "" : report->findings.front()));

@@ -16,6 +16,9 @@ class ZonedCluster {
   bool start();
   const ClusterPlan& plan() const { return plan_; }
   const KeyTexts& keys() const { return keys_; }
+  // Fetches the records of all keys from the first node, which must be running.
+  bool read_keys();
+  const KeyRecords& key_records() const { return key_records_; }
 
   // Drains and evicts a node of a zone that has several, if there is one. That replaces the cluster's secret.
   bool evict_node();
@@ -37,6 +40,7 @@ class ZonedCluster {
   Dice dice_;
   ClusterPlan plan_;  // its contacts are the nodes that were not evicted
   KeyTexts keys_;
+  KeyRecords key_records_;
 };
 
 }  // namespace vnetfs::sim::features

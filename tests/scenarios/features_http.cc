@@ -3,8 +3,8 @@
 #include "node/gateway/http/dates.h"
 #include "node/gateway/http/digest.h"
 #include "node/gateway/http/uri.h"
+#include "node/gateway/s3/public_policy.h"
 #include "node/gateway/s3/signature.h"
-#include "node/model/access/rights.h"
 #include "node/model/access/s3_secret.h"
 
 namespace vnetfs::sim::features {
@@ -12,6 +12,7 @@ namespace vnetfs::sim::features {
 namespace {
 
 constexpr std::uint16_t kGatewayPort = 8080;
+constexpr unsigned kAbortTries = 10;
 // Where rclone keeps the MD5 of what it uploads.
 const std::string kContentHashHeader = "x-amz-meta-md5chksum";
 
@@ -22,7 +23,7 @@ ByteVector md5_of(const std::string& content) {
 }
 
 Code code_of_status(std::uint64_t status) {
-  if (status == 403) return Code::permission_denied;
+  if (status == 401 || status == 403) return Code::permission_denied;
   if (status == 404) return Code::not_found;
   if (status == 503) return Code::outcome_unknown;
   if (status == 507) return Code::no_space;
@@ -31,10 +32,10 @@ Code code_of_status(std::uint64_t status) {
 
 }  // namespace
 
-SimulatedGateway::SimulatedGateway(Env& env, const ClusterPlan& plan, KeyTexts keys, FullClient& admin)
-    : keys_(std::move(keys)),
+SimulatedGateway::SimulatedGateway(Env& env, node::SessionOptions options, const KeyRecords& keys, FullClient& admin)
+    : keys_(keys),
       find_file_([&admin](std::string path) { return admin.names.stat(std::move(path), false, kActorTimeout); }),
-      clients_(env, std::bind_front(&SimulatedGateway::find_key, this), session_options(plan, keys_.at(Key::admin))),
+      clients_(env, std::bind_front(&SimulatedGateway::find_key, this), std::move(options)),
       buckets_(env, find_file_),
       service_(env, env.metrics(), clients_, buckets_, find_file_, std::string()),
       server_(env, env.metrics(), std::bind_front(&gateway::HttpService::serve, &service_)) {}
@@ -50,16 +51,8 @@ Task<void> SimulatedGateway::stop() {
 }
 
 Task<Result<net::AccessKey>> SimulatedGateway::find_key(std::string id) {
-  for (const auto& [key, text] : keys_) {
-    if (text.id() != id) continue;
-    std::vector<node::AccessRule> rules;
-    for (const std::string& rule : rules_of(key)) rules.push_back(*node::parse_access_rule(rule));
-    net::AccessKey found;
-    found.secret = text.secret;
-    found.rights = std::make_shared<node::Rights>(std::move(rules));
-    co_return found;
-  }
-  co_return Code::not_found;
+  if (!keys_.contains(id)) co_return Code::not_found;
+  co_return keys_.at(id);
 }
 
 HttpActor::HttpActor(std::string interface, Key key, std::set<Operation> operations, Env& env, Address gateway)
@@ -126,9 +119,14 @@ Task<Result<Found>> HttpActor::read(std::string path) {
   co_return found;
 }
 
-Task<Status> HttpActor::store(std::string path, std::string content) {
-  gateway::HttpRequest request = request_for("PUT", std::move(path));
+gateway::HttpRequest HttpActor::request_to_store(std::string method, std::string target, const std::string& content) {
+  gateway::HttpRequest request = request_for(std::move(method), std::move(target));
   request.headers.push_back({kContentHashHeader, gateway::to_base64(md5_of(content))});
+  return request;
+}
+
+Task<Status> HttpActor::store(std::string path, std::string content) {
+  gateway::HttpRequest request = request_to_store("PUT", std::move(path), content);
   return without_value(send(std::move(request), std::move(content)));
 }
 
@@ -137,9 +135,12 @@ Task<Status> HttpActor::remove(std::string path) {
 }
 
 S3Actor::S3Actor(Env& env, Address gateway, Key key, const node::AccessKeyText& text)
-    : HttpActor("S3", key, {Operation::read, Operation::store, Operation::copy, Operation::remove}, env,
-                std::move(gateway)),
-      text_(text) {
+    : S3Actor("S3", {Operation::read, Operation::store, Operation::copy, Operation::remove}, env, std::move(gateway),
+              key, text) {}
+
+S3Actor::S3Actor(std::string interface, std::set<Operation> operations, Env& env, Address gateway, Key key,
+                 const node::AccessKeyText& text)
+    : HttpActor(std::move(interface), key, std::move(operations), env, std::move(gateway)), text_(text) {
   caller_.makes_versions = true;
 }
 
@@ -173,6 +174,46 @@ Task<Status> S3Actor::copy(std::string from, std::string to) {
 Task<Status> S3Actor::enable_versions(std::string bucket) {
   return without_value(send(request_for("PUT", bucket + "?versioning"),
                             "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"));
+}
+
+Task<Status> S3Actor::publish(std::string bucket) {
+  return without_value(send(request_for("PUT", bucket + "?policy"),
+                            gateway::public_policy(bucket.substr(1), gateway::PublicAccess::objects)));
+}
+
+MultipartActor::MultipartActor(Env& env, Address gateway, Key key, const node::AccessKeyText& text)
+    : S3Actor("S3 in parts", {Operation::store}, env, std::move(gateway), key, text) {
+  caller_.uploads_in_parts = true;
+}
+
+Task<Status> MultipartActor::store(std::string path, std::string content) {
+  CO_ASSIGN_OR_RETURN(const Response begun,
+                      co_await send(request_to_store("POST", path + "?uploads", content), std::string()));
+  const std::size_t id = begun.body.find('>', begun.body.find("<UploadId")) + 1;
+  const std::string upload = path + "?uploadId=" + begun.body.substr(id, begun.body.find('<', id) - id);
+  const Status stored = co_await complete(upload, std::move(content));
+  const std::string version = last_version_;
+  // A fault may have kept the gateway from removing the parts, which count towards the quota.
+  Status aborted = Code::outcome_unknown;
+  for (unsigned tries = 0; tries < kAbortTries && aborted.is(Code::outcome_unknown); ++tries)
+    aborted = co_await remove(upload);
+  last_version_ = version;
+  if (!aborted.ok() && !aborted.is(Code::not_found)) co_return aborted;
+  co_return stored;
+}
+
+Task<Status> MultipartActor::complete(std::string upload, std::string content) {
+  CO_ASSIGN_OR_RETURN(Response part, co_await send(request_for("PUT", upload + "&partNumber=1"), std::move(content)));
+  const std::string list = "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>" + part.headers["etag"] +
+                           "</ETag></Part></CompleteMultipartUpload>";
+  co_return co_await without_value(send(request_for("POST", upload), list));
+}
+
+Task<Result<Found>> PublicActor::read(std::string path) {
+  auto found = co_await HttpActor::read(path);
+  // For this client, such a key is an ordinary one.
+  if (found.is(Code::not_found) && is_in_snapshot(path)) co_return Code::permission_denied;
+  co_return found;
 }
 
 WebDavActor::WebDavActor(Env& env, Address gateway, Key key, const node::AccessKeyText& text)

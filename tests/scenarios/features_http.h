@@ -11,19 +11,21 @@
 namespace vnetfs::sim::features {
 
 using KeyTexts = std::map<Key, node::AccessKeyText>;
+// What the nodes know about the access keys, by their ids.
+using KeyRecords = std::map<std::string, net::AccessKey>;
 
 // Serves HTTP as a node does, but on the machine of the clients, where no fault ends a request halfway.
 class SimulatedGateway {
  public:
-  // `admin` must outlive it, and takes the place of the node for look-ups.
-  SimulatedGateway(Env& env, const ClusterPlan& plan, KeyTexts keys, FullClient& admin);
+  // `keys` and `admin` must outlive it, and take the place of the node for look-ups.
+  SimulatedGateway(Env& env, node::SessionOptions options, const KeyRecords& keys, FullClient& admin);
   Result<Address> listen(const std::string& host);
   Task<void> stop();
 
  private:
   Task<Result<net::AccessKey>> find_key(std::string id);
 
-  const KeyTexts keys_;
+  const KeyRecords& keys_;
   const gateway::FindFile find_file_;
   gateway::KeyClients clients_;
   gateway::BucketCache buckets_;
@@ -51,24 +53,52 @@ class HttpActor : public Actor {
   // A status from 300 on is an error.
   Task<Result<Response>> send(gateway::HttpRequest request, std::string body);
 
+  // With the metadata that rclone sends for this content.
+  static gateway::HttpRequest request_to_store(std::string method, std::string target, const std::string& content);
+
   Env& env_;
+  std::string last_version_;
 
  private:
   Task<Result<std::string>> exchange(std::string request);
 
   const Address gateway_;
-  std::string last_version_;
 };
 
-class S3Actor final : public HttpActor {
+class S3Actor : public HttpActor {
  public:
   S3Actor(Env& env, Address gateway, Key key, const node::AccessKeyText& text);
   Task<Status> copy(std::string from, std::string to) override;
   Task<Status> enable_versions(std::string bucket);
+  Task<Status> publish(std::string bucket);
+
+ protected:
+  S3Actor(std::string interface, std::set<Operation> operations, Env& env, Address gateway, Key key,
+          const node::AccessKeyText& text);
 
  private:
   void authorize(gateway::HttpRequest& request) const override;
   const node::AccessKeyText text_;
+};
+
+// Stores objects with uploads in parts. Each has a single part, since all but the last must have 5 MiB.
+class MultipartActor final : public S3Actor {
+ public:
+  MultipartActor(Env& env, Address gateway, Key key, const node::AccessKeyText& text);
+  Task<Status> store(std::string path, std::string content) override;
+
+ private:
+  Task<Status> complete(std::string upload, std::string content);
+};
+
+// Reads objects without credentials.
+class PublicActor final : public HttpActor {
+ public:
+  PublicActor(Env& env, Address gateway) : HttpActor("S3", Key::everyone, {Operation::read}, env, std::move(gateway)) {}
+  Task<Result<Found>> read(std::string path) override;
+
+ private:
+  void authorize(gateway::HttpRequest&) const override {}
 };
 
 class WebDavActor final : public HttpActor {

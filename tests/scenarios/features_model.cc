@@ -56,10 +56,11 @@ std::string summary_of(const std::string& content) {
   return "\"" + content.substr(0, content.find(' ')) + "\" (" + std::to_string(content.size()) + " bytes)";
 }
 
-// S3 keeps what it replaces or deletes.
+// S3 keeps what it replaces or deletes in a bucket with versions. What counts is the bucket of the request: through a
+// symbolic link from another one, it changes a file as other interfaces do.
 void keep_version(Model& model, const Caller& caller, const std::string& path) {
   const File* file = model.file_at(path);
-  if (!caller.makes_versions || !file || file->version.empty()) return;
+  if (!caller.makes_versions || !is_below(path, kVersionedBucket) || !file || file->version.empty()) return;
   model.versions.push_back({path, file->version, *file->contents.begin()});
 }
 
@@ -108,30 +109,40 @@ void add_name(Model& model, Key key, FileNumber number, const std::string& from,
 
 }  // namespace
 
-const std::vector<std::string>& all_directories() {
-  static const std::vector<std::string> directories = {"/tenant", "/tenant/in", "/shared", "/shared/in", "/payroll"};
+const std::vector<std::string>& all_subdirectories() {
+  static const std::vector<std::string> directories = {"/tenant/in", "/tenant/out", "/shared/in", "/payroll/in"};
   return directories;
 }
 
 const std::vector<std::string>& all_paths() {
-  static const std::vector<std::string> paths = {"/tenant/a", "/tenant/b",    "/tenant/in/c", "/shared/a",
-                                                 "/shared/b", "/shared/in/c", "/payroll/a",   "/payroll/b"};
+  static const std::vector<std::string> paths = {"/tenant/a",  "/tenant/b",    "/tenant/in/c", "/tenant/out/c",
+                                                 "/shared/a",  "/shared/b",    "/shared/in/c", "/payroll/a",
+                                                 "/payroll/b", "/payroll/in/c"};
   return paths;
 }
+
+std::string parent_of(const std::string& path) { return std::filesystem::path(path).parent_path(); }
+
+bool is_in_snapshot(const std::string& path) { return path.find("/.snapshots/") != std::string::npos; }
 
 bool is_below(const std::string& path, const std::string& directory) {
   return directory == "/" || path.starts_with(directory + "/");
 }
 
-std::string name_of(Key key) { return key == Key::admin ? "admin" : key == Key::tenant ? "tenant" : "payroll"; }
+std::string name_of(Key key) {
+  constexpr std::array kNames = {"admin", "tenant", "payroll", "everyone"};
+  return kNames[static_cast<std::size_t>(key)];
+}
 
 std::vector<std::string> rules_of(Key key) {
   if (key == Key::admin) return {"rwa:/"};
   if (key == Key::tenant) return {"rw:/tenant", "rw:/shared"};
+  if (key == Key::everyone) return {"r:/shared"};
   return {"rw:/payroll", "r:/shared", "w:/tenant/in"};
 }
 
 bool may(Key key, Right right, const std::string& path) {
+  if (key == Key::everyone && is_in_snapshot(path)) return false;
   return std::ranges::any_of(rules_of(key), [&](const std::string& rule) {
     const std::size_t colon = rule.find(':');
     return rule.find(static_cast<char>(right)) < colon && is_below(path, rule.substr(colon + 1));
@@ -145,12 +156,17 @@ const File* Model::file_at(const std::string& path) const {
   return named == names.end() ? nullptr : &files[named->second];
 }
 
+bool Model::has_parent(const std::string& path) const {
+  const std::string parent = parent_of(path);
+  return parent == "/" || std::ranges::count(kBuckets, parent) > 0 || subdirectories.contains(parent);
+}
+
 std::uint64_t Model::usage(bool largest) const {
   std::set<FileNumber> counted;
   std::uint64_t bytes = 0;
-  for (const std::string& path : all_paths())
-    if (is_below(path, kQuotaBucket) && file_at(path) && counted.insert(names.at(path)).second)
-      bytes += size_among(file_at(path)->contents, largest);
+  for (const auto& [path, file] : names)
+    if (is_below(path, kQuotaBucket) && !is_in_snapshot(path) && counted.insert(file).second)
+      bytes += size_among(files[file].contents, largest);
   return bytes;
 }
 
@@ -178,11 +194,13 @@ Resolution Model::resolve(Key key, Right right, const std::string& path) const {
 Expected Model::store(const Caller& caller, const std::string& path, const std::set<std::string>& contents) const {
   if (!may(caller.key, Right::write, path)) return forbid(lacks(caller.key, Right::write, path));
   Expected expected = permit(with_content(*this, caller, path, contents), is_optional(*this, caller.key, path));
-  expected.quota_needed = needed_at(path, contents);
+  expected.quota_needed = needed_at(path, contents) * (caller.uploads_in_parts ? 2 : 1);
   // A symbolic link is replaced, or followed.
   const Resolution end = resolve(caller.key, Right::write, path);
-  if (end.through_link && end.forbidden.empty())
-    expected.after.push_back(with_content(*this, caller, end.path, contents));
+  Caller through_link = caller;
+  through_link.makes_versions = false;
+  if (end.through_link && end.forbidden.empty() && has_parent(end.path))
+    expected.after.push_back(with_content(*this, through_link, end.path, contents));
   return expected;
 }
 
@@ -237,6 +255,43 @@ Expected Model::rename(const Caller& caller, const std::string& from, const std:
   return expected;
 }
 
+Expected Model::rename_directory(const Caller& caller, const std::string& from, const std::string& to) const {
+  for (const std::string& directory : {from, to})
+    if (!may(caller.key, Right::write, directory + "/"))
+      return forbid(lacks(caller.key, Right::write, directory + "/"));
+  if (may(caller.key, Right::read, to + "/") && !may(caller.key, Right::read, from + "/"))
+    return forbid(lacks(caller.key, Right::read, from + "/"));
+  Model after = *this;
+  after.subdirectories.erase(from);
+  after.subdirectories.insert(to);
+  const bool moves_away = parent_of(from) != parent_of(to);
+  for (const auto& [path, number] : names) {
+    if (!is_below(path, from)) continue;
+    after.names.erase(path);
+    after.names[to + path.substr(from.size())] = number;
+    File& file = after.files[number];
+    ++file.names_lost;
+    file.moved_away += moves_away;
+    // Only a relative link leads elsewhere now.
+    if (file.target.starts_with("..")) file.authors.insert(caller.key);
+  }
+  // A descriptor has the rights for the directory in which it was opened, also after its file has lost the name there.
+  for (File& file : after.files) file.moved_away += moves_away && file.open && file.names_lost > 0;
+  for (NoncurrentVersion& version : after.versions)
+    if (is_below(version.path, from)) version.path = to + version.path.substr(from.size());
+  // Items keep the path that they were removed from, whose rights count, too. They are not restored to another bucket.
+  if (moves_away) std::erase_if(after.trash, [&from](const TrashedName& each) { return is_below(each.path, from); });
+  for (TrashedName& trashed : after.trash)
+    if (is_below(trashed.path, from)) trashed.path = to + trashed.path.substr(from.size());
+  // The directory takes along what the model does not count: versions, and files that have other names.
+  const bool crosses_quota = is_below(from, kQuotaBucket) != is_below(to, kQuotaBucket);
+  if (crosses_quota) after.quota_exact = false;
+  const bool blind = !may(caller.key, Right::read, from + "/") || !may(caller.key, Right::read, to + "/");
+  Expected expected = permit(std::move(after), blind);
+  if (crosses_quota && is_below(to, kQuotaBucket)) expected.quota_needed = kQuotaBytes + 1;
+  return expected;
+}
+
 Expected Model::remove(const Caller& caller, const std::string& path) const {
   if (!may(caller.key, Right::write, path)) return forbid(lacks(caller.key, Right::write, path));
   if (!file_at(path)) return permit(*this, true);
@@ -262,9 +317,9 @@ Expected Model::restore(const Caller& caller, std::size_t item) const {
 }
 
 void Model::add_snapshot(const std::string& directory, const std::string& name) {
-  for (const std::string& path : all_paths()) {
-    if (!is_below(path, directory) || !file_at(path)) continue;
-    File kept = *file_at(path);
+  for (const auto& [path, file] : std::map(names)) {
+    if (!is_below(path, directory) || is_in_snapshot(path)) continue;
+    File kept = files[file];
     kept.open = kept.buffered = false;
     add_file(*this, directory + "/.snapshots/" + name + path.substr(directory.size()), std::move(kept));
   }
@@ -286,13 +341,14 @@ std::string Model::observe(FileNumber number, const Found& found) {
 }
 
 std::string Model::observe(const FoundTree& tree) {
-  for (const auto& [path, found] : tree) {
+  if (tree.subdirectories != subdirectories) return "the directories differ";
+  for (const auto& [path, found] : tree.files) {
     if (!file_at(path)) return path + " should not exist";
     if (const std::string difference = observe(names.at(path), found); !difference.empty())
       return path + ": " + difference;
   }
-  for (const std::string& path : all_paths())
-    if (file_at(path) && !tree.contains(path)) return path + " is missing";
+  for (const std::string& path : names | std::views::keys)
+    if (!is_in_snapshot(path) && !tree.files.contains(path)) return path + " is missing";
   return std::string();
 }
 

@@ -12,16 +12,20 @@
 
 namespace vnetfs::sim::features {
 
-// The tree has three buckets. The first one has a quota, the second one has versions.
+// The tree has three buckets. The first one has a quota, the second one has versions and is public.
 inline const std::string kQuotaBucket = "/tenant", kVersionedBucket = "/shared", kPrivateBucket = "/payroll";
 inline const std::array<std::string, 3> kBuckets = {kQuotaBucket, kVersionedBucket, kPrivateBucket};
 inline constexpr std::uint64_t kQuotaBytes = 5000;
-// All directories, parents first; and all paths that files can have outside of snapshots.
-const std::vector<std::string>& all_directories();
+// The paths that the workload gives to directories in buckets, and to files. A store through a symbolic link can create
+// a file elsewhere.
+const std::vector<std::string>& all_subdirectories();
 const std::vector<std::string>& all_paths();
+std::string parent_of(const std::string& path);
+bool is_in_snapshot(const std::string& path);
 bool is_below(const std::string& path, const std::string& directory);
 
-enum class Key { admin, tenant, payroll };
+// `everyone`: a client without credentials.
+enum class Key { admin, tenant, payroll, everyone };
 enum class Right : char { read = 'r', write = 'w' };
 std::string name_of(Key key);
 // In the form "rw:/tenant".
@@ -35,6 +39,7 @@ struct Caller {
   bool spares_other_names = false;  // a store does not change the other hard links of a file
   bool copies_to_new_file = false;  // a copy takes the name, instead of changing the file that has it
   bool makes_versions = false;
+  bool uploads_in_parts = false;  // the parts need room, too
 };
 
 // What a client finds at a path.
@@ -42,7 +47,10 @@ struct Found {
   std::string content;
   std::string target;  // of a symbolic link
 };
-using FoundTree = std::map<std::string, Found>;
+struct FoundTree {
+  std::map<std::string, Found> files;
+  std::set<std::string> subdirectories;
+};
 
 using FileNumber = std::size_t;
 struct File {
@@ -87,6 +95,7 @@ struct Expected {
 struct Model {
   std::vector<File> files;
   std::map<std::string, FileNumber> names;  // also those in snapshots, whose files are copies
+  std::set<std::string> subdirectories = {"/tenant/in", "/shared/in"};
   std::vector<TrashedName> trash;
   std::vector<NoncurrentVersion> versions;
   // False once the usage may have changed in a way that the quota notices later, or that the model does not know.
@@ -97,6 +106,8 @@ struct Model {
   Expected make_symlink(const Caller& caller, const std::string& target, const std::string& path) const;
   Expected link(const Caller& caller, const std::string& from, const std::string& to) const;
   Expected rename(const Caller& caller, const std::string& from, const std::string& to) const;
+  // `from` must exist, and `to` must not.
+  Expected rename_directory(const Caller& caller, const std::string& from, const std::string& to) const;
   Expected remove(const Caller& caller, const std::string& path) const;
   Expected restore(const Caller& caller, std::size_t item) const;
   void add_snapshot(const std::string& directory, const std::string& name);
@@ -104,6 +115,8 @@ struct Model {
 
   // Follows symbolic links, which grant nothing that the caller or one of their authors lacks.
   Resolution resolve(Key key, Right right, const std::string& path) const;
+  // Whether the directory of this path exists.
+  bool has_parent(const std::string& path) const;
   // Null if the name does not exist.
   const File* file_at(const std::string& path) const;
   // Bytes under the quota, with the smallest or the largest of the possible contents.

@@ -45,6 +45,14 @@ Task<Result<MountActor::Name>> MountActor::look_up_existing(std::string path) {
   co_return found;
 }
 
+// For the root, that includes all open files. Their errors concern the programs that use them, which get them, too.
+Task<Status> MountActor::sync(node::MountedInode& directory) {
+  // The changes of a file that is gone are given up at the second attempt.
+  bool files_done = &directory != &mount_.names().root();
+  for (unsigned tries = 0; tries < 2 && !files_done; ++tries) files_done = (co_await mount_.files().sync_all()).ok();
+  co_return co_await mount_.names().sync(directory);
+}
+
 Task<Result<Found>> MountActor::read(std::string path) {
   CO_ASSIGN_OR_RETURN(const Name name, co_await look_up_existing(std::move(path)));
   Found found;
@@ -65,7 +73,7 @@ Task<Status> MountActor::make_symlink(std::string target, std::string path) {
   link.type = node::FileType::symlink;
   link.target = std::move(target);
   CO_RETURN_IF_ERROR(co_await mount_.names().make(*name.directory, name.name, link));
-  co_return co_await mount_.names().sync(*name.directory);
+  co_return co_await sync(*name.directory);
 }
 
 Task<Status> MountActor::link(std::string from, std::string to) {
@@ -97,7 +105,7 @@ Task<Status> MountActor::create(std::string path, SimulatedMount::Descriptor& op
   CO_ASSIGN_OR_RETURN(const Name name, co_await look_up(std::move(path)));
   const node::NewInode empty;
   CO_ASSIGN_OR_RETURN(auto created, co_await mount_.names().create(*name.directory, name.name, empty, true));
-  CO_RETURN_IF_ERROR(co_await mount_.names().sync(*name.directory));
+  CO_RETURN_IF_ERROR(co_await sync(*name.directory));
   mount_.files().watch(*created.descriptor);
   opened = std::move(created.descriptor);
   co_return Status();

@@ -31,6 +31,7 @@ class MountActor final : public Actor {
   };
   Task<Result<Name>> look_up(std::string path);
   Task<Result<Name>> look_up_existing(std::string path);
+  Task<Status> sync(node::MountedInode& directory);
 
   const std::string root_;
   SimulatedMount mount_;

@@ -19,13 +19,13 @@ T& pick_from(Dice& dice, std::vector<T>& all) {
 
 }  // namespace
 
-Workload::Workload(Env& env, Run& run, const ClusterPlan& plan, const KeyTexts& keys)
+Workload::Workload(Env& env, Run& run, const ClusterPlan& plan, const KeyTexts& keys, const KeyRecords& records)
     : env_(env),
       run_(run),
       keys_(keys),
       dice_(run.world().dice("steps")),
       admin_(env, plan, Key::admin, keys.at(Key::admin)),
-      gateway_(env, plan, keys, admin_.client()),
+      gateway_(env, session_options(plan, keys.at(Key::admin)), records, admin_.client()),
       checker_(env, run, admin_) {
   actors_.push_back(&admin_);
   for (Key key : {Key::tenant, Key::payroll}) actors_.push_back(&limited_.emplace_back(env, plan, key, keys.at(key)));
@@ -44,7 +44,9 @@ Task<Status> Workload::start(std::string host) {
   for (const auto& [key, text] : keys_) {
     actors_.push_back(&s3_.emplace_back(env_, address, key, text));
     actors_.push_back(&webdav_.emplace_back(env_, address, key, text));
+    actors_.push_back(&multipart_.emplace_back(env_, address, key, text));
   }
+  actors_.push_back(&public_.emplace(env_, address));
   CO_RETURN_IF_ERROR(co_await create_tree());
   for (MountActor& actor : mounts_) CO_RETURN_IF_ERROR(co_await actor.mount().start());
   co_return Status();
@@ -55,12 +57,15 @@ Task<Status> Workload::create_tree() {
   node::AttributeChange change;
   change.policy.emplace().inline_max = kInlineContentMax;
   change.policy->chunks.cut = chunker::CutPolicy::fixed(64 * kKiB);
-  for (const std::string& directory : all_directories()) {
+  std::vector<std::string> directories(kBuckets.begin(), kBuckets.end());
+  directories.insert(directories.end(), model().subdirectories.begin(), model().subdirectories.end());
+  for (const std::string& directory : directories) {
     CO_RETURN_IF_ERROR(co_await client.names.make_directory(directory, false, node::Attributes(), kActorTimeout));
     CO_RETURN_IF_ERROR(co_await client.names.set(directory, false, change, kActorTimeout));
   }
   CO_RETURN_IF_ERROR(co_await node::set_quota(client.files, kQuotaBucket, kQuotaBytes, std::nullopt, kActorTimeout));
-  co_return co_await s3_.front().enable_versions(kVersionedBucket);
+  CO_RETURN_IF_ERROR(co_await s3_.front().enable_versions(kVersionedBucket));
+  co_return co_await s3_.front().publish(kVersionedBucket);
 }
 
 Task<void> Workload::stop() {
@@ -74,10 +79,11 @@ Task<void> Workload::stop() {
 Task<Status> Workload::step() {
   using Step = Task<Status> (Workload::*)();
   static const std::vector<std::pair<Step, std::uint64_t>> weights = {
-      {&Workload::read, 24},         {&Workload::store, 24},         {&Workload::copy, 10},
-      {&Workload::make_symlink, 6},  {&Workload::link, 6},           {&Workload::rename, 10},
-      {&Workload::remove, 20},       {&Workload::restore, 16},       {&Workload::read_version, 3},
-      {&Workload::take_snapshot, 1}, {&Workload::use_open_file, 60}, {&Workload::audit, 3}};
+      {&Workload::read, 24},           {&Workload::store, 24},         {&Workload::copy, 10},
+      {&Workload::make_symlink, 6},    {&Workload::link, 6},           {&Workload::rename, 10},
+      {&Workload::remove, 20},         {&Workload::restore, 16},       {&Workload::read_version, 3},
+      {&Workload::take_snapshot, 1},   {&Workload::use_open_file, 60}, {&Workload::audit, 3},
+      {&Workload::rename_directory, 4}};
   std::vector<Step> steps;
   for (const auto& [each, weight] : weights) steps.insert(steps.end(), weight, each);
   return (this->*pick_from(dice_, steps))();
@@ -101,7 +107,7 @@ std::string Workload::pick_path(Want want) {
   std::vector<std::string> paths;
   for (const std::string& path : all_paths()) {
     const File* file = model().file_at(path);
-    if (any || (file != nullptr) == (want == Want::existing))
+    if (model().has_parent(path) && (any || (file != nullptr) == (want == Want::existing)))
       paths.insert(paths.end(), file && file->open ? 2 : 1, path);
   }
   return paths.empty() ? pick_path(Want::any) : pick_from(dice_, paths);
@@ -191,6 +197,19 @@ Task<Status> Workload::rename() {
                 actor.rename(from, to), to);
 }
 
+Task<Status> Workload::rename_directory() {
+  std::vector<std::pair<std::string, std::string>> possible;
+  for (const std::string& from : model().subdirectories)
+    for (const std::string& to : all_subdirectories())
+      if (!model().subdirectories.contains(to) && (directories_change_buckets_ || parent_of(from) == parent_of(to)))
+        possible.emplace_back(from, to);
+  const auto [from, to] = pick_from(dice_, possible);
+  Actor& actor = pick_actor(Operation::rename, from + "/", to + "/");
+  return change(actor.name() + " renames the directory " + from + " to " + to,
+                model().rename_directory(actor.caller(), from, to), actor.rename(from, to),
+                (dice_.one_in(2) ? from : to) + "/c");
+}
+
 Task<Status> Workload::remove() {
   const std::string path = pick_path(Want::existing);
   Actor& actor = pick_actor(Operation::remove, path, path);
@@ -255,7 +274,9 @@ Task<Status> Workload::close_files() {
 Task<Status> Workload::read_everything() {
   CO_RETURN_IF_ERROR(co_await checker_.audit());
   const std::map<std::string, FileNumber> names = model().names;
-  for (const auto& name : names) CO_RETURN_IF_ERROR(co_await checker_.read(s3_.front(), name.first));
+  // A file in the root is no object.
+  for (const auto& name : names)
+    if (parent_of(name.first) != "/") CO_RETURN_IF_ERROR(co_await checker_.read(s3_.front(), name.first));
   for (const NoncurrentVersion& version : model().versions)
     CO_RETURN_IF_ERROR(co_await checker_.read_version(s3_.front(), version));
   co_return Status();

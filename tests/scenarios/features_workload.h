@@ -11,7 +11,7 @@ namespace vnetfs::sim::features {
 
 class Workload {
  public:
-  Workload(Env& env, Run& run, const ClusterPlan& plan, const KeyTexts& keys);
+  Workload(Env& env, Run& run, const ClusterPlan& plan, const KeyTexts& keys, const KeyRecords& records);
   // Connects the actors, and creates the directories with their settings. `host`: the name of this machine.
   Task<Status> start(std::string host);
   Task<void> stop();
@@ -32,6 +32,7 @@ class Workload {
   Task<Status> make_symlink();
   Task<Status> link();
   Task<Status> rename();
+  Task<Status> rename_directory();
   Task<Status> remove();
   Task<Status> restore();
   Task<Status> read_version();
@@ -58,12 +59,16 @@ class Workload {
   Run& run_;
   const KeyTexts keys_;
   Dice dice_;
+  // Not in every run, because the usage of the quota is not known exactly afterwards.
+  const bool directories_change_buckets_ = dice_.one_in(2);
   LibraryActor admin_;
   std::list<LibraryActor> limited_;
   std::list<MountActor> mounts_;
   SimulatedGateway gateway_;
   std::list<S3Actor> s3_;  // the first one has the administrator's key
+  std::list<MultipartActor> multipart_;
   std::list<WebDavActor> webdav_;
+  std::optional<PublicActor> public_;
   std::vector<Actor*> actors_;
   Checker checker_;
   std::vector<FileProgram> programs_;
