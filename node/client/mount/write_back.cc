@@ -13,6 +13,7 @@ namespace {
 
 // How often changes are applied again to a file that other clients change at the same time.
 constexpr unsigned kTriesMax = 10;
+constexpr Duration kMovedPause = milliseconds(200);
 constexpr unsigned kStoreChecksPerPeriod = 4;
 // Separate pieces of a file that a member changes per second at least; extends the timeout of changes with many.
 constexpr std::size_t kPiecesInSecond = 100;
@@ -124,6 +125,9 @@ Task<Status> OpenFiles::send(MountedInode& inode) {
     if (stored.is(Code::expired) && leased) lose_lease(inode);
     if (stored.is(Code::expired) && !locked.empty()) CO_RETURN_IF_ERROR(co_await check_locks(file, locked));
     CO_RETURN_IF_ERROR(co_await refresh(inode, DropPages::later));
+    // After a directory was moved, look-ups by handle go on with its former path for a moment, unlike changes.
+    const bool moved = !stored.is(Code::precondition_failed);
+    if (moved && tries > 0) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kMovedPause));
   }
   co_return Error(Code::busy, "other clients keep changing the file");
 }
