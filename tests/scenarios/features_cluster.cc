@@ -96,7 +96,7 @@ ZonedCluster::ZonedCluster(Run& run) : run_(run), world_(run.world()), dice_(wor
   plan_.nodes = dice_.between(4, 6);
   plan_.partitions = 8;
   plan_.reclaim_grace = seconds(20);
-  plan_.trash = std::chrono::hours(24);
+  plan_.trash = std::chrono::hours(24 * 30);  // clocks jump by up to days
   for (std::size_t i = 0; i < plan_.nodes; ++i) {
     plan_.zones.push_back(kZoneNames[i < kZoneNames.size() ? i : dice_.below(kZoneNames.size())]);
     std::swap(plan_.zones[i], plan_.zones[dice_.below(i + 1)]);
