@@ -237,6 +237,9 @@ def forms_and_parts(s3):
     answer = s3.ask("GET", "/site/parts", {"partNumber": "2"})
     expect((answer.status, answer.body, answer.headers["x-amz-mp-parts-count"]) == (206, b"end", "2"), "a part of an object")
     expect(s3.ask("GET", "/site/parts", {"attributes": ""}).texts("Size") == [str(5 << 20), "3"], "the sizes of its parts")
+    # Together, these lists are larger than all memory for requests.
+    for _ in range(20):
+        expect_status(s3.ask("POST", "/site/parts", upload, body=listed.ljust(4 << 20)), 200, "complete again")
 
 
 def upload_in_parts(s3, path, parts, **headers):

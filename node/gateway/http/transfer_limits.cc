@@ -22,15 +22,24 @@ TransferLimits::TransferLimits(Loop& loop)
       texts(loop, kTextMemory) {}
 
 KeyPermit::KeyPermit(SharedLimit& limit, const node::ClientParts& client, std::size_t units)
-    : limit_(limit), client_(&client), units_(units) {
-  limit_.used_ += units_;
-  limit_.keys_[client_].used += units_;
+    : limit_(&limit), client_(&client), units_(units) {
+  limit.used_ += units_;
+  limit.keys_[client_].used += units_;
 }
 
-KeyPermit::~KeyPermit() {
-  decrease(limit_.used_, units_);
-  decrease(limit_.keys_[client_].used, units_);
-  limit_.note_change(client_);
+KeyPermit& KeyPermit::operator=(KeyPermit&& other) noexcept {
+  release();
+  limit_ = std::exchange(other.limit_, nullptr);
+  client_ = other.client_;
+  units_ = other.units_;
+  return *this;
+}
+
+void KeyPermit::release() {
+  if (!limit_) return;
+  decrease(limit_->used_, units_);
+  decrease(limit_->keys_[client_].used, units_);
+  std::exchange(limit_, nullptr)->note_change(client_);
 }
 
 void SharedLimit::note_change(const node::ClientParts* client) {
@@ -39,23 +48,23 @@ void SharedLimit::note_change(const node::ClientParts* client) {
   changed_.notify_all();
 }
 
-Task<Result<std::unique_ptr<KeyPermit>>> SharedLimit::acquire(node::ClientParts& client, std::size_t units) {
+Task<Result<KeyPermit>> SharedLimit::acquire(node::ClientParts& client, std::size_t units) {
   const OfKey& key = keys_[&client];
   if (key.waiting.empty() && fits_share(limit_, used_, key.used, units, client.administrator))
-    co_return std::make_unique<KeyPermit>(*this, client, units);
+    co_return KeyPermit(*this, client, units);
   auto permit = co_await with_timeout(client.env, kPlaceTimeout, wait_for_place(client, units));
   if (permit.is(Code::timed_out)) co_return Error(Code::busy, "too many requests are in progress; try again");
   co_return permit;
 }
 
-Task<Result<std::unique_ptr<KeyPermit>>> SharedLimit::wait_for_place(node::ClientParts& client, std::size_t units) {
+Task<Result<KeyPermit>> SharedLimit::wait_for_place(node::ClientParts& client, std::size_t units) {
   OfKey& key = keys_[&client];
   const auto turn = key.waiting.insert(key.waiting.end(), units);
   bool woken = true;
   while (woken && (turn != key.waiting.begin() || !fits_share(limit_, used_, key.used, units, client.administrator)))
     woken = co_await changed_.wait();
-  std::unique_ptr<KeyPermit> permit;
-  if (woken) permit = std::make_unique<KeyPermit>(*this, client, units);
+  KeyPermit permit;
+  if (woken) permit = KeyPermit(*this, client, units);
   key.waiting.erase(turn);
   note_change(&client);
   if (!woken) co_return Code::cancelled;

@@ -3,7 +3,7 @@
 
 #include <list>
 #include <map>
-#include <memory>
+#include <utility>
 
 #include "base/env.h"
 #include "base/event.h"
@@ -27,26 +27,33 @@ class SharedLimit;
 // Units of a SharedLimit. Released on destruction.
 class KeyPermit {
  public:
-  KeyPermit(SharedLimit& limit, const node::ClientParts& client, std::size_t units);
-  ~KeyPermit();
-  KeyPermit(const KeyPermit&) = delete;
-  KeyPermit& operator=(const KeyPermit&) = delete;
+  KeyPermit() = default;
+  KeyPermit(KeyPermit&& other) noexcept { *this = std::move(other); }
+  KeyPermit& operator=(KeyPermit&& other) noexcept;
+  ~KeyPermit() { release(); }
+
+  void release();
+  explicit operator bool() const { return limit_ != nullptr; }
 
  private:
-  SharedLimit& limit_;
-  const node::ClientParts* const client_;
-  const std::size_t units_;
+  friend class SharedLimit;
+  KeyPermit(SharedLimit& limit, const node::ClientParts& client, std::size_t units);
+
+  SharedLimit* limit_ = nullptr;
+  const node::ClientParts* client_ = nullptr;
+  std::size_t units_ = 0;
 };
 
 // A limit that access keys share by fits_share(). Each key has one client. It must outlive its permits.
 class SharedLimit {
  public:
   SharedLimit(Loop& loop, std::size_t limit) : limit_(limit), changed_(loop) {}
+  ~SharedLimit() { CHECK(used_ == 0); }
   void set_limit(std::size_t limit) { limit_ = limit; }
 
   // Waits a moment, behind earlier requests of the key. `busy` if there is still no place: a client does better to
   // repeat its request than to wait behind transfers that may take hours.
-  Task<Result<std::unique_ptr<KeyPermit>>> acquire(node::ClientParts& client, std::size_t units);
+  Task<Result<KeyPermit>> acquire(node::ClientParts& client, std::size_t units);
 
  private:
   friend class KeyPermit;
@@ -54,7 +61,7 @@ class SharedLimit {
     std::size_t used = 0;
     std::list<std::size_t> waiting;  // units, in order of arrival
   };
-  Task<Result<std::unique_ptr<KeyPermit>>> wait_for_place(node::ClientParts& client, std::size_t units);
+  Task<Result<KeyPermit>> wait_for_place(node::ClientParts& client, std::size_t units);
   // After a key has released units, or has stopped waiting.
   void note_change(const node::ClientParts* client);
 
@@ -69,11 +76,6 @@ struct TransferLimits {
   SharedLimit downloads;   // large objects
   Semaphore compressions;  // responses; others are sent as they are
   SharedLimit texts;       // bytes, for bodies that are read as a whole
-
-  // For one of the limits above.
-  Task<Result<std::unique_ptr<KeyPermit>>> acquire(node::ClientParts& client, SharedLimit& places, std::size_t units) {
-    return places.acquire(client, units);
-  }
 };
 
 }  // namespace vnetfs::gateway

@@ -136,10 +136,10 @@ Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferL
   plan.ranges.push_back(options.part.value_or(ByteRange{0, size}));
   if (options.part && options.part->length > 0) ranges = plan.ranges;
   if (ranges) plan = plan_ranges(client.env, *ranges, size, response);
-  std::unique_ptr<KeyPermit> permit;
+  KeyPermit permit;
   const bool whole_answer = request.method != "HEAD";
   if (whole_answer && plan.length() > kSmallDownload) {
-    auto acquired = co_await limits.acquire(client, limits.downloads, 1);
+    auto acquired = co_await limits.downloads.acquire(client, 1);
     if (acquired.is(Code::cancelled)) co_return already_sent();
     if (!acquired.ok()) co_return explain(acquired.error(), s3::kNoSuchKey);
     permit = std::move(*acquired);

@@ -64,7 +64,7 @@ class ObjectWriter final : public node::MetadataClient {
   node::MetadataClient& files_;
   SharedLimit& memory_;
   std::size_t needed_ = 0;  // bytes of memory
-  std::unique_ptr<KeyPermit> permit_;
+  KeyPermit permit_;
   const std::function<ContentLabels()> labels_;
   ObjectTarget* target_ = nullptr;
   FindKept find_kept_;

@@ -109,7 +109,7 @@ Task<Reply> delete_object(S3Request& at) {
 Task<Reply> delete_objects(S3Request& at) {
   ObjectBody body(at.http, at.signatures);
   const std::size_t size = std::min<std::uint64_t>(body.size().value_or(kDeleteBodyMax), kDeleteBodyMax);
-  auto memory = co_await at.limits.acquire(at.client, at.limits.texts, size);
+  auto memory = co_await at.limits.texts.acquire(at.client, size);
   if (!memory.ok()) co_return explain(memory.error(), s3::kNoSuchBucket);
   auto text = co_await body.read_text(kDeleteBodyMax);
   if (body.refused()) co_return refuse(*body.refused());

@@ -284,7 +284,7 @@ Task<Reply> put_setting(S3Request& at) {
   Reply refused = co_await find_holder(at, holder);
   if (refused.error) co_return refused;
   ObjectBody body(at.http, at.signatures);
-  auto memory = co_await at.limits.acquire(at.client, at.limits.texts, kSettingMax);
+  auto memory = co_await at.limits.texts.acquire(at.client, kSettingMax);
   if (!memory.ok()) co_return explain(memory.error(), s3::kNoSuchBucket);
   auto text = co_await body.read_text(kSettingMax);
   if (body.refused()) co_return refuse(*body.refused());

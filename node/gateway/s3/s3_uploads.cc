@@ -443,7 +443,7 @@ Task<Reply> complete_upload(S3Request& at) {
   // They describe the object.
   body.ignore_checksums();
   const std::size_t text_size = std::min<std::uint64_t>(body.size().value_or(kPartListMax), kPartListMax);
-  auto memory = co_await at.limits.acquire(at.client, at.limits.texts, text_size);
+  auto memory = co_await at.limits.texts.acquire(at.client, text_size);
   if (!memory.ok()) co_return explain(memory.error(), s3::kNoSuchUpload);
   auto text = co_await body.read_text(kPartListMax);
   if (body.refused()) co_return refuse(*body.refused());

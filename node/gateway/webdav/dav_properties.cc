@@ -36,7 +36,7 @@ Reply bad_properties(const Error& error) {
 
 // The body of a request, and the place that it takes in memory.
 struct PropertiesBody {
-  std::unique_ptr<KeyPermit> place;
+  KeyPermit place;
   std::string text;
 
   PropertiesBody() {}
@@ -44,7 +44,7 @@ struct PropertiesBody {
 
 // Without a body, the reply says why.
 Task<Reply> read_body(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, PropertiesBody& into) {
-  auto place = co_await limits.acquire(client, limits.texts, kPropertiesBodyMax);
+  auto place = co_await limits.texts.acquire(client, kPropertiesBodyMax);
   if (!place.ok()) co_return explain(place.error(), s3::kNoSuchKey);
   const ChunkSignatures none;
   ObjectBody body(http, none);

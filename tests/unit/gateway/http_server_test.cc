@@ -95,7 +95,7 @@ Task<void> make_crowd(Env& env, Address server, Visit* last) {
 Task<void> take_all_places(Env& env, std::vector<std::size_t>* taken) {
   SharedLimit places(env.loop(), 8);
   std::deque<node::ClientParts> clients;
-  std::vector<std::unique_ptr<KeyPermit>> permits;
+  std::vector<KeyPermit> permits;
   node::SessionOptions options;
   options.addresses.push_back(*Address::parse("10.0.0.99:7400"));  // never contacted
   for (std::size_t& count : *taken) {
@@ -112,7 +112,7 @@ Task<void> take_all_places(Env& env, std::vector<std::size_t>* taken) {
     EXPECT(env.now() - begun < seconds(11));
   }
   // A request that waits gets a place that is released.
-  env.clock().call_at(env.now() + seconds(1), UniqueFunction<void()>([&permits] { permits.pop_back(); }));
+  env.clock().call_at(env.now() + seconds(1), UniqueFunction<void()>([&permits] { permits.back().release(); }));
   auto waited = co_await places.acquire(clients.back(), 1);
   taken->push_back(waited.ok());
   for (node::ClientParts& client : clients) co_await client.session.stop();
