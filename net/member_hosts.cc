@@ -15,18 +15,4 @@ std::string host_key(const std::string& host) {
   return to_hex(ByteView(bytes).first(8));
 }
 
-void MemberHosts::add(const std::string& host) {
-  std::string key = host_key(host);
-  auto found = entries_.find(key);
-  if (found != entries_.end()) {
-    order_.splice(order_.end(), order_, found->second);
-    return;
-  }
-  if (order_.size() >= kMemberHostsMax) {
-    entries_.erase(order_.front());
-    order_.pop_front();
-  }
-  entries_.emplace(key, order_.insert(order_.end(), key));
-}
-
 }  // namespace vnetfs::net

@@ -1,11 +1,10 @@
 // Hosts of known members, to estimate whether a new connection comes from a member before it has authenticated.
 #pragma once
 
-#include <list>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 
+#include "base/lru_cache.h"
 #include "net/limits.h"
 
 namespace vnetfs::net {
@@ -16,13 +15,12 @@ std::string host_key(const std::string& host);
 // At most kMemberHostsMax hosts; the least recently seen is removed first.
 class MemberHosts {
  public:
-  void add(const std::string& host);
+  void add(const std::string& host) { entries_.put(host_key(host), true); }
   bool contains(const std::string& key) const { return entries_.contains(key); }
-  std::size_t size() const { return order_.size(); }
+  std::size_t size() const { return entries_.size(); }
 
  private:
-  std::list<std::string> order_;  // keys, the most recent last
-  std::unordered_map<std::string, std::list<std::string>::iterator> entries_;
+  LruCache<std::string, bool> entries_{kMemberHostsMax};
 };
 
 }  // namespace vnetfs::net

@@ -27,26 +27,12 @@ std::optional<std::uint32_t> number_of(std::string_view name) {
 }  // namespace
 
 Task<Result<std::shared_ptr<File>>> OpenFiles::open(std::string path, bool create) {
-  auto at = std::find_if(files_.begin(), files_.end(), [&path](const Entry& entry) { return entry.path == path; });
-  if (at != files_.end()) {
-    files_.splice(files_.begin(), files_, at);
-    co_return at->file;
-  }
+  if (const std::shared_ptr<File>* file = files_.find(path)) co_return *file;
   OpenOptions options;
   options.create = create;
   auto opened = co_await env_.disk().open(path, options);
   if (!opened.ok()) co_return std::move(opened).error();
-  std::shared_ptr<File> file = std::move(*opened);
-  Entry entry;
-  entry.path = std::move(path);
-  entry.file = file;
-  files_.push_front(std::move(entry));
-  while (files_.size() > limit_) files_.pop_back();
-  co_return file;
-}
-
-void OpenFiles::forget(const std::string& path) {
-  std::erase_if(files_, [&path](const Entry& entry) { return entry.path == path; });
+  co_return files_.put(std::move(path), std::move(*opened));
 }
 
 std::string ValueFiles::path(std::uint32_t number) const {

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <list>
 #include <map>
 #include <memory>
 #include <span>
@@ -12,6 +11,7 @@
 
 #include "base/env.h"
 #include "base/limits.h"
+#include "base/lru_cache.h"
 
 namespace vnetfs::dht {
 
@@ -31,19 +31,14 @@ struct ValueLocation {
 // A cache of open files, shared by all partitions of a node.
 class OpenFiles {
  public:
-  OpenFiles(Env& env, std::size_t limit) : env_(env), limit_(limit) {}
+  OpenFiles(Env& env, std::size_t limit) : env_(env), files_(limit) {}
   Task<Result<std::shared_ptr<File>>> open(std::string path, bool create);
-  void forget(const std::string& path);
+  void forget(const std::string& path) { files_.erase(path); }
   std::size_t size() const { return files_.size(); }
 
  private:
-  struct Entry {
-    std::string path;
-    std::shared_ptr<File> file;
-  };
   Env& env_;
-  std::size_t limit_;
-  std::list<Entry> files_;  // most recently used first
+  LruCache<std::string, std::shared_ptr<File>> files_;  // by path
 };
 
 class ValueFiles {

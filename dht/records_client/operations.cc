@@ -9,7 +9,6 @@ namespace vnetfs::dht {
 
 namespace {
 
-constexpr std::size_t kMetMax = 4096;
 constexpr Duration kCleanupPollPeriod = milliseconds(5);
 
 Error too_late(const Operations::Attempts& attempts, const Error& last) {
@@ -153,9 +152,9 @@ Task<Result<Outcome>> Operations::run(PartitionNumber partition, const Command& 
 }
 
 bool Operations::has_timed_out(const TransactionId& transaction) {
-  if (met_.size() >= kMetMax) met_.clear();
-  auto [at, added] = met_.try_emplace(transaction, env_.now());
-  return env_.now() - at->second >= options_.abort_after;
+  const Instant* since = met_.find(transaction);
+  if (!since) since = &met_.put(transaction, env_.now());
+  return env_.now() - *since >= options_.abort_after;
 }
 
 Task<Result<bool>> Operations::resolve_blocker(PartitionNumber partition, TransactionId transaction, Instant deadline) {

@@ -8,6 +8,7 @@
 
 #include "base/env.h"
 #include "base/event.h"
+#include "base/lru_cache.h"
 #include "base/metrics.h"
 #include "base/task_group.h"
 #include "dht/records_client/partition_client.h"
@@ -131,7 +132,8 @@ class Operations {
   PartitionClient& client_;
   const RecordsClientOptions options_;
   std::map<PartitionNumber, std::shared_ptr<Session>> sessions_;
-  std::map<TransactionId, Instant> met_;  // undecided transactions that blocked an operation, since when
+  static constexpr std::size_t kMetMax = 4096;
+  LruCache<TransactionId, Instant> met_{kMetMax};  // undecided transactions that blocked an operation, since when
   Counter& retries_;
   Counter& unknown_;
   Counter& sessions_opened_;

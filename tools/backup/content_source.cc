@@ -34,16 +34,12 @@ Status ContentSource::next_extent() {
 }
 
 Result<ByteView> ContentSource::bytes_of(const Extent& extent) {
-  auto kept = std::ranges::find(chunks_, extent.chunk, &std::pair<ChunkId, ByteVector>::first);
-  if (kept != chunks_.end()) {
-    chunks_.splice(chunks_.begin(), chunks_, kept);
-  } else {
-    if (chunks_.size() == kChunksKept) chunks_.pop_back();
+  if (!chunks_.contains(extent.chunk)) {
     const ObjectKey key{entry_.small() ? ObjectKind::small_file : ObjectKind::chunk, extent.chunk};
     ASSIGN_OR_RETURN(ByteVector content, repository_.read(key));
-    chunks_.emplace_front(extent.chunk, std::move(content));
+    chunks_.put(extent.chunk, std::move(content));
   }
-  const ByteView content = chunks_.front().second;
+  const ByteView content = *chunks_.find(extent.chunk);
   if (extent.offset + extent.length > content.size()) return Error(Code::damaged, "a chunk is shorter than its extent");
   return content.subspan(extent.offset, extent.length);
 }

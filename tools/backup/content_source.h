@@ -1,10 +1,10 @@
 // The content of a file in a backup, as a stream with holes.
 #pragma once
 
-#include <list>
 #include <utility>
 #include <vector>
 
+#include "base/lru_cache.h"
 #include "node/client/transfer/stream.h"
 #include "node/model/schema/patches.h"
 #include "tools/backup/repository.h"
@@ -34,7 +34,7 @@ class ContentSource final : public node::ByteSource {
   std::size_t lists_taken_ = 0, extents_taken_ = 0;
   Extent rest_;  // of the current extent, from `offset_` on
   std::uint64_t offset_ = 0;
-  std::list<std::pair<ChunkId, ByteVector>> chunks_;  // the most recently used first
+  LruCache<ChunkId, ByteVector> chunks_{kChunksKept};
 };
 
 }  // namespace vnetfs::backup

@@ -3,9 +3,9 @@
 #pragma once
 
 #include <optional>
-#include <unordered_map>
 
 #include "base/env.h"
+#include "base/lru_cache.h"
 #include "node/model/schema/inode.h"
 
 namespace vnetfs::node {
@@ -17,17 +17,16 @@ class ChangedDirectories {
 
   void add(std::optional<Inode> directory) {
     if (!directory) return;
-    if (changed_.size() >= kDirectoriesMax) changed_.clear();
     const Id id = directory->id;
-    changed_.insert_or_assign(id, Changed{std::move(*directory), env_.now() + kUsable});
+    changed_.put(id, Changed{std::move(*directory), env_.now() + kUsable});
   }
   // Call it before any other change of the directory.
   void forget(const Id& directory) { changed_.erase(directory); }
   // Returns them once, and only if they were added a moment ago.
   std::optional<Inode> take(const Id& directory) {
-    auto found = changed_.extract(directory);
-    if (found.empty() || env_.now() >= found.mapped().until) return std::nullopt;
-    return std::move(found.mapped().inode);
+    auto found = changed_.take(directory);
+    if (!found || env_.now() >= found->until) return std::nullopt;
+    return std::move(found->inode);
   }
 
  private:
@@ -40,7 +39,7 @@ class ChangedDirectories {
   };
 
   Env& env_;
-  std::unordered_map<Id, Changed> changed_;
+  LruCache<Id, Changed> changed_{kDirectoriesMax};
 };
 
 }  // namespace vnetfs::node

@@ -3,12 +3,7 @@
 
 namespace vnetfs::node {
 
-namespace {
-constexpr std::size_t kPassedMax = 4096;
-}  // namespace
-
 Result<const Inode*> Mount::find_kept(const std::vector<std::string>& names) {
-  if (passed_.size() >= kPassedMax) passed_.clear();
   MountedInode* directory = &root();
   for (const std::string& name : names) {
     const DirectoryCache::DirectoryPtr kept = directories_.find(directory->id);
@@ -22,7 +17,7 @@ Result<const Inode*> Mount::find_kept(const std::vector<std::string>& names) {
       return directories_.look_up(directory->id, name);
     }
     directory = &table_.add(*directory, name, entry->inode);
-    passed_.try_emplace(directory->id, table_, *directory);
+    if (!passed_.find(directory->id)) passed_.put(directory->id, std::make_unique<InodePin>(table_, *directory));
   }
   if (const Inode* inode = directories_.inode(*directory)) return inode;
   directories_.missed(*directory, DirectoryCache::Miss::look_up);

@@ -6,7 +6,7 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::size_t kLeadersMax = 256, kRoutesMax = 4096, kFindingMax = 4;
+constexpr std::size_t kLeadersMax = 256, kFindingMax = 4;
 // The leader is asked for after so many requests, and at most once in this time.
 constexpr unsigned kRouteAfterRequests = 32;
 constexpr Duration kRouteValid = seconds(2);
@@ -52,7 +52,6 @@ LeaderRoutes::~LeaderRoutes() = default;
 RemoteMetadataClient& LeaderRoutes::files_for(const MountedInode& inode) {
   const MountedInode* directory = inode.directory() ? &inode : directory_above(inode);
   if (directory == nullptr || directory->snapshot) return usual_;
-  if (routes_.size() >= kRoutesMax) routes_.clear();
   Route& route = routes_[directory->id];
   const bool due = ++route.requests >= kRouteAfterRequests && env_.now() >= route.ask_after;
   if (due && !directory->handle.empty() && group_.size() < kFindingMax && !group_.cancelled()) {
@@ -61,8 +60,8 @@ RemoteMetadataClient& LeaderRoutes::files_for(const MountedInode& inode) {
     group_.spawn(find_leader(directory->id, directory->handle));
   }
   for (int level = 0; level <= kRouteLevels && directory != nullptr; ++level) {
-    auto found = routes_.find(directory->id);
-    Leader* leader = found == routes_.end() ? nullptr : found->second.leader;
+    const Route* found = routes_.find(directory->id);
+    Leader* leader = found ? found->leader : nullptr;
     if (leader != nullptr) return leader->usable() ? leader->files : usual_;
     directory = directory_above(*directory);
   }

@@ -5,8 +5,8 @@
 #include <map>
 #include <memory>
 #include <string>
-#include <unordered_map>
 
+#include "base/lru_cache.h"
 #include "base/task_group.h"
 #include "node/client/mount/inode_table.h"
 #include "node/client/remote/session.h"
@@ -37,7 +37,8 @@ class LeaderRoutes {
   RemoteMetadataClient& usual_;
   const Duration timeout_;
   std::map<NodeId, std::unique_ptr<Leader>> leaders_;  // never removed: requests in progress use them
-  std::unordered_map<Id, Route> routes_;               // by directory
+  static constexpr std::size_t kRoutesMax = 4096;
+  LruCache<Id, Route> routes_{kRoutesMax};  // by directory
   TaskGroup group_;
 };
 

@@ -2,12 +2,12 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "base/lru_cache.h"
 #include "node/client/mount/access_times.h"
 #include "node/client/mount/changed_directories.h"
 #include "node/client/mount/directory_stream.h"
@@ -144,7 +144,8 @@ class Mount {
   Env& env_;
   const MountOptions options_;
   InodeTable table_;
-  std::map<Id, InodePin> passed_;  // directories on the paths of find_kept()
+  static constexpr std::size_t kPassedMax = 4096;
+  LruCache<Id, std::unique_ptr<InodePin>> passed_{kPassedMax};  // directories on the paths of find_kept()
   struct {
     Id directory;
     std::size_t wanted = 0;

@@ -7,7 +7,6 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::size_t kProgressMax = 256;
 // Reading ahead begins with this file of a directory.
 constexpr unsigned kReadAheadFrom = 3;
 // For one request.
@@ -25,7 +24,6 @@ std::vector<std::string> SmallFileReader::choose(const DirectoryCache::Directory
   const std::vector<KeptDirectory::Entry>& entries = directory->entries;
   const KeptDirectory::Entry* first = directory->find(name);
   if (first == nullptr || !may_be_inline(*first)) return {};
-  if (progress_.size() >= kProgressMax) progress_.clear();
   Progress& progress = progress_[directory->id];
   if (progress.directory.lock() != directory) progress = {directory, std::vector<bool>(entries.size()), 0};
   const auto begin = static_cast<std::size_t>(first - entries.data());

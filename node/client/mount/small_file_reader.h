@@ -3,9 +3,9 @@
 #pragma once
 
 #include <memory>
-#include <unordered_map>
 #include <vector>
 
+#include "base/lru_cache.h"
 #include "node/client/mount/closed_files.h"
 #include "node/client/mount/directory_cache.h"
 
@@ -34,7 +34,8 @@ class SmallFileReader {
   MountClient& client_;
   DirectoryCache& directories_;
   ClosedFiles& closed_;
-  std::unordered_map<Id, Progress> progress_;  // by directory
+  static constexpr std::size_t kProgressMax = 256;
+  LruCache<Id, Progress> progress_{kProgressMax};  // by directory
 };
 
 }  // namespace vnetfs::node

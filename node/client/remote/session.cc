@@ -27,8 +27,6 @@ constexpr Duration kWatchInterval = milliseconds(250);
 // Requests in flight from which on helpers are used, too.
 constexpr std::size_t kHelpersFromRequests = 32;
 constexpr std::size_t kHelpers = 2;
-// Refused tokens of which the node is remembered: more than a client reads at once.
-constexpr std::size_t kRefusersMax = 4096;
 
 bool has_address(const std::vector<net::Target>& targets, const Address& address) {
   return std::ranges::any_of(targets, [&address](const net::Target& target) { return target.address == address; });
@@ -281,15 +279,10 @@ net::Target Session::target(const NodeId& node) {
 
 void Session::refused_token(const ChunkId& chunk, const net::Target& node) {
   // Some are never asked for, because their reads were cancelled or another one has renewed the token.
-  if (refusers_.size() >= kRefusersMax) refusers_.clear();
-  refusers_.insert_or_assign(chunk, node);
+  refusers_.put(chunk, node);
 }
 
-std::optional<net::Target> Session::take_refuser(const ChunkId& chunk) {
-  auto refuser = refusers_.extract(chunk);
-  if (refuser.empty()) return std::nullopt;
-  return std::move(refuser.mapped());
-}
+std::optional<net::Target> Session::take_refuser(const ChunkId& chunk) { return refusers_.take(chunk); }
 
 bool Session::dead(const NodeId& node) {
   const net::Member* known = member(node);

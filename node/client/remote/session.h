@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/decrease.h"
+#include "base/lru_cache.h"
 #include "base/task_group.h"
 #include "net/memory_credentials.h"
 #include "net/messages/admin.h"
@@ -90,7 +91,9 @@ class Session final : public NodeSelector, public ClusterView {
   std::map<Address, Instant> failures_;         // when requests of this client to the node last failed
   dht::Ring ring_;
   TokenCache tokens_;
-  std::map<ChunkId, net::Target> refusers_;  // of chunks whose tokens were refused and not renewed yet
+  // Refused tokens of which the node is remembered: more than a client reads at once.
+  static constexpr std::size_t kRefusersMax = 4096;
+  LruCache<ChunkId, net::Target> refusers_{kRefusersMax};  // of chunks whose tokens were refused and not renewed yet
   net::WaitQueue refresh_early_;
   TaskGroup tasks_;
 };

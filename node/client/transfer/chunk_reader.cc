@@ -21,8 +21,6 @@ constexpr unsigned kRenewalsMax = 20;
 constexpr Duration kRenewalPause = milliseconds(200);
 // How often the holders are asked again if one was busy, and no other one could provide the chunk.
 constexpr unsigned kBusyReadsMax = 4;
-// Overwrites divide a chunk into many extents. So many chunks of such extents are kept, to fetch each only once.
-constexpr std::size_t kPlainKept = 4;
 
 // Copies of a chunk may differ in form when they were stored with different files.
 chunker::StoredForm form_of(const HeldBytes& held) {
@@ -41,8 +39,7 @@ ReadFile::ReadFile(const OpenedFile& file) : path(file.path) {
 }
 
 struct ChunkReader::Plain {
-  Plain(Loop& loop, const ChunkId& id) : chunk(id), loading(loop, 1) {}
-  const ChunkId chunk;
+  explicit Plain(Loop& loop) : loading(loop, 1) {}
   Semaphore loading;
   std::optional<Result<Buffer>> bytes;  // an error only for those who have waited for it
 };
@@ -303,16 +300,13 @@ Task<Result<Buffer>> ChunkReader::read_chunk(chunker::Extent extent, std::uint64
 }
 
 Task<Result<Buffer>> ChunkReader::read_plain(chunker::Extent extent, std::uint64_t file_offset) {
-  auto known = std::ranges::find(plain_, extent.chunk, &Plain::chunk);
-  if (known == plain_.end()) known = plain_.insert(known, std::make_shared<Plain>(env_.loop(), extent.chunk));
-  const std::shared_ptr<Plain> entry = *known;
-  plain_.splice(plain_.begin(), plain_, known);
-  if (plain_.size() > kPlainKept) plain_.pop_back();
+  if (!plain_.contains(extent.chunk)) plain_.put(extent.chunk, std::make_shared<Plain>(env_.loop()));
+  const std::shared_ptr<Plain> entry = plain_[extent.chunk];
   CO_ASSIGN_OR_RETURN(Permit turn, co_await entry->loading.acquire(1));
   if (entry->bytes) co_return *entry->bytes;
   Result<Buffer> plain = co_await fetch_plain(extent, file_offset);
   if (plain.is(Code::cancelled)) co_return plain;
-  if (!plain.ok() || plain->size() == extent.length) plain_.remove(entry);
+  if (!plain.ok() || plain->size() == extent.length) plain_.erase(extent.chunk);
   entry->bytes.emplace(plain);
   co_return plain;
 }

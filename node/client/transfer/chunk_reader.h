@@ -3,12 +3,12 @@
 #pragma once
 
 #include <functional>
-#include <list>
 #include <map>
 #include <memory>
 #include <vector>
 
 #include "base/env.h"
+#include "base/lru_cache.h"
 #include "base/semaphore.h"
 #include "chunker/manifest_reader.h"
 #include "node/model/protocol/chunk_holders.h"
@@ -98,9 +98,11 @@ class ChunkReader final : public chunker::NodeSource {
   const ReadOptions options_;
   const ReadFile file_;
   Semaphore renewing_;
-  std::optional<ChunkId> refused_node_;      // the manifest node whose new token was refused
-  std::map<NodeId, Duration> usual_;         // moving average of the time of a read
-  std::list<std::shared_ptr<Plain>> plain_;  // the most recently used first
+  std::optional<ChunkId> refused_node_;  // the manifest node whose new token was refused
+  std::map<NodeId, Duration> usual_;     // moving average of the time of a read
+  // Overwrites divide a chunk into many extents. So many chunks of such extents are kept, to fetch each only once.
+  static constexpr std::size_t kPlainKept = 4;
+  LruCache<ChunkId, std::shared_ptr<Plain>> plain_{kPlainKept};
   ReadStats stats_;
 };
 

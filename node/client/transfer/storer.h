@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/event.h"
+#include "base/lru_cache.h"
 #include "base/semaphore.h"
 #include "base/task_group.h"
 #include "chunker/manifest_builder.h"
@@ -116,7 +117,8 @@ class UploadRun {
   ChunkSender sender_;
   Semaphore window_;
   std::unique_ptr<Batch> batch_;
-  std::set<ChunkId> known_;  // recently sent by this upload
+  static constexpr std::size_t kKnownMax = 64 * 1024;
+  LruCache<ChunkId, bool> known_{kKnownMax};  // recently sent by this upload
   Status status_;
   std::set<Batch*> closed_batches_;
   Event changed_;

@@ -8,7 +8,6 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::size_t kKnownMax = 64 * 1024;
 // Chunks recorded by one request.
 constexpr std::size_t kCopiesPerRequest = 64;
 
@@ -73,8 +72,7 @@ Task<void> UploadRun::stage(Batch&, PendingChunk& pending) {
 
 Task<Status> UploadRun::add(chunker::StoredChunk chunk) {
   if (!status_.ok()) co_return status_;
-  if (known_.contains(chunk.id)) co_return Status();
-  if (known_.size() >= kKnownMax) known_.clear();
+  if (known_.find(chunk.id)) co_return Status();
   const std::size_t held = std::max(chunk.memory, chunk.stored.size());
   std::optional<Permit> room = window_.try_acquire(held);
   if (!room) {
@@ -83,7 +81,7 @@ Task<Status> UploadRun::add(chunker::StoredChunk chunk) {
     CO_ASSIGN_OR_RETURN(room, co_await window_.acquire(held));
   }
   if (!status_.ok()) co_return status_;
-  known_.insert(chunk.id);
+  known_.put(chunk.id, true);
   auto pending = std::make_unique<PendingChunk>();
   pending->chunk = chunk.id;
   pending->form = form_of(chunk.header);

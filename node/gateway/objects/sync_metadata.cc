@@ -15,7 +15,6 @@ constexpr std::uint64_t kHashedFileMax = 4 * kGiB;
 constexpr std::uint64_t kReadForMd5 = 8 * kMiB;
 // Before the thread does other work again: holes arrive without any wait.
 constexpr std::size_t kHashedAtOnce = 256 * kKiB;
-constexpr std::size_t kKnownMd5sMax = 16'384;
 
 Task<Result<ByteVector>> compute_md5(node::ClientParts& client, const node::OpenedFile& file) {
   node::FileReader reader(client.env, client.files, client.holders, file);
@@ -39,10 +38,9 @@ Task<Result<ByteVector>> SyncMetadata::find_md5(node::ClientParts& client, Trans
                                                 const node::OpenedFile& file) {
   if (file.inode.size <= kInlineMax) co_return co_await compute_md5(client, file);
   const auto content = std::pair(file.inode.id, file.inode.etag);
-  if (const auto known = known_.find(content); known != known_.end()) co_return known->second;
+  if (const ByteVector* known = known_.find(content)) co_return *known;
   CO_ASSIGN_OR_RETURN(const auto permit, co_await limits.downloads.acquire(client, 1));
   CO_ASSIGN_OR_RETURN(ByteVector md5, co_await compute_md5(client, file));
-  if (known_.size() >= kKnownMd5sMax) known_.erase(known_.begin());
   known_[content] = md5;
   co_return md5;
 }

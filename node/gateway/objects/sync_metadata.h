@@ -2,9 +2,9 @@
 // alone. A file that was written by other means than S3 has neither, so its MD5 is computed when they ask for it.
 #pragma once
 
-#include <map>
 #include <utility>
 
+#include "base/lru_cache.h"
 #include "node/client/remote/client_parts.h"
 #include "node/gateway/http/http_message.h"
 #include "node/gateway/http/transfer_limits.h"
@@ -21,7 +21,9 @@ class SyncMetadata {
  private:
   Task<Result<ByteVector>> find_md5(node::ClientParts& client, TransferLimits& limits, const node::OpenedFile& file);
 
-  std::map<std::pair<Id, chunker::Etag>, ByteVector> known_;  // MD5s of large files, by inode and content
+  static constexpr std::size_t kKnownMd5sMax = 16'384;
+  LruCache<std::pair<Id, chunker::Etag>, ByteVector> known_{
+      kKnownMd5sMax};  // MD5s of large files, by inode and content
 };
 
 }  // namespace vnetfs::gateway

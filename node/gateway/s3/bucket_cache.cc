@@ -13,7 +13,6 @@ namespace {
 constexpr Duration kSettingsKnownFor = milliseconds(400);
 // Clocks may run at different speeds.
 constexpr Duration kSettingsSpread = kSettingsKnownFor * 5 / 4;
-constexpr std::size_t kSettingsKnownMax = 1024;
 constexpr std::size_t kSettingLookupsAtOnce = 32;
 
 // Others can set any attribute; what is malformed has no effect.
@@ -34,8 +33,8 @@ BucketCache::BucketCache(Env& env, FindFile find)
     : env_(env), find_(std::move(find)), lookups_(env.loop(), kSettingLookupsAtOnce) {}
 
 Task<Result<BucketCache::Settings>> BucketCache::find(std::string bucket) {
-  auto known = known_.find(bucket);
-  if (known != known_.end() && env_.now() - known->second.asked < kSettingsKnownFor) co_return known->second.settings;
+  const Known* known = known_.find(bucket);
+  if (known && env_.now() - known->asked < kSettingsKnownFor) co_return known->settings;
   auto settings = std::make_shared<BucketSettings>();
   const auto path = path_of_bucket(bucket);
   if (!path.ok()) co_return Settings(settings);
@@ -45,11 +44,7 @@ Task<Result<BucketCache::Settings>> BucketCache::find(std::string bucket) {
   auto directory = co_await find_(*path + "/");
   if (!directory.ok() && !is_absent(directory.error())) co_return directory.error();
   if (directory.ok()) read_settings(std::move(*directory), *settings);
-  if (known_.size() >= kSettingsKnownMax) {
-    auto by_age = [](const auto& a, const auto& b) { return a.second.asked < b.second.asked; };
-    known_.erase(std::ranges::min_element(known_, by_age));
-  }
-  Known& entry = known_[std::move(bucket)];
+  Known& entry = known_[bucket];
   entry.settings = settings;
   entry.asked = asked;
   co_return entry.settings;

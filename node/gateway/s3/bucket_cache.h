@@ -2,11 +2,11 @@
 // them waits for longer than that before it responds, so that all nodes apply them to the requests that follow.
 #pragma once
 
-#include <map>
 #include <memory>
 #include <string>
 
 #include "base/env.h"
+#include "base/lru_cache.h"
 #include "base/semaphore.h"
 #include "node/gateway/objects/real_path.h"
 #include "node/gateway/objects/version_label.h"
@@ -48,7 +48,8 @@ class BucketCache {
   Env& env_;
   const FindFile find_;
   Semaphore lookups_;
-  std::map<std::string, Known> known_;
+  static constexpr std::size_t kSettingsKnownMax = 1024;
+  LruCache<std::string, Known> known_{kSettingsKnownMax};
 };
 
 }  // namespace vnetfs::gateway

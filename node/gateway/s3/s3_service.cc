@@ -17,7 +17,6 @@ using Operation = Task<Reply> (*)(S3Request&);
 
 // Everything belongs to one owner.
 constexpr std::string_view kOwner = "vortex";
-constexpr std::size_t kDerivedMax = 1024;
 // Of clients without credentials, at the same time: requests, large downloads among them, and buckets.
 constexpr std::size_t kAnonymousRequestsMax = 256, kAnonymousDownloadsMax = 16, kAnonymousKeysMax = 24;
 
@@ -127,7 +126,6 @@ S3Service::S3Service(Env& env, KeyClients& keys, TransferLimits& limits, BucketC
 }
 
 S3Service::DerivedKey S3Service::derive(const std::string& id, const net::Secret& secret, const std::string& scope) {
-  if (derived_.size() >= kDerivedMax && !derived_.contains(id)) derived_.clear();
   DerivedKey& known = derived_[id];
   const bool same = known.of == secret && !known.secret.empty();
   if (same && known.scope == scope) return known;

@@ -3,6 +3,7 @@
 
 #include <map>
 
+#include "base/lru_cache.h"
 #include "node/gateway/http/key_clients.h"
 #include "node/gateway/s3/publication.h"
 #include "node/gateway/s3/s3_request.h"
@@ -58,7 +59,8 @@ class S3Service {
   TransferLimits anonymous_limits_;
   Semaphore anonymous_requests_;
   std::map<std::string, unsigned> anonymous_keys_;  // requests in progress by the id of the key
-  std::map<std::string, DerivedKey> derived_;       // by the id of the access key
+  static constexpr std::size_t kDerivedMax = 1024;
+  LruCache<std::string, DerivedKey> derived_{kDerivedMax};  // by the id of the access key
 };
 
 }  // namespace vnetfs::gateway

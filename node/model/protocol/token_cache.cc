@@ -2,14 +2,6 @@
 
 namespace vnetfs::node {
 
-void TokenCache::keep(const ChunkId& chunk, const net::ChunkToken& token) {
-  if (recent_.size() >= kRecentMax) {
-    older_ = std::move(recent_);
-    recent_.clear();
-  }
-  recent_[chunk] = token;
-}
-
 void TokenCache::add(const net::ChunkTokens& tokens) {
   net::ChunkToken token;
   token.level = tokens.level;
@@ -19,24 +11,13 @@ void TokenCache::add(const net::ChunkTokens& tokens) {
     const std::optional<net::ChunkToken> known = find(sealed.chunk);
     if (known && known->level > token.level) continue;
     token.seal = sealed.seal;
-    keep(sealed.chunk, token);
+    tokens_.put(sealed.chunk, token);
   }
 }
 
 std::optional<net::ChunkToken> TokenCache::find(const ChunkId& chunk) {
-  auto token = recent_.find(chunk);
-  if (token != recent_.end()) return token->second;
-  token = older_.find(chunk);
-  if (token == older_.end()) return std::nullopt;
-  const net::ChunkToken found = token->second;
-  older_.erase(token);
-  keep(chunk, found);
-  return found;
-}
-
-void TokenCache::remove(const ChunkId& chunk) {
-  recent_.erase(chunk);
-  older_.erase(chunk);
+  const net::ChunkToken* token = tokens_.find(chunk);
+  return token ? std::optional(*token) : std::nullopt;
 }
 
 void TokenCache::remove(const ChunkId& chunk, const net::ChunkToken& refused) {

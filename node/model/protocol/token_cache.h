@@ -2,8 +2,8 @@
 #pragma once
 
 #include <optional>
-#include <unordered_map>
 
+#include "base/lru_cache.h"
 #include "net/messages/access.h"
 
 namespace vnetfs::node {
@@ -13,7 +13,7 @@ class TokenCache {
   void add(const net::ChunkTokens& tokens);
   // Keeps the token for longer.
   std::optional<net::ChunkToken> find(const ChunkId& chunk);
-  void remove(const ChunkId& chunk);
+  void remove(const ChunkId& chunk) { tokens_.erase(chunk); }
   // Removes the token that was refused, unless another read has renewed it meanwhile.
   void remove(const ChunkId& chunk, const net::ChunkToken& refused);
 
@@ -22,12 +22,10 @@ class TokenCache {
   void need() { needed_ = true; }
 
  private:
-  // Up to twice as many tokens are kept: the chunks of 256 GiB, and about 8 MiB of memory.
-  static constexpr std::size_t kRecentMax = 32 * 1024;
-  using Tokens = std::unordered_map<ChunkId, net::ChunkToken>;
-  void keep(const ChunkId& chunk, const net::ChunkToken& token);
+  // The chunks of 256 GiB, and about 10 MiB of memory.
+  static constexpr std::size_t kTokensMax = 64 * 1024;
 
-  Tokens recent_, older_;
+  LruCache<ChunkId, net::ChunkToken> tokens_{kTokensMax};
   bool needed_ = false;
 };
 

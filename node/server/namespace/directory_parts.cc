@@ -7,11 +7,10 @@ EntryLocation DirectoryParts::locate(const Id& directory, const std::string& nam
   location.directory = directory;
   location.name = name;
   location.partition_key = directory;
-  auto hints = hints_.find(directory);
-  if (hints == hints_.end()) return location;
+  const Forks* hints = hints_.find(directory);
+  if (!hints) return location;
   std::uint32_t hash = hash_of(name);
-  for (auto fork = hints->second.find(location.part); fork != hints->second.end();
-       fork = hints->second.find(location.part)) {
+  for (auto fork = hints->find(location.part); fork != hints->end(); fork = hints->find(location.part)) {
     location.old_partition_key.reset();
     if (fork->second) location.old_partition_key = location.partition_key;
     location.part = location.part.child(hash);
@@ -21,13 +20,12 @@ EntryLocation DirectoryParts::locate(const Id& directory, const std::string& nam
 }
 
 dht::Version DirectoryParts::version_at(const Id& partition_key, const FoundDirectory& place) const {
-  auto known = places_.find(partition_key);
-  const bool there = known != places_.end() && known->second.parent == place.parent && known->second.name == place.name;
-  return there ? known->second.header : 0;
+  const Place* known = places_.find(partition_key);
+  const bool there = known && known->parent == place.parent && known->name == place.name;
+  return there ? known->header : 0;
 }
 
 void DirectoryParts::note_parent(const Id& partition_key, const FoundDirectory& place, dht::Version header) {
-  if (!places_.contains(partition_key) && places_.size() >= options_.parents_max) places_.erase(places_.begin());
   Place& known = places_[partition_key];
   if (header < known.header) return;  // results may arrive out of order
   known.header = header;
@@ -67,7 +65,6 @@ Task<Result<PartState>> DirectoryParts::read_part(Id directory, Part part, Durat
 
 void DirectoryParts::cache(const Id& directory, const PartState& state) {
   if (state.fork == 0) return;
-  if (!hints_.contains(directory) && hints_.size() >= options_.hints_max) hints_.erase(hints_.begin());
   // Results may arrive out of order: a finished move stays finished.
   bool& moving = hints_[directory].try_emplace(state.part, true).first->second;
   moving = moving && state.moving;
@@ -115,9 +112,8 @@ void DirectoryParts::collect(const Forks* forks, const Id& directory, Part part,
 
 std::vector<PartState> DirectoryParts::cached(const Id& directory) const {
   static const Forks kNone;
-  auto hints = hints_.find(directory);
-  const Forks* forks = &kNone;
-  if (hints != hints_.end()) forks = &hints->second;
+  const Forks* hints = hints_.find(directory);
+  const Forks* forks = hints ? hints : &kNone;
   std::vector<PartState> out;
   collect(forks, directory, Part(), out);
   return out;

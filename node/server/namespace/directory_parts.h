@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/env.h"
+#include "base/lru_cache.h"
 #include "base/semaphore.h"
 #include "dht/records.h"
 #include "node/server/namespace/entry_location.h"
@@ -92,9 +93,9 @@ class DirectoryParts {
   Env& env_;
   dht::Records& records_;
   const PartOptions options_;
-  std::map<Id, Forks> hints_;
-  std::map<Id, Place> places_;  // by partition key of the part
-  Semaphore maintenance_turn_;  // counts or splits one part at a time
+  LruCache<Id, Forks> hints_{options_.hints_max};
+  LruCache<Id, Place> places_{options_.parents_max};  // by partition key of the part
+  Semaphore maintenance_turn_;                        // counts or splits one part at a time
 };
 
 }  // namespace vnetfs::node

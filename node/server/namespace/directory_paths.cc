@@ -7,7 +7,6 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::size_t kKnownDirectoriesMax = 16 * 1024;
 // No path has more components. Parents that are read at different times may form a cycle.
 constexpr std::size_t kDirectoriesAboveMax = kPathMax / 2;
 
@@ -37,16 +36,15 @@ Task<Result<Path>> DirectoryPaths::path_of(Id directory, const Path& issued, Sou
   Path path;
   while (directory != kRootDirectory) {
     if (path.names.size() == kDirectoriesAboveMax) co_return Code::stale;
-    auto known = known_.find(directory);
-    if (source == Source::records || known == known_.end() || known->second.until <= tree_.env().now()) {
+    const Known* known = known_.find(directory);
+    if (source == Source::records || !known || known->until <= tree_.env().now()) {
       auto found = co_await read(directory, issued, timeout);
       if (found.is(Code::not_found) && !path.names.empty()) co_return Code::stale;
       if (!found.ok()) co_return found.error();
-      if (known_.size() >= kKnownDirectoriesMax) known_.clear();
-      known = known_.insert_or_assign(directory, std::move(*found)).first;
+      known = &known_.put(directory, std::move(*found));
     }
-    path.names.push_back(known->second.name);
-    directory = known->second.parent;
+    path.names.push_back(known->name);
+    directory = known->parent;
   }
   std::ranges::reverse(path.names);
   co_return path;

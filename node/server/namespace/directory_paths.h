@@ -2,9 +2,9 @@
 // issued, and what is stored in it afterwards must not be accessible with the permissions of its former path.
 #pragma once
 
-#include <map>
 #include <string>
 
+#include "base/lru_cache.h"
 #include "node/model/access/file_handle.h"
 #include "node/server/namespace/caller.h"
 #include "node/server/namespace/tree.h"
@@ -35,7 +35,8 @@ class DirectoryPaths {
   Task<Result<Known>> read(Id directory, const Path& issued, Duration timeout);
 
   Tree& tree_;
-  std::map<Id, Known> known_;  // by directory
+  static constexpr std::size_t kKnownDirectoriesMax = 16 * 1024;
+  LruCache<Id, Known> known_{kKnownDirectoriesMax};  // by directory
 };
 
 }  // namespace vnetfs::node

@@ -7,7 +7,6 @@
 namespace vnetfs::node {
 
 namespace {
-constexpr std::size_t kTrashPoliciesCached = 16'384;
 constexpr int kAscents = 3;
 }  // namespace
 
@@ -44,7 +43,6 @@ Task<Result<TrashPolicies::Known>> TrashPolicies::load(Id directory, Duration ti
   }
   CO_ASSIGN_OR_RETURN(RetentionPolicy policy, co_await read(directory, timeout));
   known.trash_s = policy.trash_s;
-  if (known_.size() >= kTrashPoliciesCached) known_.clear();
   known_[directory] = known;
   co_return known;
 }
@@ -55,10 +53,10 @@ Task<Result<TrashTerms>> TrashPolicies::try_ascend(Id directory, bool with_path,
   std::optional<std::uint32_t> kept_s;
   std::vector<Id> used;
   for (std::size_t length = 0; length <= kPathMax;) {
-    auto cached = known_.find(directory);
+    const Known* cached = known_.find(directory);
     Result<Known> known = Code::stale;
-    if (cached != known_.end() && env_.now() < cached->second.until) {
-      known = cached->second;
+    if (cached && env_.now() < cached->until) {
+      known = *cached;
     } else {
       known = co_await load(directory, std::max<Duration>(deadline - env_.now(), Duration(1)));
     }

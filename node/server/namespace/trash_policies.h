@@ -2,12 +2,12 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/env.h"
+#include "base/lru_cache.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/trash.h"
 
@@ -70,7 +70,8 @@ class TrashPolicies {
   dht::Records& records_;
   const TrashOptions options_;
   std::vector<Id> bins_;
-  std::map<Id, Known> known_;
+  static constexpr std::size_t kTrashPoliciesCached = 16'384;
+  LruCache<Id, Known> known_{kTrashPoliciesCached};
   bool suspended_ = false;
 };
 

@@ -22,7 +22,6 @@ Task<Result<std::optional<DirectoryHeader>>> Ancestry::header_of(Id directory, D
   std::optional<DirectoryHeader> header;
   if (!record) co_return header;
   CO_ASSIGN_OR_RETURN(header, decode_record<DirectoryHeader>(record->value));
-  if (parents_.size() >= kParentsMax) parents_.clear();
   parents_[directory] = Parent{header->parent, asked + kParentValid};
   co_return header;
 }
@@ -34,10 +33,10 @@ Task<Result<std::vector<Id>>> Ancestry::of(Id directory, Read read, Duration tim
       parents_.clear();
       co_return too_many_ancestors();
     }
-    auto known = parents_.find(directory);
-    if (read == Read::cached && known != parents_.end() && env_.now() < known->second.until) {
+    const Parent* known = parents_.find(directory);
+    if (read == Read::cached && known && env_.now() < known->until) {
       found.push_back(directory);
-      directory = known->second.id;
+      directory = known->id;
       continue;
     }
     CO_ASSIGN_OR_RETURN(std::optional<DirectoryHeader> header, co_await header_of(directory, timeout));

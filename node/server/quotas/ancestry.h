@@ -2,10 +2,10 @@
 #pragma once
 
 #include <string>
-#include <unordered_map>
 #include <vector>
 
 #include "base/env.h"
+#include "base/lru_cache.h"
 #include "dht/records.h"
 #include "node/model/schema/inode.h"
 #include "node/model/schema/path.h"
@@ -36,7 +36,7 @@ class Ancestry {
 
   Env& env_;
   dht::Records& records_;
-  std::unordered_map<Id, Parent> parents_;
+  LruCache<Id, Parent> parents_{kParentsMax};
 };
 
 }  // namespace vnetfs::node

@@ -17,7 +17,6 @@ namespace vnetfs::node {
 namespace {
 
 constexpr std::size_t kChunksAtOnce = 32;
-constexpr std::size_t kPoliciesKept = 4096;
 constexpr Duration kPolicyKept = seconds(5);
 constexpr int kSealTries = 20;
 constexpr Duration kSealPause = milliseconds(200);
@@ -288,22 +287,21 @@ Task<Result<FilePolicy>> FileService::policy_in(Id directory, Duration timeout) 
 }
 
 Task<Result<std::uint32_t>> FileService::inline_max(Id directory, const std::string& name, Duration timeout) {
-  auto known = inline_max_.find(directory);
-  if (known == inline_max_.end() || known->second.until <= env_.now()) {
+  const InlineMax* known = inline_max_.find(directory);
+  if (!known || known->until <= env_.now()) {
     CO_ASSIGN_OR_RETURN(const FilePolicy policy, co_await policy_in(directory, timeout));
     InlineMax fresh;
     fresh.bytes = inline_max_of(policy);
     fresh.copies_min = policy.replicas_min;
     fresh.until = env_.now() + kPolicyKept;
-    if (inline_max_.size() >= kPoliciesKept) inline_max_.clear();
-    known = inline_max_.insert_or_assign(directory, fresh).first;
+    known = &inline_max_.put(directory, fresh);
   }
   // Small files must be as durable as the policy demands, but metadata may have fewer replicas than chunks.
-  std::size_t needed = known->second.copies_min;
+  std::size_t needed = known->copies_min;
   if (options_.active_nodes) needed = std::min(needed, options_.active_nodes());
   const bool enough =
       !options_.durable_at || options_.durable_at(names_.tree().upload_partition_key(directory, name)) >= needed;
-  co_return enough ? known->second.bytes : 0;
+  co_return enough ? known->bytes : 0;
 }
 
 Task<Result<OpenedUpload>> FileService::open_upload(Caller caller, std::string path, std::uint8_t replicas,

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/bounded_queue.h"
+#include "base/lru_cache.h"
 #include "base/semaphore.h"
 #include "base/task_group.h"
 #include "net/dispatcher.h"
@@ -226,7 +227,8 @@ class FileService {
     std::uint8_t copies_min = 1;
     Instant until;
   };
-  std::map<Id, InlineMax> inline_max_;
+  static constexpr std::size_t kPoliciesKept = 4096;
+  LruCache<Id, InlineMax> inline_max_{kPoliciesKept};
   std::map<NodeId, Instant> leaving_;  // until when copies on these nodes are refused
   std::set<std::uint64_t> adding_;     // calls of add_copies() that are at work, by their number
   std::uint64_t last_adding_ = 0;

@@ -14,7 +14,6 @@ namespace {
 constexpr Duration kLockPollMin = milliseconds(10), kLockPollMax = milliseconds(250);
 // Clients that use a file at the same time do not wait for a renewal in each request.
 constexpr Duration kAliveFor = seconds(10);
-constexpr std::size_t kAliveMax = 16 * 1024;
 
 Error too_many() {
   return Error(Code::too_large,
@@ -180,11 +179,10 @@ Task<Result<LockAnswer>> LockManager::test(Id file, AdvisoryLock wanted, Duratio
 
 Task<Result<bool>> LockManager::is_alive(Id file, Id session, std::map<Id, dht::Version>& first, Instant deadline) {
   const std::pair<Id, Id> holder(file, session);
-  if (auto known = alive_.find(holder); known != alive_.end() && env_.now() < known->second + kAliveFor) co_return true;
+  if (const Instant* seen = alive_.find(holder); seen && env_.now() < *seen + kAliveFor) co_return true;
   const Duration left = std::max<Duration>(deadline - env_.now(), milliseconds(1));
   CO_ASSIGN_OR_RETURN(const dht::Version version, co_await sessions_.version(session, left));
   if (version == 0 || first.try_emplace(session, version).first->second == version) co_return false;
-  if (alive_.size() >= kAliveMax) alive_.clear();
   alive_[holder] = env_.now();
   co_return true;
 }

@@ -6,6 +6,7 @@
 #include <map>
 
 #include "base/env.h"
+#include "base/lru_cache.h"
 #include "node/model/protocol/lock_answer.h"
 #include "node/server/sessions/key_limit.h"
 #include "node/server/sessions/session_registry.h"
@@ -62,8 +63,9 @@ class LockManager {
   SessionRegistry& sessions_;
   KeyLimit limit_;
   std::multimap<Id, WaitPoint*> waiting_;  // by file, in order of arrival; each lives in the frame of its wait
+  static constexpr std::size_t kAliveMax = 16 * 1024;
   // By file and session: when is_alive() last saw a renewal.
-  std::map<std::pair<Id, Id>, Instant> alive_;
+  LruCache<std::pair<Id, Id>, Instant> alive_{kAliveMax};
 };
 
 }  // namespace vnetfs::node

@@ -4,10 +4,6 @@
 
 namespace vnetfs::node {
 
-namespace {
-constexpr std::size_t kKnownMax = 16 * 1024;
-}  // namespace
-
 Task<Status> SessionRegistry::renew(Id session, SessionRecord record, Duration timeout) {
   if (record.renewals > 0) co_return co_await write(session, std::move(record), timeout);
   const auto opening = opening_.try_emplace(record.access_key, 0).first;
@@ -82,7 +78,6 @@ Task<Result<bool>> SessionRegistry::exists(Id session, Duration timeout) {
 Task<Result<dht::Version>> SessionRegistry::version(Id session, Duration timeout) {
   const Instant asked = env_.now();
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(session_key(session), timeout));
-  if (known_.size() >= kKnownMax) known_.clear();
   if (record) known_[session] = asked;
   co_return record ? record->version : 0;
 }
@@ -90,8 +85,8 @@ Task<Result<dht::Version>> SessionRegistry::version(Id session, Duration timeout
 Task<Result<std::vector<Id>>> SessionRegistry::ended(std::vector<Id> sessions, Duration timeout) {
   std::vector<Id> ended;
   for (const Id& session : sessions) {
-    auto known = known_.find(session);
-    if (known != known_.end() && env_.now() - known->second < kKnownFor) continue;
+    const Instant* seen = known_.find(session);
+    if (seen && env_.now() - *seen < kKnownFor) continue;
     CO_ASSIGN_OR_RETURN(bool there, co_await exists(session, timeout));
     if (!there) ended.push_back(session);
   }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/env.h"
+#include "base/lru_cache.h"
 #include "dht/records.h"
 #include "node/model/schema/session.h"
 
@@ -47,7 +48,8 @@ class SessionRegistry {
 
   Env& env_;
   dht::Records& records_;
-  std::map<Id, Instant> known_;                 // when these sessions existed
+  static constexpr std::size_t kKnownMax = 16 * 1024;
+  LruCache<Id, Instant> known_{kKnownMax};      // when these sessions existed
   std::map<std::string, std::size_t> opening_;  // sessions that are being opened, by access key; never 0
 };
 
