@@ -58,8 +58,7 @@ class TreeRestorer {
   void leave_directories(std::size_t depth);
   Task<Status> finish_postponed();
   Task<Status> set_policies();
-  template <class Make, class Argument>
-  Task<Status> start(Make make, Argument argument);
+  Task<Status> start(Task<Status> task);
 
   remote::Remote& to_;
   const RestoreOptions options_;
@@ -74,11 +73,10 @@ class TreeRestorer {
   remote::ParallelTransfers transfers_;
 };
 
-template <class Make, class Argument>
-Task<Status> TreeRestorer::start(Make make, Argument argument) {
-  const bool started = co_await transfers_.add(std::move(make), std::move(argument));
+Task<Status> TreeRestorer::start(Task<Status> task) {
+  const bool started = co_await transfers_.start(std::move(task));
   if (started) co_return Status();
-  co_return co_await transfers_.finish();
+  co_return co_await transfers_.join();
 }
 
 Task<Status> TreeRestorer::run(EntryReader& entries) {
@@ -93,9 +91,9 @@ Task<Status> TreeRestorer::run(EntryReader& entries) {
 
 // Last, since a quota may be below what its directory contains, and a schedule should not keep half of a tree.
 Task<Status> TreeRestorer::set_policies() {
-  auto set = [this](std::string path) { return restore_policies(to_, path, policies_.at(path), restored_.problems); };
-  for (const auto& directory : policies_) CO_RETURN_IF_ERROR(co_await start(set, directory.first));
-  co_return co_await transfers_.finish();
+  for (const auto& directory : policies_)
+    CO_RETURN_IF_ERROR(co_await start(restore_policies(to_, directory.first, directory.second, restored_.problems)));
+  co_return co_await transfers_.join();
 }
 
 Task<Status> TreeRestorer::walk(EntryReader& entries) {
@@ -187,8 +185,7 @@ Task<Status> TreeRestorer::add(std::string path, Entry entry) {
     if (small_files_.size() < kFilesInRequest && small_bytes_ < kBytesInRequest) co_return Status();
     co_return co_await send_small_files();
   }
-  auto restore = [this](FileToRestore one) { return files_.restore(std::move(one)); };
-  co_return co_await start(restore, std::move(file));
+  co_return co_await start(files_.restore(std::move(file)));
 }
 
 // An existing link to a directory is not accepted: nothing is written outside the target.
@@ -233,8 +230,7 @@ Task<Status> TreeRestorer::set_attributes(Directory directory) {
 Task<Status> TreeRestorer::send_small_files() {
   small_bytes_ = 0;
   if (small_files_.empty()) co_return Status();
-  auto restore = [this](std::vector<FileToRestore> files) { return files_.restore_small(std::move(files)); };
-  co_return co_await start(restore, std::exchange(small_files_, std::vector<FileToRestore>()));
+  co_return co_await start(files_.restore_small(std::exchange(small_files_, std::vector<FileToRestore>())));
 }
 
 void TreeRestorer::leave_directories(std::size_t depth) {
@@ -245,15 +241,13 @@ void TreeRestorer::leave_directories(std::size_t depth) {
 // In this order, since a link needs its file, and each new entry changes the time of its directory.
 Task<Status> TreeRestorer::finish_postponed() {
   CO_RETURN_IF_ERROR(co_await send_small_files());
-  CO_RETURN_IF_ERROR(co_await transfers_.finish());
-  auto link = [this](FileToRestore one) { return files_.restore(std::move(one)); };
-  for (FileToRestore& file : links_) CO_RETURN_IF_ERROR(co_await start(link, std::move(file)));
+  CO_RETURN_IF_ERROR(co_await transfers_.join());
+  for (FileToRestore& file : links_) CO_RETURN_IF_ERROR(co_await start(files_.restore(std::move(file))));
   links_.clear();
-  CO_RETURN_IF_ERROR(co_await transfers_.finish());
-  auto set = [this](Directory one) { return set_attributes(std::move(one)); };
-  for (Directory& directory : left_) CO_RETURN_IF_ERROR(co_await start(set, std::move(directory)));
+  CO_RETURN_IF_ERROR(co_await transfers_.join());
+  for (Directory& directory : left_) CO_RETURN_IF_ERROR(co_await start(set_attributes(std::move(directory))));
   left_.clear();
-  co_return co_await transfers_.finish();
+  co_return co_await transfers_.join();
 }
 
 }  // namespace

@@ -36,15 +36,12 @@ class Verifier {
  private:
   Task<Status> read_objects() {
     remote::ParallelTransfers reads(env_);
-    auto read = [this](Id name) { return read_object(name); };
-    bool goes_on = true;
-    for (unsigned group = 0; goes_on && group < Repository::kGroups; ++group) {
+    for (unsigned group = 0; reads.ok() && group < Repository::kGroups; ++group) {
       auto names = repository_.names_in(group);
       if (!names.ok()) reads.fail(names.error());
-      goes_on = names.ok();
-      for (std::size_t i = 0; goes_on && i < names->size(); ++i) goes_on = co_await reads.add(read, (*names)[i]);
+      for (std::size_t i = 0; reads.ok() && i < names->size(); ++i) co_await reads.start(read_object((*names)[i]));
     }
-    co_return co_await reads.finish();
+    co_return co_await reads.join();
   }
 
   Task<Status> read_object(Id name) {

@@ -146,10 +146,7 @@ Task<Status> TreeCopy::copy(std::string from, std::string to, node::Inode inode,
   if (inode.type == node::FileType::directory)
     co_return co_await copy_directory(std::move(from), std::move(to), std::move(inode));
   if (inode.links > 1 && links_.add(inode.id, to)) co_return Status();
-  auto one = [](TreeCopy* self, std::string source, std::string target, node::Inode file, bool in_fresh) {
-    return self->copy_file(std::move(source), std::move(target), std::move(file), in_fresh);
-  };
-  const bool begun = co_await files_.add(one, this, std::move(from), std::move(to), std::move(inode), fresh);
+  const bool begun = co_await files_.start(copy_file(std::move(from), std::move(to), std::move(inode), fresh));
   if (!begun) co_return Code::cancelled;  // run() returns the error of the transfer that has failed
   co_return Status();
 }
@@ -170,7 +167,7 @@ Task<Status> TreeCopy::finish() {
 Task<Result<std::uint64_t>> TreeCopy::run(std::string from, std::string to, node::Inode inode) {
   Status walked = co_await copy(std::move(from), std::move(to), std::move(inode), false);
   if (!walked.ok()) files_.fail(walked.error());
-  CO_RETURN_IF_ERROR(co_await files_.finish());
+  CO_RETURN_IF_ERROR(co_await files_.join());
   CO_RETURN_IF_ERROR(co_await finish());
   co_return entries_;
 }

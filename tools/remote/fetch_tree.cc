@@ -61,7 +61,7 @@ Task<Status> FetchWalk::run(std::string path, std::string target) {
   if (!walked.ok()) transfers_.fail(walked.error());
   // It was removed or renamed before all of it was listed.
   if (walked.ok() && entries_.missing()) transfers_.fail(from_.failed(Attempt::list, path, Error(Code::not_found)));
-  CO_RETURN_IF_ERROR(co_await transfers_.finish());
+  CO_RETURN_IF_ERROR(co_await transfers_.join());
   for (const auto& link : links_.take())
     CO_RETURN_IF_ERROR(fetch_hard_link(from_.env.random(), link.existing, link.path));
   for (; !directories_.empty(); directories_.pop_back())
@@ -132,10 +132,8 @@ Task<Result<bool>> FetchWalk::entry(std::string source, std::string here, TreeEn
   }
   FetchParameters parameters;
   parameters.resume = resume_ && inode.size > kInlineMax;
-  auto make = [this](std::string a, std::string b, FetchParameters with) {
-    return fetch_file(from_, std::move(a), std::move(b), std::move(with), done_);
-  };
-  co_return co_await transfers_.add_sized(inode.size, make, std::move(source), std::move(here), std::move(parameters));
+  co_return co_await transfers_.start_sized(
+      inode.size, fetch_file(from_, std::move(source), std::move(here), std::move(parameters), done_));
 }
 
 }  // namespace

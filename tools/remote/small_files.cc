@@ -53,13 +53,12 @@ Task<bool> SmallFiles::add(std::string source, std::string path, const struct st
 Task<bool> SmallFiles::flush() {
   bytes_ = 0;
   if (pending_.empty()) co_return true;
-  auto send = [this](Pending files, Permit permit) { return store(std::move(files), std::move(permit)); };
   Pending files;
   files.swap(pending_);
   auto permit = co_await requests_.acquire(1);
   if (!permit.ok()) transfers_.fail(permit.error());
   if (!permit.ok()) co_return false;
-  co_return co_await transfers_.add(send, std::move(files), std::move(*permit));
+  co_return co_await transfers_.start(store(std::move(files), std::move(*permit)));
 }
 
 Task<Status> SmallFiles::store(Pending files, Permit) {

@@ -101,7 +101,7 @@ Task<Status> StoreWalk::run(std::string source, std::string path) {
   auto walked = co_await directory(std::move(source), std::move(path), about, exists, 0);
   if (!walked.ok()) transfers_.fail(walked.error());
   if (walked.ok()) (void)co_await small_.flush();
-  Status stored = co_await transfers_.finish();
+  Status stored = co_await transfers_.join();
   if (stored.ok()) stored = co_await new_directories_.wait_for(new_directories_.added());
   co_await new_directories_.stop();
   CO_RETURN_IF_ERROR(std::move(stored));
@@ -145,11 +145,10 @@ Task<Status> StoreWalk::update_xattrs(std::string source, std::string path, std:
 Task<Status> StoreWalk::finish_directories() {
   ParallelTransfers finishing(to_.env);
   for (; !directories_.empty(); directories_.pop_back()) {
-    auto set = [this](Directory one) { return set_attributes(std::move(one.path), std::move(one.attributes)); };
-    bool goes_on = co_await finishing.add(set, std::move(directories_.back()));
-    if (!goes_on) break;
+    Directory& last = directories_.back();
+    co_await finishing.start(set_attributes(std::move(last.path), std::move(last.attributes)));
   }
-  co_return co_await finishing.finish();
+  co_return co_await finishing.join();
 }
 
 Task<Status> StoreWalk::remove(std::string path, FileType type) {
@@ -256,10 +255,8 @@ Task<Result<bool>> StoreWalk::entry(std::string source, std::string path, Known 
 
 Task<Result<bool>> StoreWalk::transfer(std::string source, std::string path, struct stat about) {
   if (S_ISLNK(about.st_mode)) {
-    auto make = [this](std::string a, std::string b) {
-      return after_directories(store_link(to_, std::move(a), std::move(b), parameters_.if_absent, done_));
-    };
-    co_return co_await transfers_.add(make, std::move(source), std::move(path));
+    Task<Status> link = store_link(to_, std::move(source), std::move(path), parameters_.if_absent, done_);
+    co_return co_await transfers_.start(after_directories(std::move(link)));
   }
   if (!S_ISREG(about.st_mode)) {
     CO_RETURN_IF_ERROR(co_await new_directories_.wait_for(new_directories_.added()));
@@ -269,13 +266,11 @@ Task<Result<bool>> StoreWalk::transfer(std::string source, std::string path, str
   if (about.st_nlink > 1 && links_.add(std::pair(about.st_dev, about.st_ino), path)) co_return true;
   if (small_.fits(static_cast<std::uint64_t>(about.st_size)))
     co_return co_await small_.add(std::move(source), std::move(path), about);
-  auto make = [this](std::string a, std::string b) {
-    StoreParameters parameters = parameters_;
-    parameters.resume = false;  // it was compared already
-    return after_directories(store_file(to_, std::move(a), std::move(b), std::move(parameters), done_));
-  };
-  co_return co_await transfers_.add_sized(static_cast<std::uint64_t>(about.st_size), make, std::move(source),
-                                          std::move(path));
+  StoreParameters parameters = parameters_;
+  parameters.resume = false;  // it was compared already
+  Task<Status> file = store_file(to_, std::move(source), std::move(path), std::move(parameters), done_);
+  co_return co_await transfers_.start_sized(static_cast<std::uint64_t>(about.st_size),
+                                            after_directories(std::move(file)));
 }
 
 }  // namespace

@@ -25,7 +25,7 @@ class VerifyWalk {
     if (!walked.ok()) transfers_.fail(walked.error());
     // It was removed or renamed before all of it was listed.
     if (walked.ok() && entries.missing()) transfers_.fail(from_.failed(Attempt::list, path, Error(Code::not_found)));
-    co_return co_await transfers_.finish();
+    co_return co_await transfers_.join();
   }
 
  private:
@@ -41,11 +41,7 @@ class VerifyWalk {
 
 Task<Result<bool>> VerifyWalk::entry(TreeEntries& entries, std::string address, node::Inode inode, std::size_t depth) {
   if (inode.type == node::FileType::regular) {
-    auto verify = [this](std::string path, std::string at, std::uint64_t version) {
-      return file(std::move(path), std::move(at), version);
-    };
-    std::string path = path_;
-    co_return co_await transfers_.add_sized(inode.size, verify, std::move(path), std::move(address), inode.version);
+    co_return co_await transfers_.start_sized(inode.size, file(path_, std::move(address), inode.version));
   }
   if (inode.type != node::FileType::directory) co_return true;
   const std::size_t length = path_.size();

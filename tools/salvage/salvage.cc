@@ -90,7 +90,7 @@ Task<Status> Salvager::run() {
        {&Salvager::add_named, &Salvager::add_trash, &Salvager::add_unnamed_records, &Salvager::add_unnamed_chunks}) {
     const Status added = co_await (this->*step)();
     if (!added.ok()) transfers_.fail(added.error());
-    CO_RETURN_IF_ERROR(co_await transfers_.finish());
+    CO_RETURN_IF_ERROR(co_await transfers_.join());
   }
   CO_RETURN_IF_ERROR(add_links());
   if (output_ != nullptr) output_->finish();
@@ -243,7 +243,7 @@ Task<Status> Salvager::add_unnamed_records() {
       CO_RETURN_IF_ERROR(make_lost_and_found("files"));
       CO_RETURN_IF_ERROR(co_await add(std::move(file)));
     }
-    CO_RETURN_IF_ERROR(co_await transfers_.finish());
+    CO_RETURN_IF_ERROR(co_await transfers_.join());
   }
   co_return Status();
 }
@@ -269,10 +269,9 @@ Task<Status> Salvager::add_unnamed_chunks() {
 Task<Status> Salvager::add(File file) {
   if (++added_ % kFilesPerTurn == 0) CO_RETURN_IF_ERROR(co_await sleep_for(env_, Duration(0)));
   if (!file.chunk && !file.inode.manifest) co_return co_await write(std::move(file));
-  auto start = [this](File one) { return write(std::move(one)); };
-  const bool started = co_await transfers_.add(start, std::move(file));
+  const bool started = co_await transfers_.start(write(std::move(file)));
   if (started) co_return Status();
-  co_return co_await transfers_.finish();
+  co_return co_await transfers_.join();
 }
 
 Task<Status> Salvager::write(File file) {

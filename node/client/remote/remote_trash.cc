@@ -4,8 +4,7 @@
 #include <map>
 #include <tuple>
 
-#include "base/join_or_cancel.h"
-#include "base/semaphore.h"
+#include "base/bounded_tasks.h"
 #include "node/model/protocol/wire.h"
 
 namespace vnetfs::node {
@@ -31,11 +30,6 @@ Result<RemoteTrash::Policy> retention_in(Result<net::RetentionResponse> response
   ASSIGN_OR_RETURN(policy.own, decode_record<RetentionPolicy>(response->policy));
   policy.trash_s = response->trash_s;
   return policy;
-}
-
-Task<void> keep_restore_failure(Task<Status> task, Status& status, Permit) {
-  Status done = co_await std::move(task);
-  if (!done.ok() && status.ok()) status = std::move(done);
 }
 
 }  // namespace
@@ -119,23 +113,17 @@ Task<Status> RemoteTrash::restore_below(net::TrashItem item, std::string to, Res
 }
 
 Task<Status> RemoteTrash::restore_level(std::vector<net::TrashItem> items, Path from, Path to, RestoredTree& tree) {
-  Status status;
-  Semaphore window(env_.loop(), kRestoredAtOnce);
-  TaskGroup group(env_.loop());
+  BoundedTasks tasks(env_.loop(), kRestoredAtOnce);
   for (net::TrashItem& item : items) {
-    auto permit = co_await window.acquire(1);
-    if (!permit.ok()) status = permit.error();
     auto path = Path::parse(item.path);
-    if (!path.ok() || !from.covers(*path)) status = Code::bad_message;
-    if (!status.ok()) break;
+    if (!path.ok() || !from.covers(*path)) tasks.fail(Code::bad_message);
+    if (!tasks.ok()) break;
     Path target = to;
     const auto rest = path->names.begin() + static_cast<std::ptrdiff_t>(from.names.size());
     target.names.insert(target.names.end(), rest, path->names.end());
-    Task<Status> one = restore_below(std::move(item), target.to_string(), tree);
-    group.spawn(keep_restore_failure(std::move(one), status, std::move(*permit)));
+    co_await tasks.start(restore_below(std::move(item), target.to_string(), tree));
   }
-  co_await join_or_cancel(group);
-  co_return status;
+  co_return co_await tasks.join();
 }
 
 Task<Result<RestoredTree>> RemoteTrash::restore(std::string path, TrashFilter filter, std::string to) {

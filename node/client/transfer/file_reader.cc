@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "base/bounded_tasks.h"
 #include "base/event.h"
-#include "base/join_or_cancel.h"
 
 namespace vnetfs::node {
 
@@ -80,13 +80,10 @@ Task<Result<Buffer>> FileReader::read_part(chunker::FileExtent placed, std::uint
   co_return whole.slice(from, count);
 }
 
-Task<void> FileReader::fill(chunker::FileExtent placed, std::uint64_t from, MutableBytes room, Status& status, Permit) {
-  auto bytes = co_await read_part(placed, from, room.size());
-  if (bytes.ok()) {
-    std::copy_n(bytes->data(), room.size(), room.begin());
-  } else if (status.ok()) {
-    status = bytes.error();
-  }
+Task<Status> FileReader::fill(chunker::FileExtent placed, std::uint64_t from, MutableBytes room) {
+  CO_ASSIGN_OR_RETURN(const Buffer bytes, co_await read_part(placed, from, room.size()));
+  std::copy_n(bytes.data(), room.size(), room.begin());
+  co_return Status();
 }
 
 Task<Result<Buffer>> FileReader::read(std::uint64_t offset, std::uint64_t length) {
@@ -110,22 +107,16 @@ Task<Result<Buffer>> FileReader::read(std::uint64_t offset, std::uint64_t length
     co_return co_await read_part(parts.front().stored, parts.front().from, count);
   Buffer out = Buffer::allocate(count);
   MutableBytes room = out.writable();
-  Status status;
-  Semaphore window(env_.loop(), kReadsAtOnce);
-  TaskGroup group(env_.loop());
+  BoundedTasks tasks(env_.loop(), kReadsAtOnce);
   for (const FilePart& part : parts) {
     MutableBytes space = room.subspan(part.offset - offset, part.length);
     if (part.is_hole()) {
       std::ranges::fill(space, std::uint8_t(0));
       continue;
     }
-    auto permit = co_await window.acquire(1);
-    if (!permit.ok()) status = permit.error();
-    if (!status.ok()) break;
-    group.spawn(fill(part.stored, part.from, space, status, std::move(*permit)));
+    co_await tasks.start(fill(part.stored, part.from, space));
   }
-  co_await join_or_cancel(group);
-  CO_RETURN_IF_ERROR(std::move(status));
+  CO_RETURN_IF_ERROR(co_await tasks.join());
   patches_->apply(offset, room);
   co_return out;
 }

@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/join_or_cancel.h"
-#include "base/semaphore.h"
+#include "base/bounded_tasks.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_path.h"
 
@@ -26,7 +25,7 @@ bool has_head(const std::unique_ptr<EscapedWalk>& walk, const std::string& text)
 }
 
 // Clears the prefix if there is no key with it.
-Task<void> look_below(BucketDirectories& directories, WalkedKey& prefix, bool versions, Permit) {
+Task<Status> look_below(BucketDirectories& directories, WalkedKey& prefix, bool versions) {
   KeyWalk::Terms terms;
   terms.prefix = prefix.key;
   terms.versions = versions;
@@ -34,6 +33,7 @@ Task<void> look_below(BucketDirectories& directories, WalkedKey& prefix, bool ve
   KeyWalk walk(directories, std::move(terms));
   auto first = co_await walk.next();
   if (first.ok() && !*first) prefix.key.clear();
+  co_return Status();
 }
 
 }  // namespace
@@ -220,15 +220,12 @@ Task<Result<std::optional<WalkedKey>>> KeyWalk::next() {
 
 Task<void> remove_empty_prefixes(Loop& loop, BucketDirectories& directories, std::vector<WalkedKey>& keys,
                                  bool versions) {
-  Semaphore window(loop, kPrefixesAtOnce);
-  TaskGroup group(loop);
+  BoundedTasks tasks(loop, kPrefixesAtOnce);
   for (WalkedKey& key : keys) {
     if (!key.prefix || !key.inode || !is_implied(*key.inode)) continue;
-    auto permit = co_await window.acquire(1);
-    if (!permit.ok()) break;
-    group.spawn(look_below(directories, key, versions, std::move(*permit)));
+    co_await tasks.start(look_below(directories, key, versions));
   }
-  co_await join_or_cancel(group);
+  (void)(co_await tasks.join()).ok();
   std::erase_if(keys, [](const WalkedKey& key) { return key.key.empty(); });
 }
 

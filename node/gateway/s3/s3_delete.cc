@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <map>
 
-#include "base/join_or_cancel.h"
+#include "base/bounded_tasks.h"
 #include "node/gateway/http/dates.h"
 #include "node/gateway/http/uri.h"
 #include "node/gateway/http/xml.h"
@@ -65,11 +65,12 @@ struct OrderedDeletion {
 };
 
 // The versions of one key are deleted one after another, since they would interfere with each other.
-Task<void> delete_in_turn(S3Request& at, std::vector<OrderedDeletion*> deletions, Permit) {
+Task<Status> delete_in_turn(S3Request& at, std::vector<OrderedDeletion*> deletions) {
   for (OrderedDeletion* one : deletions) {
     one->result = co_await carry_out(at, *one->order);
-    if (one->result.is(Code::cancelled)) co_return;
+    if (one->result.is(Code::cancelled)) co_return Code::cancelled;
   }
+  co_return Status();
 }
 
 void write_deletion(XmlWriter& xml, const OrderedDeletion& one, bool quiet) {
@@ -124,15 +125,10 @@ Task<Reply> delete_objects(S3Request& at) {
     deletions[i].order = &list->objects[i];
     by_key[list->objects[i].key].push_back(&deletions[i]);
   }
-  Loop& loop = at.client.env.loop();
-  Semaphore window(loop, kDeletesAtOnce);
-  TaskGroup group(loop);
-  for (auto& of_key : by_key) {
-    auto permit = co_await window.acquire(1);
-    if (!permit.ok()) break;
-    group.spawn(delete_in_turn(at, std::move(of_key.second), std::move(*permit)));
-  }
-  co_await join_or_cancel(group);
+  BoundedTasks tasks(at.client.env.loop(), kDeletesAtOnce);
+  for (auto& of_key : by_key) co_await tasks.start(delete_in_turn(at, std::move(of_key.second)));
+  const Status ended = co_await tasks.join();
+  if (!ended.ok()) co_return explain(ended.error(), s3::kNoSuchKey);
   XmlWriter xml("DeleteResult");
   for (const OrderedDeletion& one : deletions) write_deletion(xml, one, list->quiet);
   co_return xml_reply(xml.finish());

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/semaphore.h"
+#include "base/bounded_tasks.h"
 #include "net/typed_handlers.h"
 #include "node/model/access/chunk_tokens.h"
 #include "node/server/admin/ask_members.h"
@@ -23,16 +23,13 @@ constexpr Duration kPurgeTimeout = seconds(10);
 constexpr Duration kAgeKnown = std::chrono::hours(24 * 7);
 
 // Values that are not in memory are missing from `records`, and named by `keys`.
-Task<void> purge_piece(Tree& tree, std::vector<dht::Record> records, std::vector<dht::Key> keys, Status& status,
-                       Permit) {
+Task<Status> purge_piece(Tree& tree, std::vector<dht::Record> records, std::vector<dht::Key> keys) {
   for (dht::Key& key : keys) {
-    auto record = co_await tree.records().get(std::move(key), kPurgeTimeout);
-    if (!record.ok()) status = record.error();
-    if (!record.ok()) co_return;
-    if (*record) records.push_back(std::move(**record));
+    CO_ASSIGN_OR_RETURN(auto record, co_await tree.records().get(std::move(key), kPurgeTimeout));
+    if (record) records.push_back(std::move(*record));
   }
-  auto purged = co_await tree.purge(std::move(records), kPurgeTimeout);
-  if (!purged.ok()) status = purged.error();
+  CO_RETURN_IF_ERROR(co_await tree.purge(std::move(records), kPurgeTimeout));
+  co_return Status();
 }
 
 }  // namespace
@@ -137,14 +134,10 @@ Task<Result<bool>> TrashExpiry::expire(dht::PartitionNumber partition) {
 }
 
 Task<Status> TrashExpiry::purge(dht::PartitionNumber partition, std::vector<dht::Key> due) {
-  Status status;
-  Semaphore window(env_.loop(), kPiecesAtOnce);
-  TaskGroup group(env_.loop());
+  BoundedTasks tasks(env_.loop(), kPiecesAtOnce);
   for (std::size_t at = 0; at < due.size();) {
-    auto permit = co_await window.acquire(1);
-    if (!permit.ok()) status = permit.error();
     const dht::Partition* state = records_.state(partition);
-    if (!status.ok() || state == nullptr) break;
+    if (!tasks.ok() || state == nullptr) break;
     std::vector<dht::Record> records;
     std::vector<dht::Key> elsewhere;
     for (const std::size_t end = std::min(at + kPurgedPiece, due.size()); at < end; ++at) {
@@ -156,10 +149,9 @@ Task<Status> TrashExpiry::purge(dht::PartitionNumber partition, std::vector<dht:
       record.version = packed->version();
       record.value = to_vector(packed->value());
     }
-    group.spawn(purge_piece(tree_, std::move(records), std::move(elsewhere), status, std::move(*permit)));
+    co_await tasks.start(purge_piece(tree_, std::move(records), std::move(elsewhere)));
   }
-  co_await join_or_cancel(group);
-  co_return status;
+  co_return co_await tasks.join();
 }
 
 Task<Result<net::ReportTrashResponse>> TrashExpiry::report(net::RequestContext context, bool everywhere) {

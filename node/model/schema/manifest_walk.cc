@@ -1,7 +1,6 @@
 #include "node/model/schema/manifest_walk.h"
 
-#include "base/join_or_cancel.h"
-#include "base/semaphore.h"
+#include "base/bounded_tasks.h"
 
 namespace vnetfs::node {
 
@@ -9,14 +8,7 @@ namespace {
 
 constexpr std::size_t kVisitsAtOnce = 32;
 
-Task<void> with_permit(Task<void> task, Permit) { co_await std::move(task); }
-
 }  // namespace
-
-Task<void> ManifestWalk::visit_one(ChunkId chunk, Status& status) {
-  Status visited = co_await visitor_(chunk);
-  if (!visited.ok() && status.ok()) status = std::move(visited);
-}
 
 Task<Status> ManifestWalk::visit_extents(std::vector<chunker::Record> records) {
   std::set<ChunkId> chunks;
@@ -28,17 +20,10 @@ Task<Status> ManifestWalk::visit_extents(std::vector<chunker::Record> records) {
 }
 
 Task<Status> ManifestWalk::visit_all(std::set<ChunkId> chunks) {
-  Status status;
-  Semaphore window(env_.loop(), kVisitsAtOnce);
-  TaskGroup group(env_.loop());
-  for (const ChunkId& chunk : chunks) {
-    auto permit = co_await window.acquire(1);
-    if (!permit.ok()) status = permit.error();
-    if (!status.ok()) break;
-    group.spawn(with_permit(visit_one(chunk, status), std::move(*permit)));
-  }
-  co_await join_or_cancel(group);
-  co_return status;
+  BoundedTasks tasks(env_.loop(), kVisitsAtOnce);
+  for (const ChunkId& chunk : chunks)
+    if (tasks.ok()) co_await tasks.start(visitor_(chunk));
+  co_return co_await tasks.join();
 }
 
 Task<Status> ManifestWalk::visit_below(std::uint8_t level, std::vector<chunker::Record> records, std::uint64_t offset,

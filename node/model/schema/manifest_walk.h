@@ -31,7 +31,6 @@ class ManifestWalk {
   // `records` begin at file offset `offset`. `last`: they are the last of their level.
   Task<Status> visit_below(std::uint8_t level, std::vector<chunker::Record> records, std::uint64_t offset, bool last);
   Task<Status> visit_extents(std::vector<chunker::Record> records);
-  Task<void> visit_one(ChunkId chunk, Status& status);
 
   Env& env_;
   chunker::NodeSource& nodes_;

@@ -85,8 +85,8 @@ class DirectoryParts {
   Task<Status> finish_split(Id directory, Part part, Duration timeout);
   enum class Moved : std::uint8_t { all, some, none };  // all: no entries were left
   Task<Result<Moved>> move_some(Id directory, Part part, Duration timeout);
-  Task<void> move_batch(std::span<const dht::Record> records, Id directory, Part part, Duration timeout,
-                        std::size_t& batches, Status& status, Permit permit);
+  Task<Status> move_batch(std::span<const dht::Record> records, Id directory, Part part, Duration timeout,
+                          std::size_t& batches);
   Task<Result<bool>> move_entries(std::span<const dht::Record> records, Id directory, Part part, Duration timeout);
   Task<void> read_content(dht::Key key, Duration timeout, std::optional<dht::Record>& content, Status& status);
 

@@ -1,8 +1,8 @@
 // Splitting parts of directories in two.
 #include <utility>
 
+#include "base/bounded_tasks.h"
 #include "base/join_or_cancel.h"
-#include "base/semaphore.h"
 #include "node/model/schema/batch_plan.h"
 #include "node/model/schema/patches.h"
 #include "node/server/namespace/directory_parts.h"
@@ -129,12 +129,12 @@ Task<Status> DirectoryParts::move_name(EntryLocation location, Duration timeout)
   co_return Status();
 }
 
-Task<void> DirectoryParts::move_batch(std::span<const dht::Record> records, Id directory, Part part, Duration timeout,
-                                      std::size_t& batches, Status& status, Permit) {
+Task<Status> DirectoryParts::move_batch(std::span<const dht::Record> records, Id directory, Part part, Duration timeout,
+                                        std::size_t& batches) {
   // Entries that changed meanwhile are moved with the next page.
-  auto moved = co_await move_entries(records, directory, part, timeout);
-  if (!moved.ok() && status.ok()) status = moved.error();
-  if (moved.ok() && *moved) ++batches;
+  CO_ASSIGN_OR_RETURN(const bool moved, co_await move_entries(records, directory, part, timeout));
+  if (moved) ++batches;
+  co_return Status();
 }
 
 Task<Result<DirectoryParts::Moved>> DirectoryParts::move_some(Id directory, Part part, Duration timeout) {
@@ -145,20 +145,14 @@ Task<Result<DirectoryParts::Moved>> DirectoryParts::move_some(Id directory, Part
                                              end_of(RecordKind::entry), limits, timeout));
   if (page.records.empty()) co_return Moved::all;
   std::size_t batches = 0;
-  Status status;
-  Semaphore window(env_.loop(), kMovesAtOnce);
-  TaskGroup group(env_.loop());
+  BoundedTasks tasks(env_.loop(), kMovesAtOnce);
   std::span<const dht::Record> left(page.records);
   while (!left.empty()) {
     const std::size_t count = batch_of(left);
-    auto permit = co_await window.acquire(1);
-    if (!permit.ok() && status.ok()) status = permit.error();
-    if (!status.ok()) break;
-    group.spawn(move_batch(left.first(count), directory, part, timeout, batches, status, std::move(*permit)));
+    co_await tasks.start(move_batch(left.first(count), directory, part, timeout, batches));
     left = left.subspan(count);
   }
-  co_await join_or_cancel(group);
-  CO_RETURN_IF_ERROR(std::move(status));
+  CO_RETURN_IF_ERROR(co_await tasks.join());
   co_return batches > 0 ? Moved::some : Moved::none;
 }
 

@@ -1,7 +1,6 @@
 #include "node/server/namespace/namespace.h"
 
-#include "base/join_or_cancel.h"
-#include "base/semaphore.h"
+#include "base/bounded_tasks.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/snapshot.h"
 
@@ -10,10 +9,11 @@ namespace vnetfs::node {
 namespace {
 
 constexpr std::size_t kDetailsAtOnce = 32;
-Task<void> complete(Tree& tree, Id directory, Listed listed, std::optional<Result<Inode>>& out, Permit,
-                    LeaseReader reader, Duration timeout) {
-  auto inode = co_await tree.lookup(directory, std::move(listed.name), timeout, std::nullopt, std::nullopt, reader);
-  out.emplace(std::move(inode));
+// Leaves the entry without an inode if it was removed since it was listed.
+Task<Status> read_inode_of(Tree& tree, Id directory, Listed& listed, LeaseReader reader, Duration timeout) {
+  auto inode = co_await tree.lookup(directory, listed.name, timeout, std::nullopt, std::nullopt, reader);
+  if (inode.ok()) listed.entry.inode = std::move(*inode);
+  co_return inode.ok() || inode.is(Code::not_found) ? Status() : inode.error();
 }
 
 }  // namespace
@@ -134,37 +134,23 @@ Task<Result<Listing>> Namespace::list(Caller caller, std::string path, std::stri
 Task<Result<DetailedListing>> Namespace::list_details(Caller caller, std::string path, std::string after,
                                                       std::size_t max, Duration timeout) {
   CO_ASSIGN_OR_RETURN(Base at, co_await find_directory(std::move(caller), std::move(path), Permission::read, timeout));
-  const Id directory = at.id;
-  CO_ASSIGN_OR_RETURN(Listing listing, co_await tree_.list(directory, std::move(after), max, timeout));
-  std::vector<std::optional<Result<Inode>>> inodes(listing.entries.size());
   const LeaseReader reader = LeaseReader::for_listing(tree_.env().now(), timeout);
-  Loop& loop = tree_.env().loop();
-  Semaphore window(loop, kDetailsAtOnce);
-  TaskGroup group(loop);
-  for (std::size_t i = 0; i < listing.entries.size(); ++i) {
-    Listed& listed = listing.entries[i];
-    if (listed.entry.inode) {
-      inodes[i].emplace(std::move(*listed.entry.inode));
-      continue;
-    }
-    auto permit = co_await window.acquire(1);
-    if (!permit.ok()) break;
-    group.spawn(complete(tree_, directory, listed, inodes[i], std::move(*permit), reader, timeout));
-  }
-  co_await join_or_cancel(group);
   DetailedListing out;
-  out.more = listing.more;
-  out.entries.reserve(listing.entries.size());
-  for (std::size_t i = 0; i < listing.entries.size(); ++i) {
-    if (!inodes[i]) co_return Code::cancelled;
-    // Removed since it was listed.
-    if (inodes[i]->is(Code::not_found)) continue;
-    if (!inodes[i]->ok()) co_return inodes[i]->error();
-    ListedInode& entry = out.entries.emplace_back();
-    entry.name = std::move(listing.entries[i].name);
-    entry.inode = std::move(**inodes[i]);
-    entry.in_entry = listing.entries[i].entry.kind == EntryKind::inode;
-  }
+  // A caller continues after the last name of a page, so only the last page may be empty.
+  do {
+    CO_ASSIGN_OR_RETURN(Listing listing, co_await tree_.list(at.id, after, max, timeout));
+    BoundedTasks tasks(tree_.env().loop(), kDetailsAtOnce);
+    for (Listed& listed : listing.entries)
+      if (!listed.entry.inode) co_await tasks.start(read_inode_of(tree_, at.id, listed, reader, timeout));
+    CO_RETURN_IF_ERROR(co_await tasks.join());
+    out.more = listing.more;
+    if (listing.entries.empty()) break;
+    after = listing.entries.back().name;
+    out.entries.reserve(listing.entries.size());
+    for (auto& [name, entry] : listing.entries)
+      if (entry.inode)
+        out.entries.push_back({std::move(name), std::move(*entry.inode), entry.kind == EntryKind::inode});
+  } while (out.more && out.entries.empty());
   co_return out;
 }
 

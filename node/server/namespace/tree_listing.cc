@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <list>
 
-#include "base/join_or_cancel.h"
-#include "base/semaphore.h"
+#include "base/bounded_tasks.h"
 
 namespace vnetfs::node {
 
@@ -40,13 +39,10 @@ class TreeLister {
   Task<Status> resume(Id directory, std::vector<std::string> after);
   // Reads the first directories, and leaves out what cannot get into the page any more.
   Task<Status> read_next();
-  Task<void> read_rest(Items::iterator rest, std::size_t max);
+  Task<Status> read_rest(Items::iterator rest, std::size_t max);
   std::size_t size_of(const Item& item) const;
   Task<Result<TreePage>> describe_all();
-  Task<void> describe(Item& item, std::optional<TreeListed>& out, Permit);
-  void fail(const Error& error) {
-    if (status_.ok()) status_ = error;
-  }
+  Task<Status> describe(Item& item, std::optional<TreeListed>& out);
   Duration left() const { return std::max<Duration>(deadline_ - tree_.env().now(), Duration(1)); }
 
   Tree& tree_;
@@ -57,7 +53,6 @@ class TreeLister {
   std::vector<Item> page_;
   std::size_t bytes_ = 0;  // of the page
   LeaseReader lease_reader_;
-  Status status_;
 };
 
 Task<Status> TreeLister::resume(Id directory, std::vector<std::string> after) {
@@ -76,9 +71,9 @@ Task<Status> TreeLister::resume(Id directory, std::vector<std::string> after) {
   co_return Status();
 }
 
-Task<void> TreeLister::read_rest(Items::iterator rest, std::size_t max) {
+Task<Status> TreeLister::read_rest(Items::iterator rest, std::size_t max) {
   auto listing = co_await tree_.list(rest->directory, rest->name, max, left());
-  if (!listing.ok() && !listing.is(Code::not_found)) co_return fail(listing.error());
+  if (!listing.ok() && !listing.is(Code::not_found)) co_return listing.error();
   if (!listing.ok()) listing = Listing();
   for (Listed& listed : listing->entries) {
     rest->name = listed.name;
@@ -93,6 +88,7 @@ Task<void> TreeLister::read_rest(Items::iterator rest, std::size_t max) {
     below.directory = item.entry->id;
   }
   if (!listing->more) next_.erase(rest);
+  co_return Status();
 }
 
 Task<Status> TreeLister::read_next() {
@@ -107,11 +103,10 @@ Task<Status> TreeLister::read_next() {
     bytes += size_of(*item);
   }
   next_.erase(item, next_.end());
-  TaskGroup group(tree_.env().loop());
-  for (std::size_t i = 0; i < unread.size(); ++i)
-    group.spawn(read_rest(unread[i], i == 0 ? max_ - page_.size() : kEntriesAhead));
-  co_await join_or_cancel(group);
-  co_return status_;
+  BoundedTasks tasks(tree_.env().loop(), kDirectoriesAtOnce);
+  std::size_t max = max_ - page_.size();
+  for (Items::iterator rest : unread) co_await tasks.start(read_rest(rest, std::exchange(max, kEntriesAhead)));
+  co_return co_await tasks.join();
 }
 
 std::size_t TreeLister::size_of(const Item& item) const {
@@ -125,7 +120,7 @@ std::size_t TreeLister::size_of(const Item& item) const {
 }
 
 // Leaves `out` empty if the entry was removed since it was listed.
-Task<void> TreeLister::describe(Item& item, std::optional<TreeListed>& out, Permit) {
+Task<Status> TreeLister::describe(Item& item, std::optional<TreeListed>& out) {
   Entry& entry = *item.entry;
   TreeListed listed;
   Result<Inode> inode = Code::not_found;
@@ -134,7 +129,7 @@ Task<void> TreeLister::describe(Item& item, std::optional<TreeListed>& out, Perm
   } else if (entry.kind == EntryKind::linked) {
     inode = co_await tree_.lookup(item.directory, item.name, left(), std::nullopt, std::nullopt, lease_reader_);
     // What is below it was not listed, but the caller would continue there.
-    if (inode.ok() && inode->type == FileType::directory) co_return;
+    if (inode.ok() && inode->type == FileType::directory) co_return Status();
   } else if (content_ && entry.inode->small()) {
     Slot slot;
     slot.location = tree_.parts().locate(item.directory, item.name);
@@ -148,26 +143,20 @@ Task<void> TreeLister::describe(Item& item, std::optional<TreeListed>& out, Perm
   } else {
     inode = std::move(*entry.inode);
   }
-  if (!inode.ok() && !inode.is(Code::not_found)) fail(inode.error());
-  if (!inode.ok()) co_return;
+  if (!inode.ok()) co_return inode.is(Code::not_found) ? Status() : inode.error();
   listed.depth = item.depth;
   listed.name = std::move(item.name);
   listed.inode = std::move(*inode);
   out = std::move(listed);
+  co_return Status();
 }
 
 Task<Result<TreePage>> TreeLister::describe_all() {
   std::vector<std::optional<TreeListed>> described(page_.size());
   lease_reader_ = LeaseReader::for_listing(tree_.env().now(), left());
-  Semaphore window(tree_.env().loop(), kInodesAtOnce);
-  TaskGroup group(tree_.env().loop());
-  for (std::size_t i = 0; i < page_.size() && status_.ok(); ++i) {
-    auto permit = co_await window.acquire(1);
-    if (!permit.ok()) fail(permit.error());
-    if (permit.ok()) group.spawn(describe(page_[i], described[i], std::move(*permit)));
-  }
-  co_await join_or_cancel(group);
-  CO_RETURN_IF_ERROR(status_);
+  BoundedTasks tasks(tree_.env().loop(), kInodesAtOnce);
+  for (std::size_t i = 0; i < page_.size(); ++i) co_await tasks.start(describe(page_[i], described[i]));
+  CO_RETURN_IF_ERROR(co_await tasks.join());
   TreePage page;
   page.more = !next_.empty();
   std::uint32_t depth_max = UINT32_MAX;  // what is below a removed directory is left out, too

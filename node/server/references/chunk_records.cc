@@ -2,8 +2,7 @@
 
 #include <algorithm>
 
-#include "base/join_or_cancel.h"
-#include "base/semaphore.h"
+#include "base/bounded_tasks.h"
 
 namespace vnetfs::node {
 
@@ -16,11 +15,9 @@ dht::Key upload_key(const UploadKey& upload) {
   return key_of(upload.partition_key, RecordKind::upload, upload.id.bytes);
 }
 
-Task<void> find_one(ChunkRecords& chunks, ChunkId chunk, std::optional<ChunkRecord>& out, Duration timeout,
-                    Status& status, Permit) {
-  auto found = co_await chunks.get(chunk, timeout);
-  if (found.ok()) out = std::move(*found);
-  if (!found.ok() && status.ok()) status = found.error();
+Task<Status> find_one(ChunkRecords& chunks, ChunkId chunk, std::optional<ChunkRecord>& out, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(out, co_await chunks.get(chunk, timeout));
+  co_return Status();
 }
 
 Error contended() { return Error(Code::busy, "too many concurrent changes of the same chunk"); }
@@ -53,17 +50,9 @@ Task<Result<std::optional<ChunkRecord>>> ChunkRecords::get(ChunkId chunk, Durati
 Task<Result<std::vector<std::optional<ChunkRecord>>>> ChunkRecords::find(std::vector<ChunkId> chunks,
                                                                          Duration timeout) {
   std::vector<std::optional<ChunkRecord>> found(chunks.size());
-  Status status;
-  Semaphore window(env_.loop(), kFoundAtOnce);
-  TaskGroup group(env_.loop());
-  for (std::size_t i = 0; i < chunks.size(); ++i) {
-    auto permit = co_await window.acquire(1);
-    if (!permit.ok()) status = permit.error();
-    if (!status.ok()) break;
-    group.spawn(find_one(*this, chunks[i], found[i], timeout, status, std::move(*permit)));
-  }
-  co_await join_or_cancel(group);
-  CO_RETURN_IF_ERROR(std::move(status));
+  BoundedTasks tasks(env_.loop(), kFoundAtOnce);
+  for (std::size_t i = 0; i < chunks.size(); ++i) co_await tasks.start(find_one(*this, chunks[i], found[i], timeout));
+  CO_RETURN_IF_ERROR(co_await tasks.join());
   co_return found;
 }
 

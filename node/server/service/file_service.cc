@@ -2,10 +2,9 @@
 
 #include <algorithm>
 
+#include "base/bounded_tasks.h"
 #include "base/deadline.h"
 #include "base/hash.h"
-#include "base/join_or_cancel.h"
-#include "base/semaphore.h"
 #include "node/model/protocol/kill_points.h"
 #include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/snapshots.h"
@@ -78,18 +77,6 @@ Status take_facts(StoredCopies& stored) {
   stored.stored_size = first->length;
   stored.form = first->form;
   return Status();
-}
-
-Task<void> add_one(ChunkRecords& chunks, const FileServiceOptions& options, StoredCopies stored, UploadKey upload,
-                   std::size_t copies_min, Duration timeout, Status& status, Permit) {
-  Status added = co_await add_checked(chunks, options, std::move(stored), upload, copies_min, timeout);
-  if (!added.ok() && status.ok()) status = std::move(added);
-}
-
-Task<void> refer_to_one(ChunkRecords& chunks, ChunkId chunk, UploadKey upload, const Upload& terms, Duration timeout,
-                        Status& status, Permit) {
-  Status referred = co_await chunks.add_reference(chunk, upload, terms.replicas, terms.stored_by, timeout);
-  if (!referred.ok() && status.ok()) status = std::move(referred);
 }
 
 }  // namespace
@@ -376,36 +363,23 @@ Task<Status> FileService::record_copies(UploadKey upload, std::vector<StoredCopi
   }
   CO_ASSIGN_OR_RETURN(Upload terms, co_await chunks_.open_upload_record(upload, timeout));
   kill_point(env_, kill_points::kAddingCopies);
-  Status status;
-  Semaphore window(env_.loop(), kChunksAtOnce);
-  TaskGroup group(env_.loop());
+  BoundedTasks tasks(env_.loop(), kChunksAtOnce);
   for (StoredCopies& stored : copies) {
-    auto permit = co_await window.acquire(1);
-    if (!permit.ok()) status = permit.error();
-    if (!status.ok()) break;
     stored.stored_by = terms.stored_by;
     stored.replicas = terms.replicas;
-    group.spawn(
-        add_one(chunks_, options_, std::move(stored), upload, terms.copies_min, timeout, status, std::move(*permit)));
+    co_await tasks.start(add_checked(chunks_, options_, std::move(stored), upload, terms.copies_min, timeout));
   }
-  co_await join_or_cancel(group);
+  const Status status = co_await tasks.join();
   kill_point(env_, kill_points::kCopiesAdded);
   co_return status;
 }
 
 Task<Status> FileService::refer(UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) {
   CO_ASSIGN_OR_RETURN(const Upload terms, co_await chunks_.open_upload_record(upload, timeout));
-  Status status;
-  Semaphore window(env_.loop(), kChunksAtOnce);
-  TaskGroup group(env_.loop());
-  for (const ChunkId& chunk : chunks) {
-    auto permit = co_await window.acquire(1);
-    if (!permit.ok()) status = permit.error();
-    if (!status.ok()) break;
-    group.spawn(refer_to_one(chunks_, chunk, upload, terms, timeout, status, std::move(*permit)));
-  }
-  co_await join_or_cancel(group);
-  co_return status;
+  BoundedTasks tasks(env_.loop(), kChunksAtOnce);
+  for (const ChunkId& chunk : chunks)
+    co_await tasks.start(chunks_.add_reference(chunk, upload, terms.replicas, terms.stored_by, timeout));
+  co_return co_await tasks.join();
 }
 
 Task<Status> FileService::check_manifest(const Caller& caller, chunker::Manifest manifest, UploadKey upload,
