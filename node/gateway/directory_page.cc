@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "node/client/remote/directory_cursor.h"
 #include "node/gateway/http/uri.h"
 #include "node/gateway/http/xml.h"
 #include "node/model/schema/file_description.h"
@@ -9,8 +10,6 @@
 namespace vnetfs::gateway {
 
 namespace {
-
-constexpr std::uint32_t kDirectoryPage = 1000;
 
 std::string html_escaped(const std::string& text) {
   std::string out;
@@ -46,7 +45,8 @@ Task<Reply> send_directory(HttpConnection& http, node::ClientParts& client, std:
   const std::string_view accepted = http.request().header("accept");
   const bool json = accepted.find("application/json") != std::string_view::npos &&
                     accepted.find("text/html") == std::string_view::npos;
-  auto page = co_await client.names.list(path, std::string(), kDirectoryPage, client.timeout);
+  node::DirectoryCursor cursor(client.names, path, client.timeout);
+  auto page = co_await cursor.next();
   if (!page.ok()) co_return explain(page.error(), s3::kNoSuchKey);
   HttpResponse response;
   response.add("Content-Type", json ? "application/json" : "text/html; charset=utf-8");
@@ -61,17 +61,16 @@ Task<Reply> send_directory(HttpConnection& http, node::ClientParts& client, std:
   std::string text = json ? "{\"entries\":[" : html_begin(path);
   const char* separator = "";
   while (sent.ok()) {
-    for (const auto& named : page->entries) {
+    for (const auto& named : *page) {
       text.append(json ? separator : "").append(json ? json_row(path, named) : html_row(named));
       separator = ",\n";
     }
-    const bool more = page->more && !page->entries.empty();
+    const bool more = cursor.more();
     if (!more) text.append(json ? "]}\n" : "</table></body></html>\n");
     sent = co_await http.write(as_bytes(text));
     if (!sent.ok() || !more) break;
     text.clear();
-    const std::string after = page->entries.back().name;
-    page = co_await client.names.list(path, after, kDirectoryPage, client.timeout);
+    page = co_await cursor.next();
     // The client notices that the end is missing.
     if (!page.ok()) sent = page.error();
   }

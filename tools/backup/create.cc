@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/pending_result.h"
+#include "node/client/remote/directory_cursor.h"
 #include "node/model/protocol/directory_address.h"
 #include "tools/backup/entry_reader.h"
 #include "tools/backup/file_saver.h"
@@ -16,7 +17,6 @@ namespace vnetfs::backup {
 namespace {
 
 constexpr std::size_t kSavedAtOnce = 64;
-constexpr std::uint32_t kListedAtOnce = 1000;
 // A page ends after one in so many names. So a change leaves the other pages as they are.
 constexpr std::uint64_t kPageEntriesMean = 128;
 constexpr std::size_t kPageBytesMax = 512 * kKiB;
@@ -128,21 +128,18 @@ Task<Status> TreeSaver::add(std::string address, std::uint32_t depth, node::Remo
 
 Task<Status> TreeSaver::add_entries(std::string address, Id directory, std::uint32_t depth, std::uint8_t replicas) {
   const std::size_t length = path_.size();
-  std::string after;
-  for (bool more = true; more;) {
-    auto page = co_await from_.names.list(address, after, kListedAtOnce, from_.timeout);
+  node::DirectoryCursor cursor(from_.names, address, from_.timeout);
+  while (cursor.more()) {
+    auto page = co_await cursor.next();
     if (!page.ok()) {
       if (!code_info(page.error().code()).retry_may_help) co_return leave_out(path_, page.error());
       co_return from_.failed(remote::Attempt::list, path_below(summary_.path, path_), page.error());
     }
-    if (page->more && page->entries.empty())
-      co_return leave_out(path_, Error(Code::damaged, "the listing of the directory does not continue"));
-    more = page->more;
-    for (node::RemoteNamespace::Named& named : page->entries) {
-      after = named.name;
-      path_.append("/").append(after);
+    for (node::RemoteNamespace::Named& named : *page) {
+      const std::string name = named.name;
+      path_.append("/").append(name);
       CO_RETURN_IF_ERROR(
-          co_await add(node::address_below(address, directory, after), depth, std::move(named), replicas));
+          co_await add(node::address_below(address, directory, name), depth, std::move(named), replicas));
       path_.resize(length);
     }
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "net/messages/mounts.h"
+#include "node/client/remote/directory_cursor.h"
 #include "node/model/protocol/wire.h"
 #include "node/model/schema/content_attributes.h"
 #include "node/model/schema/path.h"
@@ -15,8 +16,6 @@
 namespace vnetfs::remote {
 
 namespace {
-
-constexpr std::uint32_t kCopiedPage = 1000;
 
 // Access control lists that the target had before must not grant more than the source does.
 std::vector<std::string> acls_to_remove(const node::Attributes& target, const node::Attributes& source) {
@@ -126,15 +125,12 @@ Task<Status> TreeCopy::copy_directory(std::string from, std::string to, node::In
     auto set = co_await at_.names.set(to, false, std::move(change), at_.timeout);
     if (!set.ok()) co_return at_.failed(Attempt::change, to, set.error());
   }
-  std::string after;
-  for (bool more = true; more;) {
-    auto page = co_await at_.names.list(from, after, kCopiedPage, at_.timeout);
+  node::DirectoryCursor cursor(at_.names, from, at_.timeout);
+  while (cursor.more()) {
+    auto page = co_await cursor.next();
     if (!page.ok()) co_return at_.failed(Attempt::list, from, page.error());
-    more = page->more && !page->entries.empty();
-    for (node::RemoteNamespace::Named& entry : page->entries) {
-      after = entry.name;
-      CO_RETURN_IF_ERROR(co_await copy(below(from, after), below(to, after), std::move(entry.inode), fresh));
-    }
+    for (node::RemoteNamespace::Named& entry : *page)
+      CO_RETURN_IF_ERROR(co_await copy(below(from, entry.name), below(to, entry.name), std::move(entry.inode), fresh));
   }
   std::vector<std::string> gone = acls_to_remove(made->attributes, inode.attributes);
   directories_.push_back(Directory{below(to, "."), std::move(inode.attributes), std::move(gone)});

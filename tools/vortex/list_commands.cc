@@ -1,6 +1,7 @@
 // Commands that read directories and file attributes.
 #include <nlohmann/json.hpp>
 
+#include "node/client/remote/directory_cursor.h"
 #include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
@@ -18,19 +19,14 @@ using node::Inode;
 using remote::Attempt;
 using remote::Remote;
 
-constexpr std::uint32_t kPageSize = 1000;
-
 // All entries of a directory, by name.
 Task<Result<std::vector<node::RemoteNamespace::Named>>> list_all(Remote& from, std::string path) {
   std::vector<node::RemoteNamespace::Named> all;
-  std::string after;
-  bool more = true;
-  while (more) {
-    auto page = co_await from.names.list(path, after, kPageSize, from.timeout);
+  node::DirectoryCursor cursor(from.names, path, from.timeout);
+  while (cursor.more()) {
+    auto page = co_await cursor.next();
     if (!page.ok()) co_return from.failed(Attempt::list, path, page.error());
-    more = page->more && !page->entries.empty();
-    for (auto& entry : page->entries) all.push_back(std::move(entry));
-    if (!all.empty()) after = all.back().name;
+    for (auto& entry : *page) all.push_back(std::move(entry));
   }
   co_return all;
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/client/remote/directory_cursor.h"
 #include "node/gateway/objects/file_changes.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_path.h"
@@ -12,7 +13,6 @@ namespace vnetfs::gateway {
 
 namespace {
 
-constexpr std::uint32_t kRemovalPage = 1000;
 constexpr unsigned kDirectoryTries = 10;
 
 std::string bucket_in(const std::string& path) { return path.substr(0, path.find('/', 1)); }
@@ -134,10 +134,10 @@ Task<Status> remove_directory_key(node::ClientParts& client, std::string path) {
 }
 
 Task<Status> remove_empty_bucket(node::ClientParts& client, std::string path) {
-  std::string after;
-  while (true) {
-    CO_ASSIGN_OR_RETURN(auto page, co_await client.names.list(path, after, kRemovalPage, client.timeout));
-    for (const node::RemoteNamespace::Named& named : page.entries) {
+  node::DirectoryCursor cursor(client.names, path, client.timeout);
+  while (cursor.more()) {
+    CO_ASSIGN_OR_RETURN(auto page, co_await cursor.next());
+    for (const node::RemoteNamespace::Named& named : page) {
       if (named.inode.type != node::FileType::directory) co_return Code::not_empty;
       const std::string below = path + "/" + named.name;
       if (node::is_uploads_directory(path) && node::is_upload_id(named.name)) {
@@ -146,8 +146,6 @@ Task<Status> remove_empty_bucket(node::ClientParts& client, std::string path) {
         CO_RETURN_IF_ERROR(co_await remove_empty_bucket(client, below));
       }
     }
-    if (!page.more || page.entries.empty()) break;
-    after = page.entries.back().name;
   }
   co_return co_await client.names.remove(std::move(path), net::RemoveWhat::directory, client.timeout);
 }

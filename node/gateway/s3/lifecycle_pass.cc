@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "net/messages/access.h"
+#include "node/client/remote/directory_cursor.h"
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/model/access/unfinished_uploads.h"
@@ -117,26 +118,27 @@ Task<Status> LifecyclePass::expire_uploads_below(std::string prefix) {
     return rule.enabled && rule.upload_days && (rule.prefix.starts_with(prefix) || prefix.starts_with(rule.prefix));
   };
   if (prefix.size() > kKeyMax || std::ranges::none_of(rules_, concerns)) co_return Status();
-  for (std::string after;;) {
+  node::DirectoryCursor cursor(client_.names, "/" + bucket_ + "/" + prefix, client_.timeout);
+  while (cursor.more()) {
     CO_RETURN_IF_ERROR(co_await confirm_());
-    auto page = co_await client_.names.list("/" + bucket_ + "/" + prefix, after, kExpiryPage, client_.timeout);
+    auto page = co_await cursor.next();
     if (!page.ok()) co_return is_absent(page.error()) ? Status() : page.error();
-    for (const node::RemoteNamespace::Named& entry : page->entries) {
+    for (const node::RemoteNamespace::Named& entry : *page) {
       if (entry.inode.type != node::FileType::directory) continue;
       if (entry.name == node::kUploadsDirectory)
         CO_RETURN_IF_ERROR(co_await expire_uploads(uploads_of(bucket_, prefix)));
       if (is_natural(entry.name)) CO_RETURN_IF_ERROR(co_await expire_uploads_below(prefix + entry.name + "/"));
     }
-    if (!page->more || page->entries.empty()) co_return Status();
-    after = page->entries.back().name;
   }
+  co_return Status();
 }
 
 Task<Status> LifecyclePass::expire_uploads(std::string directory) {
-  for (std::string after;;) {
-    auto page = co_await client_.names.list(directory, after, kExpiryPage, client_.timeout);
+  node::DirectoryCursor cursor(client_.names, directory, client_.timeout);
+  while (cursor.more()) {
+    auto page = co_await cursor.next();
     if (!page.ok()) co_return is_absent(page.error()) ? Status() : page.error();
-    for (const node::RemoteNamespace::Named& upload : page->entries) {
+    for (const node::RemoteNamespace::Named& upload : *page) {
       const std::string key(text_in(upload.inode.attributes.xattrs, kUploadKeyAttribute));
       auto expires = [&](const LifecycleRule& rule) {
         return is_due(upload.inode.attributes.born, rule.upload_days) && rule.applies_to(key, upload.inode);
@@ -149,8 +151,6 @@ Task<Status> LifecyclePass::expire_uploads(std::string directory) {
       if (!removed.ok() && !removed.is(Code::not_found)) co_return removed.error();
       if (removed.ok()) ++counts_.uploads;
     }
-    if (!page->more || page->entries.empty()) break;
-    after = page->entries.back().name;
   }
   co_await remove_implied(client_, directory);
   co_return Status();

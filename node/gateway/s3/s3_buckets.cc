@@ -4,6 +4,7 @@
 #include <charconv>
 #include <set>
 
+#include "node/client/remote/directory_cursor.h"
 #include "node/gateway/http/dates.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/implied_directories.h"
@@ -47,15 +48,14 @@ Task<Result<std::vector<Bucket>>> find_buckets(S3Request& at) {
     bucket.name = std::move(name);
     bucket.created = inode.attributes.born;
   };
-  std::string after;
-  while (true) {
-    auto page = co_await at.client.names.list("/", after, kBucketPage, at.client.timeout);
+  node::DirectoryCursor cursor(at.client.names, "/", at.client.timeout);
+  while (cursor.more()) {
+    auto page = co_await cursor.next();
     if (page.is(Code::permission_denied)) break;
     if (!page.ok()) co_return page.error();
-    for (const auto& named : page->entries) add(named.name, named.inode);
-    if (!page->more || page->entries.empty()) co_return buckets;
-    after = page->entries.back().name;
+    for (const auto& named : *page) add(named.name, named.inode);
   }
+  if (!cursor.more()) co_return buckets;
   for (const std::string& name : granted_buckets(at.access.rights.get())) {
     auto inode = co_await at.client.names.stat("/" + name, true, at.client.timeout);
     if (inode.ok()) add(name, *inode);

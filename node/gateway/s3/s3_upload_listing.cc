@@ -3,6 +3,7 @@
 #include <map>
 #include <set>
 
+#include "node/client/remote/directory_cursor.h"
 #include "node/gateway/http/dates.h"
 #include "node/gateway/http/uri.h"
 #include "node/gateway/http/xml.h"
@@ -78,15 +79,14 @@ std::set<std::string> upload_directories(const S3Request& at, const UploadQuery&
 }
 
 Task<Status> find_uploads(S3Request& at, const UploadQuery& query, std::string directory, ListedUploads& listed) {
-  std::string after;
-  while (true) {
-    auto page = co_await at.client.names.list(directory, after, kUploadsListedMax, at.client.timeout);
+  node::DirectoryCursor cursor(at.client.names, directory, at.client.timeout);
+  while (cursor.more()) {
+    auto page = co_await cursor.next();
     if (!page.ok() && is_absent(page.error())) co_return Status();
     if (!page.ok()) co_return page.error();
-    for (const node::RemoteNamespace::Named& upload : page->entries) consider_upload(query, upload, listed);
-    if (!page->more || page->entries.empty()) co_return Status();
-    after = page->entries.back().name;
+    for (const node::RemoteNamespace::Named& upload : *page) consider_upload(query, upload, listed);
   }
+  co_return Status();
 }
 
 std::string uploads_xml(const std::string& bucket, const UploadQuery& query, ListedUploads listed) {

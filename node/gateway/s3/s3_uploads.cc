@@ -6,6 +6,7 @@
 #include <map>
 
 #include "base/hash.h"
+#include "node/client/remote/directory_cursor.h"
 #include "node/gateway/http/dates.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/download.h"
@@ -182,17 +183,16 @@ using Parts = std::map<unsigned, node::Inode>;
 
 Task<Result<Parts>> read_parts(S3Request& at, std::string directory) {
   Parts parts;
-  std::string after;
-  while (true) {
-    CO_ASSIGN_OR_RETURN(auto page, co_await at.client.names.list(directory, after, kUploadPage, at.client.timeout));
-    for (auto& named : page.entries) {
+  node::DirectoryCursor cursor(at.client.names, directory, at.client.timeout);
+  while (cursor.more()) {
+    CO_ASSIGN_OR_RETURN(auto page, co_await cursor.next());
+    for (auto& named : page) {
       const std::string_view name = named.name;
       const unsigned number = name.starts_with(kPartName) ? part_number(name.substr(kPartName.size())) : 0;
       if (number > 0) parts.emplace(number, std::move(named.inode));
     }
-    if (!page.more || page.entries.empty()) co_return parts;
-    after = page.entries.back().name;
   }
+  co_return parts;
 }
 
 // The ETag of an object that consists of these parts: the MD5 of their MD5s.

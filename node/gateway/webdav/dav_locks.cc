@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "base/hash.h"
+#include "node/client/remote/directory_cursor.h"
 #include "node/gateway/http/uri.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/object_body.h"
@@ -22,7 +23,6 @@ constexpr std::string_view kTokenPrefix = "opaquelocktoken:";
 constexpr std::int64_t kLockSeconds = 600, kLockSecondsMax = 3600;
 constexpr std::size_t kLocksMax = 32, kLockBodyMax = 16 * kKiB, kOwnerMax = 1 * kKiB;
 constexpr unsigned kLockTries = 20;
-constexpr std::uint32_t kLockedPage = 1000;
 // Locks below a directory are looked for among so many files.
 constexpr std::size_t kLookedThroughMax = 100'000;
 
@@ -326,19 +326,17 @@ Task<Reply> DavGuard::check_below(std::string directory) {
   for (std::size_t seen = 0; !directories.empty() && seen < kLookedThroughMax;) {
     const std::string at = std::move(directories.back());
     directories.pop_back();
-    std::string after;
-    for (bool more = true; more && seen < kLookedThroughMax;) {
-      auto page = co_await client_.names.list(at, after, kLockedPage, client_.timeout);
+    node::DirectoryCursor cursor(client_.names, at, client_.timeout);
+    while (cursor.more() && seen < kLookedThroughMax) {
+      auto page = co_await cursor.next();
       if (page.is(Code::not_found)) break;
       if (!page.ok()) co_return explain(page.error(), s3::kNoSuchKey);
-      for (const auto& named : page->entries) {
+      for (const auto& named : *page) {
         const std::string path = (at == "/" ? "" : at) + "/" + named.name;
         if (!may_change(locks_of(named.inode, path, now_s))) co_return refuse_locked();
         if (named.inode.type == node::FileType::directory) directories.push_back(path);
       }
-      seen += page->entries.size();
-      more = page->more && !page->entries.empty();
-      if (more) after = page->entries.back().name;
+      seen += page->size();
     }
   }
   co_return Reply();

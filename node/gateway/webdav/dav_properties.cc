@@ -4,6 +4,7 @@
 #include <array>
 #include <map>
 
+#include "node/client/remote/directory_cursor.h"
 #include "node/gateway/http/dates.h"
 #include "node/gateway/http/uri.h"
 #include "node/gateway/http/xml.h"
@@ -17,7 +18,6 @@ namespace {
 
 constexpr std::string_view kDav = "DAV:";
 constexpr std::size_t kPropertiesBodyMax = 64 * kKiB;
-constexpr std::uint32_t kPropertiesPage = 1000;
 // Responses are sent in pieces of about this size.
 constexpr std::size_t kPropertiesPiece = 64 * kKiB;
 constexpr unsigned kChangeTries = 10;
@@ -165,22 +165,19 @@ Task<Reply> find_properties(HttpConnection& http, node::ClientParts& client, Tra
   XmlWriter xml("multistatus", kDav);
   write_resource(xml, path, *inode, *wanted, now_s);
   const std::string directory = path.ends_with('/') ? path : path + "/";
-  std::string after;
-  bool more = depth == "1" && is_collection(*inode);
-  while (sent.ok() && more) {
-    auto page = co_await client.names.list(directory, after, kPropertiesPage, client.timeout);
+  node::DirectoryCursor cursor(client.names, directory, client.timeout);
+  while (sent.ok() && depth == "1" && is_collection(*inode) && cursor.more()) {
+    auto page = co_await cursor.next();
     // The client notices that the end is missing.
     if (!page.ok()) sent = page.error();
     if (!page.ok()) break;
-    for (const auto& named : page->entries) {
+    for (const auto& named : *page) {
       write_resource(xml, directory + named.name, named.inode, *wanted, now_s);
       if (xml.size() < kPropertiesPiece) continue;
       const std::string piece = xml.take();
       sent = co_await http.write(as_bytes(piece));
       if (!sent.ok()) break;
     }
-    more = page->more && !page->entries.empty();
-    if (more) after = page->entries.back().name;
   }
   const std::string end = xml.finish();
   if (sent.ok()) sent = co_await http.write(as_bytes(end));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "node/client/remote/directory_cursor.h"
 #include "node/gateway/http/uri.h"
 #include "node/gateway/objects/bucket_directories.h"
 #include "node/gateway/objects/file_changes.h"
@@ -16,7 +17,6 @@ namespace vnetfs::gateway {
 
 namespace {
 
-constexpr std::uint32_t kDavPage = 1000;
 constexpr std::array<std::string_view, 8> kDavMethods = {"COPY",    "LOCK",     "MKCOL",     "MOVE",
                                                          "OPTIONS", "PROPFIND", "PROPPATCH", "UNLOCK"};
 
@@ -60,16 +60,14 @@ Task<Status> copy_tree(node::ClientParts& client, ObjectFile from, std::string t
   CO_ASSIGN_OR_RETURN(const node::Inode made,
                       co_await client.names.make_directory(to, false, inode.attributes, client.timeout));
   if (!top) top = made.id;
-  std::string after;
-  while (deep) {
-    CO_ASSIGN_OR_RETURN(auto page, co_await client.names.list(from.path, after, kDavPage, client.timeout));
-    for (const auto& named : page.entries) {
+  node::DirectoryCursor cursor(client.names, from.path, client.timeout);
+  while (deep && cursor.more()) {
+    CO_ASSIGN_OR_RETURN(auto page, co_await cursor.next());
+    for (const auto& named : page) {
       const std::string below = "/" + named.name;
       const ObjectFile entry(from.path + below, named.inode);
       CO_RETURN_IF_ERROR(co_await copy_tree(client, entry, to + below, true, top));
     }
-    if (!page.more || page.entries.empty()) break;
-    after = page.entries.back().name;
   }
   co_return Status();
 }
@@ -87,14 +85,14 @@ Task<Status> check_no_snapshots(node::ClientParts& client, std::string directory
   auto taken = co_await client.names.list(snapshots, std::string(), 1, client.timeout);
   if (!taken.ok()) co_return is_absent(taken.error()) ? Status() : taken.error();
   if (!taken->entries.empty()) co_return Error(Code::in_use, directory + " has snapshots; delete them first");
-  for (std::string after;;) {
-    CO_ASSIGN_OR_RETURN(auto page, co_await client.names.list(directory, after, kDavPage, client.timeout));
-    for (const auto& named : page.entries)
+  node::DirectoryCursor cursor(client.names, directory, client.timeout);
+  while (cursor.more()) {
+    CO_ASSIGN_OR_RETURN(auto page, co_await cursor.next());
+    for (const auto& named : page)
       if (is_collection(named.inode))
         CO_RETURN_IF_ERROR(co_await check_no_snapshots(client, directory + "/" + named.name));
-    if (!page.more || page.entries.empty()) co_return Status();
-    after = page.entries.back().name;
   }
+  co_return Status();
 }
 
 // Gives a file or directory another name. What it replaces is removed last, so that a failure does not lose anything.
