@@ -12,12 +12,25 @@ void Encoder::put_varint(std::uint64_t value) {
   out_.push_back(static_cast<std::uint8_t>(value));
 }
 
+void Encoder::insert_size(std::size_t at) {
+  const auto size = static_cast<std::ptrdiff_t>(out_.size() - at);
+  put_varint(out_.size() - at);
+  const auto begin = out_.begin() + static_cast<std::ptrdiff_t>(at);
+  std::rotate(begin, begin + size, out_.end());
+}
+
+void Decoder::get_field(const Extensions&, std::optional<ByteView>& behind) {
+  // At the end of the input: the writer did not have the marker yet.
+  const ByteView extensions = rest_.empty() ? rest_ : take(get_varint());
+  behind = std::exchange(rest_, extensions);
+}
+
+Status Decoder::finish_extensible() {
+  (*this)(kExtensions);
+  return finished() ? Status() : Error(Code::bad_message, ok_ ? "trailing bytes" : "truncated or invalid fields");
+}
+
 ByteView Decoder::take(std::size_t size) {
-  static constexpr std::array<std::uint8_t, sizeof(Id)> kZeros{};
-  if (ok_ && rest_.empty() && size <= std::min(zeros_left_, kZeros.size())) {
-    zeros_left_ -= size;
-    return ByteView(kZeros).first(size);
-  }
   if (!ok_ || size > rest_.size()) {
     fail();
     return {};

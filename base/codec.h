@@ -1,5 +1,5 @@
-// Binary encoding: little-endian, sizes checked before memory is allocated, trailing bytes rejected. A struct lists its
-// fields once, with VORTEX_FIELDS(a, b, c), and can then be sent or stored.
+// Binary encoding (docs/formats/encoding.md): little-endian, with sizes checked before memory is allocated. A struct
+// lists its fields once, with VORTEX_FIELDS(a, b, c), and can then be sent or stored.
 #pragma once
 
 #include <array>
@@ -10,30 +10,14 @@
 #include <utility>
 #include <vector>
 
+#include <variant>
 #include "base/bytes.h"
 #include "base/endian.h"
+#include "base/fields.h"
 #include "base/id.h"
 #include "base/result.h"
 
-// Inside a struct: the encoded fields, in this order. Only append fields, and only together with a new format version.
-#define VORTEX_FIELDS(...)              \
-  template <class Visitor>              \
-  void visit_fields(Visitor& v) {       \
-    v(__VA_ARGS__);                     \
-  }                                     \
-  template <class Visitor>              \
-  void visit_fields(Visitor& v) const { \
-    v(__VA_ARGS__);                     \
-  }
-
 namespace vnetfs {
-
-// An encoded enum declares its greatest value with this function, found by argument-dependent lookup:
-//   constexpr Health max_enum_value(Health) { return Health::dead; }
-template <class E>
-concept WireEnum = std::is_enum_v<E> && requires(E e) {
-  max_enum_value(e);
-};
 
 class Encoder {
  public:
@@ -41,7 +25,13 @@ class Encoder {
 
   template <class... Fields>
   void operator()(const Fields&... fields) {
-    (put(fields), ...);
+    if constexpr ((std::is_same_v<Fields, Extensions> || ...)) {
+      std::size_t extensions = 0;
+      (put_field(fields, extensions), ...);
+      insert_size(extensions);
+    } else {
+      (put(fields), ...);
+    }
   }
 
   void put_raw(ByteView bytes) { out_.insert(out_.end(), bytes.begin(), bytes.end()); }
@@ -83,8 +73,20 @@ class Encoder {
     put(value.first);
     put(value.second);
   }
+  template <class... T>
+  void put(const std::variant<T...>& value) {
+    put_integer(static_cast<std::uint8_t>(value.index()));
+    std::visit([this](const auto& chosen) { this->put(chosen); }, value);
+  }
 
  private:
+  // Inserts, at this position, the number of bytes that follow it.
+  void insert_size(std::size_t at);
+  template <class T>
+  void put_field(const T& field, std::size_t&) {
+    put(field);
+  }
+  void put_field(const Extensions&, std::size_t& begin) { begin = out_.size(); }
   template <class T>
   void put_integer(T value) {
     std::size_t at = out_.size();
@@ -106,10 +108,7 @@ class Decoder {
   static constexpr std::size_t kMemoryFactor = 16;
   static constexpr std::size_t kMemoryBase = std::size_t(1) << 20;
 
-  // `zeros_follow`: fields behind the end of the input are read as zeros, up to this number of bytes. That is how
-  // records of earlier formats are read, which lack the fields that were added since.
-  explicit Decoder(ByteView in, std::size_t zeros_follow = 0)
-      : rest_(in), memory_left_(kMemoryBase + kMemoryFactor * in.size()), zeros_left_(zeros_follow) {}
+  explicit Decoder(ByteView in) : rest_(in), memory_left_(kMemoryBase + kMemoryFactor * in.size()) {}
 
   bool ok() const { return ok_; }
   std::size_t left() const { return rest_.size(); }
@@ -122,9 +121,17 @@ class Decoder {
 
   template <class... Fields>
   void operator()(Fields&... fields) {
-    (get(fields), ...);
+    if constexpr ((std::is_same_v<Fields, const Extensions> || ...)) {
+      std::optional<ByteView> behind;
+      (get_field(fields, behind), ...);
+      if (ok_) rest_ = *behind;
+    } else {
+      (get(fields), ...);
+    }
   }
 
+  // Skips the extensions of a whole message or record, and returns an error unless the input ends with them.
+  Status finish_extensible();
   // A view into the input; empty after a failure.
   ByteView take(std::size_t size);
   std::uint64_t get_varint();
@@ -182,8 +189,21 @@ class Decoder {
     get(value.first);
     get(value.second);
   }
+  template <class... T>
+  void get(std::variant<T...>& value) {
+    const std::size_t chosen = get_integer<std::uint8_t>();
+    if (chosen >= sizeof...(T)) fail();
+    std::size_t index = 0;
+    ((index++ == chosen ? get(value.template emplace<T>()) : void()), ...);
+  }
 
  private:
+  // From the marker on, the input is confined to the extensions, and `behind` is what follows them.
+  void get_field(const Extensions&, std::optional<ByteView>& behind);
+  template <class T>
+  void get_field(T& field, std::optional<ByteView>& behind) {
+    if (!behind || !rest_.empty()) get(field);
+  }
   template <class T>
   T get_integer() {
     ByteView from = take(sizeof(T));
@@ -193,7 +213,6 @@ class Decoder {
 
   ByteView rest_;
   std::size_t memory_left_;  // limit for further lists
-  std::size_t zeros_left_;
   bool ok_ = true;
 };
 

@@ -4,10 +4,11 @@
 #include <optional>
 #include <utility>
 
-#include "base/codec.h"
 #include "base/loop.h"
 #include "base/time.h"
 #include "net/limits.h"
+#include "net/message_ref.h"
+#include "net/messages/method.h"
 
 namespace vnetfs::net {
 
@@ -68,42 +69,43 @@ class TypedCall : public PendingCall {
 
  protected:
   Status answered(ByteView body, Buffer payload) override {
-    auto response = decode<typename Method::Response>(body);
-    if (!response.ok()) {
-      done(Error(Code::bad_message, "malformed response"));
-      return std::move(response).error();
-    }
-    done(Reply<Method>(std::move(*response), std::move(payload)));
-    return Status();
+    Reply<Method> reply({}, std::move(payload));
+    const Status decoded = Decodable(reply.response).decode(body);
+    done(decoded.ok() ? Result<Reply<Method>>(std::move(reply)) : Error(Code::bad_message, "malformed response"));
+    return decoded;
   }
   void failed(Error error) override { done(std::move(error)); }
 };
 
-// A call that one coroutine awaits.
-template <class Method>
-class AwaitedCall final : public TypedCall<Method> {
+// A request and the place for its reply, without their types. Both must outlive it.
+struct Exchange {
+  template <class Method>
+  Exchange(const typename Method::Request& sent, Reply<Method>& reply)
+      : method(Method::kInfo), request(sent), response(reply.response), payload(reply.payload) {}
+
+  const MethodInfo& method;
+  Encodable request;
+  Decodable response;
+  Buffer& payload;
+};
+
+// A call for which one coroutine waits: unless it is finished(), await wait(), and then call take().
+class AwaitedCall final : public PendingCall {
  public:
-  explicit AwaitedCall(Loop& loop) : wait_point_(loop) {}
+  AwaitedCall(Loop& loop, const Exchange& exchange) : exchange_(exchange), wait_point_(loop) {}
 
-  Task<Result<Reply<Method>>> wait() {
-    if (!result_) co_await wait_point_.wait();
-    co_return take();
-  }
-  // wait() in separate steps, which saves a coroutine: unless finished(), await wait_once(), then call take().
   bool finished() const { return result_.has_value(); }
-  Task<bool> wait_once() { return wait_point_.wait(); }
-  Result<Reply<Method>> take() {
-    if (result_) return std::move(*result_);
-    this->abandon();
-    return Code::cancelled;
-  }
-  void done(Result<Reply<Method>> result) override { result_.emplace(std::move(result)); }
-
- protected:
-  WaitPoint* waiting() override { return &wait_point_; }
+  Task<bool> wait() { return wait_point_.wait(); }
+  // `cancelled` if it has not finished.
+  Status take();
 
  private:
-  std::optional<Result<Reply<Method>>> result_;
+  Status answered(ByteView body, Buffer payload) override;
+  void failed(Error error) override { result_.emplace(std::move(error)); }
+  WaitPoint* waiting() override { return &wait_point_; }
+
+  const Exchange exchange_;
+  std::optional<Status> result_;
   WaitPoint wait_point_;
 };
 

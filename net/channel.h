@@ -66,7 +66,10 @@ class Channel final : private Admission {
   // Sends a request without waiting. `busy` if the window is full. After an error `call` is not attached.
   template <class Method>
   Status start(TypedCall<Method>& call, const typename Method::Request& request, Duration timeout = kCallTimeout,
-               Buffer payload = Buffer());
+               Buffer payload = Buffer()) {
+    return start(call, Method::kInfo, Encodable(request), timeout, std::move(payload));
+  }
+  Status start(PendingCall& call, const MethodInfo& method, Encodable request, Duration timeout, Buffer payload);
 
   // No call or request is in progress and nothing is queued.
   bool idle() const { return calls_.count() == 0 && requests_.empty() && writer_.queue().empty(); }
@@ -77,12 +80,11 @@ class Channel final : private Admission {
   // Bytes that wait to be written.
   std::size_t queued_bytes() const { return writer_.queue().bytes(); }
 
-  // For handlers: respond immediately, or start a task that ends with finish().
-  template <class Method>
-  void answer(std::uint64_t request, Result<Reply<Method>> result);
+  // For handlers: respond immediately, or start a task that ends with finish() and responds if that is true.
+  void answer(const MethodInfo& method, std::uint64_t request, Encodable response, Buffer payload);
+  void answer(const MethodInfo& method, std::uint64_t request, const Error& error);
   void spawn(std::uint64_t request, const MethodInfo& method, Instant deadline, Task<void> task);
-  template <class Method>
-  void finish(std::uint64_t request, Result<Reply<Method>> result);
+  bool finish(std::uint64_t request) { return requests_.finish(request); }
 
  private:
   friend class PendingCall;
@@ -166,32 +168,18 @@ class Channel final : private Admission {
 };
 
 template <class Method>
-Status Channel::start(TypedCall<Method>& call, const typename Method::Request& request, Duration timeout,
-                      Buffer payload) {
-  RETURN_IF_ERROR(check_call(Method::kInfo, payload.size()));
-  if (!window_.fits(payload.size(), Method::kInfo.priority))
-    return Error(Code::busy, "too many calls to this peer").with_retry_after(kBusyRetryMs);
-  FrameHeader header = request_header(Method::kInfo, timeout, !payload.empty());
-  SendQueue& queue = writer_.queue();
-  std::size_t before = queue.bytes();
-  Status added = queue.add(Method::kInfo.priority, header, request, Method::kInfo.body_max, std::move(payload));
-  if (!added.ok()) window_.notify();
-  RETURN_IF_ERROR(std::move(added));
-  attach(call, Method::kInfo, timeout, queue.bytes() - before);
-  return Status();
-}
-
-template <class Method>
 Task<Result<Reply<Method>>> Channel::call(typename Method::Request request, CallOptions options) {
   if (!has_room(options.payload.size(), Method::kInfo.priority)) {
     Instant deadline = env_.now() + options.timeout;
     CO_RETURN_IF_ERROR(co_await wait_for_room(options.payload.size(), deadline));
     options.timeout = deadline - env_.now();
   }
-  AwaitedCall<Method> waiting(env_.loop());
-  CO_RETURN_IF_ERROR(start(waiting, request, options.timeout, std::move(options.payload)));
-  if (!waiting.finished()) co_await waiting.wait_once();
-  co_return waiting.take();
+  Reply<Method> reply;
+  AwaitedCall waiting(env_.loop(), Exchange(request, reply));
+  CO_RETURN_IF_ERROR(start(waiting, Method::kInfo, Encodable(request), options.timeout, std::move(options.payload)));
+  if (!waiting.finished()) co_await waiting.wait();
+  CO_RETURN_IF_ERROR(waiting.take());
+  co_return reply;
 }
 
 }  // namespace vnetfs::net

@@ -11,6 +11,33 @@ void PendingCall::abandon() {
   if (channel_) channel_->abandon(*this);
 }
 
+Status AwaitedCall::answered(ByteView body, Buffer payload) {
+  const Status decoded = exchange_.response.decode(body);
+  exchange_.payload = std::move(payload);
+  result_.emplace(decoded.ok() ? Status() : Error(Code::bad_message, "malformed response"));
+  return decoded;
+}
+
+Status AwaitedCall::take() {
+  abandon();
+  return result_ ? std::move(*result_) : Code::cancelled;
+}
+
+Status Channel::start(PendingCall& call, const MethodInfo& method, Encodable request, Duration timeout,
+                      Buffer payload) {
+  RETURN_IF_ERROR(check_call(method, payload.size()));
+  if (!window_.fits(payload.size(), method.priority))
+    return Error(Code::busy, "too many calls to this peer").with_retry_after(kBusyRetryMs);
+  FrameHeader header = request_header(method, timeout, !payload.empty());
+  SendQueue& queue = writer_.queue();
+  std::size_t before = queue.bytes();
+  Status added = queue.add(method.priority, header, request, method.body_max, std::move(payload));
+  if (!added.ok()) window_.notify();
+  RETURN_IF_ERROR(std::move(added));
+  attach(call, method, timeout, queue.bytes() - before);
+  return Status();
+}
+
 Status Channel::check_call(const MethodInfo& method, std::size_t payload_size) {
   if (!open()) return Error(Code::unreachable, std::string(close_reason_->message()));
   if (payload_size <= method.request_payload_max) return Status();

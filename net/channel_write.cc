@@ -26,6 +26,22 @@ void Channel::batch_written(const SendQueue::Batch& batch) {
 }
 
 // The response cannot be sent, though the request was executed.
+void Channel::answer(const MethodInfo& method, std::uint64_t request, Encodable response, Buffer payload) {
+  if (!open()) return;
+  if (payload.size() > method.response_payload_max)
+    return answer_error(method, request, Error(Code::too_large, "the payload exceeds the method's limit"));
+  FrameHeader header = answer_header(Kind::response, method, request, !payload.empty());
+  SendQueue& queue = writer_.queue();
+  std::size_t before = queue.bytes();
+  Status added = queue.add(method.priority, header, response, method.body_max, std::move(payload), unread_.room());
+  if (!added.ok()) return answer_failed(method, request, std::move(added).error());
+  answer_queued(queue.bytes() - before);
+}
+
+void Channel::answer(const MethodInfo& method, std::uint64_t request, const Error& error) {
+  if (open()) answer_error(method, request, error);
+}
+
 void Channel::answer_failed(const MethodInfo& method, std::uint64_t request, Error error) {
   if (!error.is(Code::busy)) return answer_error(method, request, error);
   Code code = method.idempotent ? Code::busy : Code::outcome_unknown;

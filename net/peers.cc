@@ -71,6 +71,32 @@ Result<Peers::Peer*> Peers::find_or_add(const Target& to) {
   return &peer;
 }
 
+Task<Status> Peers::send(Target to, const Exchange& exchange, CallOptions options) {
+  Instant deadline = env_.now() + std::min(options.timeout, kCallTimeoutMax);
+  bool last_try = false;
+  while (true) {
+    Channel* channel = open_channel(to, purpose_of(exchange.method));
+    if (!channel) {
+      last_try = true;
+      CO_ASSIGN_OR_RETURN(channel, co_await this->channel(to, purpose_of(exchange.method), deadline));
+    }
+    if (!channel->has_room(options.payload.size(), exchange.method.priority))
+      CO_RETURN_IF_ERROR(co_await channel->wait_for_room(options.payload.size(), deadline));
+    AwaitedCall waiting(env_.loop(), exchange);
+    Status sent = channel->start(waiting, exchange.method, exchange.request, deadline - env_.now(), options.payload);
+    if (!sent.ok()) {
+      if (last_try || !sent.is(Code::unreachable)) co_return std::move(sent).error();
+      last_try = true;
+      continue;
+    }
+    if (!waiting.finished()) co_await waiting.wait();
+    Status result = waiting.take();
+    bool lost = result.is(Code::unreachable) || (exchange.method.idempotent && result.is(Code::closed));
+    if (last_try || !lost || env_.now() >= deadline) co_return result;
+    last_try = true;
+  }
+}
+
 Task<Result<Channel*>> Peers::channel(Target to, Purpose purpose, Instant deadline) {
   CO_ASSIGN_OR_RETURN(Peer * peer, find_or_add(to));
   Use use(*this, *peer);

@@ -35,6 +35,8 @@ class Peers {
   // handshake.
   template <class Method>
   Task<Result<Reply<Method>>> call(Target to, typename Method::Request request, CallOptions options = CallOptions());
+  // The same without types. The exchange must outlive the call.
+  Task<Status> send(Target to, const Exchange& exchange, CallOptions options);
 
   // An open channel, for several calls in a row. It may close at any time: after waiting for anything but the response
   // to a call, do not use the pointer any more.
@@ -142,29 +144,10 @@ constexpr Purpose purpose_of(const MethodInfo& method) {
 
 template <class Method>
 Task<Result<Reply<Method>>> Peers::call(Target to, typename Method::Request request, CallOptions options) {
-  Instant deadline = env_.now() + std::min(options.timeout, kCallTimeoutMax);
-  bool last_try = false;
-  while (true) {
-    Channel* channel = open_channel(to, purpose_of(Method::kInfo));
-    if (!channel) {
-      last_try = true;
-      CO_ASSIGN_OR_RETURN(channel, co_await this->channel(to, purpose_of(Method::kInfo), deadline));
-    }
-    if (!channel->has_room(options.payload.size(), Method::kInfo.priority))
-      CO_RETURN_IF_ERROR(co_await channel->wait_for_room(options.payload.size(), deadline));
-    AwaitedCall<Method> waiting(env_.loop());
-    Status sent = channel->start(waiting, request, deadline - env_.now(), options.payload);
-    if (!sent.ok()) {
-      if (last_try || !sent.is(Code::unreachable)) co_return std::move(sent).error();
-      last_try = true;
-      continue;
-    }
-    if (!waiting.finished()) co_await waiting.wait_once();
-    Result<Reply<Method>> result = waiting.take();
-    bool lost = result.is(Code::unreachable) || (Method::kInfo.idempotent && result.is(Code::closed));
-    if (last_try || !lost || env_.now() >= deadline) co_return result;
-    last_try = true;
-  }
+  Reply<Method> reply;
+  const Exchange exchange(request, reply);
+  CO_RETURN_IF_ERROR(co_await send(std::move(to), exchange, std::move(options)));
+  co_return reply;
 }
 
 }  // namespace vnetfs::net

@@ -10,28 +10,26 @@
 
 namespace vnetfs::net {
 
-template <class Method>
-void Channel::answer(std::uint64_t request, Result<Reply<Method>> result) {
-  const MethodInfo& method = Method::kInfo;
-  if (!open()) return;
-  if (!result.ok()) return answer_error(method, request, result.error());
-  if (result->payload.size() > method.response_payload_max)
-    return answer_error(method, request, Error(Code::too_large, "the payload exceeds the method's limit"));
-  FrameHeader header = answer_header(Kind::response, method, request, !result->payload.empty());
-  SendQueue& queue = writer_.queue();
-  std::size_t before = queue.bytes();
-  Status added =
-      queue.add(method.priority, header, result->response, method.body_max, std::move(result->payload), unread_.room());
-  if (!added.ok()) return answer_failed(method, request, std::move(added).error());
-  answer_queued(queue.bytes() - before);
-}
-
-template <class Method>
-void Channel::finish(std::uint64_t request, Result<Reply<Method>> result) {
-  if (requests_.finish(request)) answer<Method>(request, std::move(result));
-}
-
 namespace detail {
+
+template <class Response>
+void respond(Channel& channel, const MethodInfo& method, std::uint64_t id, Result<Response>& result) {
+  if (!result.ok()) return channel.answer(method, id, result.error());
+  channel.answer(method, id, Encodable(*result), Buffer());
+}
+template <class Method>
+void respond(Channel& channel, const MethodInfo& method, std::uint64_t id, Result<Reply<Method>>& result) {
+  if (!result.ok()) return channel.answer(method, id, result.error());
+  channel.answer(method, id, Encodable(result->response), std::move(result->payload));
+}
+template <class Answer>
+Task<void> respond_later(Channel& channel, const MethodInfo& method, std::uint64_t id, Task<Answer> task) {
+  Answer result = co_await std::move(task);
+  if (channel.finish(id)) respond(channel, method, id, result);
+}
+
+template <class Answer, class Method>
+concept AnswerTo = std::is_convertible_v<typename Answer::value_type, Reply<Method>>;
 
 template <class T>
 struct TaskValue : std::false_type {};
@@ -52,14 +50,11 @@ class InlineHandler final : public Handler {
  public:
   explicit InlineHandler(F f) : function_(std::move(f)) {}
   Status serve(Channel& channel, RequestContext context, ByteView body) const override {
-    ASSIGN_OR_RETURN(auto request, decode<typename Method::Request>(body));
+    typename Method::Request request{};
+    RETURN_IF_ERROR(Decodable(request).decode(body));
     std::uint64_t id = context.request;
     auto result = function_(context, request);
-    if (!result.ok()) {
-      channel.answer<Method>(id, std::move(result).error());
-    } else {
-      channel.answer<Method>(id, Reply<Method>(std::move(*result)));
-    }
+    respond(channel, Method::kInfo, id, result);
     return Status();
   }
 
@@ -72,24 +67,16 @@ class TaskHandler final : public Handler {
  public:
   explicit TaskHandler(F f) : function_(std::move(f)) {}
   Status serve(Channel& channel, RequestContext context, ByteView body) const override {
-    ASSIGN_OR_RETURN(auto request, decode<typename Method::Request>(body));
+    typename Method::Request request{};
+    RETURN_IF_ERROR(Decodable(request).decode(body));
     std::uint64_t id = context.request;
     Instant deadline = context.deadline;
-    Task<void> task = run(channel, id, function_(std::move(context), std::move(request)));
+    Task<void> task = respond_later(channel, Method::kInfo, id, function_(std::move(context), std::move(request)));
     channel.spawn(id, Method::kInfo, deadline, std::move(task));
     return Status();
   }
 
  private:
-  template <class Answer>
-  static Task<void> run(Channel& channel, std::uint64_t id, Task<Result<Answer>> task) {
-    auto result = co_await std::move(task);
-    if (!result.ok()) {
-      channel.finish<Method>(id, std::move(result).error());
-    } else {
-      channel.finish<Method>(id, Reply<Method>(std::move(*result)));
-    }
-  }
   F function_;
 };
 
@@ -99,10 +86,13 @@ template <class Method, class F>
 void Dispatcher::on(F handler) {
   using Request = typename Method::Request;
   if constexpr (detail::is_task_handler<F, Request>()) {
+    static_assert(
+        detail::AnswerTo<typename std::invoke_result_t<const F&, RequestContext, Request>::value_type, Method>);
     add(Method::kInfo.number, std::make_unique<detail::TaskHandler<Method, F>>(std::move(handler)));
   } else {
     using Returned = std::invoke_result_t<const F&, RequestContext&, Request&>;
     static_assert(!detail::TaskValue<Returned>::value, "a coroutine takes its parameters by value");
+    static_assert(detail::AnswerTo<Returned, Method>);
     add(Method::kInfo.number, std::make_unique<detail::InlineHandler<Method, F>>(std::move(handler)));
   }
 }

@@ -19,17 +19,17 @@ using namespace vnetfs::node;
 
 namespace {
 
-// Records of earlier formats are encoded in the current one.
+// The bytes may differ from the input, whose unknown extensions are gone.
 template <class T>
-void check_encoding(const T& record, ByteView input) {
+void check_encoding(const T& record) {
   const ByteVector bytes = encode_record(record);
-  CHECK(input.front() < T::kFormat ? decode_record<T>(bytes).ok() : equal(bytes, input));
+  CHECK(equal(encode_record(*decode_record<T>(bytes)), bytes));
 }
 
 template <class T>
 void try_record(ByteView input) {
   auto record = decode_record<T>(input);
-  if (record.ok()) check_encoding(*record, input);
+  if (record.ok()) check_encoding(*record);
 }
 
 void try_chunk(ByteView input) {
@@ -100,7 +100,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   try_trash(input);
   try_chunk(input);
   try_log(input);
-  if (auto entry = decode_entry(input); entry.ok()) check_encoding(*entry, input);
+  if (auto entry = decode_entry(input); entry.ok()) check_encoding(*entry);
   if (auto receipt = decode<Receipt>(input); receipt.ok()) {
     ReceiptSealer sealer(as_bytes("secret"));
     CHECK(!sealer.sealed(*receipt));

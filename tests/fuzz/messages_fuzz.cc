@@ -1,8 +1,8 @@
-// The input as the body of every message: what can be decoded must encode to the same bytes, and its size must be
-// limited by the size of the input.
+// The input as the body of every message: what can be decoded must survive encoding and decoding it again.
 #include "base/check.h"
 #include "base/codec.h"
 #include "net/frame.h"
+#include "net/message_ref.h"
 #include "net/messages/message_table.h"
 
 using namespace vnetfs;
@@ -12,9 +12,10 @@ namespace {
 
 template <class Message>
 void try_decode(ByteView bytes) {
-  auto message = decode<Message>(bytes);
-  if (!message.ok()) return;
-  CHECK(equal(encode(*message), bytes));
+  Message message{};
+  if (!Decodable(message).decode(bytes).ok()) return;
+  const ByteVector known = encode(message);
+  CHECK(equal(encode(*decode<Message>(known)), known));
 }
 
 }  // namespace

@@ -52,12 +52,11 @@ struct ChunkRecord {
 // Key: (chunk, upload). A chunk is kept as long as it has a reference, confirmed or not.
 struct Reference {
   static constexpr std::uint8_t kFormat = 2;
-  static constexpr std::size_t kAddedBytes = 8;
   UploadKey upload;
   bool confirmed = false;  // the upload is committed; otherwise the upload record decides
   Id inode;                // of the file, once confirmed
   std::uint8_t replicas = 3;
-  // Since format 2: the beginning of the hash of the access key that stored the chunk, or referred to it with the
+  // The beginning of the hash of the access key that stored the chunk, or referred to it with the
   // permission to read it; 0 if a member did.
   std::uint64_t stored_by = 0;
   VORTEX_FIELDS(upload, confirmed, inode, replicas, stored_by)

@@ -53,7 +53,6 @@ inline constexpr std::size_t kUploadsMax = 64;
 
 struct Inode {
   static constexpr std::uint8_t kFormat = 3;
-  static constexpr std::size_t kAddedBytes = 2;
   Id id;  // random, never reused
   FileType type = FileType::regular;
   std::uint64_t version = 0;  // the version that users see: grows with every change, and differs between inodes
@@ -63,18 +62,17 @@ struct Inode {
   chunker::Etag etag{};
   std::string target;                         // of a symbolic link
   std::optional<chunker::Manifest> manifest;  // none: the content, if any, is in a record of its own
-  std::vector<Id> uploads;           // whose references hold the manifest's chunks; each chunk has at least one
-  std::optional<FilePolicy> policy;  // of a directory: inherited by what is created in it
-  // Since format 2:
+  std::vector<Id> uploads;              // whose references hold the manifest's chunks; each chunk has at least one
+  std::optional<FilePolicy> policy;     // of a directory: inherited by what is created in it
   std::optional<std::uint64_t> device;  // number of a device file
-  // Since format 3:
   bool patched = false;  // the content record has small changes (node/model/schema/patches.h) on top of the manifest
 
   bool small() const { return type == FileType::regular && !manifest; }
   // The file's content record is needed to read it. (An empty file has none.)
   bool uses_content_record() const { return small() || patched; }
   bool has_content_record() const { return patched || (small() && size > 0); }
-  VORTEX_FIELDS(id, type, version, links, attributes, size, etag, target, manifest, uploads, policy, device, patched)
+  VORTEX_FIELDS(id, type, version, links, attributes, size, etag, target, manifest, uploads, policy, device, patched,
+                kExtensions)
 };
 
 enum class EntryKind : std::uint8_t {
@@ -87,7 +85,6 @@ constexpr EntryKind max_enum_value(EntryKind) { return EntryKind::directory; }
 // Key: (directory, name).
 struct Entry {
   static constexpr std::uint8_t kFormat = 3;  // changes with the format of Inode
-  static constexpr std::size_t kAddedBytes = Inode::kAddedBytes;
   EntryKind kind = EntryKind::inode;
   Id id;
   FileType type = FileType::regular;
@@ -103,13 +100,12 @@ Result<Entry> decode_entry(ByteView bytes);
 // Exists as long as the directory. Its id is the directory's inode id.
 struct DirectoryHeader {
   static constexpr std::uint8_t kFormat = 2;
-  static constexpr std::size_t kAddedBytes = 4;
   Id id;
   Id parent;                  // the root is its own parent
   std::uint64_t version = 0;  // of its attributes
   Attributes attributes;
   std::optional<FilePolicy> policy;
-  std::string name;  // in the parent; since format 2, so it may be missing until the directory is renamed
+  std::string name;  // in the parent
   VORTEX_FIELDS(id, parent, version, attributes, policy, name)
 };
 
@@ -181,11 +177,10 @@ struct SmallContent {
 using OperationId = std::array<std::uint8_t, 16>;
 struct OperationRecord {
   static constexpr std::uint8_t kFormat = 2;
-  static constexpr std::size_t kAddedBytes = 8 + sizeof(chunker::Etag);
   FileTime at = 0;
   Id id;  // the inode that it created or changed, and its version then
   std::uint64_t version = 0;
-  // Since format 2: the content of a file that it created or changed.
+  // The content of a file that it created or changed.
   std::uint64_t size = 0;
   chunker::Etag etag{};
   VORTEX_FIELDS(at, id, version, size, etag)

@@ -1,5 +1,5 @@
-// Encoding of the file system's records. The first byte is the format of the record type, so that newer nodes can read
-// what older ones wrote.
+// Encoding of the file system's records. The first byte is T::kFormat, which is raised only for a change that
+// older programs cannot skip. New fields go behind kExtensions (base/fields.h).
 #pragma once
 
 #include <string>
@@ -7,14 +7,6 @@
 #include "base/codec.h"
 
 namespace vnetfs::node {
-
-// T is a record type with T::kFormat. A later format may only append fields, and zero must be their value in records of
-// earlier formats; T::kAddedBytes is the size of these fields when they are zero.
-template <class T>
-constexpr std::size_t added_bytes() {
-  if constexpr (T::kFormat > 1) return T::kAddedBytes;
-  return 0;
-}
 
 template <class T>
 ByteVector encode_record(const T& record) {
@@ -25,18 +17,17 @@ ByteVector encode_record(const T& record) {
   return out;
 }
 
-// `damaged` when the bytes are not a valid T, `unsupported_version` when a newer program wrote them.
+// `damaged` when the bytes are not a valid T, `unsupported_version` when they have another format.
 template <class T>
 Result<T> decode_record(ByteView bytes) {
-  if (bytes.empty()) return Error(Code::damaged, "an empty record");
-  if (bytes.front() > T::kFormat)
-    return Error(Code::unsupported_version,
-                 "record format " + std::to_string(bytes.front()) + " is newer than this program");
-  if (bytes.front() == 0) return Error(Code::damaged, "invalid record format 0");
+  if (bytes.empty() || bytes.front() == 0) return Error(Code::damaged, "a record without a format");
+  if (bytes.front() != T::kFormat)
+    return Error(Code::unsupported_version, "this program cannot read record format " + std::to_string(bytes.front()));
   T record{};
-  Decoder decoder(bytes.subspan(1), bytes.front() < T::kFormat ? added_bytes<T>() : 0);
+  Decoder decoder(bytes.subspan(1));
   decoder.get(record);
-  if (!decoder.finished()) return Error(Code::damaged, decoder.ok() ? "trailing bytes" : "truncated or invalid fields");
+  if (const Status read = decoder.finish_extensible(); !read.ok())
+    return Error(Code::damaged, std::string(read.error().message()));
   return record;
 }
 

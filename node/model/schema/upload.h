@@ -25,7 +25,6 @@ struct UploadKey {
 
 struct Upload {
   static constexpr std::uint8_t kFormat = 2;
-  static constexpr std::size_t kAddedBytes = 1;
   UploadState state = UploadState::open;
   FileTime opened = 0, renewed = 0;
   std::uint8_t replicas = 3,
@@ -34,7 +33,7 @@ struct Upload {
   // Set by the commit, for confirming the references: the file and its new content.
   Id inode;
   std::optional<chunker::Manifest> manifest;
-  // Since format 2: a part of the manifest is gone, so its references are confirmed when they are found.
+  // A part of the manifest is gone, so its references are confirmed when they are found.
   bool scattered = false;
   VORTEX_FIELDS(state, opened, renewed, replicas, copies_min, stored_by, inode, manifest, scattered)
 };

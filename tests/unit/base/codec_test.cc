@@ -176,3 +176,36 @@ TEST_CASE("mutated input only causes errors, and accepted input encodes to the s
   }
   EXPECT(accepted > 0);
 }
+
+namespace {
+struct FirstVersion {
+  std::uint8_t a = 1;
+  VORTEX_FIELDS(a, kExtensions)
+};
+struct SecondVersion {
+  std::uint8_t a = 1;
+  std::string added = "default";
+  VORTEX_FIELDS(a, kExtensions, added)
+};
+}  // namespace
+
+TEST_CASE("older readers skip extensions, and newer ones keep the defaults of missing ones") {
+  const std::vector<SecondVersion> newer = {{2, std::string(300, 'x')}, {3, "y"}};
+  EXPECT_EQ(decode<std::vector<SecondVersion>>(encode(newer))->front().added, newer.front().added);
+  const auto older = decode<std::vector<FirstVersion>>(encode(newer));
+  EXPECT_EQ(to_hex(encode(*older)), "0200000002000300");
+  EXPECT_EQ(decode<std::vector<SecondVersion>>(encode(*older))->front().added, "default");
+  EXPECT_EQ(decode<SecondVersion>(ByteVector{4})->added, "default");
+}
+
+TEST_CASE("a field cannot reach beyond the extensions, nor these beyond the input") {
+  EXPECT(!decode<SecondVersion>(ByteVector{1, 4, 1, 0, 0, 0, 'x'}).ok());
+  EXPECT(!decode<FirstVersion>(ByteVector{1, 2, 0}).ok());
+}
+
+TEST_CASE("a variant is its index and its value, and an unknown alternative is refused") {
+  using Choice = std::variant<bool, std::uint16_t>;
+  EXPECT_EQ(to_hex(encode(Choice(std::uint16_t(5)))), "010500");
+  EXPECT(*decode<Choice>(ByteVector{1, 5, 0}) == Choice(std::uint16_t(5)));
+  EXPECT(!decode<Choice>(ByteVector{2}).ok());
+}

@@ -231,13 +231,13 @@ TEST_CASE("responses without a payload also count towards the node's limit") {
   while (nodes.node.load.answer_room(line.node_end->party()) > 50'000) {
     EchoResponse response;
     response.data.resize(40'000);
-    line.node_end->answer<Echo>(1, Reply<Echo>(std::move(response)));
+    line.node_end->answer(Echo::kInfo, 1, Encodable(response), Buffer());
   }
   std::size_t before = nodes.node.load.all().answer_bytes;
   for (int i = 0; i < 100; ++i) {
     EchoResponse response;
     response.data.resize(50'000);
-    line.node_end->answer<Echo>(1, Reply<Echo>(std::move(response)));
+    line.node_end->answer(Echo::kInfo, 1, Encodable(response), Buffer());
   }
   EXPECT_LE(nodes.node.load.all().answer_bytes - before, 100 * kSmallResponse);
 }

@@ -2,6 +2,7 @@
 // new message needs new lines, which the failing test prints.
 #include <sstream>
 
+#include "net/message_ref.h"
 #include "net/messages/message_table.h"
 #include "tests/unit/net/golden_messages.h"
 #include "tests/unit/test.h"
@@ -54,6 +55,11 @@ class Filler {
     fill(value.first);
     fill(value.second);
   }
+  void fill(const Extensions&) {}
+  template <class... T>
+  void fill(std::variant<T...>& value) {
+    fill(value.template emplace<0>());
+  }
   std::uint8_t next() { return static_cast<std::uint8_t>(++last_ % 120 + 1); }
   unsigned last_ = 0;
 };
@@ -76,15 +82,26 @@ std::string lines_of() {
   return out.str();
 }
 
+template <class... T>
+std::string lines_of_alternatives(const std::variant<T...>&) {
+  return (("  operation [" + to_hex(filled<T>()) + "]\n") + ...);
+}
+
 template <class Message>
 void expect_round_trip() {
   ByteVector bytes = filled<Message>();
   auto message = decode<Message>(bytes);
   REQUIRE(message.ok());
   EXPECT_EQ(to_hex(encode(*message)), to_hex(bytes));
-  for (std::size_t size = 0; size < bytes.size(); ++size) EXPECT(!decode<Message>(ByteView(bytes).first(size)).ok());
-  bytes.push_back(0);
-  EXPECT(!decode<Message>(bytes).ok());
+  // No field is zero, so a zero at the end is an empty list of extensions, which may be missing.
+  ByteView required = bytes;
+  while (!required.empty() && required.back() == 0) required = required.first(required.size() - 1);
+  for (std::size_t size = 0; size < required.size(); ++size)
+    EXPECT(!Decodable(*message).decode(required.first(size)).ok());
+  bytes.push_back(1);
+  EXPECT(!Decodable(*message).decode(bytes).ok());
+  bytes.push_back(7);
+  EXPECT(Decodable(*message).decode(bytes).ok());
 }
 
 }  // namespace
@@ -101,7 +118,7 @@ TEST_CASE("every message has its original bytes") {
 #undef X
 }
 
-TEST_CASE("every message can be decoded, and truncated or longer ones are refused") {
+TEST_CASE("every message can be decoded, also with an unknown field, and truncated ones are refused") {
 #define X(num, Name, ...)             \
   expect_round_trip<Name::Request>(); \
   expect_round_trip<Name::Response>();

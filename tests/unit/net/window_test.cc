@@ -50,13 +50,15 @@ TEST_CASE("a caller that receives one of two simultaneous answers can cancel the
   RunningChannel client(world, net_context, std::move(pipe.client), Role::member);
   RunningChannel server(world, net_context, std::move(pipe.server), Role::client);
   auto body = [](Channel& channel, Loop& loop) -> Task<bool> {
-    auto first = std::make_unique<AwaitedCall<Echo>>(loop);
-    auto second = std::make_unique<AwaitedCall<Echo>>(loop);
     EchoRequest request;
-    Status started = channel.start(*first, request, seconds(1));
-    Status also = channel.start(*second, request, seconds(1));
-    auto answer = co_await first->wait();
-    co_return started.ok() && also.ok() && answer.ok();
+    Reply<Echo> reply;
+    const Exchange exchange(request, reply);
+    auto first = std::make_unique<AwaitedCall>(loop, exchange);
+    auto second = std::make_unique<AwaitedCall>(loop, exchange);
+    Status started = channel.start(*first, exchange.method, exchange.request, seconds(1), Buffer());
+    Status also = channel.start(*second, exchange.method, exchange.request, seconds(1), Buffer());
+    if (!first->finished()) co_await first->wait();
+    co_return started.ok() && also.ok() && first->take().ok();
   };
   EXPECT(world.run(body(*client, world.loop())));
 }

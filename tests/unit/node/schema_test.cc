@@ -53,6 +53,7 @@ class RecordFiller {
   void fill(std::optional<T>& value) {
     fill(value.emplace());
   }
+  void fill(const Extensions&) {}
   std::uint8_t next() { return static_cast<std::uint8_t>(++last_ % 120 + 1); }
   unsigned last_ = 0;
 };
@@ -69,47 +70,20 @@ void expect_golden(const std::string& name) {
   auto again = decode_record<T>(bytes);
   REQUIRE(again.ok());
   EXPECT_EQ(to_hex(encode_record(*again)), to_hex(bytes));
+  // Empty extensions at the end may be missing.
+  if (name == "Inode" || name == "Entry") bytes.pop_back();
   for (std::size_t size = 0; size < bytes.size(); ++size) EXPECT(!decode_record<T>(ByteView(bytes).first(size)).ok());
   bytes[0] = T::kFormat + 1;
   EXPECT(decode_record<T>(bytes).is(Code::unsupported_version));
 }
 
-// The record with its last fields missing, as an earlier format had it.
-template <class T>
-Result<T> decode_earlier(const T& record, std::uint8_t format, std::size_t missing) {
-  ByteVector bytes = encode_record(record);
-  bytes[0] = format;
-  bytes.resize(bytes.size() - missing);
-  return decode_record<T>(bytes);
-}
-
 }  // namespace
 
-TEST_CASE("records of earlier formats can be read") {
+TEST_CASE("an inode without the marker for extensions, as backups have it, can be read") {
   Inode inode;
-  inode.id.bytes[0] = 1;
   inode.size = 5;
-  for (std::uint8_t format = 1; format < Inode::kFormat; ++format) {
-    const std::size_t missing = Inode::kFormat - format;
-    REQUIRE(decode_earlier(inode, format, missing).ok());
-    EXPECT_EQ(encode_record(*decode_earlier(inode, format, missing)), encode_record(inode));
-    EXPECT_EQ(encode_record(*decode_earlier(entry_with(inode), format, missing)), encode_record(entry_with(inode)));
-  }
-  EXPECT(decode_earlier(inode, Inode::kFormat, 1).is(Code::damaged));
-  // More is missing than was added since.
-  EXPECT(decode_earlier(inode, 1, Inode::kFormat).is(Code::damaged));
-  DirectoryHeader header;
-  header.version = 7;
-  EXPECT_EQ(encode_record(*decode_earlier(header, 1, 4)), encode_record(header));
-  OperationRecord operation;
-  operation.version = 8;
-  EXPECT_EQ(encode_record(*decode_earlier(operation, 1, 24)), encode_record(operation));
-  Upload upload;
-  upload.replicas = 2;
-  EXPECT_EQ(encode_record(*decode_earlier(upload, 1, 1)), encode_record(upload));
-  Reference reference;
-  reference.replicas = 2;
-  EXPECT_EQ(encode_record(*decode_earlier(reference, 1, 8)), encode_record(reference));
+  const ByteVector bytes = encode_record(inode);
+  EXPECT_EQ(encode_record(*decode_record<Inode>(ByteView(bytes).first(bytes.size() - 1))), bytes);
 }
 
 TEST_CASE("all file system records have their specified bytes") {
