@@ -20,7 +20,7 @@
 #include "node/server/quotas/known_leaders.h"
 #include "node/server/quotas/quota_service.h"
 #include "node/server/service/files_stack.h"
-#include "node/server/service/small_file_handlers.h"
+#include "node/server/service/handlers.h"
 #include "node/server/sessions/mount_reports.h"
 
 namespace vnetfs::node {
@@ -162,7 +162,7 @@ Task<Status> Node::Parts::open() {
   auto durable_at = [this](const Id& partition_key) { return metadata->durable_at(partition_key); };
   files = std::make_unique<FilesStack>(env, dispatcher, *membership, metadata->records(), *chunks, std::move(tree),
                                        durable_at, metadata->partitions(), metadata->moments());
-  serve_small_files(dispatcher, files->service(), [this](const Id& key) { return leaders->leader_of(key); });
+  serve_leaders(dispatcher, files->service(), [this](const Id& key) { return leaders->leader_of(key); });
   quota_service = std::make_unique<QuotaService>(*quotas, files->service(), *membership);
   quota_service->serve(dispatcher);
   serve_sessions();

@@ -73,6 +73,8 @@ foreach(module ${modules})
   vortex_unit_tests(${module} vortex_${module})
 endforeach()
 if(TARGET test_node)
+  # The messages of the file system contain manifests.
+  target_link_libraries(test_net PRIVATE vortex_chunker)
   # Mounts are tested with simulated nodes.
   target_sources(test_node PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/scenarios/full_node.cc)
 endif()

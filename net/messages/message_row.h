@@ -4,17 +4,19 @@
 //   X(number, name, request, response, body limit, payload limit of the request and of the response,
 //     payload checksum, idempotent, allowed callers, priority)
 //
-// Rows are sorted by number. Numbers are never reused: the number of a removed message goes to VORTEX_RETIRED_MESSAGES.
+// Each row has a number of its own.
 #pragma once
 
 #include "base/limits.h"
 #include "net/messages/method.h"
 
+#define VORTEX_METHOD_INFO(num, Name, body, in, out, sum, again, who, prio) \
+  MethodInfo { num, #Name, body, in, out, PayloadChecksum::sum, again, Caller::who, Priority::prio }
+
 // The type that identifies a method in call<Echo>(…) and on<Echo>(…).
-#define VORTEX_MESSAGE_TAG(num, Name, RequestType, ResponseType, body, in, out, sum, again, who, prio)  \
-  struct Name {                                                                                         \
-    using Request = RequestType;                                                                        \
-    using Response = ResponseType;                                                                      \
-    static constexpr MethodInfo kInfo{num,   #Name,       body,          in, out, PayloadChecksum::sum, \
-                                      again, Caller::who, Priority::prio};                              \
+#define VORTEX_MESSAGE_TAG(num, Name, RequestType, ResponseType, ...)               \
+  struct Name {                                                                     \
+    using Request = RequestType;                                                    \
+    using Response = ResponseType;                                                  \
+    static constexpr MethodInfo kInfo = VORTEX_METHOD_INFO(num, Name, __VA_ARGS__); \
   };

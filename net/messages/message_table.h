@@ -3,15 +3,11 @@
 // otherwise include the file in net/messages/.
 #pragma once
 
-#include "net/messages/access.h"
 #include "net/messages/admin.h"
-#include "net/messages/attempts.h"
 #include "net/messages/basic.h"
 #include "net/messages/chunk.h"
-#include "net/messages/directory_leases.h"
-#include "net/messages/file_parts.h"
 #include "net/messages/file_records.h"
-#include "net/messages/files.h"
+#include "net/messages/file_system.h"
 #include "net/messages/history.h"
 #include "net/messages/kademlia.h"
 #include "net/messages/key_secrets.h"
@@ -20,7 +16,6 @@
 #include "net/messages/metrics.h"
 #include "net/messages/moments.h"
 #include "net/messages/mount_reports.h"
-#include "net/messages/mounts.h"
 #include "net/messages/names.h"
 #include "net/messages/old_disks.h"
 #include "net/messages/policies.h"
@@ -29,19 +24,11 @@
 #include "net/messages/read_records.h"
 #include "net/messages/records.h"
 #include "net/messages/recovery.h"
-#include "net/messages/references.h"
 #include "net/messages/removal.h"
 #include "net/messages/repair.h"
 #include "net/messages/replication.h"
-#include "net/messages/sessions.h"
-#include "net/messages/small_files.h"
 #include "net/messages/space.h"
-#include "net/messages/trash.h"
-#include "net/messages/trees.h"
-#include "net/messages/write_leases.h"
-#include "net/messages/writes.h"
 
-// In order of their numbers.
 #define VORTEX_MESSAGES(X)         \
   VORTEX_BASIC_MESSAGES(X)         \
   VORTEX_CHUNK_MESSAGES(X)         \
@@ -51,15 +38,8 @@
   VORTEX_RAFT_MESSAGES(X)          \
   VORTEX_RECORDS_MESSAGES(X)       \
   VORTEX_MOMENTS_MESSAGES(X)       \
-  VORTEX_FILES_MESSAGES(X)         \
-  VORTEX_MOUNTS_MESSAGES(X)        \
-  VORTEX_SESSIONS_MESSAGES(X)      \
   VORTEX_LEASES_MESSAGES(X)        \
-  VORTEX_WRITES_MESSAGES(X)        \
-  VORTEX_ACCESS_MESSAGES(X)        \
-  VORTEX_REFERENCES_MESSAGES(X)    \
   VORTEX_NAMES_MESSAGES(X)         \
-  VORTEX_ATTEMPTS_MESSAGES(X)      \
   VORTEX_ADMIN_MESSAGES(X)         \
   VORTEX_READ_RECORDS_MESSAGES(X)  \
   VORTEX_METRICS_MESSAGES(X)       \
@@ -70,15 +50,14 @@
   VORTEX_SPACE_MESSAGES(X)         \
   VORTEX_RECOVERY_MESSAGES(X)      \
   VORTEX_HISTORY_MESSAGES(X)       \
-  VORTEX_TRASH_MESSAGES(X)         \
   VORTEX_QUOTAS_MESSAGES(X)        \
-  VORTEX_FILE_PARTS_MESSAGES(X)    \
-  VORTEX_WRITE_LEASES_MESSAGES(X)  \
-  VORTEX_TREES_MESSAGES(X)         \
   VORTEX_FILE_RECORDS_MESSAGES(X)  \
   VORTEX_POLICIES_MESSAGES(X)      \
   VORTEX_MOUNT_REPORTS_MESSAGES(X) \
-  VORTEX_SMALL_FILES_MESSAGES(X)   \
-  VORTEX_DIRECTORY_LEASES_MESSAGES(X)
-
-#define VORTEX_RETIRED_MESSAGES(X) X(69) X(141) X(144) X(147) X(153) X(154) X(155)
+  VORTEX_CHANGE_MESSAGES(X)        \
+  VORTEX_LOOKUP_MESSAGES(X)        \
+  VORTEX_CHUNK_READ_MESSAGES(X)    \
+  VORTEX_UPLOAD_MESSAGES(X)        \
+  VORTEX_SESSION_MESSAGES(X)       \
+  VORTEX_TRASH_MESSAGES(X)         \
+  VORTEX_CLIENT_LEASE_MESSAGES(X)

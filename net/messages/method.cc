@@ -2,38 +2,24 @@
 
 #include <array>
 
+#include <algorithm>
 #include "net/messages/message_table.h"
 
 namespace vnetfs::net {
 
 namespace {
 
-constexpr std::array kTable = {
-#define X(num, Name, ...) Name::kInfo,
-    VORTEX_MESSAGES(X)
+constexpr auto sorted_rows() {
+  std::array rows = {
+#define X(num, Name, Request, Response, ...) VORTEX_METHOD_INFO(num, Name, __VA_ARGS__),
+      VORTEX_MESSAGES(X)
 #undef X
-};
-
-constexpr std::array<std::uint16_t, 1
-#define X(num) +1
-                     VORTEX_RETIRED_MESSAGES(X)
-#undef X
-                     >
-    kRetired = {0,
-#define X(num) num,
-                VORTEX_RETIRED_MESSAGES(X)
-#undef X
-};
-
-constexpr bool numbers_ascend_and_are_never_reused() {
-  for (std::size_t i = 0; i < kTable.size(); ++i) {
-    if (i > 0 && kTable[i].number <= kTable[i - 1].number) return false;
-    for (std::uint16_t retired : kRetired)
-      if (kTable[i].number == retired) return false;
-  }
-  return true;
+  };
+  std::ranges::sort(rows, {}, &MethodInfo::number);
+  return rows;
 }
-static_assert(numbers_ascend_and_are_never_reused());
+constexpr auto kTable = sorted_rows();
+static_assert(std::ranges::adjacent_find(kTable, {}, &MethodInfo::number) == kTable.end(), "a number is used twice");
 
 constexpr bool limits_fit() {
   for (const MethodInfo& method : kTable)

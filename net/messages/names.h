@@ -1,36 +1,14 @@
-// Special kinds of renaming, and reading the steps of a path.
+// Reading the steps of a path.
 #pragma once
 
 #include <cstdint>
 #include <string>
 #include <vector>
 
-#include "net/messages/files.h"
+#include "base/codec.h"
+#include "net/messages/message_row.h"
 
 namespace vnetfs::net {
-
-// Exchanges two names atomically. Both must exist; they may belong to files of different types.
-struct ExchangeNamesRequest {
-  std::string path;
-  std::string to;
-  ChangeConditions conditions;
-  VORTEX_FIELDS(path, to, conditions)
-};
-struct ExchangeNamesResponse {
-  VORTEX_FIELDS()
-};
-
-// Renames a file that has two possible names (node/model/protocol/other_name.h). `exists` unless both are free.
-struct RenameToFreeNameRequest {
-  std::string path;
-  std::string to;
-  std::string other_name;  // a path from the directory of `to`
-  ChangeConditions conditions;
-  VORTEX_FIELDS(path, to, other_name, conditions)
-};
-struct RenameToFreeNameResponse {
-  VORTEX_FIELDS()
-};
 
 // Asks the leader of a directory's partition for the entries of these names, each in the directory that the one before
 // refers to. Returns those that it holds, at one moment; none if it does not lead the partition.
@@ -52,9 +30,7 @@ struct ReadPathResponse {
 
 // clang-format off
 #define VORTEX_NAMES_MESSAGES(X) \
-  X(168, ExchangeNames,    ExchangeNamesRequest,    ExchangeNamesResponse,    64 * kKiB,  0, 0, frame, false, client, normal) \
-  X(169, ReadPath,         ReadPathRequest,         ReadPathResponse,         512 * kKiB, 0, 0, frame, true,  member, normal) \
-  X(170, RenameToFreeName, RenameToFreeNameRequest, RenameToFreeNameResponse, 64 * kKiB,  0, 0, frame, false, client, normal)
+  X(169, ReadPath,         ReadPathRequest,         ReadPathResponse,         512 * kKiB, 0, 0, frame, true,  member, normal)
 // clang-format on
 VORTEX_NAMES_MESSAGES(VORTEX_MESSAGE_TAG)
 

@@ -31,7 +31,7 @@ Make<Bytes> to_fetch(std::string path, FetchOptions options) {
 Make<Inode> to_stat(std::string path, bool follow) {
   return [path = std::move(path), follow](ClientParts& parts) { return parts.names.stat(path, follow, parts.timeout); };
 }
-Make<node::RemoteNamespace::Listing> to_list(std::string path, std::string after, std::uint32_t max) {
+Make<node::DetailedListing> to_list(std::string path, std::string after, std::uint32_t max) {
   return [path = std::move(path), after = std::move(after), max](ClientParts& parts) {
     return parts.names.list(path, after, max, parts.timeout);
   };
@@ -78,17 +78,17 @@ Make<void> to_exchange(std::string path, std::string to) {
     return parts.names.exchange(path, to, parts.timeout);
   };
 }
-Make<void> to_remove(std::string path, net::RemoveWhat what) {
+Make<void> to_remove(std::string path, node::RemoveWhat what) {
   return [path = std::move(path), what](ClientParts& parts) { return parts.names.remove(path, what, parts.timeout); };
 }
 Make<std::uint64_t> to_remove_tree(std::string path) {
   return [path = std::move(path)](ClientParts& parts) { return parts.names.remove_tree(path, parts.timeout); };
 }
 
-Listing listing_of(node::RemoteNamespace::Listing found) {
+Listing listing_of(node::DetailedListing found) {
   Listing listing;
   listing.more = found.more;
-  for (node::RemoteNamespace::Named& named : found.entries) {
+  for (node::ListedInode& named : found.entries) {
     DirectoryEntry& entry = listing.entries.emplace_back();
     entry.name = std::move(named.name);
     entry.info = info_of(named.inode);
@@ -181,7 +181,7 @@ Result<Listing> Client::list(std::string path, std::string after, std::uint32_t 
   return core_->run<Listing>(to_list(std::move(path), std::move(after), max), listing_of);
 }
 void Client::list_async(std::string path, std::string after, std::uint32_t max, Done<Listing> done) {
-  using Found = node::RemoteNamespace::Listing;
+  using Found = node::DetailedListing;
   core_->engine->start<Found>(to_list(std::move(path), std::move(after), max),
                               answer_to<Listing, Found>(std::move(done), listing_of));
 }
@@ -236,16 +236,17 @@ void Client::exchange_async(std::string path, std::string to, Done<void> done) {
   core_->engine->start<void>(to_exchange(std::move(path), std::move(to)), done_with_status(std::move(done)));
 }
 Status Client::remove(std::string path) {
-  return status_of(core_->engine->run<void>(to_remove(std::move(path), net::RemoveWhat::file)));
+  return status_of(core_->engine->run<void>(to_remove(std::move(path), node::RemoveWhat::file)));
 }
 void Client::remove_async(std::string path, Done<void> done) {
-  core_->engine->start<void>(to_remove(std::move(path), net::RemoveWhat::file), done_with_status(std::move(done)));
+  core_->engine->start<void>(to_remove(std::move(path), node::RemoveWhat::file), done_with_status(std::move(done)));
 }
 Status Client::remove_directory(std::string path) {
-  return status_of(core_->engine->run<void>(to_remove(std::move(path), net::RemoveWhat::directory)));
+  return status_of(core_->engine->run<void>(to_remove(std::move(path), node::RemoveWhat::directory)));
 }
 void Client::remove_directory_async(std::string path, Done<void> done) {
-  core_->engine->start<void>(to_remove(std::move(path), net::RemoveWhat::directory), done_with_status(std::move(done)));
+  core_->engine->start<void>(to_remove(std::move(path), node::RemoveWhat::directory),
+                             done_with_status(std::move(done)));
 }
 Result<std::uint64_t> Client::remove_tree(std::string path) {
   return core_->run<std::uint64_t>(to_remove_tree(std::move(path)), same_number);

@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "node/api/session_link.h"
+#include "node/model/protocol/session_messages.h"
 
 namespace vortex {
 

@@ -141,7 +141,7 @@ Result<Writer> Client::open_writer(std::string path, StoreOptions options) {
   auto state = std::make_shared<Writer::State>();
   state->engine = core_->engine;
   state->behind = std::make_shared<node::WriteBehind>(core_->engine->loop());
-  const node::StoreTerms terms = terms_of(options);
+  const node::StoreTerms terms = options;
   auto behind = state->behind;
   core_->engine->start<bool>(
       [behind, path, terms](ClientParts& parts) { return store_written(parts, behind, path, terms); },

@@ -25,7 +25,7 @@ std::string html_begin(const std::string& path) {
          title + "</h1>\n<table>\n" + (path == "/" ? "" : "<tr><td><a href=\"../\">../</a></td></tr>\n");
 }
 
-std::string html_row(const node::RemoteNamespace::Named& named) {
+std::string html_row(const node::ListedInode& named) {
   const bool directory = named.inode.type == node::FileType::directory;
   const std::string slash = directory ? "/" : "";
   return "<tr><td><a href=\"./" + uri_encode(named.name, Slashes::encode) + slash + "\">" + html_escaped(named.name) +
@@ -33,7 +33,7 @@ std::string html_row(const node::RemoteNamespace::Named& named) {
          node::time_text(named.inode.attributes.modified) + "</td></tr>\n";
 }
 
-std::string json_row(const std::string& directory, const node::RemoteNamespace::Named& named) {
+std::string json_row(const std::string& directory, const node::ListedInode& named) {
   // JSON cannot contain names that are not UTF-8 as they are.
   return node::file_json(directory + named.name, named.inode)
       .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);

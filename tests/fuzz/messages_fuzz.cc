@@ -4,6 +4,13 @@
 #include "net/frame.h"
 #include "net/message_ref.h"
 #include "net/messages/message_table.h"
+#include "node/model/protocol/change_messages.h"
+#include "node/model/protocol/chunk_read_messages.h"
+#include "node/model/protocol/client_lease_messages.h"
+#include "node/model/protocol/lookup_messages.h"
+#include "node/model/protocol/session_messages.h"
+#include "node/model/protocol/trash_messages.h"
+#include "node/model/protocol/upload_messages.h"
 
 using namespace vnetfs;
 using namespace vnetfs::net;

@@ -4,7 +4,6 @@
 #include <string>
 #include <utility>
 
-#include "net/messages/access.h"
 #include "tests/scenarios/full_node.h"
 
 namespace vnetfs::sim {

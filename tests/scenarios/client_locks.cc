@@ -5,8 +5,9 @@
 #include <map>
 #include <set>
 
-#include "net/messages/mounts.h"
 #include "node/client/remote/client_session.h"
+#include "node/model/protocol/lookup_messages.h"
+#include "node/model/protocol/session_messages.h"
 #include "tests/scenarios/deep_check.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"
@@ -55,8 +56,7 @@ struct Client {
     CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response,
                         co_await base.files.call<net::LookUpFile>(std::move(request), true, kLockPatience));
     Opened opened;
-    CO_ASSIGN_OR_RETURN(node::Inode inode, node::decode_record<node::Inode>(response.inode));
-    opened.id = inode.id;
+    opened.id = response.inode.id;
     opened.handle = std::move(response.handle);
     opened.content = response.content.value_or(ByteVector());
     co_return opened;

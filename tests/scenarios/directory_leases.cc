@@ -160,7 +160,7 @@ class Burst {
     NameOperation& operation = begin(kind, name);
     Status done;
     if (kind == Kind::remove) {
-      done = co_await names_.remove(*directory_, std::to_string(name), net::RemoveWhat::file);
+      done = co_await names_.remove(*directory_, std::to_string(name), node::RemoveWhat::file);
     } else {
       operation.to = to;
       done = co_await names_.rename(*directory_, std::to_string(name), *directory_, std::to_string(to),

@@ -4,6 +4,7 @@
 
 #include <functional>
 
+#include "node/model/protocol/trash_messages.h"
 #include "tests/scenarios/features_library.h"
 #include "tests/sim/scenario.h"
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "node/client/remote/remote_trash.h"
+#include "node/model/protocol/trash_messages.h"
 #include "tests/scenarios/features_actor.h"
 #include "tests/scenarios/full_node.h"
 
@@ -45,7 +46,7 @@ class LibraryActor final : public Actor {
     return client_.names.rename(std::move(from), std::move(to), false, kActorTimeout);
   }
   Task<Status> remove(std::string path) override {
-    return client_.names.remove(std::move(path), net::RemoveWhat::file, kActorTimeout);
+    return client_.names.remove(std::move(path), node::RemoveWhat::file, kActorTimeout);
   }
   Task<Status> restore(net::TrashKey item, std::string path) {
     return without_value(trash_.restore_item(std::move(item), std::move(path)));

@@ -92,7 +92,7 @@ Task<Status> MountActor::rename(std::string from, std::string to) {
 
 Task<Status> MountActor::remove(std::string path) {
   CO_ASSIGN_OR_RETURN(const Name name, co_await look_up_existing(std::move(path)));
-  co_return co_await mount_.names().remove(*name.directory, name.name, net::RemoveWhat::file);
+  co_return co_await mount_.names().remove(*name.directory, name.name, node::RemoveWhat::file);
 }
 
 Task<Status> MountActor::open(std::string path, SimulatedMount::Descriptor& opened) {

@@ -1,6 +1,7 @@
 #include "tests/scenarios/file_workload.h"
 
 #include <algorithm>
+#include "node/client/remote/remote_namespace.h"
 
 namespace vnetfs::sim {
 
@@ -111,12 +112,8 @@ Task<Status> join_two(Env& env, FileClient client, ExpectedFiles& expected) {
 
 Task<Status> remove_one(Env& env, FileClient client, ExpectedFiles& expected) {
   std::string name = name_of(env.random());
-  net::RemoveFileRequest request;
-  request.path = name;
-  env.random().fill(request.conditions.operation.emplace());
-  auto removed = co_await client.files.call<net::RemoveFile>(std::move(request), true, seconds(5));
-  Status outcome;
-  if (!removed.ok()) outcome = removed.error();
+  node::RemoteNamespace names(env, client.files);
+  const Status outcome = co_await names.remove(name, node::RemoveWhat::file, seconds(5));
   if (outcome.is(Code::not_found)) co_return Status();
   note(env.now(), expected, name, outcome, std::nullopt);
   co_return outcome;

@@ -199,8 +199,8 @@ Task<Status> remove_all(Env& env, ClusterPlan plan, node::AccessKeyText key) {
     auto listed = co_await client.names.list("/", "", 100, kVictimTimeout);
     if (!listed.ok()) status = listed.error();
     if (!listed.ok() || listed->entries.empty()) break;
-    for (const node::RemoteNamespace::Named& file : listed->entries)
-      if (status.ok()) status = co_await client.names.remove("/" + file.name, net::RemoveWhat::file, kVictimTimeout);
+    for (const node::ListedInode& file : listed->entries)
+      if (status.ok()) status = co_await client.names.remove("/" + file.name, node::RemoveWhat::file, kVictimTimeout);
   }
   co_await client.session.stop();
   co_return status;

@@ -8,6 +8,7 @@
 //   a change under a lock            until it is stored, and only to the content that was read under that lock
 //   an operation on names            as long as the call; a file that is renamed over another one is complete
 #include "base/join_or_cancel.h"
+#include "node/model/protocol/session_messages.h"
 #include "tests/scenarios/check_history.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/name_history.h"
@@ -260,10 +261,10 @@ class NameProgram {
       auto created = co_await names_.create(*directory_, std::to_string(name), owned_by(operation.file, 0), true);
       if (!created.ok()) done = created.error();
     } else if (kind == Kind::remove) {
-      done = co_await names_.remove(*directory_, std::to_string(name), net::RemoveWhat::file);
+      done = co_await names_.remove(*directory_, std::to_string(name), node::RemoveWhat::file);
     } else {
       operation.to = (name + 1 + random.below(kHistoryNames - 1)) % kHistoryNames;
-      node::RenameMode mode = kind == Kind::rename ? node::RenameMode::replace : node::RenameMode::keep;
+      node::RenameMode mode = kind == Kind::rename ? node::RenameMode::replace : node::RenameMode::no_replace;
       if (kind == Kind::exchange) mode = node::RenameMode::exchange;
       done = co_await names_.rename(*directory_, std::to_string(name), *directory_, std::to_string(operation.to), mode);
     }

@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "node/client/mount/mount.h"
+#include "node/model/protocol/session_messages.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/scenario.h"

@@ -143,7 +143,7 @@ Task<Status> change_name(node::Mount& mount, node::MountedInode& directory, Shar
     auto made = co_await mount.make(directory, std::move(name), node::NewInode());
     if (!made.ok()) changed = made.error();
   } else {
-    changed = co_await mount.remove(directory, std::move(name), net::RemoveWhat::file);
+    changed = co_await mount.remove(directory, std::move(name), node::RemoveWhat::file);
   }
   if (changed.ok()) shared.name.done = shared.name.begun;
   co_return changed;

@@ -2,7 +2,7 @@
 // write, truncate, remove, also directories that paths lead through) while nodes fail, join and are drained. Every
 // history must be linearizable.
 #include "net/messages/names.h"
-#include "net/messages/writes.h"
+#include "node/model/protocol/change_messages.h"
 #include "tests/checkers/tree_history.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/join_and_drain.h"
@@ -27,28 +27,10 @@ struct Rounds {
   std::string latest;  // the last path that a client used
 };
 
-// Every request is sent once, so that its operation is executed at most once. (A repeated request is executed again if
-// another directory has the path by then.)
-template <class Method>
-Task<Status> send(FullClient& client, typename Method::Request request) {
-  client.env.random().fill(request.conditions.operation.emplace());
-  auto response = co_await client.files.call<Method>(std::move(request), false, kNameTimeout);
-  if (!response.ok()) co_return response.error();
-  co_return Status();
-}
-
-template <class Method>
-Task<Status> send_two(FullClient& client, std::string path, std::string to) {
-  typename Method::Request request;
-  request.path = std::move(path);
-  request.to = std::move(to);
-  co_return co_await send<Method>(client, std::move(request));
-}
-
-ByteVector attributes_with(std::uint64_t mode) {
+node::Attributes attributes_with(std::uint64_t mode) {
   node::Attributes attributes;
   attributes.mode = static_cast<std::uint32_t>(mode);
-  return encode(attributes);
+  return attributes;
 }
 
 Task<Status> read_name(FullClient& client, std::string path, TreeOperation& operation) {
@@ -70,67 +52,38 @@ Task<Status> stat_name(FullClient& client, std::string path, TreeOperation& oper
   co_return Status();
 }
 
-Task<Status> change_one(FullClient& client, std::string path, TreeOperation::Kind kind, std::uint64_t value) {
+node::FileOperation file_operation(TreeOperation::Kind kind, std::string to, std::uint64_t value) {
   using Kind = TreeOperation::Kind;
-  if (kind == Kind::put || kind == Kind::put_absent) {
-    net::StoreFileRequest request;
-    request.path = std::move(path);
-    request.content = to_vector(as_bytes(std::to_string(value)));
-    request.attributes = attributes_with(kNewFileMode);
-    request.conditions.absent = kind == Kind::put_absent;
-    co_return co_await send<net::StoreFile>(client, std::move(request));
-  }
-  if (kind == Kind::write) {
-    net::EditFileRequest request;
-    request.path = std::move(path);
-    request.order = encode(order_to_write(value));
-    co_return co_await send<net::EditFile>(client, std::move(request));
-  }
-  if (kind == Kind::mkdir) {
-    net::MakeDirectoryRequest request;
-    request.path = std::move(path);
-    request.attributes = attributes_with(kNewDirectoryMode);
-    co_return co_await send<net::MakeDirectory>(client, std::move(request));
-  }
-  if (kind == Kind::chmod) {
-    node::AttributeChange mode;
-    mode.mode = static_cast<std::uint32_t>(value);
-    net::SetAttributesRequest request;
-    request.path = std::move(path);
-    request.change = encode(mode);
-    co_return co_await send<net::SetAttributes>(client, std::move(request));
-  }
-  net::RemoveFileRequest request;
-  request.path = std::move(path);
-  if (kind == Kind::rmdir) request.what = net::RemoveWhat::directory;
-  co_return co_await send<net::RemoveFile>(client, std::move(request));
+  namespace op = node::op;
+  if (kind == Kind::put || kind == Kind::put_absent)
+    return op::Store{to_vector(as_bytes(std::to_string(value))), attributes_with(kNewFileMode), {}};
+  if (kind == Kind::write) return order_to_write(value);
+  if (kind == Kind::mkdir) return op::MakeDirectory{attributes_with(kNewDirectoryMode)};
+  if (kind == Kind::copy) return op::Copy{to};
+  if (kind == Kind::link) return op::Link{to};
+  if (kind == Kind::rename) return op::Rename{to};
+  if (kind == Kind::rename_absent) return op::Rename{to, node::RenameMode::no_replace};
+  if (kind == Kind::exchange) return op::Rename{to, node::RenameMode::exchange};
+  if (kind == Kind::rmdir) return op::Remove{node::RemoveWhat::directory};
+  if (kind != Kind::chmod) return op::Remove();
+  op::SetAttributes set;
+  set.attributes.mode = static_cast<std::uint32_t>(value);
+  return set;
 }
 
 Task<Status> execute_on(FullClient& client, std::string base, TreeOperation& operation) {
   using Kind = TreeOperation::Kind;
-  std::string path = base + operation.path, to = base + operation.to;
-  switch (operation.kind) {
-    case Kind::copy:
-      co_return co_await send_two<net::CopyFile>(client, std::move(path), std::move(to));
-    case Kind::link:
-      co_return co_await send_two<net::LinkFile>(client, std::move(path), std::move(to));
-    case Kind::exchange:
-      co_return co_await send_two<net::ExchangeNames>(client, std::move(path), std::move(to));
-    case Kind::rename:
-    case Kind::rename_absent: {
-      net::RenameFileRequest request;
-      request.path = std::move(path);
-      request.to = std::move(to);
-      request.no_replace = operation.kind == Kind::rename_absent;
-      co_return co_await send<net::RenameFile>(client, std::move(request));
-    }
-    case Kind::read:
-      co_return co_await read_name(client, std::move(path), operation);
-    case Kind::stat:
-      co_return co_await stat_name(client, std::move(path), operation);
-    default:
-      co_return co_await change_one(client, std::move(path), operation.kind, operation.value);
-  }
+  const std::string path = base + operation.path;
+  if (operation.kind == Kind::read) co_return co_await read_name(client, path, operation);
+  if (operation.kind == Kind::stat) co_return co_await stat_name(client, path, operation);
+  node::Change change = client.names.change(kNameTimeout);
+  change.only_if.absent = operation.kind == Kind::put_absent;
+  net::ChangeFilesRequest request;
+  request.changes.emplace_back(path, file_operation(operation.kind, base + operation.to, operation.value), change);
+  // Every request is sent once, so that its operation is executed at most once. (A repeated request is executed again
+  // if another directory has the path by then.)
+  CO_RETURN_IF_ERROR(co_await client.files.call<net::ChangeFiles>(std::move(request), false, kNameTimeout));
+  co_return Status();
 }
 
 // A refusal that says something about the names. Other errors mean that nothing was changed.

@@ -101,7 +101,7 @@ Task<Status> churn_files(FullClient& client, QuotaRun* run) {
     const std::string path = own + std::to_string(random.below(kChurnedFiles));
     Status done;
     if (random.chance(0.3)) {
-      done = co_await client.names.remove(path, net::RemoveWhat::file, kQuotaTimeout);
+      done = co_await client.names.remove(path, node::RemoveWhat::file, kQuotaTimeout);
     } else {
       done = co_await write_sized(client, path, kAddedMax.bytes - random.below(2) * random.below(2000), false);
     }

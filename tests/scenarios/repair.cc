@@ -4,6 +4,7 @@
 #include <set>
 
 #include "base/hash.h"
+#include "node/client/remote/remote_namespace.h"
 #include "node/server/namespace/audit.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/repair_node.h"
@@ -70,11 +71,8 @@ Task<Status> store_random(Env& env, ClientEndpoint& client, ClientFiles& expecte
 Task<Status> remove_stored(Env& env, ClientEndpoint& client, ClientFiles& expected, std::string name) {
   // The outcome of the removal does not matter: the file is not checked any more.
   expected.files.erase(name);
-  net::RemoveFileRequest request;
-  request.path = std::move(name);
-  env.random().fill(request.conditions.operation.emplace());
-  auto removed = co_await client.files.call<net::RemoveFile>(std::move(request), true, kRemovalTimeout);
-  if (!removed.ok()) co_return removed.error();
+  node::RemoteNamespace names(env, client.files);
+  CO_RETURN_IF_ERROR(co_await names.remove(std::move(name), node::RemoveWhat::file, kRemovalTimeout));
   ++expected.removed;
   co_return Status();
 }

@@ -29,12 +29,12 @@ ByteVector content_of(std::size_t directory, std::size_t file) {
 
 Task<void> store_some(FullClient& client, Tree& tree, Instant& moved, std::size_t directory, std::size_t first,
                       Permit) {
-  std::vector<node::RemoteMetadataClient::SmallFile> files(kFilesInRequest);
+  std::vector<node::FileChange> files(kFilesInRequest);
   for (std::size_t i = 0; i < files.size(); ++i) {
     files[i].path = directory_name(directory) + "/" + std::to_string(first + i);
-    files[i].content = content_of(directory, first + i);
-    files[i].change = client.names.change(kPatience);
-    files[i].change.only_if.absent = true;
+    std::get<node::op::Store>(files[i].operation).content = content_of(directory, first + i);
+    files[i].options = client.names.change(kPatience);
+    files[i].options.only_if.absent = true;
   }
   auto stored = co_await node::store_with_retries(client.env, client.files, std::move(files), kPatience, moved);
   if (!stored.ok()) tree.first_error = "a request: " + stored.error().to_string();

@@ -436,7 +436,7 @@ Task<Status> crowd_snapshots(TrashClient& client, World* world, Dump*) {
   }
   const Instant first = env.now();
   for (std::size_t i = 0; i < kCrowdingFiles; ++i)
-    CO_RETURN_IF_ERROR(co_await client.names.remove("/" + std::to_string(i), net::RemoveWhat::file, kTrashTimeout));
+    CO_RETURN_IF_ERROR(co_await client.names.remove("/" + std::to_string(i), node::RemoveWhat::file, kTrashTimeout));
   Status stored = co_await store_crowding(client, 0, 2);
   if (!stored.is(Code::metadata_full)) co_return Error(Code::failed, "the snapshots do not fill the memory");
   while (stored.is(Code::metadata_full) && env.now() < first + seconds(120)) {

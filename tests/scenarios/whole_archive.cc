@@ -68,7 +68,7 @@ Task<Status> move_archived(Env& env, FullClient& client, Archive& archive, std::
     }
     co_return moved;
   }
-  Status removed = co_await client.names.remove(name, net::RemoveWhat::file, kArchiveTimeout);
+  Status removed = co_await client.names.remove(name, node::RemoveWhat::file, kArchiveTimeout);
   if (removed.ok()) ++archive.removed;
   co_return removed;
 }

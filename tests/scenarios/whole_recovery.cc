@@ -123,7 +123,7 @@ Task<Status> fill(FullClient& at, State& state) {
     // It stays in the trash, where check_metadata() finds out whether its chunk has a record and a reference.
     const std::string removed = path + "/removed";
     CO_RETURN_IF_ERROR(co_await store_file(at, removed, removed));
-    CO_RETURN_IF_ERROR(co_await at.names.remove(removed, net::RemoveWhat::file, kRequest));
+    CO_RETURN_IF_ERROR(co_await at.names.remove(removed, node::RemoveWhat::file, kRequest));
   }
   net::CreateKeyRequest request;
   request.rules.emplace_back("rw:/");
@@ -165,7 +165,7 @@ Task<Status> change_late(FullClient& at, State& state) {
   for (std::size_t i = 0; i < kDirectories; ++i) {
     const std::string from = chunks_directory(i), to = chunks_directory(i + 1);
     Status moved = co_await at.names.rename(from + "/moving", to + "/moved", false, kRequest);
-    if (moved.ok() && i % 2 == 0) moved = co_await at.names.remove(to + "/moved", net::RemoveWhat::file, kRequest);
+    if (moved.ok() && i % 2 == 0) moved = co_await at.names.remove(to + "/moved", node::RemoveWhat::file, kRequest);
     CO_RETURN_IF_ERROR(done_or(Code::not_found, moved));
     expect_later(state, from, "/moving", StoredFile{"moving " + from, {}, false, true});
     if (i % 2 == 1) expect_later(state, to, "/moved", StoredFile{"moving " + from, {}, true, false});
@@ -186,7 +186,7 @@ Task<Status> take_snapshot(FullClient& at, State& state) {
   for (std::size_t i = 0; i < kSnapshotFiles; ++i) {
     const std::string path = state.snapshot_of + "/old" + std::to_string(i);
     if (i % 2 == 0) CO_RETURN_IF_ERROR(co_await store_file(at, path, "later " + path));
-    if (i % 2 == 1) CO_RETURN_IF_ERROR(co_await at.names.remove(path, net::RemoveWhat::file, kRequest));
+    if (i % 2 == 1) CO_RETURN_IF_ERROR(co_await at.names.remove(path, node::RemoveWhat::file, kRequest));
   }
   co_return Status();
 }

@@ -7,6 +7,7 @@ usage: read_only_key_test.py PROGRAMS   (the folder with vortex and vortex-node)
 
 import collections
 import contextlib
+import functools
 import http.client
 import os
 import re
@@ -19,30 +20,43 @@ from http_test import LOCK_INFO, expect
 from native_client import EXPIRED, NOT_FOUND, OK, PERMISSION_DENIED, Fields, NativeClient, sized
 from s3_client import S3
 
-FIND_PARTITIONS, MAKE_DIRECTORY, OPEN_UPLOAD, RENEW_UPLOAD, ADD_COPIES, ABORT_UPLOAD = 116, 132, 138, 139, 140, 143
+FIND_PARTITIONS, CHANGE_FILES, OPEN_UPLOAD, RENEW_UPLOAD, ADD_COPIES, ABORT_UPLOAD = 116, 130, 138, 139, 140, 143
 RENEW_SESSION, LOCK_FILE, LOOK_UP_FILE, REFER_TO_CHUNKS, REPORT_METRICS, GET_QUOTAS = 149, 172, 163, 164, 187, 231
 END_SESSION, KEEP_OPEN_FILE, READ_CHUNK = 150, 171, 161
-NO_CONDITIONS = bytes(9)
-ATTRIBUTES = sized(struct.pack("<I44x", 0o644))
+ATTRIBUTES = struct.pack("<I44x", 0o644)
 # Paths outside /pub, each beside one that does not exist.
 TWINS = [("/secret", "/sekret"), ("/secret/f", "/secret/g"), ("/secret/f/x", "/secret/g/x"), ("/pubx", "/puby"),
          ("/secret/loop", "/secret/loox"), ("/secret/back", "/secret/bacx"), ("/pub/out/f", "/pub/out/g"),
          ("/.snapshots/all/secret/f", "/.snapshots/all/secret/g"), ("/.snapshots/all/pub", "/.snapshots/alx/pub")]
 # Requests for a path, by the numbers of their messages.
-READS = {128: lambda path: sized(path) + b"\1\1",
-         129: lambda path: sized(path) + sized("") + struct.pack("<IB", 10, 1),
+READS = {129: lambda path: sized(path) + sized("") + struct.pack("<I", 10),
          146: sized,
          LOOK_UP_FILE: lambda path: sized(path) + b"\1\1\1"}
-CHANGES = {130: lambda path: sized(path) + sized("new") + ATTRIBUTES + NO_CONDITIONS,
-           MAKE_DIRECTORY: lambda path: sized(path) + b"\0" + ATTRIBUTES + NO_CONDITIONS,
-           133: lambda path: sized(path) + sized("/pub/new") + NO_CONDITIONS,
-           134: lambda path: sized("target") + sized(path) + ATTRIBUTES + NO_CONDITIONS,
-           135: lambda path: sized(path) + sized("/pub/new") + b"\0" + NO_CONDITIONS,
-           136: lambda path: sized(path) + struct.pack("<BQ", 2, 100) + NO_CONDITIONS,
-           OPEN_UPLOAD: lambda path: sized(path) + b"\0",
-           145: lambda path: sized(path) + sized("/pub/new") + NO_CONDITIONS,
-           168: lambda path: sized(path) + sized("/pub/f") + NO_CONDITIONS,
-           170: lambda path: sized(path) + sized("/pub/new") + sized("other") + NO_CONDITIONS}
+# Of ChangeFiles: the number of the operation, and its fields.
+OPERATIONS = {"store": b"\0" + sized("new") + ATTRIBUTES + b"\0",
+              "truncate": b"\2\1" + bytes(8 + 8 + 4 + 4 + 1 + 4 + 3),
+              "copy": b"\3" + sized("/pub/new"),
+              "mkdir": b"\4" + ATTRIBUTES + b"\0",
+              "symlink": b"\5" + sized("target") + ATTRIBUTES,
+              "mkfifo": b"\6\3\0" + ATTRIBUTES,
+              "link": b"\7" + sized("/pub/new"),
+              "rename": b"\x08" + sized("/pub/new") + b"\0",
+              "exchange": b"\x08" + sized("/pub/f") + b"\2",
+              "remove": b"\x09\0",
+              "remove a tree": b"\x0a",
+              "chmod": b"\x0b\1" + bytes(4 + 4 + 8 + 3 + 1) + b"\1"}
+
+
+def changes(operation, *paths):
+    """Without conditions and extensions."""
+    return struct.pack("<I", len(paths)) + b"".join(sized(path) + operation + bytes(15) for path in paths)
+
+
+def open_upload(path):
+    return sized(path) + b"\0"
+
+
+CHANGES = [(OPEN_UPLOAD, open_upload), *((CHANGE_FILES, functools.partial(changes, each)) for each in OPERATIONS.values())]
 
 
 def prepare(cluster):
@@ -55,13 +69,16 @@ def prepare(cluster):
 
 
 def messages(client):
-    for method, request in {**READS, **CHANGES}.items():
+    for method, request in [*READS.items(), *CHANGES]:
         for twins in TWINS:
             for path, answer in zip(twins, client.call_all(method, [request(path) for path in twins])):
                 expect(answer.code == PERMISSION_DENIED, f"message {method} for {path}: {answer}")
-    for method, request in CHANGES.items():
+    for method, request in CHANGES:
         answer = client.call(method, request("/pub/f"))
         expect(answer.code == PERMISSION_DENIED, f"message {method} for a file that may be read: {answer}")
+    for name in ("store", "mkdir"):
+        answer = client.call(CHANGE_FILES, changes(OPERATIONS[name], "/pub/a", "/pub/b", "/secret/f"))
+        expect(answer.body.count(b"cannot write") == 3, f"each change of a batch is refused: {answer}")
 
 
 def look_up(client, path):
@@ -71,7 +88,7 @@ def look_up(client, path):
 def opened(client, path):
     """The handle, and the chunks with their tokens."""
     fields = Fields(look_up(client, path).body)
-    fields.sized()  # the inode
+    fields.skip_inode()
     if fields.number(1):
         fields.sized()  # the content
     handle, level_and_time = fields.sized(), fields.take(9)
@@ -80,7 +97,7 @@ def opened(client, path):
 
 def deep_directory(client):
     """Going through the directories above, one by one, kept a node from doing anything else."""
-    answer = client.call(MAKE_DIRECTORY, sized("/secret/a/b") + b"\1" + ATTRIBUTES + NO_CONDITIONS)
+    answer = client.call(CHANGE_FILES, changes(b"\4" + ATTRIBUTES + b"\1", "/secret/a/b"))
     expect(answer.code == PERMISSION_DENIED and answer.body.endswith(b" /secret/a/b"), f"the path is refused as a whole: {answer}")
 
 
@@ -97,7 +114,7 @@ def burst_of_requests(monitor):
 
 
 def foreign_upload(client, writer):
-    upload = writer.call(OPEN_UPLOAD, CHANGES[OPEN_UPLOAD]("/secret/new")).body[:64]
+    upload = writer.call(OPEN_UPLOAD, open_upload("/secret/new")).body[:64]
     for method, lists in ((RENEW_UPLOAD, 0), (ADD_COPIES, 1), (REFER_TO_CHUNKS, 2), (ABORT_UPLOAD, 0)):
         answer = client.call(method, upload + bytes(4 * lists))
         expect(answer.code == PERMISSION_DENIED, f"message {method} for the upload of another key: {answer}")
@@ -112,7 +129,7 @@ def commit_index(client):
 
 
 def moved_file(cluster, client):
-    shared_lock = sized(struct.pack("<BB32xQQQ36x", 0, False, 1, 0, 100))
+    shared_lock = struct.pack("<BB32xQQQ36x", 0, False, 1, 0, 100)
     handle = sized(opened(client, "/pub/moved")[0])
 
     def lock():

@@ -50,7 +50,7 @@ class TreeSaver {
   };
 
   Task<Status> walk();
-  Task<Status> add(std::string address, std::uint32_t depth, node::RemoteNamespace::Named named, std::uint8_t replicas);
+  Task<Status> add(std::string address, std::uint32_t depth, node::ListedInode named, std::uint8_t replicas);
   Task<Status> add_entries(std::string address, Id directory, std::uint32_t depth, std::uint8_t replicas);
   Task<void> save(Slot& slot);
   Task<Status> write_first();
@@ -91,7 +91,7 @@ Task<Status> TreeSaver::walk() {
   // The files matter more, and may be readable although a partition is not.
   if (!policies.ok()) created_.left_out.add(summary_.path, remote::about("cannot read the policies", policies.error()));
   if (policies.ok()) policies_ = std::move(*policies);
-  node::RemoteNamespace::Named named;
+  node::ListedInode named;
   named.inode = std::move(*top);
   CO_RETURN_IF_ERROR(co_await add(options_.read_at, 0, std::move(named), 0));
   while (!slots_.empty()) CO_RETURN_IF_ERROR(co_await write_first());
@@ -102,8 +102,7 @@ Task<Status> TreeSaver::walk() {
   co_return co_await end_page();
 }
 
-Task<Status> TreeSaver::add(std::string address, std::uint32_t depth, node::RemoteNamespace::Named named,
-                            std::uint8_t replicas) {
+Task<Status> TreeSaver::add(std::string address, std::uint32_t depth, node::ListedInode named, std::uint8_t replicas) {
   if (slots_.size() == kSavedAtOnce) CO_RETURN_IF_ERROR(co_await write_first());
   const node::FileType type = named.inode.type;
   Slot& slot = *slots_.emplace_back(std::make_unique<Slot>(from_.env.loop()));
@@ -135,7 +134,7 @@ Task<Status> TreeSaver::add_entries(std::string address, Id directory, std::uint
       if (!code_info(page.error().code()).retry_may_help) co_return leave_out(path_, page.error());
       co_return from_.failed(remote::Attempt::list, path_below(summary_.path, path_), page.error());
     }
-    for (node::RemoteNamespace::Named& named : *page) {
+    for (node::ListedInode& named : *page) {
       const std::string name = named.name;
       path_.append("/").append(name);
       CO_RETURN_IF_ERROR(

@@ -2,10 +2,8 @@
 
 #include <algorithm>
 
-#include "net/messages/mounts.h"
 #include "node/client/remote/store_with_retries.h"
 #include "node/client/transfer/storer.h"
-#include "node/model/protocol/wire.h"
 #include "node/model/schema/object_names.h"
 #include "tools/backup/content_source.h"
 #include "tools/remote/file_text.h"
@@ -78,7 +76,7 @@ Task<Status> FileRestorer::replace(const FileToRestore& file) {
   const Status renamed = co_await to_.names.rename(temporary, file.path, false, to_.timeout);
   // Renaming also leaves both names if they belong to the same file.
   if (!renamed.ok() || !file.same_as.empty())
-    (void)(co_await to_.names.remove(temporary, net::RemoveWhat::file, to_.timeout)).ok();
+    (void)(co_await to_.names.remove(temporary, node::RemoveWhat::file, to_.timeout)).ok();
   // And it removes the version id of an S3 object.
   const std::vector<node::Xattr>& xattrs = file.entry.inode.attributes.xattrs;
   const auto version = std::ranges::find(xattrs, node::kVersionAttribute, &node::Xattr::name);
@@ -98,13 +96,8 @@ Task<Status> FileRestorer::make(const FileToRestore& file, std::string path) {
   } else if (inode.type == node::FileType::symlink) {
     CO_RETURN_IF_ERROR(co_await to_.names.make_symlink(inode.target, std::move(path), inode.attributes, to_.timeout));
   } else {
-    net::MakeSpecialFileRequest request;
-    request.path = std::move(path);
-    request.type = static_cast<std::uint8_t>(inode.type);
-    request.device = inode.device;
-    request.attributes = encode(inode.attributes);
-    request.conditions = node::terms_of(to_.names.change(to_.timeout));
-    CO_RETURN_IF_ERROR(co_await to_.files.call<net::MakeSpecialFile>(std::move(request), true, to_.timeout));
+    CO_RETURN_IF_ERROR(
+        co_await to_.names.make_special(std::move(path), inode.type, inode.device, inode.attributes, to_.timeout));
   }
   co_return Status();
 }
@@ -142,19 +135,16 @@ Task<Status> FileRestorer::restore_small(std::vector<FileToRestore> files) {
     return all;
   };
   std::vector<Result<ByteVector>> contents = co_await to_.env.pool().run(read_all);
-  std::vector<node::RemoteMetadataClient::SmallFile> request;
+  std::vector<node::FileChange> request;
   std::vector<const FileToRestore*> sent;
   for (std::size_t i = 0; i < files.size(); ++i) {
     if (!contents[i].ok()) {
       CO_RETURN_IF_ERROR(failed(files[i].path, contents[i].error()));
       continue;
     }
-    node::RemoteMetadataClient::SmallFile& file = request.emplace_back();
-    file.path = files[i].path;
-    file.content = std::move(*contents[i]);
-    file.attributes = files[i].entry.inode.attributes;
-    file.change = to_.names.change(to_.timeout);
-    file.change.only_if.absent = true;
+    node::op::Store operation{std::move(*contents[i]), files[i].entry.inode.attributes, {}};
+    request.emplace_back(files[i].path, std::move(operation), to_.names.change(to_.timeout));
+    request.back().options.only_if.absent = true;
     sent.push_back(&files[i]);
   }
   if (sent.empty()) co_return Status();

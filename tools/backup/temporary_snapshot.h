@@ -4,7 +4,7 @@
 #include <string>
 
 #include "base/task_group.h"
-#include "net/messages/sessions.h"
+#include "node/model/protocol/session_messages.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs::backup {

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "node/client/remote/remote_trash.h"
+#include "node/model/protocol/trash_messages.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/doctor.h"

@@ -41,7 +41,7 @@ Task<Status> mkdir(Remote& to, const cli::Invocation& invocation, cli::Output&) 
 Task<Status> rmdir(Remote& to, const cli::Invocation& invocation, cli::Output&) {
   for (const std::string& path : invocation.arguments) {
     CO_RETURN_IF_ERROR(remote::check_removable(path));
-    Status removed = co_await to.names.remove(path, net::RemoveWhat::directory, to.timeout);
+    Status removed = co_await to.names.remove(path, node::RemoveWhat::directory, to.timeout);
     if (!removed.ok()) co_return to.failed(Attempt::remove, path, removed.error());
   }
   co_return Status();
@@ -50,7 +50,7 @@ Task<Status> rmdir(Remote& to, const cli::Invocation& invocation, cli::Output&) 
 // Returns the number of removed entries.
 Task<Result<std::uint64_t>> rm_one(Remote& to, std::string path, bool recursive) {
   if (recursive) co_return co_await to.names.remove_tree(path, to.timeout);
-  Status removed = co_await to.names.remove(path, net::RemoveWhat::file, to.timeout);
+  Status removed = co_await to.names.remove(path, node::RemoveWhat::file, to.timeout);
   if (!removed.ok()) co_return removed.error();
   co_return std::uint64_t(1);
 }

@@ -9,6 +9,7 @@
 
 #include "base/units.h"
 #include "node/client/remote/remote_trash.h"
+#include "node/model/protocol/trash_messages.h"
 #include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"

@@ -128,7 +128,7 @@ Task<Status> where(Remote& from, const cli::Invocation& invocation, cli::Output&
   CO_ASSIGN_OR_RETURN(const auto count, invocation.whole_number("--count"));
   auto located = co_await from.files.locate(path, from.timeout);
   if (!located.ok()) co_return from.failed(remote::Attempt::read, path, located.error());
-  CO_ASSIGN_OR_RETURN(node::Inode inode, node::decode_record<node::Inode>(located->inode));
+  node::Inode inode = located->inode;
   CO_ASSIGN_OR_RETURN(Where location, co_await partition_at(from, located->partition_key));
   out.put("path", path);
   show_partition(location, out);

@@ -4,6 +4,7 @@
 
 #include <cerrno>
 
+#include "node/model/protocol/session_messages.h"
 #include "tools/mount/fuse_requests.h"
 
 namespace vnetfs::mount {

@@ -131,18 +131,18 @@ void on_link(fuse_req_t request, fuse_ino_t number, fuse_ino_t parent, const cha
 }
 
 Task<void> remove(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name,
-                  net::RemoveWhat what) {
+                  node::RemoveWhat what) {
   reply_status(request, co_await server.files().remove(parent, std::move(name), what));
 }
 void on_unlink(fuse_req_t request, fuse_ino_t parent, const char* name) {
   if (too_long(request, name)) return;
   FuseServer& server = server_of(request);
-  server.start(request, remove(server, request, server.inode(parent), name, net::RemoveWhat::file));
+  server.start(request, remove(server, request, server.inode(parent), name, node::RemoveWhat::file));
 }
 void on_rmdir(fuse_req_t request, fuse_ino_t parent, const char* name) {
   if (too_long(request, name)) return;
   FuseServer& server = server_of(request);
-  server.start(request, remove(server, request, server.inode(parent), name, net::RemoveWhat::directory));
+  server.start(request, remove(server, request, server.inode(parent), name, node::RemoveWhat::directory));
 }
 
 Task<void> rename(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name,
@@ -153,7 +153,7 @@ void on_rename(fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino
                unsigned flags) {
   if (too_long(request, name) || too_long(request, to_name)) return;
   node::RenameMode mode = node::RenameMode::replace;
-  if (flags == kNoReplace) mode = node::RenameMode::keep;
+  if (flags == kNoReplace) mode = node::RenameMode::no_replace;
   if (flags == kExchange) mode = node::RenameMode::exchange;
   if (flags != 0 && mode == node::RenameMode::replace) {
     fuse_reply_err(request, EINVAL);

@@ -11,6 +11,7 @@
 #include "node/client/mount/file_status.h"
 #include "node/client/mount/inode_table.h"
 #include "node/client/remote/remote_trash.h"
+#include "node/model/protocol/trash_messages.h"
 
 namespace vnetfs::mount {
 

@@ -2,9 +2,7 @@
 
 #include <algorithm>
 
-#include "net/messages/mounts.h"
 #include "node/client/remote/directory_cursor.h"
-#include "node/model/protocol/wire.h"
 #include "node/model/schema/content_attributes.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/posix_acl.h"
@@ -78,7 +76,7 @@ Task<Status> TreeCopy::make_room(std::string to, bool regular_stays) {
   if (!there.ok()) co_return at_.failed(Attempt::read, to, there.error());
   // Another name of the file may be one that is to get other content.
   if (regular_stays && there->type == node::FileType::regular && there->links == 1) co_return Status();
-  Status removed = co_await at_.names.remove(to, net::RemoveWhat::file, at_.timeout);
+  Status removed = co_await at_.names.remove(to, node::RemoveWhat::file, at_.timeout);
   if (!removed.ok()) co_return at_.failed(Attempt::store, to, removed.error());
   co_return Status();
 }
@@ -87,15 +85,7 @@ Task<Result<node::Inode>> TreeCopy::make(std::string from, std::string to, const
   if (inode.type == node::FileType::regular) co_return co_await at_.names.copy(from, to, at_.timeout);
   if (inode.type == node::FileType::symlink)
     co_return co_await at_.names.make_symlink(inode.target, to, inode.attributes, at_.timeout);
-  net::MakeSpecialFileRequest request;
-  request.path = std::move(to);
-  request.type = static_cast<std::uint8_t>(inode.type);
-  request.device = inode.device;
-  request.attributes = encode(inode.attributes);
-  request.conditions = node::terms_of(at_.names.change(at_.timeout));
-  CO_ASSIGN_OR_RETURN(net::FileResponse made,
-                      co_await at_.files.call<net::MakeSpecialFile>(std::move(request), true, at_.timeout));
-  co_return node::decode_record<node::Inode>(made.inode);
+  co_return co_await at_.names.make_special(to, inode.type, inode.device, inode.attributes, at_.timeout);
 }
 
 Task<Status> TreeCopy::copy_file(std::string from, std::string to, node::Inode inode, bool fresh) {
@@ -129,7 +119,7 @@ Task<Status> TreeCopy::copy_directory(std::string from, std::string to, node::In
   while (cursor.more()) {
     auto page = co_await cursor.next();
     if (!page.ok()) co_return at_.failed(Attempt::list, from, page.error());
-    for (node::RemoteNamespace::Named& entry : *page)
+    for (node::ListedInode& entry : *page)
       CO_RETURN_IF_ERROR(co_await copy(below(from, entry.name), below(to, entry.name), std::move(entry.inode), fresh));
   }
   std::vector<std::string> gone = acls_to_remove(made->attributes, inode.attributes);

@@ -45,7 +45,7 @@ Task<Status> store_link(Remote& to, std::string source, std::string path, bool i
   if (!made.ok()) co_return to.failed(Attempt::create, path, made.error());
   Status renamed = co_await to.names.rename(temporary, path, false, to.timeout);
   if (renamed.ok()) co_return Status();
-  (void)co_await to.names.remove(temporary, net::RemoveWhat::file, to.timeout);
+  (void)co_await to.names.remove(temporary, node::RemoveWhat::file, to.timeout);
   co_return to.failed(Attempt::create, path, renamed.error());
 }
 
@@ -70,7 +70,7 @@ Task<Status> store_hard_link(Remote& to, std::string existing, std::string path)
   if (!linked.ok()) co_return to.failed(Attempt::link, path, linked.error());
   Status renamed = co_await to.names.rename(temporary, path, false, to.timeout);
   if (renamed.ok()) co_return Status();
-  (void)co_await to.names.remove(temporary, net::RemoveWhat::file, to.timeout);
+  (void)co_await to.names.remove(temporary, node::RemoveWhat::file, to.timeout);
   co_return to.failed(Attempt::link, path, renamed.error());
 }
 

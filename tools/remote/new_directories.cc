@@ -1,13 +1,12 @@
 #include "tools/remote/new_directories.h"
-
-#include "net/messages/trees.h"
+#include "node/model/protocol/change_messages.h"
 
 namespace vnetfs::remote {
 
 namespace {
 constexpr std::size_t kDirectoriesQueued = 2048;
 constexpr std::size_t kDirectoriesInRequest = 256, kPathBytesInRequest = 256 * kKiB;
-static_assert(kDirectoriesInRequest <= net::kNewDirectoriesMax);
+static_assert(kDirectoriesInRequest <= net::kBatchChangesMax);
 }  // namespace
 
 Task<Status> NewDirectories::add(std::string path, node::Attributes attributes) {
@@ -28,16 +27,17 @@ Task<Status> NewDirectories::wait_for(std::uint64_t count) {
 }
 
 Task<Result<std::size_t>> NewDirectories::send_some() {
-  net::MakeDirectoriesRequest request;
+  // They need no operation ids, since a repetition finds the directories and succeeds.
+  std::vector<node::FileChange> batch;
   std::size_t count = 0, bytes = 0;
   for (; count < queue_.size() && count < kDirectoriesInRequest && bytes < kPathBytesInRequest; ++count) {
-    request.directories.push_back(net::NewDirectory{queue_[count].path, encode(queue_[count].attributes)});
+    batch.emplace_back(queue_[count].path, node::op::MakeDirectory{queue_[count].attributes, true}, node::Change());
     bytes += queue_[count].path.size();
   }
-  auto all = co_await to_.files.call<net::MakeDirectories>(std::move(request), true, to_.timeout);
-  if (all.ok()) co_return count;
+  auto all = co_await to_.files.apply_batch(std::move(batch), to_.timeout);
   // One by one, each has the whole timeout, and an error names its directory.
   for (std::size_t i = 0; i < count; ++i) {
+    if (all.ok() && (*all)[i].ok()) continue;
     auto made = co_await to_.names.make_directory(queue_[i].path, true, queue_[i].attributes, to_.timeout);
     if (!made.ok()) co_return to_.failed(Attempt::create, queue_[i].path, made.error());
   }

@@ -63,7 +63,7 @@ Task<bool> SmallFiles::flush() {
 
 Task<Status> SmallFiles::store(Pending files, Permit) {
   CO_RETURN_IF_ERROR(co_await directories_.wait_for(directories_.added()));
-  std::vector<node::RemoteMetadataClient::SmallFile> request;
+  std::vector<node::FileChange> request;
   Pending sent, alone;
   for (File& each : files) {
     auto read = read_small(each.source, static_cast<std::uint64_t>(each.about.st_size));
@@ -76,13 +76,10 @@ Task<Status> SmallFiles::store(Pending files, Permit) {
       alone.push_back(std::move(each));
       continue;
     }
-    node::RemoteMetadataClient::SmallFile& file = request.emplace_back();
-    file.path = each.path;
-    file.attributes = attributes_of(each.about);
-    file.attributes.xattrs = std::move(each.xattrs);
-    file.change = to_.names.change(to_.timeout);
-    file.change.only_if.absent = parameters_.if_absent;
-    file.content = std::move(*content);
+    node::op::Store operation{std::move(*content), attributes_of(each.about), {}};
+    operation.attributes.xattrs = std::move(each.xattrs);
+    request.emplace_back(each.path, std::move(operation), to_.names.change(to_.timeout));
+    request.back().options.only_if.absent = parameters_.if_absent;
     sent.push_back(std::move(each));
   }
   CO_ASSIGN_OR_RETURN(auto results,

@@ -4,8 +4,6 @@
 
 #include <cerrno>
 
-#include "net/messages/mounts.h"
-#include "node/model/protocol/wire.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/local_io.h"
 #include "tools/remote/temporary_name.h"
@@ -15,15 +13,8 @@ namespace vnetfs::remote {
 namespace {
 
 Task<Status> make(Remote& to, struct stat about, std::string path) {
-  net::MakeSpecialFileRequest request;
-  request.path = std::move(path);
-  request.type = static_cast<std::uint8_t>(*type_of(about));
-  request.device = device_of(about);
-  request.attributes = encode(attributes_of(about));
-  request.conditions = node::terms_of(to.names.change(to.timeout));
-  auto made = co_await to.files.call<net::MakeSpecialFile>(std::move(request), true, to.timeout);
-  if (!made.ok()) co_return made.error();
-  co_return Status();
+  node::op::MakeSpecial file{*type_of(about), device_of(about), attributes_of(about)};
+  return to.files.apply_for_status(std::move(path), std::move(file), to.names.change(to.timeout));
 }
 
 }  // namespace
@@ -50,7 +41,7 @@ Task<Status> store_special(Remote& to, struct stat about, std::string path, bool
     made = co_await make(to, about, temporary);
     if (made.ok()) {
       made = co_await to.names.rename(temporary, path, false, to.timeout);
-      if (!made.ok()) (void)co_await to.names.remove(temporary, net::RemoveWhat::file, to.timeout);
+      if (!made.ok()) (void)co_await to.names.remove(temporary, node::RemoveWhat::file, to.timeout);
     }
   }
   if (!made.ok()) co_return to.failed(Attempt::create, path, made.error());

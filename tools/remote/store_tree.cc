@@ -164,7 +164,7 @@ Task<Status> StoreWalk::remove(std::string path, FileType type) {
     auto entries = co_await to_.names.remove_tree(path, to_.timeout);
     if (!entries.ok()) removed = entries.error();
   } else {
-    removed = co_await to_.names.remove(path, net::RemoveWhat::file, to_.timeout);
+    removed = co_await to_.names.remove(path, node::RemoveWhat::file, to_.timeout);
   }
   if (!removed.ok() && !removed.is(Code::not_found)) co_return to_.failed(Attempt::remove, path, removed.error());
   co_return Status();

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "net/messages/trees.h"
+#include "node/model/protocol/lookup_messages.h"
 #include "node/model/schema/path.h"
 
 namespace vnetfs::remote {
@@ -18,12 +18,12 @@ Task<Status> TreeEntries::read_page() {
   more_ = page.ok() && page->more;
   if (missing_) co_return Status();
   if (!page.ok()) co_return at_.failed(Attempt::list, path_, page.error());
-  for (net::TreeEntry& listed : page->entries) {
+  for (node::TreeListed& listed : page->entries) {
     // The names become local paths.
     if (listed.depth >= after_.size() || !node::check_name(listed.name).ok())
       co_return at_.failed(Attempt::list, path_, Error(Code::bad_message, "the listing is not a tree"));
     Entry& entry = page_.emplace_back();
-    CO_ASSIGN_OR_RETURN(entry.inode, node::decode_record<node::Inode>(listed.inode));
+    entry.inode = std::move(listed.inode);
     entry.depth = listed.depth;
     entry.name = std::move(listed.name);
     entry.content = std::move(listed.content);

@@ -153,7 +153,7 @@ class Run {
   Task<Status> mixed(std::uint64_t index);
   Task<Status> overwrite(std::uint64_t index);
   Task<Status> race(std::uint64_t index);
-  Task<void> rename_through(net::Target node, net::RenameFileRequest request, Status& status);
+  Task<void> rename_through(net::Target node, node::FileChange request, Status& status);
   Operation operation() const;
   Task<Status> prepare();
 
@@ -232,7 +232,7 @@ Task<Status> Run::list(std::uint64_t) {
 }
 
 Task<Status> Run::remove(std::uint64_t index) {
-  co_return co_await on_.names.remove(name(index), net::RemoveWhat::file, on_.timeout);
+  co_return co_await on_.names.remove(name(index), node::RemoveWhat::file, on_.timeout);
 }
 
 // 60% reads, 20% attribute reads, 20% overwrites.
@@ -259,10 +259,9 @@ Task<Status> Run::overwrite(std::uint64_t index) {
   co_return Status();
 }
 
-Task<void> Run::rename_through(net::Target node, net::RenameFileRequest request, Status& status) {
-  request.conditions.operation = on_.names.change(on_.timeout).operation;
+Task<void> Run::rename_through(net::Target node, node::FileChange request, Status& status) {
   std::optional<net::Target> first = std::move(node);
-  auto renamed = co_await on_.files.call<net::RenameFile>(std::move(request), true, on_.timeout, &first);
+  auto renamed = co_await on_.files.apply(std::move(request), &first);
   if (!renamed.ok()) status = renamed.error();
 }
 
@@ -273,10 +272,10 @@ Task<Status> Run::race(std::uint64_t index) {
   std::array<Status, 2> results;
   TaskGroup group(on_.env.loop());
   for (std::size_t side = 0; side < results.size(); ++side) {
-    net::RenameFileRequest request;
-    request.path = name(index);
-    request.to = request.path + (index % 4 == 3 && side == 1 ? "b" : "a");
-    request.no_replace = index % 4 == 2;
+    node::op::Rename rename;
+    rename.to = name(index) + (index % 4 == 3 && side == 1 ? "b" : "a");
+    if (index % 4 == 2) rename.mode = node::RenameMode::no_replace;
+    node::FileChange request(name(index), std::move(rename), on_.names.change(on_.timeout));
     const net::Target node = on_.session.target(members[(index / 4 + side) % members.size()].id);
     group.spawn(rename_through(node, std::move(request), results[side]));
   }

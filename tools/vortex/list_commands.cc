@@ -20,8 +20,8 @@ using remote::Attempt;
 using remote::Remote;
 
 // All entries of a directory, by name.
-Task<Result<std::vector<node::RemoteNamespace::Named>>> list_all(Remote& from, std::string path) {
-  std::vector<node::RemoteNamespace::Named> all;
+Task<Result<std::vector<node::ListedInode>>> list_all(Remote& from, std::string path) {
+  std::vector<node::ListedInode> all;
   node::DirectoryCursor cursor(from.names, path, from.timeout);
   while (cursor.more()) {
     auto page = co_await cursor.next();

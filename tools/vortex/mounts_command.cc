@@ -1,7 +1,7 @@
 // Lists the clients that have a session in the cluster, such as mounts.
 #include <nlohmann/json.hpp>
 
-#include "net/messages/sessions.h"
+#include "node/model/protocol/session_messages.h"
 #include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"

@@ -10,6 +10,7 @@
 #include "node/client/mount/buffered_entry.h"
 #include "node/client/mount/held_leases.h"
 #include "node/client/mount/mount_client.h"
+#include "node/model/protocol/client_lease_messages.h"
 #include "node/model/schema/new_entry.h"
 
 namespace vnetfs::node {

@@ -7,8 +7,8 @@
 #include <string>
 #include <unordered_set>
 
-#include "net/messages/directory_leases.h"
 #include "node/client/mount/inode_table.h"
+#include "node/model/protocol/client_lease_messages.h"
 
 namespace vnetfs::node {
 

@@ -12,7 +12,7 @@ namespace vnetfs::node {
 namespace {
 
 constexpr std::size_t kKeptBytesMax = 48 * kMiB, kDirectoryBytesMax = 24 * kMiB;
-constexpr std::size_t kEntryBytes = 512;  // in addition to the record
+constexpr std::size_t kEntryBytes = 448;  // in addition to the estimated size of the inode
 constexpr std::size_t kReadAtOnce = 8, kReadingMax = 4096;
 constexpr Duration kReadTimeout = seconds(5);
 // A directory is read after so many misses, each of them within this time after the one before.
@@ -158,20 +158,21 @@ Task<Status> DirectoryCache::read_entries(MountedInode& directory, KeptDirectory
     return ask(std::move(path), after);
   };
   while (true) {
-    CO_ASSIGN_OR_RETURN(net::KeepDirectoryResponse page,
+    CO_ASSIGN_OR_RETURN(net::KeepDirectoryResponse response,
                         co_await client_.at<net::KeepDirectoryResponse>(directory, request));
-    if (!page.granted) co_return Error(Code::busy, "the directory is changed too often");
+    if (!response.granted) co_return Error(Code::busy, "the directory is changed too often");
     if (after.empty()) {
-      CO_ASSIGN_OR_RETURN(into.inode, decode_record<Inode>(page.directory));
+      into.inode = std::move(response.directory);
       // Recalls would name the other directory.
       if (into.inode.id != into.id) co_return Error(Code::stale, "another directory has taken its place");
     }
-    for (net::KeptFile& file : page.entries) {
-      into.bytes += kEntryBytes + file.inode.size();
+    DetailedListing& page = response.page;
+    for (ListedInode& file : page.entries) {
+      into.bytes += kEntryBytes + estimated_size(file.inode);
       KeptDirectory::Entry& entry = into.entries.emplace_back();
-      CO_ASSIGN_OR_RETURN(entry.inode, decode_record<Inode>(file.inode));
+      entry.inode = std::move(file.inode);
       entry.name = std::move(file.name);
-      entry.covered = file.covered;
+      entry.covered = file.in_entry;
     }
     if (!page.more || page.entries.empty()) co_return Status();
     if (into.bytes >= kDirectoryBytesMax) co_return Error(Code::too_large, "the directory is too large to be kept");

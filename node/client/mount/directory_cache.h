@@ -18,12 +18,13 @@
 #include "node/client/mount/kernel_cache.h"
 #include "node/client/mount/mount_client.h"
 #include "node/client/remote/session.h"
+#include "node/model/protocol/client_lease_messages.h"
 
 namespace vnetfs::node {
 
 // Its inodes have no manifest, uploads and policy.
 struct KeptDirectory {
-  struct Entry : RemoteNamespace::Named {
+  struct Entry : ListedInode {
     bool covered = false;  // the inode is current, too; otherwise only its id and type
   };
   const Entry* find(std::string_view name) const;

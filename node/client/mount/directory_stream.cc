@@ -24,11 +24,11 @@ void DirectoryStream::remember(const std::string& name) {
 Task<Status> DirectoryStream::fetch(std::uint64_t position) {
   const std::string after = name_before(position);
   if (directory_.lease) CO_RETURN_IF_ERROR(co_await entries_.settle(directory_));
-  MountClient::Request<RemoteNamespace::Listing> request = [this, after](std::string path) {
+  MountClient::Request<DetailedListing> request = [this, after](std::string path) {
     return client_.names().list(std::move(path), after, kPage, client_.timeout());
   };
-  CO_ASSIGN_OR_RETURN(page_, co_await client_.at<RemoteNamespace::Listing>(directory_, std::move(request)));
-  std::vector<RemoteNamespace::Named>& entries = page_.entries;
+  CO_ASSIGN_OR_RETURN(page_, co_await client_.at<DetailedListing>(directory_, std::move(request)));
+  std::vector<ListedInode>& entries = page_.entries;
   std::size_t same = 0;
   while (same < entries.size() && position + same < ends_.size() &&
          entries[same].name == name_before(position + same + 1))
@@ -41,7 +41,7 @@ Task<Status> DirectoryStream::fetch(std::uint64_t position) {
     same = 0;
   }
   for (std::size_t i = same; i < entries.size(); ++i) remember(entries[i].name);
-  for (RemoteNamespace::Named& entry : entries) entry.inode.id = mounted_id(directory_, entry.name, entry.inode.id);
+  for (ListedInode& entry : entries) entry.inode.id = mounted_id(directory_, entry.name, entry.inode.id);
   co_return Status();
 }
 
@@ -51,7 +51,7 @@ Task<Result<DirectoryStream::Listed>> DirectoryStream::read(std::uint64_t positi
     if (!kept_) directories_.missed(directory_, DirectoryCache::Miss::listing);
     names_.clear();
     ends_.clear();
-    page_ = RemoteNamespace::Listing();
+    page_ = DetailedListing();
     page_.more = true;
     page_at_ = 0;
   }

@@ -18,8 +18,8 @@ class DirectoryStream {
   }
 
   struct Listed {
-    const RemoteNamespace::Named* entry = nullptr;  // null at the end; valid until the next call
-    std::uint64_t next = 0;                         // the position after it
+    const ListedInode* entry = nullptr;  // null at the end; valid until the next call
+    std::uint64_t next = 0;              // the position after it
     bool kept = false;  // as the directory was when the program began to read it: the inode may be outdated
   };
   // Position 0 is the beginning, and lists the directory anew. Other positions were returned by earlier calls; while
@@ -42,7 +42,7 @@ class DirectoryStream {
   DirectoryCache::DirectoryPtr kept_;  // replaces all below, if it was kept when the program began
   std::string names_;                  // one after the other
   std::vector<std::uint64_t> ends_;
-  RemoteNamespace::Listing page_;
+  DetailedListing page_;
   std::uint64_t page_at_ = 0;  // the position of the page
 };
 

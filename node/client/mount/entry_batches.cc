@@ -6,7 +6,7 @@
 #include "base/yield.h"
 #include "node/client/mount/buffered_entries.h"
 #include "node/client/mount/open_file.h"
-#include "node/model/protocol/wire.h"
+#include "node/model/protocol/client_lease_messages.h"
 #include "node/model/schema/keys.h"
 
 namespace vnetfs::node {
@@ -130,7 +130,7 @@ net::AddEntriesRequest BufferedEntries::take_batch(MountedInode& directory, std:
     entry.attributes = inode_of(inode).attributes;
     entry.device = buffered.inode.device.value_or(0);
     entry.content.swap(buffered.content);
-    bytes += request.entries.emplace_back(encode(entry)).size() + (inode.directory() ? kPathMax : 0);
+    bytes += encode(request.entries.emplace_back(entry)).size() + (inode.directory() ? kPathMax : 0);
     entry.content.swap(buffered.content);
     if (!inode.directory()) continue;
     inode.lease->stored_modified = entry.attributes.modified;
@@ -141,7 +141,7 @@ net::AddEntriesRequest BufferedEntries::take_batch(MountedInode& directory, std:
   const HeldLeases::HeldLease& held = leases_.held(directory.id);
   request.session = held.secret;
   request.hold = held.hold;
-  request.conditions = terms_of(client_.names().change(client_.timeout()));
+  request.conditions = client_.names().change(client_.timeout());
   return request;
 }
 

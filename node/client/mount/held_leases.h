@@ -6,9 +6,8 @@
 #include <optional>
 #include <string>
 
-#include "net/messages/directory_leases.h"
-#include "net/messages/write_leases.h"
 #include "node/client/remote/client_session.h"
+#include "node/model/protocol/client_lease_messages.h"
 
 namespace vnetfs::node {
 

@@ -1,6 +1,5 @@
 #include "node/client/mount/leader_routes.h"
-
-#include "net/messages/small_files.h"
+#include "node/model/protocol/lookup_messages.h"
 
 namespace vnetfs::node {
 

@@ -3,6 +3,7 @@
 #include "base/yield.h"
 #include "node/client/mount/buffered_entries.h"
 #include "node/client/mount/open_file.h"
+#include "node/model/protocol/client_lease_messages.h"
 #include "node/model/schema/write_lease.h"
 
 namespace vnetfs::node {
@@ -87,13 +88,8 @@ Task<void> BufferedEntries::acquire(MountedInode& directory) {
     co_return remove_lease(directory);
   }
   DirectoryLease& lease = *directory.lease;
-  auto inode = decode_record<Inode>(granted->inode);
-  if (!inode.ok()) {
-    co_await leases_.give_back(directory.id);
-    co_return remove_lease(directory);
-  }
   lease.state = DirectoryLease::State::held;
-  lease.inode = std::move(*inode);
+  lease.inode = std::move(granted->inode);
   lease.stored_modified = lease.inode.attributes.modified;
   lease.terms = granted->terms;
   lease.stored.insert(granted->names.begin(), granted->names.end());

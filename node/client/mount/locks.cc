@@ -10,6 +10,7 @@
 #include "node/client/mount/open_files.h"
 #include "node/client/mount/snapshot_inodes.h"
 #include "node/model/protocol/lock_rules.h"
+#include "node/model/protocol/session_messages.h"
 
 namespace vnetfs::node {
 

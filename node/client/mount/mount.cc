@@ -210,12 +210,12 @@ Task<Result<Inode>> Mount::request_new(MountedInode& directory, std::string name
       return client_.names().make_symlink(made.target, std::move(path), attributes, options_.timeout);
     };
   } else if (made.type == FileType::regular) {
-    CO_ASSIGN_OR_RETURN(MountClient::Changed created, co_await client_.create(directory, std::move(name), attributes));
+    CO_ASSIGN_OR_RETURN(ChangeResult created, co_await client_.create(directory, std::move(name), attributes));
     changed_.add(std::move(created.directory));
-    co_return std::move(created.file);
+    co_return std::move(created.inode);
   } else {
     request = [&](std::string path) {
-      return client_.make_special(std::move(path), made.type, made.device, attributes);
+      return client_.names().make_special(std::move(path), made.type, made.device, attributes, client_.timeout());
     };
   }
   co_return co_await client_.in<Inode>(directory, std::move(name), std::move(request));
@@ -304,10 +304,10 @@ Task<Status> Mount::settle(MountedInode& directory, std::string name) {
   co_return Status();
 }
 
-Task<Status> Mount::request_remove(MountedInode& directory, std::string name, net::RemoveWhat what, bool kept) {
-  if (what == net::RemoveWhat::file && !kept) {
-    CO_ASSIGN_OR_RETURN(std::optional<Inode> after, co_await client_.unlink(directory, std::move(name)));
-    changed_.add(std::move(after));
+Task<Status> Mount::request_remove(MountedInode& directory, std::string name, RemoveWhat what, bool kept) {
+  if (what == RemoveWhat::file && !kept) {
+    CO_ASSIGN_OR_RETURN(ChangeResult after, co_await client_.unlink(directory, std::move(name)));
+    changed_.add(std::move(after.directory));
     co_return Status();
   }
   MountClient::Request<void> request = [this, what, kept](std::string path) {
@@ -317,7 +317,7 @@ Task<Status> Mount::request_remove(MountedInode& directory, std::string name, ne
   co_return co_await client_.in<void>(directory, std::move(name), std::move(request));
 }
 
-Task<Status> Mount::remove(MountedInode& directory, std::string name, net::RemoveWhat what) {
+Task<Status> Mount::remove(MountedInode& directory, std::string name, RemoveWhat what) {
   CO_RETURN_IF_ERROR(check_writable(directory));
   directory.creations = 0;
   const Status settled = co_await settle(directory, name);
@@ -348,7 +348,7 @@ Task<Status> Mount::request_rename(MountedInode& directory, std::string name, Mo
   MountClient::Request<void> request = [&](std::string from) {
     if (kept) return session_.rename_onto_open(std::move(from), to, options_.timeout);
     if (mode == RenameMode::exchange) return client_.names().exchange(std::move(from), to, options_.timeout);
-    return client_.names().rename(std::move(from), to, mode == RenameMode::keep, options_.timeout);
+    return client_.names().rename(std::move(from), to, mode == RenameMode::no_replace, options_.timeout);
   };
   co_return co_await client_.in<void>(directory, std::move(name), std::move(request));
 }

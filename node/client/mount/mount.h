@@ -34,9 +34,6 @@ struct NewInode {
   std::vector<Xattr> xattrs;  // sorted by name
 };
 
-// What happens if the new name of a file exists.
-enum class RenameMode : std::uint8_t { replace, keep, exchange };
-
 class Mount {
  public:
   // The arguments must outlive it. Call stop() before the session is stopped.
@@ -75,7 +72,7 @@ class Mount {
   // looks the file up and opens it.
   Task<Result<Created>> create(MountedInode& directory, std::string name, NewInode made, bool exclusive);
   Task<Result<Entry>> link(MountedInode& inode, MountedInode& directory, std::string name);
-  Task<Status> remove(MountedInode& directory, std::string name, net::RemoveWhat what);
+  Task<Status> remove(MountedInode& directory, std::string name, RemoveWhat what);
   Task<Status> rename(MountedInode& directory, std::string name, MountedInode& to_directory, std::string to_name,
                       RenameMode mode);
 
@@ -135,7 +132,7 @@ class Mount {
   Task<Status> request_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
                               std::string to_name, RenameMode mode, bool kept);
   Task<Result<FileStatus>> request_set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size);
-  Task<Status> request_remove(MountedInode& directory, std::string name, net::RemoveWhat what, bool kept);
+  Task<Status> request_remove(MountedInode& directory, std::string name, RemoveWhat what, bool kept);
   // Before this mount changes the directory or the names in it.
   void changes(MountedInode& directory);
   // After the inode has got this name in place of another one.

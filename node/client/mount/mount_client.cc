@@ -1,10 +1,8 @@
 #include "node/client/mount/mount_client.h"
 
-#include "net/messages/mounts.h"
-#include "net/messages/write_leases.h"
 #include "node/client/mount/open_file.h"
 #include "node/client/mount/snapshot_inodes.h"
-#include "node/model/protocol/wire.h"
+#include "node/model/protocol/lookup_messages.h"
 #include "node/model/schema/snapshot.h"
 
 namespace vnetfs::node {
@@ -20,7 +18,7 @@ Task<Result<LookedUp>> MountClient::ask(RemoteMetadataClient& files, std::string
   request.content = content;
   CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response, co_await files.look_up(std::move(request), timeout_));
   LookedUp found;
-  CO_ASSIGN_OR_RETURN(found.inode, decode_record<Inode>(response.inode));
+  found.inode = std::move(response.inode);
   if (found.inode.manifest) CO_RETURN_IF_ERROR(chunker::validate(*found.inode.manifest));
   found.content = std::move(response.content);
   found.handle = std::move(response.handle);
@@ -114,19 +112,6 @@ Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
     if (!found.is(Code::not_found) && !found.is(Code::expired)) co_return found;
   }
   co_return Error(Code::stale, "the file was moved or removed");
-}
-
-Task<Result<Inode>> MountClient::make_special(std::string path, FileType type, std::uint64_t device,
-                                              Attributes attributes) {
-  net::MakeSpecialFileRequest request;
-  request.path = std::move(path);
-  request.type = static_cast<std::uint8_t>(type);
-  if (type == FileType::character_device || type == FileType::block_device) request.device = device;
-  request.attributes = encode(attributes);
-  request.conditions = terms_of(names_.change(timeout_));
-  CO_ASSIGN_OR_RETURN(net::FileResponse response,
-                      co_await files_.call<net::MakeSpecialFile>(std::move(request), true, timeout_));
-  co_return decode_record<Inode>(response.inode);
 }
 
 Task<Status> MountClient::refresh_handle(MountedInode& directory) {

@@ -8,11 +8,11 @@
 #include <utility>
 #include <vector>
 
-#include "net/messages/directory_leases.h"
 #include "node/client/mount/inode_table.h"
 #include "node/client/mount/leader_routes.h"
 #include "node/client/remote/remote_namespace.h"
 #include "node/model/access/file_handle.h"
+#include "node/model/protocol/client_lease_messages.h"
 
 namespace vnetfs::node {
 
@@ -54,15 +54,9 @@ class MountClient {
   // `stale` when it has no name any more, or only names that this mount does not know.
   Task<Result<LookedUp>> find(MountedInode& inode, bool content);
 
-  Task<Result<Inode>> make_special(std::string path, FileType type, std::uint64_t device, Attributes attributes);
-
   // Create an empty file, and remove a name of a file. Both return the directory as it was then, if that is known.
-  struct Changed {
-    Inode file;
-    std::optional<Inode> directory;
-  };
-  Task<Result<Changed>> create(MountedInode& directory, std::string name, Attributes attributes);
-  Task<Result<std::optional<Inode>>> unlink(MountedInode& directory, std::string name);
+  Task<Result<ChangeResult>> create(MountedInode& directory, std::string name, Attributes attributes);
+  Task<Result<ChangeResult>> unlink(MountedInode& directory, std::string name);
   // Stores content, mode, owner and times in one step. `too_large` if the directory's policy requires chunks.
   Task<Result<Inode>> replace_small(MountedInode& file, std::string path, ByteVector content,
                                     AttributeChange attributes, Change change);
@@ -90,6 +84,8 @@ class MountClient {
   // Sends a request that has the path of the directory in its field `directory`.
   template <class Method>
   Task<Result<typename Method::Response>> call_in(MountedInode& directory, typename Method::Request request);
+  // The path of the change is a name in the directory.
+  Task<Result<ChangeResult>> change_in(MountedInode& directory, FileChange change);
   Task<Result<LookedUp>> ask(RemoteMetadataClient& files, std::string path, bool content);
   Request<LookedUp> asking(MountedInode& directory, bool content);
   // By the handle of a file that is open, without recalling this mount's own write lease.

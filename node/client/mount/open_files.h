@@ -20,6 +20,7 @@
 #include "node/client/mount/small_file_reader.h"
 #include "node/client/transfer/storer.h"
 #include "node/model/protocol/chunk_holders.h"
+#include "node/model/protocol/session_messages.h"
 #include "node/model/schema/write_lease.h"
 
 namespace vnetfs::node {

@@ -1,7 +1,7 @@
 #include "node/client/mount/small_file_reader.h"
 
-#include "net/messages/small_files.h"
 #include "node/client/mount/open_file.h"
+#include "node/model/protocol/lookup_messages.h"
 
 namespace vnetfs::node {
 

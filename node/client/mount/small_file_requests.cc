@@ -1,19 +1,10 @@
 // The requests of a mount for small files.
-#include "net/messages/small_files.h"
 #include "node/client/mount/mount_client.h"
-#include "node/model/protocol/wire.h"
+#include "node/model/protocol/client_lease_messages.h"
+#include "node/model/protocol/lookup_messages.h"
+#include "node/model/schema/path.h"
 
 namespace vnetfs::node {
-
-namespace {
-
-std::optional<Inode> directory_in(const ByteVector& record) {
-  auto inode = decode_record<Inode>(record);
-  if (!inode.ok()) return std::nullopt;
-  return std::move(*inode);
-}
-
-}  // namespace
 
 template <class Method>
 Task<Result<typename Method::Response>> MountClient::call_in(MountedInode& directory,
@@ -25,38 +16,31 @@ Task<Result<typename Method::Response>> MountClient::call_in(MountedInode& direc
   co_return co_await at(directory, std::move(send));
 }
 
-Task<Result<MountClient::Changed>> MountClient::create(MountedInode& directory, std::string name,
-                                                       Attributes attributes) {
-  net::CreateFileRequest request;
-  request.name = std::move(name);
-  request.attributes = encode(attributes);
-  request.conditions = terms_of(names_.change(timeout_));
-  CO_ASSIGN_OR_RETURN(const auto response, co_await call_in<net::CreateFile>(directory, std::move(request)));
-  Changed changed;
-  CO_ASSIGN_OR_RETURN(changed.file, decode_record<Inode>(response.inode));
-  changed.directory = directory_in(response.directory);
-  co_return changed;
+Task<Result<ChangeResult>> MountClient::change_in(MountedInode& directory, FileChange change) {
+  std::string name = change.path;
+  CO_RETURN_IF_ERROR(check_name(name));
+  change.return_directory = true;
+  Request<ChangeResult> send = [&](std::string path) {
+    change.path = std::move(path);
+    return files_for(directory).apply(change);
+  };
+  co_return co_await in(directory, std::move(name), std::move(send));
 }
 
-Task<Result<std::optional<Inode>>> MountClient::unlink(MountedInode& directory, std::string name) {
-  net::UnlinkFileRequest request;
-  request.name = std::move(name);
-  request.conditions = terms_of(names_.change(timeout_));
-  CO_ASSIGN_OR_RETURN(const auto response, co_await call_in<net::UnlinkFile>(directory, std::move(request)));
-  co_return directory_in(response.directory);
+Task<Result<ChangeResult>> MountClient::create(MountedInode& directory, std::string name, Attributes attributes) {
+  FileChange change(std::move(name), op::Store{{}, std::move(attributes), {}}, names_.change(timeout_));
+  change.options.only_if.absent = true;
+  return change_in(directory, std::move(change));
+}
+
+Task<Result<ChangeResult>> MountClient::unlink(MountedInode& directory, std::string name) {
+  return change_in(directory, FileChange(std::move(name), op::Remove(), names_.change(timeout_)));
 }
 
 Task<Result<Inode>> MountClient::replace_small(MountedInode& file, std::string path, ByteVector content,
                                                AttributeChange attributes, Change change) {
-  net::ReplaceSmallFileRequest request;
-  request.path = std::move(path);
-  request.content = std::move(content);
-  request.change = encode(attributes);
-  request.conditions = terms_of(change);
-  const bool repeatable = change.operation.has_value();
-  CO_ASSIGN_OR_RETURN(const auto response, co_await files_for(file).call<net::ReplaceSmallFile>(
-                                               std::move(request), repeatable, change.timeout));
-  co_return decode_record<Inode>(response.inode);
+  op::Store store{std::move(content), {}, std::move(attributes)};
+  return files_for(file).apply_for_inode(std::move(path), std::move(store), std::move(change));
 }
 
 Task<Result<net::AddEntriesResponse>> MountClient::add_entries(MountedInode& directory,
@@ -72,7 +56,7 @@ Task<Result<MountClient::SmallFiles>> MountClient::read_small_files(MountedInode
   SmallFiles files;
   for (net::ReadSmallFile& file : response.files) {
     LookedUp found;
-    CO_ASSIGN_OR_RETURN(found.inode, decode_record<Inode>(file.inode));
+    found.inode = std::move(file.inode);
     if (!found.inode.small() || found.inode.size != file.content.size()) continue;
     found.content = std::move(file.content);
     files.emplace_back(std::move(file.name), std::move(found));

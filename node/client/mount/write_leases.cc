@@ -1,5 +1,6 @@
 // Changes of files that stay open are buffered only under a write lease, so that other clients see them at once.
 #include "node/client/mount/open_files.h"
+#include "node/model/protocol/client_lease_messages.h"
 
 namespace vnetfs::node {
 

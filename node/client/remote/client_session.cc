@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "node/model/protocol/wire.h"
-
 namespace vnetfs::node {
 
 namespace {
@@ -149,7 +147,7 @@ Task<Status> ClientSession::remove_open(std::string path, std::optional<std::str
   CO_ASSIGN_OR_RETURN(request.session, co_await session(timeout));
   request.path = std::move(path);
   request.replacement = std::move(replacement);
-  request.conditions = terms_of(change);
+  request.conditions = change;
   auto removed = co_await files_.call<net::RemoveOpenFile>(std::move(request), true, timeout);
   if (!removed.ok()) co_return removed.error();
   co_return Status();
@@ -195,9 +193,7 @@ Task<Result<LockAnswer>> ClientSession::ask(NodeSelector& member, Id file, net::
   LockAnswer answer;
   answer.outcome = response.outcome;
   answer.handle = std::move(response.handle);
-  if (response.blocked_by) {
-    CO_ASSIGN_OR_RETURN(answer.blocked_by, decode<AdvisoryLock>(*response.blocked_by));
-  }
+  answer.blocked_by = response.blocked_by;
   co_return answer;
 }
 
@@ -231,7 +227,7 @@ Task<Result<LockAnswer>> ClientSession::lock(Id file, std::string handle, Adviso
   net::LockFileRequest request;
   request.session = *opened;
   request.handle = std::move(handle);
-  request.lock = encode(wanted);
+  request.lock = wanted;
   request.ticket = ticket;
   request.wait_ms = static_cast<std::uint32_t>(to_ms(kWaitRound));
   const Id secret = request.session;
@@ -239,7 +235,7 @@ Task<Result<LockAnswer>> ClientSession::lock(Id file, std::string handle, Adviso
   net::UnlockFileRequest withdrawal;
   withdrawal.session = secret;
   withdrawal.file = file;
-  withdrawal.lock = encode(wanted);
+  withdrawal.lock = wanted;
   withdrawal.ticket = ticket;
   if (ticket != 0) waiting_[ticket].withdrawal = withdrawal;
   FileMember member(members_, file);
@@ -294,7 +290,7 @@ Task<Result<std::optional<AdvisoryLock>>> ClientSession::test_lock(Id file, std:
   net::LockFileRequest request;
   CO_ASSIGN_OR_RETURN(request.session, co_await session(timeout));
   request.handle = std::move(handle);
-  request.lock = encode(wanted);
+  request.lock = wanted;
   request.test = true;
   request.wait_ms = static_cast<std::uint32_t>(to_ms(std::min<Duration>(kWaitRound, timeout / 2)));
   FileMember member(members_, file);
@@ -309,7 +305,7 @@ Task<Status> ClientSession::unlock(Id file, AdvisoryLock range) {
   net::UnlockFileRequest request;
   request.session = secret_.value_or(Id());
   request.file = file;
-  request.lock = encode(range);
+  request.lock = range;
   FileMember member(members_, file);
   // Without the session, there are no locks.
   while (secret_ == request.session) {

@@ -13,6 +13,7 @@
 #include "node/client/remote/remote_metadata_client.h"
 #include "node/client/remote/session.h"
 #include "node/model/protocol/lock_answer.h"
+#include "node/model/protocol/session_messages.h"
 
 namespace vnetfs::node {
 

@@ -2,7 +2,7 @@
 
 namespace vnetfs::node {
 
-Task<Result<std::vector<RemoteNamespace::Named>>> DirectoryCursor::next() {
+Task<Result<std::vector<ListedInode>>> DirectoryCursor::next() {
   CHECK(more_);
   CO_ASSIGN_OR_RETURN(auto page, co_await names_.list(path_, after_, kPageEntries, timeout_));
   if (page.more && page.entries.empty())

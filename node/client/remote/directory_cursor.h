@@ -15,7 +15,7 @@ class DirectoryCursor {
       : names_(names), path_(std::move(path)), timeout_(timeout) {}
 
   bool more() const { return more_; }
-  Task<Result<std::vector<RemoteNamespace::Named>>> next();
+  Task<Result<std::vector<ListedInode>>> next();
 
  private:
   RemoteNamespace& names_;

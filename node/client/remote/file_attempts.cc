@@ -1,6 +1,5 @@
 #include "node/client/remote/file_attempts.h"
-
-#include "net/messages/attempts.h"
+#include "node/model/protocol/session_messages.h"
 
 namespace vnetfs::node {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "net/messages/chunk.h"
-#include "net/messages/file_parts.h"
 #include "node/model/access/file_layout.h"
+#include "node/model/protocol/chunk_read_messages.h"
 
 namespace vnetfs::node {
 

@@ -1,18 +1,22 @@
 #include "node/client/remote/remote_metadata_client.h"
 
-#include "net/messages/references.h"
-#include "net/messages/writes.h"
+#include "base/backoff.h"
 #include "node/model/protocol/refer_time.h"
-#include "node/model/protocol/wire.h"
+#include "node/model/protocol/upload_messages.h"
 
 namespace vnetfs::node {
 
 namespace {
 
-Result<Inode> inode_in(Result<net::FileResponse> response) {
-  if (!response.ok()) return std::move(response).error();
-  return decode_record<Inode>(response->inode);
+constexpr Duration kRetryPauseMin = milliseconds(8), kRetryPauseMax = milliseconds(250);
+
+// Whether an earlier attempt, which may still be on its way, could succeed although this one was refused: the names
+// may change again before it arrives. Versions never return.
+bool may_succeed_later(const Change& change, const Error& refusal) {
+  return refusal.is(Code::precondition_failed) ? !change.only_if.version : depends_on_names(refusal);
 }
+
+Error wrong_number_of_results() { return Error(Code::bad_message, "the response has a wrong number of results"); }
 
 template <class T>
 Status status_in(const Result<T>& response) {
@@ -21,6 +25,77 @@ Status status_in(const Result<T>& response) {
 }
 
 }  // namespace
+
+Task<Status> RemoteMetadataClient::send(const net::Exchange& exchange, std::vector<Change*> changes, bool repeatable,
+                                        Duration timeout, std::optional<net::Target>* member) {
+  const Instant begun = env_.now();
+  Backoff backoff(env_, timeout, kRetryPauseMin, kRetryPauseMax);
+  bool unknown = false;
+  std::optional<Error> isolation;  // says more than the errors of nodes that are down
+  for (bool chosen = member && *member;; chosen = false) {
+    net::Target target = chosen ? **member : selector_.next();
+    if (member) *member = target;
+    net::CallOptions options(std::max<Duration>(backoff.left(), milliseconds(1)));
+    const Status sent = co_await peers_.send(target, exchange, std::move(options));
+    if (!chosen) selector_.ended(target);
+    if (sent.ok()) co_return sent;
+    const Error& error = sent.error();
+    // This node cannot serve the client at the moment, because it has no contact to a majority.
+    const bool isolated = error.is(Code::too_few_nodes) && error.retry_after_ms() > 0;
+    const bool lost = in_doubt(error), refused = is_transient_refusal(error) || isolated;
+    if (lost || error.is(Code::unreachable) || isolated) selector_.failed(target, error);
+    if (isolated) isolation = error;
+    unknown = unknown || (lost && !exchange.method.idempotent);
+    const bool safe = refused || (lost && (repeatable || exchange.method.idempotent));
+    // Members keep operation records for a limited time only.
+    if (!safe || backoff.expired() || (unknown && env_.now() - begun >= kRetryTimeMax)) {
+      const bool later = !changes.empty() && may_succeed_later(*changes.front(), error);
+      if (unknown && (lost || refused || later)) co_return Code::outcome_unknown;
+      co_return isolation&& error.is(Code::unreachable) ? *isolation : error;
+    }
+    for (Change* change : changes) change->is_retry = change->is_retry || unknown;
+    CO_RETURN_IF_ERROR(co_await backoff.pause());
+  }
+}
+
+Task<Result<ChangeResult>> RemoteMetadataClient::apply(FileChange change, std::optional<net::Target>* member) {
+  const bool repeatable = change.options.operation.has_value();
+  const Duration timeout = change.options.timeout;
+  net::ChangeFilesRequest request;
+  request.changes.push_back(std::move(change));
+  CO_ASSIGN_OR_RETURN(auto response, co_await call<net::ChangeFiles>(std::move(request), repeatable, timeout, member));
+  if (response.results.size() != 1) co_return wrong_number_of_results();
+  co_return std::move(response.results.front());
+}
+
+Task<Result<Inode>> RemoteMetadataClient::apply_for_inode(std::string path, FileOperation operation, Change change) {
+  auto result = co_await apply(FileChange(std::move(path), std::move(operation), std::move(change)));
+  if (!result.ok()) co_return result.error();
+  co_return std::move(result->inode);
+}
+
+Task<Status> RemoteMetadataClient::apply_for_status(std::string path, FileOperation operation, Change change) {
+  co_return status_in(co_await apply(FileChange(std::move(path), std::move(operation), std::move(change))));
+}
+
+Task<Result<std::vector<Result<Inode>>>> RemoteMetadataClient::apply_batch(std::vector<FileChange> changes,
+                                                                           Duration timeout) {
+  const std::size_t count = changes.size();
+  const bool repeatable =
+      std::ranges::all_of(changes, [](const FileChange& one) { return one.options.operation.has_value(); });
+  net::ChangeFilesRequest request;
+  request.changes = std::move(changes);
+  auto response = co_await call<net::ChangeFiles>(std::move(request), repeatable, timeout);
+  if (!response.ok() && count == 1) co_return std::vector<Result<Inode>>(1, response.error());
+  if (!response.ok()) co_return response.error();
+  if (response->results.size() != count) co_return wrong_number_of_results();
+  std::vector<Result<Inode>> results;
+  for (ChangeResult& result : response->results) {
+    results.emplace_back(std::move(result.inode));
+    if (result.code != 0) results.back() = Error(code_from_number(result.code), std::move(result.message));
+  }
+  co_return results;
+}
 
 Task<Result<net::LookUpFileResponse>> RemoteMetadataClient::look_up(net::LookUpFileRequest request,
                                                                     std::optional<net::Target> first,
@@ -49,7 +124,7 @@ Task<Result<OpenedFile>> RemoteMetadataClient::open_at(std::string path, std::op
   request.handle = false;
   CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response,
                       co_await look_up(std::move(request), std::move(first), timeout));
-  CO_ASSIGN_OR_RETURN(file.inode, decode_record<Inode>(response.inode));
+  file.inode = std::move(response.inode);
   if (file.inode.manifest) CO_RETURN_IF_ERROR(chunker::validate(*file.inode.manifest));
   file.content = std::move(response.content);
   co_return file;
@@ -57,40 +132,7 @@ Task<Result<OpenedFile>> RemoteMetadataClient::open_at(std::string path, std::op
 
 Task<Result<Inode>> RemoteMetadataClient::store_small(std::string path, ByteVector content, Attributes attributes,
                                                       Change change) {
-  net::StoreFileRequest request;
-  request.path = std::move(path);
-  request.content = std::move(content);
-  request.attributes = encode(attributes);
-  request.conditions = terms_of(change);
-  bool named = change.operation.has_value();
-  co_return inode_in(co_await call<net::StoreFile>(std::move(request), named, change.timeout));
-}
-
-Task<Result<std::vector<Result<Inode>>>> RemoteMetadataClient::store_many(std::vector<SmallFile> files,
-                                                                          Duration timeout) {
-  net::StoreFilesRequest request;
-  bool named = true;
-  for (SmallFile& file : files) {
-    net::StoreFileRequest& one = request.files.emplace_back();
-    one.path = std::move(file.path);
-    one.content = std::move(file.content);
-    one.attributes = encode(file.attributes);
-    one.conditions = terms_of(file.change);
-    named = named && file.change.operation.has_value();
-  }
-  CO_ASSIGN_OR_RETURN(net::StoreFilesResponse response,
-                      co_await call<net::StoreFiles>(std::move(request), named, timeout));
-  if (response.results.size() != files.size())
-    co_return Error(Code::bad_message, "the response has a wrong number of results");
-  std::vector<Result<Inode>> results;
-  for (net::StoredFileResult& result : response.results) {
-    if (result.code == 0) {
-      results.push_back(decode_record<Inode>(result.inode));
-    } else {
-      results.emplace_back(Error(code_from_number(result.code), std::move(result.message)));
-    }
-  }
-  co_return results;
+  return apply_for_inode(std::move(path), op::Store{std::move(content), std::move(attributes), {}}, std::move(change));
 }
 
 Task<Result<net::LocateFileResponse>> RemoteMetadataClient::locate(std::string path, Duration timeout) {
@@ -105,55 +147,37 @@ Task<Result<OpenedUpload>> RemoteMetadataClient::open_upload(std::string path, s
   request.path = std::move(path);
   request.replicas = replicas;
   // If the request is executed twice, the garbage collector aborts the unused upload.
-  CO_ASSIGN_OR_RETURN(net::OpenUploadResponse response,
-                      co_await call<net::OpenUpload>(std::move(request), true, timeout));
-  OpenedUpload opened;
-  opened.upload = upload_name(response.upload);
-  opened.copies_min = response.copies_min;
-  CO_ASSIGN_OR_RETURN(opened.policy, decode<FilePolicy>(response.policy));
+  CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await call<net::OpenUpload>(std::move(request), true, timeout));
   CO_RETURN_IF_ERROR(validate(opened.policy));
   co_return opened;
 }
 
 Task<Status> RemoteMetadataClient::renew_upload(UploadKey upload, Duration timeout) {
-  net::RenewUploadRequest request;
-  request.upload = upload_id(upload);
+  net::UploadRequest request;
+  request.upload = upload;
   co_return status_in(co_await call<net::RenewUpload>(std::move(request), true, timeout));
 }
 
 Task<Status> RemoteMetadataClient::add_copies(UploadKey upload, std::vector<StoredCopies> copies, Duration timeout) {
   net::AddCopiesRequest request;
-  request.upload = upload_id(upload);
-  for (const StoredCopies& stored : copies) request.copies.push_back(encode(stored));
+  request.upload = upload;
+  request.copies = std::move(copies);
   co_return status_in(co_await call<net::AddCopies>(std::move(request), true, timeout));
 }
 
 Task<Result<Inode>> RemoteMetadataClient::commit(std::string path, CommitOrder order, Change change) {
   change.timeout += time_to_refer(order.manifest);
-  net::CommitUploadRequest request;
-  request.path = std::move(path);
-  request.upload = upload_id(order.upload);
-  request.manifest = encode(order.manifest);
-  request.keeps_uploads = order.keeps_uploads;
-  request.attributes = encode(order.attributes);
-  request.conditions = terms_of(change);
-  bool named = change.operation.has_value();
-  co_return inode_in(co_await call<net::CommitUpload>(std::move(request), named, change.timeout));
+  return apply_for_inode(std::move(path), std::move(order), std::move(change));
 }
 
 Task<Result<Inode>> RemoteMetadataClient::edit(std::string path, EditOrder order, Change change) {
   if (order.manifest) change.timeout += time_to_refer(*order.manifest);
-  net::EditFileRequest request;
-  request.path = std::move(path);
-  request.order = encode(order);
-  request.conditions = terms_of(change);
-  bool named = change.operation.has_value();
-  co_return inode_in(co_await call<net::EditFile>(std::move(request), named, change.timeout));
+  return apply_for_inode(std::move(path), std::move(order), std::move(change));
 }
 
 Task<Status> RemoteMetadataClient::abort_upload(UploadKey upload, Duration timeout) {
-  net::AbortUploadRequest request;
-  request.upload = upload_id(upload);
+  net::UploadRequest request;
+  request.upload = upload;
   co_return status_in(co_await call<net::AbortUpload>(std::move(request), true, timeout));
 }
 
@@ -171,7 +195,7 @@ std::vector<net::ChunkToken> RemoteMetadataClient::tokens_for(const std::vector<
 
 Task<Status> RemoteMetadataClient::refer(UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) {
   net::ReferToChunksRequest request;
-  request.upload = upload_id(upload);
+  request.upload = upload;
   request.tokens = tokens_for(chunks);
   request.chunks = std::move(chunks);
   co_return status_in(co_await call<net::ReferToChunks>(std::move(request), true, timeout));
@@ -188,14 +212,8 @@ Task<Result<std::vector<std::optional<ChunkRecord>>>> RemoteMetadataClient::find
   if (reply.is(Code::expired))
     for (const ChunkId& chunk : chunks) selector_.refused_token(chunk, *member);
   CO_ASSIGN_OR_RETURN(net::FindChunksResponse response, std::move(reply));
-  if (response.records.size() != asked)
-    co_return Error(Code::bad_message, "the response has a wrong number of chunk records");
-  std::vector<std::optional<ChunkRecord>> found(asked);
-  for (std::size_t i = 0; i < asked; ++i) {
-    if (response.records[i].empty()) continue;
-    CO_ASSIGN_OR_RETURN(found[i], decode_record<ChunkRecord>(response.records[i]));
-  }
-  co_return found;
+  if (response.records.size() != asked) co_return wrong_number_of_results();
+  co_return std::move(response.records);
 }
 
 }  // namespace vnetfs::node

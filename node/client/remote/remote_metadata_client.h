@@ -4,9 +4,10 @@
 #include <functional>
 
 #include "base/env.h"
-#include "net/messages/access.h"
-#include "net/messages/files.h"
 #include "net/peers.h"
+#include "node/model/protocol/change_messages.h"
+#include "node/model/protocol/chunk_read_messages.h"
+#include "node/model/protocol/lookup_messages.h"
 #include "node/model/protocol/metadata_client.h"
 #include "node/model/protocol/token_cache.h"
 
@@ -17,10 +18,27 @@ namespace vnetfs::node {
 inline constexpr Duration kRetryTimeMax = std::chrono::minutes(5);
 static_assert(2 * kRetryTimeMax < kOperationsKept);
 
+// The request may have been executed.
+inline bool in_doubt(const Error& error) {
+  return error.is(Code::closed) || error.is(Code::timed_out) || error.is(Code::outcome_unknown);
+}
+// The request was not executed, and may succeed later or elsewhere.
+inline bool is_transient_refusal(const Error& error) {
+  return error.is(Code::unreachable) || error.is(Code::busy) || error.is(Code::not_leader);
+}
 // Whether the same change could succeed after another client has created, removed or renamed something.
 inline bool depends_on_names(const Error& refusal) {
   return refusal.is(Code::exists) || refusal.is(Code::not_found) || refusal.is(Code::not_empty) ||
          refusal.is(Code::is_directory) || refusal.is(Code::not_directory);
+}
+
+template <class Request>
+std::vector<Change*> changes_in(Request& request) {
+  std::vector<Change*> changes;
+  if constexpr (requires { request.conditions.is_retry; }) changes.push_back(&request.conditions);
+  if constexpr (std::is_same_v<Request, net::ChangeFilesRequest>)
+    for (FileChange& change : request.changes) changes.push_back(&change.options);
+  return changes;
 }
 
 // Selects the member for each request, and learns which ones fail.
@@ -59,15 +77,13 @@ class RemoteMetadataClient final : public MetadataClient {
   Task<Result<std::vector<std::optional<ChunkRecord>>>> find_chunks(std::vector<ChunkId> chunks,
                                                                     Duration timeout) override;
 
-  // Stores several small files in one request. Returns a result for each file, in their order, or an error when the
-  // whole request failed.
-  struct SmallFile {
-    std::string path;
-    ByteVector content;
-    Attributes attributes;
-    Change change;
-  };
-  Task<Result<std::vector<Result<Inode>>>> store_many(std::vector<SmallFile> files, Duration timeout);
+  // `member`: as for call().
+  Task<Result<ChangeResult>> apply(FileChange change, std::optional<net::Target>* member = nullptr);
+  // The same for callers that need only the inode, or only the status.
+  Task<Result<Inode>> apply_for_inode(std::string path, FileOperation operation, Change change);
+  Task<Status> apply_for_status(std::string path, FileOperation operation, Change change);
+  // Returns a result for each change, in their order, or an error when the whole request has failed.
+  Task<Result<std::vector<Result<Inode>>>> apply_batch(std::vector<FileChange> changes, Duration timeout);
   Task<Result<net::LocateFileResponse>> locate(std::string path, Duration timeout);
 
   // Keeps the tokens of the response.
@@ -82,6 +98,9 @@ class RemoteMetadataClient final : public MetadataClient {
                                                std::optional<net::Target>* member = nullptr);
 
  private:
+  // `changes`: the options of the changes in the request.
+  Task<Status> send(const net::Exchange& exchange, std::vector<Change*> changes, bool repeatable, Duration timeout,
+                    std::optional<net::Target>* member);
   // One for each chunk, or none: an administrator needs none.
   std::vector<net::ChunkToken> tokens_for(const std::vector<ChunkId>& chunks);
   Task<Result<net::LookUpFileResponse>> look_up(net::LookUpFileRequest request, std::optional<net::Target> first,
@@ -93,62 +112,14 @@ class RemoteMetadataClient final : public MetadataClient {
   NodeSelector& selector_;
 };
 
-namespace detail {
-template <class Request>
-void mark_again(Request& request) {
-  if constexpr (requires { request.conditions.is_retry; }) request.conditions.is_retry = true;
-  if constexpr (requires { request.files.front().conditions.is_retry; })
-    for (auto& file : request.files) file.conditions.is_retry = true;
-}
-
-// Whether an earlier attempt, which may still be on its way, could succeed although this one was refused: the names
-// may change again before it arrives. Versions never return.
-template <class Request>
-bool may_succeed_later(const Request& request, const Error& refusal) {
-  if constexpr (requires { request.conditions.is_retry; }) {
-    return refusal.is(Code::precondition_failed) ? !request.conditions.version : depends_on_names(refusal);
-  }
-  return false;
-}
-}  // namespace detail
-
 template <class Method>
 Task<Result<typename Method::Response>> RemoteMetadataClient::call(typename Method::Request request, bool repeatable,
                                                                    Duration timeout,
                                                                    std::optional<net::Target>* member) {
-  const Instant begun = env_.now(), deadline = begun + timeout;
-  bool unknown = false;
-  std::optional<Error> isolation;  // says more than the errors of nodes that are down
-  for (unsigned tries = 0;; ++tries) {
-    const bool chosen = tries == 0 && member && *member;
-    net::Target target = chosen ? **member : selector_.next();
-    if (member) *member = target;
-    net::CallOptions options(std::max<Duration>(deadline - env_.now(), milliseconds(1)));
-    auto reply = co_await peers_.call<Method>(target, request, std::move(options));
-    if (!chosen) selector_.ended(target);
-    if (reply.ok()) co_return std::move(reply->response);
-    const Code code = reply.error().code();
-    bool lost = code == Code::closed || code == Code::timed_out || code == Code::outcome_unknown;
-    // This node cannot serve the client at the moment, because it has no contact to a majority.
-    const bool isolated = code == Code::too_few_nodes && reply.error().retry_after_ms() > 0;
-    bool refused = code == Code::unreachable || code == Code::busy || code == Code::not_leader || isolated;
-    if (lost || code == Code::unreachable || isolated) selector_.failed(target, reply.error());
-    if (isolated) isolation = reply.error();
-    unknown = unknown || (lost && !Method::kInfo.idempotent);
-    bool may = refused || (lost && (repeatable || Method::kInfo.idempotent));
-    // Members keep operation records for a limited time only.
-    if (unknown && env_.now() - begun >= kRetryTimeMax) may = false;
-    if (!may || env_.now() >= deadline) {
-      bool in_doubt = unknown && (lost || refused || detail::may_succeed_later(request, reply.error()));
-      if (in_doubt) co_return Code::outcome_unknown;
-      if (isolation && code == Code::unreachable) co_return std::move(*isolation);
-      co_return std::move(reply).error();
-    }
-    if (unknown) detail::mark_again(request);
-    Duration wait = std::min<Duration>(milliseconds(5) * (1 << std::min(tries, 6u)), milliseconds(200));
-    Status slept = co_await sleep_for(env_, wait);
-    if (!slept.ok()) co_return slept.error();
-  }
+  net::Reply<Method> reply;
+  const net::Exchange exchange(request, reply);
+  CO_RETURN_IF_ERROR(co_await send(exchange, changes_in(request), repeatable, timeout, member));
+  co_return std::move(reply.response);
 }
 
 }  // namespace vnetfs::node

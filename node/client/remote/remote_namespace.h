@@ -14,19 +14,14 @@ class RemoteNamespace {
   RemoteNamespace(Env& env, RemoteMetadataClient& files) : env_(env), files_(files) {}
 
   Task<Result<Inode>> stat(std::string path, bool follow, Duration timeout);
-  struct Named {
-    std::string name;
-    Inode inode;
-  };
-  struct Listing {
-    std::vector<Named> entries;  // by name
-    bool more = false;           // continue after the last name
-  };
-  Task<Result<Listing>> list(std::string path, std::string after, std::uint32_t max, Duration timeout);
+  // One page; see DirectoryCursor.
+  Task<Result<DetailedListing>> list(std::string path, std::string after, std::uint32_t max, Duration timeout);
   // `above`: create missing parents, too, and succeed when the directory exists. Refuses the paths of snapshots, so
   // that none is created by a mistaken path.
   Task<Result<Inode>> make_directory(std::string path, bool above, Attributes attributes, Duration timeout);
   Task<Result<Inode>> make_symlink(std::string target, std::string path, Attributes attributes, Duration timeout);
+  Task<Result<Inode>> make_special(std::string path, FileType type, std::optional<std::uint64_t> device,
+                                   Attributes attributes, Duration timeout);
   Task<Result<Inode>> link(std::string path, std::string to, Duration timeout);
   Task<Result<Inode>> copy(std::string path, std::string to, Duration timeout);
   Task<Status> rename(std::string path, std::string to, bool no_replace, Duration timeout);
@@ -35,7 +30,7 @@ class RemoteNamespace {
   // `follow`: follow a symbolic link in the last component.
   Task<Result<Inode>> set(std::string path, bool follow, AttributeChange attributes, Duration timeout);
   // Refuses the paths of snapshots, too.
-  Task<Status> remove(std::string path, net::RemoveWhat what, Duration timeout);
+  Task<Status> remove(std::string path, RemoveWhat what, Duration timeout);
   // Removes a directory with its contents, in steps; `timeout` applies to each step. Returns the number of removed
   // entries.
   Task<Result<std::uint64_t>> remove_tree(std::string path, Duration timeout);
@@ -48,9 +43,6 @@ class RemoteNamespace {
   Change change(Duration timeout);
 
  private:
-  Task<Result<Inode>> send_make_directory(std::string path, bool above, Attributes attributes, Duration timeout);
-  Task<Status> send_remove(std::string path, net::RemoveWhat what, Duration timeout);
-
   Env& env_;
   RemoteMetadataClient& files_;
 };

@@ -5,7 +5,6 @@
 #include <tuple>
 
 #include "base/bounded_tasks.h"
-#include "node/model/protocol/wire.h"
 
 namespace vnetfs::node {
 
@@ -27,7 +26,7 @@ Attributes plain_directory() {
 Result<RemoteTrash::Policy> retention_in(Result<net::RetentionResponse> response) {
   if (!response.ok()) return std::move(response).error();
   RemoteTrash::Policy policy;
-  ASSIGN_OR_RETURN(policy.own, decode_record<RetentionPolicy>(response->policy));
+  policy.own = response->policy;
   policy.trash_s = response->trash_s;
   return policy;
 }
@@ -60,10 +59,8 @@ Task<Result<Inode>> RemoteTrash::restore_item(net::TrashKey item, std::string to
   net::RestoreFromTrashRequest request;
   request.key = std::move(item);
   request.to = std::move(to);
-  request.conditions = terms_of(names_.change(timeout_));
-  CO_ASSIGN_OR_RETURN(net::FileResponse response,
-                      co_await files_.call<net::RestoreFromTrash>(std::move(request), true, timeout_));
-  co_return decode_record<Inode>(response.inode);
+  request.conditions = names_.change(timeout_);
+  co_return co_await files_.call<net::RestoreFromTrash>(std::move(request), true, timeout_);
 }
 
 Task<Status> RemoteTrash::restore_parents(Path path) {
@@ -174,7 +171,7 @@ Task<Result<RemoteTrash::Policy>> RemoteTrash::set_policy(std::string path, Rete
                                                           bool snapshots) {
   net::SetRetentionRequest request;
   request.path = std::move(path);
-  request.policy = encode_record(policy);
+  request.policy = policy;
   request.trash = trash;
   request.snapshots = snapshots;
   // The node waits until all others apply the policy.

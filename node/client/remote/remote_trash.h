@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "net/messages/trash.h"
 #include "node/client/remote/remote_namespace.h"
+#include "node/model/protocol/trash_messages.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/trash.h"
 

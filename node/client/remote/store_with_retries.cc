@@ -10,27 +10,23 @@ namespace {
 
 constexpr Duration kStoreRetryDelay = milliseconds(200);
 
-bool in_doubt(Code code) { return code == Code::closed || code == Code::timed_out || code == Code::outcome_unknown; }
-bool refused_for_now(Code code) { return code == Code::unreachable || code == Code::busy || code == Code::not_leader; }
-
 // Records the results. Files to be repeated stay in `files`.
-void settle(std::vector<Result<Inode>> answers, std::vector<RemoteMetadataClient::SmallFile>& files,
-            std::vector<std::size_t>& indexes, std::vector<Result<Inode>>& results) {
+void record_results(std::vector<Result<Inode>> answers, std::vector<FileChange>& files,
+                    std::vector<std::size_t>& indexes, std::vector<Result<Inode>>& results) {
   std::size_t left = 0;
   for (std::size_t i = 0; i < files.size(); ++i) {
     Result<Inode>& result = results[indexes[i]];
     const bool doubted = result.is(Code::outcome_unknown);
     result = std::move(answers[i]);
     if (result.ok()) continue;
-    const Code code = result.error().code();
-    if (!in_doubt(code) && !refused_for_now(code)) {
+    if (!in_doubt(result.error()) && !is_transient_refusal(result.error())) {
       // The earlier attempt may still arrive, and find other names.
       if (doubted && depends_on_names(result.error())) result = Code::outcome_unknown;
       continue;
     }
-    if (doubted || in_doubt(code)) result = Code::outcome_unknown;
-    if (!files[i].change.operation) continue;
-    files[i].change.is_retry = true;
+    if (doubted || in_doubt(result.error())) result = Code::outcome_unknown;
+    if (!files[i].options.operation) continue;
+    files[i].options.is_retry = true;
     if (left != i) files[left] = std::move(files[i]);
     indexes[left++] = indexes[i];
   }
@@ -41,18 +37,18 @@ void settle(std::vector<Result<Inode>> answers, std::vector<RemoteMetadataClient
 }  // namespace
 
 Task<Result<std::vector<Result<Inode>>>> store_with_retries(Env& env, RemoteMetadataClient& to,
-                                                            std::vector<RemoteMetadataClient::SmallFile> files,
-                                                            Duration timeout, Instant& moved) {
+                                                            std::vector<FileChange> files, Duration timeout,
+                                                            Instant& moved) {
   std::vector<Result<Inode>> results(files.size(), Result<Inode>(Code::timed_out));
   std::vector<std::size_t> indexes(files.size());
   std::iota(indexes.begin(), indexes.end(), std::size_t(0));
   const Instant begun = env.now();
   while (true) {
     const std::size_t asked = files.size();
-    auto answers = co_await to.store_many(files, timeout);
-    if (!answers.ok() && !in_doubt(answers.error().code())) co_return std::move(answers).error();
+    auto answers = co_await to.apply_batch(files, timeout);
+    if (!answers.ok() && !in_doubt(answers.error())) co_return std::move(answers).error();
     if (!answers.ok()) answers = std::vector<Result<Inode>>(asked, Result<Inode>(Code::outcome_unknown));
-    settle(std::move(*answers), files, indexes, results);
+    record_results(std::move(*answers), files, indexes, results);
     const Instant now = env.now();
     if (files.size() < asked) moved = now;
     const bool in_time = now - std::max(moved, begun) < timeout && now - begun < kRetryTimeMax;

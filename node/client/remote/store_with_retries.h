@@ -7,11 +7,11 @@
 
 namespace vnetfs::node {
 
-// Like RemoteMetadataClient::store_many(), but repeats files that were refused temporarily or whose outcome is unknown,
-// under the same operation ids, as long as there is progress. `moved` is the time of the last success and may be shared
-// by concurrent calls.
+// Like RemoteMetadataClient::apply_batch(), but repeats files that were refused temporarily or whose outcome is
+// unknown, under the same operation ids, as long as there is progress. `moved` is the time of the last success and may
+// be shared by concurrent calls.
 Task<Result<std::vector<Result<Inode>>>> store_with_retries(Env& env, RemoteMetadataClient& to,
-                                                            std::vector<RemoteMetadataClient::SmallFile> files,
-                                                            Duration timeout, Instant& moved);
+                                                            std::vector<FileChange> files, Duration timeout,
+                                                            Instant& moved);
 
 }  // namespace vnetfs::node

@@ -10,6 +10,7 @@
 #include "chunker/pack.h"
 #include "chunker/unpack.h"
 #include "node/model/access/chunk_tokens.h"
+#include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/schema/manifest_walk.h"
 
 namespace vnetfs::node {

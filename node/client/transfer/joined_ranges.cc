@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/model/access/chunk_tokens.h"
+#include "node/model/protocol/chunk_read_messages.h"
 
 namespace vnetfs::node {
 

@@ -10,7 +10,7 @@ namespace vnetfs::gateway {
 // Paths are relative to the bucket: "", "a/" or "a/b/".
 class BucketDirectories {
  public:
-  using Listing = node::RemoteNamespace::Listing;
+  using Listing = node::DetailedListing;
   virtual ~BucketDirectories() = default;
   virtual Task<Result<Listing>> list(std::string directory, std::string after, std::uint32_t max) = 0;
   virtual Task<Result<node::Inode>> find(std::string path) = 0;

@@ -36,7 +36,7 @@ void EscapedWalk::enter(std::string path, std::string escaped, std::string after
 }
 
 // Other interfaces can create any name here; what escaped_path() cannot have returned is left out.
-void EscapedWalk::visit(node::RemoteNamespace::Named named) {
+void EscapedWalk::visit(node::ListedInode named) {
   const Frame& frame = frames_.back();
   const std::string_view segment = std::string_view(named.name).substr(1);
   if (named.name.front() != kSegmentBegins || (segment.empty() && !frame.escaped.empty())) return;

@@ -30,13 +30,13 @@ class EscapedWalk {
   struct Frame {
     std::string path;     // of a directory, with a slash
     std::string escaped;  // the segments that lead to it
-    std::vector<node::RemoteNamespace::Named> page;
+    std::vector<node::ListedInode> page;
     std::size_t at = 0;  // in the page
     std::string after;   // where the next page begins
     bool more = true;
   };
   void enter(std::string path, std::string escaped, std::string after);
-  void visit(node::RemoteNamespace::Named named);
+  void visit(node::ListedInode named);
 
   BucketDirectories& directories_;
   const std::string from_;

@@ -27,9 +27,8 @@ Task<Status> remove_unchanged(node::ClientParts& client, const ObjectFile& file,
                               RemovedContent content = RemovedContent::given_up);
 Task<Status> set_unchanged(node::ClientParts& client, const ObjectFile& file, node::AttributeChange attributes);
 // And these also if the directory of `to` is missing, or `to` is not as they need it.
-enum class MoveKind { to_free_name, replace, exchange };
-Task<Status> move_unchanged(node::ClientParts& client, const ObjectFile& file, std::string to, MoveKind kind);
-// The same as `to_free_name`, and no file may have the other name (node/model/protocol/other_name.h).
+Task<Status> move_unchanged(node::ClientParts& client, const ObjectFile& file, std::string to, node::RenameMode mode);
+// The same as `no_replace`, and no file may have the other name (Precondition::other_name).
 Task<Status> move_unless_named(node::ClientParts& client, const ObjectFile& file, std::string to,
                                std::string other_name);
 // Copies, by reference, the file that has this path at the moment of the commit. `to` must not exist.

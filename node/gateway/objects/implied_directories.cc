@@ -23,7 +23,7 @@ Task<Status> remove_plain_directory(node::ClientParts& client, std::string path,
     return xattr.name.starts_with("user.s3.") || xattr.name == node::kLinkRightsAttribute;
   };
   if (!std::ranges::all_of(directory.attributes.xattrs, of_s3)) co_return Code::in_use;
-  Status removed = co_await client.names.remove(std::move(path), net::RemoveWhat::plain_directory, client.timeout);
+  Status removed = co_await client.names.remove(std::move(path), node::RemoveWhat::plain_directory, client.timeout);
   // It has snapshots.
   if (removed.is(Code::precondition_failed)) co_return Code::in_use;
   co_return removed;
@@ -40,7 +40,7 @@ Task<Status> move_aside(node::ClientParts& client, std::string path) {
   const std::string to = escaped_path_of(path);
   CO_RETURN_IF_ERROR(co_await make_directories_above(client, to, 0));
   const ObjectFile file(std::move(path), std::move(*inode));
-  Status moved = co_await move_unchanged(client, file, to, MoveKind::replace);
+  Status moved = co_await move_unchanged(client, file, to, node::RenameMode::replace);
   if (moved.is(Code::precondition_failed)) co_return Status();
   co_return moved;
 }
@@ -137,7 +137,7 @@ Task<Status> remove_empty_bucket(node::ClientParts& client, std::string path) {
   node::DirectoryCursor cursor(client.names, path, client.timeout);
   while (cursor.more()) {
     CO_ASSIGN_OR_RETURN(auto page, co_await cursor.next());
-    for (const node::RemoteNamespace::Named& named : page) {
+    for (const node::ListedInode& named : page) {
       if (named.inode.type != node::FileType::directory) co_return Code::not_empty;
       const std::string below = path + "/" + named.name;
       if (node::is_uploads_directory(path) && node::is_upload_id(named.name)) {
@@ -147,7 +147,7 @@ Task<Status> remove_empty_bucket(node::ClientParts& client, std::string path) {
       }
     }
   }
-  co_return co_await client.names.remove(std::move(path), net::RemoveWhat::directory, client.timeout);
+  co_return co_await client.names.remove(std::move(path), node::RemoveWhat::directory, client.timeout);
 }
 
 }  // namespace vnetfs::gateway

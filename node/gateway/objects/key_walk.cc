@@ -82,7 +82,7 @@ Task<Status> KeyWalk::find_passed(Level& level, std::string name, bool resumes) 
     if (inode->type == node::FileType::directory) {
       level.directories.emplace(candidate + "/", std::move(*inode));
     } else if (whole) {
-      node::RemoteNamespace::Named& named = level.page.emplace_back();
+      node::ListedInode& named = level.page.emplace_back();
       named.name = std::move(candidate);
       named.inode = std::move(*inode);
     }
@@ -109,7 +109,7 @@ Task<Status> KeyWalk::enter(std::string prefix, std::optional<node::Inode> self)
   auto open = [&](std::string_view reserved) -> std::unique_ptr<EscapedWalk> {
     // Usually the first page shows that there is no such directory.
     const bool covered = name < reserved && (!level.more || reserved <= level.after);
-    const auto entry = std::ranges::find(level.page, reserved, &node::RemoteNamespace::Named::name);
+    const auto entry = std::ranges::find(level.page, reserved, &node::ListedInode::name);
     const bool there = entry != level.page.end() && entry->inode.type == node::FileType::directory;
     if (covered && !there) return nullptr;
     return std::make_unique<EscapedWalk>(directories_, level.prefix + std::string(reserved) + "/", bound, terms_.page);

@@ -40,7 +40,7 @@ class KeyWalk {
   struct Level {
     std::string prefix;               // of all keys in this directory
     std::optional<node::Inode> self;  // if the directory has a key, which is still to come
-    std::vector<node::RemoteNamespace::Named> page;
+    std::vector<node::ListedInode> page;
     std::size_t at = 0;  // in the page
     std::string after;   // where the next page begins
     bool more = true;

@@ -40,7 +40,7 @@ Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::Reader::next() {
       page_size_ = std::min(4 * page_size_, kVersionsPageMax);
       continue;
     }
-    node::RemoteNamespace::Named& named = page_[at_++];
+    node::ListedInode& named = page_[at_++];
     const ObjectFile file(versions_.directory_ + "/" + named.name, std::move(named.inode));
     if (auto version = as_version(file)) co_return version;
     if (removes_ && parse_version_label(named.name)) (void)(co_await remove_unchanged(client, file)).ok();

@@ -36,7 +36,7 @@ class NoncurrentVersions {
     const NoncurrentVersions& versions_;
     std::string after_;
     std::uint32_t page_size_;
-    std::vector<node::RemoteNamespace::Named> page_;
+    std::vector<node::ListedInode> page_;
     std::size_t at_ = 0;
     bool more_ = true, removes_ = false;
   };

@@ -94,7 +94,7 @@ Task<Status> remove_object_file(node::ClientParts& client, const KeyPaths& paths
 Task<Status> move_object_file(node::ClientParts& client, const KeyPaths& paths, const ObjectFile& file,
                               std::string to) {
   if (file.path == paths.natural) CO_RETURN_IF_ERROR(co_await remove_hidden(client, paths, file));
-  CO_RETURN_IF_ERROR(co_await move_unchanged(client, file, std::move(to), MoveKind::to_free_name));
+  CO_RETURN_IF_ERROR(co_await move_unchanged(client, file, std::move(to), node::RenameMode::no_replace));
   co_await remove_implied(client, parent_of(file.path));
   co_return Status();
 }

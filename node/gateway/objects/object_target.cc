@@ -4,7 +4,6 @@
 
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/object_metadata.h"
-#include "node/model/protocol/other_name.h"
 
 namespace vnetfs::gateway {
 
@@ -45,11 +44,10 @@ Task<Status> ObjectTarget::fix_version() {
 }
 
 // A file with the natural path may hide one with the escaped path, unless a condition has found that there is none.
-void ObjectTarget::name_other_path(node::Attributes& attributes) const {
-  std::erase_if(attributes.xattrs, [](const node::Xattr& one) { return one.name == node::kOtherNameAttribute; });
+std::string ObjectTarget::other_name() const {
   const KeyPaths& paths = versions_.paths();
-  if (paths.natural.empty() || (path_ == paths.natural && !conditional_)) return;
-  set_attribute(attributes.xattrs, text_attribute(node::kOtherNameAttribute, paths.other_name(path_)));
+  if (paths.natural.empty() || (path_ == paths.natural && !conditional_)) return std::string();
+  return paths.other_name(path_);
 }
 
 Task<Status> ObjectTarget::prepare(node::Change& change, node::Attributes& attributes) {
@@ -59,12 +57,12 @@ Task<Status> ObjectTarget::prepare(node::Change& change, node::Attributes& attri
     conditional_ = versioned || conditions_.any();
     change.only_if = node::Precondition();
     if (!conditional_) {
-      name_other_path(attributes);
+      change.only_if.other_name = other_name();
       co_return Status();
     }
     const SymbolicLinks links = versioned ? SymbolicLinks::refuse : SymbolicLinks::follow;
     CO_ASSIGN_OR_RETURN(const ObjectPlace place, co_await locate(links));
-    name_other_path(attributes);
+    change.only_if.other_name = other_name();
     change.only_if.absent = !place.file;
     if (place.file) change.only_if.version = place.file->inode.version;
     if (!versioned) co_return Status();

@@ -37,7 +37,7 @@ class ObjectTarget {
  private:
   Task<Result<ObjectPlace>> locate(SymbolicLinks links);
   // Makes it a condition for a new file that the object does not exist under its other path.
-  void name_other_path(node::Attributes& attributes) const;
+  std::string other_name() const;
 
   node::ClientParts& client_;
   ObjectVersions versions_;

@@ -162,7 +162,7 @@ Task<Result<Deletion>> ObjectVersions::remove_current(Versioning versioning, Obj
 Task<Status> ObjectVersions::replace_by_earlier(const ObjectFile& current) {
   CO_ASSIGN_OR_RETURN(const auto earlier, co_await noncurrent_.latest(version_id_of(current.inode)));
   if (!earlier || earlier->label.marker) co_return co_await remove_object_file(client_, paths_, current);
-  CO_RETURN_IF_ERROR(co_await move_unchanged(client_, current, earlier->file.path, MoveKind::exchange));
+  CO_RETURN_IF_ERROR(co_await move_unchanged(client_, current, earlier->file.path, node::RenameMode::exchange));
   // Under that name it does not count any more, also if it stays.
   const ObjectFile replaced(earlier->file.path, current.inode);
   (void)(co_await remove_unchanged(client_, replaced)).ok();

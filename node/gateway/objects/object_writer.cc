@@ -54,7 +54,7 @@ Task<Result<node::Inode>> ObjectWriter::commit_to_target(node::Change change, no
 
 Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Change change, node::Attributes& attributes,
                                                     Send send) {
-  set_attribute(attributes.xattrs, text_attribute(node::kOnlyThisNameAttribute, "1"));
+  change.only_this_name = true;
   if (target_) co_return co_await commit_to_target(std::move(change), attributes, std::move(send));
   const node::Precondition wanted = change.only_if;
   for (unsigned tries = 0;; ++tries) {

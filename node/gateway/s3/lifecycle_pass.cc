@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "net/messages/access.h"
 #include "node/client/remote/directory_cursor.h"
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/object_metadata.h"
@@ -123,7 +122,7 @@ Task<Status> LifecyclePass::expire_uploads_below(std::string prefix) {
     CO_RETURN_IF_ERROR(co_await confirm_());
     auto page = co_await cursor.next();
     if (!page.ok()) co_return is_absent(page.error()) ? Status() : page.error();
-    for (const node::RemoteNamespace::Named& entry : *page) {
+    for (const node::ListedInode& entry : *page) {
       if (entry.inode.type != node::FileType::directory) continue;
       if (entry.name == node::kUploadsDirectory)
         CO_RETURN_IF_ERROR(co_await expire_uploads(uploads_of(bucket_, prefix)));
@@ -138,7 +137,7 @@ Task<Status> LifecyclePass::expire_uploads(std::string directory) {
   while (cursor.more()) {
     auto page = co_await cursor.next();
     if (!page.ok()) co_return is_absent(page.error()) ? Status() : page.error();
-    for (const node::RemoteNamespace::Named& upload : *page) {
+    for (const node::ListedInode& upload : *page) {
       const std::string key(text_in(upload.inode.attributes.xattrs, kUploadKeyAttribute));
       auto expires = [&](const LifecycleRule& rule) {
         return is_due(upload.inode.attributes.born, rule.upload_days) && rule.applies_to(key, upload.inode);

@@ -49,7 +49,7 @@ Result<UploadQuery> read_upload_query(const HttpRequest& request) {
 }
 
 // Keeps one more than the page has, which shows that it is truncated.
-void consider_upload(const UploadQuery& query, const node::RemoteNamespace::Named& upload, ListedUploads& listed) {
+void consider_upload(const UploadQuery& query, const node::ListedInode& upload, ListedUploads& listed) {
   std::string key(text_in(upload.inode.attributes.xattrs, kUploadKeyAttribute)), id = upload.name;
   if (key.empty() || !key.starts_with(query.prefix)) return;
   const std::size_t end = query.delimiter.empty() ? std::string::npos : key.find(query.delimiter, query.prefix.size());
@@ -84,7 +84,7 @@ Task<Status> find_uploads(S3Request& at, const UploadQuery& query, std::string d
     auto page = co_await cursor.next();
     if (!page.ok() && is_absent(page.error())) co_return Status();
     if (!page.ok()) co_return page.error();
-    for (const node::RemoteNamespace::Named& upload : *page) consider_upload(query, upload, listed);
+    for (const node::ListedInode& upload : *page) consider_upload(query, upload, listed);
   }
   co_return Status();
 }

@@ -120,7 +120,7 @@ Task<Status> remove_upload(node::ClientParts& client, std::string directory) {
   CO_RETURN_IF_ERROR(co_await client.names.remove_tree(directory, client.timeout));
   // The last upload removes the directory of all.
   const std::string uploads = parent_of(directory);
-  const Status removed = co_await client.names.remove(uploads, net::RemoveWhat::directory, client.timeout);
+  const Status removed = co_await client.names.remove(uploads, node::RemoveWhat::directory, client.timeout);
   if (removed.ok()) co_await remove_implied(client, parent_of(uploads));
   co_return Status();
 }

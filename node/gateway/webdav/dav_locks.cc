@@ -11,7 +11,6 @@
 #include "node/gateway/objects/object_body.h"
 #include "node/gateway/objects/object_path.h"
 #include "node/model/access/rights.h"
-#include "node/model/protocol/wire.h"
 
 namespace vnetfs::gateway {
 
@@ -109,13 +108,7 @@ Task<Status> replace_locks(node::ClientParts& client, std::string path, node::In
   if (locks.empty()) change.xattrs_gone.push_back(std::string(kLocksAttribute));
   node::Change terms = client.names.change(client.timeout);
   terms.only_if.version = file.version;
-  net::SetAttributesRequest request;
-  request.path = std::move(path);
-  request.change = encode(change);
-  request.conditions = node::terms_of(terms);
-  auto set = co_await client.files.call<net::SetAttributes>(std::move(request), true, client.timeout);
-  if (!set.ok()) co_return set.error();
-  co_return Status();
+  return client.files.apply_for_status(std::move(path), node::op::SetAttributes{std::move(change)}, terms);
 }
 
 // A file that is locked before it exists is created without content.

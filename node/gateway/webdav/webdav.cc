@@ -73,7 +73,7 @@ Task<Status> copy_tree(node::ClientParts& client, ObjectFile from, std::string t
 }
 
 Task<Status> remove_any(node::ClientParts& client, std::string path, const node::Inode& inode) {
-  if (!is_collection(inode)) co_return co_await client.names.remove(path, net::RemoveWhat::file, client.timeout);
+  if (!is_collection(inode)) co_return co_await client.names.remove(path, node::RemoveWhat::file, client.timeout);
   auto removed = co_await client.names.remove_tree(path, client.timeout);
   if (!removed.ok()) co_return removed.error();
   co_return Status();

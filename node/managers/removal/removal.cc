@@ -64,10 +64,10 @@ Task<void> NodeRemoval::ask(net::Target member, net::CheckRemovalRequest request
 
 std::string NodeRemoval::may_be_paused(const dht::Member& dead) const {
   const Duration silent = env_.now() - membership_.absent_since(dead.id).value_or(env_.now());
-  if (silent >= FileService::kAddingMax) return std::string();
+  if (silent >= CopyRecorder::kAddingMax) return std::string();
   auto in_seconds = [](Duration time) { return std::to_string(static_cast<std::uint64_t>(to_seconds(time))) + " s"; };
   return "node " + dead.id.short_hex() + " has not responded for " + in_seconds(silent) +
-         ", and may continue to store data until " + in_seconds(FileService::kAddingMax) + " have passed";
+         ", and may continue to store data until " + in_seconds(CopyRecorder::kAddingMax) + " have passed";
 }
 
 Task<NodeRemoval::Answers> NodeRemoval::ask_all(net::CheckRemovalRequest request, Instant deadline) {

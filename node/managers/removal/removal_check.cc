@@ -120,7 +120,7 @@ Task<Result<net::CheckRemovalResponse>> RemovalCheck::check(net::CheckRemovalReq
     CO_RETURN_IF_ERROR(co_await confirm_copies(deadline));
     const Duration left = deadline - env_.now();
     const Instant decided_by = env_.now() + kTimeoutShare * left;
-    CO_RETURN_IF_ERROR(co_await files_.refuse_copies_on(request.node.id, decided_by, left));
+    CO_RETURN_IF_ERROR(co_await files_.copies().refuse_copies_on(request.node.id, decided_by, left));
   }
   net::CheckRemovalResponse all;
   for (dht::PartitionNumber partition : records_.led()) {

@@ -7,8 +7,8 @@
 #include <map>
 
 #include "dht/cluster/membership.h"
-#include "net/messages/trash.h"
 #include "node/managers/maintenance/events.h"
+#include "node/model/protocol/trash_messages.h"
 #include "node/server/namespace/tree.h"
 #include "node/server/scan/free_space.h"
 #include "node/server/scan/led_records.h"

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "node/model/protocol/wire.h"
-
 namespace vnetfs::node {
 
 namespace {
@@ -156,22 +154,20 @@ Task<Result<Inode>> TrashService::try_restore(const Caller& caller, const net::R
                                    caller.rights);
 }
 
-Task<Result<net::FileResponse>> TrashService::answer(Caller caller, net::RestoreFromTrashRequest request,
-                                                     Duration timeout) {
-  Change change = change_of(std::move(request.conditions), timeout);
+Task<Result<Inode>> TrashService::answer(Caller caller, net::RestoreFromTrashRequest request, Duration timeout) {
+  Change change = std::move(request.conditions);
+  change.timeout = timeout;
   auto restored = co_await try_restore(caller, request, std::move(change));
   // The client repeats the request.
   if (restored.is(Code::stale)) co_return Error(Code::busy, "the directory was renamed meanwhile");
   if (!restored.ok()) co_return restored.error();
-  net::FileResponse response;
-  response.inode = encode_record(*restored);
-  co_return response;
+  co_return restored;
 }
 
 Task<Result<net::RetentionResponse>> TrashService::describe(Id directory, Duration timeout) {
   CO_ASSIGN_OR_RETURN(RetentionPolicy policy, co_await policies_.read(directory, timeout));
   net::RetentionResponse response;
-  response.policy = encode_record(policy);
+  response.policy = policy;
   CO_ASSIGN_OR_RETURN(response.trash_s, co_await policies_.kept_in(directory, timeout));
   co_return response;
 }
@@ -214,7 +210,7 @@ Task<Status> TrashService::check_schedules(Id directory, RetentionPolicy policy,
 }
 
 Task<Result<bool>> TrashService::try_set(Id directory, const net::SetRetentionRequest& request, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(RetentionPolicy wanted, decode_record<RetentionPolicy>(request.policy));
+  RetentionPolicy wanted = request.policy;
   const dht::Key key = policies_.retention_key(directory);
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tree_.records().get(key, timeout));
   RetentionPolicy policy;

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "net/messages/trash.h"
+#include "node/model/protocol/trash_messages.h"
 #include "node/server/service/file_service.h"
 
 namespace vnetfs::node {
@@ -21,7 +21,7 @@ class TrashService {
   template <class Method>
   void serve_one(net::Dispatcher& dispatcher);
   Task<Result<net::ListTrashResponse>> answer(Caller caller, net::ListTrashRequest request, Duration timeout);
-  Task<Result<net::FileResponse>> answer(Caller caller, net::RestoreFromTrashRequest request, Duration timeout);
+  Task<Result<Inode>> answer(Caller caller, net::RestoreFromTrashRequest request, Duration timeout);
   Task<Result<net::EmptyTrashResponse>> answer(Caller caller, net::EmptyTrashRequest request, Duration timeout);
   Task<Result<net::RetentionResponse>> answer(Caller caller, net::GetRetentionRequest request, Duration timeout);
   Task<Result<net::RetentionResponse>> answer(Caller caller, net::SetRetentionRequest request, Duration timeout);

@@ -16,8 +16,8 @@
 #include "base/clock.h"
 #include "chunker/manifest.h"
 #include "net/handshaker.h"
-#include "net/messages/access.h"
 #include "node/model/access/file_layout.h"
+#include "node/model/protocol/chunk_read_messages.h"
 
 namespace vnetfs::node {
 

@@ -16,11 +16,17 @@ struct Precondition {
   bool absent = false;
   std::optional<std::uint64_t> version;
   std::optional<chunker::Etag> etag;
+  // For a file with two possible names, as objects of S3 have: a path from its directory, which may begin with "..".
+  // Storing a new file or renaming fails with `exists` if a regular file has that path. Symbolic links are not
+  // followed. Ignored if it is empty, or the caller may not write there.
+  std::string other_name;
+  // The node takes these two from a handle.
   std::optional<Id> inode;      // `not_found` when the name belongs to another file
   std::optional<Id> lock_hold;  // `expired` unless this hold of locks on the file exists (LockHold)
 
   Precondition() {}
   bool any() const { return absent || version || etag || inode || lock_hold; }
+  VORTEX_FIELDS(absent, version, etag, other_name, kExtensions)
 };
 
 // Fails with `exists` or `precondition_failed` when the inode violates the conditions.
@@ -32,17 +38,18 @@ struct Change {
   // An operation with an id is executed once, however often it is requested, and an unknown outcome is resolved within
   // the timeout. Without an id it is reported as unknown.
   std::optional<OperationId> operation;
-  // Earlier operations in the same directory whose outcome the caller knows: their records can be removed.
-  std::vector<OperationId> settled;
   // A retry: also looks for the operation where the name was kept before its directory part was split.
   bool is_retry = false;
+  // If a file that is replaced has other names, they keep the old content.
+  bool only_this_name = false;
   // A client session that has the removed or replaced file open: if this was its last name, the file stays until the
   // session releases it.
   std::optional<Id> kept_for;
   // Of keep_open(): it fails if its client has cancelled this attempt (node/model/schema/attempt.h).
   std::optional<Id> attempt;
-
   Change() {}
+  // The timeout is that of the request, and the other fields are set by the node.
+  VORTEX_FIELDS(only_if, operation, is_retry, only_this_name, kExtensions)
 };
 // Records of operations are removed after this time, measured by the leader of their partition.
 inline constexpr Duration kOperationsKept = std::chrono::minutes(15);
@@ -58,7 +65,7 @@ struct AttributeChange {
   std::optional<FilePolicy> policy;      // of directories
 
   AttributeChange() {}
-  VORTEX_FIELDS(mode, uid, gid, accessed, modified, xattrs, xattrs_gone, xattrs_new, xattrs_there, policy)
+  VORTEX_FIELDS(mode, uid, gid, accessed, modified, xattrs, xattrs_gone, xattrs_new, xattrs_there, policy, kExtensions)
 };
 
 // Applies the mode, owner, group, access time and modification time of a change: the parts that cannot fail.

@@ -28,7 +28,7 @@ struct EditOrder {
   std::optional<Attributes> create;  // a missing file is created with these attributes
 
   EditOrder() {}
-  VORTEX_FIELDS(size, size_min, holes, ranges, append, bytes, manifest, upload, create)
+  VORTEX_FIELDS(size, size_min, holes, ranges, append, bytes, manifest, upload, create, kExtensions)
 };
 
 inline constexpr std::size_t kEditRangesMax = 4096;

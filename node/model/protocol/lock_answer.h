@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "net/messages/attempts.h"
+#include "node/model/protocol/session_messages.h"
 #include "node/model/schema/session.h"
 
 namespace vnetfs::node {

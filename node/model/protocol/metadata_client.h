@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "node/model/protocol/change.h"
+#include "node/model/protocol/change_messages.h"
 #include "node/model/protocol/edit_order.h"
 #include "node/model/schema/chunk_record.h"
 
@@ -25,16 +26,6 @@ struct OpenedUpload {
   std::uint8_t copies_min =
       1;  // copies that must be durable: as the policy says, or one on every node if there are fewer nodes
   VORTEX_FIELDS(upload, policy, copies_min)
-};
-
-struct CommitOrder {
-  UploadKey upload;
-  chunker::Manifest manifest;
-  bool keeps_uploads =
-      false;              // an edit: the existing uploads stay, and the change names the ETag of the edited content
-  Attributes attributes;  // used if the file is new
-
-  CommitOrder() {}
 };
 
 // What reading chunks needs.

@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "base/lru_cache.h"
-#include "net/messages/access.h"
+#include "node/model/protocol/chunk_read_messages.h"
 
 namespace vnetfs::node {
 

@@ -16,6 +16,13 @@ Id root_directory() {
 
 const Id kRootDirectory = root_directory();
 
+std::size_t estimated_size(const Inode& inode) {
+  constexpr std::size_t kFixedBytes = 200, kXattrBytes = 8;
+  std::size_t bytes = kFixedBytes + inode.target.size() + inode.uploads.size() * Id::kSize;
+  for (const Xattr& xattr : inode.attributes.xattrs) bytes += kXattrBytes + xattr.name.size() + xattr.value.size();
+  return bytes + (inode.manifest ? inode.manifest->records.size() * chunker::kRecordSize : 0);
+}
+
 Entry entry_with(Inode inode) {
   Entry entry = entry_of(EntryKind::inode, inode.id, inode.type);
   entry.inode = std::move(inode);

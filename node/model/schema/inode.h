@@ -75,6 +75,9 @@ struct Inode {
                 kExtensions)
 };
 
+// About the size of its encoding, and not less.
+std::size_t estimated_size(const Inode& inode);
+
 enum class EntryKind : std::uint8_t {
   inode = 0,      // a file with a single name; the entry contains the inode
   linked = 1,     // a file that has or had several names; the inode is a record of its own

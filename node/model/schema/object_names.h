@@ -14,8 +14,5 @@ inline constexpr std::string_view kVersionAttribute = "user.s3.version";
 inline constexpr std::string_view kImpliedAttribute = "user.s3.implied";
 // Of such a directory that has been mounted, and therefore outlives its last object.
 inline constexpr std::string_view kMountedAttribute = "system.vortex.mounted";
-// Among the attributes with which a file is stored; it is not kept. If the replaced file has other names, they keep the
-// old content.
-inline constexpr std::string_view kOnlyThisNameAttribute = "vortex.only-this-name";
 
 }  // namespace vnetfs::node

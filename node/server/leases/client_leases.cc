@@ -29,33 +29,16 @@ constexpr Duration kDelaysForgotten = std::chrono::minutes(10);
 constexpr Duration kConfirmedSoon = milliseconds(50), kLateMax = seconds(1);
 constexpr Duration kAcquireTimeout = seconds(1);
 constexpr std::size_t kEntriesAtOnce = 1000;
-constexpr std::size_t kEntriesBytesMax = 640 * kKiB;  // one more entry always fits the response
 
 // An access key may use as much as it leaves to the others, as in net/load.h: a single one gets half.
 constexpr bool fits(std::size_t max, std::size_t all, std::size_t of_key) { return all < max && of_key < max - all; }
 
 // What only those need who read or change the file.
-ByteVector without_content(Inode inode) {
+Inode without_content(Inode inode) {
   inode.manifest.reset();
   inode.uploads.clear();
   inode.policy.reset();
-  return encode_record(inode);
-}
-
-void add_entries(net::KeepDirectoryResponse& response, DetailedListing listing) {
-  std::size_t bytes = 0;
-  response.more = listing.more;
-  for (ListedInode& listed : listing.entries) {
-    net::KeptFile entry;
-    entry.name = std::move(listed.name);
-    entry.inode = without_content(std::move(listed.inode));
-    entry.covered = listed.in_entry;
-    bytes += entry.name.size() + entry.inode.size() + 64;
-    response.entries.push_back(std::move(entry));
-    if (bytes < kEntriesBytesMax) continue;
-    response.more = response.more || &listed != &listing.entries.back();
-    return;
-  }
+  return inode;
 }
 
 }  // namespace
@@ -272,7 +255,9 @@ Task<Result<net::KeepDirectoryResponse>> ClientLeases::keep(Caller caller, net::
                                                   kEntriesAtOnce, timeout));
   if (!may_keep(*client, directory, lease)) co_return response;
   found.granted = true;
-  add_entries(found, std::move(listing));
+  for (ListedInode& listed : listing.entries) listed.inode = without_content(std::move(listed.inode));
+  fit_to_response(listing);
+  found.page = std::move(listing);
   co_return found;
 }
 

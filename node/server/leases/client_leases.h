@@ -12,6 +12,7 @@
 #include "base/event.h"
 #include "dht/leases/read_leases.h"
 #include "net/dispatcher.h"
+#include "node/model/protocol/client_lease_messages.h"
 #include "node/server/service/file_service.h"
 
 namespace vnetfs::node {

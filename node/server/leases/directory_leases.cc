@@ -5,7 +5,7 @@
 #include "base/join_or_cancel.h"
 #include "base/log.h"
 #include "node/model/access/private_uploads.h"
-#include "node/model/protocol/wire.h"
+#include "node/model/protocol/client_lease_messages.h"
 #include "node/model/schema/session.h"
 #include "node/server/admin/ask_members.h"
 #include "node/server/leases/write_lease_service.h"
@@ -30,17 +30,14 @@ constexpr Duration kWatchesAgain = milliseconds(250);
 
 Error not_leased(const char* why) { return Error(Code::unsupported, std::string("no write lease is granted: ") + why); }
 
-Result<std::vector<NewEntry>> decode_new_entries(const std::vector<ByteVector>& encoded, FileTime now) {
-  if (encoded.size() > net::kAddedEntriesMax) return Code::too_large;
-  std::vector<NewEntry> entries;
+Result<std::vector<NewEntry>> checked_entries(std::vector<NewEntry> entries, FileTime now) {
+  if (entries.size() > net::kAddedEntriesMax) return Code::too_large;
   std::set<std::string> names;
-  for (const ByteVector& bytes : encoded) {
-    ASSIGN_OR_RETURN(NewEntry entry, decode<NewEntry>(bytes));
+  for (NewEntry& entry : entries) {
     RETURN_IF_ERROR(validate(entry));
     if (!names.insert(entry.name).second) return Error(Code::invalid_argument, "two entries have the same name");
     for (FileTime* time : {&entry.attributes.changed, &entry.attributes.born})
       *time = std::clamp(*time, now - kClientClockOff.count(), now + kClientClockOff.count());
-    entries.push_back(std::move(entry));
   }
   return entries;
 }
@@ -66,7 +63,7 @@ Task<Result<net::NewEntryTerms>> WriteLeaseService::terms_for(const Caller& call
     if (!room.ok() || *room) co_return not_leased("a quota applies");
   }
   net::NewEntryTerms terms;
-  CO_ASSIGN_OR_RETURN(terms.inline_max, co_await files_->inline_max(directory, std::string(), timeout));
+  CO_ASSIGN_OR_RETURN(terms.inline_max, co_await files_->inline_limits().max(directory, std::string(), timeout));
   terms.uid = caller.uid;
   terms.gid = caller.gid;
   terms.salt = key_tag(caller.key);
@@ -99,7 +96,7 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
   CO_ASSIGN_OR_RETURN(const Inode inode, co_await directory.inode());
   if (env_.now() < directories_after_) co_return Error(Code::busy, "a quota is being set");
   client->answered = env_.now();
-  response.inode = encode_record(inode);
+  response.inode = inode;
   response.terms.inline_max = std::min(response.terms.inline_max, inline_max_of(inode.policy.value_or(FilePolicy())));
   co_return response;
 }
@@ -110,7 +107,7 @@ Task<Result<net::AddEntriesResponse>> WriteLeaseService::handle(net::RequestCont
   CO_ASSIGN_OR_RETURN(const Caller caller, files_->caller_of(context));
   LeasedDirectory::Addition addition;
   const FileTime now = env_.clock().wall_now().time_since_epoch().count();
-  CO_ASSIGN_OR_RETURN(addition.entries, decode_new_entries(request.entries, now));
+  CO_ASSIGN_OR_RETURN(addition.entries, checked_entries(std::move(request.entries), now));
   for (const NewEntry& entry : addition.entries) timed.received(entry.content.size());
   addition.salt = key_tag(caller.key);
   addition.modified = request.modified;
@@ -135,7 +132,7 @@ Task<Result<net::AddEntriesResponse>> WriteLeaseService::handle(net::RequestCont
   if (std::ranges::any_of(addition.entries, [](const NewEntry& entry) {
         return entry.type == FileType::regular && !entry.content.empty();
       })) {
-    auto inline_max = co_await files_->inline_max(at.directory.id, std::string(), time_left(env_, context));
+    auto inline_max = co_await files_->inline_limits().max(at.directory.id, std::string(), time_left(env_, context));
     response.go_on = response.go_on && inline_max.ok() && *inline_max > 0;
   }
   for (std::size_t i = 0; i < added.entries.size(); ++i) {

@@ -11,8 +11,7 @@
 #include <vector>
 
 #include "dht/cluster/membership.h"
-#include "net/messages/directory_leases.h"
-#include "net/messages/write_leases.h"
+#include "node/model/protocol/client_lease_messages.h"
 #include "node/server/leases/lease_recalls.h"
 #include "node/server/service/file_service.h"
 

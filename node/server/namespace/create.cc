@@ -4,7 +4,6 @@
 
 #include "dht/partition/key_space.h"
 #include "node/model/schema/content_attributes.h"
-#include "node/model/schema/object_names.h"
 #include "node/model/schema/patches.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/upload_series.h"
@@ -75,7 +74,6 @@ Status update_xattrs(Inode& file, const chunker::Etag& before, bool copied, cons
   if (file.etag != before) forget_description(file.attributes.xattrs);
   if (copied) RETURN_IF_ERROR(copy_description(file.attributes.xattrs, given));
   if (!given.empty() && !copied) RETURN_IF_ERROR(replace_xattrs(file.attributes.xattrs, given));
-  remove_other_name(file.attributes);
   attach_description(file);
   return Status();
 }
@@ -141,8 +139,7 @@ Task<Status> Tree::plan_copied(NamespacePlan& plan, const CopiedFile& copied, Re
 }
 
 Task<Tree::Attempt> Tree::try_put(const FoundDirectory& directory, std::string name, const Change& change,
-                                  RetryState& retry, const NewContent& content, const Attributes& attributes,
-                                  bool only_this_name) {
+                                  RetryState& retry, const NewContent& content, const Attributes& attributes) {
   Slot slot;
   bool may_be_new = !change.only_if.version && !change.only_if.etag && !change.only_if.inode;
   if (retry.seen) {
@@ -153,19 +150,17 @@ Task<Tree::Attempt> Tree::try_put(const FoundDirectory& directory, std::string n
   } else {
     CO_ASSIGN_OR_RETURN(slot, co_await find_file_to_change(directory, name, change.only_if.inode, retry));
   }
-  if (slot.exists())
-    co_return co_await try_replace(std::move(slot), change, retry, content, attributes, only_this_name);
+  if (slot.exists()) co_return co_await try_replace(std::move(slot), change, retry, content, attributes);
   if (!may_be_new) co_return Code::not_found;
   NamespacePlan plan;
   Inode inode;
   inode.id = env_.random().id();
   inode.version = first_version();
   inode.attributes = attributes;
-  remove_other_name(inode.attributes);
   stamp(inode.attributes, wall_now());
   fill(inode, content);
-  if (inode.attributes.xattrs.size() != attributes.xattrs.size()) {
-    Status planned = co_await plan_other_name(*this, plan, directory.id, other_name_in(attributes), time_left(retry));
+  if (!change.only_if.other_name.empty()) {
+    Status planned = co_await plan_other_name(*this, plan, directory.id, change.only_if.other_name, time_left(retry));
     if (planned.is(Code::not_found) || planned.is(Code::stale)) co_return std::nullopt;
     CO_RETURN_IF_ERROR(std::move(planned));
   }
@@ -179,7 +174,7 @@ Task<Tree::Attempt> Tree::try_put(const FoundDirectory& directory, std::string n
 }
 
 Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryState& retry, const NewContent& content,
-                                      const Attributes& attributes, bool only_this_name) {
+                                      const Attributes& attributes) {
   if (change.only_if.absent) co_return Code::exists;
   if (slot.entry.type == FileType::directory) co_return Code::is_directory;
   if (slot.entry.type == FileType::symlink) co_return Error(Code::exists, "the name is a symbolic link");
@@ -194,7 +189,7 @@ Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryStat
   FileTime now = wall_now();
   Inode inode = loaded->inode;
   // The name gets a file of its own, which takes over the attributes.
-  const bool separates = only_this_name && inode.links > 1 && !change.only_if.inode && !content.keeps_uploads;
+  const bool separates = change.only_this_name && inode.links > 1 && !change.only_if.inode && !content.keeps_uploads;
   if (separates) {
     inode.id = env_.random().id();
     inode.links = 1;
@@ -323,14 +318,12 @@ Task<Tree::Attempt> Tree::try_mkdir(const FoundDirectory& directory, std::string
 Task<Result<Inode>> Tree::put(FoundDirectory directory, std::string name, const NewContent& content,
                               Attributes attributes, Change change) {
   CO_RETURN_IF_ERROR(check_name(name));
-  auto directive = [](const Xattr& xattr) { return xattr.name == kOnlyThisNameAttribute; };
-  const bool only_this_name = std::erase_if(attributes.xattrs, directive) > 0;
   CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
   CO_RETURN_IF_ERROR(check_content(content));
   if (content.keeps_uploads && !change.only_if.etag)
     co_return Error(Code::invalid_argument, "an edit must name the ETag of the content that it changes");
   co_return co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_put,
-                                      std::cref(content), std::move(attributes), only_this_name);
+                                      std::cref(content), std::move(attributes));
 }
 
 Task<Result<Inode>> Tree::symlink(FoundDirectory directory, std::string name, std::string target, Attributes attributes,

@@ -4,7 +4,6 @@
 
 #include "node/model/schema/last_batch.h"
 #include "node/model/schema/session.h"
-#include "node/server/namespace/other_name_check.h"
 
 namespace vnetfs::node {
 
@@ -70,7 +69,6 @@ LeasedDirectory::Made LeasedDirectory::plan_entry(NamespacePlan& plan, const Loa
                                                   const NewEntry& entry, std::uint64_t salt) {
   const EntryLocation location = location_in(id_, entry.name);
   Inode inode = node::inode_of(entry);
-  remove_other_name(inode.attributes);
   Made made;
   made.id = inode.id = id_of(entry, salt, tree_.env_.random().id());
   made.version = inode.version = tree_.first_version();

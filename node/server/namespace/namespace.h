@@ -9,8 +9,10 @@
 
 #include "node/model/access/file_handle.h"
 #include "node/model/access/link_rights.h"
+#include "node/model/protocol/listing.h"
 #include "node/server/namespace/caller.h"
 #include "node/server/namespace/directory_paths.h"
+#include "node/server/namespace/inline_limits.h"
 #include "node/server/namespace/tree.h"
 
 namespace vnetfs::node {
@@ -37,16 +39,6 @@ struct Resolved {
 
 enum class FollowSymlinks : std::uint8_t { no, yes };
 enum class UseTrash : std::uint8_t { no, yes };
-
-struct ListedInode {
-  std::string name;
-  Inode inode;
-  bool in_entry = false;  // the inode is a part of the entry, and not a record of its own
-};
-struct DetailedListing {
-  std::vector<ListedInode> entries;
-  bool more = false;
-};
 
 struct RemovedTree {
   std::uint64_t entries = 0;
@@ -102,11 +94,11 @@ class Namespace {
   // The policy that new files and directories in this directory inherit.
   Task<Result<FilePolicy>> policy(Caller caller, std::string path, Duration timeout);
 
-  Task<Result<Inode>> put(Caller caller, std::string path, NewContent content, Attributes attributes, Change change);
-  // True when Tree::put() failed because the name is a symbolic link, which is to be followed.
-  static bool is_link(const Result<Inode>& made, const Change& change) {
-    return made.is(Code::exists) && !change.only_if.absent;
-  }
+  // `known`: what the path was resolved to a moment ago, for this caller and for writing. The commit verifies it.
+  Task<Result<Inode>> put(Caller caller, std::string path, NewContent content, Attributes attributes, Change change,
+                          std::optional<Resolved> known = std::nullopt);
+  // If set, put() refuses inline content beyond these limits with `too_large`.
+  void set_inline_limits(InlineLimits* limits) { inline_limits_ = limits; }
   Task<Result<Inode>> mkdir(Caller caller, std::string path, Attributes attributes, Change change);
   // Creates missing parents, too; succeeds when the directory exists.
   Task<Result<Inode>> mkdir_all(Caller caller, std::string path, Attributes attributes, Change change);
@@ -134,7 +126,9 @@ class Namespace {
   Task<Answer> repeat_if_moved(Task<Answer> (Namespace::*attempt)(const Caller&, std::string, const Change&, Params...),
                                Caller caller, std::string path, Change change, Args... args);
   Task<Result<Inode>> try_put(const Caller& caller, std::string path, const Change& change, const NewContent& content,
-                              const Attributes& attributes);
+                              const Attributes& attributes, std::optional<Resolved>& known);
+  Task<Result<Inode>> put_at(const Caller& caller, Resolved at, const NewContent& content, const Attributes& attributes,
+                             Change change);
   Task<Result<Inode>> try_mkdir(const Caller& caller, std::string path, const Change& change,
                                 const Attributes& attributes);
   Task<Result<Inode>> try_symlink(const Caller& caller, std::string path, const Change& change,
@@ -181,6 +175,7 @@ class Namespace {
   const FileHandles handles_;
   const std::optional<Base> base_;
   DirectoryPaths paths_{tree_};
+  InlineLimits* inline_limits_ = nullptr;
 };
 
 }  // namespace vnetfs::node

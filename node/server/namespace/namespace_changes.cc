@@ -32,26 +32,42 @@ Task<Result<bool>> has_own_settings(Tree& tree, Id parent, Id directory, Duratio
 
 }  // namespace
 
+Task<Result<Inode>> Namespace::put_at(const Caller& caller, Resolved at, const NewContent& content,
+                                      const Attributes& attributes, Change change) {
+  if (!content.manifest && inline_limits_) {
+    CO_ASSIGN_OR_RETURN(const std::uint32_t max,
+                        co_await inline_limits_->max(at.directory.id, at.name, change.timeout));
+    if (content.size > max) co_return Code::too_large;
+  }
+  if (!permits_other_name(caller, at.path, change.only_if.other_name)) change.only_if.other_name.clear();
+  co_return co_await tree_.put(std::move(at.directory), std::move(at.name), content, attributes, std::move(change));
+}
+
+// The name is rarely a symbolic link, so the first attempt saves reading it.
 Task<Result<Inode>> Namespace::try_put(const Caller& caller, std::string path, const Change& change,
-                                       const NewContent& content, const Attributes& attributes) {
-  CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_file(caller, path, FollowSymlinks::no, change.timeout));
+                                       const NewContent& content, const Attributes& attributes,
+                                       std::optional<Resolved>& known) {
+  std::optional<Resolved> at = std::exchange(known, std::nullopt);
+  if (!at) {
+    CO_ASSIGN_OR_RETURN(at, co_await resolve_file(caller, path, FollowSymlinks::no, change.timeout));
+  }
   Change same_file = change;
-  at.restrict(same_file);
-  Attributes permitted = permitted_attributes(caller, at.path, attributes);
-  auto made = co_await tree_.put(at.directory, at.name, content, std::move(permitted), std::move(same_file));
-  if (!is_link(made, change)) co_return made;
+  at->restrict(same_file);
+  auto made = co_await put_at(caller, std::move(*at), content, attributes, std::move(same_file));
+  const bool is_link = made.is(Code::exists) && !change.only_if.absent;
+  if (!is_link) co_return made;
   CO_ASSIGN_OR_RETURN(at, co_await resolve_file(caller, std::move(path), FollowSymlinks::yes, change.timeout));
-  permitted = permitted_attributes(caller, at.path, attributes);
-  co_return co_await tree_.put(at.directory, at.name, content, std::move(permitted), change);
+  co_return co_await put_at(caller, std::move(*at), content, attributes, change);
 }
 
 Task<Result<Inode>> Namespace::put(Caller caller, std::string path, NewContent content, Attributes attributes,
-                                   Change change) {
+                                   Change change, std::optional<Resolved> known) {
+  CHECK(!known || caller.may(Permission::write, known->path));
   caller.own(attributes);
   // `stale` may also mean that the copied file has changed; then the caller copies it again.
-  if (content.copied) co_return co_await try_put(caller, std::move(path), change, content, attributes);
+  if (content.copied) co_return co_await try_put(caller, std::move(path), change, content, attributes, known);
   co_return co_await repeat_if_moved(&Namespace::try_put, std::move(caller), std::move(path), std::move(change),
-                                     std::cref(content), std::cref(attributes));
+                                     std::cref(content), std::cref(attributes), std::ref(known));
 }
 
 Task<Result<Inode>> Namespace::try_mkdir(const Caller& caller, std::string path, const Change& change,
@@ -231,8 +247,7 @@ Task<Status> Namespace::try_rename(const Caller& caller, std::string path, const
   // of a directory. What others store in it after a move must not become readable through them.
   const Status exposed = caller.check_exposure(at.path, from.path);
   options.files_only = !exposed.ok();
-  if (!options.other_name.empty() && !permits_other_name(caller, at.path, options.other_name))
-    options.other_name.clear();
+  if (permits_other_name(caller, at.path, change.only_if.other_name)) options.other_name = change.only_if.other_name;
   if (options.exchange) CO_RETURN_IF_ERROR(exposed);
   if (from.wants_directory || at.wants_directory) {
     CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree_.entry(from.directory.id, from.name, change.timeout));

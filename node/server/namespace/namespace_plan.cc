@@ -92,14 +92,11 @@ void NamespacePlan::operation(const EntryLocation& location, const Change& chang
 }
 
 void NamespacePlan::operation(const EntryLocation& location, const Change& change, const OperationRecord& record) {
-  if (change.operation) {
-    dht::Key key = key_of(location.partition_key, RecordKind::operation, *change.operation);
-    operation_ = require_absent(key);
-    operation_part_ = location.part;
-    write(std::move(key), encode_record(record));
-  }
-  for (const OperationId& settled : change.settled)
-    if (settled != change.operation) erase(key_of(location.partition_key, RecordKind::operation, settled));
+  if (!change.operation) return;
+  dht::Key key = key_of(location.partition_key, RecordKind::operation, *change.operation);
+  operation_ = require_absent(key);
+  operation_part_ = location.part;
+  write(std::move(key), encode_record(record));
 }
 
 void NamespacePlan::renew_parts(const Id& directory, const std::vector<PartState>& parts) {

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "node/model/protocol/other_name.h"
-
 namespace vnetfs::node {
 
 namespace {
@@ -30,16 +28,8 @@ Result<OtherName> parse_other_name(std::string_view text) {
 
 }  // namespace
 
-std::string other_name_in(const Attributes& attributes) {
-  const auto found = std::ranges::find(attributes.xattrs, kOtherNameAttribute, &Xattr::name);
-  return found == attributes.xattrs.end() ? std::string() : std::string(as_text(found->value));
-}
-
-void remove_other_name(Attributes& attributes) {
-  std::erase_if(attributes.xattrs, [](const Xattr& xattr) { return xattr.name == kOtherNameAttribute; });
-}
-
 bool permits_other_name(const Caller& caller, const Path& path, std::string_view other_name) {
+  if (other_name.empty()) return true;
   const auto other = parse_other_name(other_name);
   if (!other.ok()) return true;  // the change will be refused
   if (other->up >= path.names.size()) return false;
@@ -47,12 +37,6 @@ bool permits_other_name(const Caller& caller, const Path& path, std::string_view
   named.names.resize(path.names.size() - other->up - 1);
   named.names.insert(named.names.end(), other->names.begin(), other->names.end());
   return caller.may(Permission::write, named);
-}
-
-Attributes permitted_attributes(const Caller& caller, const Path& path, Attributes attributes) {
-  const std::string other_name = other_name_in(attributes);
-  if (!other_name.empty() && !permits_other_name(caller, path, other_name)) remove_other_name(attributes);
-  return attributes;
 }
 
 Task<Status> plan_other_name(Tree& tree, NamespacePlan& plan, Id directory, std::string other_name, Duration timeout) {

@@ -2,6 +2,7 @@
 // commit. Included only by Namespace's source files.
 #pragma once
 
+#include "base/backoff.h"
 #include "node/server/namespace/namespace.h"
 
 namespace vnetfs::node {
@@ -13,14 +14,13 @@ template <class Answer, class... Params, class... Args>
 Task<Answer> Namespace::repeat_if_moved(Task<Answer> (Namespace::*attempt)(const Caller&, std::string, const Change&,
                                                                            Params...),
                                         Caller caller, std::string path, Change change, Args... args) {
-  Env& env = tree_.env();
-  const Instant deadline = env.now() + change.timeout;
+  Backoff backoff(tree_.env(), change.timeout, kMovedPause, kMovedPause);
   while (true) {
     Answer answer = co_await (this->*attempt)(caller, path, change, args...);
     if (!answer.is(Code::stale)) co_return answer;
-    CO_RETURN_IF_ERROR(co_await sleep_for(env, kMovedPause));
-    change.timeout = deadline - env.now();
-    if (change.timeout <= Duration(0)) co_return Error(Code::busy, "the directory is being renamed all the time");
+    CO_RETURN_IF_ERROR(co_await backoff.pause());
+    change.timeout = backoff.left();
+    if (backoff.expired()) co_return Error(Code::busy, "the directory is being renamed all the time");
   }
 }
 

@@ -141,9 +141,9 @@ class Tree {
                                                         RetryState& retry);
 
   Task<Attempt> try_put(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
-                        const NewContent& content, const Attributes& attributes, bool only_this_name);
+                        const NewContent& content, const Attributes& attributes);
   Task<Attempt> try_replace(Slot slot, const Change& change, RetryState& retry, const NewContent& content,
-                            const Attributes& attributes, bool only_this_name);
+                            const Attributes& attributes);
   Task<Attempt> try_symlink(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
                             const std::string& target, const Attributes& attributes);
   Task<Attempt> try_make_special(const FoundDirectory& directory, std::string name, const Change& change,

@@ -12,7 +12,7 @@ namespace {
 // Directories that are read at once. Of all but the first, only so many entries are read: the page may end before.
 constexpr std::size_t kDirectoriesAtOnce = 32, kEntriesAhead = 32;
 constexpr std::size_t kInodesAtOnce = 64;
-constexpr std::size_t kInodeBytes = 200;  // an estimate for the fields of fixed size
+constexpr std::size_t kInodeBytes = 200;  // an estimate for an inode that was not read yet
 
 class TreeLister {
  public:
@@ -110,13 +110,9 @@ Task<Status> TreeLister::read_next() {
 }
 
 std::size_t TreeLister::size_of(const Item& item) const {
-  std::size_t bytes = item.name.size() + kInodeBytes;
-  if (!item.entry->inode) return bytes;
-  const Inode& inode = *item.entry->inode;
-  bytes += inode.target.size() + inode.uploads.size() * Id::kSize;
-  for (const Xattr& xattr : inode.attributes.xattrs) bytes += xattr.name.size() + xattr.value.size();
-  if (inode.manifest) bytes += inode.manifest->records.size() * chunker::kRecordSize;
-  return content_ && inode.small() ? bytes + inode.size : bytes;
+  const std::optional<Inode>& inode = item.entry->inode;
+  if (!inode) return item.name.size() + kInodeBytes;
+  return item.name.size() + estimated_size(*inode) + (content_ && inode->small() ? inode->size : 0);
 }
 
 // Leaves `out` empty if the entry was removed since it was listed.

@@ -5,21 +5,10 @@
 #include <string>
 #include <vector>
 
+#include "node/model/protocol/listing.h"
 #include "node/server/namespace/tree.h"
 
 namespace vnetfs::node {
-
-struct TreeListed {
-  std::uint32_t depth = 0;  // 0: in the listed directory
-  std::string name;
-  Inode inode;
-  std::optional<ByteVector> content;  // of a small file, if it was asked for
-};
-
-struct TreePage {
-  std::vector<TreeListed> entries;  // by name, and after each directory what is below it
-  bool more = false;
-};
 
 struct TreeQuery {
   static constexpr std::size_t kEntriesMax = 1000;

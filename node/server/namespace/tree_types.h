@@ -29,7 +29,7 @@ struct RenameOptions {
   bool no_replace = false;
   bool exchange = false;      // the two names exchange their files
   bool files_only = false;    // the caller may not move a directory to this target
-  std::string other_name;     // no file may have it (node/model/protocol/other_name.h); empty: no such condition
+  std::string other_name;     // no file may have it (Precondition::other_name); empty: no such condition
   bool keeps_version = true;  // kVersionAttribute stays
   MoverRights mover;
   RenameOptions() {}

@@ -8,7 +8,7 @@ namespace vnetfs::node {
 
 Task<Result<OpenedUpload>> FileService::open_own_upload(Id directory, std::string name, Id upload, Duration timeout) {
   OpenedUpload opened;
-  CO_ASSIGN_OR_RETURN(opened.policy, co_await policy_in(directory, timeout));
+  CO_ASSIGN_OR_RETURN(opened.policy, co_await policy_in(names_.tree(), directory, timeout));
   std::size_t nodes = opened.policy.replicas;
   if (options_.active_nodes) nodes = std::max<std::size_t>(options_.active_nodes(), 1);
   opened.copies_min = static_cast<std::uint8_t>(std::min<std::size_t>(opened.policy.replicas_min, nodes));

@@ -6,9 +6,9 @@
 #include "base/pool.h"
 #include "chunker/unpack.h"
 #include "net/channel.h"
-#include "net/messages/access.h"
 #include "net/messages/chunk.h"
 #include "node/model/access/may_write.h"
+#include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/schema/chunk_record.h"
 #include "node/server/service/response_memory.h"
 

@@ -1,4 +1,5 @@
 // Copying files by reference.
+#include "base/backoff.h"
 #include "node/client/transfer/storer.h"
 #include "node/model/protocol/refer_time.h"
 #include "node/model/schema/content_attributes.h"
@@ -105,7 +106,7 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
   if (!source.inode.manifest) {
     NewContent small = NewContent::of(ByteView(source.content));
     small.copied = source.copied;
-    auto stored = co_await store_inline(caller, to, small, attributes, change);
+    auto stored = co_await names_.put(caller, to, std::move(small), attributes, change);
     // Files in the other directory are not kept inline, or its metadata do not have enough replicas (yet).
     const bool in_chunks = stored.is(Code::too_large) && options_.holders != nullptr;
     if (!in_chunks) co_return stored;
@@ -135,13 +136,14 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
 }
 
 Task<Result<Inode>> FileService::copy(Caller caller, std::string path, std::string to, Change change) {
-  const Instant deadline = env_.now() + change.timeout;
+  Backoff backoff(env_, change.timeout, milliseconds(1), milliseconds(1));
   while (true) {
     auto copied = co_await try_copy(caller, path, to, change);
     if (!copied.is(Code::stale)) co_return copied;
     // The source has changed since it was read, or a directory was renamed.
-    CO_ASSIGN_OR_RETURN(bool again, co_await may_repeat(deadline, change));
-    if (!again) co_return Error(Code::busy, "the file is being changed all the time");
+    CO_RETURN_IF_ERROR(co_await backoff.pause());
+    change.timeout = backoff.left();
+    if (backoff.expired()) co_return Error(Code::busy, "the file is being changed all the time");
   }
 }
 

@@ -180,7 +180,7 @@ Task<Result<UploadRun*>> FileService::Edit::uploading() {
   OpenedUpload opened;
   if (order_.upload) {
     CO_ASSIGN_OR_RETURN(Upload terms, co_await service_.chunks_.open_upload_record(*order_.upload, left()));
-    CO_ASSIGN_OR_RETURN(opened.policy, co_await service_.policy_in(directory_.id, left()));
+    CO_ASSIGN_OR_RETURN(opened.policy, co_await policy_in(service_.names().tree(), directory_.id, left()));
     opened.upload = *order_.upload;
     opened.policy.replicas = terms.replicas;
     opened.copies_min = terms.copies_min;

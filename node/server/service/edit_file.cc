@@ -6,7 +6,6 @@
 #include "node/client/transfer/file_reader.h"
 #include "node/model/protocol/kill_points.h"
 #include "node/server/namespace/hide_content.h"
-#include "node/server/namespace/other_name_check.h"
 #include "node/server/service/background_job.h"
 #include "node/server/service/file_edit.h"
 
@@ -221,7 +220,6 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
     now.only_if.absent = true;
     attributes = *order_.create;
     caller_.own(attributes);
-    remove_other_name(attributes);  // it would reveal a file, and the rights for that path are not checked here
     file.emplace();
     file->content.emplace();
   }
@@ -278,7 +276,8 @@ Task<Result<NewContent>> FileService::Edit::apply(OpenedFile file) {
   ranges_ = order_.ranges;
   std::uint64_t end = place_ranges(ranges_, order_.append, size);
   if (end > chunker::kFileSizeMax) co_return Error(Code::too_large, "the file would exceed the maximum file size");
-  CO_ASSIGN_OR_RETURN(const std::uint32_t small_max, co_await service_.inline_max(directory_.id, name_, left()));
+  CO_ASSIGN_OR_RETURN(const std::uint32_t small_max,
+                      co_await service_.inline_limits().max(directory_.id, name_, left()));
   // A file in chunks becomes a small one only when it is truncated.
   const bool small = end <= small_max && !order_.manifest && (!file.inode.manifest || end < old_size);
   if (small) co_return co_await apply_small(std::move(file), size, end);

@@ -4,7 +4,6 @@
 
 #include "chunker/form.h"
 #include "net/channel.h"
-#include "net/messages/file_parts.h"
 #include "node/client/transfer/file_extents.h"
 #include "node/server/service/record_locator.h"
 #include "node/server/service/response_memory.h"

@@ -1,6 +1,7 @@
 // Chunks of which only a part belongs to a file. Clients that may not read everything get that part from a member.
 #pragma once
 
+#include "node/model/protocol/chunk_read_messages.h"
 #include "node/server/service/file_service.h"
 
 namespace vnetfs::node {

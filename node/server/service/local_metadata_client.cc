@@ -21,11 +21,11 @@ Task<Status> LocalMetadataClient::renew_upload(UploadKey upload, Duration timeou
 
 Task<Status> LocalMetadataClient::add_copies(UploadKey upload, std::vector<StoredCopies> copies, Duration timeout) {
   for (StoredCopies& stored : copies) stored.by_member = unknown_;
-  return service_.add_copies(upload, std::move(copies), timeout);
+  return service_.copies().add_copies(upload, std::move(copies), timeout);
 }
 
 Task<Status> LocalMetadataClient::refer(UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) {
-  return service_.refer(upload, std::move(chunks), timeout);
+  return service_.copies().refer(upload, std::move(chunks), timeout);
 }
 
 Task<Result<Inode>> LocalMetadataClient::commit(std::string path, CommitOrder order, Change change) {

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "node/server/namespace/snapshots.h"
+#include "node/server/namespace/tree_listing.h"
 #include "node/server/service/file_service.h"
 
 namespace vnetfs::node {
@@ -84,20 +85,35 @@ Task<Result<DetailedListing>> FileService::list_details(Caller caller, std::stri
   co_return co_await at.names->list_details(std::move(caller), std::move(at.path), std::move(after), max, timeout);
 }
 
-Task<Result<Listing>> FileService::list(Caller caller, std::string path, std::string after, std::size_t max,
-                                        Duration timeout) {
-  CO_ASSIGN_OR_RETURN(ReadAt at, co_await read_at(caller, std::move(path), timeout));
-  if (!at.list_of)
-    co_return co_await at.names->list(std::move(caller), std::move(at.path), std::move(after), max, timeout);
-  CO_ASSIGN_OR_RETURN(DetailedListing all, co_await list_snapshots(*at.list_of, std::move(after), max, timeout));
-  Listing listing;
-  listing.more = all.more;
-  for (ListedInode& each : all.entries) {
-    Listed& listed = listing.entries.emplace_back();
-    listed.name = std::move(each.name);
-    listed.entry = entry_of(EntryKind::directory, each.inode.id, FileType::directory);
+// Permissions apply to everything below a path, so those for the listed directory are enough.
+Task<Result<TreePage>> FileService::list_tree(Caller caller, std::string path, TreeQuery query, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(ReadAt at, co_await read_at(caller, path, timeout));
+  if (!at.list_of) {
+    CO_ASSIGN_OR_RETURN(const Namespace::Base directory,
+                        co_await at.names->find_directory(caller, std::move(at.path), Permission::read, timeout));
+    co_return co_await node::list_tree(at.names->tree(), directory.id, std::move(query), timeout);
   }
-  co_return listing;
+  // The snapshots of a directory: a page has the rest of one of them, or the name of the next.
+  const std::string snapshot = query.after.empty() ? std::string() : query.after.front();
+  TreePage page;
+  if (query.after.size() > 1) {
+    CO_RETURN_IF_ERROR(check_name(snapshot));
+    query.after.erase(query.after.begin());
+    if (!path.ends_with('/')) path += '/';
+    auto inside = co_await list_tree(std::move(caller), path + snapshot, std::move(query), timeout);
+    if (!inside.ok() && !inside.is(Code::not_found)) co_return inside;
+    if (inside.ok()) page = std::move(*inside);
+    for (TreeListed& listed : page.entries) ++listed.depth;
+    page.more = page.more || !page.entries.empty();
+    if (page.more) co_return page;
+  }
+  CO_ASSIGN_OR_RETURN(DetailedListing next, co_await list_snapshots(*at.list_of, snapshot, 1, timeout));
+  page.more = !next.entries.empty();
+  if (!page.more) co_return page;
+  TreeListed& listed = page.entries.emplace_back();
+  listed.name = std::move(next.entries.front().name);
+  listed.inode = std::move(next.entries.front().inode);
+  co_return page;
 }
 
 Task<Result<OpenedFile>> FileService::open_snapshot_path(Caller caller, std::string path, FollowSymlinks follow_link,

@@ -2,93 +2,47 @@
 #include <algorithm>
 
 #include "net/channel.h"
-#include "net/messages/access.h"
-#include "net/messages/references.h"
-#include "net/messages/writes.h"
 #include "node/model/access/may_write.h"
-#include "node/model/protocol/wire.h"
+#include "node/model/protocol/chunk_read_messages.h"
+#include "node/model/protocol/upload_messages.h"
 #include "node/server/service/file_parts.h"
-#include "node/server/service/file_service.h"
+#include "node/server/service/handlers.h"
 
 namespace vnetfs::node {
-
-void serve_uploads(net::Dispatcher& dispatcher, FileService& service);
 
 namespace {
 
 constexpr std::size_t kFindChunksMax = 256;
 constexpr std::size_t kAddChunksMax = 1024;
 
-Task<Result<net::OpenUploadResponse>> serve(FileService& service, net::RequestContext context,
-                                            net::OpenUploadRequest request) {
+Task<Result<OpenedUpload>> serve_open_upload(FileService& service, net::RequestContext context,
+                                             net::OpenUploadRequest request) {
   CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
   Duration timeout = time_left(service.env(), context);
-  CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await service.open_upload(std::move(caller), std::move(request.path),
-                                                                        request.replicas, timeout));
-  net::OpenUploadResponse response;
-  response.upload = upload_id(opened.upload);
-  response.policy = encode(opened.policy);
-  response.copies_min = opened.copies_min;
-  co_return response;
+  co_return co_await service.open_upload(std::move(caller), std::move(request.path), request.replicas, timeout);
 }
 
-Task<Result<net::RenewUploadResponse>> serve(FileService& service, net::RequestContext context,
-                                             net::RenewUploadRequest request) {
+Task<Result<net::UploadResponse>> serve_renew_upload(FileService& service, net::RequestContext context,
+                                                     net::UploadRequest request) {
   CO_RETURN_IF_ERROR(check_may_write(context));
-  CO_RETURN_IF_ERROR(
-      co_await service.chunks().renew_upload(upload_name(request.upload), time_left(service.env(), context)));
-  co_return net::RenewUploadResponse();
+  CO_RETURN_IF_ERROR(co_await service.chunks().renew_upload(request.upload, time_left(service.env(), context)));
+  co_return net::UploadResponse();
 }
 
-Task<Result<net::AddCopiesResponse>> serve(FileService& service, net::RequestContext context,
-                                           net::AddCopiesRequest request) {
+Task<Result<net::UploadResponse>> serve_add_copies(FileService& service, net::RequestContext context,
+                                                   net::AddCopiesRequest request) {
   CO_RETURN_IF_ERROR(check_may_write(context));
   if (request.copies.size() > kAddChunksMax) co_return Code::too_large;
-  std::vector<StoredCopies> copies;
-  for (const ByteVector& bytes : request.copies) {
-    CO_ASSIGN_OR_RETURN(StoredCopies stored, decode<StoredCopies>(bytes));
-    copies.push_back(std::move(stored));
-  }
-  CO_RETURN_IF_ERROR(
-      co_await service.add_copies(upload_name(request.upload), std::move(copies), time_left(service.env(), context)));
-  co_return net::AddCopiesResponse();
+  CO_RETURN_IF_ERROR(co_await service.copies().add_copies(request.upload, std::move(request.copies),
+                                                          time_left(service.env(), context)));
+  co_return net::UploadResponse();
 }
 
-Task<Result<net::FileResponse>> serve(FileService& service, net::RequestContext context,
-                                      net::CommitUploadRequest request) {
-  CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::write_name, context);
-  CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
-  CommitOrder order;
-  CO_ASSIGN_OR_RETURN(order.manifest, decode<chunker::Manifest>(request.manifest));
-  CO_ASSIGN_OR_RETURN(order.attributes, decode<Attributes>(request.attributes));
-  order.upload = upload_name(request.upload);
-  order.keeps_uploads = request.keeps_uploads;
-  Change change = change_of(std::move(request.conditions), time_left(service.env(), context));
-  CO_ASSIGN_OR_RETURN(Inode inode, co_await service.commit(std::move(caller), std::move(request.path), std::move(order),
-                                                           std::move(change)));
-  net::FileResponse response;
-  response.inode = encode_record(inode);
-  co_return response;
-}
-
-Task<Result<net::FileResponse>> serve(FileService& service, net::RequestContext context, net::EditFileRequest request) {
-  CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::write_name, context);
-  CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
-  CO_ASSIGN_OR_RETURN(EditOrder order, decode<EditOrder>(request.order));
-  Change change = change_of(std::move(request.conditions), time_left(service.env(), context));
-  CO_ASSIGN_OR_RETURN(Inode inode, co_await service.edit(std::move(caller), std::move(request.path), std::move(order),
-                                                         std::move(change)));
-  net::FileResponse response;
-  response.inode = encode_record(inode);
-  co_return response;
-}
-
-Task<Result<net::AbortUploadResponse>> serve(FileService& service, net::RequestContext context,
-                                             net::AbortUploadRequest request) {
+Task<Result<net::UploadResponse>> serve_abort_upload(FileService& service, net::RequestContext context,
+                                                     net::UploadRequest request) {
   CO_RETURN_IF_ERROR(check_may_write(context));
-  CO_RETURN_IF_ERROR(
-      co_await service.chunks().abort_upload(upload_name(request.upload), time_left(service.env(), context)));
-  co_return net::AbortUploadResponse();
+  CO_RETURN_IF_ERROR(co_await service.chunks().abort_upload(request.upload, time_left(service.env(), context)));
+  co_return net::UploadResponse();
 }
 
 Status check_tokens(const FileService& service, const net::PeerInfo& client, const std::vector<Id>& chunks,
@@ -109,23 +63,20 @@ ChunkRecord holders_only(const ChunkRecord& record) {
   return shown;
 }
 
-Task<Result<net::FindChunksResponse>> serve(FileService& service, net::RequestContext context,
-                                            net::FindChunksRequest request) {
+Task<Result<net::FindChunksResponse>> serve_find_chunks(FileService& service, net::RequestContext context,
+                                                        net::FindChunksRequest request) {
   if (request.chunks.size() > kFindChunksMax) co_return Code::too_large;
   CO_RETURN_IF_ERROR(check_tokens(service, *context.peer, request.chunks, request.tokens));
-  CO_ASSIGN_OR_RETURN(auto found,
-                      co_await service.chunks().find(std::move(request.chunks), time_left(service.env(), context)));
   net::FindChunksResponse response;
-  for (std::optional<ChunkRecord>& record : found) {
-    response.records.emplace_back();
+  CO_ASSIGN_OR_RETURN(response.records,
+                      co_await service.chunks().find(std::move(request.chunks), time_left(service.env(), context)));
+  for (std::optional<ChunkRecord>& record : response.records)
     if (record && !reads_everything(*context.peer)) record = holders_only(*record);
-    if (record) response.records.back() = encode_record(*record);
-  }
   co_return response;
 }
 
-Task<Result<net::ReferToChunksResponse>> serve(FileService& service, net::RequestContext context,
-                                               net::ReferToChunksRequest request) {
+Task<Result<net::UploadResponse>> serve_refer_to_chunks(FileService& service, net::RequestContext context,
+                                                        net::ReferToChunksRequest request) {
   CO_RETURN_IF_ERROR(check_may_write(context));
   if (request.chunks.size() > kReferredAtOnce) co_return Code::too_large;
   CO_RETURN_IF_ERROR(check_tokens(service, *context.peer, request.chunks, request.tokens));
@@ -134,29 +85,19 @@ Task<Result<net::ReferToChunksResponse>> serve(FileService& service, net::Reques
     for (std::size_t i = 0; i < request.chunks.size(); ++i)
       CO_RETURN_IF_ERROR(co_await check_whole(service, request.chunks[i], request.tokens[i]));
   const Duration timeout = time_left(service.env(), context);
-  CO_RETURN_IF_ERROR(co_await service.refer(upload_name(request.upload), std::move(request.chunks), timeout));
-  co_return net::ReferToChunksResponse();
-}
-
-template <class Method>
-void serve_upload(net::Dispatcher& dispatcher, FileService& service) {
-  FileService* self = &service;
-  dispatcher.on<Method>([self](net::RequestContext context, typename Method::Request request) {
-    return serve(*self, std::move(context), std::move(request));
-  });
+  CO_RETURN_IF_ERROR(co_await service.copies().refer(request.upload, std::move(request.chunks), timeout));
+  co_return net::UploadResponse();
 }
 
 }  // namespace
 
 void serve_uploads(net::Dispatcher& dispatcher, FileService& service) {
-  serve_upload<net::OpenUpload>(dispatcher, service);
-  serve_upload<net::RenewUpload>(dispatcher, service);
-  serve_upload<net::AddCopies>(dispatcher, service);
-  serve_upload<net::CommitUpload>(dispatcher, service);
-  serve_upload<net::EditFile>(dispatcher, service);
-  serve_upload<net::AbortUpload>(dispatcher, service);
-  serve_upload<net::FindChunks>(dispatcher, service);
-  serve_upload<net::ReferToChunks>(dispatcher, service);
+  serve_with<net::OpenUpload>(dispatcher, service, serve_open_upload);
+  serve_with<net::RenewUpload>(dispatcher, service, serve_renew_upload);
+  serve_with<net::AddCopies>(dispatcher, service, serve_add_copies);
+  serve_with<net::AbortUpload>(dispatcher, service, serve_abort_upload);
+  serve_with<net::FindChunks>(dispatcher, service, serve_find_chunks);
+  serve_with<net::ReferToChunks>(dispatcher, service, serve_refer_to_chunks);
 }
 
 }  // namespace vnetfs::node

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/model/protocol/lock_rules.h"
+#include "node/model/protocol/session_messages.h"
 #include "node/model/schema/attempt.h"
 #include "node/model/schema/batch_plan.h"
 

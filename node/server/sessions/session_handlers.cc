@@ -2,10 +2,8 @@
 #include <algorithm>
 
 #include "net/channel.h"
-#include "net/messages/attempts.h"
-#include "net/messages/sessions.h"
 #include "node/model/protocol/lock_rules.h"
-#include "node/model/protocol/wire.h"
+#include "node/model/protocol/session_messages.h"
 #include "node/model/schema/attempt.h"
 #include "node/server/sessions/session_service.h"
 
@@ -74,7 +72,8 @@ Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestCo
                                          net::RemoveOpenFileRequest request) {
   CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
   const Id session = session_id(caller.key, request.session);
-  Change change = change_of(std::move(request.conditions), time_left(service.files().env(), context));
+  Change change = std::move(request.conditions);
+  change.timeout = time_left(service.files().env(), context);
   co_return answer(co_await service.remove_open(std::move(caller), session, std::move(request.path),
                                                 std::move(request.replacement), std::move(change)));
 }
@@ -104,7 +103,7 @@ Task<Result<net::LockFileResponse>> serve(SessionService& service, net::RequestC
   SessionService::LockOrder order;
   order.session = session_id(caller.key, request.session);
   order.handle = std::move(request.handle);
-  CO_ASSIGN_OR_RETURN(order.lock, decode<AdvisoryLock>(request.lock));
+  order.lock = request.lock;
   order.test = request.test;
   order.ticket = request.ticket;
   order.wait = std::min<Duration>(milliseconds(request.wait_ms), kWaitMax);
@@ -120,7 +119,7 @@ Task<Result<net::LockFileResponse>> serve(SessionService& service, net::RequestC
     // Other clients' sessions are not disclosed.
     if (locked.blocked_by->session != session) locked.blocked_by->session = Id();
     locked.blocked_by->hold = Id();
-    response.blocked_by = encode(*locked.blocked_by);
+    response.blocked_by = *locked.blocked_by;
   }
   co_return response;
 }
@@ -128,7 +127,7 @@ Task<Result<net::LockFileResponse>> serve(SessionService& service, net::RequestC
 Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestContext context,
                                          net::UnlockFileRequest request) {
   CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
-  CO_ASSIGN_OR_RETURN(AdvisoryLock range, decode<AdvisoryLock>(request.lock));
+  AdvisoryLock range = request.lock;
   range.session = session_id(caller.key, request.session);
   CO_RETURN_IF_ERROR(complete(range));
   Duration timeout = time_left(service.files().env(), context);

@@ -5,6 +5,7 @@
 #include "node/model/access/chunk_tokens.h"
 #include "node/model/access/revoked_key_monitor.h"
 #include "node/model/access/rights.h"
+#include "node/model/protocol/chunk_read_messages.h"
 #include "tests/sim/world.h"
 #include "tests/support/local_records.h"
 #include "tests/unit/test.h"

@@ -1,5 +1,6 @@
 // Clients that keep directories through a node, without the rules that mounts follow.
 #include "net/messages/leases.h"
+#include "node/model/protocol/client_lease_messages.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/unit/node/mount_rig.h"
 

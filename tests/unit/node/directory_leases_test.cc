@@ -1,8 +1,7 @@
 // Entries that a mount buffers under write leases on directories. In the simulator, only what needs no request takes no
 // time.
-#include "net/messages/directory_leases.h"
 #include "node/client/remote/remote_quotas.h"
-#include "node/model/protocol/wire.h"
+#include "node/model/protocol/client_lease_messages.h"
 #include "node/server/quotas/ancestry.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/sim/fabric.h"
@@ -127,13 +126,13 @@ Task<Status> meet_buffered_names(Env&, BufferingKernel& one, FakeKernel& two) {
       auto made = co_await names.make_symlink("x", "/a/file", usual, kPatience);
       EXPECT(made.is(Code::exists));
     } else if (name == "b") {
-      Status removed = co_await names.remove("/b", net::RemoveWhat::directory, kPatience);
+      Status removed = co_await names.remove("/b", RemoveWhat::directory, kPatience);
       EXPECT(removed.is(Code::not_empty));
     } else if (name == "c") {
       CO_RETURN_IF_ERROR(co_await names.rename("/c/file", "/c/moved", true, kPatience));
     } else {
       const std::string after = name == "d" ? "" : "e";
-      CO_ASSIGN_OR_RETURN(const RemoteNamespace::Listing page, co_await names.list("/" + name, after, 1, kPatience));
+      CO_ASSIGN_OR_RETURN(const DetailedListing page, co_await names.list("/" + name, after, 1, kPatience));
       EXPECT_EQ(page.entries.size(), 1u);
     }
   }
@@ -265,8 +264,8 @@ Task<Status> store_after_revocation(Env& env, BufferingKernel& one, FakeKernel& 
 Task<Result<net::AddEntriesResponse>> send_entries(FakeKernel& kernel, std::vector<NewEntry> entries, Change change) {
   net::AddEntriesRequest request;
   request.directory = "/";
-  for (const NewEntry& entry : entries) request.entries.push_back(encode(entry));
-  request.conditions = terms_of(change);
+  for (const NewEntry& entry : entries) request.entries.push_back(entry);
+  request.conditions = change;
   co_return co_await kernel.client.files.call<net::AddEntries>(std::move(request), true, kPatience);
 }
 
@@ -293,7 +292,7 @@ Task<Status> send_hostile_entries(Env& env, MountedCluster cluster) {
   const Change change = names.change(kPatience);
   CO_ASSIGN_OR_RETURN(const net::AddEntriesResponse first, co_await send_entries(root, entries, change));
   EXPECT(first.entries[0].id != first.entries[1].id);
-  CO_RETURN_IF_ERROR(co_await names.remove("/a", net::RemoveWhat::file, kPatience));
+  CO_RETURN_IF_ERROR(co_await names.remove("/a", RemoveWhat::file, kPatience));
   CO_ASSIGN_OR_RETURN(const net::AddEntriesResponse second, co_await send_entries(root, entries, change));
   EXPECT((second.entries[0].id.is_zero() && second.entries[1].id == first.entries[1].id));
 
@@ -314,7 +313,7 @@ Task<Status> list_behind_snapshots(Env&, FakeKernel& kernel) {
   CO_RETURN_IF_ERROR(co_await kernel.create("file"));
   for (int number = 0; number < 8; ++number)
     CO_RETURN_IF_ERROR(co_await kernel.client.names.create_snapshot("/", std::to_string(number), kPatience));
-  CO_ASSIGN_OR_RETURN(const RemoteNamespace::Listing page, co_await kernel.client.names.list("/", "", 1, kPatience));
+  CO_ASSIGN_OR_RETURN(const DetailedListing page, co_await kernel.client.names.list("/", "", 1, kPatience));
   EXPECT_EQ(page.entries.size(), 1u);
   co_return Status();
 }
@@ -344,7 +343,7 @@ Task<Status> wait_for_room(Env& env, BufferingKernel& one, FakeKernel& two) {
   EXPECT(file->buffered != nullptr);
   const Status refused = co_await mount.sync(*moved);
   EXPECT((!refused.ok() && is_quota_exceeded(refused.error())));
-  CO_RETURN_IF_ERROR(co_await mount.remove(*moved, "old", net::RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await mount.remove(*moved, "old", RemoveWhat::file));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, kPatience));
   const std::string text = co_await content_at(two, "/limited/outer/moved/new");
   EXPECT(text == std::string(800, 'n'));
@@ -356,7 +355,7 @@ Task<Status> repeat_batch_late(Env& env, FakeKernel& kernel) {
   entries[0].name = "removed";
   Change change = kernel.client.names.change(kPatience);
   CO_RETURN_IF_ERROR(co_await send_entries(kernel, entries, change));
-  CO_RETURN_IF_ERROR(co_await kernel.client.names.remove("/removed", net::RemoveWhat::file, kPatience));
+  CO_RETURN_IF_ERROR(co_await kernel.client.names.remove("/removed", RemoveWhat::file, kPatience));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, kOperationsKept * 5 / 4));
   change.is_retry = true;
   CO_RETURN_IF_ERROR(co_await send_entries(kernel, entries, change));
@@ -385,8 +384,8 @@ Task<Status> snapshot_silent_mount(Env& env, FakeKernel& one, FakeKernel& two) {
   net::AddEntriesRequest batch;
   batch.session = lease.session;
   batch.directory = "/";
-  batch.entries.push_back(encode(entry));
-  batch.conditions = terms_of(one.client.names.change(kPatience));
+  batch.entries.push_back(entry);
+  batch.conditions = one.client.names.change(kPatience);
   CO_RETURN_IF_ERROR(co_await one.client.files.call<net::AddEntries>(batch, true, kPatience));
   net::ReturnWriteLeaseRequest end;
   end.session = lease.session;

@@ -466,9 +466,9 @@ TEST_CASE("copies on a node are refused until its eviction has been decided and 
   };
   EXPECT(records_it("/before", 1));
   const Instant decided_by = rig.machine.env().now() + seconds(30);
-  REQUIRE(rig.run([&](Env&) { return rig.service.refuse_copies_on(leaving, decided_by, seconds(1)); }).ok());
+  REQUIRE(rig.run([&](Env&) { return rig.service.copies().refuse_copies_on(leaving, decided_by, seconds(1)); }).ok());
   // A later attempt with less time does not end the refusal earlier.
-  REQUIRE(rig.run([&](Env&) { return rig.service.refuse_copies_on(leaving, Instant(), seconds(1)); }).ok());
+  REQUIRE(rig.run([&](Env&) { return rig.service.copies().refuse_copies_on(leaving, Instant(), seconds(1)); }).ok());
   rig.world.run_for(seconds(35));
   EXPECT(!records_it("/during", 2));
   rig.world.run_for(seconds(6));

@@ -59,7 +59,7 @@ TEST_CASE("an upload without activity is aborted, an active one is not") {
       stored.receipts.push_back(durable[0]);
     }
     std::vector<StoredCopies> copies(1, stored);
-    CO_RETURN_IF_ERROR(co_await of->service.add_copies(opened.upload, copies, seconds(1)));
+    CO_RETURN_IF_ERROR(co_await of->service.copies().add_copies(opened.upload, copies, seconds(1)));
     co_return opened;
   };
   auto opened = rig.world.run(rig.machine, begin, &rig);

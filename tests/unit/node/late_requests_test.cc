@@ -1,6 +1,6 @@
 // Requests that reach a member after their client has stopped waiting for them, and has sent others.
-#include "net/messages/files.h"
-#include "node/model/protocol/wire.h"
+#include "node/model/protocol/lookup_messages.h"
+#include "node/model/protocol/session_messages.h"
 #include "node/model/schema/attempt.h"
 #include "tests/scenarios/silent_client.h"
 #include "tests/unit/node/mount_rig.h"
@@ -59,7 +59,7 @@ struct LateClient {
   }
   // Whether the file outlasts its name.
   Task<Result<bool>> is_kept() {
-    CO_RETURN_IF_ERROR(co_await client.names.remove("/f", net::RemoveWhat::file, kLatePatience));
+    CO_RETURN_IF_ERROR(co_await client.names.remove("/f", RemoveWhat::file, kLatePatience));
     auto found = co_await client.names.stat(handle, false, kLatePatience);
     if (!found.ok() && !found.is(Code::not_found)) co_return found.error();
     co_return found.ok();
@@ -89,7 +89,7 @@ Task<Status> lock_late(LateClient& late) {
   CO_RETURN_IF_ERROR(co_await late.session.unlock(late.file, late.lock));
   net::LockFileRequest request;
   request.handle = late.handle;
-  request.lock = encode(late.lock);
+  request.lock = late.lock;
   CO_RETURN_IF_ERROR(co_await late.deliver<net::LockFile>(std::move(request), 1));
   CO_ASSIGN_OR_RETURN(const bool locked, co_await late.is_locked());
   EXPECT(!locked);
@@ -103,7 +103,7 @@ Task<Status> unlock_late(LateClient& late) {
   CO_RETURN_IF_ERROR(co_await late.session.lock(late.file, late.handle, late.lock));
   net::UnlockFileRequest request;
   request.file = late.file;
-  request.lock = encode(late.lock);
+  request.lock = late.lock;
   CO_RETURN_IF_ERROR(co_await late.deliver<net::UnlockFile>(std::move(request), 2));
   CO_ASSIGN_OR_RETURN(const bool locked, co_await late.is_locked());
   EXPECT(locked);
@@ -138,13 +138,10 @@ Task<Status> release_late(LateClient& late) {
 }
 
 // Asks the first node first.
-Task<Result<net::FileResponse>> make_through_first(sim::FullClient& client, Address first, std::string path) {
-  net::MakeDirectoryRequest request;
-  request.path = std::move(path);
-  request.attributes = encode(Attributes());
-  request.conditions = terms_of(client.names.change(kLatePatience));
+Task<Result<ChangeResult>> make_through_first(sim::FullClient& client, Address first, std::string path) {
+  FileChange change(std::move(path), op::MakeDirectory(), client.names.change(kLatePatience));
   std::optional<net::Target> member(first);
-  co_return co_await client.files.call<net::MakeDirectory>(std::move(request), true, kLatePatience, &member);
+  co_return co_await client.files.apply(std::move(change), &member);
 }
 
 Task<Status> refuse_after_lost_attempt(Env& env, MountedCluster cluster) {

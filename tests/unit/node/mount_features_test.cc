@@ -96,7 +96,7 @@ Task<Status> copy_ranges(Env& env, FakeKernel& one, FakeKernel& two) {
   EXPECT_EQ(count, kCopied);
   target.replace(0, kCopied, source, 7, kCopied);
   from.reset();
-  CO_RETURN_IF_ERROR(co_await one.mount.remove(one.mount.root(), "from", net::RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await one.mount.remove(one.mount.root(), "from", RemoveWhat::file));
   CO_ASSIGN_OR_RETURN(const std::string here, co_await one.read(*to, 0, UINT32_MAX));
   CO_ASSIGN_OR_RETURN(const std::string there, co_await two.read_all("to"));
   EXPECT(here == target);

@@ -1,4 +1,6 @@
 // What a mount shares with others through its client session: locks, and files that stay while they are open.
+#include "node/model/protocol/lookup_messages.h"
+#include "node/model/protocol/session_messages.h"
 #include "tests/sim/fabric.h"
 #include "tests/unit/node/mount_rig.h"
 
@@ -22,7 +24,7 @@ Task<Status> write_removed(Env& env, MountedCluster cluster) {
   Mount& mount = kernel.mount;
   CO_RETURN_IF_ERROR(co_await kernel.start());
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await kernel.create("temporary"));
-  CO_RETURN_IF_ERROR(co_await mount.remove(mount.root(), "temporary", net::RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await mount.remove(mount.root(), "temporary", RemoveWhat::file));
   std::string expected;
   for (char part = 'a'; part <= 'z'; ++part) {
     const std::string text(100'000, part);
@@ -55,7 +57,7 @@ Task<Status> change_names_elsewhere(Env& env, FakeKernel& one, FakeKernel& two) 
   // Another machine rotates the log, and removes the data.
   Mount& other = two.mount;
   CO_RETURN_IF_ERROR(co_await other.rename(other.root(), "log", other.root(), "log.1", RenameMode::replace));
-  CO_RETURN_IF_ERROR(co_await other.remove(other.root(), "data", net::RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await other.remove(other.root(), "data", RemoveWhat::file));
   CO_RETURN_IF_ERROR(co_await one.write(*log, 0, "second", true));
   CO_RETURN_IF_ERROR(co_await one.store(*log));
   CO_ASSIGN_OR_RETURN(std::string text, co_await two.read_all("log.1"));
@@ -298,7 +300,7 @@ Task<Status> remove_new_log(Env& env, FakeKernel& one, FakeKernel& two) {
   net::LookUpFileRequest request;
   request.path = "/log";
   CO_ASSIGN_OR_RETURN(net::LookUpFileResponse found, co_await two.client.files.look_up(request, seconds(5)));
-  CO_RETURN_IF_ERROR(co_await one.mount.remove(one.mount.root(), "log", net::RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await one.mount.remove(one.mount.root(), "log", RemoveWhat::file));
   // It was not open here, so it is not kept.
   request.path = found.handle;
   auto gone = co_await two.client.files.look_up(request, seconds(5));

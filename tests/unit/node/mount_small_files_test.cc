@@ -1,5 +1,5 @@
 // The requests that small files cost a mount. In the simulator, only what needs no request takes no time.
-#include "net/messages/small_files.h"
+#include "node/model/protocol/lookup_messages.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/sim/fabric.h"
 #include "tests/unit/node/mount_rig.h"
@@ -37,7 +37,7 @@ Task<Status> show_changed_directory(Env& env, FakeKernel& kernel) {
   CO_RETURN_IF_ERROR(co_await sleep_for(env, kLeadersSettled));
   CO_RETURN_IF_ERROR(co_await mount.make(mount.root(), "first", NewInode()));
   CO_RETURN_IF_ERROR(co_await expect_root_as_stored(env, kernel, true));
-  CO_RETURN_IF_ERROR(co_await mount.remove(mount.root(), "first", net::RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await mount.remove(mount.root(), "first", RemoveWhat::file));
   CO_RETURN_IF_ERROR(co_await expect_root_as_stored(env, kernel, true));
 
   CO_RETURN_IF_ERROR(co_await mount.make(mount.root(), "second", NewInode()));
@@ -128,7 +128,7 @@ Task<Status> read_files_ahead(Env& env, FakeKernel& one, FakeKernel& two) {
 Task<Result<Duration>> time_requests(Env& env, Mount& mount, MountedInode& directory) {
   const Instant began = env.now();
   for (int i = 0; i < 30; ++i) {
-    Status removed = co_await mount.remove(directory, "missing", net::RemoveWhat::file);
+    Status removed = co_await mount.remove(directory, "missing", RemoveWhat::file);
     if (!removed.is(Code::not_found)) co_return Error(Code::failed, "a request has failed");
   }
   co_return env.now() - began;
@@ -180,10 +180,7 @@ Task<Status> read_with_limited_key(Env& env, MountedCluster cluster) {
   read.names = {"file", "link", "../secret", "missing"};
   CO_ASSIGN_OR_RETURN(const auto found, co_await reader.files.call<net::ReadSmallFiles>(read, true, timeout));
   EXPECT((found.files.size() == 1 && found.files.front().name == "file"));
-  net::UnlinkFileRequest unlink;
-  unlink.directory = "/pub";
-  unlink.name = "file";
-  auto removed = co_await reader.files.call<net::UnlinkFile>(unlink, false, timeout);
+  auto removed = co_await reader.names.remove("/pub/file", RemoveWhat::file, timeout);
   EXPECT(removed.is(Code::permission_denied));
   net::FindLeaderRequest find;
   find.directory = "/secret";
@@ -199,14 +196,14 @@ Task<Status> replace_many_with_attributes(Env&, FakeKernel& kernel) {
   Attributes large;
   large.xattrs.emplace_back().name = "user.large";
   large.xattrs.back().value.resize(64 * kKiB);
-  std::vector<RemoteMetadataClient::SmallFile> files(20);
+  std::vector<FileChange> files(20);
   for (std::size_t i = 0; i < files.size(); ++i) {
     files[i].path = "/" + std::to_string(i);
-    files[i].change = kernel.client.names.change(timeout);
+    files[i].options = kernel.client.names.change(timeout);
     const Change change = kernel.client.names.change(timeout);
     CO_RETURN_IF_ERROR(co_await kernel.client.files.store_small(files[i].path, ByteVector(), large, change));
   }
-  CO_ASSIGN_OR_RETURN(const auto results, co_await kernel.client.files.store_many(std::move(files), timeout));
+  CO_ASSIGN_OR_RETURN(const auto results, co_await kernel.client.files.apply_batch(std::move(files), timeout));
   for (const Result<Inode>& result : results) EXPECT(result.ok());
   CO_ASSIGN_OR_RETURN(const Inode replaced, co_await kernel.client.names.stat("/19", false, timeout));
   EXPECT_EQ(replaced.attributes.xattrs.size(), 1u);

@@ -52,7 +52,7 @@ Task<Status> change_names(Env&, FakeKernel& kernel) {
   EXPECT(missing.is(Code::not_found));
   CO_ASSIGN_OR_RETURN(Mount::Entry linked, co_await mount.link(file->inode(), mount.root(), "second"));
   EXPECT_EQ(linked.status.links, 2);
-  CO_RETURN_IF_ERROR(co_await mount.remove(mount.root(), "text", net::RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await mount.remove(mount.root(), "text", RemoveWhat::file));
   CO_ASSIGN_OR_RETURN(status, co_await mount.status(*linked.inode));
   EXPECT_EQ(status.links, 1);
   // Two files exchange their names, also for those who have them open.
@@ -196,7 +196,7 @@ Task<Status> list_changing(Env&, FakeKernel& kernel) {
   const std::uint64_t after_d = position;
   CO_ASSIGN_OR_RETURN(names, co_await list(*stream, position, 100));
   EXPECT_EQ(names.size(), 6);
-  CO_RETURN_IF_ERROR(co_await mount.remove(mount.root(), "b", net::RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await mount.remove(mount.root(), "b", RemoveWhat::file));
   position = after_d;
   CO_ASSIGN_OR_RETURN(names, co_await list(*stream, position, 1));
   EXPECT_EQ(names.front(), "e");

@@ -38,7 +38,7 @@ Task<Status> write_restored(Env& env, FakeKernel& one, FakeKernel& two) {
   for (const std::string name : {"open", "closed"}) {
     CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await one.create(name));
     CO_RETURN_IF_ERROR(co_await one.write(*file, 0, "named "));
-    CO_RETURN_IF_ERROR(co_await one.mount.remove(one.mount.root(), name, net::RemoveWhat::file));
+    CO_RETURN_IF_ERROR(co_await one.mount.remove(one.mount.root(), name, RemoveWhat::file));
     CO_RETURN_IF_ERROR(co_await one.write(*file, 6, "removed "));
     if (name == "open") CO_RETURN_IF_ERROR(co_await restore_from_trash(env, two, "/open"));
     CO_RETURN_IF_ERROR(co_await one.write(*file, 14, "synced"));
@@ -69,8 +69,8 @@ Task<Status> outlive_directory(Env& env, MountedCluster cluster) {
   Mount& mount = home->mount;
   CO_ASSIGN_OR_RETURN(MountedInode * directory, co_await make_mounted_directory(mount, "temporary"));
   CO_ASSIGN_OR_RETURN(Mount::Created file, co_await mount.create(*directory, "file", NewInode(), true));
-  CO_RETURN_IF_ERROR(co_await mount.remove(*directory, "file", net::RemoveWhat::file));
-  CO_RETURN_IF_ERROR(co_await mount.remove(mount.root(), "temporary", net::RemoveWhat::directory));
+  CO_RETURN_IF_ERROR(co_await mount.remove(*directory, "file", RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await mount.remove(mount.root(), "temporary", RemoveWhat::directory));
   for (const std::size_t size : {10u, 200'000u, 20u}) {
     const std::string written(size, char('a' + size % 26));
     CO_RETURN_IF_ERROR(co_await home->write(*file.descriptor, 0, written));
@@ -90,7 +90,7 @@ Task<Status> report_loss(Env&, FakeKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await one.write(*file, 0, "text"));
   CO_RETURN_IF_ERROR(co_await two.client.names.rename("/log", "/log.1", true, kTroubleTimeout));
   CO_RETURN_IF_ERROR(co_await two.create("log"));
-  CO_RETURN_IF_ERROR(co_await one.mount.remove(one.mount.root(), "log", net::RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await one.mount.remove(one.mount.root(), "log", RemoveWhat::file));
   // Child processes close their copies of the descriptor.
   for (int copy = 0; copy < 3; ++copy) {
     const Status closed = co_await one.mount.files().flush(*file);
@@ -134,8 +134,8 @@ Task<Status> restore_mounted_directory(Env& env, MountedCluster cluster) {
   CO_RETURN_IF_ERROR(co_await enable_trash(env, root));
   CO_RETURN_IF_ERROR(co_await home->create("file"));
   for (const bool noticed : {true, false}) {
-    CO_RETURN_IF_ERROR(co_await root.client.names.remove("/home/file", net::RemoveWhat::file, kTroubleTimeout));
-    CO_RETURN_IF_ERROR(co_await root.client.names.remove("/home", net::RemoveWhat::directory, kTroubleTimeout));
+    CO_RETURN_IF_ERROR(co_await root.client.names.remove("/home/file", RemoveWhat::file, kTroubleTimeout));
+    CO_RETURN_IF_ERROR(co_await root.client.names.remove("/home", RemoveWhat::directory, kTroubleTimeout));
     CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
     if (noticed) {
       auto missing = co_await home->mount.status(home->mount.root());
@@ -155,7 +155,7 @@ Task<Status> outlive_secrets(Env& env, MountedCluster cluster) {
   FakeKernel root(env, cluster);
   CO_ASSIGN_OR_RETURN(const std::unique_ptr<FakeKernel> home, co_await mount_home(env, cluster, root));
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await home->create("removed"));
-  CO_RETURN_IF_ERROR(co_await home->mount.remove(home->mount.root(), "removed", net::RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await home->mount.remove(home->mount.root(), "removed", RemoveWhat::file));
   const net::ReplaceSecretRequest replace;
   for (int secret = 0; secret < 2; ++secret) {
     CO_RETURN_IF_ERROR(co_await root.client.session.ask<net::ReplaceSecret>(replace, kTroubleTimeout));

@@ -306,7 +306,6 @@ TEST_CASE("an operation with an id is executed once") {
   Change gone;
   gone.operation.emplace();
   gone.operation->fill(8);
-  gone.settled.push_back(*named.operation);
   REQUIRE(rig.run([&](Env&) { return rig.names.unlink(rig.root, "/a", gone); }).ok());
   gone.is_retry = true;
   REQUIRE(rig.run([&](Env&) { return rig.names.unlink(rig.root, "/a", gone); }).ok());

@@ -1,5 +1,6 @@
 // Client sessions and the locks that belong to them.
 #include "base/join_or_cancel.h"
+#include "node/model/protocol/session_messages.h"
 #include "node/model/schema/batch_plan.h"
 #include "node/server/sessions/session_watch.h"
 #include "tests/unit/node/session_rig.h"

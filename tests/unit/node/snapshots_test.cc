@@ -206,7 +206,7 @@ TEST_CASE("a symbolic link gives no access to the snapshots of its target") {
     denied(rig.stat(snapshots, limited));
     denied(rig.stat(nightly, limited));
     denied(rig.stat(nightly + "/f", limited));
-    denied(rig.run([&](Env&) { return rig.service.list(limited, snapshots, std::string(), 10, seconds(1)); }));
+    denied(rig.run([&](Env&) { return rig.service.list_details(limited, snapshots, std::string(), 10, seconds(1)); }));
     denied(rig.run([&](Env&) { return rig.service.list_details(limited, nightly, std::string(), 10, seconds(1)); }));
     denied(rig.run([&](Env&) { return rig.service.copy(limited, nightly + "/f", "/mine/copy", Change()); }));
     for (const Error& error : errors) {

@@ -1,6 +1,7 @@
 // The trash in the directory tree, and in a simulated cluster.
 #include "node/client/remote/remote_trash.h"
 #include "node/managers/trash/snapshot_schedule.h"
+#include "node/model/protocol/trash_messages.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/unit/node/file_rig.h"
 #include "tests/unit/node/mount_rig.h"
@@ -217,7 +218,7 @@ Task<Status> respects_rights(sim::FullClient& root, RemoteTrash& trash, const si
   for (const std::string& directory : {mine, other}) {
     EXPECT((co_await root.names.make_directory(directory, true, Attributes(), kTrashTestTimeout)).ok());
     CO_RETURN_IF_ERROR(co_await store_in_cluster(root, directory + "/f", 10));
-    CO_RETURN_IF_ERROR(co_await root.names.remove(directory + "/f", net::RemoveWhat::file, kTrashTestTimeout));
+    CO_RETURN_IF_ERROR(co_await root.names.remove(directory + "/f", RemoveWhat::file, kTrashTestTimeout));
   }
   const TrashFilter all;
   CO_ASSIGN_OR_RETURN(std::vector<net::TrashItem> secret, co_await trash.list(other, all));
@@ -253,7 +254,7 @@ Task<Status> outgrow_trash(sim::FullClient& client, RemoteTrash& trash, std::siz
       stored = co_await store_in_cluster(client, path, size);
     }
     CO_RETURN_IF_ERROR(std::move(stored));
-    CO_RETURN_IF_ERROR(co_await client.names.remove(path, net::RemoveWhat::file, kTrashTestTimeout));
+    CO_RETURN_IF_ERROR(co_await client.names.remove(path, RemoveWhat::file, kTrashTestTimeout));
     CO_RETURN_IF_ERROR(co_await sleep_for(client.env, pause));
     CO_ASSIGN_OR_RETURN(net::ReportTrashResponse totals, co_await trash.totals());
     most = std::max(most, totals.items);
@@ -294,8 +295,8 @@ Task<Status> read_snapshot_in_mount(Env&, FakeKernel& kernel) {
     CO_ASSIGN_OR_RETURN(OpenFiles::Opened opened, co_await mount.files().open(*file.inode, false));
     CO_ASSIGN_OR_RETURN(std::string content, co_await kernel.read(*opened.descriptor, 0, UINT32_MAX));
     EXPECT(content == before);
-    EXPECT((co_await mount.remove(*top.inode, "a", net::RemoveWhat::file)).is(Code::unsupported));
-    EXPECT((co_await mount.remove(*list, name, net::RemoveWhat::directory)).is(Code::unsupported));
+    EXPECT((co_await mount.remove(*top.inode, "a", RemoveWhat::file)).is(Code::unsupported));
+    EXPECT((co_await mount.remove(*list, name, RemoveWhat::directory)).is(Code::unsupported));
   }
   EXPECT((co_await mount.make(*list, "three", NewInode())).is(Code::unsupported));
   co_return Status();

@@ -81,7 +81,7 @@ TEST_CASE("a receipt authenticated with a newer secret is accepted as soon as th
     if (ever)
       rig.world.after(milliseconds(700), UniqueFunction<void()>([&rig, newer] { rig.seal_keys.push_back(newer); }));
     std::vector<StoredCopies> copies(1, stored);
-    auto added = rig.run([&](Env&) { return rig.service.add_copies(opened->upload, copies, seconds(5)); });
+    auto added = rig.run([&](Env&) { return rig.service.copies().add_copies(opened->upload, copies, seconds(5)); });
     EXPECT_EQ(added.ok(), ever);
     if (!ever) EXPECT(added.is(Code::invalid_argument));
   }
@@ -436,7 +436,7 @@ TEST_CASE("no client can add wrong copies to a chunk that others use") {
     terms.stored_by.bytes[0] = 77;
     CO_ASSIGN_OR_RETURN(UploadKey upload, co_await of->chunk_records.open_upload(Id(), terms, seconds(1)));
     std::vector<StoredCopies> copies(1, stored);
-    co_return co_await of->service.add_copies(upload, std::move(copies), seconds(1));
+    co_return co_await of->service.copies().add_copies(upload, std::move(copies), seconds(1));
   };
   EXPECT(rig.world.run(rig.machine, body, &rig, chunk.id, holders).is(Code::too_few_nodes));
   EXPECT_EQ(rig.record(chunk.id).holders.size(), 3);
@@ -462,7 +462,7 @@ TEST_CASE("size, form and code of a chunk are taken from the holders, not from t
       stored.receipts.push_back(durable.at(0));
     }
     std::vector<StoredCopies> copies(1, stored);
-    CO_RETURN_IF_ERROR(co_await of->service.add_copies(opened.upload, std::move(copies), seconds(1)));
+    CO_RETURN_IF_ERROR(co_await of->service.copies().add_copies(opened.upload, std::move(copies), seconds(1)));
     CO_ASSIGN_OR_RETURN(std::optional<ChunkRecord> record, co_await of->chunk_records.get(chunk.id, seconds(1)));
     if (!record || record->stored_size != chunk.stored.size() || record->form != 0) co_return Code::damaged;
     co_return Status();

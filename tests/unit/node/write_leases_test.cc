@@ -44,7 +44,7 @@ Task<Status> lease_only_if_open(Env& env, FakeKernel& one, FakeKernel& two) {
 Task<Status> remove_leased(Env& env, FakeKernel& kernel) {
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await leased_file(env, kernel, "file", "text"));
   const Instant before = env.now();
-  CO_RETURN_IF_ERROR(co_await kernel.mount.remove(kernel.mount.root(), "file", net::RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await kernel.mount.remove(kernel.mount.root(), "file", RemoveWhat::file));
   EXPECT((env.now() - before < seconds(1)));
   CO_ASSIGN_OR_RETURN(const std::string text, co_await kernel.read(*file, 0, 10));
   EXPECT_EQ(text, "text");

@@ -1,12 +1,9 @@
 // The trash, and the policies for it and for scheduled snapshots.
 #pragma once
 
-#include <cstdint>
-#include <optional>
-#include <string>
-#include <vector>
-
-#include "net/messages/files.h"
+#include "net/messages/file_system.h"
+#include "node/model/protocol/change.h"
+#include "node/model/schema/trash.h"
 
 namespace vnetfs::net {
 
@@ -44,7 +41,7 @@ struct ListTrashResponse {
 struct RestoreFromTrashRequest {
   TrashKey key;
   std::string to;
-  ChangeConditions conditions;
+  node::Change conditions;
   VORTEX_FIELDS(key, to, conditions)
 };
 
@@ -77,14 +74,15 @@ struct GetRetentionRequest {
   VORTEX_FIELDS(path)
 };
 struct RetentionResponse {
-  ByteVector policy;          // record: the directory's own RetentionPolicy
-  std::uint32_t trash_s = 0;  // what applies, possibly inherited
+  node::RetentionPolicy policy;  // the directory's own
+  std::uint32_t trash_s = 0;     // what applies, possibly inherited
   VORTEX_FIELDS(policy, trash_s)
 };
+
 // Returns when all nodes apply the change. Changing the snapshots requires all rights.
 struct SetRetentionRequest {
   std::string path;
-  ByteVector policy;                      // record
+  node::RetentionPolicy policy;
   bool trash = false, snapshots = false;  // the parts of it that are set
   VORTEX_FIELDS(path, policy, trash, snapshots)
 };
@@ -98,16 +96,6 @@ struct AnnounceFreeMemoryResponse {
   VORTEX_FIELDS()
 };
 
-// clang-format off
-#define VORTEX_TRASH_MESSAGES(X) \
-  X(223, ListTrash,          ListTrashRequest,          ListTrashResponse,          kFrameBodyMax, 0, 0, frame, true,  client, normal) \
-  X(224, RestoreFromTrash,   RestoreFromTrashRequest,   FileResponse,               kFrameBodyMax, 0, 0, frame, false, client, normal) \
-  X(225, EmptyTrash,         EmptyTrashRequest,         EmptyTrashResponse,         64 * kKiB,     0, 0, frame, false, client, normal) \
-  X(226, ReportTrash,        ReportTrashRequest,        ReportTrashResponse,        1 * kKiB,      0, 0, frame, true,  client, normal) \
-  X(227, GetRetention,       GetRetentionRequest,       RetentionResponse,          64 * kKiB,     0, 0, frame, true,  client, normal) \
-  X(228, SetRetention,       SetRetentionRequest,       RetentionResponse,          64 * kKiB,     0, 0, frame, false, client, normal) \
-  X(229, AnnounceFreeMemory, AnnounceFreeMemoryRequest, AnnounceFreeMemoryResponse, 1 * kKiB,      0, 0, frame, true,  member, normal)
-// clang-format on
 VORTEX_TRASH_MESSAGES(VORTEX_MESSAGE_TAG)
 
 }  // namespace vnetfs::net

@@ -1,15 +1,8 @@
 // Requests of clients for the chunks of files that they may read.
 #pragma once
 
-#include <array>
-#include <cstdint>
-#include <optional>
-#include <string>
-#include <vector>
-
-#include "base/codec.h"
-#include "base/id.h"
-#include "net/messages/message_row.h"
+#include "net/messages/file_system.h"
+#include "node/model/schema/chunk_record.h"
 
 namespace vnetfs::net {
 
@@ -59,33 +52,22 @@ struct FindChunksRequest {
   VORTEX_FIELDS(chunks, tokens)
 };
 struct FindChunksResponse {
-  std::vector<ByteVector> records;  // in the same order; empty if there is no record
+  std::vector<std::optional<node::ChunkRecord>> records;  // in the same order
   VORTEX_FIELDS(records)
 };
 
-// Like OpenFile, and returns what the client needs to read the file.
-struct LookUpFileRequest {
-  std::string path;
-  bool follow = false;
-  bool content = false;  // include the content of a small file, or tokens for the chunks of a larger one
-  bool handle = true;    // include a handle
-  VORTEX_FIELDS(path, follow, content, handle)
+// Any member reads a range of one extent for the client; the response's payload is the range, with zeros where patches
+// apply. `expired` when the token is not valid (any more), `not_found` when no file needs the chunks any more.
+struct ReadFilePartRequest {
+  ByteVector layout;  // of the file when it was opened (node/model/access/file_layout.h)
+  std::uint64_t offset = 0, length = 0;
+  ChunkToken token;  // for the layout
+  VORTEX_FIELDS(layout, offset, length, token)
 };
-struct LookUpFileResponse {
-  ByteVector inode;  // record
-  std::optional<ByteVector> content;
-  // Can take the place of the path in later requests of this access key (node/model/access/file_handle.h).
-  std::string handle;
-  ChunkTokens tokens;  // for the chunks that the manifest in the inode names
-  VORTEX_FIELDS(inode, content, handle, tokens)
+struct ReadFilePartResponse {
+  VORTEX_FIELDS()
 };
 
-// clang-format off
-#define VORTEX_ACCESS_MESSAGES(X) \
-  X(161, ReadChunk,     ReadChunkRequest,     ReadChunkResponse,     8 * kKiB,      0, kPayloadMax, frame, true, client, bulk) \
-  X(162, FindChunks,    FindChunksRequest,    FindChunksResponse,    kFrameBodyMax, 0, 0,           frame, true, client, normal) \
-  X(163, LookUpFile,    LookUpFileRequest,    LookUpFileResponse,    256 * kKiB,    0, 0,           frame, true, client, normal)
-// clang-format on
-VORTEX_ACCESS_MESSAGES(VORTEX_MESSAGE_TAG)
+VORTEX_CHUNK_READ_MESSAGES(VORTEX_MESSAGE_TAG)
 
 }  // namespace vnetfs::net

@@ -1,0 +1,146 @@
+// The request that changes files and directories, and its operations.
+#pragma once
+
+#include <variant>
+
+#include "net/messages/file_system.h"
+#include "node/model/protocol/change.h"
+#include "node/model/protocol/edit_order.h"
+#include "node/model/schema/upload.h"
+
+namespace vnetfs::node {
+
+enum class RenameMode : std::uint8_t {
+  replace,
+  no_replace,
+  exchange,  // both names must exist; they may belong to files of different types
+};
+constexpr RenameMode max_enum_value(RenameMode) { return RenameMode::exchange; }
+
+enum class RemoveWhat : std::uint8_t {
+  file,
+  directory,
+  plain_directory,  // `in_use` if it has a quota, or policies of its own
+  file_without_trash,
+};
+constexpr RemoveWhat max_enum_value(RemoveWhat) { return RemoveWhat::file_without_trash; }
+
+// Gives a file the content whose chunks the upload refers to.
+struct CommitOrder {
+  UploadKey upload;
+  chunker::Manifest manifest;
+  bool keeps_uploads = false;  // an edit of the content whose ETag is in the conditions
+  Attributes attributes;       // used if the file is new
+  CommitOrder() {}
+  VORTEX_FIELDS(upload, manifest, keeps_uploads, attributes, kExtensions)
+};
+
+namespace op {
+
+// Stores a small file inline, in its directory entry. `too_large` if the directory's policy requires chunks.
+struct Store {
+  ByteVector content;
+  Attributes attributes;                    // for a new file
+  std::optional<AttributeChange> replaced;  // mode, owner and times for a file that exists
+  VORTEX_FIELDS(content, attributes, replaced, kExtensions)
+};
+// Copies a file by reference, without copying its data.
+struct Copy {
+  std::string to;
+  VORTEX_FIELDS(to, kExtensions)
+};
+// In `.snapshots`, takes a snapshot.
+struct MakeDirectory {
+  Attributes attributes;
+  bool parents = false;  // create missing parents; succeed if the directory exists
+  VORTEX_FIELDS(attributes, parents, kExtensions)
+};
+struct MakeSymlink {
+  std::string target;
+  Attributes attributes;
+  VORTEX_FIELDS(target, attributes, kExtensions)
+};
+// Creates a fifo, a socket or a device file.
+struct MakeSpecial {
+  FileType type = FileType::fifo;
+  std::optional<std::uint64_t> device;
+  Attributes attributes;
+  VORTEX_FIELDS(type, device, attributes, kExtensions)
+};
+struct Link {
+  std::string to;
+  VORTEX_FIELDS(to, kExtensions)
+};
+struct Rename {
+  std::string to;
+  RenameMode mode = RenameMode::replace;
+  VORTEX_FIELDS(to, mode, kExtensions)
+};
+// For a directory in `.snapshots`, deletes that snapshot.
+struct Remove {
+  RemoveWhat what = RemoveWhat::file;
+  VORTEX_FIELDS(what, kExtensions)
+};
+// Removes some thousand entries of a tree. The result says whether more are left.
+struct RemoveTree {
+  VORTEX_FIELDS(kExtensions)
+};
+struct SetAttributes {
+  AttributeChange attributes;
+  bool follow = true;  // follow a symbolic link at the end of the path
+  VORTEX_FIELDS(attributes, follow, kExtensions)
+};
+
+}  // namespace op
+
+// The index is sent, so a new operation goes to the end.
+using FileOperation =
+    std::variant<op::Store, CommitOrder, EditOrder, op::Copy, op::MakeDirectory, op::MakeSymlink, op::MakeSpecial,
+                 op::Link, op::Rename, op::Remove, op::RemoveTree, op::SetAttributes>;
+
+struct FileChange {
+  std::string path;
+  FileOperation operation;
+  Change options;
+  // After a change of names, a kernel asks for the attributes of the directory. This saves a mount that request.
+  bool return_directory = false;
+
+  FileChange() {}
+  FileChange(std::string at, FileOperation what, Change how)
+      : path(std::move(at)), operation(std::move(what)), options(std::move(how)) {}
+  VORTEX_FIELDS(path, operation, options, return_directory, kExtensions)
+};
+
+struct ChangeResult {
+  std::uint16_t code = 0;  // of the error; 0: none
+  std::string message;
+  Inode inode;                     // not after renaming and removing
+  std::optional<Inode> directory;  // read after the change; none if that has failed
+  std::uint64_t removed = 0;       // entries of a tree
+  bool more = false;
+
+  ChangeResult() {}
+  VORTEX_FIELDS(code, message, inode, directory, removed, more, kExtensions)
+};
+
+}  // namespace vnetfs::node
+
+namespace vnetfs::net {
+
+// A request with a single change fails with the error of that change.
+//
+// A batch may store small files and create directories. Each change is atomic by itself and has its own result, without
+// extended attributes. They run concurrently, but one waits for an earlier one that creates its directory.
+inline constexpr std::size_t kBatchChangesMax = 1024;
+struct ChangeFilesRequest {
+  std::vector<node::FileChange> changes;
+  VORTEX_FIELDS(changes)
+};
+struct ChangeFilesResponse {
+  std::vector<node::ChangeResult> results;  // in the order of the changes
+  VORTEX_FIELDS(results)
+};
+
+VORTEX_CHANGE_MESSAGES(VORTEX_MESSAGE_TAG)
+
+}  // namespace vnetfs::net

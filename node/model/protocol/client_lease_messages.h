@@ -1,0 +1,164 @@
+// The leases of clients; docs/leases.md and docs/directory-leases.md describe them. `session` is the client's secret.
+#pragma once
+
+#include "net/messages/file_system.h"
+#include "node/model/protocol/change.h"
+#include "node/model/protocol/listing.h"
+#include "node/model/schema/new_entry.h"
+
+namespace vnetfs::net {
+
+// Clients hold no leases. A node holds them, and its clients keep directories under them.
+
+// Returns when directories were recalled, or after some hundred milliseconds. Extends the time for which the client may
+// use the others.
+struct WatchLeasesRequest {
+  std::uint64_t client = 0;     // from the last response; 0 at first
+  std::uint64_t confirmed = 0;  // `last` of the last response: the client does not use what was recalled until then
+  VORTEX_FIELDS(client, confirmed)
+};
+struct WatchLeasesResponse {
+  std::uint64_t client = 0;  // another one than in the request: the node knows of no directories that the client keeps
+  std::uint64_t last = 0;    // number of the last recall
+  std::vector<Id> recalled;  // directory ids; all that are not confirmed
+  std::uint32_t valid_ms = 0;  // how long the client may use the others, since the request has arrived
+  VORTEX_FIELDS(client, last, recalled, valid_ms)
+};
+
+// Returns entries of a directory that the client may keep until it is recalled.
+struct KeepDirectoryRequest {
+  std::uint64_t client = 0;
+  std::string path;
+  std::string after;  // return names after this one
+  VORTEX_FIELDS(client, path, after)
+};
+struct KeepDirectoryResponse {
+  bool granted = false;        // if not, the rest is empty: the directory is changed too often, or there are too many
+  node::Inode directory;       // with the first page
+  node::DetailedListing page;  // the inodes lack manifest, uploads and policy
+  VORTEX_FIELDS(granted, directory, page)
+};
+
+// Write leases on files.
+
+struct LeasedFile {
+  Id file;  // inode id
+  Id hold;  // identifies the lease; a random id that the client chooses
+  bool operator==(const LeasedFile&) const = default;
+  VORTEX_FIELDS(file, hold)
+};
+struct WriteLeaseResponse {
+  VORTEX_FIELDS()
+};
+
+// The file must be kept open. The member that grants the lease passes on its recalls. `in_use` if there is another
+// lease, which is recalled.
+struct AcquireWriteLeaseRequest {
+  Id session;
+  std::string handle;
+  Id hold;
+  VORTEX_FIELDS(session, handle, hold)
+};
+struct AcquireWriteLeaseResponse {
+  std::string handle;         // does not recall the lease; changes through it fail with `expired` once that has ended
+  std::uint64_t version = 0;  // of the file
+  VORTEX_FIELDS(handle, version)
+};
+
+struct ReturnWriteLeaseRequest {
+  Id session;
+  LeasedFile lease;
+  VORTEX_FIELDS(session, lease)
+};
+
+// Returns when leases that this member has granted were recalled, or after a second. `stale` if it does not know the
+// session.
+struct WatchWriteLeasesRequest {
+  Id session;
+  VORTEX_FIELDS(session)
+};
+struct WatchWriteLeasesResponse {
+  std::vector<LeasedFile> recalled;
+  VORTEX_FIELDS(recalled)
+};
+
+// Sent to the member that has granted the lease, again and again until the lease has ended.
+struct RecallWriteLeaseRequest {
+  Id session_id;
+  LeasedFile lease;
+  VORTEX_FIELDS(session_id, lease)
+};
+
+// Tells to which file a name belongs, without recalling its lease.
+struct IdentifyFileRequest {
+  std::string path;
+  VORTEX_FIELDS(path)
+};
+struct IdentifyFileResponse {
+  Id file;
+  VORTEX_FIELDS(file)
+};
+
+// Write leases on directories, which are recalled and returned like those on files.
+
+// What a client needs to make entries as a member would.
+struct NewEntryTerms {
+  std::uint32_t inline_max = 0;    // bytes of a file
+  std::uint32_t uid = 0, gid = 0;  // of the access key; they take the place of 0
+  std::uint64_t salt = 0;          // for the ids (node/model/schema/new_entry.h)
+  VORTEX_FIELDS(inline_max, uid, gid, salt)
+};
+
+// Requires permission to read and write the directory. `in_use` if there is another lease, `too_large` if the directory
+// has too many names, `unsupported` if new entries might be refused: under a quota, or when space is scarce.
+inline constexpr std::size_t kLeasedNamesMax = 20'000;
+struct LeaseDirectoryRequest {
+  Id session;
+  std::string directory;  // a path
+  Id hold;
+  VORTEX_FIELDS(session, directory, hold)
+};
+struct LeaseDirectoryResponse {
+  node::Inode inode;
+  std::vector<std::uint32_t> names;  // their hashes
+  NewEntryTerms terms;
+  VORTEX_FIELDS(inode, names, terms)
+};
+
+// Creates the entries in one step, except for those whose names exist. While the lease is held, new directories get
+// leases with the same hold.
+inline constexpr std::size_t kAddedEntriesMax = 128;
+struct AddEntriesRequest {
+  Id session;
+  std::string directory;
+  Id hold;
+  std::vector<node::NewEntry> entries;  // with different names
+  std::int64_t modified = 0;            // of the directory; 0: it stays
+  node::Change conditions;              // only `operation`, which is required, and `is_retry`
+  VORTEX_FIELDS(session, directory, hold, entries, modified, conditions)
+};
+struct AddedEntry {
+  Id id;  // zero: the name belongs to another file
+  std::uint64_t version = 0;
+  std::string handle;  // of a directory
+  VORTEX_FIELDS(id, version, handle)
+};
+struct AddEntriesResponse {
+  std::vector<AddedEntry> entries;  // in the order of the request
+  bool go_on = false;               // false: the lease has ended, or would not be granted now
+  VORTEX_FIELDS(entries, go_on)
+};
+
+// Returns when the clients of this member have stored the entries that they had buffered, or have not done so in time.
+struct RecallDirectoriesRequest {
+  bool pause = false;  // it grants no leases on directories for some seconds
+  VORTEX_FIELDS(pause)
+};
+struct RecallDirectoriesResponse {
+  bool storing = false;  // a client is still storing entries; the caller may ask again
+  VORTEX_FIELDS(storing)
+};
+
+VORTEX_CLIENT_LEASE_MESSAGES(VORTEX_MESSAGE_TAG)
+
+}  // namespace vnetfs::net

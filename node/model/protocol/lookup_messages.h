@@ -1,0 +1,88 @@
+// Requests that read names and attributes. Paths are absolute, or begin with a handle.
+#pragma once
+
+#include "net/messages/file_system.h"
+#include "node/model/protocol/chunk_read_messages.h"
+#include "node/model/protocol/listing.h"
+
+namespace vnetfs::net {
+
+// Returns the inode, and what the client needs to read the file.
+struct LookUpFileRequest {
+  std::string path;
+  bool follow = false;
+  bool content = false;  // include the content of a small file, or tokens for the chunks of a larger one
+  bool handle = true;    // include a handle
+  VORTEX_FIELDS(path, follow, content, handle)
+};
+struct LookUpFileResponse {
+  node::Inode inode;
+  std::optional<ByteVector> content;
+  // Can take the place of the path in later requests of this access key (node/model/access/file_handle.h).
+  std::string handle;
+  ChunkTokens tokens;  // for the chunks that the manifest in the inode names
+  VORTEX_FIELDS(inode, content, handle, tokens)
+};
+
+struct ListFilesRequest {
+  std::string path;
+  std::string after;  // return names after this one
+  std::uint32_t max = 1000;
+  VORTEX_FIELDS(path, after, max)
+};
+
+// Returns a page of everything below a directory: entries in the order of their names, and after each directory what is
+// below it. Symbolic links below the directory are not followed.
+struct ListTreeRequest {
+  std::string path;
+  // Where to continue: the names of directories below the path, and then the name after which to go on in the last of
+  // them, or an empty one for its beginning.
+  std::vector<std::string> after;
+  std::uint32_t max = 1000;
+  bool content = false;  // include the content of small files
+  VORTEX_FIELDS(path, after, max, content)
+};
+
+// Returns the partition key of a name's entry, or of a directory's own entries.
+struct LocateFileRequest {
+  std::string path;
+  VORTEX_FIELDS(path)
+};
+struct LocateFileResponse {
+  Id partition_key;
+  node::Inode inode;
+  VORTEX_FIELDS(partition_key, inode)
+};
+
+// Returns those of the files that are stored inline and can be read, as far as the response has room.
+inline constexpr std::size_t kSmallFilesMax = 128, kSmallFilesBytesMax = 768 * kKiB;
+struct ReadSmallFilesRequest {
+  std::string directory;
+  std::vector<std::string> names;
+  VORTEX_FIELDS(directory, names)
+};
+struct ReadSmallFile {
+  std::string name;
+  node::Inode inode;
+  ByteVector content;
+  VORTEX_FIELDS(name, inode, content)
+};
+struct ReadSmallFilesResponse {
+  std::vector<ReadSmallFile> files;  // in any order
+  VORTEX_FIELDS(files)
+};
+
+// The member that leads the partition with a directory's entries, as far as the one that is asked knows. It serves
+// requests for the directory without asking another one.
+struct FindLeaderRequest {
+  std::string directory;
+  VORTEX_FIELDS(directory)
+};
+struct FindLeaderResponse {
+  std::optional<NodeId> leader;
+  VORTEX_FIELDS(leader)
+};
+
+VORTEX_LOOKUP_MESSAGES(VORTEX_MESSAGE_TAG)
+
+}  // namespace vnetfs::net

@@ -1,0 +1,118 @@
+// Client sessions. attempts.h has the messages for their locks, and for files that they keep open.
+//
+// `session` is a random secret of the client. The session's id is derived from it and the access key, so that no other
+// client can use the session (node/model/schema/session.h).
+#pragma once
+
+#include "net/messages/file_system.h"
+#include "node/model/protocol/change.h"
+#include "node/model/schema/session.h"
+
+namespace vnetfs::net {
+
+struct SessionResponse {
+  VORTEX_FIELDS()
+};
+
+// Opens the session if `renewals` is 0, otherwise renews it. `expired` when it has ended.
+struct RenewSessionRequest {
+  Id session;
+  std::uint64_t renewals = 0;
+  std::string program, host, mount_point;
+  std::uint64_t process = 0;
+  std::int64_t opened_ns = 0;  // since 1970
+  VORTEX_FIELDS(session, renewals, program, host, mount_point, process, opened_ns)
+};
+struct EndSessionRequest {
+  Id session;
+  VORTEX_FIELDS(session)
+};
+
+// Returns the sessions of this access key, and to an administrator all sessions.
+struct ListSessionsRequest {
+  std::optional<Id> after;  // `next` of the previous response
+  VORTEX_FIELDS(after)
+};
+struct ListedSession {
+  Id id;
+  std::string key;  // label or id of the access key
+  std::string program, host, mount_point;
+  std::uint64_t process = 0;
+  std::int64_t opened_ns = 0;
+  VORTEX_FIELDS(id, key, program, host, mount_point, process, opened_ns)
+};
+struct ListSessionsResponse {
+  std::vector<ListedSession> sessions;
+  std::optional<Id> next;  // there are more
+  VORTEX_FIELDS(sessions, next)
+};
+
+// Removes a name of a file that the client has open; with `replacement`, renames that file to `path` instead. The open
+// file can be used by its handle until the session releases it, even if this was its last name.
+struct RemoveOpenFileRequest {
+  Id session;
+  std::string path;
+  std::optional<std::string> replacement;
+  node::Change conditions;
+  VORTEX_FIELDS(session, path, replacement, conditions)
+};
+
+// Requests of a client session that change the locks of a file, or whether it is kept open. Each is an attempt with a
+// number that the client uses only once, so that it can cancel the request (node/server/sessions/README.md).
+
+// Keeps a file for the session, whichever client removes its last name; or releases it.
+struct KeepOpenFileRequest {
+  Id session;
+  std::string handle;  // of the file to be kept; empty to release `file`
+  Id file;             // inode id
+  std::uint64_t attempt = 0;
+  VORTEX_FIELDS(session, handle, file, attempt)
+};
+
+enum class LockOutcome : std::uint8_t {
+  granted = 0,
+  blocked = 1,    // by another lock
+  deadlock = 2,   // waiting would never end
+  withdrawn = 3,  // the client no longer waits for it
+  undecided = 4,  // blocked by a shared lock whose client may be dead: ask again
+};
+constexpr LockOutcome max_enum_value(LockOutcome) { return LockOutcome::undecided; }
+
+struct LockFileRequest {
+  Id session;
+  std::string handle;
+  node::AdvisoryLock lock;
+  bool test = false;          // only return the lock that would block it
+  std::uint64_t ticket = 0;   // identifies a request that waits, so that it can be withdrawn; 0: do not wait
+  std::uint32_t wait_ms = 0;  // until `blocked` is returned, or without a ticket `undecided`; then ask again
+  std::uint64_t attempt = 0;
+  VORTEX_FIELDS(session, handle, lock, test, ticket, wait_ms, attempt)
+};
+struct LockFileResponse {
+  LockOutcome outcome = LockOutcome::granted;
+  std::optional<node::AdvisoryLock> blocked_by;
+  std::string
+      handle;  // if granted: changes through it fail with `expired` once the owner has lost or released its locks
+  VORTEX_FIELDS(outcome, blocked_by, handle)
+};
+
+struct UnlockFileRequest {
+  Id session;
+  Id file;                   // inode id
+  node::AdvisoryLock lock;   // owner and range
+  std::uint64_t ticket = 0;  // withdraw this waiting request instead
+  std::uint64_t attempt = 0;
+  VORTEX_FIELDS(session, file, lock, ticket, attempt)
+};
+
+// After the response, the attempt has either taken effect or never will.
+struct CancelAttemptRequest {
+  Id session;
+  Id file;  // inode id
+  std::uint64_t attempt = 0;
+  VORTEX_FIELDS(session, file, attempt)
+};
+
+VORTEX_SESSION_MESSAGES(VORTEX_MESSAGE_TAG)
+
+}  // namespace vnetfs::net

@@ -1,0 +1,23 @@
+#include "node/server/namespace/inline_limits.h"
+
+namespace vnetfs::node {
+
+Task<Result<FilePolicy>> policy_in(Tree& tree, Id directory, Duration timeout) {
+  auto inode = co_await tree.directory(directory, timeout);
+  if (inode.is(Code::not_found)) inode = co_await tree.directory(kRootDirectory, timeout);
+  if (!inode.ok()) co_return inode.error();
+  co_return inode->policy.value_or(FilePolicy());
+}
+
+Task<Result<std::uint32_t>> InlineLimits::max(Id directory, const std::string& name, Duration timeout) {
+  const Cached* cached = policies_.find(directory);
+  if (!cached || cached->until <= tree_.env().now()) {
+    CO_ASSIGN_OR_RETURN(const FilePolicy policy, co_await policy_in(tree_, directory, timeout));
+    cached = &policies_.put(directory, {policy, tree_.env().now() + kPolicyTtl});
+  }
+  // Small files must be as durable as the policy demands, but metadata may have fewer replicas than chunks.
+  const bool durable = is_durable_(tree_.upload_partition_key(directory, name), cached->policy.replicas_min);
+  co_return durable ? inline_max_of(cached->policy) : 0;
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,257 @@
+// Serves ChangeFiles, the request with which clients change files and directories.
+#include <algorithm>
+#include <map>
+#include "base/bounded_tasks.h"
+#include "node/model/protocol/change_messages.h"
+#include "node/model/protocol/kill_points.h"
+#include "node/model/schema/snapshot.h"
+#include "node/server/service/handlers.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::uint64_t kRemovedInOneStep = 4000;
+constexpr std::size_t kBatchedAtOnce = 64;
+// The result of a change must not wait for long for what only comes with it.
+constexpr Duration kDirectoryAfterTimeout = milliseconds(100);
+
+// With a slash at the end.
+std::string directory_part(const std::string& path) { return path.substr(0, path.rfind('/') + 1); }
+
+// Executes one change. The arguments must outlive it.
+class ChangeExecutor {
+ public:
+  ChangeExecutor(FileService& service, const Caller& caller, FileChange& change, ChangeResult& result)
+      : service_(service),
+        names_(service.names()),
+        caller_(caller),
+        path_(change.path),
+        options_(change.options),
+        result_(result) {}
+
+  Task<Status> operator()(op::Store& store, std::optional<Resolved> known = std::nullopt);
+  Task<Status> operator()(op::MakeDirectory& directory);
+  Task<Status> operator()(op::Rename& rename);
+  Task<Status> operator()(op::Remove& removal);
+  Task<Status> operator()(op::RemoveTree&);
+  Task<Status> operator()(op::SetAttributes& set);
+  Task<Status> operator()(CommitOrder& order) {
+    return take(service_.commit(caller_, path_, std::move(order), options_));
+  }
+  Task<Status> operator()(EditOrder& order) { return take(service_.edit(caller_, path_, std::move(order), options_)); }
+  Task<Status> operator()(op::Copy& copy) { return take(service_.copy(caller_, path_, copy.to, options_)); }
+  Task<Status> operator()(op::Link& link) { return take(names_.link(caller_, path_, link.to, options_)); }
+  Task<Status> operator()(op::MakeSymlink& link) {
+    return take(names_.symlink(caller_, link.target, path_, link.attributes, options_));
+  }
+  Task<Status> operator()(op::MakeSpecial& file) {
+    return take(names_.make_special(caller_, path_, {file.type, file.device}, file.attributes, options_));
+  }
+  // For a batch, in which the parent is usually there and the directory is not. Takes no snapshot.
+  Task<Status> make_new_directory(op::MakeDirectory& directory);
+
+ private:
+  Task<Status> take(Task<Result<Inode>> change);
+
+  FileService& service_;
+  Namespace& names_;
+  const Caller& caller_;
+  const std::string& path_;
+  const Change& options_;
+  ChangeResult& result_;
+};
+
+Task<Status> ChangeExecutor::take(Task<Result<Inode>> change) {
+  CO_ASSIGN_OR_RETURN(result_.inode, co_await std::move(change));
+  co_return Status();
+}
+
+Task<Status> ChangeExecutor::operator()(op::Store& store, std::optional<Resolved> known) {
+  if (store.content.size() > kInlineMax) co_return Code::too_large;
+  if (store.replaced &&
+      (!store.replaced->xattrs.empty() || !store.replaced->xattrs_gone.empty() || store.replaced->policy))
+    co_return Error(Code::invalid_argument, "only mode, owner and times can be changed with the content");
+  if (service_.throttle()) service_.throttle()->clients().received.add(store.content.size());
+  NewContent content = NewContent::of(std::move(store.content));
+  content.attributes = std::move(store.replaced);
+  CO_ASSIGN_OR_RETURN(result_.inode, co_await names_.put(caller_, path_, std::move(content),
+                                                         std::move(store.attributes), options_, std::move(known)));
+  kill_point(service_.env(), kill_points::kSmallStored);
+  co_return Status();
+}
+
+Task<Status> ChangeExecutor::operator()(op::MakeDirectory& directory) {
+  CO_ASSIGN_OR_RETURN(std::optional<Inode> snapshot, co_await service_.make_snapshot(caller_, path_, options_));
+  if (snapshot) {
+    result_.inode = std::move(*snapshot);
+    co_return Status();
+  }
+  if (directory.parents) co_return co_await take(names_.mkdir_all(caller_, path_, directory.attributes, options_));
+  co_return co_await take(names_.mkdir(caller_, path_, directory.attributes, options_));
+}
+
+Task<Status> ChangeExecutor::make_new_directory(op::MakeDirectory& directory) {
+  const Status made = co_await take(names_.mkdir(caller_, path_, directory.attributes, options_));
+  const bool unusual = made.is(Code::exists) || made.is(Code::not_found) || made.is(Code::permission_denied);
+  if (!directory.parents || !unusual) co_return made;
+  co_return co_await take(names_.mkdir_all(caller_, path_, directory.attributes, options_));
+}
+
+Task<Status> ChangeExecutor::operator()(op::Rename& rename) {
+  RenameOptions how;
+  how.no_replace = rename.mode == RenameMode::no_replace;
+  how.exchange = rename.mode == RenameMode::exchange;
+  return names_.rename(caller_, path_, rename.to, how, options_);
+}
+
+Task<Status> ChangeExecutor::operator()(op::Remove& removal) {
+  const bool directory = removal.what == RemoveWhat::directory;
+  CO_ASSIGN_OR_RETURN(const bool snapshot, co_await service_.remove_snapshot(caller_, path_, directory, options_));
+  if (snapshot) co_return Status();
+  if (directory) co_return co_await names_.rmdir(caller_, path_, options_);
+  if (removal.what == RemoveWhat::plain_directory) co_return co_await names_.rmdir_plain(caller_, path_, options_);
+  const UseTrash trash = removal.what == RemoveWhat::file ? UseTrash::yes : UseTrash::no;
+  co_return co_await names_.unlink(caller_, path_, options_, trash);
+}
+
+Task<Status> ChangeExecutor::operator()(op::RemoveTree&) {
+  // This refuses snapshots and what is in them.
+  CO_RETURN_IF_ERROR(co_await service_.remove_snapshot(caller_, path_, false, options_));
+  CO_ASSIGN_OR_RETURN(const RemovedTree removed,
+                      co_await names_.remove_tree(caller_, path_, kRemovedInOneStep, options_));
+  result_.removed = removed.entries;
+  result_.more = !removed.done;
+  co_return Status();
+}
+
+Task<Status> ChangeExecutor::operator()(op::SetAttributes& set) {
+  // Refuse unsupported policies now, not when the first file is stored.
+  if (set.attributes.policy) CO_RETURN_IF_ERROR(storable(*set.attributes.policy));
+  const FollowSymlinks follow = set.follow ? FollowSymlinks::yes : FollowSymlinks::no;
+  co_return co_await take(names_.set(caller_, path_, follow, std::move(set.attributes), options_));
+}
+
+// Executes several changes concurrently, and resolves the path of each directory once.
+class ChangeBatch {
+ public:
+  ChangeBatch(FileService& service, const Caller& caller) : service_(service), caller_(caller) {}
+  Task<Status> run(std::vector<FileChange>& changes, std::vector<ChangeResult>& results);
+
+ private:
+  struct Directory {
+    explicit Directory(Loop& loop) : mutex(loop, 1) {}
+    Semaphore mutex;  // held while it is created or resolved
+    bool resolved = false;
+    std::optional<Resolved> first;  // of its files; none: each path is resolved by itself
+  };
+  Directory& directory(const std::string& path) {
+    return directories_.try_emplace(path, service_.env().loop()).first->second;
+  }
+  // `created`: the mutex of the directory that the change creates.
+  Task<Status> execute(FileChange& change, ChangeResult& result, std::optional<Permit> created);
+  Task<std::optional<Resolved>> resolve(Directory& parent, const FileChange& change);
+
+  FileService& service_;
+  const Caller& caller_;
+  std::map<std::string, Directory> directories_;
+};
+
+Task<Status> ChangeBatch::run(std::vector<FileChange>& changes, std::vector<ChangeResult>& results) {
+  // Other operations need so much memory or time that the limits on requests must count each of them.
+  auto creates = [](const FileChange& change) { return std::holds_alternative<op::MakeDirectory>(change.operation); };
+  for (const FileChange& change : changes)
+    if (!creates(change) && !std::holds_alternative<op::Store>(change.operation))
+      co_return Error(Code::invalid_argument, "a batch can only store small files and create directories");
+  BoundedTasks tasks(service_.env().loop(), kBatchedAtOnce);
+  for (std::size_t i = 0; i < changes.size(); ++i) {
+    std::optional<Permit> created;
+    if (creates(changes[i])) created = directory(changes[i].path + "/").mutex.try_acquire(1);
+    co_await tasks.start(execute(changes[i], results[i], std::move(created)));
+  }
+  co_return co_await tasks.join();
+}
+
+Task<Status> ChangeBatch::execute(FileChange& change, ChangeResult& result, std::optional<Permit>) {
+  const Instant begun = service_.env().now();
+  Directory& parent = directory(directory_part(change.path));
+  CO_ASSIGN_OR_RETURN(Permit lock, co_await parent.mutex.acquire(1));
+  ChangeExecutor executor(service_, caller_, change, result);
+  Status done;
+  if (auto* store = std::get_if<op::Store>(&change.operation)) {
+    std::optional<Resolved> known = co_await resolve(parent, change);
+    lock.release();
+    done = co_await executor(*store, std::move(known));
+  } else {
+    lock.release();
+    done = co_await executor.make_new_directory(std::get<op::MakeDirectory>(change.operation));
+  }
+  if (service_.throttle()) service_.throttle()->clients().requests.record(service_.env().now() - begun);
+  // A replaced file keeps its own, which might not fit the response.
+  result.inode.attributes.xattrs.clear();
+  if (done.ok() || done.is(Code::cancelled)) co_return done;
+  result.code = static_cast<std::uint16_t>(done.error().code());
+  result.message = done.error().message();
+  co_return Status();
+}
+
+Task<std::optional<Resolved>> ChangeBatch::resolve(Directory& parent, const FileChange& change) {
+  const std::string& path = change.path;
+  const std::string name = path.substr(path.rfind('/') + 1);
+  // A name such as "." leads to another directory.
+  if (!check_name(name).ok() || name == kSnapshotsName || path.size() > kPathMax || FileHandles::begins(path))
+    co_return std::nullopt;
+  if (!std::exchange(parent.resolved, true)) {
+    auto first = co_await service_.names().resolve_file(caller_, path, FollowSymlinks::no, change.options.timeout);
+    if (!first.ok() || first->links) co_return std::nullopt;
+    // This reads the policy once for all.
+    (void)(co_await service_.inline_limits().max(first->directory.id, name, change.options.timeout)).ok();
+    first->slot.reset();
+    parent.first = std::move(*first);
+  }
+  std::optional<Resolved> at = parent.first;
+  if (at) at->name = at->path.names.back() = name;
+  if (at && !caller_.may(Permission::write, at->path)) at.reset();
+  co_return at;
+}
+
+// The latency of these operations steers background copies. That of the others depends on the size of files or trees.
+bool is_timed(const FileOperation& operation) {
+  return std::holds_alternative<op::Store>(operation) || std::holds_alternative<CommitOrder>(operation) ||
+         std::holds_alternative<EditOrder>(operation);
+}
+
+Task<Result<net::ChangeFilesResponse>> change_files(FileService& service, net::RequestContext context,
+                                                    net::ChangeFilesRequest request) {
+  CO_ASSIGN_OR_RETURN(const Caller caller, service.caller_of(context));
+  if (request.changes.size() > net::kBatchChangesMax) co_return Code::too_large;
+  for (FileChange& change : request.changes) change.options.timeout = time_left(service.env(), context);
+  net::ChangeFilesResponse response;
+  response.results.resize(request.changes.size());
+  if (request.changes.size() != 1) {
+    ChangeBatch batch(service, caller);
+    CO_RETURN_IF_ERROR(co_await batch.run(request.changes, response.results));
+    co_return response;
+  }
+  FileChange& change = request.changes.front();
+  CopyThrottle::ClientRequest timed(is_timed(change.operation) ? service.throttle() : nullptr, RequestKind::write_name,
+                                    context);
+  ChangeExecutor executor(service, caller, change, response.results.front());
+  CO_RETURN_IF_ERROR(co_await std::visit(executor, change.operation));
+  if (change.return_directory) {
+    std::string directory = directory_part(change.path);
+    if (directory.size() > 1) directory.pop_back();
+    auto after =
+        co_await service.names().stat(caller, std::move(directory), FollowSymlinks::yes, kDirectoryAfterTimeout);
+    if (after.ok()) response.results.front().directory = std::move(*after);
+  }
+  co_return response;
+}
+
+}  // namespace
+
+void serve_changes(net::Dispatcher& dispatcher, FileService& service) {
+  serve_with<net::ChangeFiles>(dispatcher, service, change_files);
+}
+
+}  // namespace vnetfs::node

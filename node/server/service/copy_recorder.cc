@@ -1,0 +1,129 @@
+#include "node/server/service/copy_recorder.h"
+#include <algorithm>
+#include "base/bounded_tasks.h"
+#include "node/model/protocol/kill_points.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kChunksAtOnce = 32;
+constexpr int kSealTries = 20;
+constexpr Duration kSealPause = milliseconds(200);
+// Every member knows of an eviction after this time.
+constexpr Duration kKnownWithin = seconds(10);
+constexpr Duration kFilePollPeriod = milliseconds(20);
+
+// Has the holders verify all unverified copies, so that different access keys can share the chunk.
+Task<Status> prove_all(ChunkRecords& chunks, const FileServiceOptions& options, StoredCopies& stored,
+                       Duration timeout) {
+  std::vector<NodeId> proven;
+  std::vector<Receipt> receipts;
+  for (Receipt& receipt : stored.receipts) {
+    if (!receipt.checked) {
+      auto compared = co_await options.prove(receipt.node, stored.chunk, timeout);
+      if (compared.is(Code::cancelled)) co_return Code::cancelled;
+      if (!compared.ok()) continue;
+      receipt = std::move(*compared);
+    }
+    proven.push_back(receipt.node);
+    receipts.push_back(std::move(receipt));
+  }
+  stored.receipts = std::move(receipts);
+  CO_ASSIGN_OR_RETURN(std::optional<ChunkRecord> record, co_await chunks.get(stored.chunk, timeout));
+  if (!record || record->checked || record->stored_by == stored.stored_by) co_return Status();
+  for (const Holder& holder : record->holders) {
+    if (std::ranges::find(proven, holder.node) != proven.end()) continue;
+    auto compared = co_await options.prove(holder.node, stored.chunk, timeout);
+    if (compared.is(Code::cancelled)) co_return Code::cancelled;
+    if (compared.ok()) proven.push_back(holder.node);
+  }
+  co_return co_await chunks.mark_checked(stored.chunk, std::move(proven), timeout);
+}
+
+Task<Status> add_checked(ChunkRecords& chunks, const FileServiceOptions& options, StoredCopies stored, UploadKey upload,
+                         std::size_t copies_min, Duration timeout) {
+  Status added = co_await chunks.add_copies(stored, upload, copies_min, timeout);
+  if (!added.is(Code::permission_denied) || !options.prove) co_return added;
+  CO_RETURN_IF_ERROR(co_await prove_all(chunks, options, stored, timeout));
+  co_return co_await chunks.add_copies(std::move(stored), upload, copies_min, timeout);
+}
+
+// Size and form are taken from a receipt, since the client's own statement is not trusted.
+Status take_facts(StoredCopies& stored) {
+  if (stored.code.coded()) return Error(Code::unsupported, "erasure-coded chunks are not supported yet");
+  auto counts = [&stored](const Receipt& receipt) { return receipt.durable && receipt.chunk == stored.chunk; };
+  auto first = std::ranges::find_if(stored.receipts, counts);
+  if (first == stored.receipts.end())
+    return Error(Code::too_few_nodes, "no durable copy of chunk " + stored.chunk.short_hex() + " was reported");
+  stored.stored_size = first->length;
+  stored.form = first->form;
+  return Status();
+}
+
+}  // namespace
+
+bool CopyRecorder::counts(const NodeId& holder) const {
+  auto leaving = leaving_.find(holder);
+  if (leaving != leaving_.end() && env_.now() < leaving->second) return false;
+  return !options_.member || options_.member(holder);
+}
+
+Task<Status> CopyRecorder::refuse_copies_on(NodeId node, Instant decided_by, Duration timeout) {
+  const Instant deadline = env_.now() + timeout;
+  std::erase_if(leaving_, [this](const auto& known) { return known.second <= env_.now(); });
+  Instant& until = leaving_[node];
+  until = std::max(until, decided_by + kKnownWithin);
+  const std::uint64_t last = last_adding_;
+  while (!adding_.empty() && *adding_.begin() <= last) {
+    if (env_.now() >= deadline) co_return Error(Code::busy, "clients are still storing files there");
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kFilePollPeriod));
+  }
+  co_return Status();
+}
+
+Task<Status> CopyRecorder::add_copies(UploadKey upload, std::vector<StoredCopies> copies, Duration timeout) {
+  const Instant begun = env_.now();
+  const std::uint64_t number = ++last_adding_;
+  adding_.insert(number);
+  Status recorded = co_await record_copies(upload, std::move(copies), timeout);
+  adding_.erase(number);
+  if (recorded.ok() && env_.now() - begun >= kAddingMax)
+    co_return Error(Code::busy, "recording the copies took too long, try again");
+  co_return recorded;
+}
+
+Task<Status> CopyRecorder::record_copies(UploadKey upload, std::vector<StoredCopies> copies, Duration timeout) {
+  auto sealed = [this](const Receipt& receipt) { return sealer_.sealed(receipt); };
+  auto all_sealed = [&sealed](const StoredCopies& stored) { return std::ranges::all_of(stored.receipts, sealed); };
+  // After a change of the cluster secret, a holder may use the new one before this node knows it.
+  for (int tries = 0; !std::ranges::all_of(copies, all_sealed); ++tries) {
+    if (tries == kSealTries) co_return Error(Code::invalid_argument, "a receipt has an invalid signature");
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kSealPause));
+  }
+  for (StoredCopies& stored : copies) {
+    std::erase_if(stored.receipts, [this](const Receipt& receipt) { return !counts(receipt.node); });
+    CO_RETURN_IF_ERROR(take_facts(stored));
+  }
+  CO_ASSIGN_OR_RETURN(Upload terms, co_await chunks_.open_upload_record(upload, timeout));
+  kill_point(env_, kill_points::kAddingCopies);
+  BoundedTasks tasks(env_.loop(), kChunksAtOnce);
+  for (StoredCopies& stored : copies) {
+    stored.stored_by = terms.stored_by;
+    stored.replicas = terms.replicas;
+    co_await tasks.start(add_checked(chunks_, options_, std::move(stored), upload, terms.copies_min, timeout));
+  }
+  const Status status = co_await tasks.join();
+  kill_point(env_, kill_points::kCopiesAdded);
+  co_return status;
+}
+
+Task<Status> CopyRecorder::refer(UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const Upload terms, co_await chunks_.open_upload_record(upload, timeout));
+  BoundedTasks tasks(env_.loop(), kChunksAtOnce);
+  for (const ChunkId& chunk : chunks)
+    co_await tasks.start(chunks_.add_reference(chunk, upload, terms.replicas, terms.stored_by, timeout));
+  co_return co_await tasks.join();
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,173 @@
+// Handlers of the requests that read names and attributes.
+#include <algorithm>
+#include "base/join_or_cancel.h"
+#include "node/model/access/file_layout.h"
+#include "node/model/protocol/chunk_read_messages.h"
+#include "node/model/protocol/kill_points.h"
+#include "node/model/protocol/lookup_messages.h"
+#include "node/server/namespace/tree_listing.h"
+#include "node/server/service/handlers.h"
+#include "node/server/service/response_memory.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// Directories are read ahead of the page.
+constexpr std::size_t kTreeEntriesInMemory = 4 * TreeQuery::kEntriesMax;
+constexpr std::size_t kSmallFilesAtOnce = 16;
+
+net::ChunkTokens tokens_for(const ChunkTokenSealer& sealer, const OpenedFile& file, const net::PeerInfo& client) {
+  if (reads_everything(client)) return sealer.issue(*file.inode.manifest, client.credential);
+  const std::optional<FileLayout> layout = FileLayout::of(file.inode, file.content);
+  return layout ? sealer.issue(*layout, client.credential) : net::ChunkTokens();
+}
+
+Task<Result<net::LookUpFileResponse>> look_up_file(FileService& service, net::RequestContext context,
+                                                   net::LookUpFileRequest request) {
+  CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::read_name, context);
+  CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
+  Duration timeout = time_left(service.env(), context);
+  const FollowSymlinks follow = request.follow ? FollowSymlinks::yes : FollowSymlinks::no;
+  FileService::Found found;
+  if (request.handle) {
+    CO_ASSIGN_OR_RETURN(
+        found, co_await service.look_up(std::move(caller), std::move(request.path), follow, request.content, timeout));
+  } else {
+    CO_ASSIGN_OR_RETURN(found.file, co_await service.open(std::move(caller), std::move(request.path), follow,
+                                                          request.content, timeout));
+  }
+  net::LookUpFileResponse response;
+  const Inode& inode = found.file.inode;
+  if (request.content) kill_point(service.env(), kill_points::kFileOpened);
+  if (request.content && inode.manifest && service.tokens())
+    response.tokens = tokens_for(*service.tokens(), found.file, *context.peer);
+  response.inode = std::move(found.file.inode);
+  response.content = std::move(found.file.content);
+  if (response.content) timed.sent(response.content->size());
+  response.handle = std::move(found.handle);
+  co_return response;
+}
+
+Task<Result<DetailedListing>> serve_listing(FileService& service, ResponseMemory& memory, net::RequestContext context,
+                                            net::ListFilesRequest request) {
+  CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve_listing(caller.key, request.max));
+  const Duration timeout = time_left(service.env(), context);
+  auto page = co_await service.list_details(std::move(caller), request.path, request.after, request.max, timeout);
+  if (page.ok()) fit_to_response(*page);
+  co_return page;
+}
+
+Task<Result<TreePage>> serve_tree_listing(FileService& service, ResponseMemory& memory, net::RequestContext context,
+                                          net::ListTreeRequest request) {
+  CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
+  auto too_long = [](const std::string& name) { return name.size() > kNameMax; };
+  if (request.after.size() > kPathMax / 2 + 1 || std::ranges::any_of(request.after, too_long))
+    co_return Error(Code::invalid_path, "the tree is too deep to be listed");
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve_listing(caller.key, kTreeEntriesInMemory));
+  TreeQuery query;
+  query.after = std::move(request.after);
+  query.max = request.max;
+  query.content = request.content;
+  const Duration timeout = time_left(service.env(), context);
+  CO_ASSIGN_OR_RETURN(
+      TreePage page, co_await service.list_tree(std::move(caller), std::move(request.path), std::move(query), timeout));
+  fit_to_response(page);
+  co_return page;
+}
+
+Task<Result<net::LocateFileResponse>> locate_file(FileService& service, net::RequestContext context,
+                                                  net::LocateFileRequest request) {
+  CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
+  Duration timeout = time_left(service.env(), context);
+  co_return co_await service.locate(std::move(caller), std::move(request.path), timeout);
+}
+
+Result<std::string> path_of_name(const std::string& directory, const std::string& name) {
+  RETURN_IF_ERROR(check_name(name));
+  return directory == "/" ? "/" + name : directory + "/" + name;
+}
+
+// One request for several files.
+struct SmallFilesRead {
+  Caller caller;
+  net::ReadSmallFilesRequest request;
+  Instant deadline;
+  std::size_t next = 0, bytes = 0;
+  bool ended = false;
+  net::ReadSmallFilesResponse response;
+};
+
+// Files that are left out are requested by themselves, which shows their errors.
+Task<void> read_next_small_files(FileService& service, SmallFilesRead& read) {
+  while (!read.ended && read.next < read.request.names.size() && service.env().now() < read.deadline) {
+    net::ReadSmallFile file;
+    file.name = std::move(read.request.names[read.next++]);
+    auto path = path_of_name(read.request.directory, file.name);
+    if (!path.ok()) continue;
+    const Duration timeout = read.deadline - service.env().now();
+    auto small = co_await service.names().read_small(read.caller, std::move(*path), timeout);
+    if (small.is(Code::cancelled)) co_return;
+    if (!small.ok() || small->inode.manifest) continue;
+    file.inode = std::move(small->inode);
+    file.content = std::move(small->bytes);
+    read.bytes += file.name.size() + estimated_size(file.inode) + file.content.size();
+    read.ended = read.bytes > net::kSmallFilesBytesMax;
+    if (!read.ended) read.response.files.push_back(std::move(file));
+  }
+}
+
+Task<Result<net::ReadSmallFilesResponse>> read_small_files(FileService& service, ResponseMemory& memory,
+                                                           net::RequestContext context,
+                                                           net::ReadSmallFilesRequest request) {
+  CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::read_name, context);
+  SmallFilesRead read;
+  CO_ASSIGN_OR_RETURN(read.caller, service.caller_of(context));
+  if (request.names.size() > net::kSmallFilesMax) co_return Code::too_large;
+  const std::size_t bytes_max = net::kSmallFilesBytesMax + kSmallFilesAtOnce * kInlineMax;
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(read.caller.key, bytes_max));
+  read.request = std::move(request);
+  read.deadline = service.env().now() + time_left(service.env(), context);
+  TaskGroup group(service.env().loop());
+  for (std::size_t i = 0; i < kSmallFilesAtOnce; ++i) group.spawn(read_next_small_files(service, read));
+  co_await join_or_cancel(group);
+  timed.sent(read.bytes);
+  co_return std::move(read.response);
+}
+
+Task<Result<net::FindLeaderResponse>> find_leader(FileService& service, LeaderOfKey leader_of,
+                                                  net::RequestContext context, net::FindLeaderRequest request) {
+  CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
+  const Duration timeout = time_left(service.env(), context);
+  CO_ASSIGN_OR_RETURN(
+      const Id directory,
+      co_await service.names().file_id(std::move(caller), std::move(request.directory), Permission::read, timeout));
+  net::FindLeaderResponse response;
+  response.leader = leader_of(directory);
+  co_return response;
+}
+
+}  // namespace
+
+void serve_lookups(net::Dispatcher& dispatcher, FileService& service) {
+  auto memory = std::make_shared<ResponseMemory>(service.env().loop());
+  auto with_memory = [&service, memory](auto handler) {
+    return [&service, memory, handler](net::RequestContext context, auto request) {
+      return handler(service, *memory, std::move(context), std::move(request));
+    };
+  };
+  serve_with<net::LookUpFile>(dispatcher, service, look_up_file);
+  serve_with<net::LocateFile>(dispatcher, service, locate_file);
+  dispatcher.on<net::ListFiles>(with_memory(serve_listing));
+  dispatcher.on<net::ListTree>(with_memory(serve_tree_listing));
+  dispatcher.on<net::ReadSmallFiles>(with_memory(read_small_files));
+}
+
+void serve_leaders(net::Dispatcher& dispatcher, FileService& service, LeaderOfKey leader_of) {
+  dispatcher.on<net::FindLeader>([&service, leader_of](net::RequestContext context, net::FindLeaderRequest request) {
+    return find_leader(service, leader_of, std::move(context), std::move(request));
+  });
+}
+
+}  // namespace vnetfs::node
