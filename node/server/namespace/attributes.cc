@@ -4,7 +4,7 @@
 #include "node/model/access/link_rights.h"
 #include "node/model/protocol/access_time.h"
 #include "node/model/schema/xattrs.h"
-#include "node/server/namespace/run_with_retries.h"
+#include "node/server/namespace/change_steps.h"
 
 namespace vnetfs::node {
 
@@ -42,22 +42,60 @@ Status apply(const AttributeChange& change, Attributes& attributes, FileTime now
   return check_xattrs(attributes.xattrs);
 }
 
-}  // namespace
+// The operation is recorded at the name it was requested for, where a retry looks for it. Without a name, the directory
+// itself was found by its id.
+Task<Attempt> set_directory_at(TreeTransaction& tx, Id id, EntryLocation location, const Change& change,
+                               const AttributeChange& attributes) {
+  if (is_access_by_reading(attributes)) co_return Code::is_directory;
+  auto loaded = co_await tx.load_header(id);
+  if (loaded.is(Code::stale)) co_return Error(Code::not_found, "the directory has been removed");
+  if (!loaded.ok()) co_return loaded.error();
+  DirectoryHeader& header = loaded->header;
+  const bool named = !location.name.empty();
+  const bool renamed = header.parent != location.directory || header.name != location.name;
+  if (named && renamed) co_return std::nullopt;
+  CO_RETURN_IF_ERROR(check(change.only_if, to_inode(header)));
+  if (attributes.policy) CO_RETURN_IF_ERROR(validate(*attributes.policy));
+  FileTime now = tx.now();
+  NamespacePlan plan;
+  if (!attributes.xattrs.empty()) plan.adds_data();
+  header.version = next_version(header.version, now);
+  CO_RETURN_IF_ERROR(apply(attributes, header.attributes, now));
+  if (attributes.policy) header.policy = attributes.policy;
+  // A modification time that is set stays until the entries change, so the times recorded by the parts are removed.
+  if (attributes.modified) {
+    CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await tx.tree().parts().all(id, tx.left()));
+    for (const PartState& part : parts)
+      if (part.modified) plan.erase(key_of(part.partition_key, RecordKind::modified));
+  }
+  if (named) plan.in_part(location);
+  plan.unleased(id);
+  plan.require_version(loaded->key, loaded->version);
+  plan.write(loaded->key, encode_record(header));
+  plan.operation(location, change, id, header.version, now);
+  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(std::move(plan), change));
+  if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
+  if (!attributes.modified) {
+    auto with_times = co_await tx.tree().directory(id, tx.left());
+    if (with_times.ok() && with_times->version == header.version) co_return std::move(*with_times);
+  }
+  co_return to_inode(header);
+}
 
-Task<Tree::Attempt> Tree::try_set(const FoundDirectory& directory, std::string name, const Change& change,
-                                  RetryState& retry, const AttributeChange& attributes) {
-  CO_ASSIGN_OR_RETURN(Slot slot, co_await find_file_to_change(directory, name, change.only_if.inode, retry));
+Task<Attempt> try_set(TreeTransaction& tx, const FoundDirectory& directory, std::string name, const Change& change,
+                      const AttributeChange& attributes) {
+  CO_ASSIGN_OR_RETURN(Slot slot, co_await tx.find_file_to_change(directory, name, change.only_if.inode));
   if (!slot.exists()) co_return Code::not_found;
   if (slot.entry.kind == EntryKind::directory)
-    co_return co_await set_directory_at(slot.entry.id, std::move(slot.location), change, retry, attributes);
+    co_return co_await set_directory_at(tx, slot.entry.id, std::move(slot.location), change, attributes);
   if (attributes.policy) co_return Error(Code::not_directory, "only directories have a policy");
-  auto loaded = co_await load_inode(slot, retry);
+  auto loaded = co_await tx.load_inode(slot);
   if (loaded.is(Code::stale)) co_return std::nullopt;
   if (!loaded.ok()) co_return loaded.error();
   const bool read = is_access_by_reading(attributes);
-  if (!read) CO_RETURN_IF_ERROR(check_lease(options_.leases, *loaded, change.only_if));
+  if (!read) CO_RETURN_IF_ERROR(check_lease(tx.tree().options().leases, *loaded, change.only_if));
   CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
-  FileTime now = wall_now();
+  FileTime now = tx.now();
   Inode inode = loaded->inode;
   if (read) {
     Attributes& times = inode.attributes;
@@ -80,66 +118,25 @@ Task<Tree::Attempt> Tree::try_set(const FoundDirectory& directory, std::string n
   }
   // Repeating it does no harm.
   if (!read) plan.operation(slot.location, change, inode.id, inode.version, now);
-  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await commit(std::move(plan), change, retry));
+  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(std::move(plan), change));
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
   co_return inode;
 }
 
-Task<Tree::Attempt> Tree::try_set_directory(const FoundDirectory& directory, std::string, const Change& change,
-                                            RetryState& retry, const AttributeChange& attributes) {
-  EntryLocation location;
-  location.directory = location.partition_key = directory.id;
-  co_return co_await set_directory_at(directory.id, std::move(location), change, retry, attributes);
-}
-
-// The operation is recorded at the name it was requested for, where a retry looks for it. Without a name, the directory
-// itself was found by its id.
-Task<Tree::Attempt> Tree::set_directory_at(Id id, EntryLocation location, const Change& change, RetryState& retry,
-                                           const AttributeChange& attributes) {
-  if (is_access_by_reading(attributes)) co_return Code::is_directory;
-  auto loaded = co_await load_header(id, retry);
-  if (loaded.is(Code::stale)) co_return Error(Code::not_found, "the directory has been removed");
-  if (!loaded.ok()) co_return loaded.error();
-  DirectoryHeader& header = loaded->header;
-  const bool named = !location.name.empty();
-  const bool renamed = header.parent != location.directory || (!header.name.empty() && header.name != location.name);
-  if (named && renamed) co_return std::nullopt;
-  CO_RETURN_IF_ERROR(check(change.only_if, to_inode(header)));
-  if (attributes.policy) CO_RETURN_IF_ERROR(validate(*attributes.policy));
-  FileTime now = wall_now();
-  NamespacePlan plan;
-  if (!attributes.xattrs.empty()) plan.adds_data();
-  header.version = next_version(header.version, now);
-  CO_RETURN_IF_ERROR(apply(attributes, header.attributes, now));
-  if (attributes.policy) header.policy = attributes.policy;
-  // A modification time that is set stays until the entries change, so the times recorded by the parts are removed.
-  if (attributes.modified) {
-    CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await parts_.all(id, time_left(retry)));
-    for (const PartState& part : parts)
-      if (part.modified) plan.erase(key_of(part.partition_key, RecordKind::modified));
-  }
-  if (named) plan.in_part(location);
-  plan.unleased(id);
-  plan.require_version(loaded->key, loaded->version);
-  plan.write(loaded->key, encode_record(header));
-  plan.operation(location, change, id, header.version, now);
-  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await commit(std::move(plan), change, retry));
-  if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
-  if (!attributes.modified) {
-    auto with_times = co_await directory(id, time_left(retry));
-    if (with_times.ok() && with_times->version == header.version) co_return std::move(*with_times);
-  }
-  co_return to_inode(header);
-}
+}  // namespace
 
 Task<Result<Inode>> Tree::set(FoundDirectory directory, std::string name, AttributeChange attributes, Change change) {
-  co_return co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_set,
-                                      std::move(attributes));
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_set(tx, directory, name, change, attributes); };
+  co_return co_await run_with_retries(*this, directory.id, name, change, attempt);
 }
 
 Task<Result<Inode>> Tree::set_directory(Id id, AttributeChange attributes, Change change) {
-  co_return co_await run_with_retries(id, std::string(), std::move(change), &Tree::try_set_directory,
-                                      std::move(attributes));
+  EntryLocation location;
+  location.directory = location.partition_key = id;
+  const AttemptFunction attempt = [&](TreeTransaction& tx) {
+    return set_directory_at(tx, id, location, change, attributes);
+  };
+  co_return co_await run_with_retries(*this, id, std::string(), change, attempt);
 }
 
 }  // namespace vnetfs::node

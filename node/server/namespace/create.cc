@@ -8,9 +8,9 @@
 #include "node/model/schema/path.h"
 #include "node/model/schema/upload_series.h"
 #include "node/model/schema/xattrs.h"
+#include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/quota_checks.h"
-#include "node/server/namespace/run_with_retries.h"
 
 namespace vnetfs::node {
 
@@ -83,12 +83,10 @@ void write_content(NamespacePlan& plan, const Id& partition_key, const Inode& in
   plan.write_content(partition_key, inode, content.manifest ? content.patches : content.small);
 }
 
-}  // namespace
-
 // Adds to the plan that the upload is committed, on condition that it is open.
-Task<Status> Tree::plan_upload(NamespacePlan& plan, const NewContent& content, Inode& inode, RetryState& retry) {
+Task<Status> plan_upload(TreeTransaction& tx, NamespacePlan& plan, const NewContent& content, Inode& inode) {
   dht::Key key = key_of(content.upload->partition_key, RecordKind::upload, content.upload->id.bytes);
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, time_left(retry)));
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tx.records().get(key, tx.left()));
   if (!record) co_return Error(Code::expired, "the upload has expired; store the file again");
   CO_ASSIGN_OR_RETURN(Upload upload, decode_record<Upload>(record->value));
   if (upload.state != UploadState::open) co_return Error(Code::expired, "the upload has expired; store the file again");
@@ -100,100 +98,40 @@ Task<Status> Tree::plan_upload(NamespacePlan& plan, const NewContent& content, I
   co_return add_upload(inode.uploads, content.upload->id);
 }
 
-Task<Tree::Attempt> Tree::try_make(NamespacePlan plan, EntryLocation location, Entry entry, Inode inode,
-                                   const Change& change, RetryState& retry) {
-  FileTime now = wall_now();
-  plan.adds_data();
-  if (!plan.growth) plan.growth = Growth::of(location.directory, inode.size, 1);
-  plan.in_part(location);
-  std::size_t free = plan.name_free(location);
-  plan.write(location.key(), encode_record(entry));
-  plan.modified(location, now);
-  plan.operation(location, change, inode, now);
-  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await commit(std::move(plan), change, retry));
-  if (outcome.kind == CommitOutcome::Kind::already_executed) take_result(inode, outcome.operation);
-  if (outcome.kind != CommitOutcome::Kind::retry) {
-    entry_made(location);
-    co_return inode;
-  }
-  if (outcome.failed == free && outcome.found) {
-    Slot seen;
-    seen.location = location;
-    seen.version = outcome.found->version;
-    CO_ASSIGN_OR_RETURN(seen.entry, decode_entry(outcome.found->value));
-    retry.seen = std::move(seen);
-  }
-  co_return std::nullopt;
-}
-
-Task<Status> Tree::plan_copied(NamespacePlan& plan, const CopiedFile& copied, RetryState& retry) {
-  auto slot = co_await find(copied.directory, copied.name, retry);
+// Adds that the copied file is unchanged. `stale` when it is not.
+Task<Status> plan_copied(TreeTransaction& tx, NamespacePlan& plan, const CopiedFile& copied) {
+  auto slot = co_await tx.find(copied.directory, copied.name);
   const bool there = slot.ok() && slot->exists() && slot->entry.id == copied.inode;
   if (!there && (slot.ok() || slot.is(Code::not_found))) co_return Error(Code::stale, "the copied file is gone");
   if (!slot.ok()) co_return slot.error();
-  CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await load_inode(*slot, retry));
+  CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await tx.load_inode(*slot));
   if (loaded.inode.version != copied.version) co_return Error(Code::stale, "the copied file has changed");
   plan.require_version(slot->location.key(), slot->version);
   if (slot->entry.kind == EntryKind::linked) plan.require_version(loaded.key, loaded.version);
   co_return Status();
 }
 
-Task<Tree::Attempt> Tree::try_put(const FoundDirectory& directory, std::string name, const Change& change,
-                                  RetryState& retry, const NewContent& content, const Attributes& attributes) {
-  Slot slot;
-  bool may_be_new = !change.only_if.version && !change.only_if.etag && !change.only_if.inode;
-  if (retry.seen) {
-    slot = std::move(*retry.seen);
-    retry.seen.reset();
-  } else if (may_be_new && retry.attempts == 0) {
-    CO_ASSIGN_OR_RETURN(slot.location, co_await location_to_change(directory, name, retry));
-  } else {
-    CO_ASSIGN_OR_RETURN(slot, co_await find_file_to_change(directory, name, change.only_if.inode, retry));
-  }
-  if (slot.exists()) co_return co_await try_replace(std::move(slot), change, retry, content, attributes);
-  if (!may_be_new) co_return Code::not_found;
-  NamespacePlan plan;
-  Inode inode;
-  inode.id = env_.random().id();
-  inode.version = first_version();
-  inode.attributes = attributes;
-  stamp(inode.attributes, wall_now());
-  fill(inode, content);
-  if (!change.only_if.other_name.empty()) {
-    Status planned = co_await plan_other_name(*this, plan, directory.id, change.only_if.other_name, time_left(retry));
-    if (planned.is(Code::not_found) || planned.is(Code::stale)) co_return std::nullopt;
-    CO_RETURN_IF_ERROR(std::move(planned));
-  }
-  attach_description(inode);
-  if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(plan, *content.copied, retry));
-  if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(plan, content, inode, retry));
-  write_content(plan, slot.location.partition_key, inode, content);
-  Entry entry = entry_with(inode);
-  co_return co_await try_make(std::move(plan), std::move(slot.location), std::move(entry), std::move(inode), change,
-                              retry);
-}
-
-Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryState& retry, const NewContent& content,
-                                      const Attributes& attributes) {
+Task<Attempt> try_replace(TreeTransaction& tx, Slot slot, const Change& change, const NewContent& content,
+                          const Attributes& attributes) {
   if (change.only_if.absent) co_return Code::exists;
   if (slot.entry.type == FileType::directory) co_return Code::is_directory;
   if (slot.entry.type == FileType::symlink) co_return Error(Code::exists, "the name is a symbolic link");
   if (is_special(slot.entry.type)) co_return Error(Code::invalid_argument, "not a regular file");
-  auto loaded = co_await load_inode(slot, retry);
+  auto loaded = co_await tx.load_inode(slot);
   if (loaded.is(Code::stale)) co_return std::nullopt;
   if (!loaded.ok()) co_return loaded.error();
-  if (!content.same) CO_RETURN_IF_ERROR(check_lease(options_.leases, *loaded, change.only_if));
+  if (!content.same) CO_RETURN_IF_ERROR(check_lease(tx.tree().options().leases, *loaded, change.only_if));
   CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
   if (content.replaces && (!loaded->inode.manifest || loaded->inode.manifest->etag != *content.replaces))
     co_return Error(Code::precondition_failed, "the file was compacted meanwhile");
-  FileTime now = wall_now();
+  FileTime now = tx.now();
   Inode inode = loaded->inode;
   // The name gets a file of its own, which takes over the attributes.
   const bool separates = change.only_this_name && inode.links > 1 && !change.only_if.inode && !content.keeps_uploads;
   if (separates) {
-    inode.id = env_.random().id();
+    inode.id = tx.tree().env().random().id();
     inode.links = 1;
-    inode.version = first_version();
+    inode.version = tx.tree().first_version();
   }
   const Id partition_key = separates ? slot.location.partition_key : loaded->key.partition_key;
   fill(inode, content);
@@ -209,22 +147,22 @@ Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryStat
   if (content.upload || (content.size > 0 && content.size >= loaded->inode.size)) plan.adds_data();
   plan.growth = growth_by_content(slot, loaded->inode, inode);
   plan.unchanged(slot);
-  if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(plan, *content.copied, retry));
+  if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(tx, plan, *content.copied));
   if (loaded->key != slot.location.key()) plan.require_version(loaded->key, loaded->version);
   if (change.only_if.lock_hold) plan.locked_by(inode.id, *change.only_if.lock_hold);
-  if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(plan, content, inode, retry));
+  if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(tx, plan, content, inode));
   std::optional<chunker::Manifest> kept;
   if (content.keeps_uploads) kept = content.manifest;
   if (separates) {
     const Precondition none;
-    const Trash not_kept;
+    const Tree::Trash not_kept;
     plan.growth = Growth::of(slot.location.directory, inode.size, 0);
-    Status removed = co_await plan_removal(plan, slot, none, std::nullopt, not_kept, retry);
+    Status removed = co_await plan_removal(tx, plan, slot, none, std::nullopt, not_kept);
     if (removed.is(Code::stale)) co_return std::nullopt;
     CO_RETURN_IF_ERROR(std::move(removed));
     plan.modified(slot.location, now);
   } else {
-    plan.release_content(partition_key, loaded->inode, kept, now, env_.random().id());
+    plan.release_content(partition_key, loaded->inode, kept, now, tx.tree().env().random().id());
   }
   write_content(plan, partition_key, inode, content);
   if (slot.entry.kind == EntryKind::inode || separates) {
@@ -234,46 +172,109 @@ Task<Tree::Attempt> Tree::try_replace(Slot slot, const Change& change, RetryStat
   }
   plan.operation(slot.location, change, inode, now);
   plan.steps(slot.location, content.steps, inode, now);
-  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await commit(std::move(plan), change, retry));
+  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(std::move(plan), change));
   if (outcome.step_known) co_return Error(Code::stale, "one of the changes was executed before");
   if (outcome.kind == CommitOutcome::Kind::already_executed) take_result(inode, outcome.operation);
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
   co_return inode;
 }
 
-Task<Tree::Attempt> Tree::try_symlink(const FoundDirectory& directory, std::string name, const Change& change,
-                                      RetryState& retry, const std::string& target, const Attributes& attributes) {
-  if (retry.seen) co_return Code::exists;
-  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await location_to_change(directory, name, retry));
-  Inode inode;
-  inode.id = env_.random().id();
-  inode.type = FileType::symlink;
-  inode.version = first_version();
-  inode.attributes = attributes;
-  stamp(inode.attributes, wall_now());
-  inode.attributes.mode = 0777;
-  inode.target = target;
-  inode.size = target.size();
-  inode.etag = chunker::etag_of_inline(as_bytes(target));
+Task<Attempt> try_put(TreeTransaction& tx, const FoundDirectory& directory, std::string name, const Change& change,
+                      const NewContent& content, const Attributes& attributes) {
+  Slot slot;
+  bool may_be_new = !change.only_if.version && !change.only_if.etag && !change.only_if.inode;
+  if (tx.seen) {
+    slot = std::move(*tx.seen);
+    tx.seen.reset();
+  } else if (may_be_new && tx.retries() == 0) {
+    CO_ASSIGN_OR_RETURN(slot.location, co_await tx.location_to_change(directory, name));
+  } else {
+    CO_ASSIGN_OR_RETURN(slot, co_await tx.find_file_to_change(directory, name, change.only_if.inode));
+  }
+  if (slot.exists()) co_return co_await try_replace(tx, std::move(slot), change, content, attributes);
+  if (!may_be_new) co_return Code::not_found;
   NamespacePlan plan;
+  Inode inode;
+  inode.id = tx.tree().env().random().id();
+  inode.version = tx.tree().first_version();
+  inode.attributes = attributes;
+  stamp(inode.attributes, tx.now());
+  fill(inode, content);
+  if (!change.only_if.other_name.empty()) {
+    Status planned = co_await plan_other_name(tx.tree(), plan, directory.id, change.only_if.other_name, tx.left());
+    if (planned.is(Code::not_found) || planned.is(Code::stale)) co_return std::nullopt;
+    CO_RETURN_IF_ERROR(std::move(planned));
+  }
+  attach_description(inode);
+  if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(tx, plan, *content.copied));
+  if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(tx, plan, content, inode));
+  write_content(plan, slot.location.partition_key, inode, content);
   Entry entry = entry_with(inode);
-  co_return co_await try_make(std::move(plan), std::move(location), std::move(entry), std::move(inode), change, retry);
+  co_return co_await try_make(tx, std::move(plan), std::move(slot.location), std::move(entry), std::move(inode),
+                              change);
 }
 
-Task<Tree::Attempt> Tree::try_make_special(const FoundDirectory& directory, std::string name, const Change& change,
-                                           RetryState& retry, const SpecialFile& file, const Attributes& attributes) {
-  if (retry.seen) co_return Code::exists;
-  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await location_to_change(directory, name, retry));
-  Inode inode;
-  inode.id = env_.random().id();
-  inode.type = file.type;
-  inode.device = file.device;
-  inode.version = first_version();
-  inode.attributes = attributes;
-  stamp(inode.attributes, wall_now());
+// For a file that is all in its inode: a symbolic link or a special file.
+Task<Attempt> try_make_inode(TreeTransaction& tx, const FoundDirectory& directory, std::string name,
+                             const Change& change, Inode inode) {
+  if (tx.seen) co_return Code::exists;
+  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await tx.location_to_change(directory, name));
+  inode.id = tx.tree().env().random().id();
+  inode.version = tx.tree().first_version();
+  stamp(inode.attributes, tx.now());
   NamespacePlan plan;
   Entry entry = entry_with(inode);
-  co_return co_await try_make(std::move(plan), std::move(location), std::move(entry), std::move(inode), change, retry);
+  co_return co_await try_make(tx, std::move(plan), std::move(location), std::move(entry), std::move(inode), change);
+}
+
+Task<Attempt> try_mkdir(TreeTransaction& tx, const FoundDirectory& directory, std::string name, const Change& change,
+                        const Attributes& attributes) {
+  if (tx.seen) co_return Code::exists;
+  auto parent = co_await tx.load_header(directory.id);
+  if (parent.is(Code::stale)) co_return tx.removed(directory);
+  if (!parent.ok()) co_return parent.error();
+  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await tx.location_to_change(directory, name));
+  DirectoryHeader header;
+  header.id = tx.tree().new_directory(location, tx.tree().env().random().id());
+  header.parent = directory.id;
+  header.name = name;
+  header.version = tx.tree().first_version();
+  header.attributes = attributes;
+  stamp(header.attributes, tx.now());
+  header.policy = parent->header.policy;
+  NamespacePlan plan;
+  plan.write_directory(header);
+  Entry entry = entry_of(EntryKind::directory, header.id, FileType::directory);
+  Inode inode = to_inode(std::move(header));
+  co_return co_await try_make(tx, std::move(plan), std::move(location), std::move(entry), std::move(inode), change);
+}
+
+}  // namespace
+
+Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan plan, EntryLocation location, Entry entry, Inode inode,
+                       const Change& change) {
+  FileTime now = tx.now();
+  plan.adds_data();
+  if (!plan.growth) plan.growth = Growth::of(location.directory, inode.size, 1);
+  plan.in_part(location);
+  std::size_t free = plan.name_free(location);
+  plan.write(location.key(), encode_record(entry));
+  plan.modified(location, now);
+  plan.operation(location, change, inode, now);
+  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(std::move(plan), change));
+  if (outcome.kind == CommitOutcome::Kind::already_executed) take_result(inode, outcome.operation);
+  if (outcome.kind != CommitOutcome::Kind::retry) {
+    tx.tree().entry_made(location);
+    co_return inode;
+  }
+  if (outcome.failed == free && outcome.found) {
+    Slot seen;
+    seen.location = location;
+    seen.version = outcome.found->version;
+    CO_ASSIGN_OR_RETURN(seen.entry, decode_entry(outcome.found->value));
+    tx.seen = std::move(seen);
+  }
+  co_return std::nullopt;
 }
 
 Id Tree::new_directory(const EntryLocation& entry, Id id) {
@@ -293,28 +294,6 @@ Id Tree::new_directory(const EntryLocation& entry, Id id) {
   return id;
 }
 
-Task<Tree::Attempt> Tree::try_mkdir(const FoundDirectory& directory, std::string name, const Change& change,
-                                    RetryState& retry, const Attributes& attributes) {
-  if (retry.seen) co_return Code::exists;
-  auto parent = co_await load_header(directory.id, retry);
-  if (parent.is(Code::stale)) co_return removed(directory, retry);
-  if (!parent.ok()) co_return parent.error();
-  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await location_to_change(directory, name, retry));
-  DirectoryHeader header;
-  header.id = new_directory(location, env_.random().id());
-  header.parent = directory.id;
-  header.name = name;
-  header.version = first_version();
-  header.attributes = attributes;
-  stamp(header.attributes, wall_now());
-  header.policy = parent->header.policy;
-  NamespacePlan plan;
-  plan.write_directory(header);
-  Entry entry = entry_of(EntryKind::directory, header.id, FileType::directory);
-  Inode inode = to_inode(std::move(header));
-  co_return co_await try_make(std::move(plan), std::move(location), std::move(entry), std::move(inode), change, retry);
-}
-
 Task<Result<Inode>> Tree::put(FoundDirectory directory, std::string name, const NewContent& content,
                               Attributes attributes, Change change) {
   CO_RETURN_IF_ERROR(check_name(name));
@@ -322,8 +301,10 @@ Task<Result<Inode>> Tree::put(FoundDirectory directory, std::string name, const 
   CO_RETURN_IF_ERROR(check_content(content));
   if (content.keeps_uploads && !change.only_if.etag)
     co_return Error(Code::invalid_argument, "an edit must name the ETag of the content that it changes");
-  co_return co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_put,
-                                      std::cref(content), std::move(attributes));
+  const AttemptFunction attempt = [&](TreeTransaction& tx) {
+    return try_put(tx, directory, name, change, content, attributes);
+  };
+  co_return co_await run_with_retries(*this, directory.id, name, change, attempt);
 }
 
 Task<Result<Inode>> Tree::symlink(FoundDirectory directory, std::string name, std::string target, Attributes attributes,
@@ -334,8 +315,17 @@ Task<Result<Inode>> Tree::symlink(FoundDirectory directory, std::string name, st
   if (target.empty() || target.size() > kPathMax || target.find('\0') != std::string::npos)
     co_return Error(Code::invalid_path,
                     "the target of a symbolic link must have 1 to " + std::to_string(kPathMax) + " bytes and no NUL");
-  co_return co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_symlink,
-                                      std::move(target), std::move(attributes));
+  Inode inode;
+  inode.type = FileType::symlink;
+  inode.attributes = std::move(attributes);
+  inode.attributes.mode = 0777;
+  inode.size = target.size();
+  inode.etag = chunker::etag_of_inline(as_bytes(target));
+  inode.target = std::move(target);
+  const AttemptFunction attempt = [&](TreeTransaction& tx) {
+    return try_make_inode(tx, directory, name, change, inode);
+  };
+  co_return co_await run_with_retries(*this, directory.id, name, change, attempt);
 }
 
 Task<Result<Inode>> Tree::make_special(FoundDirectory directory, std::string name, SpecialFile file,
@@ -343,15 +333,23 @@ Task<Result<Inode>> Tree::make_special(FoundDirectory directory, std::string nam
   CO_RETURN_IF_ERROR(check_name(name));
   CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
   if (!is_special(file.type)) co_return Error(Code::invalid_argument, "not the type of a special file");
-  co_return co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_make_special,
-                                      file, std::move(attributes));
+  Inode inode;
+  inode.type = file.type;
+  inode.device = file.device;
+  inode.attributes = std::move(attributes);
+  const AttemptFunction attempt = [&](TreeTransaction& tx) {
+    return try_make_inode(tx, directory, name, change, inode);
+  };
+  co_return co_await run_with_retries(*this, directory.id, name, change, attempt);
 }
 
 Task<Result<Inode>> Tree::mkdir(FoundDirectory directory, std::string name, Attributes attributes, Change change) {
   CO_RETURN_IF_ERROR(check_name(name));
   CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
-  co_return co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_mkdir,
-                                      std::move(attributes));
+  const AttemptFunction attempt = [&](TreeTransaction& tx) {
+    return try_mkdir(tx, directory, name, change, attributes);
+  };
+  co_return co_await run_with_retries(*this, directory.id, name, change, attempt);
 }
 
 }  // namespace vnetfs::node

@@ -1,4 +1,4 @@
-// The location of a directory entry, the entry found there, and the state of an operation on it.
+// The location of a directory entry, and the entry found there.
 #pragma once
 
 #include <cstdint>
@@ -74,40 +74,6 @@ struct LoadedHeader {
   dht::Version version = 0;
   DirectoryHeader header;
   PartState root;
-};
-
-// A directory above one that is to be moved, or above its new place.
-struct Ancestor {
-  Id id, parent;
-  dht::Version version = 0;  // of its header, which every move replaces
-};
-// The old and the new parent of a directory, each with those above it, up to the lowest one that is above both. That
-// one is left out.
-struct MovePaths {
-  std::vector<Ancestor> from, to;
-};
-
-// The state of one operation over all its attempts.
-struct RetryState {
-  Instant deadline;
-  unsigned attempts = 0;
-  bool unknown = false;               // an earlier attempt may have been executed
-  bool removed = false;               // the directory was removed, and its records of operations with it
-  bool recalled = false;              // the entries that clients had buffered when a listing began are stored
-  std::optional<Part> asked;          // this part and its parents have no record of the operation
-  std::optional<Slot> seen;           // the existing entry that made the last attempt fail
-  std::optional<LeaseReader> reader;  // loading an inode waits for its write lease
-};
-
-// The outcome of a commit that did not fail with an error.
-struct CommitOutcome {
-  enum class Kind { committed, retry, already_executed };
-  Kind kind = Kind::retry;
-  std::size_t failed = 0;            // retry: the condition that failed
-  std::optional<dht::Record> found;  // the record that made it fail
-  bool not_empty = false;            // retry: a directory to be removed is not empty
-  bool step_known = false;           // retry: one of several changes was executed before
-  OperationRecord operation;         // already_executed: its recorded result
 };
 
 }  // namespace vnetfs::node

@@ -27,7 +27,7 @@ Error too_many_names() { return Error(Code::too_large, "the directory has too ma
 }  // namespace
 
 Task<Result<LoadedHeader>> LeasedDirectory::load() {
-  auto loaded = co_await tree_.load_header(id_, retry_);
+  auto loaded = co_await tx_.load_header(id_);
   if (loaded.is(Code::stale)) co_return Error(Code::not_found, "the directory has been removed");
   if (loaded.ok() && loaded->root.header == 0) co_return too_many_names();
   co_return loaded;
@@ -37,7 +37,7 @@ Task<Status> LeasedDirectory::grant() {
   CO_ASSIGN_OR_RETURN(const LoadedHeader loaded, co_await load());
   if (const std::optional<WriteLease>& other = loaded.root.lease) {
     if (is_own(*other)) co_return Status();
-    tree_.options_.leases->recall(id_, *other);
+    tree_.options().leases->recall(id_, *other);
     co_return Error(Code::in_use, "another client has a write lease on the directory");
   }
   BatchPlan plan;
@@ -46,7 +46,7 @@ Task<Status> LeasedDirectory::grant() {
   plan.require_absent(key_of(id_, kWriteLeaseKind));
   plan.require_absent(lock_hold_key(id_, lease_.hold));
   write_lease(plan, id_, lease_);
-  CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await tree_.records_.commit(plan.take(), tree_.time_left(retry_)));
+  CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await tree_.records().commit(plan.take(), tx_.left()));
   if (!commit.done) co_return Error(Code::in_use, "another client is changing the directory");
   co_return Status();
 }
@@ -55,8 +55,8 @@ Task<Result<std::vector<std::uint32_t>>> LeasedDirectory::names(std::size_t max)
   std::vector<std::uint32_t> hashes;
   ByteVector from = begin_of(RecordKind::entry);
   while (!from.empty()) {
-    CO_ASSIGN_OR_RETURN(dht::Page page, co_await tree_.records_.scan(id_, from, end_of(RecordKind::entry),
-                                                                     dht::ScanLimits(), tree_.time_left(retry_)));
+    CO_ASSIGN_OR_RETURN(dht::Page page, co_await tree_.records().scan(id_, from, end_of(RecordKind::entry),
+                                                                      dht::ScanLimits(), tx_.left()));
     for (const dht::Record& record : page.records)
       hashes.push_back(hash_of(as_text(*name_in(record.key, RecordKind::entry))));
     if (hashes.size() > max) co_return too_many_names();
@@ -70,7 +70,7 @@ LeasedDirectory::Made LeasedDirectory::plan_entry(NamespacePlan& plan, const Loa
   const EntryLocation location = location_in(id_, entry.name);
   Inode inode = node::inode_of(entry);
   Made made;
-  made.id = inode.id = id_of(entry, salt, tree_.env_.random().id());
+  made.id = inode.id = id_of(entry, salt, tree_.env().random().id());
   made.version = inode.version = tree_.first_version();
   if (entry.type != FileType::directory) {
     if (inode.has_content_record()) plan.write_content(id_, inode, entry.content);
@@ -97,12 +97,12 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
   added.held = lease && is_own(*lease);
   const dht::Key batch_key = last_batch_key(id_, lease_.hold);
   const ByteVector batch = encode_record(LastBatch{*addition.change.operation});
-  if (addition.change.is_retry) {
-    CO_ASSIGN_OR_RETURN(const auto last, co_await tree_.records_.get(batch_key, tree_.time_left(retry_)));
+  if (addition.change.is_retry || tx_.unknown) {
+    CO_ASSIGN_OR_RETURN(const auto last, co_await tree_.records().get(batch_key, tx_.left()));
     if (last && last->value == batch) co_return Outcome::executed_before;
   }
   if (lease && !added.held) {
-    CO_RETURN_IF_ERROR(co_await tree_.await_lease(id_, lease, retry_));
+    CO_RETURN_IF_ERROR(co_await tx_.await_lease(id_, lease));
     co_return Outcome::again;
   }
   NamespacePlan plan;
@@ -127,21 +127,19 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
   }
   plan.write(batch_key, batch);
   if (addition.modified != 0) plan.write_modified(id_, addition.modified);
-  std::unique_ptr<QuotaGuard::Reservation> room;
-  if (QuotaGuard* quotas = tree_.quotas()) {
-    CO_ASSIGN_OR_RETURN(room, co_await quotas->reserve(std::move(growth), tree_.time_left(retry_) * 3 / 4));
-  }
-  added.limited = room != nullptr;
-  CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await tree_.records_.commit(plan.take(), tree_.time_left(retry_)));
-  if (commit.done) co_return Outcome::committed;
-  if (plan.operation_known(commit.failed)) co_return Outcome::executed_before;
-  if (commit.failed >= first_name) taken[planned.at(commit.failed - first_name)] = true;
+  plan.growth = std::move(growth);
+  CO_ASSIGN_OR_RETURN(const CommitOutcome commit, co_await tx_.commit(std::move(plan), addition.change));
+  added.limited = commit.under_quota;
+  if (commit.kind == CommitOutcome::Kind::committed) co_return Outcome::committed;
+  if (commit.kind == CommitOutcome::Kind::already_executed) co_return Outcome::executed_before;
+  if (commit.failed >= first_name && commit.failed != CommitOutcome::kNoCondition)
+    taken[planned.at(commit.failed - first_name)] = true;
   co_return Outcome::again;
 }
 
 Task<Result<LeasedDirectory::Made>> LeasedDirectory::find_made(const NewEntry& entry, std::uint64_t salt) {
   Made made;
-  CO_ASSIGN_OR_RETURN(auto record, co_await tree_.records_.get(entry_key(id_, entry.name), tree_.time_left(retry_)));
+  CO_ASSIGN_OR_RETURN(auto record, co_await tree_.records().get(entry_key(id_, entry.name), tx_.left()));
   if (!record) co_return made;
   CO_ASSIGN_OR_RETURN(const Entry found, decode_entry(record->value));
   if (found.type != entry.type || found.id != id_of(entry, salt, found.id)) co_return made;
@@ -156,8 +154,10 @@ Task<Result<LeasedDirectory::Added>> LeasedDirectory::add(const Addition& additi
   std::vector<bool> taken(addition.entries.size());
   CO_ASSIGN_OR_RETURN(Outcome outcome, co_await try_add(addition, taken, added));
   while (outcome == Outcome::again) {
-    CO_RETURN_IF_ERROR(co_await tree_.back_off(retry_));
-    CO_ASSIGN_OR_RETURN(outcome, co_await try_add(addition, taken, added));
+    CO_RETURN_IF_ERROR(co_await tx_.back_off());
+    auto tried = co_await try_add(addition, taken, added);
+    if (!tried.ok() && tx_.unknown) co_return Code::outcome_unknown;
+    CO_ASSIGN_OR_RETURN(outcome, std::move(tried));
   }
   for (std::size_t i = 0; i < taken.size(); ++i) {
     if (outcome == Outcome::committed && !taken[i]) {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "node/model/schema/new_entry.h"
-#include "node/server/namespace/tree.h"
+#include "node/server/namespace/tree_transaction.h"
 
 namespace vnetfs::node {
 
@@ -14,14 +14,14 @@ class LeasedDirectory {
  public:
   // The tree must observe write leases. Only session and hold of the lease count, unless it is granted.
   LeasedDirectory(Tree& tree, const Id& directory, const WriteLease& lease, Duration timeout)
-      : tree_(tree), id_(directory), lease_(lease), retry_(tree.begin(timeout)) {}
+      : tree_(tree), id_(directory), lease_(lease), tx_(tree, timeout) {}
 
   // Succeeds also if it was granted before. `in_use` if there is another lease, which is recalled.
   Task<Status> grant();
   // The hashes of all names, under the lease. `too_large` if there are more than `max`.
   Task<Result<std::vector<std::uint32_t>>> names(std::size_t max);
   // The same as Tree::directory().
-  Task<Result<Inode>> inode() { return tree_.directory(id_, tree_.time_left(retry_)); }
+  Task<Result<Inode>> inode() { return tree_.directory(id_, tx_.left()); }
 
   struct Addition {
     std::vector<NewEntry> entries;  // valid, and with different names
@@ -55,7 +55,7 @@ class LeasedDirectory {
   Tree& tree_;
   const Id id_;
   const WriteLease lease_;
-  RetryState retry_;
+  TreeTransaction tx_;
 };
 
 }  // namespace vnetfs::node

@@ -1,29 +1,30 @@
 // Hard links. With a file's second name, its inode moves from the entry to a record of its own.
 #include "node/model/access/link_rights.h"
 #include "node/model/schema/path.h"
+#include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/quota_checks.h"
-#include "node/server/namespace/run_with_retries.h"
 
 namespace vnetfs::node {
 
-Task<Tree::Attempt> Tree::try_link(const FoundDirectory& directory, std::string name, const Change& change,
-                                   RetryState& retry, const FoundDirectory& from_directory,
-                                   const std::string& from_name, const MoverRights& mover) {
-  CO_ASSIGN_OR_RETURN(Slot from, co_await find_to_change(from_directory, from_name, retry));
+namespace {
+
+Task<Attempt> try_link(TreeTransaction& tx, const FoundDirectory& directory, std::string name, const Change& change,
+                       const FoundDirectory& from_directory, const std::string& from_name, const MoverRights& mover) {
+  CO_ASSIGN_OR_RETURN(Slot from, co_await tx.find_to_change(from_directory, from_name));
   if (!from.exists()) co_return Code::not_found;
-  CO_ASSIGN_OR_RETURN(Slot to, co_await find_to_change(directory, name, retry));
+  CO_ASSIGN_OR_RETURN(Slot to, co_await tx.find_to_change(directory, name));
   if (to.exists()) {
     // `exists` would be wrong if the source was gone before the target was created.
-    CO_ASSIGN_OR_RETURN(bool both, co_await unchanged(from, retry));
+    CO_ASSIGN_OR_RETURN(bool both, co_await tx.unchanged(from));
     if (both) co_return Code::exists;
     co_return std::nullopt;
   }
   if (from.entry.kind == EntryKind::directory)
     co_return Error(Code::is_directory, "directories cannot have hard links");
-  auto loaded = co_await load_inode(from, retry);
+  auto loaded = co_await tx.load_inode(from);
   if (loaded.is(Code::stale)) co_return std::nullopt;
   if (!loaded.ok()) co_return loaded.error();
-  FileTime now = wall_now();
+  FileTime now = tx.now();
   Inode inode = loaded->inode;
   if (inode.links >= kLinksMax) co_return Error(Code::too_large, "the file has the maximum number of hard links");
   ++inode.links;
@@ -37,22 +38,26 @@ Task<Tree::Attempt> Tree::try_link(const FoundDirectory& directory, std::string 
   Entry entry = entry_of(EntryKind::linked, inode.id, inode.type);
   if (from.entry.kind == EntryKind::inode) {
     plan.write(from.location.key(), encode_record(entry));
-    Status moved = co_await plan_content_move(plan, inode, from.location.partition_key, inode.id, retry);
+    Status moved = co_await plan_content_move(tx, plan, inode, from.location.partition_key, inode.id);
     if (moved.is(Code::stale)) co_return std::nullopt;
     CO_RETURN_IF_ERROR(std::move(moved));
   } else {
     plan.require_version(loaded->key, loaded->version);
   }
   plan.write(key_of(inode.id, RecordKind::header), encode_record(inode));
-  co_return co_await try_make(std::move(plan), to.location, std::move(entry), std::move(inode), change, retry);
+  co_return co_await try_make(tx, std::move(plan), to.location, std::move(entry), std::move(inode), change);
 }
+
+}  // namespace
 
 Task<Result<Inode>> Tree::link(FoundDirectory directory, std::string name, FoundDirectory to_directory,
                                std::string to_name, Change change, MoverRights mover) {
   CO_RETURN_IF_ERROR(check_name(name));
   CO_RETURN_IF_ERROR(check_name(to_name));
-  co_return co_await run_with_retries(std::move(to_directory), std::move(to_name), std::move(change), &Tree::try_link,
-                                      std::move(directory), std::move(name), std::move(mover));
+  const AttemptFunction attempt = [&](TreeTransaction& tx) {
+    return try_link(tx, to_directory, to_name, change, directory, name, mover);
+  };
+  co_return co_await run_with_retries(*this, to_directory.id, to_name, change, attempt);
 }
 
 }  // namespace vnetfs::node

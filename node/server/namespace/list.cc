@@ -4,6 +4,7 @@
 #include "base/join_or_cancel.h"
 #include "base/suggest.h"
 #include "node/server/namespace/tree.h"
+#include "node/server/namespace/tree_transaction.h"
 
 namespace vnetfs::node {
 
@@ -105,11 +106,9 @@ Listing merge(std::vector<PartPage>& pages, std::size_t max) {
   return listing;
 }
 
-}  // namespace
-
-Task<Result<Listing>> Tree::list_page(Id directory, std::string after, std::size_t max, RetryState& retry) {
+Task<Result<Listing>> list_page(TreeTransaction& tx, Id directory, std::string after, std::size_t max, bool& recalled) {
   std::vector<PartPage> pages;
-  for (PartState& state : parts_.cached(directory)) {
+  for (PartState& state : tx.tree().parts().cached(directory)) {
     PartPage page;
     page.state = state;
     pages.push_back(std::move(page));
@@ -121,39 +120,42 @@ Task<Result<Listing>> Tree::list_page(Id directory, std::string after, std::size
   limits.bytes = kListBytes;
   // Parts whose entries are moving are read before the parts that receive them, so that no entry is missed.
   for (PartPage& page : pages)
-    if (page.state.moving) co_await read_into(records_, page, after, limits, time_left(retry));
-  TaskGroup group(env_.loop());
+    if (page.state.moving) co_await read_into(tx.records(), page, after, limits, tx.left());
+  TaskGroup group(tx.tree().env().loop());
   for (PartPage& page : pages)
-    if (!page.state.moving) group.spawn(read_into(records_, page, after, limits, time_left(retry)));
+    if (!page.state.moving) group.spawn(read_into(tx.records(), page, after, limits, tx.left()));
   co_await join_or_cancel(group);
   for (PartPage& page : pages) {
     if (page.status.ok()) continue;
     if (!page.status.is(Code::stale)) co_return page.status.error();
-    CO_RETURN_IF_ERROR(co_await parts_.refresh(directory, page.state.part, time_left(retry)));
+    CO_RETURN_IF_ERROR(co_await tx.tree().parts().refresh(directory, page.state.part, tx.left()));
     co_return Code::stale;
   }
   const std::optional<WriteLease>& lease = pages.front().state.lease;
-  if (std::exchange(retry.recalled, true) || !lease) co_return merge(pages, max);
-  CO_RETURN_IF_ERROR(co_await await_lease(directory, lease, retry));
+  if (std::exchange(recalled, true) || !lease) co_return merge(pages, max);
+  CO_RETURN_IF_ERROR(co_await tx.await_lease(directory, lease));
   co_return Code::stale;
 }
 
+}  // namespace
+
 Task<Result<Listing>> Tree::list(Id directory, std::string after, std::size_t max, Duration timeout) {
-  RetryState retry = begin(timeout);
+  TreeTransaction tx(*this, timeout);
   max = std::clamp<std::size_t>(max, 1, kListMax);
-  retry.recalled = options_.leases == nullptr || parts_.is_split(directory);
+  // Whether the entries that clients had buffered when the listing began are stored.
+  bool recalled = options_.leases == nullptr || parts_.is_split(directory);
   // Only a first page is read together with the lease.
-  if (!retry.recalled && !after.empty()) {
-    CO_ASSIGN_OR_RETURN(const PartState root, co_await parts_.read_part(directory, Part(), time_left(retry)));
-    CO_RETURN_IF_ERROR(co_await await_lease(directory, root.lease, retry));
+  if (!recalled && !after.empty()) {
+    CO_ASSIGN_OR_RETURN(const PartState root, co_await parts_.read_part(directory, Part(), tx.left()));
+    CO_RETURN_IF_ERROR(co_await tx.await_lease(directory, root.lease));
   }
   while (true) {
-    auto listing = co_await list_page(directory, after, max, retry);
+    auto listing = co_await list_page(tx, directory, after, max, recalled);
     if (!listing.is(Code::stale)) {
       // A page can be empty although more follows; then read on.
       if (!listing.ok() || !listing->more || !listing->entries.empty()) co_return listing;
     }
-    CO_RETURN_IF_ERROR(co_await back_off(retry));
+    CO_RETURN_IF_ERROR(co_await tx.back_off());
   }
 }
 

@@ -32,21 +32,6 @@ std::optional<Growth> growth_by_content(const Slot& slot, const Inode& before, c
   return Growth::of(slot.location.directory, after.size - counted, 0);
 }
 
-Task<Result<dht::Commit>> commit_within_quotas(Tree& tree, QuotaGuard& quotas, Growth growth, dht::Batch batch,
-                                               Instant deadline) {
-  auto left = [&tree, deadline] { return std::max<Duration>(deadline - tree.env().now(), Duration(1)); };
-  // Some time remains for the commit.
-  auto reservation = co_await quotas.reserve(std::move(growth), left() * 3 / 4);
-  if (reservation.ok()) co_return co_await tree.records().commit(std::move(batch), left());
-  if (reservation.is(Code::cancelled)) co_return reservation.error();
-  batch.writes.clear();
-  batch.adds_data = false;
-  auto tested = co_await tree.records().commit(std::move(batch), left());
-  if (tested.is(Code::outcome_unknown)) co_return Code::timed_out;
-  if (tested.ok() && tested->done) co_return reservation.error();
-  co_return tested;
-}
-
 Task<Status> check_quota_stays(Tree& tree, const Caller& caller, const Resolved& at, Duration timeout) {
   QuotaGuard* quotas = tree.quotas();
   Path above = at.path;

@@ -12,11 +12,6 @@ Growth growth_by_link(const Slot& from, const Slot& to, const Inode& inode);
 // The same for new content.
 std::optional<Growth> growth_by_content(const Slot& slot, const Inode& before, const Inode& after);
 
-// Commits the batch if the quotas have room for the growth. If they have not, but a condition of the batch fails, that
-// is reported instead: the change may be another one than planned, such as a replacement instead of a new file.
-Task<Result<dht::Commit>> commit_within_quotas(Tree& tree, QuotaGuard& quotas, Growth growth, dht::Batch batch,
-                                               Instant deadline);
-
 // `permission_denied` when the name is that of a directory with a quota, and the caller may not write to the directory
 // above. It could otherwise replace the directory by one without a quota.
 Task<Status> check_quota_stays(Tree& tree, const Caller& caller, const Resolved& at, Duration timeout);

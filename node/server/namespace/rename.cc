@@ -5,9 +5,9 @@
 #include "node/model/access/link_rights.h"
 #include "node/model/schema/object_names.h"
 #include "node/model/schema/path.h"
+#include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/quota_checks.h"
-#include "node/server/namespace/run_with_retries.h"
 
 namespace vnetfs::node {
 
@@ -17,6 +17,17 @@ constexpr std::size_t kDepthMax = 10'000;
 // Of the directories between two parents: each adds a condition to the batch.
 constexpr std::size_t kBetweenMax = 2048;
 static_assert(kBetweenMax <= dht::kBatchItemsMax / 2);
+
+// A directory above one that is to be moved, or above its new place.
+struct Ancestor {
+  Id id, parent;
+  dht::Version version = 0;  // of its header, which every move replaces
+};
+// The old and the new parent of a directory, each with those above it, up to the lowest one that is above both. That
+// one is left out.
+struct MovePaths {
+  std::vector<Ancestor> from, to;
+};
 
 bool is_directory(const Slot& slot) { return slot.exists() && slot.entry.kind == EntryKind::directory; }
 
@@ -30,17 +41,15 @@ void adjust_to_new_name(Inode& inode, const RenameOptions& options) {
   if (!options.keeps_version) std::erase_if(xattrs, [](const Xattr& xattr) { return xattr.name == kVersionAttribute; });
 }
 
-}  // namespace
-
 // Returns `from` and the directories above it, up to the root or to one in `below`, which are left out. `stale` when
 // one of them was removed.
-Task<Result<std::vector<Ancestor>>> Tree::ancestors(Id from, const std::vector<Ancestor>& below, RetryState& retry) {
+Task<Result<std::vector<Ancestor>>> ancestors(TreeTransaction& tx, Id from, const std::vector<Ancestor>& below) {
   std::vector<Ancestor> found;
   while (from != kRootDirectory && !contains(below, from)) {
     if (found.size() == kDepthMax)
       co_return Error(Code::damaged, "directory " + from.short_hex() + " does not lead to the root");
     const dht::Key key = key_of(from, RecordKind::header);
-    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, time_left(retry)));
+    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tx.records().get(key, tx.left()));
     if (!record) co_return Error(Code::stale, "a directory above was removed meanwhile");
     CO_ASSIGN_OR_RETURN(DirectoryHeader header, decode_record<DirectoryHeader>(record->value));
     Ancestor& one = found.emplace_back();
@@ -55,11 +64,11 @@ Task<Result<std::vector<Ancestor>>> Tree::ancestors(Id from, const std::vector<A
 // A directory must not be moved below itself. That is decided by the directories between each of the two parents and
 // the lowest one that is above both: as long as none of them is moved, neither parent gets below what is moved. So the
 // commit requires their versions, and moves elsewhere do not matter.
-Task<Result<MovePaths>> Tree::move_paths(Id from, Id to, RetryState& retry) {
+Task<Result<MovePaths>> move_paths(TreeTransaction& tx, Id from, Id to) {
   MovePaths paths;
   const std::vector<Ancestor> none;
-  CO_ASSIGN_OR_RETURN(paths.to, co_await ancestors(to, none, retry));
-  CO_ASSIGN_OR_RETURN(paths.from, co_await ancestors(from, paths.to, retry));
+  CO_ASSIGN_OR_RETURN(paths.to, co_await ancestors(tx, to, none));
+  CO_ASSIGN_OR_RETURN(paths.from, co_await ancestors(tx, from, paths.to));
   const Id common = paths.from.empty() ? from : paths.from.back().parent;
   paths.to.erase(std::ranges::find(paths.to, common, &Ancestor::id), paths.to.end());
   if (paths.from.size() + paths.to.size() > kBetweenMax)
@@ -67,17 +76,18 @@ Task<Result<MovePaths>> Tree::move_paths(Id from, Id to, RetryState& retry) {
   co_return paths;
 }
 
-Task<Result<bool>> Tree::unchanged(const MovePaths& paths, RetryState& retry) {
+// True when none of these directories was moved. Then they were all there at one moment after they were read.
+Task<Result<bool>> none_moved(TreeTransaction& tx, const MovePaths& paths) {
   for (const std::vector<Ancestor>* path : {&paths.from, &paths.to}) {
     for (const Ancestor& directory : *path) {
-      CO_ASSIGN_OR_RETURN(dht::Version now, co_await version_of(key_of(directory.id, RecordKind::header), retry));
+      CO_ASSIGN_OR_RETURN(dht::Version now, co_await tx.version_of(key_of(directory.id, RecordKind::header)));
       if (now != directory.version) co_return false;
     }
   }
   co_return true;
 }
 
-Status Tree::check_rename(const Slot& from, const Slot& to, const MovePaths& paths, RenameOptions options) {
+Status check_rename(const Slot& from, const Slot& to, const MovePaths& paths, RenameOptions options) {
   const bool directory = is_directory(from), onto_directory = is_directory(to);
   if (directory && options.files_only)
     return Error(Code::permission_denied,
@@ -95,13 +105,14 @@ Status Tree::check_rename(const Slot& from, const Slot& to, const MovePaths& pat
   return Status();
 }
 
-Task<Status> Tree::plan_directory_move(NamespacePlan& plan, Id directory, EntryLocation to, const MoverRights& mover,
-                                       RetryState& retry) {
-  CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await load_header(directory, retry));
-  CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await parts_of(loaded, retry));
+// The directory gets a new place in its header, and its parts get new versions.
+Task<Status> plan_directory_move(TreeTransaction& tx, NamespacePlan& plan, Id directory, EntryLocation to,
+                                 const MoverRights& mover) {
+  CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await tx.load_header(directory));
+  CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await tx.parts_of(loaded));
   loaded.header.parent = to.directory;
   loaded.header.name = to.name;
-  loaded.header.attributes.changed = wall_now();
+  loaded.header.attributes.changed = tx.now();
   if (mover) narrow_link_rights(loaded.header.attributes.xattrs, *mover);
   plan.require_version(loaded.key, loaded.version);
   plan.write(loaded.key, encode_record(loaded.header));
@@ -110,19 +121,18 @@ Task<Status> Tree::plan_directory_move(NamespacePlan& plan, Id directory, EntryL
   co_return Status();
 }
 
-Task<Status> Tree::plan_move(NamespacePlan& plan, Slot from, EntryLocation to, const RenameOptions& options,
-                             RetryState& retry) {
+Task<Status> plan_move(TreeTransaction& tx, NamespacePlan& plan, Slot from, EntryLocation to,
+                       const RenameOptions& options) {
   if (from.entry.kind == EntryKind::inode) {
     Inode& inode = *from.entry.inode;
-    inode.attributes.changed = wall_now();
+    inode.attributes.changed = tx.now();
     adjust_to_new_name(inode, options);
     plan.write(to.key(), encode_record(from.entry));
-    co_return co_await plan_content_move(plan, inode, from.location.partition_key, to.partition_key, retry);
+    co_return co_await plan_content_move(tx, plan, inode, from.location.partition_key, to.partition_key);
   }
   plan.write(to.key(), encode_record(from.entry));
-  if (is_directory(from))
-    co_return co_await plan_directory_move(plan, from.entry.id, std::move(to), options.mover, retry);
-  CO_ASSIGN_OR_RETURN(const LoadedInode loaded, co_await load_inode(std::move(from), retry));
+  if (is_directory(from)) co_return co_await plan_directory_move(tx, plan, from.entry.id, std::move(to), options.mover);
+  CO_ASSIGN_OR_RETURN(const LoadedInode loaded, co_await tx.load_inode(std::move(from)));
   Inode inode = loaded.inode;
   adjust_to_new_name(inode, options);
   if (inode.attributes == loaded.inode.attributes) co_return Status();
@@ -131,34 +141,80 @@ Task<Status> Tree::plan_move(NamespacePlan& plan, Slot from, EntryLocation to, c
   co_return Status();
 }
 
-Task<Status> Tree::plan_rename(NamespacePlan& plan, const Slot& from, const Slot& to, RenameOptions options,
-                               const std::optional<Id>& kept_for, RetryState& retry) {
+Task<Status> plan_rename(TreeTransaction& tx, NamespacePlan& plan, const Slot& from, const Slot& to,
+                         RenameOptions options, const std::optional<Id>& kept_for) {
   plan.in_part(from.location);
   plan.in_part(to.location);
   plan.require_version(from.location.key(), from.version);
   if (options.exchange) {
     plan.require_version(to.location.key(), to.version);
-    CO_RETURN_IF_ERROR(co_await plan_move(plan, to, from.location, options, retry));
-    co_return co_await plan_move(plan, from, to.location, options, retry);
+    CO_RETURN_IF_ERROR(co_await plan_move(tx, plan, to, from.location, options));
+    co_return co_await plan_move(tx, plan, from, to.location, options);
   }
   if (to.exists()) {
     const Precondition none;
-    const Trash not_kept;
-    CO_RETURN_IF_ERROR(co_await plan_removal(plan, to, none, kept_for, not_kept, retry));
+    const Tree::Trash not_kept;
+    CO_RETURN_IF_ERROR(co_await plan_removal(tx, plan, to, none, kept_for, not_kept));
   } else {
     plan.name_free(to.location);
   }
-  CO_RETURN_IF_ERROR(co_await plan_move(plan, from, to.location, options, retry));
+  CO_RETURN_IF_ERROR(co_await plan_move(tx, plan, from, to.location, options));
   plan.erase(from.location.key());
   co_return Status();
 }
 
-Task<Tree::Attempt> Tree::try_rename(const FoundDirectory& directory, std::string name, const Change& change,
-                                     RetryState& retry, const FoundDirectory& to_directory, const std::string& to_name,
-                                     const RenameOptions& options) {
-  CO_ASSIGN_OR_RETURN(Slot from, co_await find_to_change(directory, name, retry));
+Task<Attempt> commit_rename(TreeTransaction& tx, Slot from, Slot to, const MovePaths& paths, const Change& change,
+                            RenameOptions options) {
+  NamespacePlan plan;
+  // A condition on the version concerns the file that is moved.
+  if (change.only_if.version) {
+    if (is_directory(from)) co_return Code::is_directory;
+    auto loaded = co_await tx.load_inode(from);
+    if (loaded.is(Code::stale)) co_return std::nullopt;
+    if (!loaded.ok()) co_return loaded.error();
+    CO_RETURN_IF_ERROR(check_lease(tx.tree().options().leases, *loaded, change.only_if));
+    CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
+    if (from.entry.kind == EntryKind::linked) plan.require_version(loaded->key, loaded->version);
+  }
+  if (!options.other_name.empty()) {
+    Status free = co_await plan_other_name(tx.tree(), plan, to.location.directory, options.other_name, tx.left());
+    if (free.is(Code::not_found) || free.is(Code::stale)) co_return std::nullopt;
+    CO_RETURN_IF_ERROR(std::move(free));
+  }
+  Status planned = co_await plan_rename(tx, plan, from, to, options, change.kept_for);
+  if (planned.is(Code::stale)) co_return std::nullopt;
+  CO_RETURN_IF_ERROR(std::move(planned));
+  const FileTime now = tx.now();
+  for (const std::vector<Ancestor>* path : {&paths.from, &paths.to})
+    for (const Ancestor& directory : *path)
+      plan.require_version(key_of(directory.id, RecordKind::header), directory.version);
+  plan.growth = growth_by_rename(from, to, options.exchange);
+  plan.modified(from.location, now);
+  plan.modified(to.location, now);
+  plan.operation(from.location, change, from.entry.id, 0, now);
+  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(std::move(plan), change));
+  if (outcome.not_empty) {
+    // Both names must have been the same when the target directory had entries.
+    CO_ASSIGN_OR_RETURN(bool source, co_await tx.unchanged(from));
+    CO_ASSIGN_OR_RETURN(bool target, co_await tx.unchanged(to));
+    if (source && target) co_return Code::not_empty;
+  }
+  if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
+  if (is_directory(from)) tx.tree().parts().forget_parent(from.entry.id);
+  if (is_directory(to)) tx.tree().parts().forget_parent(to.entry.id);
+  tx.tree().trash().forget(from.entry.id);
+  tx.tree().trash().forget(to.entry.id);
+  tx.tree().entry_made(to.location);
+  Inode result;
+  result.id = from.entry.id;
+  co_return result;
+}
+
+Task<Attempt> try_rename(TreeTransaction& tx, const FoundDirectory& directory, std::string name, const Change& change,
+                         const FoundDirectory& to_directory, const std::string& to_name, const RenameOptions& options) {
+  CO_ASSIGN_OR_RETURN(Slot from, co_await tx.find_to_change(directory, name));
   if (!from.exists()) co_return Code::not_found;
-  CO_ASSIGN_OR_RETURN(Slot to, co_await find_to_change(to_directory, to_name, retry));
+  CO_ASSIGN_OR_RETURN(Slot to, co_await tx.find_to_change(to_directory, to_name));
   Inode result;
   result.id = from.entry.id;
   const bool other_parent = directory.id != to_directory.id;
@@ -169,71 +225,26 @@ Task<Tree::Attempt> Tree::try_rename(const FoundDirectory& directory, std::strin
   const bool same_file = to.exists() && to.entry.id == from.entry.id && !options.no_replace;
   MovePaths paths;
   if (other_parent && (is_directory(from) || is_directory(to))) {
-    auto read = co_await move_paths(directory.id, to_directory.id, retry);
+    auto read = co_await move_paths(tx, directory.id, to_directory.id);
     if (read.is(Code::stale)) co_return std::nullopt;
     if (!read.ok()) co_return read.error();
     paths = std::move(*read);
   }
   Status allowed;
   if (!same_file) allowed = check_rename(from, to, paths, options);
-  if (allowed.ok() && !same_file) co_return co_await commit_rename(from, to, paths, change, retry, options);
+  if (allowed.ok() && !same_file) co_return co_await commit_rename(tx, from, to, paths, change, options);
   // The names were read one after the other, and a file that was renamed in between is found twice. If the source is
   // still the same, the verdict was true when the target was read.
-  CO_ASSIGN_OR_RETURN(bool valid, co_await unchanged(from, retry));
+  CO_ASSIGN_OR_RETURN(bool valid, co_await tx.unchanged(from));
   if (valid) {
-    CO_ASSIGN_OR_RETURN(valid, co_await unchanged(paths, retry));
+    CO_ASSIGN_OR_RETURN(valid, co_await none_moved(tx, paths));
   }
   if (!valid) co_return std::nullopt;
   CO_RETURN_IF_ERROR(std::move(allowed));
   co_return result;
 }
 
-Task<Tree::Attempt> Tree::commit_rename(Slot from, Slot to, const MovePaths& paths, const Change& change,
-                                        RetryState& retry, RenameOptions options) {
-  NamespacePlan plan;
-  // A condition on the version concerns the file that is moved.
-  if (change.only_if.version) {
-    if (is_directory(from)) co_return Code::is_directory;
-    auto loaded = co_await load_inode(from, retry);
-    if (loaded.is(Code::stale)) co_return std::nullopt;
-    if (!loaded.ok()) co_return loaded.error();
-    CO_RETURN_IF_ERROR(check_lease(options_.leases, *loaded, change.only_if));
-    CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
-    if (from.entry.kind == EntryKind::linked) plan.require_version(loaded->key, loaded->version);
-  }
-  if (!options.other_name.empty()) {
-    Status free = co_await plan_other_name(*this, plan, to.location.directory, options.other_name, time_left(retry));
-    if (free.is(Code::not_found) || free.is(Code::stale)) co_return std::nullopt;
-    CO_RETURN_IF_ERROR(std::move(free));
-  }
-  Status planned = co_await plan_rename(plan, from, to, options, change.kept_for, retry);
-  if (planned.is(Code::stale)) co_return std::nullopt;
-  CO_RETURN_IF_ERROR(std::move(planned));
-  const FileTime now = wall_now();
-  for (const std::vector<Ancestor>* path : {&paths.from, &paths.to})
-    for (const Ancestor& directory : *path)
-      plan.require_version(key_of(directory.id, RecordKind::header), directory.version);
-  plan.growth = growth_by_rename(from, to, options.exchange);
-  plan.modified(from.location, now);
-  plan.modified(to.location, now);
-  plan.operation(from.location, change, from.entry.id, 0, now);
-  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await commit(std::move(plan), change, retry));
-  if (outcome.not_empty) {
-    // Both names must have been the same when the target directory had entries.
-    CO_ASSIGN_OR_RETURN(bool source, co_await unchanged(from, retry));
-    CO_ASSIGN_OR_RETURN(bool target, co_await unchanged(to, retry));
-    if (source && target) co_return Code::not_empty;
-  }
-  if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
-  if (is_directory(from)) parts_.forget_parent(from.entry.id);
-  if (is_directory(to)) parts_.forget_parent(to.entry.id);
-  trash_.forget(from.entry.id);
-  trash_.forget(to.entry.id);
-  entry_made(to.location);
-  Inode result;
-  result.id = from.entry.id;
-  co_return result;
-}
+}  // namespace
 
 Task<Status> Tree::rename(FoundDirectory directory, std::string name, FoundDirectory to_directory, std::string to_name,
                           RenameOptions options, Change change) {
@@ -241,9 +252,10 @@ Task<Status> Tree::rename(FoundDirectory directory, std::string name, FoundDirec
   CO_RETURN_IF_ERROR(check_name(to_name));
   if (options.exchange && options.no_replace)
     co_return Error(Code::invalid_argument, "an exchange always replaces the target");
-  auto moved = co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_rename,
-                                         std::move(to_directory), std::move(to_name), options);
-  if (!moved.ok()) co_return moved.error();
+  const AttemptFunction attempt = [&](TreeTransaction& tx) {
+    return try_rename(tx, directory, name, change, to_directory, to_name, options);
+  };
+  CO_RETURN_IF_ERROR(co_await run_with_retries(*this, directory.id, name, change, attempt));
   co_return Status();
 }
 

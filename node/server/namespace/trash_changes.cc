@@ -5,7 +5,7 @@
 #include <iterator>
 
 #include "node/model/access/link_rights.h"
-#include "node/server/namespace/run_with_retries.h"
+#include "node/server/namespace/change_steps.h"
 
 namespace vnetfs::node {
 
@@ -20,6 +20,27 @@ dht::Key trashed_quota_key(Tree& tree, const Id& entry_partition_key, const Id& 
   key.name.front() = kTrashedQuotaKind;
   return key;
 }
+
+Task<Attempt> try_restore(TreeTransaction& tx, const FoundDirectory& directory, std::string name, const Change& change,
+                          const dht::Record& trashed, const MoverRights& mover) {
+  if (tx.seen) co_return Code::exists;
+  CO_ASSIGN_OR_RETURN(const TrashRecord record, decode_record<TrashRecord>(trashed.value));
+  CO_ASSIGN_OR_RETURN(Entry entry, decode_entry(record.entry));
+  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await tx.location_to_change(directory, name));
+  NamespacePlan plan;
+  plan.require_version(trashed.key, trashed.version);
+  plan.erase(trashed.key);
+  TrashChanges changes(tx, plan);
+  auto inode = co_await changes.restore(record, entry, location, mover);
+  if (tx.retries() > 0 || inode.is(Code::stale)) {
+    CO_ASSIGN_OR_RETURN(dht::Version version, co_await tx.version_of(trashed.key));
+    if (version != trashed.version) co_return Error(Code::expired, "it is not in the trash any more");
+  }
+  if (inode.is(Code::stale)) co_return Error(Code::damaged, "a record of the file is missing");
+  if (!inode.ok()) co_return inode.error();
+  co_return co_await try_make(tx, std::move(plan), std::move(location), std::move(entry), std::move(*inode), change);
+}
+
 }  // namespace
 
 bool TrashChanges::keep(const EntryLocation& from, TrashRecord record, std::uint64_t size, const TrashTerms& terms) {
@@ -31,9 +52,9 @@ bool TrashChanges::keep(const EntryLocation& from, TrashRecord record, std::uint
   if (label.kept_s == 0 || record.path.size() > kPathMax) return false;
   label.removed = tree_.wall_now();
   label.size = size;
-  label.id = tree_.env_.random().next();
+  label.id = tree_.env().random().next();
   record.partition_key = from.partition_key;
-  plan_.write(trash_key(tree_.trash_.bin_near(from.partition_key), record.path, label), encode_record(record));
+  plan_.write(trash_key(tree_.trash().bin_near(from.partition_key), record.path, label), encode_record(record));
   return true;
 }
 
@@ -46,27 +67,27 @@ bool TrashChanges::keep_file(const EntryLocation& from, const Entry& entry, std:
 }
 
 Task<Status> TrashChanges::keep_directory(EntryLocation from, DirectoryHeader header, const Tree::Trash& terms) {
-  if (tree_.trash_.bins().empty()) co_return Status();
-  plan_.erase(tree_.trash_.retention_key(header.id));
+  if (tree_.trash().bins().empty()) co_return Status();
+  plan_.erase(tree_.trash().retention_key(header.id));
   if (!terms) co_return Status();
-  CO_ASSIGN_OR_RETURN(RetentionPolicy own, co_await tree_.trash_.read(header.id, tree_.time_left(retry_)));
+  CO_ASSIGN_OR_RETURN(RetentionPolicy own, co_await tree_.trash().read(header.id, tx_.left()));
   TrashRecord record;
   record.entry = encode_record(entry_of(EntryKind::directory, header.id, FileType::directory));
   record.header = encode_record(header);
   record.trash_s = own.trash_s;
   QuotaGuard* quotas = tree_.quotas();
   if (!keep(from, std::move(record), 0, *terms) || quotas == nullptr) co_return Status();
-  CO_ASSIGN_OR_RETURN(const bool limited, co_await quotas->has_quota(header.id, tree_.time_left(retry_)));
+  CO_ASSIGN_OR_RETURN(const bool limited, co_await quotas->has_quota(header.id, tx_.left()));
   if (!limited) co_return Status();
-  CO_ASSIGN_OR_RETURN(auto quota, co_await tree_.records_.get(quota_key(header.id), tree_.time_left(retry_)));
+  CO_ASSIGN_OR_RETURN(auto quota, co_await tree_.records().get(quota_key(header.id), tx_.left()));
   if (quota) plan_.write(trashed_quota_key(tree_, from.partition_key, header.id), std::move(quota->value));
   co_return Status();
 }
 
 Task<Result<bool>> TrashChanges::count_names(Id file, int added) {
-  if (tree_.trash_.bins().empty()) co_return false;
+  if (tree_.trash().bins().empty()) co_return false;
   const dht::Key key = key_of(file, RecordKind::trashed_names);
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tree_.records_.get(key, tree_.time_left(retry_)));
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tree_.records().get(key, tx_.left()));
   TrashedNames names;
   if (record) {
     CO_ASSIGN_OR_RETURN(names, decode_record<TrashedNames>(record->value));
@@ -82,7 +103,7 @@ Task<Result<bool>> TrashChanges::count_names(Id file, int added) {
 Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, Entry& entry, const EntryLocation& to) {
   ASSIGN_OR_RETURN(DirectoryHeader header, decode_record<DirectoryHeader>(record.header));
   // Nodes rely on it that a removed directory never returns.
-  entry.id = header.id = tree_.new_directory(to, tree_.env_.random().id());
+  entry.id = header.id = tree_.new_directory(to, tree_.env().random().id());
   header.parent = to.directory;
   header.name = to.name;
   header.version = tree_.first_version();
@@ -90,7 +111,7 @@ Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, Entry& 
   plan_.write_directory(header);
   RetentionPolicy policy;
   policy.trash_s = record.trash_s;
-  if (policy.trash_s) plan_.write(tree_.trash_.retention_key(header.id), encode_record(policy));
+  if (policy.trash_s) plan_.write(tree_.trash().retention_key(header.id), encode_record(policy));
   return to_inode(std::move(header));
 }
 
@@ -98,7 +119,7 @@ Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, Entry& entr
                                           const MoverRights& mover) {
   if (entry.kind == EntryKind::directory) {
     const dht::Key kept = trashed_quota_key(tree_, record.partition_key, entry.id);
-    CO_ASSIGN_OR_RETURN(auto quota, co_await tree_.records_.get(kept, tree_.time_left(retry_)));
+    CO_ASSIGN_OR_RETURN(auto quota, co_await tree_.records().get(kept, tx_.left()));
     CO_ASSIGN_OR_RETURN(Inode directory, restore_directory(record, entry, to));
     if (!quota) co_return directory;
     plan_.erase(kept);
@@ -109,14 +130,14 @@ Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, Entry& entr
   const FileTime now = tree_.wall_now();
   Slot slot;
   slot.entry = entry;
-  CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await tree_.load_inode(std::move(slot), retry_));
+  CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await tx_.load_inode(std::move(slot)));
   Inode& inode = loaded.inode;
   inode.attributes.changed = now;
   inode.version = next_version(inode.version, now);
   if (mover && inode.type == FileType::symlink) narrow_link_rights(inode.attributes.xattrs, *mover);
   if (entry.kind == EntryKind::inode) {
     entry = entry_with(inode);
-    CO_RETURN_IF_ERROR(co_await tree_.plan_content_move(plan_, inode, record.partition_key, to.partition_key, retry_));
+    CO_RETURN_IF_ERROR(co_await plan_content_move(tx_, plan_, inode, record.partition_key, to.partition_key));
     co_return std::move(inode);
   }
   if (inode.links >= kLinksMax) co_return Error(Code::too_large, "the file has the maximum number of hard links");
@@ -138,38 +159,38 @@ Task<Status> TrashChanges::purge(const dht::Record& trashed) {
     plan_.erase(trashed_quota_key(tree_, record.partition_key, slot.entry.id));
   if (slot.entry.kind == EntryKind::inode)
     plan_.release_content(record.partition_key, *slot.entry.inode, std::nullopt, tree_.wall_now(),
-                          tree_.env_.random().id());
+                          tree_.env().random().id());
   if (slot.entry.kind != EntryKind::linked) co_return Status();
   const Id file = slot.entry.id;
   CO_ASSIGN_OR_RETURN(bool others, co_await count_names(file, -1));
   if (others) co_return Status();
-  auto loaded = co_await tree_.load_inode(std::move(slot), retry_);
+  auto loaded = co_await tx_.load_inode(std::move(slot));
   if (loaded.is(Code::stale)) co_return Status();
   if (!loaded.ok()) co_return loaded.error();
   plan_.require_version(loaded->key, loaded->version);
   if (loaded->inode.links > 0) co_return Status();
   const std::optional<Id> no_session;
-  CO_ASSIGN_OR_RETURN(bool open, co_await tree_.plan_open(plan_, file, true, no_session, retry_));
+  CO_ASSIGN_OR_RETURN(bool open, co_await plan_open(tx_, plan_, file, true, no_session));
   if (open) co_return Status();
   plan_.erase(loaded->key);
-  plan_.release_content(file, loaded->inode, std::nullopt, tree_.wall_now(), tree_.env_.random().id());
+  plan_.release_content(file, loaded->inode, std::nullopt, tree_.wall_now(), tree_.env().random().id());
   co_return Status();
 }
 
 Task<Result<std::size_t>> TrashChanges::purge_all(Tree& tree, std::vector<dht::Record> batch, Duration timeout) {
   const Change change;
-  RetryState retry = tree.begin(timeout);
+  TreeTransaction tx(tree, timeout);
   while (!batch.empty()) {
     NamespacePlan plan;
-    TrashChanges changes(tree, plan, retry);
+    TrashChanges changes(tx, plan);
     for (const dht::Record& trashed : batch) CO_RETURN_IF_ERROR(co_await changes.purge(trashed));
-    auto outcome = co_await tree.commit(std::move(plan), change, retry);
+    auto outcome = co_await tx.commit(std::move(plan), change);
     if (!outcome.ok() && !outcome.is(Code::outcome_unknown)) co_return outcome.error();
     if (outcome.ok() && outcome->kind == CommitOutcome::Kind::committed) break;
-    CO_RETURN_IF_ERROR(co_await tree.back_off(retry));
+    CO_RETURN_IF_ERROR(co_await tx.back_off());
     std::vector<dht::Record> left;
     for (dht::Record& trashed : batch) {
-      CO_ASSIGN_OR_RETURN(dht::Version version, co_await tree.version_of(trashed.key, retry));
+      CO_ASSIGN_OR_RETURN(dht::Version version, co_await tx.version_of(trashed.key));
       if (version == trashed.version) left.push_back(std::move(trashed));
     }
     batch = std::move(left);
@@ -177,31 +198,13 @@ Task<Result<std::size_t>> TrashChanges::purge_all(Tree& tree, std::vector<dht::R
   co_return batch.size();
 }
 
-Task<Tree::Attempt> Tree::try_restore(const FoundDirectory& directory, std::string name, const Change& change,
-                                      RetryState& retry, const dht::Record& trashed, const MoverRights& mover) {
-  if (retry.seen) co_return Code::exists;
-  CO_ASSIGN_OR_RETURN(const TrashRecord record, decode_record<TrashRecord>(trashed.value));
-  CO_ASSIGN_OR_RETURN(Entry entry, decode_entry(record.entry));
-  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await location_to_change(directory, name, retry));
-  NamespacePlan plan;
-  plan.require_version(trashed.key, trashed.version);
-  plan.erase(trashed.key);
-  TrashChanges changes(*this, plan, retry);
-  auto inode = co_await changes.restore(record, entry, location, mover);
-  if (retry.attempts > 0 || inode.is(Code::stale)) {
-    CO_ASSIGN_OR_RETURN(dht::Version version, co_await version_of(trashed.key, retry));
-    if (version != trashed.version) co_return Error(Code::expired, "it is not in the trash any more");
-  }
-  if (inode.is(Code::stale)) co_return Error(Code::damaged, "a record of the file is missing");
-  if (!inode.ok()) co_return inode.error();
-  co_return co_await try_make(std::move(plan), std::move(location), std::move(entry), std::move(*inode), change, retry);
-}
-
 Task<Result<Inode>> Tree::restore(dht::Record trashed, FoundDirectory directory, std::string name, Change change,
                                   MoverRights mover) {
   CO_RETURN_IF_ERROR(check_name(name));
-  co_return co_await run_with_retries(std::move(directory), std::move(name), std::move(change), &Tree::try_restore,
-                                      std::cref(trashed), std::move(mover));
+  const AttemptFunction attempt = [&](TreeTransaction& tx) {
+    return try_restore(tx, directory, name, change, trashed, mover);
+  };
+  co_return co_await run_with_retries(*this, directory.id, name, change, attempt);
 }
 
 Task<Result<std::size_t>> Tree::purge(std::vector<dht::Record> trashed, Duration timeout) {

@@ -2,14 +2,14 @@
 // condition of its version, so only one of them takes effect. Until then a file keeps its references to chunks.
 #pragma once
 
-#include "node/server/namespace/tree.h"
+#include "node/server/namespace/tree_transaction.h"
 
 namespace vnetfs::node {
 
 class TrashChanges {
  public:
   // For one attempt of an operation.
-  TrashChanges(Tree& tree, NamespacePlan& plan, RetryState& retry) : tree_(tree), plan_(plan), retry_(retry) {}
+  TrashChanges(TreeTransaction& tx, NamespacePlan& plan) : tree_(tx.tree()), plan_(plan), tx_(tx) {}
 
   // Keeps the name of a file if the terms say so, and returns whether they do. `entry`: as it is to be restored.
   bool keep_file(const EntryLocation& from, const Entry& entry, std::uint64_t size, const Tree::Trash& terms);
@@ -32,7 +32,7 @@ class TrashChanges {
 
   Tree& tree_;
   NamespacePlan& plan_;
-  RetryState& retry_;
+  TreeTransaction& tx_;
 };
 
 }  // namespace vnetfs::node

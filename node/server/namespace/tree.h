@@ -121,121 +121,21 @@ class Tree {
   }
   Env& env() { return env_; }
   dht::Records& records() { return records_; }
+  const TreeOptions& options() const { return options_; }
 
- private:
-  friend class LeasedDirectory;
-  friend class TrashChanges;
-  // The result of one attempt; nothing when the operation must be retried.
-  using Attempt = Result<std::optional<Inode>>;
-
-  template <class... Params, class... Args>
-  Task<Result<Inode>> run_with_retries(FoundDirectory directory, std::string name, Change change,
-                                       Task<Attempt> (Tree::*attempt)(const FoundDirectory&, std::string, const Change&,
-                                                                      RetryState&, Params...),
-                                       Args... args);
-  RetryState begin(Duration timeout) const;
-  Duration time_left(const RetryState& retry) const;
-  Task<Status> back_off(RetryState& retry);
-  Task<Result<CommitOutcome>> commit(NamespacePlan plan, const Change& change, RetryState& retry);
-  Task<Result<std::optional<OperationRecord>>> executed(Id directory, std::string name, const Change& change,
-                                                        RetryState& retry);
-
-  Task<Attempt> try_put(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
-                        const NewContent& content, const Attributes& attributes);
-  Task<Attempt> try_replace(Slot slot, const Change& change, RetryState& retry, const NewContent& content,
-                            const Attributes& attributes);
-  Task<Attempt> try_symlink(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
-                            const std::string& target, const Attributes& attributes);
-  Task<Attempt> try_make_special(const FoundDirectory& directory, std::string name, const Change& change,
-                                 RetryState& retry, const SpecialFile& file, const Attributes& attributes);
-  Task<Attempt> try_mkdir(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
-                          const Attributes& attributes);
-  Task<Attempt> try_make(NamespacePlan plan, EntryLocation location, Entry entry, Inode inode, const Change& change,
-                         RetryState& retry);
-  Task<Attempt> try_set(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
-                        const AttributeChange& attributes);
-  Task<Attempt> try_set_directory(const FoundDirectory& directory, std::string name, const Change& change,
-                                  RetryState& retry, const AttributeChange& attributes);
-  Task<Attempt> set_directory_at(Id id, EntryLocation location, const Change& change, RetryState& retry,
-                                 const AttributeChange& attributes);
-  Task<Attempt> try_unlink(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
-                           const Trash& trash);
-  Task<Attempt> try_rmdir(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
-                          const Trash& trash);
-  Task<Attempt> try_restore(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
-                            const dht::Record& trashed, const MoverRights& mover);
-  Task<Attempt> try_link(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
-                         const FoundDirectory& from_directory, const std::string& from_name, const MoverRights& mover);
-  Task<Attempt> try_rename(const FoundDirectory& directory, std::string name, const Change& change, RetryState& retry,
-                           const FoundDirectory& to_directory, const std::string& to_name,
-                           const RenameOptions& options);
-  Task<Attempt> try_keep_open(const FoundDirectory& directory, std::string name, const Change& change,
-                              RetryState& retry, const Id& session, bool read_only);
-
-  // Recalls the write lease that the directory was found to have, if any, and waits until it has ended.
-  Task<Status> await_lease(Id directory, std::optional<WriteLease> lease, RetryState& retry);
-  // `not_found` when there is no such directory.
-  Task<Result<Slot>> find(Id directory, std::string name, RetryState& retry);
-  Task<Result<Slot>> known_or_found(std::optional<Slot>& known, const Id& directory, const std::string& name,
-                                    const std::optional<Id>& file, RetryState& retry);
-  Task<Result<Slot>> find_to_change(const FoundDirectory& directory, std::string name, RetryState& retry);
-  // Also finds a file that has lost this name, but has an inode record of its own.
-  Task<Result<Slot>> find_file_to_change(const FoundDirectory& directory, std::string name, std::optional<Id> file,
-                                         RetryState& retry);
-  Task<Result<Slot>> or_nameless(Result<Slot> found, Id directory, std::string name, std::optional<Id> file,
-                                 RetryState& retry);
-  // The location for a change of this name. If the entry is still in a part that is being split, it is moved first.
-  Task<Result<EntryLocation>> location_to_change(const FoundDirectory& directory, std::string name, RetryState& retry);
-  // Sets the version of the part's header that proves that the directory is still where a path led. `stale` if it is
-  // not.
-  Task<Status> require_parent(EntryLocation& location, const FoundDirectory& directory, RetryState& retry);
-  static Error removed(const FoundDirectory& directory, RetryState& retry);
-  // The current version of a record; 0 if it does not exist.
-  Task<Result<dht::Version>> version_of(dht::Key key, RetryState& retry);
-  // True when the entry has not changed since it was read. Then anything that was read in between was true at the same
-  // moment.
-  Task<Result<bool>> unchanged(const Slot& slot, RetryState& retry);
-  // Loads the inode of an entry. `stale` when it was removed since the entry was read.
-  Task<Result<LoadedInode>> load_inode(Slot slot, RetryState& retry);
-  Task<Result<LoadedHeader>> load_header(Id id, RetryState& retry);
-  // All parts of the directory. `stale` when it was removed.
-  Task<Result<std::vector<PartState>>> parts_of(LoadedHeader loaded, RetryState& retry);
-  Task<Result<Inode>> inode_of(Slot slot, RetryState& retry);
-  Task<Result<ByteVector>> content_of(Id partition_key, Inode inode, RetryState& retry);
-  Task<Result<Listing>> list_page(Id directory, std::string after, std::size_t max, RetryState& retry);
-
-  Task<Status> plan_upload(NamespacePlan& plan, const NewContent& content, Inode& inode, RetryState& retry);
-  // Adds that the copied file is unchanged. `stale` when it is not.
-  Task<Status> plan_copied(NamespacePlan& plan, const CopiedFile& copied, RetryState& retry);
-  // Adds the removal of a name to the plan, on condition that the slot's version is unchanged. `stale` when the inode
-  // was removed meanwhile.
-  Task<Status> plan_removal(NamespacePlan& plan, Slot slot, const Precondition& only_if,
-                            const std::optional<Id>& kept_for, const Trash& trash, RetryState& retry);
-  // Requires that the sessions that have the file open do not change, and adds one. Returns whether there are any.
-  Task<Result<bool>> plan_open(NamespacePlan& plan, Id file, bool own_record, const std::optional<Id>& session,
-                               RetryState& retry, bool read_only = false);
-  Task<Status> plan_content_move(NamespacePlan& plan, const Inode& inode, Id from, Id to, RetryState& retry);
-  Task<Result<std::vector<Ancestor>>> ancestors(Id from, const std::vector<Ancestor>& below, RetryState& retry);
-  Task<Result<MovePaths>> move_paths(Id from, Id to, RetryState& retry);
-  // True when none of these directories was moved. Then they were all there at one moment after they were read.
-  Task<Result<bool>> unchanged(const MovePaths& paths, RetryState& retry);
-  static Status check_rename(const Slot& from, const Slot& to, const MovePaths& paths, RenameOptions options);
-  Task<Status> plan_rename(NamespacePlan& plan, const Slot& from, const Slot& to, RenameOptions options,
-                           const std::optional<Id>& kept_for, RetryState& retry);
-  Task<Attempt> commit_rename(Slot from, Slot to, const MovePaths& paths, const Change& change, RetryState& retry,
-                              RenameOptions options);
-  Task<Status> plan_move(NamespacePlan& plan, Slot from, EntryLocation to, const RenameOptions& options,
-                         RetryState& retry);
-  // The directory gets a new place in its header, and its parts get new versions.
-  Task<Status> plan_directory_move(NamespacePlan& plan, Id directory, EntryLocation to, const MoverRights& mover,
-                                   RetryState& retry);
-
+  // For the steps of operations (change_steps.h):
+  void released(const dht::Key& release) const {
+    if (on_release_) on_release_(release);
+  }
   // Changes the end of a random id, so that the new directory is in the partition of its entry if possible.
   Id new_directory(const EntryLocation& entry, Id id);
+  // May begin to split the part in the background.
   void entry_made(const EntryLocation& location);
-  Task<void> maintain(Id part, Id directory, std::string name);
   FileTime wall_now() const;
   std::uint64_t first_version();
+
+ private:
+  Task<void> maintain(Id part, Id directory, std::string name);
 
   Env& env_;
   dht::Records& records_;

@@ -1,0 +1,29 @@
+// The steps that several changes of the directory tree share.
+#pragma once
+
+#include <functional>
+#include "node/server/namespace/tree_transaction.h"
+
+namespace vnetfs::node {
+
+// The result of one attempt; nothing when the operation must be retried.
+using Attempt = Result<std::optional<Inode>>;
+using AttemptFunction = std::function<Task<Attempt>(TreeTransaction&)>;
+
+// Makes attempts until one has a result. If the operation was executed on this name before, returns that result.
+Task<Result<Inode>> run_with_retries(Tree& tree, Id directory, std::string name, const Change& change,
+                                     const AttemptFunction& attempt);
+
+// Adds a new entry to the plan, and commits it.
+Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan plan, EntryLocation location, Entry entry, Inode inode,
+                       const Change& change);
+// Adds the removal of a name to the plan, on condition that the slot's version is unchanged. `stale` when the inode
+// was removed meanwhile.
+Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, const Precondition& only_if,
+                          const std::optional<Id>& kept_for, const Tree::Trash& trash);
+// Requires that the sessions that have the file open do not change, and adds one. Returns whether there are any.
+Task<Result<bool>> plan_open(TreeTransaction& tx, NamespacePlan& plan, Id file, bool own_record,
+                             const std::optional<Id>& session, bool read_only = false);
+Task<Status> plan_content_move(TreeTransaction& tx, NamespacePlan& plan, const Inode& inode, Id from, Id to);
+
+}  // namespace vnetfs::node

@@ -1,0 +1,116 @@
+// The commit of a change of the namespace. A rule that holds for all changes belongs into commit_batch().
+#include <algorithm>
+#include "dht/partition/key_space.h"
+#include "node/server/namespace/tree_transaction.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// False if the batch may be a transaction.
+bool in_one_partition(const dht::Batch& batch, const TreeOptions& options) {
+  if (batch.writes.empty()) return true;
+  const Id& first = batch.writes.front().key.partition_key;
+  auto here = [&](const auto& item) {
+    // The trash for a name is in the partition of its entry.
+    if (item.key.partition_key == first || name_in(item.key, RecordKind::trash)) return true;
+    const std::uint32_t count = options.partitions_near ? options.partitions_near(first) : 0;
+    return count != 0 && dht::partition_of(item.key.partition_key, count) == dht::partition_of(first, count);
+  };
+  return std::ranges::all_of(batch.writes, here) && std::ranges::all_of(batch.conditions, here);
+}
+
+// A transaction blocks other writers of its records until it ends. If it wrote the directories' modification times, all
+// changes in a directory would wait for each other. So for batches over several partitions these times are written
+// first, separately, on condition that the part exists; if it does not, the batch will fail, too.
+Task<Status> write_modified_before(dht::Records& records, dht::Batch& batch, Instant deadline, Env& env) {
+  auto is_part_time = [](const dht::Write& write) { return write.value && name_in(write.key, RecordKind::modified); };
+  auto first = std::stable_partition(batch.writes.begin(), batch.writes.end(), std::not_fn(is_part_time));
+  std::vector<dht::Write> part_times(std::make_move_iterator(first), std::make_move_iterator(batch.writes.end()));
+  batch.writes.erase(first, batch.writes.end());
+  for (dht::Write& part_time : part_times) {
+    BatchPlan alone;
+    alone.require_exists(key_of(part_time.key.partition_key, RecordKind::part));
+    alone.write(std::move(part_time.key), std::move(*part_time.value));
+    auto written = co_await records.commit(alone.take(), std::max<Duration>(deadline - env.now(), Duration(1)));
+    if (!written.ok() && !written.is(Code::outcome_unknown)) co_return written.error();
+  }
+  co_return Status();
+}
+
+}  // namespace
+
+Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, CommitOutcome& outcome) {
+  dht::Batch batch = plan.take();
+  // Without conditions, it would overwrite what other members have committed since its records were read.
+  CHECK(!batch.conditions.empty());
+  if (!in_one_partition(batch, tree_.options()))
+    CO_RETURN_IF_ERROR(co_await write_modified_before(records_, batch, deadline(), tree_.env()));
+  QuotaGuard* quotas = plan.growth ? tree_.quotas() : nullptr;
+  if (quotas == nullptr) co_return co_await records_.commit(std::move(batch), left());
+  // Some time remains for the commit.
+  auto reservation = co_await quotas->reserve(*plan.growth, left() * 3 / 4);
+  outcome.under_quota = !reservation.ok() || *reservation != nullptr;
+  if (reservation.ok()) co_return co_await records_.commit(std::move(batch), left());
+  if (reservation.is(Code::cancelled)) co_return reservation.error();
+  // A condition that fails is reported instead of the quota: the change may be another one than planned, such as a
+  // replacement instead of a new file.
+  batch.writes.clear();
+  batch.adds_data = false;
+  auto tested = co_await records_.commit(std::move(batch), left());
+  if (tested.is(Code::outcome_unknown)) co_return Code::timed_out;
+  if (tested.ok() && tested->done) co_return reservation.error();
+  co_return tested;
+}
+
+Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan plan, const Change& change) {
+  CommitOutcome outcome;
+  // After a split, the new part may not know about an operation that was recorded in the old one: look there first.
+  if (asked_ && plan.operation_part().depth > asked_->depth) co_return outcome;
+  auto committed = co_await commit_batch(plan, outcome);
+  if (!committed.ok()) {
+    if (!committed.is(Code::outcome_unknown)) {
+      if (unknown) co_return Code::outcome_unknown;
+      co_return committed.error();
+    }
+    unknown = true;
+    if (!change.operation) co_return committed.error();
+    co_return outcome;
+  }
+  if (committed->done) {
+    outcome.kind = CommitOutcome::Kind::committed;
+    for (const dht::Key& release : plan.releases()) tree_.released(release);
+    co_return outcome;
+  }
+  outcome.failed = committed->failed;
+  outcome.found = std::move(committed->found);
+  if (outcome.found && name_in(outcome.found->key, kWriteLeaseKind)) {
+    CO_ASSIGN_OR_RETURN(const WriteLease lease, decode_record<WriteLease>(outcome.found->value));
+    Status ended = co_await await_lease(outcome.found->key.partition_key, lease);
+    if (!ended.ok() && unknown) co_return Code::outcome_unknown;
+    CO_RETURN_IF_ERROR(std::move(ended));
+  }
+  if (plan.lock_lost(outcome.failed))
+    co_return Error(Code::expired, "the lock or lease on the file was lost, because the client was not responding");
+  if (plan.has_snapshots(outcome.failed))
+    co_return Error(Code::precondition_failed,
+                    "the directory has snapshots; delete them first ('vortex snapshot list' shows them)");
+  outcome.not_empty = plan.has_entries(outcome.failed);
+  outcome.step_known = plan.step_known(outcome.failed);
+  if (plan.operation_known(outcome.failed) && outcome.found) {
+    CO_ASSIGN_OR_RETURN(outcome.operation, decode_record<OperationRecord>(outcome.found->value));
+    outcome.kind = CommitOutcome::Kind::already_executed;
+  } else if (const EntryLocation* missing = plan.part_missing(outcome.failed)) {
+    // A header with another version: the directory was renamed. The next attempt finds out where it is.
+    parts_.forget_parent(missing->partition_key);
+    if (outcome.found) co_return outcome;
+    Status there = co_await parts_.refresh(missing->directory, missing->part, left());
+    directory_gone = there.is(Code::not_found);
+    if (directory_gone && missing->part_version != 0)
+      co_return Error(Code::stale, "the directory was removed meanwhile");
+    CO_RETURN_IF_ERROR(std::move(there));
+  }
+  co_return outcome;
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,267 @@
+#include "node/server/namespace/tree_transaction.h"
+#include <algorithm>
+#include "node/model/schema/patches.h"
+#include "node/model/schema/snapshot.h"
+
+namespace vnetfs::node {
+
+namespace {
+constexpr unsigned kAttemptsWithoutDelay = 3;
+constexpr Duration kConflictPauseMin = milliseconds(5), kConflictPauseMax = milliseconds(35);
+}  // namespace
+
+TreeTransaction::TreeTransaction(Tree& tree, Duration timeout)
+    : tree_(tree),
+      records_(tree.records()),
+      parts_(tree.parts()),
+      backoff_(tree.env(), timeout, kConflictPauseMin, kConflictPauseMax) {}
+
+Task<Status> TreeTransaction::back_off() {
+  if (backoff_.expired() && unknown) co_return Code::outcome_unknown;
+  if (backoff_.expired()) co_return Error(Code::busy, "too many concurrent changes of the same names");
+  if (++retries_ < kAttemptsWithoutDelay) co_return Status();
+  co_return co_await backoff_.pause();
+}
+
+Task<Result<Slot>> TreeTransaction::find(Id directory, std::string name) {
+  // What clients had buffered when this call began is stored, or cannot have this name.
+  bool recalled = tree_.options().leases == nullptr || name == kSnapshotsName;
+  while (true) {
+    Slot slot;
+    slot.location = parts_.locate(directory, name);
+    std::optional<dht::Record> record;
+    // Read the old part first, since entries only move from there to the new one.
+    if (slot.location.old_partition_key) {
+      CO_ASSIGN_OR_RETURN(record, co_await records_.get(slot.location.old_key(), left()));
+      if (record) slot.location.partition_key = *slot.location.old_partition_key;
+    }
+    if (!record) {
+      CO_ASSIGN_OR_RETURN(record, co_await records_.get(slot.location.key(), left()));
+    }
+    if (record) {
+      slot.version = record->version;
+      CO_ASSIGN_OR_RETURN(slot.entry, decode_entry(record->value));
+      co_return slot;
+    }
+    // The entry does not exist, provided that the part has not been split meanwhile, and that no client had it in its
+    // buffer. A leader can tell all of that at one moment.
+    recalled = recalled || slot.location.part.depth > 0;
+    if (!recalled && tree_.options().paths != nullptr) {
+      std::vector<std::string> names(1, name);
+      const auto steps = co_await tree_.options().paths->read_path(directory, std::move(names), left());
+      if (!steps.empty() && steps.front().version == 0) co_return slot;
+    }
+    CO_ASSIGN_OR_RETURN(PartState state, co_await parts_.read_part(directory, slot.location.part, left()));
+    if (state.header != 0 && std::exchange(recalled, true)) co_return slot;
+    if (state.header != 0) {
+      // Without a lease now, there may have been one when the entry was read.
+      CO_RETURN_IF_ERROR(co_await await_lease(directory, state.lease));
+      continue;
+    }
+    CO_RETURN_IF_ERROR(co_await parts_.refresh(directory, slot.location.part, left()));
+    CO_RETURN_IF_ERROR(co_await back_off());
+  }
+}
+
+Task<Result<Slot>> TreeTransaction::known_or_found(std::optional<Slot>& known, const Id& directory,
+                                                   const std::string& name, const std::optional<Id>& file) {
+  if (!known) {
+    auto found = co_await find(directory, name);
+    if (!file) co_return found;
+    co_return co_await or_nameless(std::move(found), directory, name, file);
+  }
+  Slot slot = std::move(*known);
+  known.reset();
+  co_return slot;
+}
+
+Task<Result<Slot>> TreeTransaction::find_to_change(const FoundDirectory& directory, std::string name) {
+  while (true) {
+    auto slot = co_await find(directory.id, name);
+    if (slot.is(Code::not_found)) co_return removed(directory);
+    if (!slot.ok()) co_return slot;
+    EntryLocation here = parts_.locate(directory.id, name);
+    if (!slot->exists() || slot->location.partition_key == here.partition_key) {
+      CO_RETURN_IF_ERROR(co_await require_parent(slot->location, directory));
+      co_return slot;
+    }
+    CO_RETURN_IF_ERROR(co_await parts_.move_name(here, left()));
+    CO_RETURN_IF_ERROR(co_await back_off());
+  }
+}
+
+Task<Result<Slot>> TreeTransaction::find_file_to_change(const FoundDirectory& directory, std::string name,
+                                                        std::optional<Id> file) {
+  auto found = co_await find_to_change(directory, name);
+  if (!file) co_return found;
+  auto slot = co_await or_nameless(std::move(found), directory.id, std::move(name), file);
+  // The file has outlived the directory, and so have the records of its operations.
+  if (slot.ok()) directory_gone = false;
+  co_return slot;
+}
+
+Task<Result<EntryLocation>> TreeTransaction::location_to_change(const FoundDirectory& directory, std::string name) {
+  EntryLocation location = parts_.locate(directory.id, name);
+  if (location.old_partition_key) CO_RETURN_IF_ERROR(co_await parts_.move_name(location, left()));
+  CO_RETURN_IF_ERROR(co_await require_parent(location, directory));
+  co_return location;
+}
+
+Task<Status> TreeTransaction::await_lease(Id directory, std::optional<WriteLease> lease) {
+  if (!lease || tree_.options().leases == nullptr) co_return Status();
+  Status ended = co_await tree_.options().leases->await_end(directory, *lease, deadline());
+  if (ended.is(Code::busy)) co_return Error(Code::busy, "another client has not stored its files in the directory yet");
+  co_return ended;
+}
+
+Error TreeTransaction::removed(const FoundDirectory& directory) {
+  directory_gone = true;
+  if (directory.parent) return Error(Code::stale, "the directory was removed meanwhile");
+  return Error(Code::not_found, "the directory has been removed");
+}
+
+Task<Result<dht::Version>> TreeTransaction::version_of(dht::Key key) {
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(std::move(key), left()));
+  co_return record ? record->version : 0;
+}
+
+Task<Result<bool>> TreeTransaction::unchanged(const Slot& slot) {
+  CO_ASSIGN_OR_RETURN(dht::Version now, co_await version_of(slot.location.key()));
+  co_return now == slot.version;
+}
+
+Task<Result<LoadedInode>> TreeTransaction::load_inode(Slot slot) {
+  LoadedInode loaded;
+  if (slot.entry.kind == EntryKind::inode) {
+    loaded.key = slot.location.key();
+    loaded.version = slot.version;
+    loaded.inode = std::move(*slot.entry.inode);
+    co_return loaded;
+  }
+  CO_ASSIGN_OR_RETURN(loaded, co_await load_own_inode(records_, slot.entry.id, left()));
+  if (!loaded.lease || !reader || tree_.options().leases == nullptr || loaded.lease->hold == reader->hold)
+    co_return loaded;
+  const Instant until = std::min(deadline(), reader->gives_up.value_or(deadline()));
+  Status ended = co_await tree_.options().leases->await_end(slot.entry.id, *loaded.lease, until);
+  if (!reader->gives_up || !ended.is(Code::busy)) CO_RETURN_IF_ERROR(std::move(ended));
+  // What is changed under a later lease was changed after this read began.
+  co_return co_await load_own_inode(records_, slot.entry.id, left());
+}
+
+Task<Result<LoadedHeader>> TreeTransaction::load_header(Id id) {
+  LoadedHeader loaded;
+  loaded.key = key_of(id, RecordKind::header);
+  CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(id, begin_of(kWriteLeaseKind),
+                                                             end_of(RecordKind::modified), dht::ScanLimits(), left()));
+  const auto header = std::ranges::find(page.records, loaded.key, &dht::Record::key);
+  if (header == page.records.end()) co_return Error(Code::stale, "the directory was removed meanwhile");
+  loaded.version = header->version;
+  CO_ASSIGN_OR_RETURN(loaded.header, decode_record<DirectoryHeader>(header->value));
+  loaded.root.partition_key = id;
+  CO_RETURN_IF_ERROR(DirectoryParts::read_markers(page.records, loaded.root));
+  if (loaded.root.header != 0 && !loaded.header.name.empty()) {
+    const FoundDirectory place(id, loaded.header.parent, loaded.header.name);
+    parts_.note_parent(id, place, loaded.root.header);
+  }
+  co_return loaded;
+}
+
+Task<Result<std::vector<PartState>>> TreeTransaction::parts_of(LoadedHeader loaded) {
+  if (loaded.root.fork == 0) co_return std::vector<PartState>(1, loaded.root);
+  auto parts = co_await parts_.all(loaded.header.id, left());
+  if (parts.is(Code::not_found)) co_return Error(Code::stale, "the directory was removed meanwhile");
+  co_return parts;
+}
+
+Task<Result<Inode>> TreeTransaction::inode_of(Slot slot) {
+  if (slot.entry.kind != EntryKind::directory) {
+    CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await load_inode(std::move(slot)));
+    co_return std::move(loaded.inode);
+  }
+  CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await load_header(slot.entry.id));
+  // Creating and removing entries changes the directory's modification time, which its parts record, so that concurrent
+  // changes do not conflict in the header.
+  CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await parts_of(loaded));
+  Inode inode = to_inode(std::move(loaded.header));
+  std::optional<FileTime> part_time;
+  for (const PartState& part : parts)
+    if (part.modified) part_time = std::max(part_time.value_or(*part.modified), *part.modified);
+  if (part_time) {
+    inode.attributes.modified = *part_time;
+    inode.attributes.changed = std::max(inode.attributes.changed, *part_time);
+  }
+  co_return inode;
+}
+
+Task<Result<ByteVector>> TreeTransaction::content_of(Id partition_key, Inode inode) {
+  if (inode.size == 0) co_return ByteVector();
+  dht::Key key = key_of(partition_key, RecordKind::content, inode.id.bytes);
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, left()));
+  if (!record) co_return Error(Code::stale, "the content was replaced meanwhile");
+  CO_ASSIGN_OR_RETURN(SmallContent content, decode_record<SmallContent>(record->value));
+  if (content.etag != inode.etag) co_return Error(Code::stale, "the content was replaced meanwhile");
+  const std::optional<WriteLog> log = inode.patched ? Patches::log_in(content.bytes) : std::nullopt;
+  if (log && log->manifest != inode.manifest->etag) co_return Error(Code::stale, "the file was compacted meanwhile");
+  co_return std::move(content.bytes);
+}
+
+// Looks for the operation's record in the name's part and in the parts from which it was split.
+Task<Result<std::optional<OperationRecord>>> TreeTransaction::executed(Id directory, std::string name,
+                                                                       const Change& change) {
+  std::optional<OperationRecord> operation;
+  EntryLocation location = parts_.locate(directory, name);
+  for (Part part = location.part;; part = part.parent()) {
+    dht::Key key = key_of(partition_key_of(directory, part), RecordKind::operation, *change.operation);
+    auto record = co_await records_.get(key, left());
+    // A failed read does not prove that the operation was not executed.
+    if (!record.ok() && unknown) co_return Code::outcome_unknown;
+    if (!record.ok()) co_return record.error();
+    if (*record) {
+      CO_ASSIGN_OR_RETURN(operation, decode_record<OperationRecord>((*record)->value));
+      break;
+    }
+    if (part.depth == 0) break;
+  }
+  asked_ = location.part;
+  co_return operation;
+}
+
+Task<Result<Slot>> TreeTransaction::or_nameless(Result<Slot> found, Id directory, std::string name,
+                                                std::optional<Id> file) {
+  const bool no_directory = found.is(Code::not_found);
+  if (!file || (!found.ok() && !no_directory)) co_return found;
+  if (found.ok() && found->exists() && found->entry.id == *file) co_return found;
+  const dht::Key key = key_of(*file, RecordKind::header);
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, left()));
+  if (!record) co_return found;
+  CO_ASSIGN_OR_RETURN(Inode inode, decode_record<Inode>(record->value));
+  Slot slot;
+  slot.location = no_directory ? parts_.locate(directory, name) : found->location;
+  slot.entry = entry_of(EntryKind::linked, *file, inode.type);
+  slot.nameless = true;
+  co_return slot;
+}
+
+Task<Status> TreeTransaction::require_parent(EntryLocation& location, const FoundDirectory& directory) {
+  if (!directory.parent) co_return Status();
+  location.part_version = parts_.version_at(location.partition_key, directory);
+  if (location.part_version != 0) co_return Status();
+  // The part's header is read first, or at the same moment: if it is unchanged later, the directory was here since.
+  PartState part;
+  if (location.part.depth > 0) {
+    CO_ASSIGN_OR_RETURN(part, co_await parts_.read_part(directory.id, location.part, left()));
+  }
+  auto loaded = co_await load_header(directory.id);
+  if (loaded.is(Code::stale)) co_return removed(directory);
+  if (!loaded.ok()) co_return loaded.error();
+  if (location.part.depth == 0) part = loaded->root;
+  const DirectoryHeader& header = loaded->header;
+  if (header.parent != *directory.parent || header.name != directory.name)
+    co_return Error(Code::stale, "the directory was renamed meanwhile");
+  // Without a header the part was split, which the commit detects.
+  location.part_version = part.header;
+  if (location.part_version != 0) parts_.note_parent(location.partition_key, directory, location.part_version);
+  co_return Status();
+}
+
+}  // namespace vnetfs::node

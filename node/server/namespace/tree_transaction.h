@@ -1,0 +1,86 @@
+// One operation on the directory tree, over all its attempts. It is optimistic: an attempt reads records, plans a batch
+// with a condition on each of them, and commits it. If a condition fails, the next attempt reads again.
+#pragma once
+
+#include "base/backoff.h"
+#include "node/server/namespace/namespace_plan.h"
+#include "node/server/namespace/tree.h"
+
+namespace vnetfs::node {
+
+// The outcome of a commit that did not fail with an error.
+struct CommitOutcome {
+  enum class Kind { committed, retry, already_executed };
+  static constexpr std::size_t kNoCondition = SIZE_MAX;
+  Kind kind = Kind::retry;
+  std::size_t failed = kNoCondition;  // retry: the condition that failed
+  std::optional<dht::Record> found;   // the record that made it fail
+  bool not_empty = false;             // retry: a directory to be removed is not empty
+  bool step_known = false;            // retry: one of several changes was executed before
+  bool under_quota = false;           // a quota applies to the change
+  OperationRecord operation;          // already_executed: its recorded result
+};
+
+class TreeTransaction {
+ public:
+  TreeTransaction(Tree& tree, Duration timeout);
+
+  Tree& tree() { return tree_; }
+  dht::Records& records() { return records_; }
+  FileTime now() const { return tree_.wall_now(); }
+  Instant deadline() const { return backoff_.deadline(); }
+  Duration left() const { return backoff_.left(); }
+  unsigned retries() const { return retries_; }
+  // Call it between two attempts. After the deadline it fails with `busy`, or with `outcome_unknown`.
+  Task<Status> back_off();
+
+  // `not_found` when there is no such directory.
+  Task<Result<Slot>> find(Id directory, std::string name);
+  Task<Result<Slot>> known_or_found(std::optional<Slot>& known, const Id& directory, const std::string& name,
+                                    const std::optional<Id>& file);
+  Task<Result<Slot>> find_to_change(const FoundDirectory& directory, std::string name);
+  // Also finds a file that has lost this name, but has an inode record of its own.
+  Task<Result<Slot>> find_file_to_change(const FoundDirectory& directory, std::string name, std::optional<Id> file);
+  // The location for a change of this name. If the entry is still in a part that is being split, it is moved first.
+  Task<Result<EntryLocation>> location_to_change(const FoundDirectory& directory, std::string name);
+  // Recalls the write lease that the directory was found to have, if any, and waits until it has ended.
+  Task<Status> await_lease(Id directory, std::optional<WriteLease> lease);
+  Error removed(const FoundDirectory& directory);
+  // The current version of a record; 0 if it does not exist.
+  Task<Result<dht::Version>> version_of(dht::Key key);
+  // True when the entry has not changed since it was read. Then anything that was read in between was true at the same
+  // moment.
+  Task<Result<bool>> unchanged(const Slot& slot);
+  // Loads the inode of an entry. `stale` when it was removed since the entry was read.
+  Task<Result<LoadedInode>> load_inode(Slot slot);
+  Task<Result<LoadedHeader>> load_header(Id id);
+  // All parts of the directory. `stale` when it was removed.
+  Task<Result<std::vector<PartState>>> parts_of(LoadedHeader loaded);
+  Task<Result<Inode>> inode_of(Slot slot);
+  Task<Result<ByteVector>> content_of(Id partition_key, Inode inode);
+  Task<Result<std::optional<OperationRecord>>> executed(Id directory, std::string name, const Change& change);
+
+  // Every change of names, attributes and contents takes effect here (commit.cc).
+  Task<Result<CommitOutcome>> commit(NamespacePlan plan, const Change& change);
+
+  bool unknown = false;               // an earlier attempt may have been executed
+  bool directory_gone = false;        // it was removed, and its records of operations with it
+  std::optional<Slot> seen;           // the existing entry that made the last attempt fail
+  std::optional<LeaseReader> reader;  // loading an inode waits for its write lease
+
+ private:
+  Task<Result<Slot>> or_nameless(Result<Slot> found, Id directory, std::string name, std::optional<Id> file);
+  // Sets the version of the part's header that proves that the directory is still where a path led. `stale` if it is
+  // not.
+  Task<Status> require_parent(EntryLocation& location, const FoundDirectory& directory);
+  Task<Result<dht::Commit>> commit_batch(NamespacePlan& plan, CommitOutcome& outcome);
+
+  Tree& tree_;
+  dht::Records& records_;
+  DirectoryParts& parts_;
+  Backoff backoff_;
+  unsigned retries_ = 0;
+  std::optional<Part> asked_;  // this part and its parents have no record of the operation
+};
+
+}  // namespace vnetfs::node
