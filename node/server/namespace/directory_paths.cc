@@ -19,7 +19,7 @@ Task<Result<Path>> DirectoryPaths::present_path(const Caller& caller, const File
   // What is refused by the cache is decided by the records.
   static constexpr std::array<Source, 2> kSources = {Source::cache, Source::records};
   for (Source source : kSources) {
-    auto present = co_await path_of(directory, issued, source, timeout);
+    auto present = co_await path_of(directory, source, timeout);
     // Nothing is stored in it any more, but open files may have outlived it.
     if (present.is(Code::not_found)) co_return issued;
     if (present.is(Code::stale)) continue;
@@ -32,13 +32,13 @@ Task<Result<Path>> DirectoryPaths::present_path(const Caller& caller, const File
   co_return Error(Code::expired, "the file handle is not valid any more, because its directory was moved");
 }
 
-Task<Result<Path>> DirectoryPaths::path_of(Id directory, const Path& issued, Source source, Duration timeout) {
+Task<Result<Path>> DirectoryPaths::path_of(Id directory, Source source, Duration timeout) {
   Path path;
   while (directory != kRootDirectory) {
     if (path.names.size() == kDirectoriesAboveMax) co_return Code::stale;
     const Known* known = known_.find(directory);
     if (source == Source::records || !known || known->until <= tree_.env().now()) {
-      auto found = co_await read(directory, issued, timeout);
+      auto found = co_await read(directory, timeout);
       if (found.is(Code::not_found) && !path.names.empty()) co_return Code::stale;
       if (!found.ok()) co_return found.error();
       known = &known_.put(directory, std::move(*found));
@@ -50,7 +50,7 @@ Task<Result<Path>> DirectoryPaths::path_of(Id directory, const Path& issued, Sou
   co_return path;
 }
 
-Task<Result<DirectoryPaths::Known>> DirectoryPaths::read(Id directory, const Path& issued, Duration timeout) {
+Task<Result<DirectoryPaths::Known>> DirectoryPaths::read(Id directory, Duration timeout) {
   Known known;
   known.until = tree_.env().now() + kKnownFor;
   const dht::Key key = key_of(directory, RecordKind::header);
@@ -59,17 +59,7 @@ Task<Result<DirectoryPaths::Known>> DirectoryPaths::read(Id directory, const Pat
   CO_ASSIGN_OR_RETURN(DirectoryHeader header, decode_record<DirectoryHeader>(record->value));
   known.parent = header.parent;
   known.name = std::move(header.name);
-  if (!known.name.empty()) co_return known;
-  // Not renamed since an older version created it. So if it was on the path of the handle, it still has that name.
-  for (const std::string& name : issued.names) {
-    auto entry = co_await tree_.entry(known.parent, name, timeout);
-    if (entry.is(Code::not_found)) break;
-    if (!entry.ok()) co_return entry.error();
-    if (!*entry || (*entry)->id != directory) continue;
-    known.name = name;
-    co_return known;
-  }
-  co_return Code::stale;
+  co_return known;
 }
 
 }  // namespace vnetfs::node

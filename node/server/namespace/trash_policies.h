@@ -28,7 +28,7 @@ struct TrashTerms {
 
 class TrashPolicies {
  public:
-  // A node uses a policy, and the place of a directory, for this time after it began to read them.
+  // A node uses a policy for this time after it began to read it.
   static constexpr Duration kCached = seconds(2);
 
   TrashPolicies(Env& env, dht::Records& records, TrashOptions options)
@@ -53,6 +53,7 @@ class TrashPolicies {
   void suspend(bool suspended) { suspended_ = suspended; }
 
  private:
+  enum class Parents { cached, current };
   struct Known {
     Id parent;
     std::string name;
@@ -61,10 +62,9 @@ class TrashPolicies {
   };
   // `stale` when the directory does not exist.
   Task<Result<Known>> load(Id directory, Duration timeout);
-  // Follows the parents to the root, or without `with_path` only to the first policy. Nothing if the directory does not
-  // exist or its path is too long.
-  Task<Result<std::optional<TrashTerms>>> ascend(Id directory, bool with_path, Duration timeout);
-  Task<Result<TrashTerms>> try_ascend(Id directory, bool with_path, Instant deadline);
+  // Follows the parents to the root. Nothing if the directory does not exist or its path is too long.
+  Task<Result<std::optional<TrashTerms>>> ascend(Id directory, Parents parents, Duration timeout);
+  Task<Result<TrashTerms>> try_ascend(Id directory, Parents parents, Instant deadline);
 
   Env& env_;
   dht::Records& records_;

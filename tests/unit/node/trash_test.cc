@@ -89,6 +89,31 @@ TEST_CASE("a removal and its record in the trash are one commit") {
   EXPECT_EQ(rig.audit().trash, 0);
 }
 
+TEST_CASE("a file follows the trash policy of the place to which another member has just moved its directory") {
+  TrashRig rig;
+  const Id scratch = rig.mkdir("/scratch")->id;
+  RetentionPolicy off;
+  off.trash_s = 0;
+  BatchPlan plan;
+  plan.write(rig.tree.trash().retention_key(scratch), encode_record(off));
+  REQUIRE(rig.run([&](Env&) { return rig.records.commit(plan.take(), seconds(1)); }).ok());
+  const Id moved = rig.mkdir("/scratch/d")->id;
+  REQUIRE(
+      (rig.put("/scratch/d/a", "one").ok() && rig.put("/scratch/d/b", "two").ok() && rig.unlink("/scratch/d/a").ok()));
+  Tree other(rig.machine.env(), rig.records, TrashRig::with_trash());
+  REQUIRE(
+      rig.run([&](Env&) { return other.rename(scratch, "d", kRootDirectory, "d", RenameOptions(), Change()); }).ok());
+  SUBCASE("by its path") {
+    REQUIRE(rig.unlink("/d/b").ok());
+    EXPECT_EQ(rig.trashed("/").size(), 1);
+  }
+  SUBCASE("by a handle") {
+    const auto terms =
+        rig.run([&](Env&) { return rig.tree.trash().terms(moved, *Path::parse("/scratch/d"), true, seconds(1)); });
+    EXPECT_EQ((*terms)->directory.to_string(), "/d");
+  }
+}
+
 TEST_CASE("what is purged from the trash cannot be restored, and leaves nothing") {
   TrashRig rig;
   REQUIRE((rig.put("/a", "one").ok() && rig.put("/ab", "two").ok() && rig.unlink("/a").ok() && rig.unlink("/ab").ok()));
