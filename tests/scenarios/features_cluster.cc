@@ -15,9 +15,13 @@ using AdminWork = std::function<Task<Status>(FullClient&)>;
 
 Task<void> repeat_work(Env& env, ClusterPlan plan, node::AccessKeyText key, AdminWork work, Status* last) {
   FullClient client(env, plan, key);
-  Status status = co_await client.session.connect(kAdministeredWithin);
-  while (status.ok()) {
-    status = co_await client.session.refresh(kAdminRequestTimeout);
+  Status status;
+  for (bool connected = false; status.ok();) {
+    // The faults may refuse the connections to all nodes.
+    Task<Status> contact =
+        connected ? client.session.refresh(kAdminRequestTimeout) : client.session.connect(kAdministeredWithin);
+    status = co_await std::move(contact);
+    connected = connected || status.ok();
     if (status.ok()) status = co_await work(client);
     if (!status.is(Code::cancelled)) *last = status;
     if (status.ok()) break;

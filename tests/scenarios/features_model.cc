@@ -70,6 +70,7 @@ void drop_name(Model& model, const std::string& path) {
   File& file = model.files[named->second];
   ++file.names_lost;
   file.version.clear();
+  file.movers.erase(path);
   model.names.erase(named);
 }
 
@@ -183,6 +184,7 @@ Resolution Model::resolve(Key key, Right right, const std::string& path) const {
     }
     const File& link = *file_at(end.path);
     keys.insert(link.authors.begin(), link.authors.end());
+    if (link.movers.contains(end.path)) keys.merge(std::set(link.movers.at(end.path)));
     end.path = (std::filesystem::path(end.path).parent_path() / link.target).lexically_normal().string();
   }
   for (Key each : keys)
@@ -273,7 +275,9 @@ Expected Model::rename_directory(const Caller& caller, const std::string& from, 
     ++file.names_lost;
     file.moved_away += moves_away;
     // Only a relative link leads elsewhere now.
-    if (file.target.starts_with("..")) file.authors.insert(caller.key);
+    if (!file.target.starts_with("..")) continue;
+    std::set<Key>& movers = file.movers[to + path.substr(from.size())] = std::exchange(file.movers[path], {});
+    movers.insert(caller.key);
   }
   // A descriptor has the rights for the directory in which it was opened, also after its file has lost the name there.
   for (File& file : after.files) file.moved_away += moves_away && file.open && file.names_lost > 0;

@@ -56,8 +56,10 @@ using FileNumber = std::size_t;
 struct File {
   // More than one while it is unknown which writes of a mount are stored. None for a symbolic link.
   std::set<std::string> contents;
-  std::string target;       // of a symbolic link
-  std::set<Key> authors;    // of a symbolic link: the keys that have created it, or given it a name
+  std::string target;     // of a symbolic link
+  std::set<Key> authors;  // of a symbolic link: the keys that have created it, or given it a name
+  // Of a relative link, by its names: the keys that have moved the directory while the name was in it.
+  std::map<std::string, std::set<Key>> movers;
   std::string version;      // for S3; empty after a change through another interface
   bool open = false;        // in a mount
   bool buffered = false;    // the mount may still store writes
