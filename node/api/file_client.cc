@@ -46,13 +46,13 @@ Task<vnetfs::Status> write_open(OpenFiles& files, OpenFiles::Use& use, std::opti
 Task<vnetfs::Status> allocate_open(OpenFiles& files, OpenFiles::Use& use, std::uint64_t size) {
   CO_RETURN_IF_ERROR(co_await files.status(use.inode()));
   files.extend(use, size);
-  co_return co_await files.publish(use.inode());
+  co_return co_await files.leases().publish(use.inode());
 }
 
 Task<vnetfs::Status> punch_open(OpenFiles& files, OpenFiles::Use& use, Range range) {
   CO_RETURN_IF_ERROR(co_await files.status(use.inode()));
   if (range.length > 0) files.punch(use, range.offset, range.length);
-  co_return co_await files.publish(use.inode());
+  co_return co_await files.leases().publish(use.inode());
 }
 
 using FoundOffset = std::optional<std::uint64_t>;
@@ -83,7 +83,7 @@ node::AdvisoryLock lock_of(std::uint64_t owner, Range range, LockMode mode) {
 
 Task<vnetfs::Result<bool>> lock_open(OpenFiles& files, OpenFiles::Use& use, node::AdvisoryLock lock, bool wait) {
   const node::ClientSession::Ticket ticket = wait ? files.session().new_ticket() : 0;
-  CO_ASSIGN_OR_RETURN(const net::LockOutcome outcome, co_await files.lock(use, lock, ticket));
+  CO_ASSIGN_OR_RETURN(const net::LockOutcome outcome, co_await files.locks().lock(use, lock, ticket));
   const bool granted = outcome == net::LockOutcome::granted;
   if (wait && !granted) co_return vnetfs::Error(vnetfs::Code::in_use, "waiting for the lock would cause a deadlock");
   co_return granted;
@@ -157,7 +157,7 @@ Result<bool> File::try_lock(LockMode mode, Range range) {
 
 Status File::unlock(Range range) {
   const node::AdvisoryLock lock = lock_of(number_, range, LockMode::shared);
-  return call<void>([lock](OpenFiles& files, OpenFiles::Use& use) { return files.unlock(use, lock); });
+  return call<void>([lock](OpenFiles& files, OpenFiles::Use& use) { return files.locks().unlock(use, lock); });
 }
 
 }  // namespace vortex

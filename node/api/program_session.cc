@@ -175,7 +175,7 @@ Task<Result<OpenFiles::Descriptor>> ProgramSession::try_open(std::vector<std::st
   }
   // Files in snapshots stay anyway.
   if (file->inode().snapshot) co_return file;
-  Status kept = co_await files().keep(*file);
+  Status kept = co_await files().kept().keep(*file);
   if (kept.is(Code::not_found)) co_return Code::stale;
   if (!kept.ok()) co_return kept.error();
   co_return file;
@@ -198,7 +198,7 @@ Task<Result<ProgramSession::FileNumber>> ProgramSession::open(std::string path, 
 Task<Status> ProgramSession::close(FileNumber number) {
   const OpenFiles::Descriptor closed = std::move(files_.extract(number).mapped());
   Status stored = co_await files().sync(*closed);
-  Status unlocked = co_await files().unlock_all(*closed);
+  Status unlocked = co_await files().locks().unlock_all(*closed);
   co_return stored.ok() ? unlocked : stored;
 }
 

@@ -49,7 +49,8 @@ Task<Result<MountActor::Name>> MountActor::look_up_existing(std::string path) {
 Task<Status> MountActor::sync(node::MountedInode& directory) {
   // The changes of a file that is gone are given up at the second attempt.
   bool files_done = &directory != &mount_.names().root();
-  for (unsigned tries = 0; tries < 2 && !files_done; ++tries) files_done = (co_await mount_.files().sync_all()).ok();
+  for (unsigned tries = 0; tries < 2 && !files_done; ++tries)
+    files_done = (co_await mount_.files().write_back().sync_all()).ok();
   co_return co_await mount_.names().sync(directory);
 }
 
@@ -106,7 +107,7 @@ Task<Status> MountActor::create(std::string path, SimulatedMount::Descriptor& op
   const node::NewInode empty;
   CO_ASSIGN_OR_RETURN(auto created, co_await mount_.names().create(*name.directory, name.name, empty, true));
   CO_RETURN_IF_ERROR(co_await sync(*name.directory));
-  mount_.files().watch(*created.descriptor);
+  mount_.files().watched().watch(*created.descriptor);
   opened = std::move(created.descriptor);
   co_return Status();
 }

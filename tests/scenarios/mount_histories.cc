@@ -136,12 +136,12 @@ class FileProgram {
     lock.exclusive = here_.env.random().chance(0.8);
     current_at_ = here_.now();
     const node::ClientSession::Ticket ticket = mount_.files().session().new_ticket();
-    CO_ASSIGN_OR_RETURN(const net::LockOutcome outcome, co_await mount_.files().lock(*open_, lock, ticket));
+    CO_ASSIGN_OR_RETURN(const net::LockOutcome outcome, co_await mount_.files().locks().lock(*open_, lock, ticket));
     if (outcome != net::LockOutcome::granted) co_return Code::busy;
     CO_RETURN_IF_ERROR(co_await read());
     CO_RETURN_IF_ERROR(co_await here_.risk_silence());
     if (lock.exclusive) CO_RETURN_IF_ERROR(co_await change(Visible::under_lock));
-    CO_RETURN_IF_ERROR(co_await mount_.files().unlock(*open_, lock));
+    CO_RETURN_IF_ERROR(co_await mount_.files().locks().unlock(*open_, lock));
     co_return confirm();
   }
 
@@ -155,7 +155,7 @@ class FileProgram {
       if (!(*open_)->unsaved()) break;
       alive = co_await sleep_for(here_.env, milliseconds(200));
     }
-    (void)(co_await mount_.files().unlock_all(*open_)).ok();
+    (void)(co_await mount_.files().locks().unlock_all(*open_)).ok();
     here_.histories.losses += losses() != losses_;
   }
 

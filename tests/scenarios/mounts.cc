@@ -86,7 +86,7 @@ Task<Status> count_up(node::Mount& mount, MountedLogs* logs) {
   node::AdvisoryLock lock;
   lock.exclusive = true;
   const node::ClientSession::Ticket ticket = mount.files().session().new_ticket();
-  CO_ASSIGN_OR_RETURN(net::LockOutcome outcome, co_await mount.files().lock(*file, lock, ticket));
+  CO_ASSIGN_OR_RETURN(net::LockOutcome outcome, co_await mount.files().locks().lock(*file, lock, ticket));
   if (outcome != net::LockOutcome::granted) co_return Code::busy;
   std::uint64_t number = 0;
   auto parts = co_await mount.files().read(*file, 0, kLine);
@@ -101,7 +101,7 @@ Task<Status> count_up(node::Mount& mount, MountedLogs* logs) {
     counted = co_await write(mount, *file, begin, std::move(next));
   }
   // This stores the number.
-  Status unlocked = co_await mount.files().unlock(*file, lock);
+  Status unlocked = co_await mount.files().locks().unlock(*file, lock);
   CO_RETURN_IF_ERROR(std::move(counted));
   CO_RETURN_IF_ERROR(std::move(unlocked));
   CO_RETURN_IF_ERROR(co_await mount.files().sync(*file));

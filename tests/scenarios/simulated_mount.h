@@ -38,7 +38,7 @@ class SimulatedMount final : public node::KernelCache {
   Task<Result<Descriptor>> open(node::MountedInode& inode) {
     CO_ASSIGN_OR_RETURN(node::OpenFiles::Opened opened, co_await files().open(inode, false));
     if (!opened.keep_pages) drop(inode);
-    files().watch(*opened.descriptor);
+    files().watched().watch(*opened.descriptor);
     co_return std::move(opened.descriptor);
   }
   // The whole content.

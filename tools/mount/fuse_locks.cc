@@ -41,7 +41,7 @@ int code_of(net::LockOutcome outcome) {
 }
 
 Task<void> acquire(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, AdvisoryLock wanted, Ticket ticket) {
-  auto outcome = co_await server.files().files().lock(use, wanted, ticket);
+  auto outcome = co_await server.files().files().locks().lock(use, wanted, ticket);
   if (outcome.ok()) {
     fuse_reply_err(request, code_of(*outcome));
   } else if (outcome.is(Code::too_large)) {
@@ -51,7 +51,7 @@ Task<void> acquire(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, 
   }
 }
 Task<void> give_back(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, AdvisoryLock range) {
-  reply_status(request, co_await server.files().files().unlock(use, range));
+  reply_status(request, co_await server.files().files().locks().unlock(use, range));
 }
 
 void change_lock(fuse_req_t request, OpenFiles::Use& use, AdvisoryLock lock, bool release, bool wait) {
@@ -74,7 +74,7 @@ void on_flock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, int operatio
 }
 
 Task<void> test_lock(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, AdvisoryLock wanted) {
-  auto found = co_await server.files().files().test_lock(use, wanted);
+  auto found = co_await server.files().files().locks().test_lock(use, wanted);
   if (!found.ok()) co_return fail(request, found.error());
   struct flock out {};
   out.l_type = F_UNLCK;

@@ -268,7 +268,7 @@ Task<void> open(FuseServer& server, fuse_req_t request, MountedInode& inode, fus
   if (!opened.ok()) co_return fail(request, opened.error());
   info.keep_cache = opened->keep_pages ? 1 : 0;
   choose_direct(info, *opened->descriptor);
-  if ((info.flags & O_ACCMODE) != O_WRONLY) server.files().files().watch(*opened->descriptor);
+  if ((info.flags & O_ACCMODE) != O_WRONLY) server.files().files().watched().watch(*opened->descriptor);
   // The kernel does not tell when it reads from its pages.
   if ((info.flags & O_ACCMODE) == O_RDONLY && opened->keep_pages) note_read(server, *opened->descriptor, info.flags);
   reply_open(request, info, std::move(opened->descriptor));
@@ -288,7 +288,7 @@ Task<void> create(FuseServer& server, fuse_req_t request, MountedInode& parent, 
   info.fh = reinterpret_cast<std::uint64_t>(created->descriptor.get());
   info.keep_cache = 1;
   choose_direct(info, *created->descriptor);
-  if ((info.flags & O_ACCMODE) != O_WRONLY) server.files().files().watch(*created->descriptor);
+  if ((info.flags & O_ACCMODE) != O_WRONLY) server.files().files().watched().watch(*created->descriptor);
   const fuse_entry_param entry = entry_of(server, created->entry);
   if (fuse_reply_create(request, &entry, &info) == 0) {
     (void)created->descriptor.release();  // deleted by on_release()
@@ -304,7 +304,7 @@ void on_create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t m
 }
 
 Task<void> release(FuseServer& server, fuse_req_t request, OpenFiles::Descriptor descriptor) {
-  reply_status(request, co_await server.files().files().unlock_all(*descriptor));
+  reply_status(request, co_await server.files().files().locks().unlock_all(*descriptor));
 }
 void on_release(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   OpenFiles::Descriptor descriptor(&use_of(*info));
@@ -336,7 +336,7 @@ Task<void> sync(FuseServer& server, fuse_req_t request, OpenFiles::Use& use) {
 }
 Task<void> close(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, std::uint64_t owner) {
   Status stored = co_await server.files().files().flush(use);
-  Status unlocked = co_await server.files().files().unlock_closed(use, owner);
+  Status unlocked = co_await server.files().files().locks().unlock_closed(use, owner);
   reply_status(request, stored.ok() ? unlocked : stored);
 }
 void on_flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {

@@ -139,7 +139,7 @@ net::MountActivity FuseServer::activity() const {
   activity.total = counts_;
   activity.waiting = running_.size();
   if (mount_ == nullptr) return activity;
-  activity.total.losses = mount_->files().losses() + mount_->entries().losses();
+  activity.total.losses = mount_->files().write_back().losses() + mount_->entries().losses();
   activity.buffered = mount_->files().buffered() + mount_->entries().bytes();
   return activity;
 }

@@ -18,7 +18,7 @@ Task<Status> change_range(FuseServer& server, node::OpenFiles::Use& use, int mod
   }
   if ((mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) == 0) co_return Status();
   files.punch(use, range.offset, range.length);
-  co_return co_await files.publish(use.inode());
+  co_return co_await files.leases().publish(use.inode());
 }
 
 Task<void> reply_when_done(fuse_req_t request, Task<Status> task) { reply_status(request, co_await std::move(task)); }

@@ -62,12 +62,12 @@ Task<Status> Mount::allocate(OpenFiles::Use& use, Allocation wanted) {
 
 Task<Status> OpenFiles::store_size(Use& use, std::uint64_t size) {
   // They would be given up together with a size that is refused.
-  CO_RETURN_IF_ERROR(co_await store(use.inode()));
-  const std::uint64_t changes = use->changes, losses = use->losses;
+  CO_RETURN_IF_ERROR(co_await write_back_.store(use.inode()));
+  const std::uint64_t changes = use->write_back.changes(), losses = use->losses;
   extend(use, size);
-  Status stored = co_await store(use.inode());
+  Status stored = co_await write_back_.store(use.inode());
   // The program is told now, and need not be told again when it closes the file.
-  if (!stored.ok() && use.losses_ == losses && use->changes <= changes + 1) use.losses_ = use->losses;
+  if (!stored.ok() && use.losses_ == losses && use->write_back.changes() <= changes + 1) use.losses_ = use->losses;
   co_return stored;
 }
 

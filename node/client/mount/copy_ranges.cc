@@ -42,17 +42,17 @@ Task<Result<Inode>> write_by_reference(Env& env, MountClient& client, ChunkHolde
 
 }  // namespace
 
-Task<Status> OpenFiles::prepare_copy(Use& use) {
-  CO_RETURN_IF_ERROR(co_await store(use.inode()));
+Task<Status> OpenFiles::prepare_copy(FileUse& use) {
+  CO_RETURN_IF_ERROR(co_await write_back_.store(use.inode()));
   // The requests would recall it.
-  CO_RETURN_IF_ERROR(co_await await_no_lease(use));
-  if (lost_locks(*use)) co_return locks_lost();
+  CO_RETURN_IF_ERROR(co_await leases_.await_no_lease(use));
+  if (locks_.lost_locks(*use)) co_return locks_.locks_lost();
   if (use->handle.empty() || !is_recent(use.inode())) co_return co_await refresh(use.inode(), DropPages::later);
   co_return Status();
 }
 
-Task<Result<std::uint64_t>> OpenFiles::copy(Use& from, std::uint64_t from_offset, Use& to, std::uint64_t to_offset,
-                                            std::uint64_t length) {
+Task<Result<std::uint64_t>> OpenFiles::copy(FileUse& from, std::uint64_t from_offset, FileUse& to,
+                                            std::uint64_t to_offset, std::uint64_t length) {
   if (from_offset >= from->size() || (!from->inode.manifest && from->size() <= kInlineMax)) co_return Code::unsupported;
   auto is_whole = [&] { return from_offset == 0 && to_offset == 0 && length >= from->size() && to->size() == 0; };
   // The requests would cost more than the bytes.

@@ -27,6 +27,7 @@ class FileUse {
   bool direct = false;  // its writes bypass the kernel's pages
 
  private:
+  friend class FileLocker;
   friend class OpenFiles;
   OpenFiles& files_;
   MountedInode& inode_;

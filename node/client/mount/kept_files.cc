@@ -1,7 +1,6 @@
-// Open files stay accessible when other clients remove or rename them, or when this one removes them: the cluster keeps
-// them for the client session.
 #include <algorithm>
 
+#include "node/client/mount/kept_files.h"
 #include "node/client/mount/open_files.h"
 
 namespace vnetfs::node {
@@ -12,7 +11,7 @@ constexpr Duration kReleaseAgain = seconds(1);
 }  // namespace
 
 // Only files that are open for some time: for the others, it would cost more than opening and reading them.
-Task<void> OpenFiles::keep_open_files() {
+Task<void> KeptFiles::keep_open_files() {
   while (true) {
     Status slept = co_await sleep_for(env_, options_.keep_after / kKeepChecksPerPeriod);
     if (!slept.ok()) co_return;
@@ -21,16 +20,17 @@ Task<void> OpenFiles::keep_open_files() {
       const OpenFile& file = *inode->file;
       return !inode->snapshot && !file.kept && file.looked <= before && !releasing_.contains(inode->id);
     };
-    for (auto next = std::ranges::find_if(open_, due); next != open_.end(); next = std::ranges::find_if(open_, due))
+    for (auto next = std::ranges::find_if(files_.with_descriptors(), due); next != files_.with_descriptors().end();
+         next = std::ranges::find_if(files_.with_descriptors(), due))
       (void)(co_await keep_open(**next)).ok();
   }
 }
 
-Task<Status> OpenFiles::keep_open(MountedInode& inode) {
-  Use use(*this, inode);
+Task<Status> KeptFiles::keep_open(MountedInode& inode) {
+  FileUse use(files_, inode);
   use->looked = env_.now();  // if this fails, it is repeated later
   CO_RETURN_IF_ERROR(co_await wait_for_release(inode.id));
-  if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await refresh(inode, DropPages::later));
+  if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await files_.refresh(inode, DropPages::later));
   std::string handle = use->handle;
   const std::uint64_t session = sessions_lost_;
   use->may_be_kept = true;
@@ -39,12 +39,12 @@ Task<Status> OpenFiles::keep_open(MountedInode& inode) {
   co_return Status();
 }
 
-Task<Status> OpenFiles::keep(Use& use) {
+Task<Status> KeptFiles::keep(FileUse& use) {
   while (!use->kept) CO_RETURN_IF_ERROR(co_await keep_open(use.inode()));
   co_return Status();
 }
 
-Task<Status> OpenFiles::wait_for_release(Id file) {
+Task<Status> KeptFiles::wait_for_release(Id file) {
   while (releasing_.contains(file)) {
     bool woken = co_await released_.wait();
     if (!woken) co_return Code::cancelled;
@@ -52,21 +52,21 @@ Task<Status> OpenFiles::wait_for_release(Id file) {
   co_return Status();
 }
 
-Task<Result<bool>> OpenFiles::keep_removed(MountedInode* inode) {
+Task<Result<bool>> KeptFiles::keep_removed(MountedInode* inode) {
   if (inode == nullptr || !inode->file) co_return false;
   if (inode->file->descriptors == 0 && !inode->file->unsaved()) co_return false;
   CO_RETURN_IF_ERROR(co_await wait_for_release(inode->id));
   Status found;
-  if (inode->file->handle.empty()) found = co_await refresh(*inode);
+  if (inode->file->handle.empty()) found = co_await files_.refresh(*inode);
   if (found.is(Code::stale)) co_return false;  // another client has removed it
   CO_RETURN_IF_ERROR(std::move(found));
   inode->file->may_be_kept = true;
   co_return true;
 }
 
-Task<void> OpenFiles::name_gone(MountedInode& inode, bool kept) {
+Task<void> KeptFiles::name_gone(MountedInode& inode, bool kept) {
   if (!inode.file) co_return;
-  Use use(*this, inode);
+  FileUse use(files_, inode);
   const bool last = use->inode.links <= 1;
   use->kept = use->kept || kept;
   // The handle may have named the file by this name.
@@ -75,12 +75,16 @@ Task<void> OpenFiles::name_gone(MountedInode& inode, bool kept) {
     use->reader.reset();  // it has the old handle
   }
   // Another client may have renamed the file, so that the name belonged to another one.
-  Status found = co_await refresh(inode, DropPages::later);
+  Status found = co_await files_.refresh(inode, DropPages::later);
   if (!found.ok() && last && use->kept) use->inode.links = 0;
 }
 
+void KeptFiles::release_later(const Id& file) {
+  if (!group_.cancelled() && releasing_.insert(file).second) group_.spawn(release_kept(file));
+}
+
 // If no node can be reached for long, the session ends, and the file is released with it.
-Task<void> OpenFiles::release_kept(Id file) {
+Task<void> KeptFiles::release_kept(Id file) {
   while (true) {
     Status released = co_await session_.release_open(file, client_.timeout());
     if (released.ok() || !may_succeed(released.error())) break;
@@ -91,9 +95,9 @@ Task<void> OpenFiles::release_kept(Id file) {
   released_.notify_all();
 }
 
-void OpenFiles::session_lost() {
+void KeptFiles::session_lost() {
   ++sessions_lost_;
-  for (MountedInode* inode : open_) inode->file->kept = false;
+  for (MountedInode* inode : files_.with_descriptors()) inode->file->kept = false;
   leases_.recall_all();
 }
 

@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "base/decrease.h"
+#include "node/client/mount/locks.h"
 #include "node/client/mount/open_files.h"
 #include "node/client/mount/snapshot_inodes.h"
 #include "node/model/protocol/lock_rules.h"
@@ -49,25 +50,25 @@ Task<Status> wait_for_closed(OpenFile& file) {
 
 }  // namespace
 
-Error OpenFiles::locks_lost() {
+Error FileLocker::locks_lost() {
   return Error(Code::expired, "locks of the file were lost, because no node could be reached");
 }
 
-std::uint64_t OpenFiles::find_owner(const Use& use, const AdvisoryLock& lock) {
+std::uint64_t FileLocker::find_owner(const FileUse& use, const AdvisoryLock& lock) {
   if (lock.kind == LockKind::whole) return use.whole_owner_;
   const auto& owners = use.inode_.file->range_owners;
   auto found = owners.find(lock.owner);
   return found == owners.end() ? 0 : found->second;
 }
 
-std::uint64_t OpenFiles::number_owner(Use& use, const AdvisoryLock& lock) {
+std::uint64_t FileLocker::number_owner(FileUse& use, const AdvisoryLock& lock) {
   std::uint64_t& number = lock.kind == LockKind::whole ? use.whole_owner_ : use->range_owners[lock.owner];
   if (number == 0) number = ++last_lock_owner_;
   use.lock_owners_.emplace(lock.kind, number);
   return number;
 }
 
-Task<Result<net::LockOutcome>> OpenFiles::lock(Use& use, AdvisoryLock wanted, ClientSession::Ticket ticket) {
+Task<Result<net::LockOutcome>> FileLocker::lock(FileUse& use, AdvisoryLock wanted, ClientSession::Ticket ticket) {
   // In a snapshot, there are no exclusive locks that a shared one could conflict with.
   if (wanted.exclusive) CO_RETURN_IF_ERROR(check_writable(use.inode()));
   if (use.inode().snapshot) co_return net::LockOutcome::granted;
@@ -77,12 +78,12 @@ Task<Result<net::LockOutcome>> OpenFiles::lock(Use& use, AdvisoryLock wanted, Cl
   const bool wrote = use->lock_owners[number].writes();
   if (lost_locks(use->lock_owners[number])) co_return locks_lost();
   // A change has one handle: that of a lock, or that of a lease.
-  CO_RETURN_IF_ERROR(co_await await_no_lease(use));
+  CO_RETURN_IF_ERROR(co_await files_.leases().await_no_lease(use));
   // A program that gives up its exclusive lock for a shared one lets others read.
-  if (!wanted.exclusive && wrote) CO_RETURN_IF_ERROR(co_await store(use.inode()));
+  if (!wanted.exclusive && wrote) CO_RETURN_IF_ERROR(co_await files_.write_back().store(use.inode()));
   // The handle for changes under the lock must stay valid when the file is renamed.
-  if (wanted.exclusive) CO_RETURN_IF_ERROR(co_await keep(use));
-  if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await refresh(use.inode()));
+  if (wanted.exclusive) CO_RETURN_IF_ERROR(co_await files_.kept().keep(use));
+  if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await files_.refresh(use.inode()));
   std::string handle = use->handle;
   CO_ASSIGN_OR_RETURN(LockAnswer answer, co_await session_.lock(use.inode().id, std::move(handle), wanted, ticket));
   if (!answer.granted()) co_return answer.outcome;
@@ -93,10 +94,10 @@ Task<Result<net::LockOutcome>> OpenFiles::lock(Use& use, AdvisoryLock wanted, Cl
     co_return locks_lost();
   }
   const bool first = owner.locks.held.empty();
-  owner.session = sessions_lost_;
+  owner.session = files_.kept().sessions_lost();
   note_granted(owner, wanted, std::move(answer.handle));
   // The previous owner of the lock may have changed the file.
-  Status current = co_await refresh_pages(use.inode());
+  Status current = co_await files_.refresh_pages(use.inode());
   if (current.ok()) co_return answer.outcome;
   // What the owner had locked before could be in the same range, and stays.
   if (first) (void)(co_await release_lock(use, wanted)).ok();
@@ -105,25 +106,25 @@ Task<Result<net::LockOutcome>> OpenFiles::lock(Use& use, AdvisoryLock wanted, Cl
 
 // The next owner of the lock sees what was written under it. What cannot be stored now is given up: later, it could
 // undo changes of the next owner.
-Task<Status> OpenFiles::store_before_unlock(Use& use, std::uint64_t owner) {
-  Status stored = co_await store(use.inode());
+Task<Status> FileLocker::store_before_unlock(FileUse& use, std::uint64_t owner) {
+  Status stored = co_await files_.write_back().store(use.inode());
   auto writes = [&] {
     auto found = use->lock_owners.find(owner);
     return found != use->lock_owners.end() && found->second.writes();
   };
-  auto waits = [&] { return !stored.ok() && writes() && use->changes != use->stored; };
+  auto waits = [&] { return !stored.ok() && writes() && use->unsaved(); };
   while (waits() && !lost_locks(*use) && may_succeed(stored.error())) {
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kStoreAgain));
-    stored = co_await store(use.inode());
+    stored = co_await files_.write_back().store(use.inode());
   }
   if (!waits() || stored.is(Code::cancelled)) co_return stored;
-  CO_RETURN_IF_ERROR(co_await hold(use.inode()));
-  give_up(use.inode(), stored.error());
-  release(use.inode());
+  CO_RETURN_IF_ERROR(co_await files_.write_back().hold(use.inode()));
+  files_.write_back().give_up(use.inode(), stored.error());
+  files_.write_back().release(use.inode());
   co_return stored;
 }
 
-Task<Status> OpenFiles::release_lock(Use& use, AdvisoryLock range) {
+Task<Status> FileLocker::release_lock(FileUse& use, AdvisoryLock range) {
   Status stored = co_await store_before_unlock(use, range.owner);
   Status unlocked = Code::cancelled;
   if (!stored.is(Code::cancelled)) {
@@ -136,18 +137,18 @@ Task<Status> OpenFiles::release_lock(Use& use, AdvisoryLock range) {
   co_return stored.ok() ? unlocked : stored;
 }
 
-Task<void> OpenFiles::unlock_later(MountedInode& inode, AdvisoryLock range) {
-  Use use(*this, inode);
+Task<void> FileLocker::unlock_later(MountedInode& inode, AdvisoryLock range) {
+  FileUse use(files_, inode);
   (void)(co_await release_lock(use, range)).ok();
 }
 
-Task<Status> OpenFiles::unlock(Use& use, AdvisoryLock range) {
+Task<Status> FileLocker::unlock(FileUse& use, AdvisoryLock range) {
   range.owner = find_owner(use, range);
   if (range.owner == 0) co_return Status();
   co_return co_await release_lock(use, range);
 }
 
-Task<Status> OpenFiles::unlock_closed(Use& use, std::uint64_t owner) {
+Task<Status> FileLocker::unlock_closed(FileUse& use, std::uint64_t owner) {
   auto found = use->range_owners.find(owner);
   if (found == use->range_owners.end()) co_return Status();
   AdvisoryLock all;
@@ -161,7 +162,7 @@ bool FileUse::has_locks() const {
   return std::ranges::any_of(lock_owners_, left);
 }
 
-Task<Status> OpenFiles::unlock_all(Use& use) {
+Task<Status> FileLocker::unlock_all(FileUse& use) {
   Status last;
   ++use->unlocking;
   while (!use.lock_owners_.empty()) {
@@ -178,21 +179,25 @@ Task<Status> OpenFiles::unlock_all(Use& use) {
   co_return last;
 }
 
-Task<Result<std::optional<AdvisoryLock>>> OpenFiles::test_lock(Use& use, AdvisoryLock wanted) {
+Task<Result<std::optional<AdvisoryLock>>> FileLocker::test_lock(FileUse& use, AdvisoryLock wanted) {
   if (use.inode().snapshot) co_return std::optional<AdvisoryLock>();
   CO_RETURN_IF_ERROR(co_await wait_for_closed(*use));
-  if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await refresh(use.inode()));
+  if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await files_.refresh(use.inode()));
   wanted.owner = find_owner(use, wanted);
   std::string handle = use->handle;
   co_return co_await session_.test_lock(use.inode().id, std::move(handle), wanted, client_.timeout());
 }
 
-bool OpenFiles::lost_locks(const OpenFile& file) const {
+bool FileLocker::lost_locks(const LockOwner& owner) const {
+  return !owner.locks.held.empty() && owner.session != files_.kept().sessions_lost();
+}
+
+bool FileLocker::lost_locks(const OpenFile& file) const {
   auto lost = [this](const auto& owner) { return owner.second.writes() && lost_locks(owner.second); };
   return std::ranges::any_of(file.lock_owners, lost);
 }
 
-Task<Status> OpenFiles::check_locks(OpenFile& file, std::string refused) {
+Task<Status> FileLocker::check_locks(OpenFile& file, std::string refused) {
   CO_RETURN_IF_ERROR(co_await session_.secure(client_.timeout()));
   if (lost_locks(file)) co_return locks_lost();
   // The program has released the last range that it had locked.

@@ -14,7 +14,7 @@ class Held {
  public:
   explicit Held(OpenFiles& files) : files_(files) {}
   ~Held() {
-    if (use_) files_.release(use_->inode());
+    if (use_) files_.write_back().release(use_->inode());
   }
   Held(const Held&) = delete;
   Held& operator=(const Held&) = delete;
@@ -22,7 +22,7 @@ class Held {
   Task<Status> hold(MountedInode* inode) {
     if (inode == nullptr || !inode->file) co_return Status();
     auto use = std::make_unique<OpenFiles::Use>(files_, *inode);
-    CO_RETURN_IF_ERROR(co_await files_.hold(*inode));
+    CO_RETURN_IF_ERROR(co_await files_.write_back().hold(*inode));
     use_ = std::move(use);
     co_return Status();
   }
@@ -64,7 +64,7 @@ Mount::Mount(Env& env, RemoteMetadataClient& files, RemoteNamespace& names, Clie
       session_(session),
       leases_(env, session, files,
               [this](const Id& id) {
-                files_.lease_recalled(id);
+                files_.leases().lease_recalled(id);
                 entries_.recalled(id);
               }),
       entries_(env, table_, client_, session, leases_, options_.entries),
@@ -265,7 +265,7 @@ Task<Result<Mount::Created>> Mount::create(MountedInode& directory, std::string 
 Task<Result<Mount::Entry>> Mount::link(MountedInode& inode, MountedInode& directory, std::string name) {
   CO_RETURN_IF_ERROR(check_writable(inode));
   CO_RETURN_IF_ERROR(check_writable(directory));
-  CO_RETURN_IF_ERROR(co_await files_.store(inode));
+  CO_RETURN_IF_ERROR(co_await files_.write_back().store(inode));
   directory.creations = 0;
   CO_RETURN_IF_ERROR(co_await entries_.settle(directory));
   Held held(files_);
@@ -332,12 +332,12 @@ Task<Status> Mount::remove(MountedInode& directory, std::string name, RemoveWhat
   Held held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(inode));
   CO_ASSIGN_OR_RETURN(std::unique_ptr<FileStatus> last, co_await status_after_removal(client_, inode));
-  CO_ASSIGN_OR_RETURN(bool kept, co_await files_.keep_removed(inode));
+  CO_ASSIGN_OR_RETURN(bool kept, co_await files_.kept().keep_removed(inode));
   if (kept) kept = co_await still_named(client_, *inode, directory, name);
   if (inode != nullptr) changed_.forget(inode->id);
   CO_RETURN_IF_ERROR(co_await request_remove(directory, name, what, kept));
   if (table_.find(directory, name) == inode) table_.remove(directory, name);
-  if (inode != nullptr) co_await files_.name_gone(*inode, kept);
+  if (inode != nullptr) co_await files_.kept().name_gone(*inode, kept);
   if (last) inode->removed = std::move(last);
   co_return Status();
 }
@@ -357,7 +357,7 @@ Task<Result<bool>> Mount::rename_buffered(MountedInode& directory, std::string n
   MountedInode* inode = table_.find(directory, name);
   if (inode == nullptr || !inode->buffered) co_return false;
   const InodePin stays(table_, *inode);
-  CO_RETURN_IF_ERROR(co_await files_.store(*inode));
+  CO_RETURN_IF_ERROR(co_await files_.write_back().store(*inode));
   if (!entries_.rename(*inode, to_name)) co_return false;
   table_.remove(directory, name);
   name_changed(*inode, directory, to_name);
@@ -401,8 +401,8 @@ Task<Status> Mount::rename(MountedInode& directory, std::string name, MountedIno
   const InodePin other_stays(table_, other != nullptr ? *other : root());
   const bool exchange = mode == RenameMode::exchange;
   // The content is durable before it replaces another file.
-  if (from != nullptr) CO_RETURN_IF_ERROR(co_await files_.store(*from));
-  if (exchange && other != nullptr) CO_RETURN_IF_ERROR(co_await files_.store(*other));
+  if (from != nullptr) CO_RETURN_IF_ERROR(co_await files_.write_back().store(*from));
+  if (exchange && other != nullptr) CO_RETURN_IF_ERROR(co_await files_.write_back().store(*other));
   Held moving(files_), losing(files_);
   CO_RETURN_IF_ERROR(co_await moving.hold(from));
   CO_RETURN_IF_ERROR(co_await losing.hold(other));
@@ -410,7 +410,7 @@ Task<Status> Mount::rename(MountedInode& directory, std::string name, MountedIno
   std::unique_ptr<FileStatus> last;
   if (mode == RenameMode::replace) {
     CO_ASSIGN_OR_RETURN(last, co_await status_after_removal(client_, other));
-    CO_ASSIGN_OR_RETURN(kept, co_await files_.keep_removed(other));
+    CO_ASSIGN_OR_RETURN(kept, co_await files_.kept().keep_removed(other));
     if (kept) kept = co_await still_named(client_, *other, to_directory, to_name);
   }
   Status renamed = co_await request_rename(directory, name, to_directory, to_name, mode, kept);
@@ -424,7 +424,7 @@ Task<Status> Mount::rename(MountedInode& directory, std::string name, MountedIno
   if (table_.find(to_directory, to_name) == other) table_.remove(to_directory, to_name);
   if (from != nullptr) name_changed(*from, to_directory, to_name);
   if (exchange && other != nullptr) name_changed(*other, directory, name);
-  if (!exchange && other != nullptr) co_await files_.name_gone(*other, kept);
+  if (!exchange && other != nullptr) co_await files_.kept().name_gone(*other, kept);
   if (last) other->removed = std::move(last);
   co_return Status();
 }
@@ -475,7 +475,7 @@ Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange
   if (size && !more) co_return co_await status(inode);
   const bool xattrs = !change.xattrs.empty() || !change.xattrs_gone.empty();
   if (!xattrs && files_.set_later(inode, change)) {
-    CO_RETURN_IF_ERROR(co_await files_.publish(inode));
+    CO_RETURN_IF_ERROR(co_await files_.leases().publish(inode));
     co_return co_await status(inode);
   }
   MountClient::Request<Inode> request = [&](std::string path) {
@@ -509,7 +509,7 @@ Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange
 
 Task<Status> Mount::sync(MountedInode& directory) {
   if (&directory != &root()) co_return co_await entries_.sync(directory);
-  CO_RETURN_IF_ERROR(co_await files_.sync_all());
+  CO_RETURN_IF_ERROR(co_await files_.write_back().sync_all());
   co_return co_await entries_.sync_all();
 }
 

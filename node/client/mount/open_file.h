@@ -12,6 +12,7 @@
 #include "base/semaphore.h"
 #include "node/client/mount/file_status.h"
 #include "node/client/mount/read_ahead.h"
+#include "node/client/mount/write_back_state.h"
 #include "node/client/mount/write_buffer.h"
 #include "node/model/protocol/change.h"
 #include "node/model/schema/session.h"
@@ -56,7 +57,7 @@ struct OpenFile {
   explicit OpenFile(Loop& loop) : changed(loop) {}
 
   bool known() const { return known_at != Instant(); }
-  bool unsaved() const { return changes != stored; }
+  bool unsaved() const { return write_back.dirty(); }
   std::uint64_t size() const { return fresh.size_after(sending.size_after(inode.size)); }
   FileStatus status() const;
   // False when its content record, or the handle with which its chunks are read, must be looked up first.
@@ -74,25 +75,18 @@ struct OpenFile {
   WriteBuffer sending;
   std::vector<Permit> sending_reservation;  // the memory for them
   bool sending_appends = false;             // they only continue the stored content, by O_APPEND
-  std::uint64_t sending_changes = 0;
-  std::optional<OperationId> operation;  // none: nothing is being stored
-  bool repeated = false;                 // an earlier attempt has failed
 
   // Later changes.
   WriteBuffer fresh;
-  std::vector<Permit> room;
+  std::vector<Permit> fresh_reservation;
   bool fresh_appends = false;
   std::optional<AttributeChange> attributes;  // to be changed with the content, or after it
   std::uint64_t attribute_changes = 0;        // number of changes of `attributes`
   FileTime written = 0, touched = 0;          // when the content and the attributes were last changed
   Instant dirty_since{};
-  std::uint64_t changes = 0, stored = 0;  // number of changes, and of those that are stored
-  std::uint64_t failures = 0;             // failed attempts to store them
-  Error failure{Code::internal};          // the last one
-  bool failing = false;                   // since the last success
-  std::uint64_t losses = 0;               // how often changes were given up
-  Error loss{Code::internal};             // why, the last time
-  bool busy = false;                      // changes are being stored, or the name is being changed
+  WriteBackState write_back;
+  std::uint64_t losses = 0;    // how often changes were given up
+  Error loss{Code::internal};  // why, the last time
 
   bool created = false;  // by this mount, and not stored since
   // The cluster keeps the file for this mount's session: its handle is valid whatever happens to its names.

@@ -25,16 +25,19 @@ OpenFiles::OpenFiles(Env& env, InodeTable& table, MountClient& client, Directory
       directories_(directories),
       entries_(entries),
       session_(session),
-      leases_(leases),
       holders_(holders),
       kernel_(kernel),
       options_(options),
       room_(env.loop(), options.write_bytes),
-      released_(env.loop()),
-      group_(env.loop()) {
-  session_.on_lost([this] { session_lost(); });
-  group_.spawn(store_old_changes());
-  group_.spawn(keep_open_files());
+      group_(env.loop()),
+      write_back_(*this, env, client, entries, holders, options_, group_),
+      locks_(*this, env, client, session, group_),
+      leases_(*this, env, session, leases, options_, group_),
+      kept_(*this, env, client, session, leases, options_, group_),
+      watched_(*this, env, options_, group_) {
+  session_.on_lost([this] { kept_.session_lost(); });
+  group_.spawn(write_back_.store_old_changes());
+  group_.spawn(kept_.keep_open_files());
 }
 
 FileUse::FileUse(OpenFiles& files, MountedInode& inode, By by) : files_(files), inode_(inode), by_(by) {
@@ -54,17 +57,25 @@ FileUse::~FileUse() {
   OpenFile& file = *inode_.file;
   if (by_ == By::descriptor && decrease(file.descriptors) == 0) {
     files_.open_.erase(file.place);
-    files_.end_lease(inode_);
+    files_.leases().end_lease(inode_);
   }
   decrease(file.uses);
   files_.drop_if_unused(inode_);
 }
 
+Task<Status> OpenFiles::stop() {
+  const Status stored = co_await write_back_.store_all();
+  session_.on_lost({});
+  co_await group_.stop();
+  leases_.clear();
+  write_back_.discard_all();
+  co_return stored;
+}
+
 void OpenFiles::drop_if_unused(MountedInode& inode) {
   const OpenFile& file = *inode.file;
-  if (file.uses > 0 || file.busy || file.unsaved()) return;
-  const bool releases = file.may_be_kept && !group_.cancelled() && releasing_.insert(inode.id).second;
-  if (releases) group_.spawn(release_kept(inode.id));
+  if (file.uses > 0 || !file.write_back.idle() || file.unsaved()) return;
+  if (file.may_be_kept) kept_.release_later(inode.id);
   note_closed(inode);
   inode.file.reset();
   table_.unpin(inode);
@@ -87,12 +98,23 @@ bool OpenFiles::is_current(MountedInode& inode) {
   return now != nullptr && now->version == file.inode.version;
 }
 
+bool OpenFiles::is_buffered(MountedInode& inode) {
+  const Inode* buffered = entries_.inode(inode);
+  if (buffered == nullptr) return false;
+  if (inode.file->known()) return inode.file->inode.version == buffered->version;
+  LookedUp found;
+  found.inode = *buffered;
+  found.content = inode.buffered->content;
+  learn(inode, std::move(found), env_.now());
+  return true;
+}
+
 bool OpenFiles::is_recent(MountedInode& inode) {
   const OpenFile& file = *inode.file;
   if (is_buffered(inode)) return true;
   // A name was just looked up, and the inode was newer.
   if (!file.known() || file.inode.version < inode.shown) return false;
-  if (has_lease(file)) return true;
+  if (leases_.has_lease(file)) return true;
   if (const Inode* now = directories_.inode(inode)) return now->version == file.inode.version;
   return env_.now() < file.known_at + options_.valid && file.known_at > directories_.lost();
 }
@@ -130,14 +152,14 @@ bool OpenFiles::learn(MountedInode& inode, LookedUp found, Instant asked) {
 }
 
 Task<void> OpenFiles::drop_pages(MountedInode& inode) {
-  Use use(*this, inode);
+  FileUse use(*this, inode);
   ++use->dropping;
   co_await kernel_.drop_pages(inode);
   decrease(use->dropping);
 }
 
 Task<Status> OpenFiles::refresh(MountedInode& inode, DropPages drop) {
-  Use use(*this, inode);
+  FileUse use(*this, inode);
   const Instant asked = env_.now();
   CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, true));
   if (!learn(inode, std::move(found), asked)) co_return Status();
@@ -152,7 +174,7 @@ Task<Status> OpenFiles::refresh(MountedInode& inode, DropPages drop) {
 }
 
 Task<Status> OpenFiles::refresh_pages(MountedInode& inode) {
-  Use use(*this, inode);
+  FileUse use(*this, inode);
   CO_RETURN_IF_ERROR(co_await refresh(inode));
   // When this returns, the older ones are gone, too.
   if (use->dropping > 0) co_await drop_pages(inode);
@@ -161,7 +183,7 @@ Task<Status> OpenFiles::refresh_pages(MountedInode& inode) {
 
 Task<Result<OpenFiles::Opened>> OpenFiles::open(MountedInode& inode, bool truncate) {
   if (truncate) CO_RETURN_IF_ERROR(check_writable(inode));
-  auto use = std::make_unique<Use>(*this, inode, Use::By::descriptor);
+  auto use = std::make_unique<FileUse>(*this, inode, FileUse::By::descriptor);
   OpenFile& file = **use;
   if (!is_current_to_read(inode) && !file.known() && !truncate)
     CO_RETURN_IF_ERROR(co_await small_files_.read_ahead(inode));
@@ -174,15 +196,15 @@ Task<Result<OpenFiles::Opened>> OpenFiles::open(MountedInode& inode, bool trunca
   if (truncate && file.size() > 0) {
     file.fresh.resize(0);
     file.fresh_appends = false;
-    note_change(inode);
-    CO_RETURN_IF_ERROR(co_await publish(inode));
+    write_back_.note_change(inode);
+    CO_RETURN_IF_ERROR(co_await leases_.publish(inode));
   }
   opened.descriptor = std::move(use);
   co_return opened;
 }
 
 OpenFiles::Descriptor OpenFiles::open_created(MountedInode& inode, Inode created) {
-  auto use = std::make_unique<Use>(*this, inode, Use::By::descriptor);
+  auto use = std::make_unique<FileUse>(*this, inode, FileUse::By::descriptor);
   OpenFile& file = **use;
   file.inode = std::move(created);
   file.content.emplace();
@@ -224,10 +246,10 @@ Task<Result<std::vector<Buffer>>> OpenFiles::read_stored(MountedInode& inode, st
   co_return co_await reader->read(offset, length);
 }
 
-Task<Result<std::vector<Buffer>>> OpenFiles::read(Use& use, std::uint64_t offset, std::uint64_t length) {
+Task<Result<std::vector<Buffer>>> OpenFiles::read(FileUse& use, std::uint64_t offset, std::uint64_t length) {
   OpenFile& file = *use;
-  if (watched_age(use.inode()) >= options_.valid + options_.valid / 2)
-    CO_RETURN_IF_ERROR(co_await refresh_watched(use));
+  if (watched_.watched_age(use.inode()) >= options_.valid + options_.valid / 2)
+    CO_RETURN_IF_ERROR(co_await watched_.refresh_watched(use));
   file.watch.has_pages = true;
   const Instant deadline = env_.now() + client_.timeout();
   while (true) {
@@ -266,19 +288,7 @@ Task<Result<std::vector<Buffer>>> OpenFiles::read(Use& use, std::uint64_t offset
   }
 }
 
-void OpenFiles::note_change(MountedInode& inode) {
-  OpenFile& file = *inode.file;
-  file.written = env_.clock().wall_now().time_since_epoch().count();
-  file.lease.used = env_.now();
-  if (file.attributes) file.attributes->modified.reset();
-  if (file.changes == file.stored) {
-    file.dirty_since = env_.now();
-    changed_.push_back(&inode);
-  }
-  ++file.changes;
-}
-
-void OpenFiles::buffer(Use& use, WritePosition place, ByteView bytes, Permit room) {
+void OpenFiles::buffer(FileUse& use, WritePosition place, ByteView bytes, Permit room) {
   OpenFile& file = *use;
   const std::uint64_t end = file.size();
   file.watch.has_pages = true;
@@ -287,59 +297,74 @@ void OpenFiles::buffer(Use& use, WritePosition place, ByteView bytes, Permit roo
   if (place.append && place.offset != end) group_.spawn(drop_pages(use.inode()));
   const std::size_t had = file.fresh.bytes();
   file.fresh.write(place.append ? end : place.offset, bytes);
-  if (file.fresh.bytes() > had) file.room.push_back(std::move(room));
-  note_change(use.inode());
-  if (file.fresh.bytes() >= options_.store_from) begin_storing(use.inode());
+  if (file.fresh.bytes() > had) file.fresh_reservation.push_back(std::move(room));
+  write_back_.note_change(use.inode());
+  if (file.fresh.bytes() >= options_.store_from) write_back_.begin_storing(use.inode());
 }
 
-bool OpenFiles::try_write(Use& use, WritePosition place, ByteView bytes) {
-  if (use->failing || use->fresh.pieces().size() >= kPiecesMax || !may_buffer(*use)) return false;
+bool OpenFiles::try_write(FileUse& use, WritePosition place, ByteView bytes) {
+  if (use->write_back.failing() || use->fresh.pieces().size() >= kPiecesMax || !leases_.may_buffer(*use)) return false;
   std::optional<Permit> room = room_.try_acquire(bytes.size());
   if (room) buffer(use, place, bytes, std::move(*room));
   return room.has_value();
 }
 
-Task<Status> OpenFiles::write(Use& use, WritePosition place, ByteVector bytes) {
+Task<Status> OpenFiles::write(FileUse& use, WritePosition place, ByteVector bytes) {
   // An error such as a full cluster is reported early, and not when all buffers are full.
-  if (use->failing || use->fresh.pieces().size() >= kPiecesMax) CO_RETURN_IF_ERROR(co_await store(use.inode()));
+  if (use->write_back.failing() || use->fresh.pieces().size() >= kPiecesMax)
+    CO_RETURN_IF_ERROR(co_await write_back_.store(use.inode()));
   std::optional<Permit> room = room_.try_acquire(bytes.size());
   if (!room) {
-    store_changed(env_.now());
+    write_back_.store_changed(env_.now());
     auto freed = co_await with_timeout<Permit>(env_, client_.timeout(), room_.acquire(bytes.size()));
-    if (freed.is(Code::timed_out) && use->failing) co_return use->failure;
+    if (freed.is(Code::timed_out) && use->write_back.failing()) co_return use->write_back.failure();
     if (!freed.ok()) co_return freed.error();
     room.emplace(std::move(*freed));
   }
   buffer(use, place, bytes, std::move(*room));
-  co_return co_await publish(use.inode());
+  co_return co_await leases_.publish(use.inode());
+}
+
+Task<Status> OpenFiles::sync(FileUse& use) {
+  Status stored = co_await write_back_.store(use.inode());
+  if (stored.ok()) stored = co_await entries_.store(use.inode());
+  if (stored.is(Code::cancelled) || std::exchange(use.losses_, use->losses) == use->losses) co_return stored;
+  co_return use->loss;
+}
+
+// Each copy of a descriptor is closed, also by child processes that ignore the result. So a loss stays to be reported.
+Task<Status> OpenFiles::flush(FileUse& use) {
+  Status stored = co_await write_back_.store(use.inode());
+  if (stored.is(Code::cancelled) || use.losses_ == use->losses) co_return stored;
+  co_return use->loss;
 }
 
 Task<Status> OpenFiles::resize(MountedInode& inode, std::uint64_t size) {
-  Use use(*this, inode);
+  FileUse use(*this, inode);
   if (!use->known()) CO_RETURN_IF_ERROR(co_await refresh(inode));
   use->fresh.resize(size);
   use->fresh_appends = false;
-  note_change(inode);
-  if (use->descriptors > 0) co_return co_await publish(inode);
-  co_return co_await store(inode);
+  write_back_.note_change(inode);
+  if (use->descriptors > 0) co_return co_await leases_.publish(inode);
+  co_return co_await write_back_.store(inode);
 }
 
-void OpenFiles::punch(Use& use, std::uint64_t offset, std::uint64_t length) {
+void OpenFiles::punch(FileUse& use, std::uint64_t offset, std::uint64_t length) {
   if (offset >= use->size()) return;
   use->fresh.punch(offset, std::min(length, use->size() - offset));
   use->fresh_appends = false;
-  note_change(use.inode());
+  write_back_.note_change(use.inode());
 }
 
-void OpenFiles::extend(Use& use, std::uint64_t size) {
+void OpenFiles::extend(FileUse& use, std::uint64_t size) {
   if (size <= use->size()) return;
   use->fresh.extend(size);
   use->fresh_appends = false;
-  note_change(use.inode());
+  write_back_.note_change(use.inode());
 }
 
 Task<Result<FileStatus>> OpenFiles::status(MountedInode& inode) {
-  Use use(*this, inode);
+  FileUse use(*this, inode);
   if (!is_recent(inode)) CO_RETURN_IF_ERROR(co_await refresh(inode));
   inode.shown = use->inode.version;
   FileStatus status = use->status();
@@ -352,7 +377,7 @@ Task<Result<FileStatus>> OpenFiles::status(MountedInode& inode) {
 }
 
 Task<Result<std::vector<Xattr>>> OpenFiles::xattrs(MountedInode& inode) {
-  Use use(*this, inode);
+  FileUse use(*this, inode);
   // The kernel asks before every write whether the file has capabilities: a program that writes need not wait.
   const bool writing = use->known() && use->unsaved();
   if (!writing && !is_recent(inode)) CO_RETURN_IF_ERROR(co_await refresh(inode));
@@ -362,21 +387,17 @@ Task<Result<std::vector<Xattr>>> OpenFiles::xattrs(MountedInode& inode) {
 bool OpenFiles::set_later(MountedInode& inode, const AttributeChange& change) {
   if (!inode.file) return false;
   OpenFile& file = *inode.file;
-  if (!file.created && file.changes == file.stored) return false;
+  if (!file.created && !file.unsaved()) return false;
   if (!file.attributes) file.attributes.emplace();
   merge(*file.attributes, change);
   ++file.attribute_changes;
   file.touched = env_.clock().wall_now().time_since_epoch().count();
-  if (file.changes == file.stored) {
-    file.dirty_since = env_.now();
-    changed_.push_back(&inode);
-  }
-  ++file.changes;
+  write_back_.mark_dirty(inode);
   return true;
 }
 
-Task<Result<std::uint64_t>> OpenFiles::find(Use& use, std::uint64_t offset, bool hole) {
-  CO_RETURN_IF_ERROR(co_await store(use.inode()));
+Task<Result<std::uint64_t>> OpenFiles::find(FileUse& use, std::uint64_t offset, bool hole) {
+  CO_RETURN_IF_ERROR(co_await write_back_.store(use.inode()));
   if (!use->readable()) CO_RETURN_IF_ERROR(co_await refresh(use.inode()));
   OpenedFile opened;
   opened.inode = use->inode;

@@ -1,10 +1,10 @@
-// Storing what programs have written.
 #include <algorithm>
 #include <utility>
 
 #include "base/log.h"
 #include "node/client/mount/content_edit.h"
 #include "node/client/mount/open_files.h"
+#include "node/client/mount/write_back.h"
 #include "node/model/schema/quota.h"
 
 namespace vnetfs::node {
@@ -50,35 +50,71 @@ bool any(const AttributeChange& change) {
 
 }  // namespace
 
-void OpenFiles::begin_storing(MountedInode& inode) {
+void WriteBack::mark_dirty(MountedInode& inode) {
   OpenFile& file = *inode.file;
-  if (file.busy || file.stored == file.changes) return;
-  file.busy = true;
+  if (!file.unsaved()) {
+    file.dirty_since = env_.now();
+    changed_.push_back(&inode);
+  }
+  file.write_back.add_change();
+}
+
+void WriteBack::note_change(MountedInode& inode) {
+  OpenFile& file = *inode.file;
+  file.written = env_.clock().wall_now().time_since_epoch().count();
+  file.lease.used = env_.now();
+  if (file.attributes) file.attributes->modified.reset();
+  mark_dirty(inode);
+}
+
+bool WriteBack::change_entry(MountedInode& inode) {
+  OpenFile& file = *inode.file;
+  const std::uint64_t size = file.size();
+  if (file.write_back.batch()->is_retry || !file.fresh.empty() || !entries_.may_change(inode, size) ||
+      !files_.is_buffered(inode))
+    return false;
+  const FileStatus shown = file.status();
+  AttributeChange change = file.attributes.value_or(AttributeChange());
+  change.modified = shown.modified;
+  if (!file.sending.empty()) {
+    ByteVector& bytes = *file.content;
+    bytes.resize(size);
+    file.sending.apply(0, bytes);
+    entries_.replace(inode, bytes);
+  }
+  file.attributes.reset();
+  note_own(inode, entries_.set(inode, change, shown.changed));
+  file.known_at = env_.now();
+  return true;
+}
+
+void WriteBack::begin_storing(MountedInode& inode) {
+  OpenFile& file = *inode.file;
+  if (!file.write_back.idle() || !file.unsaved()) return;
+  file.write_back.begin();
   group_.spawn(store_changes(inode));
 }
 
-Task<void> OpenFiles::store_changes(MountedInode& inode) {
-  Use use(*this, inode);
+Task<void> WriteBack::store_changes(MountedInode& inode) {
+  FileUse use(files_, inode);
   OpenFile& file = *use;
-  if (!file.operation) {
+  if (!file.write_back.batch()) {
     file.sending = std::exchange(file.fresh, WriteBuffer());
-    file.sending_reservation = std::exchange(file.room, std::vector<Permit>());
+    file.sending_reservation = std::exchange(file.fresh_reservation, std::vector<Permit>());
     file.sending_appends = std::exchange(file.fresh_appends, false);
-    file.sending_changes = file.changes;
-    env_.random().fill(file.operation.emplace());
+    file.write_back.make_batch(env_.random());
   }
   Status stored;
   if (!change_entry(inode)) stored = co_await send(inode);
   if (stored.ok()) {
-    file.stored = file.sending_changes;
-    file.failing = file.created = false;
+    file.write_back.succeed();
+    file.created = false;
     end_sending(file);
   } else {
     // A file without a known name may just be moved, or its directory: then the next attempt succeeds.
-    const bool permanent = is_permanent(stored.error()) && (file.repeated || !stored.is(Code::stale));
-    ++file.failures;
-    file.failure = stored.error();
-    file.failing = file.repeated = true;
+    const bool permanent =
+        is_permanent(stored.error()) && (file.write_back.batch()->is_retry || !stored.is(Code::stale));
+    file.write_back.fail(stored.error());
     const bool closed = file.uses == 1;
     // What a quota refuses would keep the file from being truncated, and take the buffers that other files need.
     const bool given_up = permanent || is_quota_exceeded(stored.error()) || (closed && !may_succeed(stored.error()));
@@ -87,28 +123,26 @@ Task<void> OpenFiles::store_changes(MountedInode& inode) {
     if (given_up) give_up(inode, stored.error());
   }
   file.dirty_since = env_.now();
-  if (file.stored == file.changes) {
+  if (!file.unsaved()) {
     std::erase(changed_, &inode);
     file.lease.lost = false;
   }
-  file.busy = false;
+  file.write_back.end();
   file.changed.notify_all();
   if (stored.ok() && file.fresh.bytes() >= options_.store_from) begin_storing(inode);
 }
 
-void OpenFiles::end_sending(OpenFile& file) {
+void WriteBack::end_sending(OpenFile& file) {
   file.sending = WriteBuffer();
   file.sending_reservation.clear();
-  file.operation.reset();
-  file.repeated = false;
 }
 
-Task<Status> OpenFiles::send(MountedInode& inode) {
+Task<Status> WriteBack::send(MountedInode& inode) {
   OpenFile& file = *inode.file;
   const Instant deadline = env_.now() + client_.timeout();
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     const std::string locked = file.locked_handle();
-    if (lost_locks(file)) co_return locks_lost();
+    if (files_.locks().lost_locks(file)) co_return files_.locks().locks_lost();
     // Changes under a lease that was lost must not undo later ones of other clients. Appends cannot.
     const bool late = file.lease.lost && !file.sending_appends;
     if (late && file.inode.etag != file.lease.etag) co_return changed_after_lease();
@@ -118,13 +152,14 @@ Task<Status> OpenFiles::send(MountedInode& inode) {
     if (stored.ok() && file.attributes) stored = co_await send_attributes(inode);
     // A request got no answer, and its repetition met a change of another client. The operation id decides it.
     if (stored.is(Code::outcome_unknown) && env_.now() < deadline) {
-      file.repeated = true;
+      file.write_back.doubt();
       continue;
     }
     if (stored.ok() || !is_outdated(stored.error())) co_return stored;
-    if (stored.is(Code::expired) && leased) lose_lease(inode);
-    if (stored.is(Code::expired) && !locked.empty()) CO_RETURN_IF_ERROR(co_await check_locks(file, locked));
-    CO_RETURN_IF_ERROR(co_await refresh(inode, DropPages::later));
+    if (stored.is(Code::expired) && leased) files_.leases().lose_lease(inode);
+    if (stored.is(Code::expired) && !locked.empty())
+      CO_RETURN_IF_ERROR(co_await files_.locks().check_locks(file, locked));
+    CO_RETURN_IF_ERROR(co_await files_.refresh(inode, DropPages::later));
     // After a directory was moved, look-ups by handle go on with its former path for a moment, unlike changes.
     const bool moved = !stored.is(Code::precondition_failed);
     if (moved && tries > 0) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kMovedPause));
@@ -134,7 +169,7 @@ Task<Status> OpenFiles::send(MountedInode& inode) {
 
 // A small file is replaced as a whole, together with its attributes. Returns nothing if it must be stored in
 // chunks.
-Task<std::optional<Result<Inode>>> OpenFiles::send_small(MountedInode& inode, std::string path, StoreOptions options) {
+Task<std::optional<Result<Inode>>> WriteBack::send_small(MountedInode& inode, std::string path, StoreOptions options) {
   OpenFile& file = *inode.file;
   const std::uint64_t size = file.sending.size_after(file.inode.size);
   const bool known = !file.inode.manifest && (file.content || file.inode.size == 0);
@@ -154,15 +189,15 @@ Task<std::optional<Result<Inode>>> OpenFiles::send_small(MountedInode& inode, st
   co_return stored;
 }
 
-Task<Status> OpenFiles::send_content(MountedInode& inode, bool conflict) {
+Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict) {
   OpenFile& file = *inode.file;
   // Other clients have extended the file since these bytes were appended: they belong behind the new end.
   if (file.sending_appends && !begin_at(file.sending, file.inode.size)) conflict = true;
   if (inode.names != nullptr) DirectoryCache::changes(*inode.names->directory);
   StoreOptions options;
   options.change = client_.names().change(client_.timeout());
-  options.change.operation = file.operation;
-  options.change.is_retry = file.repeated;
+  options.change.operation = file.write_back.batch()->operation;
+  options.change.is_retry = file.write_back.batch()->is_retry;
   options.attributes.modified = file.written;
   const bool leased = !file.lease.handle.empty();
   std::string path = leased ? file.lease.handle : file.locked_handle();
@@ -180,7 +215,8 @@ Task<Status> OpenFiles::send_content(MountedInode& inode, bool conflict) {
   const bool small = stored.has_value();
   FileEditor editor(env_, client_.files(), holders_);
   // A first attempt only: this checks the conditions before it finds out that the change was executed.
-  if (!small && !conflict && !file.repeated && file.sending.bytes() >= kStreamFrom && is_one_range(file.sending)) {
+  if (!small && !conflict && !file.write_back.batch()->is_retry && file.sending.bytes() >= kStreamFrom &&
+      is_one_range(file.sending)) {
     WrittenRange bytes(file.sending);
     stored = co_await editor.write(path, bytes.offset(), bytes, options);
   } else if (!small) {
@@ -212,11 +248,11 @@ Task<Status> OpenFiles::send_content(MountedInode& inode, bool conflict) {
   // The content also has changes of other clients, which the kernel does not know.
   inode.cached = file.inode.etag;
   inode.shown = shown;
-  group_.spawn(drop_pages(inode));
+  group_.spawn(files_.drop_pages(inode));
   co_return Status();
 }
 
-void OpenFiles::note_own(MountedInode& inode, Inode now) {
+void WriteBack::note_own(MountedInode& inode, Inode now) {
   OpenFile& file = *inode.file;
   // The kernel has the new content, and knows that it must ask for the attributes of a file that was written.
   if (inode.cached == file.inode.etag) inode.cached = now.etag;
@@ -229,13 +265,13 @@ void OpenFiles::note_own(MountedInode& inode, Inode now) {
 
 // Keeps the attributes in `rest`. Bytes that wait to be stored were written before the time of modification was set
 // (see note_change()), so it must be set again after them.
-void OpenFiles::end_attributes(OpenFile& file, AttributeChange rest) {
+void WriteBack::end_attributes(OpenFile& file, AttributeChange rest) {
   if (!file.fresh.empty()) rest.modified = file.attributes->modified;
   *file.attributes = std::move(rest);
   if (!any(*file.attributes)) file.attributes.reset();
 }
 
-Task<Status> OpenFiles::send_attributes(MountedInode& inode) {
+Task<Status> WriteBack::send_attributes(MountedInode& inode) {
   OpenFile& file = *inode.file;
   AttributeChange change = *file.attributes;
   if (!file.fresh.empty()) change.modified.reset();
@@ -256,30 +292,30 @@ Task<Status> OpenFiles::send_attributes(MountedInode& inode) {
   co_return Status();
 }
 
-Task<Status> OpenFiles::store(MountedInode& inode) {
+Task<Status> WriteBack::store(MountedInode& inode) {
   if (!inode.file) co_return Status();
-  Use use(*this, inode);
-  const std::uint64_t wanted = use->changes, failures = use->failures;
-  while (use->stored < wanted) {
-    if (use->failures != failures) co_return use->failure;
+  FileUse use(files_, inode);
+  const std::uint64_t wanted = use->write_back.changes(), failures = use->write_back.failures();
+  while (use->write_back.stored() < wanted) {
+    if (use->write_back.failures() != failures) co_return use->write_back.failure();
     begin_storing(inode);
     // It may have ended already.
-    if (use->stored >= wanted || use->failures != failures) continue;
+    if (use->write_back.stored() >= wanted || use->write_back.failures() != failures) continue;
     bool woken = co_await use->changed.wait();
     if (!woken) co_return Code::cancelled;
   }
   // Changes that were given up count as stored.
-  if (use->failing && use->failures != failures) co_return use->failure;
+  if (use->write_back.failing() && use->write_back.failures() != failures) co_return use->write_back.failure();
   co_return Status();
 }
 
-Task<Status> OpenFiles::sync_all() {
-  std::vector<Descriptor> files;
-  for (MountedInode* inode : changed_) files.push_back(std::make_unique<Use>(*this, *inode));
+Task<Status> WriteBack::sync_all() {
+  std::vector<std::unique_ptr<FileUse>> files;
+  for (MountedInode* inode : changed_) files.push_back(std::make_unique<FileUse>(files_, *inode));
   store_changed(env_.now());
   Status last;
-  for (const Descriptor& file : files) {
-    Status stored = co_await sync(*file);
+  for (const std::unique_ptr<FileUse>& file : files) {
+    Status stored = co_await files_.sync(*file);
     if (!stored.ok()) last = std::move(stored);
     // The others would wait as long.
     if (!last.ok() && (last.is(Code::cancelled) || may_succeed(last.error()))) break;
@@ -287,34 +323,34 @@ Task<Status> OpenFiles::sync_all() {
   co_return last;
 }
 
-Task<void> OpenFiles::store_old_changes() {
+Task<void> WriteBack::store_old_changes() {
   while (true) {
     Status slept = co_await sleep_for(env_, options_.store_after / kStoreChecksPerPeriod);
     if (!slept.ok()) co_return;
     store_changed(env_.now() - options_.store_after);
-    end_idle_leases();
-    closed_.remove_old();
+    files_.leases().end_idle_leases();
+    files_.forget_closed();
   }
 }
 
-void OpenFiles::store_changed(Instant before) {
+void WriteBack::store_changed(Instant before) {
   const std::vector<MountedInode*> all(changed_.begin(), changed_.end());
   for (MountedInode* inode : all)
     if (inode->file->dirty_since <= before) begin_storing(*inode);
 }
 
-void OpenFiles::discard(MountedInode& inode) {
+void WriteBack::discard(MountedInode& inode) {
   OpenFile& file = *inode.file;
   end_sending(file);
   file.fresh = WriteBuffer();
-  file.room.clear();
+  file.fresh_reservation.clear();
   file.attributes.reset();
-  file.stored = file.changes;
+  file.write_back.discard();
   file.lease.lost = false;
   std::erase(changed_, &inode);
 }
 
-void OpenFiles::give_up(MountedInode& inode, const Error& why) {
+void WriteBack::give_up(MountedInode& inode, const Error& why) {
   discard(inode);
   // A read that is under way would fill the size that the file had with zeros.
   ++inode.file->states;
@@ -323,32 +359,32 @@ void OpenFiles::give_up(MountedInode& inode, const Error& why) {
   inode.file->loss = why;
   // The kernel still has what was written.
   inode.cached = chunker::Etag();
-  group_.spawn(drop_pages(inode));
+  group_.spawn(files_.drop_pages(inode));
 }
 
-Task<Status> OpenFiles::hold(MountedInode& inode) {
-  while (inode.file->busy) {
+Task<Status> WriteBack::hold(MountedInode& inode) {
+  while (!inode.file->write_back.idle()) {
     bool woken = co_await inode.file->changed.wait();
     if (!woken) co_return Code::cancelled;
   }
-  inode.file->busy = true;
+  inode.file->write_back.pause();
   co_return Status();
 }
 
-void OpenFiles::release(MountedInode& inode) {
-  inode.file->busy = false;
+void WriteBack::release(MountedInode& inode) {
+  inode.file->write_back.resume();
   inode.file->changed.notify_all();
 }
 
-Task<Status> OpenFiles::stop() {
+Task<Status> WriteBack::store_all() {
   Status last;
   store_changed(env_.now());
   while (!changed_.empty() && last.ok()) last = co_await store(*changed_.front());
-  session_.on_lost({});
-  co_await group_.stop();
-  leased_.clear();
-  while (!changed_.empty()) discard(*changed_.front());
   co_return last;
+}
+
+void WriteBack::discard_all() {
+  while (!changed_.empty()) discard(*changed_.front());
 }
 
 }  // namespace vnetfs::node

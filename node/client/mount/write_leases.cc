@@ -1,4 +1,4 @@
-// Changes of files that stay open are buffered only under a write lease, so that other clients see them at once.
+#include "node/client/mount/write_leases.h"
 #include "node/client/mount/open_files.h"
 #include "node/model/protocol/client_lease_messages.h"
 
@@ -15,18 +15,18 @@ constexpr Duration kFlushAgain = milliseconds(200);
 
 }  // namespace
 
-bool OpenFiles::has_lease(const OpenFile& file) const {
+bool FileLeases::has_lease(const OpenFile& file) const {
   return file.lease.state == FileLease::State::held && !file.lease.recalled && session_.valid();
 }
 
-bool OpenFiles::may_buffer(const OpenFile& file) const {
+bool FileLeases::may_buffer(const OpenFile& file) const {
   if (file.descriptors == 0 || !file.lock_owners.empty()) return true;
   return has_lease(file) || env_.now() < file.opened + options_.lease_after;
 }
 
-Task<Status> OpenFiles::publish(MountedInode& inode) {
+Task<Status> FileLeases::publish(MountedInode& inode) {
   if (!inode.file || may_buffer(*inode.file)) co_return Status();
-  Use use(*this, inode);
+  FileUse use(files_, inode);
   FileLease& lease = use->lease;
   const std::uint64_t losses = use->losses;
   const bool wanted = use->unsaved() && !lease.lost && env_.now() >= lease.not_before && !group_.cancelled();
@@ -44,20 +44,20 @@ Task<Status> OpenFiles::publish(MountedInode& inode) {
   const WriteBuffer::Pieces& pieces = use->fresh.pieces();
   const bool misplaced =
       use->fresh_appends && !pieces.empty() && pieces.begin()->first != use->sending.size_after(use->inode.size);
-  if (!has_lease(*use) || misplaced) CO_RETURN_IF_ERROR(co_await store(inode));
+  if (!has_lease(*use) || misplaced) CO_RETURN_IF_ERROR(co_await files_.write_back().store(inode));
   if (use->losses != losses) co_return use->loss;
   co_return Status();
 }
 
-Task<void> OpenFiles::acquire_lease(MountedInode& inode) {
-  Use use(*this, inode);
+Task<void> FileLeases::acquire_lease(MountedInode& inode) {
+  FileUse use(files_, inode);
   FileLease& lease = use->lease;
   leased_.emplace(inode.id, &inode);
   // Changes that are on their way would recall the lease.
-  Status acquired = co_await hold(inode);
+  Status acquired = co_await files_.write_back().hold(inode);
   if (acquired.ok()) {
     acquired = co_await request_lease(use);
-    release(inode);
+    files_.write_back().release(inode);
   }
   lease.state = FileLease::State::held;
   lease.granted = lease.used = env_.now();
@@ -66,20 +66,20 @@ Task<void> OpenFiles::acquire_lease(MountedInode& inode) {
   use->changed.notify_all();
 }
 
-Task<Status> OpenFiles::request_lease(Use& use) {
+Task<Status> FileLeases::request_lease(FileUse& use) {
   MountedInode& inode = use.inode();
-  if (use->failing) co_return use->failure;
-  CO_RETURN_IF_ERROR(co_await keep(use));
+  if (use->write_back.failing()) co_return use->write_back.failure();
+  CO_RETURN_IF_ERROR(co_await files_.kept().keep(use));
   std::string handle = use->handle;
   CO_ASSIGN_OR_RETURN(net::AcquireWriteLeaseResponse granted, co_await leases_.acquire(inode.id, std::move(handle)));
   use->lease.handle = std::move(granted.handle);
   Status current;
-  if (granted.version != use->inode.version) current = co_await refresh(inode, DropPages::later);
+  if (granted.version != use->inode.version) current = co_await files_.refresh(inode, DropPages::later);
   use->lease.etag = use->inode.etag;
   co_return current;
 }
 
-void OpenFiles::lease_recalled(const Id& file) {
+void FileLeases::lease_recalled(const Id& file) {
   auto found = leased_.find(file);
   // While the mount stops, leases are not returned, and their files may be gone.
   if (found == leased_.end() || group_.cancelled()) return;
@@ -89,7 +89,7 @@ void OpenFiles::lease_recalled(const Id& file) {
   end_lease(*found->second);
 }
 
-void OpenFiles::end_lease(MountedInode& inode) {
+void FileLeases::end_lease(MountedInode& inode) {
   FileLease& lease = inode.file->lease;
   lease.recalled = true;
   if (lease.state != FileLease::State::held || group_.cancelled()) return;
@@ -97,14 +97,14 @@ void OpenFiles::end_lease(MountedInode& inode) {
   group_.spawn(return_lease(inode));
 }
 
-void OpenFiles::end_idle_leases() {
+void FileLeases::end_idle_leases() {
   std::vector<Id> idle;
   for (const auto& [id, inode] : leased_)
     if (has_lease(*inode->file) && env_.now() >= inode->file->lease.used + kLeaseIdle) idle.push_back(id);
   for (const Id& id : idle) lease_recalled(id);
 }
 
-Task<Status> OpenFiles::await_no_lease(Use& use) {
+Task<Status> FileLeases::await_no_lease(FileUse& use) {
   end_lease(use.inode());
   while (use->lease.state != FileLease::State::none) {
     const bool woken = co_await use->changed.wait();
@@ -113,25 +113,25 @@ Task<Status> OpenFiles::await_no_lease(Use& use) {
   co_return Status();
 }
 
-Task<void> OpenFiles::return_lease(MountedInode& inode) {
-  Use use(*this, inode);
+Task<void> FileLeases::return_lease(MountedInode& inode) {
+  FileUse use(files_, inode);
   FileLease& lease = use->lease;
   // Later changes do not count on the lease.
-  const std::uint64_t covered = use->changes;
+  const std::uint64_t covered = use->write_back.changes();
   const Instant until = env_.now() + kWriteLeaseRevoked;
   Status stored;
-  while (!lease.handle.empty() && use->stored < covered && stored.ok()) {
-    stored = co_await store(inode);
+  while (!lease.handle.empty() && use->write_back.stored() < covered && stored.ok()) {
+    stored = co_await files_.write_back().store(inode);
     const bool again = !stored.ok() && may_succeed(stored.error()) && env_.now() < until;
     if (again) stored = co_await sleep_for(env_, kFlushAgain);
   }
   // Changes that are on their way under the lease would fail.
   Status quiet = Code::not_found;
-  if (!lease.handle.empty()) quiet = co_await hold(inode);
+  if (!lease.handle.empty()) quiet = co_await files_.write_back().hold(inode);
   if (quiet.ok()) {
-    if (use->stored < covered) lose_lease(inode);
+    if (use->write_back.stored() < covered) lose_lease(inode);
     lease.handle.clear();
-    release(inode);
+    files_.write_back().release(inode);
   }
   co_await leases_.give_back(inode.id);
   leased_.erase(inode.id);
@@ -139,7 +139,7 @@ Task<void> OpenFiles::return_lease(MountedInode& inode) {
   use->changed.notify_all();
 }
 
-void OpenFiles::lose_lease(MountedInode& inode) {
+void FileLeases::lose_lease(MountedInode& inode) {
   FileLease& lease = inode.file->lease;
   if (lease.handle.empty()) return;
   lease.handle.clear();

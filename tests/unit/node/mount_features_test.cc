@@ -55,7 +55,7 @@ Task<Status> watch_open_file(Env& env, MountedCluster cluster) {
   CO_RETURN_IF_ERROR(co_await two.start());
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor written, co_await stored_file(two, "watched", "old"));
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await one.open("watched"));
-  one.mount.files().watch(*file);
+  one.mount.files().watched().watch(*file);
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(5)));
   EXPECT_EQ(one.dropped, 0);
   CO_RETURN_IF_ERROR(co_await two.write(*written, 0, "new"));

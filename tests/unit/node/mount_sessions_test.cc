@@ -76,12 +76,12 @@ Task<Status> count_up(FakeKernel* kernel, int turns) {
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await kernel->open("counter"));
   OpenFiles& files = kernel->mount.files();
   for (int turn = 0; turn < turns; ++turn) {
-    auto locked = co_await files.lock(*file, exclusive_lock(), kernel->session.new_ticket());
+    auto locked = co_await files.locks().lock(*file, exclusive_lock(), kernel->session.new_ticket());
     const bool granted = locked.ok() && *locked == net::LockOutcome::granted;
     EXPECT(granted);
     CO_ASSIGN_OR_RETURN(std::string number, co_await kernel->read(*file, 0, 100));
     CO_RETURN_IF_ERROR(co_await kernel->write(*file, 0, std::to_string(std::stoi(number) + 1)));
-    CO_RETURN_IF_ERROR(co_await files.unlock(*file, exclusive_lock()));
+    CO_RETURN_IF_ERROR(co_await files.locks().unlock(*file, exclusive_lock()));
   }
   co_return Status();
 }
@@ -131,7 +131,7 @@ Task<Status> lose_lock(Env& env, MountedCluster cluster) {
   CO_RETURN_IF_ERROR(co_await kernel.start());
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await kernel.create("locked"));
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor other, co_await kernel.open("locked"));
-  CO_ASSIGN_OR_RETURN(net::LockOutcome outcome, co_await files.lock(*file, exclusive_lock(), 0));
+  CO_ASSIGN_OR_RETURN(net::LockOutcome outcome, co_await files.locks().lock(*file, exclusive_lock(), 0));
   EXPECT(outcome == net::LockOutcome::granted);
   CO_RETURN_IF_ERROR(co_await kernel.write(*file, 0, "kept"));
   CO_RETURN_IF_ERROR(co_await kernel.store(*file));
@@ -154,7 +154,7 @@ Task<Status> lose_lock(Env& env, MountedCluster cluster) {
   CO_ASSIGN_OR_RETURN(std::string text, co_await kernel.read_all("locked"));
   EXPECT_EQ(text, "kept");
   // After the program has released its locks, it can write again.
-  CO_RETURN_IF_ERROR(co_await files.unlock_closed(*file, exclusive_lock().owner));
+  CO_RETURN_IF_ERROR(co_await files.locks().unlock_closed(*file, exclusive_lock().owner));
   CO_RETURN_IF_ERROR(co_await kernel.write(*file, 0, "free"));
   CO_RETURN_IF_ERROR(co_await kernel.store(*file));
   CO_ASSIGN_OR_RETURN(text, co_await kernel.read_all("locked"));
@@ -172,16 +172,16 @@ Task<Status> lose_shared_lock(Env& env, MountedCluster cluster) {
   AdvisoryLock first = exclusive_lock(), second = exclusive_lock();
   first.exclusive = false;
   first.end = second.begin = 10;
-  CO_ASSIGN_OR_RETURN(net::LockOutcome outcome, co_await files.lock(*file, first, 0));
+  CO_ASSIGN_OR_RETURN(net::LockOutcome outcome, co_await files.locks().lock(*file, first, 0));
   EXPECT(outcome == net::LockOutcome::granted);
   CO_RETURN_IF_ERROR(co_await lose_session(env, cluster));
   cluster.world->network().heal_all();
-  auto refused = co_await files.lock(*file, second, 0);
+  auto refused = co_await files.locks().lock(*file, second, 0);
   EXPECT(refused.is(Code::expired));
-  refused = co_await files.lock(*file, second, 0);
+  refused = co_await files.locks().lock(*file, second, 0);
   EXPECT(refused.is(Code::expired));
-  CO_RETURN_IF_ERROR(co_await files.unlock(*file, first));
-  CO_ASSIGN_OR_RETURN(outcome, co_await files.lock(*file, second, 0));
+  CO_RETURN_IF_ERROR(co_await files.locks().unlock(*file, first));
+  CO_ASSIGN_OR_RETURN(outcome, co_await files.locks().lock(*file, second, 0));
   EXPECT(outcome == net::LockOutcome::granted);
   file.reset();
   co_return co_await kernel.stop();
@@ -247,18 +247,18 @@ Task<Status> unlock_beside_writer(Env&, FakeKernel& kernel) {
   written.end = read.begin = 10;
   read.owner = written.owner + 1;
   for (const AdvisoryLock& lock : {written, read}) {
-    CO_ASSIGN_OR_RETURN(net::LockOutcome outcome, co_await files.lock(*file, lock, 0));
+    CO_ASSIGN_OR_RETURN(net::LockOutcome outcome, co_await files.locks().lock(*file, lock, 0));
     EXPECT(outcome == net::LockOutcome::granted);
   }
   CO_RETURN_IF_ERROR(co_await kernel.write(*file, 0, "late"));
   files.extend(*file, chunker::kFileSizeMax + 1);
   Status stored = co_await kernel.store(*file);
   EXPECT(stored.is(Code::too_large));
-  (void)(co_await files.unlock(*file, read)).ok();
+  (void)(co_await files.locks().unlock(*file, read)).ok();
   CO_ASSIGN_OR_RETURN(std::string text, co_await kernel.read(*file, 0, 4));
   EXPECT_EQ(text, "late");
   // The writer cannot keep its changes beyond its lock.
-  stored = co_await files.unlock(*file, written);
+  stored = co_await files.locks().unlock(*file, written);
   EXPECT(stored.is(Code::too_large));
   CO_ASSIGN_OR_RETURN(text, co_await kernel.read(*file, 0, 4));
   EXPECT_EQ(text, "old ");

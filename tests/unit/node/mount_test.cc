@@ -12,13 +12,13 @@ Task<Status> write_and_close(Env& env, FakeKernel& one, FakeKernel& two) {
   EXPECT_EQ(own, "moon");
   CO_ASSIGN_OR_RETURN(std::string early, co_await two.read_all("letter"));
   EXPECT_EQ(early, "");
-  CO_RETURN_IF_ERROR(co_await one.mount.files().store(file->inode()));
+  CO_RETURN_IF_ERROR(co_await one.mount.files().write_back().store(file->inode()));
   CO_ASSIGN_OR_RETURN(std::string late, co_await two.read_all("letter"));
   EXPECT_EQ(late, "Dear moon");
   // Another client changes the file while it is open here.
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor other, co_await two.open("letter"));
   CO_RETURN_IF_ERROR(co_await two.write(*other, 5, "sun!"));
-  CO_RETURN_IF_ERROR(co_await two.mount.files().store(other->inode()));
+  CO_RETURN_IF_ERROR(co_await two.mount.files().write_back().store(other->inode()));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
   CO_ASSIGN_OR_RETURN(FileStatus status, co_await one.mount.status(file->inode()));
   EXPECT_EQ(status.size, 9);
@@ -45,7 +45,7 @@ Task<Status> change_names(Env&, FakeKernel& kernel) {
   EXPECT_EQ(status.links, 0);
   // A file that was renamed is written under its new name.
   CO_RETURN_IF_ERROR(co_await kernel.write(*file, 0, "NEW"));
-  CO_RETURN_IF_ERROR(co_await mount.files().store(file->inode()));
+  CO_RETURN_IF_ERROR(co_await mount.files().write_back().store(file->inode()));
   CO_ASSIGN_OR_RETURN(text, co_await kernel.read_all("text"));
   EXPECT_EQ(text, "NEW text");
   auto missing = co_await kernel.find("new");
@@ -62,7 +62,7 @@ Task<Status> change_names(Env&, FakeKernel& kernel) {
   EXPECT(directory.ok());
   CO_RETURN_IF_ERROR(co_await mount.rename(mount.root(), "second", mount.root(), "directory", RenameMode::exchange));
   CO_RETURN_IF_ERROR(co_await kernel.write(*file, 0, "ALL"));
-  CO_RETURN_IF_ERROR(co_await mount.files().store(file->inode()));
+  CO_RETURN_IF_ERROR(co_await mount.files().write_back().store(file->inode()));
   CO_ASSIGN_OR_RETURN(text, co_await kernel.read_all("directory"));
   EXPECT_EQ(text, "ALL text");
   CO_ASSIGN_OR_RETURN(MountedInode * exchanged, co_await kernel.find("second"));
@@ -114,18 +114,18 @@ Task<Status> append_at_once(Env&, FakeKernel& one, FakeKernel& two) {
   for (int turn = 0; turn < 3; ++turn) {
     CO_RETURN_IF_ERROR(co_await one.write(*first, 0, "one ", true));
     CO_RETURN_IF_ERROR(co_await two.write(*second, 0, "two ", true));
-    CO_RETURN_IF_ERROR(co_await one.mount.files().store(first->inode()));
-    CO_RETURN_IF_ERROR(co_await two.mount.files().store(second->inode()));
+    CO_RETURN_IF_ERROR(co_await one.mount.files().write_back().store(first->inode()));
+    CO_RETURN_IF_ERROR(co_await two.mount.files().write_back().store(second->inode()));
   }
   CO_ASSIGN_OR_RETURN(std::string log, co_await one.read_all("log"));
   EXPECT_EQ(log, "one two one two one two ");
   // The first mount learns that the file has grown before it stores its own line.
   CO_RETURN_IF_ERROR(co_await one.write(*first, 0, "last", true));
   CO_RETURN_IF_ERROR(co_await two.write(*second, 0, "next ", true));
-  CO_RETURN_IF_ERROR(co_await two.mount.files().store(second->inode()));
+  CO_RETURN_IF_ERROR(co_await two.mount.files().write_back().store(second->inode()));
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor again, co_await one.open("log"));
   again.reset();
-  CO_RETURN_IF_ERROR(co_await one.mount.files().store(first->inode()));
+  CO_RETURN_IF_ERROR(co_await one.mount.files().write_back().store(first->inode()));
   CO_ASSIGN_OR_RETURN(log, co_await two.read_all("log"));
   EXPECT_EQ(log, "one two one two one two next last");
   co_return Status();
@@ -158,12 +158,12 @@ Task<Status> change_in_turn(Env& env, MountedCluster cluster) {
         expected.replace(offset, text.size(), text);
         CO_RETURN_IF_ERROR(co_await kernel.write(*file, offset, text));
       }
-      if (dice.one_in(4)) CO_RETURN_IF_ERROR(co_await kernel.mount.files().store(file->inode()));
+      if (dice.one_in(4)) CO_RETURN_IF_ERROR(co_await kernel.mount.files().write_back().store(file->inode()));
       const std::uint64_t from = dice.below(expected.size() + 1);
       CO_ASSIGN_OR_RETURN(std::string part, co_await kernel.read(*file, from, 10'000));
       EXPECT(part == expected.substr(from, 10'000));
     }
-    CO_RETURN_IF_ERROR(co_await kernel.mount.files().store(file->inode()));
+    CO_RETURN_IF_ERROR(co_await kernel.mount.files().write_back().store(file->inode()));
     file.reset();
   }
   CO_ASSIGN_OR_RETURN(std::string whole, co_await one.read_all("shared"));

@@ -1,0 +1,75 @@
+// Stores what programs have written: when they call fsync() or close(), and otherwise after `store_after`.
+#pragma once
+
+#include "base/env.h"
+#include "base/task_group.h"
+#include "node/client/mount/buffered_entries.h"
+#include "node/client/mount/file_use.h"
+#include "node/client/mount/mount_client.h"
+#include "node/client/mount/open_files_options.h"
+#include "node/client/transfer/storer.h"
+
+namespace vnetfs::node {
+
+// A part of OpenFiles, in whose task group it works.
+class WriteBack {
+ public:
+  WriteBack(OpenFiles& files, Env& env, MountClient& client, BufferedEntries& entries, ChunkHolders& holders,
+            const OpenFilesOptions& options, TaskGroup& group)
+      : files_(files),
+        env_(env),
+        client_(client),
+        entries_(entries),
+        holders_(holders),
+        options_(options),
+        group_(group) {}
+
+  // Returns when all changes made before are stored, or are a part of the file's entry if that is buffered.
+  Task<Status> store(MountedInode& inode);
+  // Returns when the changes of all files are stored that were made before, or the last error.
+  Task<Status> sync_all();
+  // Keeps changes from being stored while the file's name changes. `cancelled` if the task is cancelled.
+  Task<Status> hold(MountedInode& inode);
+  void release(MountedInode& inode);
+  // How often changes of a file were given up.
+  std::uint64_t losses() const { return losses_; }
+  // Stores the changes of all files until one fails, and forgets what is left.
+  Task<Status> store_all();
+  void discard_all();
+  void mark_dirty(MountedInode& inode);
+  void note_change(MountedInode& inode);
+  void begin_storing(MountedInode& inode);
+  // Does so although programs count on them.
+  void give_up(MountedInode& inode, const Error& why);
+  Task<void> store_old_changes();
+  // Begins to store the changes of files that have had some since this time.
+  void store_changed(Instant before);
+
+ private:
+  Task<void> store_changes(MountedInode& inode);
+  static void end_sending(OpenFile& file);
+  // Forgets the changes.
+  void discard(MountedInode& inode);
+  Task<Status> send(MountedInode& inode);
+  // Puts the changes that are being stored into the buffered entry, if possible.
+  bool change_entry(MountedInode& inode);
+  // They, and no others, have led to this inode.
+  static void note_own(MountedInode& inode, Inode now);
+  // `conflict`: other clients have changed the file since its state was read.
+  Task<Status> send_content(MountedInode& inode, bool conflict);
+  Task<std::optional<Result<Inode>>> send_small(MountedInode& inode, std::string path, StoreOptions options);
+  Task<Status> send_attributes(MountedInode& inode);
+  static void end_attributes(OpenFile& file, AttributeChange rest);
+
+  OpenFiles& files_;
+  Env& env_;
+  MountClient& client_;
+  BufferedEntries& entries_;
+  ChunkHolders& holders_;
+  const OpenFilesOptions& options_;
+  TaskGroup& group_;
+  std::list<MountedInode*> changed_;  // with changes that are not stored
+  std::uint64_t losses_ = 0;
+};
+
+}  // namespace vnetfs::node
