@@ -11,7 +11,7 @@ TokenBucket::TokenBucket(Env& env, double rate, double burst)
       burst_(burst),
       tokens_(burst),
       filled_at_(env.now()),
-      turn_(env.loop(), 1),
+      mutex_(env.loop(), 1),
       first_(env.loop()) {
   CHECK(rate >= 0 && burst > 0);
 }
@@ -26,13 +26,13 @@ bool TokenBucket::enough(double units) const { return rate_ == kUnlimited || tok
 
 bool TokenBucket::try_take(double units) {
   refill();
-  if (turn_.used() > 0 || !enough(units)) return false;
+  if (mutex_.used() > 0 || !enough(units)) return false;
   if (rate_ != kUnlimited) tokens_ -= units;
   return true;
 }
 
 Task<Status> TokenBucket::take(double units) {
-  CO_ASSIGN_OR_RETURN(Permit turn, co_await turn_.acquire(1));
+  CO_ASSIGN_OR_RETURN(Permit lock, co_await mutex_.acquire(1));
   while (true) {
     refill();
     if (enough(units)) break;

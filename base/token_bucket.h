@@ -31,7 +31,7 @@ class TokenBucket {
   double rate_, burst_;
   double tokens_;  // below zero after more than `burst` was granted at once
   Instant filled_at_;
-  Semaphore turn_;  // a mutex, held by the first in the queue
+  Semaphore mutex_;  // a mutex, held by the first in the queue
   WaitPoint first_;
 };
 

@@ -341,10 +341,10 @@ Task<Status> Node::Parts::found() {
   CO_RETURN_IF_ERROR(co_await files->tree().create_root(attributes, policy, kFoundingTimeout));
   CO_RETURN_IF_ERROR(co_await membership->initialize(kFoundingTimeout));
   CO_RETURN_IF_ERROR(co_await create_root_key());
-  dht::TokenTerms terms;
-  terms.uses = kFirstTokenUses;
-  terms.lifetime = kFirstTokenLife;
-  CO_ASSIGN_OR_RETURN(net::JoinToken first, co_await membership->create_token(terms, kFoundingTimeout));
+  dht::TokenLimits limits;
+  limits.uses = kFirstTokenUses;
+  limits.lifetime = kFirstTokenLife;
+  CO_ASSIGN_OR_RETURN(net::JoinToken first, co_await membership->create_token(limits, kFoundingTimeout));
   CO_RETURN_IF_ERROR(co_await write_file(kFirstToken, first.to_text() + "\n"));
   CO_RETURN_IF_ERROR(co_await env.disk().remove(path(kFounding)));
   co_return co_await env.disk().sync_directory(options.data);

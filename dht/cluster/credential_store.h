@@ -11,11 +11,11 @@
 
 namespace vnetfs::dht {
 
-struct TokenTerms {
+struct TokenLimits {
   Duration lifetime = std::chrono::hours(24);
   std::uint32_t uses = 1;
 
-  TokenTerms() {}
+  TokenLimits() {}
 };
 
 struct TokenView {
@@ -30,7 +30,7 @@ class CredentialStore {
   virtual ~CredentialStore() = default;
 
   // Durable on return.
-  virtual Task<Result<TokenView>> add_token(net::Secret secret, TokenTerms terms, Duration timeout) = 0;
+  virtual Task<Result<TokenView>> add_token(net::Secret secret, TokenLimits limits, Duration timeout) = 0;
   virtual Task<Result<std::vector<TokenView>>> tokens() = 0;
   // `not_found`: there is no such token.
   virtual Task<Status> revoke_token(std::string id) = 0;

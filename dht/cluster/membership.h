@@ -119,7 +119,7 @@ class Membership final : private StartingNode {
   // Records the first decisions. Called by the node that creates the cluster, once records can be stored. Has no effect
   // if they exist already.
   Task<Status> initialize(Duration timeout);
-  Task<Result<net::JoinToken>> create_token(TokenTerms terms, Duration timeout);
+  Task<Result<net::JoinToken>> create_token(TokenLimits limits, Duration timeout);
   // `as_of` as in DecisionStore::set_membership_state().
   Task<Result<Member>> decide(NodeId id, MembershipState state, Duration timeout,
                               std::optional<Version> as_of = std::nullopt);

@@ -26,7 +26,7 @@ Task<Status> Membership::initialize(Duration timeout) {
   co_return co_await decisions_->initialize(id(), std::move(about), state_.settings, state_.keys, timeout);
 }
 
-Task<Result<net::JoinToken>> Membership::create_token(TokenTerms terms, Duration timeout) {
+Task<Result<net::JoinToken>> Membership::create_token(TokenLimits limits, Duration timeout) {
   if (!started_ || !credential_store_) co_return not_begun();
   net::JoinToken token;
   token.addresses.push_back(address());
@@ -35,7 +35,7 @@ Task<Result<net::JoinToken>> Membership::create_token(TokenTerms terms, Duration
     token.addresses.push_back(other.address);
   token.cluster = state_.cluster;
   token.secret = net::Secret::random(env_.random());
-  auto made = co_await credential_store_->add_token(token.secret, terms, timeout);
+  auto made = co_await credential_store_->add_token(token.secret, limits, timeout);
   if (!made.ok()) co_return std::move(made).error();
   co_return token;
 }

@@ -66,7 +66,7 @@ bool Recoveries::merge(const net::Recovery& recovery) {
 
 Task<Status> Recoveries::save() {
   if (saved()) co_return Status();
-  CO_ASSIGN_OR_RETURN(Permit turn, co_await saving_.acquire(1));
+  CO_ASSIGN_OR_RETURN(Permit lock, co_await saving_.acquire(1));
   if (saved()) co_return Status();
   const std::uint64_t digest = digest_;
   std::vector<net::Recovery> list;

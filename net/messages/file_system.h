@@ -49,7 +49,7 @@
 
 #define VORTEX_CLIENT_LEASE_MESSAGES(X) \
   X(158, WatchLeases, WatchLeasesRequest, WatchLeasesResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
-  X(159, KeepDirectory, KeepDirectoryRequest, KeepDirectoryResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
+  X(159, CacheDirectory, CacheDirectoryRequest, CacheDirectoryResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(240, AcquireWriteLease, AcquireWriteLeaseRequest, AcquireWriteLeaseResponse, 16 * kKiB, 0, 0, frame, true, client, normal) \
   X(241, ReturnWriteLease, ReturnWriteLeaseRequest, WriteLeaseResponse, 1 * kKiB, 0, 0, frame, true, client, normal) \
   X(242, WatchWriteLeases, WatchWriteLeasesRequest, WatchWriteLeasesResponse, 64 * kKiB, 0, 0, frame, true, client, normal) \

@@ -11,8 +11,8 @@ template <class T>
 using Make = node::Engine::Make<T>;
 
 Make<Inode> to_store(std::string path, ByteView bytes, StoreOptions options) {
-  return [path = std::move(path), bytes, terms = terms_of(options)](ClientParts& parts) {
-    return node::store_bytes(parts, path, bytes, terms);
+  return [path = std::move(path), bytes, settings = settings_of(options)](ClientParts& parts) {
+    return node::store_bytes(parts, path, bytes, settings);
   };
 }
 Make<Inode> to_write(std::string path, std::uint64_t offset, ByteView bytes) {
@@ -50,12 +50,12 @@ Make<Inode> to_make_symlink(std::string target, std::string path) {
   };
 }
 Make<Inode> to_make_special(std::string path, SpecialFile file) {
-  node::StoreTerms terms;
-  terms.mode = file.mode;
-  terms.uid = file.uid;
-  terms.gid = file.gid;
-  return [path = std::move(path), file, terms](ClientParts& parts) {
-    return node::make_special(parts, path, static_cast<node::FileType>(file.type), file.device, terms);
+  node::StoreSettings settings;
+  settings.mode = file.mode;
+  settings.uid = file.uid;
+  settings.gid = file.gid;
+  return [path = std::move(path), file, settings](ClientParts& parts) {
+    return node::make_special(parts, path, static_cast<node::FileType>(file.type), file.device, settings);
   };
 }
 Make<Inode> to_link(std::string path, std::string to) {

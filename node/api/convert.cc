@@ -51,15 +51,15 @@ FileInfo info_of(const node::Inode& inode) {
 
 node::FileTime file_time(Time time) { return time.time_since_epoch().count(); }
 
-node::StoreTerms terms_of(const StoreOptions& options) {
-  node::StoreTerms terms;
-  terms.only_if.absent = options.if_absent;
-  terms.only_if.version = options.if_version;
-  terms.mode = options.mode;
-  terms.uid = options.uid;
-  terms.gid = options.gid;
-  if (options.modified) terms.modified = file_time(*options.modified);
-  return terms;
+node::StoreSettings settings_of(const StoreOptions& options) {
+  node::StoreSettings settings;
+  settings.only_if.absent = options.if_absent;
+  settings.only_if.version = options.if_version;
+  settings.mode = options.mode;
+  settings.uid = options.uid;
+  settings.gid = options.gid;
+  if (options.modified) settings.modified = file_time(*options.modified);
+  return settings;
 }
 
 node::AttributeChange change_of(AttributeChange change) {

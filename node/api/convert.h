@@ -14,7 +14,7 @@ Error to_public(const vnetfs::Error& error);
 Version version_of(const node::Inode& inode);
 FileInfo info_of(const node::Inode& inode);
 node::FileTime file_time(Time time);
-node::StoreTerms terms_of(const StoreOptions& options);
+node::StoreSettings settings_of(const StoreOptions& options);
 node::AttributeChange change_of(AttributeChange change);
 
 inline ByteView view_of(std::span<const std::byte> bytes) {

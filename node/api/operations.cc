@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "node/client/mount/mount_client.h"
 #include "node/client/transfer/file_editor.h"
 
 namespace vnetfs::node {
@@ -39,29 +38,29 @@ Attributes attributes_now(Env& env, std::uint32_t mode) {
 
 }  // namespace
 
-StoreOptions store_options(ClientParts& parts, const StoreTerms& terms) {
+StoreOptions store_options(ClientParts& parts, const StoreSettings& settings) {
   StoreOptions options;
-  options.attributes = attributes_now(parts.env, terms.mode & kModeMask);
-  options.attributes.uid = terms.uid;
-  options.attributes.gid = terms.gid;
-  if (terms.modified) options.attributes.modified = *terms.modified;
+  options.attributes = attributes_now(parts.env, settings.mode & kModeMask);
+  options.attributes.uid = settings.uid;
+  options.attributes.gid = settings.gid;
+  if (settings.modified) options.attributes.modified = *settings.modified;
   options.change = parts.names.change(parts.timeout);
-  options.change.only_if = terms.only_if;
+  options.change.only_if = settings.only_if;
   options.record_timeout = parts.timeout;
   return options;
 }
 
-Task<Result<Inode>> store_bytes(ClientParts& parts, std::string path, ByteView bytes, StoreTerms terms) {
+Task<Result<Inode>> store_bytes(ClientParts& parts, std::string path, ByteView bytes, StoreSettings settings) {
   MemorySource source(bytes);
   Storer storer(parts.env, parts.files, parts.holders);
-  co_return co_await storer.store(std::move(path), source, store_options(parts, terms));
+  co_return co_await storer.store(std::move(path), source, store_options(parts, settings));
 }
 
 Task<Result<Inode>> write_bytes(ClientParts& parts, std::string path, std::uint64_t offset, ByteView bytes) {
   MemorySource source(bytes);
   FileEditor editor(parts.env, parts.files, parts.holders);
-  StoreTerms terms;
-  co_return co_await editor.write(std::move(path), offset, source, store_options(parts, terms));
+  StoreSettings settings;
+  co_return co_await editor.write(std::move(path), offset, source, store_options(parts, settings));
 }
 
 Task<Result<Inode>> append_bytes(ClientParts& parts, std::string path, ByteView bytes) {
@@ -96,10 +95,9 @@ Task<Result<Inode>> make_symlink(ClientParts& parts, std::string target, std::st
 }
 
 Task<Result<Inode>> make_special(ClientParts& parts, std::string path, FileType type, std::uint64_t device,
-                                 StoreTerms terms) {
-  InodeTable none;
-  MountClient client(parts.env, none, parts.files, parts.names, parts.session, "/", parts.timeout);
-  co_return co_await client.make_special(std::move(path), type, device, store_options(parts, terms).attributes);
+                                 StoreSettings settings) {
+  return parts.names.make_special(std::move(path), type, device, store_options(parts, settings).attributes,
+                                  parts.timeout);
 }
 
 }  // namespace vnetfs::node

@@ -152,7 +152,7 @@ Status ProgramSession::enter(std::vector<std::string>& names) const {
 Task<Result<Inode>> ProgramSession::stat(std::string path) {
   CO_ASSIGN_OR_RETURN(Path parsed, Path::parse(path));
   CO_RETURN_IF_ERROR(enter(parsed.names));
-  auto kept = mount_.find_kept(parsed.names);
+  auto kept = mount_.find_cached(parsed.names);
   if (kept.is(Code::not_found)) co_return kept.error();
   if (kept.ok() && (*kept)->type != FileType::symlink && !parsed.directory) co_return **kept;
   CO_ASSIGN_OR_RETURN(Inode inode, co_await parts_.names.stat(std::move(path), true, parts_.timeout));

@@ -47,7 +47,7 @@ Task<vnetfs::Result<Space>> space_in(node::ClientParts& parts, std::string path)
     space.total += member.capacity;
     space.available += node::space_left(member);
   }
-  const node::QuotaRoom room = node::room_under(quotas);
+  const node::QuotaHeadroom room = node::room_under(quotas);
   if (room.limit.bytes != node::kUnlimited) {
     space.available = std::min(space.available, room.left.bytes);
     space.total = room.limit.bytes;

@@ -10,8 +10,8 @@ namespace {
 
 Task<vnetfs::Result<node::Inode>> apply_edit(node::ClientParts& parts, std::string path, node::FileEdit edit) {
   node::FileEditor editor(parts.env, parts.files, parts.holders);
-  const node::StoreTerms terms;
-  co_return co_await editor.apply(std::move(path), std::move(edit), node::store_options(parts, terms));
+  const node::StoreSettings settings;
+  co_return co_await editor.apply(std::move(path), std::move(edit), node::store_options(parts, settings));
 }
 node::Engine::Make<node::Inode> to_edit(std::string path, node::FileEdit edit) {
   return [path = std::move(path), edit = std::move(edit)](node::ClientParts& parts) {

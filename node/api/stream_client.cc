@@ -34,9 +34,9 @@ Task<vnetfs::Result<bool>> fetch_ahead(ClientParts& parts, std::shared_ptr<node:
 }
 
 Task<vnetfs::Result<bool>> store_written(ClientParts& parts, std::shared_ptr<node::WriteBehind> behind,
-                                         std::string path, node::StoreTerms terms) {
+                                         std::string path, node::StoreSettings settings) {
   node::Storer storer(parts.env, parts.files, parts.holders);
-  auto stored = co_await storer.store(std::move(path), *behind, node::store_options(parts, terms));
+  auto stored = co_await storer.store(std::move(path), *behind, node::store_options(parts, settings));
   behind->settle(std::move(stored));
   co_return true;
 }
@@ -141,10 +141,10 @@ Result<Writer> Client::open_writer(std::string path, StoreOptions options) {
   auto state = std::make_shared<Writer::State>();
   state->engine = core_->engine;
   state->behind = std::make_shared<node::WriteBehind>(core_->engine->loop());
-  const node::StoreTerms terms = options;
+  const node::StoreSettings settings = settings_of(options);
   auto behind = state->behind;
   core_->engine->start<bool>(
-      [behind, path, terms](ClientParts& parts) { return store_written(parts, behind, path, terms); },
+      [behind, path, settings](ClientParts& parts) { return store_written(parts, behind, path, settings); },
       [](vnetfs::Result<bool>) {});
   return Writer(std::move(state));
 }

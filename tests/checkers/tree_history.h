@@ -15,7 +15,7 @@
 
 #include "base/error.h"
 #include "base/random.h"
-#include "node/model/protocol/edit_order.h"
+#include "node/model/protocol/edit_request.h"
 
 namespace vnetfs::sim {
 
@@ -56,8 +56,8 @@ inline constexpr std::uint64_t kNewFileMode = 0600, kNewDirectoryMode = 0700;
 TreeOperation draw_operation(Random& random, std::uint64_t value);
 
 // The change for an operation of the kind `write`.
-inline node::EditOrder order_to_write(std::uint64_t value) {
-  node::EditOrder order;
+inline node::EditRequest order_to_write(std::uint64_t value) {
+  node::EditRequest order;
   if (value > 0) order.bytes = to_vector(as_bytes(std::to_string(value)));
   if (value > 0) order.ranges.push_back(node::FileRange{0, order.bytes.size()});
   order.size = order.bytes.size();

@@ -1,15 +1,23 @@
-"""Limits the size of files and functions: .cc up to 600 lines, headers up to 250, functions up to 70."""
+"""Limits the size of files, functions and classes."""
+
+import collections
+import os
+import re
 
 from cpp_source import blocks, parse, statements
 
 FILE_LINES_MAX = {".cc": 600, ".h": 250, ".py": 600, "": 200}
 FUNCTION_LINES_MAX = 70
+CLASS_METHODS_MAX = 45
 BYTES_MAX = 400_000
 
 # Exceptions, with their reason.
 ALLOWED = {
     "node/api/vortex.h": "the public API is a single header",
 }
+# Classes that exceed the limit, and must not grow.
+LARGE_CLASSES = {("dht/cluster", "Membership"): 54, ("dht/heartbeat", "FailureDetector"): 48, ("dht/raft", "Raft"): 66,
+                 ("net", "Channel"): 46, ("node/api", "Client"): 53, ("tests/unit/dht", "Cluster"): 47}
 
 
 def functions(text):
@@ -42,9 +50,17 @@ def check(path, text):
                 yield f"{path}:{line}: {name} has {length} lines; the limit for a function is {FUNCTION_LINES_MAX}"
 
 
-def run(tree):
-    import os
+def check_classes(sources):
+    """Counts the methods that are defined outside of their class, in all files of a folder. `sources`: {path: text}."""
+    methods = collections.Counter((os.path.dirname(path), name) for path, text in sources.items()
+                                  for name in re.findall(r"^\w.*?[ *&]((?:[A-Z]\w+::)+)[a-z_]\w*\(", text, re.MULTILINE))
+    for (folder, name), count in sorted(methods.items()):
+        if count > LARGE_CLASSES.get((folder, name[:-2]), CLASS_METHODS_MAX):
+            yield f"{folder}: {name[:-2]} has {count} methods; the limit for a class is {CLASS_METHODS_MAX}"
 
+
+def run(tree):
+    yield from check_classes({path: tree.read(path) for path in tree.files(".cc")})
     for path in tree.paths:
         size = os.path.getsize(tree.absolute(path))
         if size > BYTES_MAX:

@@ -233,6 +233,11 @@ class Sizes(unittest.TestCase):
         found = list(sizes.check("a.cc", 'TEST_CASE("is long") {\n' + body + "}\n"))
         self.assertIn('"is long" has 71 lines', found[0])
 
+    def test_methods_of_a_class_are_counted_over_its_files(self):
+        half = "Task<Status> Big::step(int x) {\n  Other::call();\n}\n" * 23
+        self.assertEqual(list(sizes.check_classes({"a/one.cc": half, "b/two.cc": half})), [])
+        self.assertIn("Big has 46 methods", next(sizes.check_classes({"a/one.cc": half, "a/two.cc": half})))
+
     def test_classes_and_namespaces_may_be_long(self):
         members = "  int f() const { return 1; }\n" * 100
         self.assertEqual(list(sizes.check("a.cc", "namespace a {\nstruct B : C<int> {\n" + members + "};\n}\n")), [])

@@ -1,7 +1,7 @@
 // The input as every record of the file system, as a change of a file, as a new entry, as a path, as the target of a
 // symbolic link, and as an access control list.
 #include "base/check.h"
-#include "node/model/protocol/edit_order.h"
+#include "node/model/protocol/edit_request.h"
 #include "node/model/schema/chunk_record.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/new_entry.h"
@@ -106,7 +106,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     CHECK(!sealer.sealed(*receipt));
   }
   if (auto patches = Patches::decode(input); patches.ok()) CHECK(equal(patches->encode(), input));
-  if (auto order = decode<EditOrder>(input); order.ok()) (void)validate(*order).ok();
+  if (auto order = decode<EditRequest>(input); order.ok()) (void)validate(*order).ok();
   if (auto entry = decode<NewEntry>(input); entry.ok() && validate(*entry).ok() && entry->type != FileType::directory)
     CHECK(decode_entry(encode_record(entry_with(inode_of(*entry)))).ok());
   if (auto path = Path::parse(as_text(input)); path.ok()) {

@@ -24,6 +24,11 @@ namespace vnetfs::sim {
 
 namespace {
 
+void forget_tokens(node::TokenCache& tokens) {
+  std::destroy_at(&tokens);
+  std::construct_at(&tokens);
+}
+
 constexpr Duration kAccessTimeout = seconds(20);
 constexpr const char *kHidden = "/hidden/file", *kLarge = "/open/large", *kSingle = "/open/single/file";
 
@@ -248,14 +253,14 @@ Task<Status> smuggle(LimitedClient& editor, chunker::Manifest hidden, Attacks& a
   for (const bool again : {false, true}) {
     CO_ASSIGN_OR_RETURN(node::OpenedUpload upload,
                         co_await editor.end.files.open_upload("/open/new", 0, kAccessTimeout));
-    node::CommitOrder order;
+    node::CommitRequest order;
     order.upload = upload.upload;
     order.manifest = hidden;
     node::Change change = editor.end.names.change(kAccessTimeout);
     change.is_retry = again;
     auto committed = co_await editor.end.files.commit("/open/new", order, std::move(change));
     attacks.expect(committed.is(Code::permission_denied), "a file was committed with the chunk of another one");
-    node::EditOrder edit;
+    node::EditRequest edit;
     edit.manifest = hidden;
     edit.upload = upload.upload;
     edit.create.emplace();
@@ -372,7 +377,7 @@ Task<Status> publish_changed(FullClient& root, FullClient& client, std::size_t s
   ByteVector unpatched = content;
   std::fill_n(&unpatched[kPatchAt], kSecretSize, kRemoved);
   CO_RETURN_IF_ERROR(co_await use_published(client, path, unpatched, attacks));
-  *client.session.tokens() = node::TokenCache();
+  forget_tokens(*client.session.tokens());
   done = co_await editor.apply(draft, std::move(patch), options);
   if (done.ok()) done = co_await root.names.copy(draft, path, kAccessTimeout);
   if (!done.ok()) co_return done.error();
@@ -457,7 +462,7 @@ Task<Status> administrate(FullClient& root, Attacks& attacks) {
   CO_ASSIGN_OR_RETURN(node::OpenedFile file, co_await root.files.open("/open/replaced", kAccessTimeout));
   node::FileReader reader(root.env, root.files, root.holders, std::move(file));
   CO_RETURN_IF_ERROR(co_await store(root, "/open/replaced", attacks.hidden));
-  *root.session.tokens() = node::TokenCache();
+  forget_tokens(*root.session.tokens());
   auto read = co_await reader.read(0, attacks.large.size());
   attacks.expect(read.ok() && equal(read->view(), attacks.large), "an administrator needs tokens");
   co_return Status();

@@ -48,7 +48,7 @@ void members_creator_gone(Run& run) {
   run.expect(world.run_until(detected, kDecidedWithin), FailureKind::liveness, "the creator's death was not detected");
 
   // Another node creates a token, and a node that never knew the creator joins with it.
-  auto token = ask(world, cluster.machine(2), cluster.member(2)->create_token(dht::TokenTerms(), kDecidedWithin));
+  auto token = ask(world, cluster.machine(2), cluster.member(2)->create_token(dht::TokenLimits(), kDecidedWithin));
   if (!run.expect(token.ok(), FailureKind::liveness, "no token could be created")) return;
   cluster.plan.tokens.front() = *token;
   cluster.add();

@@ -59,7 +59,7 @@ Task<Status> MemberNode::come_in() {
     settings.heartbeat_ms = static_cast<std::uint32_t>(to_ms(plan_.heartbeat));
     CO_RETURN_IF_ERROR(co_await membership_->create(settings));
     CO_RETURN_IF_ERROR(co_await membership_->initialize(seconds(5)));
-    dht::TokenTerms terms;
+    dht::TokenLimits terms;
     terms.uses = plan_.token_uses;
     while (plan_.tokens.size() * plan_.joiners_a_token < plan_.joiners) {
       CO_ASSIGN_OR_RETURN(net::JoinToken token, co_await membership_->create_token(terms, seconds(5)));

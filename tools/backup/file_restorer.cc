@@ -128,7 +128,7 @@ Task<Status> FileRestorer::store_with(const Entry& entry, std::string path, std:
 }
 
 Task<Status> FileRestorer::restore_small(std::vector<FileToRestore> files) {
-  CO_ASSIGN_OR_RETURN(const Permit turn, co_await requests_.acquire(1));
+  CO_ASSIGN_OR_RETURN(const Permit permit, co_await requests_.acquire(1));
   auto read_all = [this, &files] {
     std::vector<Result<ByteVector>> all;
     for (const FileToRestore& file : files) all.push_back(small_content(repository_, file.entry));

@@ -34,7 +34,7 @@ Task<Status> ObjectWriter::add(ObjectKey key, ByteView content) {
 Task<Status> ObjectWriter::finish() {
   const std::vector<Id> names = std::exchange(staged_, std::vector<Id>());
   staged_bytes_ = 0;
-  CO_ASSIGN_OR_RETURN(const Permit turn, co_await syncing_.acquire(1));
+  CO_ASSIGN_OR_RETURN(const Permit lock, co_await syncing_.acquire(1));
   auto publish = [this, &names] { return repository_.publish(names); };
   const Status published = co_await env_.pool().run(publish);
   if (status_.ok()) status_ = published;

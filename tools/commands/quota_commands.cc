@@ -120,7 +120,7 @@ cli::Command quota_command(std::string name, std::string arguments, std::string 
 Task<Result<bool>> show_space_under_quota(Remote& from, std::string path, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(const QuotaReports quotas, co_await read_quotas(from, std::move(path)));
   print_quotas(quotas, out);
-  const node::QuotaRoom room = node::room_under(quotas);
+  const node::QuotaHeadroom room = node::room_under(quotas);
   if (room.limit.bytes == kUnlimited) co_return false;
   out.text(human_size(room.left.bytes) + " can be added\n");
   out.put("bytes_capacity", room.limit.bytes);

@@ -36,7 +36,7 @@ fuse_entry_param entry_of(FuseServer& server, const Mount::Entry& entry) {
   out.attr = stat_of(server.files().access_times().shown(*entry.inode, entry.status));
   out.attr_timeout = server.validity(entry.status.leased_until);
   // A path has several directories, so asking for their names each time would make all programs slower.
-  const bool asks_again = entry.kept && !entry.inode->directory();
+  const bool asks_again = entry.cached && !entry.inode->directory();
   out.entry_timeout = asks_again ? 0 : server.validity(Instant());
   return out;
 }
@@ -479,7 +479,7 @@ Task<void> read_space(FuseServer& server, fuse_req_t request, MountedInode& inod
   // The program must not wait a second time for nodes that cannot be reached.
   if (quotas.is(Code::cancelled) || quotas.is(Code::timed_out) || quotas.is(Code::unreachable))
     co_return fail(request, quotas.error());
-  const node::QuotaRoom room = quotas.ok() ? *quotas : node::QuotaRoom();
+  const node::QuotaHeadroom room = quotas.ok() ? *quotas : node::QuotaHeadroom();
   // Programs compare it with the sizes of files.
   auto known = co_await server.files().copies_of(inode);
   const std::uint64_t copies = known.ok() ? *known : node::FilePolicy().replicas;

@@ -37,7 +37,7 @@ Task<void> look_up_item(fuse_req_t request, TrashView::Item directory, std::stri
 Task<void> look_up_view(fuse_req_t request, fuse_ino_t parent) {
   FuseServer& server = server_of(request);
   const std::string name(kTrashViewName);
-  const Status settled = co_await server.files().entries().settle(server.inode(parent));
+  const Status settled = co_await server.files().entries().flush_pending(server.inode(parent));
   if (!settled.ok()) co_return fail(request, settled.error());
   auto stored = co_await server.files().look_up(server.inode(parent), name);
   if (stored.is(Code::not_found))
@@ -83,7 +83,7 @@ Task<void> restore_item(fuse_req_t request, TrashView::Item directory, std::stri
   auto item = co_await trash.look_up(std::move(directory), std::move(name));
   if (!item.ok()) co_return fail(request, item.error());
   node::MountedInode& to = server_of(request).inode(to_parent);
-  const Status settled = co_await server_of(request).files().entries().settle(to);
+  const Status settled = co_await server_of(request).files().entries().flush_pending(to);
   if (!settled.ok()) co_return fail(request, settled.error());
   reply_status(request, co_await trash.restore(std::move(*item), to, std::move(to_name)));
 }

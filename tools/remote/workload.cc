@@ -248,7 +248,7 @@ Task<Status> Run::overwrite(std::uint64_t index) {
   std::uint64_t drawn = (index + 1) * 0x9e3779b97f4a7c15u;
   drawn = (drawn ^ drawn >> 30) * 0xbf58476d1ce4e5b9u;
   drawn ^= drawn >> 27;
-  node::EditOrder order;
+  node::EditRequest order;
   order.ranges.push_back(node::FileRange{drawn % blocks_ * kOverwritten, kOverwritten});
   order.bytes = to_vector(ByteView(pattern_).subspan(drawn % (kPatternSize - kOverwritten), kOverwritten));
   store_le(order.bytes.data(), index);

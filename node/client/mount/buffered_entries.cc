@@ -69,7 +69,7 @@ Task<Result<const Inode*>> BufferedEntries::look_up(MountedInode& directory, std
     Status stored = co_await await(entry);
     if (!entry->result) co_return stored.error();
   } else if (!lease.stored.contains(hash_of(name))) {
-    CO_RETURN_IF_ERROR(co_await settle(directory));
+    CO_RETURN_IF_ERROR(co_await flush_pending(directory));
   }
   co_return Code::unsupported;
 }
@@ -96,7 +96,7 @@ Task<Result<const Inode*>> BufferedEntries::add(MountedInode& directory, NewEntr
   // The handle of a directory has its path.
   if (entry.type == FileType::directory) possible = possible && BufferedPath(&directory).bytes + kNameMax < kPathMax;
   if (possible) co_return &inode_of(insert(directory, std::move(entry)));
-  CO_RETURN_IF_ERROR(co_await settle(directory));
+  CO_RETURN_IF_ERROR(co_await flush_pending(directory));
   co_return Code::unsupported;
 }
 
@@ -105,11 +105,11 @@ MountedInode& BufferedEntries::insert(MountedInode& directory, NewEntry entry) {
   const FileTime now = wall_now();
   Attributes& attributes = entry.attributes;
   attributes.accessed = attributes.modified = attributes.changed = attributes.born = now;
-  if (attributes.uid == 0) attributes.uid = lease.terms.uid;
-  if (attributes.gid == 0) attributes.gid = lease.terms.gid;
+  if (attributes.uid == 0) attributes.uid = lease.defaults.uid;
+  if (attributes.gid == 0) attributes.gid = lease.defaults.gid;
   entry.seed = env_.random().next();
   Inode made = node::inode_of(entry);
-  made.id = id_of(entry, lease.terms.salt, env_.random().id());
+  made.id = id_of(entry, lease.defaults.salt, env_.random().id());
   made.version = 1;
   MountedInode& inode = table_.add(directory, entry.name, made);
   table_.pin(inode);
@@ -125,7 +125,7 @@ MountedInode& BufferedEntries::insert(MountedInode& directory, NewEntry entry) {
   if (inode.directory()) {
     DirectoryLease& own = add_lease(inode);
     own.state = DirectoryLease::State::held;
-    own.terms = lease.terms;
+    own.defaults = lease.defaults;
   }
   bytes_ += bytes_of(made.attributes, buffered.content);
   inode_of(inode) = std::move(made);
@@ -147,7 +147,7 @@ void BufferedEntries::note_change(MountedInode& directory, FileTime now) {
 bool BufferedEntries::may_change(const MountedInode& inode, std::uint64_t size) const {
   if (!inode.buffered || inode.buffered->sent) return false;
   const MountedInode& directory = *inode.buffered->directory;
-  const bool fits = size == 0 || (size <= directory.lease->terms.inline_max && bytes_ < kBufferedBytesMax);
+  const bool fits = size == 0 || (size <= directory.lease->defaults.inline_max && bytes_ < kBufferedBytesMax);
   return fits && is_leased(directory) && !is_stuck();
 }
 

@@ -65,7 +65,7 @@ class BufferedEntries {
   // After an entry was created by a request. Acquires a lease if more are to be expected.
   void note_created(MountedInode& directory, MountedInode& created);
   // Stores the entries of the directory, and returns its lease, if it has one.
-  Task<Status> settle(MountedInode& directory);
+  Task<Status> flush_pending(MountedInode& directory);
   void recalled(const Id& directory);
   // Ends all leases, and returns when their entries are stored.
   Task<Status> end_leases();

@@ -34,7 +34,7 @@ struct DirectoryLease {
   Instant used{};                // when it was asked for, or an entry was made in or below it
   Instant confirmed{};           // when the last request was sent that has found it
   std::optional<Instant> ended;  // since then, no entries are made. It is returned when all are stored
-  net::NewEntryTerms terms;
+  net::NewEntryDefaults defaults;
   Inode inode;                   // of the directory, which no other client changes meanwhile
   FileTime stored_modified = 0;  // the time of modification that the cluster has
 

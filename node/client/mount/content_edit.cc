@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "node/model/protocol/edit_order.h"
+#include "node/model/protocol/edit_request.h"
 
 namespace vnetfs::node {
 

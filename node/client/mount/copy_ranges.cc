@@ -13,7 +13,7 @@ Task<Result<Inode>> write_by_reference(Env& env, MountClient& client, ChunkHolde
                                        std::string path, std::uint64_t offset) {
   MetadataClient& files = client.files();
   CO_ASSIGN_OR_RETURN(const OpenedUpload upload, co_await files.open_upload(path, 0, client.timeout()));
-  EditOrder order;
+  EditRequest order;
   order.upload = upload.upload;
   FileRange& range = order.ranges.emplace_back();
   range.offset = offset;

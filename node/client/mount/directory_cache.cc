@@ -4,7 +4,7 @@
 
 #include "base/decrease.h"
 #include "node/client/mount/open_file.h"
-#include "node/model/protocol/kept_directories.h"
+#include "node/model/protocol/cached_directories.h"
 #include "node/model/schema/snapshot.h"
 
 namespace vnetfs::node {
@@ -21,17 +21,17 @@ constexpr Duration kMissesForgotten = std::chrono::minutes(5);
 // How long a directory is not read after an attempt, and after one that was refused or failed.
 constexpr Duration kReadPause = milliseconds(500), kRefusedPause = seconds(2), kFailedPause = seconds(60);
 // A directory that is in use is read again before it is too old.
-constexpr Duration kReadAgain = kDirectoryKept * 3 / 4;
+constexpr Duration kReadAgain = kDirectoryCacheTtl * 3 / 4;
 // After this time, the kernel does not use any more what it was told.
 constexpr Duration kKernelCacheMax = seconds(2);
 constexpr Duration kWatchTimeout = seconds(2), kWatchAgainMin = milliseconds(100), kWatchAgainMax = seconds(2);
-constexpr Duration kIdle = kDirectoryKept;
+constexpr Duration kIdle = kDirectoryCacheTtl;
 // Entries of a listing whose attributes are requested one by one.
 constexpr std::size_t kUnknownMax = 16;
 
 }  // namespace
 
-const KeptDirectory::Entry* KeptDirectory::find(std::string_view name) const {
+const CachedDirectory::Entry* CachedDirectory::find(std::string_view name) const {
   auto found = std::ranges::lower_bound(entries, name, std::less<>(),
                                         [](const Entry& entry) -> std::string_view { return entry.name; });
   return found != entries.end() && found->name == name ? &*found : nullptr;
@@ -43,7 +43,7 @@ DirectoryCache::DirectoryCache(Env& env, InodeTable& table, MountClient& client,
       client_(client),
       members_(members),
       kernel_(kernel),
-      turns_(env.loop(), kReadAtOnce),
+      read_slots_(env.loop(), kReadAtOnce),
       watched_(env.loop()),
       group_(env.loop()) {}
 
@@ -56,43 +56,43 @@ Task<void> DirectoryCache::stop() {
 
 DirectoryCache::DirectoryPtr DirectoryCache::find(const Id& directory) {
   const Instant now = env_.now();
-  auto found = kept_.find(directory);
-  if (now >= until_ || found == kept_.end()) return nullptr;
-  DirectoryPtr kept = found->second.directory;
-  const Duration age = now - kept->read;
-  if (age >= kDirectoryKept) return nullptr;
+  auto found = cached_.find(directory);
+  if (now >= until_ || found == cached_.end()) return nullptr;
+  DirectoryPtr cached = found->second.directory;
+  const Duration age = now - cached->read;
+  if (age >= kDirectoryCacheTtl) return nullptr;
   found->second.used = used_ = now;
   if (age >= kReadAgain)
     if (MountedInode* inode = table_.find(directory)) begin_reading(*inode);
-  return kept;
+  return cached;
 }
 
 DirectoryCache::DirectoryPtr DirectoryCache::find_with_attributes(const Id& directory) {
-  DirectoryPtr kept = find(directory);
-  if (!kept) return nullptr;
+  DirectoryPtr cached = find(directory);
+  if (!cached) return nullptr;
   std::size_t unknown = 0;
-  for (const KeptDirectory::Entry& entry : kept->entries)
+  for (const CachedDirectory::Entry& entry : cached->entries)
     if (!entry.covered && (entry.inode.type != FileType::directory || !find(entry.inode.id))) ++unknown;
-  return unknown <= kUnknownMax ? kept : nullptr;
+  return unknown <= kUnknownMax ? cached : nullptr;
 }
 
 const Inode* DirectoryCache::inode(const MountedInode& inode) {
   if (inode.directory()) {
-    const DirectoryPtr kept = find(inode.id);
-    return kept ? &kept->inode : nullptr;
+    const DirectoryPtr cached = find(inode.id);
+    return cached ? &cached->inode : nullptr;
   }
   for (const MountedName* name = inode.names; name != nullptr; name = name->next) {
-    const DirectoryPtr kept = find(name->directory->id);
-    const KeptDirectory::Entry* entry = kept ? kept->find(name->name) : nullptr;
+    const DirectoryPtr cached = find(name->directory->id);
+    const CachedDirectory::Entry* entry = cached ? cached->find(name->name) : nullptr;
     if (entry != nullptr && entry->covered && entry->inode.id == inode.id) return &entry->inode;
   }
   return nullptr;
 }
 
 Result<const Inode*> DirectoryCache::look_up(const Id& directory, std::string_view name) {
-  const DirectoryPtr kept = find(directory);
-  if (!kept) return Code::unsupported;
-  const KeptDirectory::Entry* entry = kept->find(name);
+  const DirectoryPtr cached = find(directory);
+  if (!cached) return Code::unsupported;
+  const CachedDirectory::Entry* entry = cached->find(name);
   if (entry == nullptr) return name == kSnapshotsName ? Code::unsupported : Code::not_found;
   if (entry->covered) return &entry->inode;
   const DirectoryPtr below = entry->inode.type == FileType::directory ? find(entry->inode.id) : nullptr;
@@ -133,33 +133,33 @@ void DirectoryCache::begin_reading(MountedInode& directory) {
 
 Task<void> DirectoryCache::read(MountedInode& directory) {
   const InodePin pin(table_, directory);
-  auto kept = std::make_shared<KeptDirectory>();
-  kept->id = directory.id;
-  auto turn = co_await turns_.acquire(1);
-  bool woken = turn.ok();
+  auto cached = std::make_shared<CachedDirectory>();
+  cached->id = directory.id;
+  auto permit = co_await read_slots_.acquire(1);
+  bool woken = permit.ok();
   while (woken && number_ == 0 && watching_) woken = co_await watched_.wait();
   const std::uint64_t client = number_;
   Status read = Code::cancelled;
-  if (woken && client != 0) read = co_await read_entries(directory, *kept);
-  const bool recalled = reading_.extract(kept->id).mapped();
+  if (woken && client != 0) read = co_await read_entries(directory, *cached);
+  const bool recalled = reading_.extract(cached->id).mapped();
   const Instant now = env_.now();
   if (read.ok() && !recalled && client == number_) {
-    keep(std::move(kept));
+    keep(std::move(cached));
   } else {
     const bool refused = read.ok() || may_succeed(read.error());
     directory.keep_after = now + (refused ? kRefusedPause : kFailedPause);
   }
 }
 
-Task<Status> DirectoryCache::read_entries(MountedInode& directory, KeptDirectory& into) {
+Task<Status> DirectoryCache::read_entries(MountedInode& directory, CachedDirectory& into) {
   into.read = env_.now();
   std::string after;
-  MountClient::Request<net::KeepDirectoryResponse> request = [&](std::string path) {
+  MountClient::Request<net::CacheDirectoryResponse> request = [&](std::string path) {
     return ask(std::move(path), after);
   };
   while (true) {
-    CO_ASSIGN_OR_RETURN(net::KeepDirectoryResponse response,
-                        co_await client_.at<net::KeepDirectoryResponse>(directory, request));
+    CO_ASSIGN_OR_RETURN(net::CacheDirectoryResponse response,
+                        co_await client_.at<net::CacheDirectoryResponse>(directory, request));
     if (!response.granted) co_return Error(Code::busy, "the directory is changed too often");
     if (after.empty()) {
       into.inode = std::move(response.directory);
@@ -169,35 +169,35 @@ Task<Status> DirectoryCache::read_entries(MountedInode& directory, KeptDirectory
     DetailedListing& page = response.page;
     for (ListedInode& file : page.entries) {
       into.bytes += kEntryBytes + estimated_size(file.inode);
-      KeptDirectory::Entry& entry = into.entries.emplace_back();
+      CachedDirectory::Entry& entry = into.entries.emplace_back();
       entry.inode = std::move(file.inode);
       entry.name = std::move(file.name);
       entry.covered = file.in_entry;
     }
     if (!page.more || page.entries.empty()) co_return Status();
-    if (into.bytes >= kDirectoryBytesMax) co_return Error(Code::too_large, "the directory is too large to be kept");
+    if (into.bytes >= kDirectoryBytesMax) co_return Error(Code::too_large, "the directory is too large to be cached");
     after = into.entries.back().name;
   }
 }
 
-Task<Result<net::KeepDirectoryResponse>> DirectoryCache::ask(std::string path, std::string after) {
-  net::KeepDirectoryRequest request;
+Task<Result<net::CacheDirectoryResponse>> DirectoryCache::ask(std::string path, std::string after) {
+  net::CacheDirectoryRequest request;
   request.client = number_;
   request.path = std::move(path);
   request.after = std::move(after);
   net::Target node = node_;
   const net::CallOptions options(kReadTimeout);
-  auto reply = co_await members_.peers().call<net::KeepDirectory>(std::move(node), std::move(request), options);
+  auto reply = co_await members_.peers().call<net::CacheDirectory>(std::move(node), std::move(request), options);
   if (!reply.ok()) co_return std::move(reply).error();
   co_return std::move(reply->response);
 }
 
 void DirectoryCache::keep(DirectoryPtr directory) {
-  Kept& kept = kept_[directory->id];
-  if (kept.directory) decrease(bytes_, kept.directory->bytes);
+  Kept& cached = cached_[directory->id];
+  if (cached.directory) decrease(bytes_, cached.directory->bytes);
   bytes_ += directory->bytes;
-  kept.used = env_.now();
-  kept.directory = std::move(directory);
+  cached.used = env_.now();
+  cached.directory = std::move(directory);
   make_room();
 }
 
@@ -205,19 +205,19 @@ void DirectoryCache::keep(DirectoryPtr directory) {
 void DirectoryCache::make_room() {
   const Instant now = env_.now();
   std::vector<std::pair<Instant, Id>> unused;
-  for (const auto& [id, kept] : kept_)
-    if (now >= kept.used + kKernelCacheMax) unused.emplace_back(kept.used, id);
+  for (const auto& [id, cached] : cached_)
+    if (now >= cached.used + kKernelCacheMax) unused.emplace_back(cached.used, id);
   std::ranges::sort(unused);
   for (const auto& [used, id] : unused) {
-    auto kept = kept_.find(id);
-    if (bytes_ <= kKeptBytesMax && now < kept->second.directory->read + kDirectoryKept) continue;
-    decrease(bytes_, kept->second.directory->bytes);
-    kept_.erase(kept);
+    auto cached = cached_.find(id);
+    if (bytes_ <= kKeptBytesMax && now < cached->second.directory->read + kDirectoryCacheTtl) continue;
+    decrease(bytes_, cached->second.directory->bytes);
+    cached_.erase(cached);
   }
 }
 
 void DirectoryCache::clear() {
-  kept_.clear();
+  cached_.clear();
   bytes_ = 0;
   lost_ = env_.now();
   until_ = Instant();
@@ -279,14 +279,14 @@ Task<void> DirectoryCache::forget(std::vector<Id> directories) {
   };
   for (const Id& id : directories) {
     if (auto reading = reading_.find(id); reading != reading_.end()) reading->second = true;
-    auto found = kept_.find(id);
-    if (found == kept_.end()) continue;
+    auto found = cached_.find(id);
+    if (found == cached_.end()) continue;
     const DirectoryPtr gone = std::move(found->second.directory);
-    kept_.erase(found);
+    cached_.erase(found);
     decrease(bytes_, gone->bytes);
     MountedInode* directory = table_.find(id);
     add(directory);
-    for (const KeptDirectory::Entry& entry : gone->entries)
+    for (const CachedDirectory::Entry& entry : gone->entries)
       if (directory != nullptr) add(table_.find(*directory, entry.name));
   }
   if (!told.empty()) co_await kernel_.expire(std::move(told));

@@ -23,7 +23,7 @@
 namespace vnetfs::node {
 
 // Its inodes have no manifest, uploads and policy.
-struct KeptDirectory {
+struct CachedDirectory {
   struct Entry : ListedInode {
     bool covered = false;  // the inode is current, too; otherwise only its id and type
   };
@@ -43,7 +43,7 @@ class DirectoryCache {
   Task<void> stop();
 
   // What these functions return is current at this moment, and null if that is not known.
-  using DirectoryPtr = std::shared_ptr<const KeptDirectory>;
+  using DirectoryPtr = std::shared_ptr<const CachedDirectory>;
   DirectoryPtr find(const Id& directory);
   // Only if the attributes of nearly all entries are known, too.
   DirectoryPtr find_with_attributes(const Id& directory);
@@ -62,12 +62,12 @@ class DirectoryCache {
   // The same for those that no lease covers: they are used for this time.
   void note_told(MountedInode& inode, Duration valid);
 
-  // A request was necessary because the directory is not kept. After several of them, it is read as a whole.
+  // A request was necessary because the directory is not cached. After several of them, it is read as a whole.
   enum class Miss : unsigned { look_up = 1, listing = 4 };
   void missed(MountedInode& directory, Miss what);
   // This mount changes the directory, so that keeping it would only cause recalls.
   static void changes(MountedInode& directory) { directory.misses = 0; }
-  std::size_t size() const { return kept_.size(); }
+  std::size_t size() const { return cached_.size(); }
 
  private:
   struct Kept {
@@ -76,8 +76,8 @@ class DirectoryCache {
   };
   void begin_reading(MountedInode& directory);
   Task<void> read(MountedInode& directory);
-  Task<Status> read_entries(MountedInode& directory, KeptDirectory& into);
-  Task<Result<net::KeepDirectoryResponse>> ask(std::string path, std::string after);
+  Task<Status> read_entries(MountedInode& directory, CachedDirectory& into);
+  Task<Result<net::CacheDirectoryResponse>> ask(std::string path, std::string after);
   void keep(DirectoryPtr directory);
   // Removes directories that were not used lately: those that are too old, and others if there are too many.
   void make_room();
@@ -92,13 +92,13 @@ class DirectoryCache {
   MountClient& client_;
   Session& members_;
   KernelCache& kernel_;
-  std::unordered_map<Id, Kept> kept_;
+  std::unordered_map<Id, Kept> cached_;
   std::size_t bytes_ = 0;
   std::map<Id, bool> reading_;  // directories that are being read; true: recalled since that began
-  Semaphore turns_;             // for reading
+  Semaphore read_slots_;        // for reading
   net::Target node_;            // that holds the leases
   std::uint64_t number_ = 0;    // of this client on that node; 0: not known yet
-  Instant until_{};             // when everything that is kept becomes unusable, unless the node extends it
+  Instant until_{};             // when everything that is cached becomes unusable, unless the node extends it
   Instant lost_{};
   Instant used_{};
   bool watching_ = false;

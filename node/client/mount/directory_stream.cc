@@ -23,7 +23,7 @@ void DirectoryStream::remember(const std::string& name) {
 
 Task<Status> DirectoryStream::fetch(std::uint64_t position) {
   const std::string after = name_before(position);
-  if (directory_.lease) CO_RETURN_IF_ERROR(co_await entries_.settle(directory_));
+  if (directory_.lease) CO_RETURN_IF_ERROR(co_await entries_.flush_pending(directory_));
   MountClient::Request<DetailedListing> request = [this, after](std::string path) {
     return client_.names().list(std::move(path), after, kPage, client_.timeout());
   };
@@ -47,8 +47,8 @@ Task<Status> DirectoryStream::fetch(std::uint64_t position) {
 
 Task<Result<DirectoryStream::Listed>> DirectoryStream::read(std::uint64_t position) {
   if (position == 0) {
-    kept_ = directories_.find_with_attributes(directory_.id);
-    if (!kept_) directories_.missed(directory_, DirectoryCache::Miss::listing);
+    cached_ = directories_.find_with_attributes(directory_.id);
+    if (!cached_) directories_.missed(directory_, DirectoryCache::Miss::listing);
     names_.clear();
     ends_.clear();
     page_ = DetailedListing();
@@ -56,11 +56,11 @@ Task<Result<DirectoryStream::Listed>> DirectoryStream::read(std::uint64_t positi
     page_at_ = 0;
   }
   Listed listed;
-  if (kept_) {
-    if (position >= kept_->entries.size()) co_return listed;
-    listed.entry = &kept_->entries[position];
+  if (cached_) {
+    if (position >= cached_->entries.size()) co_return listed;
+    listed.entry = &cached_->entries[position];
     listed.next = position + 1;
-    listed.kept = true;
+    listed.cached = true;
     co_return listed;
   }
   while (position < page_at_ || position >= page_at_ + page_.entries.size()) {

@@ -20,7 +20,7 @@ class DirectoryStream {
   struct Listed {
     const ListedInode* entry = nullptr;  // null at the end; valid until the next call
     std::uint64_t next = 0;              // the position after it
-    bool kept = false;  // as the directory was when the program began to read it: the inode may be outdated
+    bool cached = false;  // as the directory was when the program began to read it: the inode may be outdated
   };
   // Position 0 is the beginning, and lists the directory anew. Other positions were returned by earlier calls; while
   // the directory does not change, also by calls before that, or of another stream.
@@ -28,7 +28,7 @@ class DirectoryStream {
   MountedInode& directory() { return directory_; }
 
  private:
-  // Position n is behind the n-th name. All names are kept, but only the last page with its inodes.
+  // Position n is behind the n-th name. All names are cached, but only the last page with its inodes.
   std::string name_before(std::uint64_t position) const;
   void remember(const std::string& name);
   // Gets the page that follows a known position. Sets `page_at_` to that position, or to a new one with its meaning.
@@ -39,8 +39,8 @@ class DirectoryStream {
   BufferedEntries& entries_;
   MountedInode& directory_;
   const InodePin pin_;
-  DirectoryCache::DirectoryPtr kept_;  // replaces all below, if it was kept when the program began
-  std::string names_;                  // one after the other
+  DirectoryCache::DirectoryPtr cached_;  // replaces all below, if it was cached when the program began
+  std::string names_;                    // one after the other
   std::vector<std::uint64_t> ends_;
   DetailedListing page_;
   std::uint64_t page_at_ = 0;  // the position of the page

@@ -91,7 +91,7 @@ Task<void> BufferedEntries::acquire(MountedInode& directory) {
   lease.state = DirectoryLease::State::held;
   lease.inode = std::move(granted->inode);
   lease.stored_modified = lease.inode.attributes.modified;
-  lease.terms = granted->terms;
+  lease.defaults = granted->defaults;
   lease.stored.insert(granted->names.begin(), granted->names.end());
   names_ += lease.stored.size();
   return_if_done(directory);
@@ -158,7 +158,7 @@ Task<void> BufferedEntries::return_lease(MountedInode& directory) {
   remove_lease(directory);
 }
 
-Task<Status> BufferedEntries::settle(MountedInode& directory) {
+Task<Status> BufferedEntries::flush_pending(MountedInode& directory) {
   if (!directory.lease) co_return Status();
   const InodePin stays(table_, directory);
   const std::uint64_t failures = directory.lease->failures;

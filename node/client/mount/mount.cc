@@ -123,7 +123,7 @@ Mount::Entry Mount::listed(MountedInode& directory, const DirectoryStream::Liste
   if (directory.lists_snapshots) return Entry();
   // Its id may not be known here yet.
   if (directory.lease && directory.lease->buffered.contains(listed.entry->name)) return Entry();
-  if (listed.kept || !directories_.look_up(directory.id, listed.entry->name).is(Code::unsupported)) return Entry();
+  if (listed.cached || !directories_.look_up(directory.id, listed.entry->name).is(Code::unsupported)) return Entry();
   Entry entry = tell(directory, listed.entry->name, found);
   const OpenFile* file = entry.inode->file.get();
   if (file == nullptr || !file->known() || (!file->unsaved() && file->inode.version < found.version)) return entry;
@@ -132,19 +132,19 @@ Mount::Entry Mount::listed(MountedInode& directory, const DirectoryStream::Liste
   return entry;
 }
 
-Result<Mount::Entry> Mount::look_up_kept(MountedInode& directory, const std::string& name) {
+Result<Mount::Entry> Mount::look_up_cached(MountedInode& directory, const std::string& name) {
   auto found = directories_.look_up(directory.id, name);
   if (!found.ok()) return found.error();
   Entry entry = tell(directory, name, **found);
-  entry.kept = true;
+  entry.cached = true;
   entry.status.leased_until = directories_.tell(*entry.inode);
   return entry;
 }
 
 Task<Result<Mount::Entry>> Mount::request_look_up(MountedInode& directory, std::string name) {
   auto found = co_await client_.look_up(directory, name, false);
-  const bool kept = directories_.find(directory.id) != nullptr;
-  if (!kept) directories_.missed(directory, DirectoryCache::Miss::look_up);
+  const bool cached = directories_.find(directory.id) != nullptr;
+  if (!cached) directories_.missed(directory, DirectoryCache::Miss::look_up);
   if (!found.ok()) co_return found.error();
   Entry entry = tell(directory, name, found->inode);
   MountedInode& inode = *entry.inode;
@@ -155,8 +155,8 @@ Task<Result<Mount::Entry>> Mount::request_look_up(MountedInode& directory, std::
   if (inode.directory()) {
     inode.handle = std::move(found->handle);
     inode.handle_until = env_.now() + kHandleUsed;
-    // Its attributes are kept with its own entries.
-    if (kept) directories_.missed(inode, DirectoryCache::Miss::look_up);
+    // Its attributes are cached with its own entries.
+    if (cached) directories_.missed(inode, DirectoryCache::Miss::look_up);
   }
   co_return entry;
 }
@@ -167,7 +167,7 @@ Task<Result<Mount::Entry>> Mount::look_up(MountedInode& directory, std::string n
     auto buffered = co_await entries_.look_up(directory, name);
     entry = buffered.ok() ? Result<Entry>(tell(directory, name, **buffered)) : Result<Entry>(buffered.error());
   }
-  if (entry.is(Code::unsupported)) entry = look_up_kept(directory, name);
+  if (entry.is(Code::unsupported)) entry = look_up_cached(directory, name);
   if (entry.is(Code::unsupported)) entry = co_await request_look_up(directory, name);
   if (!entry.ok() || !entry->inode->file) co_return entry;
   MountedInode& inode = *entry->inode;
@@ -267,7 +267,7 @@ Task<Result<Mount::Entry>> Mount::link(MountedInode& inode, MountedInode& direct
   CO_RETURN_IF_ERROR(check_writable(directory));
   CO_RETURN_IF_ERROR(co_await files_.write_back().store(inode));
   directory.creations = 0;
-  CO_RETURN_IF_ERROR(co_await entries_.settle(directory));
+  CO_RETURN_IF_ERROR(co_await entries_.flush_pending(directory));
   Held held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(&inode));
   CO_ASSIGN_OR_RETURN(std::string from, co_await client_.name_of(inode));
@@ -297,10 +297,10 @@ void Mount::name_changed(MountedInode& inode, MountedInode& directory, const std
   }
 }
 
-Task<Status> Mount::settle(MountedInode& directory, std::string name) {
-  CO_RETURN_IF_ERROR(co_await entries_.settle(directory));
+Task<Status> Mount::flush_pending(MountedInode& directory, std::string name) {
+  CO_RETURN_IF_ERROR(co_await entries_.flush_pending(directory));
   MountedInode* inode = table_.find(directory, name);
-  if (inode != nullptr) CO_RETURN_IF_ERROR(co_await entries_.settle(*inode));
+  if (inode != nullptr) CO_RETURN_IF_ERROR(co_await entries_.flush_pending(*inode));
   co_return Status();
 }
 
@@ -320,7 +320,7 @@ Task<Status> Mount::request_remove(MountedInode& directory, std::string name, Re
 Task<Status> Mount::remove(MountedInode& directory, std::string name, RemoveWhat what) {
   CO_RETURN_IF_ERROR(check_writable(directory));
   directory.creations = 0;
-  const Status settled = co_await settle(directory, name);
+  const Status settled = co_await flush_pending(directory, name);
   MountedInode* inode = table_.find(directory, name);
   // Removing a stored file makes room for the buffered ones. The request waits until the lease is revoked.
   const bool makes_room =
@@ -364,8 +364,8 @@ Task<Result<bool>> Mount::rename_buffered(MountedInode& directory, std::string n
   co_return true;
 }
 
-Task<Status> Mount::settle_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
-                                  std::string to_name) {
+Task<Status> Mount::flush_before_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
+                                        std::string to_name) {
   // Such a rename needs no request once the directory is leased.
   if (&directory != &to_directory || table_.find(to_directory, to_name) != nullptr)
     directory.creations = to_directory.creations = 0;
@@ -375,8 +375,8 @@ Task<Status> Mount::settle_rename(MountedInode& directory, std::string name, Mou
     Task<Status> stored = &directory == &to_directory ? entries_.store_all() : entries_.end_leases();
     CO_RETURN_IF_ERROR(co_await std::move(stored));
   }
-  CO_RETURN_IF_ERROR(co_await settle(directory, std::move(name)));
-  co_return co_await settle(to_directory, std::move(to_name));
+  CO_RETURN_IF_ERROR(co_await flush_pending(directory, std::move(name)));
+  co_return co_await flush_pending(to_directory, std::move(to_name));
 }
 
 Task<Status> Mount::rename(MountedInode& directory, std::string name, MountedInode& to_directory, std::string to_name,
@@ -387,7 +387,7 @@ Task<Status> Mount::rename(MountedInode& directory, std::string name, MountedIno
     CO_ASSIGN_OR_RETURN(const bool done, co_await rename_buffered(directory, name, to_name));
     if (done) co_return Status();
   }
-  CO_RETURN_IF_ERROR(co_await settle_rename(directory, name, to_directory, to_name));
+  CO_RETURN_IF_ERROR(co_await flush_before_rename(directory, name, to_directory, to_name));
   MountedInode* from = table_.find(directory, name);
   MountedInode* other = table_.find(to_directory, to_name);
   const bool same = from != nullptr && other == from;  // two names of one file: both stay
@@ -437,23 +437,23 @@ Task<Result<FileStatus>> Mount::status(MountedInode& inode) {
     co_return status_of(*buffered);
   }
   LookedUp found;
-  const Inode* kept = directories_.inode(inode);
-  if (std::optional<Inode> changed = changed_.take(inode.id); changed && kept == nullptr) {
+  const Inode* cached = directories_.inode(inode);
+  if (std::optional<Inode> changed = changed_.take(inode.id); changed && cached == nullptr) {
     found.inode = std::move(*changed);
     directories_.note_told(inode, options_.files.valid);
-  } else if (kept == nullptr) {
+  } else if (cached == nullptr) {
     MountedInode& directory = inode.directory() || inode.names == nullptr ? inode : *inode.names->directory;
     if (directory.directory()) directories_.missed(directory, DirectoryCache::Miss::look_up);
     CO_ASSIGN_OR_RETURN(found, co_await client_.find(inode, false));
     directories_.note_told(inode, options_.files.valid);
   }
-  const Inode& known = kept != nullptr ? *kept : found.inode;
+  const Inode& known = cached != nullptr ? *cached : found.inode;
   inode.mode = known.attributes.mode;
   inode.gid = known.attributes.gid;
   note_xattrs(inode, known);
   inode.shown = known.version;
   FileStatus status = status_of(known);
-  if (kept != nullptr) status.leased_until = directories_.tell(inode);
+  if (cached != nullptr) status.leased_until = directories_.tell(inode);
   co_return status;
 }
 
@@ -485,7 +485,7 @@ Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange
   if (!xattrs && entries_.may_change(inode, 0)) {
     set = entries_.set(inode, change, env_.clock().wall_now().time_since_epoch().count());
   } else {
-    CO_RETURN_IF_ERROR(co_await entries_.settle(inode));
+    CO_RETURN_IF_ERROR(co_await entries_.flush_pending(inode));
     CO_ASSIGN_OR_RETURN(set, co_await client_.at<Inode>(inode, std::move(request)));
   }
   if (set.id != inode.id) co_return Error(Code::stale, "the file was replaced by another one");
@@ -514,9 +514,9 @@ Task<Status> Mount::sync(MountedInode& directory) {
 }
 
 Task<Result<std::string>> Mount::read_link(MountedInode& inode) {
-  const Inode* kept = entries_.inode(inode);
-  if (kept == nullptr) kept = directories_.inode(inode);
-  if (kept != nullptr && kept->type == FileType::symlink) co_return kept->target;
+  const Inode* cached = entries_.inode(inode);
+  if (cached == nullptr) cached = directories_.inode(inode);
+  if (cached != nullptr && cached->type == FileType::symlink) co_return cached->target;
   CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, false));
   if (found.inode.type != FileType::symlink) co_return Error(Code::invalid_argument, "not a symbolic link");
   co_return std::move(found.inode.target);
@@ -526,7 +526,7 @@ Task<Result<std::vector<Xattr>>> Mount::xattrs(MountedInode& inode) {
   if (is_removed(inode)) co_return std::vector<Xattr>();
   if (inode.file) co_return co_await files_.xattrs(inode);
   if (const Inode* buffered = entries_.inode(inode)) co_return buffered->attributes.xattrs;
-  if (const Inode* kept = directories_.inode(inode)) co_return kept->attributes.xattrs;
+  if (const Inode* cached = directories_.inode(inode)) co_return cached->attributes.xattrs;
   // `ls -l` asks for each file that it has listed.
   if (env_.now() < inode.plain_until) co_return std::vector<Xattr>();
   CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, false));

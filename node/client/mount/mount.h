@@ -51,14 +51,14 @@ class Mount {
     FileStatus status;
     // The name is under a lease. The kernel cannot be told that it has changed, but may ask each time: that costs no
     // request to the cluster.
-    bool kept = false;
+    bool cached = false;
   };
   Task<Result<Entry>> look_up(MountedInode& directory, std::string name);
   // The inode at a path below the root, if leases cover all of it; valid until the caller waits for anything. Otherwise
-  // `unsupported`: then the directories are kept after some more calls. Follows no symbolic links.
-  Result<const Inode*> find_kept(const std::vector<std::string>& names);
+  // `unsupported`: then the directories are cached after some more calls. Follows no symbolic links.
+  Result<const Inode*> find_cached(const std::vector<std::string>& names);
   void forget(MountedInode& inode, std::uint64_t count) { table_.forget(inode, count); }
-  // The kernel is told about an entry of a listing. Without an inode if the name is kept: then the kernel looks it up
+  // The kernel is told about an entry of a listing. Without an inode if the name is cached: then the kernel looks it up
   // when it needs the attributes, and gets the current ones.
   Entry listed(MountedInode& directory, const DirectoryStream::Listed& listed);
 
@@ -107,7 +107,7 @@ class Mount {
   MountedInode* find(const Id& inode) { return table_.find(inode); }
   std::size_t inodes() const { return table_.size(); }
   std::vector<MountedInode*> least_used(std::size_t count) const { return table_.least_used(count); }
-  std::size_t kept_directories() const { return directories_.size(); }
+  std::size_t cached_directories() const { return directories_.size(); }
   // Whether a lease covers its attributes.
   bool keeps(const MountedInode& inode) { return directories_.inode(inode) != nullptr; }
 
@@ -116,8 +116,8 @@ class Mount {
   // Remembers for a short time that the inode has no extended attributes, if so.
   void note_xattrs(MountedInode& inode, const Inode& found);
   Entry tell(MountedInode& directory, const std::string& name, const Inode& inode);
-  // What is kept about the name under leases. `unsupported` if a request is necessary.
-  Result<Entry> look_up_kept(MountedInode& directory, const std::string& name);
+  // What is cached about the name under leases. `unsupported` if a request is necessary.
+  Result<Entry> look_up_cached(MountedInode& directory, const std::string& name);
   Task<Result<Entry>> request_look_up(MountedInode& directory, std::string name);
   Task<Result<Inode>> request_new(MountedInode& directory, std::string name, NewInode made);
   // Buffers it if possible.
@@ -125,9 +125,9 @@ class Mount {
   // Renames a buffered file, if that needs no request.
   Task<Result<bool>> rename_buffered(MountedInode& directory, std::string name, std::string to_name);
   // Before a request that removes or moves this name, or moves another one to it.
-  Task<Status> settle(MountedInode& directory, std::string name);
-  Task<Status> settle_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
-                             std::string to_name);
+  Task<Status> flush_pending(MountedInode& directory, std::string name);
+  Task<Status> flush_before_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
+                                   std::string to_name);
   // `kept`: the replaced file stays for those who have it open.
   Task<Status> request_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
                               std::string to_name, RenameMode mode, bool kept);
@@ -142,7 +142,7 @@ class Mount {
   const MountOptions options_;
   InodeTable table_;
   static constexpr std::size_t kPassedMax = 4096;
-  LruCache<Id, std::unique_ptr<InodePin>> passed_{kPassedMax};  // directories on the paths of find_kept()
+  LruCache<Id, std::unique_ptr<InodePin>> passed_{kPassedMax};  // directories on the paths of find_cached()
   struct {
     Id directory;
     std::size_t wanted = 0;

@@ -28,7 +28,7 @@ OpenFiles::OpenFiles(Env& env, InodeTable& table, MountClient& client, Directory
       holders_(holders),
       kernel_(kernel),
       options_(options),
-      room_(env.loop(), options.write_bytes),
+      write_memory_(env.loop(), options.write_bytes),
       group_(env.loop()),
       write_back_(*this, env, client, entries, holders, options_, group_),
       locks_(*this, env, client, session, group_),
@@ -304,7 +304,7 @@ void OpenFiles::buffer(FileUse& use, WritePosition place, ByteView bytes, Permit
 
 bool OpenFiles::try_write(FileUse& use, WritePosition place, ByteView bytes) {
   if (use->write_back.failing() || use->fresh.pieces().size() >= kPiecesMax || !leases_.may_buffer(*use)) return false;
-  std::optional<Permit> room = room_.try_acquire(bytes.size());
+  std::optional<Permit> room = write_memory_.try_acquire(bytes.size());
   if (room) buffer(use, place, bytes, std::move(*room));
   return room.has_value();
 }
@@ -313,10 +313,10 @@ Task<Status> OpenFiles::write(FileUse& use, WritePosition place, ByteVector byte
   // An error such as a full cluster is reported early, and not when all buffers are full.
   if (use->write_back.failing() || use->fresh.pieces().size() >= kPiecesMax)
     CO_RETURN_IF_ERROR(co_await write_back_.store(use.inode()));
-  std::optional<Permit> room = room_.try_acquire(bytes.size());
+  std::optional<Permit> room = write_memory_.try_acquire(bytes.size());
   if (!room) {
     write_back_.store_changed(env_.now());
-    auto freed = co_await with_timeout<Permit>(env_, client_.timeout(), room_.acquire(bytes.size()));
+    auto freed = co_await with_timeout<Permit>(env_, client_.timeout(), write_memory_.acquire(bytes.size()));
     if (freed.is(Code::timed_out) && use->write_back.failing()) co_return use->write_back.failure();
     if (!freed.ok()) co_return freed.error();
     room.emplace(std::move(*freed));

@@ -85,7 +85,7 @@ class OpenFiles {
   // Changes the attributes together with the content if that is to be stored anyway. Returns false if not.
   bool set_later(MountedInode& inode, const AttributeChange& change);
 
-  std::size_t buffered() const { return room_.used(); }
+  std::size_t buffered() const { return write_memory_.used(); }
 
   // Stores all changes, and returns the last error.
   Task<Status> stop();
@@ -137,7 +137,7 @@ class OpenFiles {
   ChunkHolders& holders_;
   KernelCache& kernel_;
   const OpenFilesOptions options_;
-  Semaphore room_;
+  Semaphore write_memory_;
   std::list<MountedInode*> open_;  // with descriptors, in the order in which they were opened
   ClosedFiles closed_{env_};
   SmallFileReader small_files_{table_, client_, directories_, closed_};

@@ -6,10 +6,10 @@ namespace {
 constexpr Duration kRoomValid = seconds(1);
 }  // namespace
 
-Task<Result<QuotaRoom>> QuotaReader::room_at(MountedInode& inode) {
+Task<Result<QuotaHeadroom>> QuotaReader::room_at(MountedInode& inode) {
   MountedInode* directory = &inode;
   if (!inode.directory()) directory = inode.names != nullptr ? inode.names->directory : &table_.root();
-  if (directory->id == directory_ && env_.now() < until_) co_return room_;
+  if (directory->id == directory_ && env_.now() < until_) co_return write_memory_;
   const InodePin stays(table_, *directory);
   using Reports = std::vector<net::QuotaReport>;
   MountClient::Request<Reports> request = [this](std::string path) {
@@ -17,9 +17,9 @@ Task<Result<QuotaRoom>> QuotaReader::room_at(MountedInode& inode) {
   };
   CO_ASSIGN_OR_RETURN(const Reports quotas, co_await client_.at<Reports>(*directory, std::move(request)));
   directory_ = directory->id;
-  room_ = room_under(quotas);
+  write_memory_ = room_under(quotas);
   until_ = env_.now() + kRoomValid;
-  co_return room_;
+  co_return write_memory_;
 }
 
 }  // namespace vnetfs::node

@@ -12,14 +12,14 @@ class QuotaReader {
   QuotaReader(Env& env, InodeTable& table, MountClient& client) : env_(env), table_(table), client_(client) {}
 
   // The room in a directory, or in that of a file. The last answer is kept for a second.
-  Task<Result<QuotaRoom>> room_at(MountedInode& inode);
+  Task<Result<QuotaHeadroom>> room_at(MountedInode& inode);
 
  private:
   Env& env_;
   InodeTable& table_;
   MountClient& client_;
   Id directory_;
-  QuotaRoom room_;
+  QuotaHeadroom write_memory_;
   Instant until_{};
 };
 

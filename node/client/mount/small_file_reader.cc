@@ -13,7 +13,7 @@ constexpr unsigned kReadAheadFrom = 3;
 constexpr std::size_t kAheadFiles = 64, kAheadBytes = 512 * kKiB;
 static_assert(kAheadFiles <= net::kSmallFilesMax && kAheadBytes + kInlineMax < net::kSmallFilesBytesMax);
 
-bool may_be_inline(const KeptDirectory::Entry& entry) {
+bool may_be_inline(const CachedDirectory::Entry& entry) {
   return entry.covered && entry.inode.type == FileType::regular && entry.inode.size <= kInlineMax;
 }
 
@@ -21,8 +21,8 @@ bool may_be_inline(const KeptDirectory::Entry& entry) {
 
 std::vector<std::string> SmallFileReader::choose(const DirectoryCache::DirectoryPtr& directory,
                                                  const std::string& name) {
-  const std::vector<KeptDirectory::Entry>& entries = directory->entries;
-  const KeptDirectory::Entry* first = directory->find(name);
+  const std::vector<CachedDirectory::Entry>& entries = directory->entries;
+  const CachedDirectory::Entry* first = directory->find(name);
   if (first == nullptr || !may_be_inline(*first)) return {};
   Progress& progress = progress_[directory->id];
   if (progress.directory.lock() != directory) progress = {directory, std::vector<bool>(entries.size()), 0};
@@ -48,8 +48,8 @@ Task<Status> SmallFileReader::read_ahead(MountedInode& file) {
   MountedInode& directory = *file.names->directory;
   const InodePin pin(table_, directory);
   std::vector<std::string> names;
-  if (const DirectoryCache::DirectoryPtr kept = directories_.find(directory.id)) {
-    names = choose(kept, file.names->name);
+  if (const DirectoryCache::DirectoryPtr cached = directories_.find(directory.id)) {
+    names = choose(cached, file.names->name);
   } else {
     directories_.missed(directory, DirectoryCache::Miss::look_up);
   }

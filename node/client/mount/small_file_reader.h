@@ -1,4 +1,4 @@
-// Reads small files ahead: when programs open several in a directory that is kept, one request fetches the next ones,
+// Reads small files ahead: when programs open several in a directory that is cached, one request fetches the next ones,
 // too. They are added to the closed files, and used only while a lease shows that they have not changed.
 #pragma once
 
@@ -23,7 +23,7 @@ class SmallFileReader {
  private:
   // A file is read ahead once for each time that its directory is read, which limits what is fetched in vain.
   struct Progress {
-    std::weak_ptr<const KeptDirectory> directory;
+    std::weak_ptr<const CachedDirectory> directory;
     std::vector<bool> requested;  // by the position of the entry
     unsigned opened = 0;
   };

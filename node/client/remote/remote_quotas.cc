@@ -36,8 +36,8 @@ Task<Result<std::vector<net::QuotaReport>>> list_quotas(RemoteMetadataClient& fi
   co_return all;
 }
 
-QuotaRoom room_under(const std::vector<net::QuotaReport>& quotas) {
-  QuotaRoom room;
+QuotaHeadroom room_under(const std::vector<net::QuotaReport>& quotas) {
+  QuotaHeadroom room;
   for (const net::QuotaReport& quota : quotas) {
     if (!quota.counted) continue;
     const TreeUsage limit{quota.bytes_max, quota.files_max}, left = limit - TreeUsage{quota.bytes, quota.files};

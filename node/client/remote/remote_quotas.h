@@ -22,10 +22,10 @@ Task<Result<std::vector<net::QuotaReport>>> get_quotas(RemoteMetadataClient& fil
 Task<Result<std::vector<net::QuotaReport>>> list_quotas(RemoteMetadataClient& files, Duration timeout);
 
 // The limit that leaves the least room, and that room; kUnlimited if there is none.
-struct QuotaRoom {
+struct QuotaHeadroom {
   TreeUsage limit{kUnlimited, kUnlimited}, left{kUnlimited, kUnlimited};
 };
 // Ignores quotas whose usage is not shown.
-QuotaRoom room_under(const std::vector<net::QuotaReport>& quotas);
+QuotaHeadroom room_under(const std::vector<net::QuotaReport>& quotas);
 
 }  // namespace vnetfs::node

@@ -168,7 +168,7 @@ Task<Status> ChunkReader::renew_token(Wanted wanted) {
   const ChunkId chunk = wanted.chunk;
   TokenCache* tokens = holders_.tokens();
   if (!tokens || file_.path.empty() || tokens->find(chunk)) co_return Status();
-  CO_ASSIGN_OR_RETURN(Permit turn, co_await renewing_.acquire(1));
+  CO_ASSIGN_OR_RETURN(Permit lock, co_await renewing_.acquire(1));
   if (tokens->find(chunk)) co_return Status();
   const ChunkId refused = std::exchange(refused_node_, std::nullopt).value_or(chunk);
   auto opened = co_await files_.open_again(file_.path, refused, options_.record_timeout);
@@ -259,7 +259,7 @@ Task<Result<Buffer>> ChunkReader::read(chunker::Extent extent, std::uint64_t fil
   const bool may_ask = tokens && !file_.layout.empty();
   std::optional<net::ChunkToken> token;
   if (may_ask) token = tokens->find(extent.chunk);
-  if (!token || !ChunkTerms::withhold_data(*token)) {
+  if (!token || !ChunkGrant::withhold_data(*token)) {
     auto bytes = co_await read_chunk(extent, file_offset, from, count);
     if (!may_ask || !bytes.is(Code::permission_denied)) co_return bytes;
   }
@@ -303,7 +303,7 @@ Task<Result<Buffer>> ChunkReader::read_chunk(chunker::Extent extent, std::uint64
 Task<Result<Buffer>> ChunkReader::read_plain(chunker::Extent extent, std::uint64_t file_offset) {
   if (!plain_.contains(extent.chunk)) plain_.put(extent.chunk, std::make_shared<Plain>(env_.loop()));
   const std::shared_ptr<Plain> entry = plain_[extent.chunk];
-  CO_ASSIGN_OR_RETURN(Permit turn, co_await entry->loading.acquire(1));
+  CO_ASSIGN_OR_RETURN(Permit lock, co_await entry->loading.acquire(1));
   if (entry->bytes) co_return *entry->bytes;
   Result<Buffer> plain = co_await fetch_plain(extent, file_offset);
   if (plain.is(Code::cancelled)) co_return plain;

@@ -36,7 +36,7 @@ class RangesSource final : public ByteSource {
 Task<Result<Inode>> FileEditor::apply(std::string path, FileEdit edit, StoreOptions options) {
   stats_ = SendStats();
   if (!options.change.operation) env_.random().fill(options.change.operation.emplace());
-  EditOrder order;
+  EditRequest order;
   order.size = edit.size;
   order.size_min = edit.size_min;
   order.append = edit.append;
@@ -70,7 +70,7 @@ Task<Result<Inode>> FileEditor::write(std::string path, std::uint64_t offset, By
                                       StoreOptions options) {
   stats_ = SendStats();
   if (!options.change.operation) env_.random().fill(options.change.operation.emplace());
-  EditOrder order;
+  EditRequest order;
   order.append = offset == kAtEnd;
   if (order.append) order.create = options.attributes;
   FileRange& range = order.ranges.emplace_back();
@@ -90,7 +90,7 @@ Task<Result<Inode>> FileEditor::write(std::string path, std::uint64_t offset, By
   co_return co_await upload(std::move(path), std::move(order), std::move(prefix), source, options);
 }
 
-Task<Result<Inode>> FileEditor::upload(std::string path, EditOrder order, StreamPrefix prefix, ByteSource& source,
+Task<Result<Inode>> FileEditor::upload(std::string path, EditRequest order, StreamPrefix prefix, ByteSource& source,
                                        const StoreOptions& options) {
   CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await files_.open_upload(path, options.replicas, options.record_timeout));
   CO_RETURN_IF_ERROR(storable(opened.policy));

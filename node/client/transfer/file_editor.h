@@ -43,7 +43,7 @@ class FileEditor {
 
  private:
   // Sends the new bytes in chunks first.
-  Task<Result<Inode>> upload(std::string path, EditOrder order, StreamPrefix prefix, ByteSource& source,
+  Task<Result<Inode>> upload(std::string path, EditRequest order, StreamPrefix prefix, ByteSource& source,
                              const StoreOptions& options);
 
   Env& env_;

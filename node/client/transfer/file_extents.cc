@@ -59,7 +59,7 @@ Task<Status> FileExtents::load_index() {
     index_.emplace(none, manifest_.size);
     co_return Status();
   }
-  CO_ASSIGN_OR_RETURN(const Permit turn, co_await loading_.acquire(1));
+  CO_ASSIGN_OR_RETURN(const Permit lock, co_await loading_.acquire(1));
   if (index_) co_return Status();
   CO_RETURN_IF_ERROR(validate(*log_, manifest_));
   CO_ASSIGN_OR_RETURN(logged_, co_await extents_behind(nodes_, manifest_, log_->base));

@@ -76,7 +76,7 @@ Task<Status> RangeJoiner::add_bytes(SourceRange range) {
 bool RangeJoiner::may_share(const chunker::Extent& extent, bool cut) const {
   std::optional<net::ChunkToken> token;
   if (holders_.tokens() && !extent.is_hole()) token = holders_.tokens()->find(extent.chunk);
-  const TokenScope scope = token ? ChunkTerms::of(*token).scope : TokenScope::all;
+  const TokenScope scope = token ? ChunkGrant::of(*token).scope : TokenScope::all;
   return scope == TokenScope::all || (scope == TokenScope::whole && !cut);
 }
 

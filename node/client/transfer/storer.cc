@@ -63,7 +63,7 @@ Task<Result<Inode>> Storer::upload(std::string path, AddContent add, StoreOption
   kill_point(env_, kill_points::kClientBegins);
   CO_RETURN_IF_ERROR(storable(upload.policy));
   UploadRun run(env_, files_, holders_, upload, options);
-  CommitOrder order;
+  CommitRequest order;
   order.upload = upload.upload;
   order.attributes = options.attributes;
   auto stored = co_await add(run);

@@ -138,7 +138,7 @@ Result<DeleteList> read_delete_list(std::string_view xml) {
   list.quiet = std::string_view(root.child_value("Quiet")) == "true";
   for (const pugi::xml_node& object : root.children("Object")) {
     if (!object.child("Key")) return Error(Code::bad_message, "an object has no key");
-    DeleteOrder& order = list.objects.emplace_back();
+    DeleteRequest& order = list.objects.emplace_back();
     order.key = object.child_value("Key");
     if (*object.child_value("VersionId")) order.version = object.child_value("VersionId");
     order.etag = object.child_value("ETag");

@@ -47,16 +47,16 @@ class XmlWriter {
 };
 
 // One object or version to delete, with the conditions as the client has written them; these may be empty.
-struct DeleteOrder {
+struct DeleteRequest {
   std::string key;
   std::optional<std::string> version;
   std::string etag, size, modified;
 
-  DeleteOrder() {}
+  DeleteRequest() {}
 };
 // What a request to delete several objects contains.
 struct DeleteList {
-  std::vector<DeleteOrder> objects;
+  std::vector<DeleteRequest> objects;
   bool quiet = false;
 
   DeleteList() {}

@@ -26,11 +26,11 @@ bool has_head(const std::unique_ptr<EscapedWalk>& walk, const std::string& text)
 
 // Clears the prefix if there is no key with it.
 Task<Status> look_below(BucketDirectories& directories, WalkedKey& prefix, bool versions) {
-  KeyWalk::Terms terms;
-  terms.prefix = prefix.key;
-  terms.versions = versions;
-  terms.page = kProbePage;
-  KeyWalk walk(directories, std::move(terms));
+  KeyWalk::Query query;
+  query.prefix = prefix.key;
+  query.versions = versions;
+  query.page = kProbePage;
+  KeyWalk walk(directories, std::move(query));
   auto first = co_await walk.next();
   if (first.ok() && !*first) prefix.key.clear();
   co_return Status();
@@ -38,7 +38,7 @@ Task<Status> look_below(BucketDirectories& directories, WalkedKey& prefix, bool 
 
 }  // namespace
 
-KeyWalk::KeyWalk(BucketDirectories& directories, Terms terms) : directories_(directories), terms_(std::move(terms)) {}
+KeyWalk::KeyWalk(BucketDirectories& directories, Query query) : directories_(directories), query_(std::move(query)) {}
 
 std::optional<std::string> KeyWalk::Level::least() const {
   if (self) return std::string();
@@ -54,11 +54,11 @@ std::optional<std::string> KeyWalk::Level::least() const {
 }
 
 Task<Status> KeyWalk::begin() {
-  const std::string& prefix = terms_.prefix;
-  if (terms_.after > prefix && !terms_.after.starts_with(prefix)) co_return Status();
+  const std::string& prefix = query_.prefix;
+  if (query_.after > prefix && !query_.after.starts_with(prefix)) co_return Status();
   const std::string directory = natural_directories(prefix);
   std::optional<node::Inode> self;
-  if (!directory.empty() && directory == prefix && terms_.after < prefix) {
+  if (!directory.empty() && directory == prefix && query_.after < prefix) {
     auto inode = co_await directories_.find(directory);
     if (!inode.ok() && is_absent(inode.error())) co_return Status();
     if (!inode.ok()) co_return inode.error();
@@ -95,15 +95,15 @@ Task<Status> KeyWalk::enter(std::string prefix, std::optional<node::Inode> self)
   Level level;
   level.prefix = std::move(prefix);
   if (self && !is_implied(*self)) level.self = std::move(self);
-  std::string bound = behind_prefix(terms_.after, level.prefix);
+  std::string bound = behind_prefix(query_.after, level.prefix);
   const bool resumes = !bound.empty();
-  bound = std::max(bound, behind_prefix(terms_.prefix, level.prefix));
+  bound = std::max(bound, behind_prefix(query_.prefix, level.prefix));
   // No name is longer.
   const std::string name = bound.substr(0, std::min(bound.find('/'), kNameMax + 1));
   CO_RETURN_IF_ERROR(co_await find_passed(level, name, resumes));
   level.after = name.substr(0, kNameMax);
   // A listing that continues in a directory below may not get beyond it.
-  const bool continues_below = !terms_.group && bound.find('/') != std::string::npos;
+  const bool continues_below = !query_.group && bound.find('/') != std::string::npos;
   const std::uint32_t wanted = continues_below ? 0 : keys_wanted();
   CO_RETURN_IF_ERROR(co_await read_page(level, wanted));
   auto open = [&](std::string_view reserved) -> std::unique_ptr<EscapedWalk> {
@@ -112,17 +112,17 @@ Task<Status> KeyWalk::enter(std::string prefix, std::optional<node::Inode> self)
     const auto entry = std::ranges::find(level.page, reserved, &node::ListedInode::name);
     const bool there = entry != level.page.end() && entry->inode.type == node::FileType::directory;
     if (covered && !there) return nullptr;
-    return std::make_unique<EscapedWalk>(directories_, level.prefix + std::string(reserved) + "/", bound, terms_.page);
+    return std::make_unique<EscapedWalk>(directories_, level.prefix + std::string(reserved) + "/", bound, query_.page);
   };
   level.escaped = open(kEscapedDirectory);
-  if (terms_.versions) level.versions = open(kVersionsDirectory);
+  if (query_.versions) level.versions = open(kVersionsDirectory);
   levels_.push_back(std::move(level));
   co_return Status();
 }
 
 Task<Status> KeyWalk::read_page(Level& level, std::uint32_t wanted) {
-  const std::uint32_t max = std::min(std::max(wanted, level.least_page), terms_.page);
-  level.least_page = std::min(4 * level.least_page, terms_.page);
+  const std::uint32_t max = std::min(std::max(wanted, level.least_page), query_.page);
+  level.least_page = std::min(4 * level.least_page, query_.page);
   auto listing = co_await directories_.list(level.prefix, level.after, max);
   level.page.erase(level.page.begin(), level.page.begin() + static_cast<std::ptrdiff_t>(level.at));
   level.at = 0;
@@ -175,14 +175,14 @@ WalkedKey KeyWalk::take(Level& level, const std::string& rest) {
 }
 
 Task<Result<std::optional<WalkedKey>>> KeyWalk::visit_directory(std::string key, node::Inode inode) {
-  const bool passed = key < terms_.after && !terms_.after.starts_with(key);
-  if (passed || !key.starts_with(terms_.prefix)) co_return std::nullopt;
-  if (!terms_.group) {
+  const bool passed = key < query_.after && !query_.after.starts_with(key);
+  if (passed || !key.starts_with(query_.prefix)) co_return std::nullopt;
+  if (!query_.group) {
     CO_RETURN_IF_ERROR(co_await enter(std::move(key), std::move(inode)));
     co_return std::nullopt;
   }
   // It was returned before the key at which this listing continues.
-  if (terms_.after.starts_with(key)) co_return std::nullopt;
+  if (query_.after.starts_with(key)) co_return std::nullopt;
   WalkedKey found;
   found.key = std::move(key);
   found.prefix = true;
@@ -199,7 +199,7 @@ Task<Result<std::optional<WalkedKey>>> KeyWalk::next() {
     if (level.versions) CO_RETURN_IF_ERROR(co_await fill(level, level.versions));
     const std::optional<std::string> rest = level.least();
     const std::string key = level.prefix + rest.value_or("");
-    if (!rest || (key > terms_.prefix && !key.starts_with(terms_.prefix))) {
+    if (!rest || (key > query_.prefix && !key.starts_with(query_.prefix))) {
       levels_.pop_back();
       continue;
     }
@@ -210,7 +210,7 @@ Task<Result<std::optional<WalkedKey>>> KeyWalk::next() {
       co_return found;
     }
     WalkedKey found = take(level, *rest);
-    const bool wanted = key > terms_.after && key.starts_with(terms_.prefix);
+    const bool wanted = key > query_.after && key.starts_with(query_.prefix);
     if (!wanted || (!found.inode && !found.has_versions)) continue;
     ++returned_;
     co_return found;

@@ -23,16 +23,16 @@ struct WalkedKey {
 
 class KeyWalk {
  public:
-  struct Terms {
+  struct Query {
     std::string prefix;         // that all keys have
     std::string after;          // all keys are greater
     bool group = false;         // return one prefix for each directory behind `prefix`, instead of its keys
     bool versions = false;      // look for noncurrent versions, too
     std::uint32_t page = 1000;  // keys that the caller expects to take; at most so many entries are read at once
 
-    Terms() {}
+    Query() {}
   };
-  KeyWalk(BucketDirectories& directories, Terms terms);
+  KeyWalk(BucketDirectories& directories, Query query);
   // The next key; nothing at the end. Directories that were not created on purpose have no key.
   Task<Result<std::optional<WalkedKey>>> next();
 
@@ -56,13 +56,13 @@ class KeyWalk {
   Task<Status> find_passed(Level& level, std::string name, bool resumes);
   // `wanted`: the number of keys that are expected from this directory itself.
   Task<Status> read_page(Level& level, std::uint32_t wanted);
-  std::uint32_t keys_wanted() const { return terms_.page - static_cast<std::uint32_t>(returned_ % terms_.page); }
+  std::uint32_t keys_wanted() const { return query_.page - static_cast<std::uint32_t>(returned_ % query_.page); }
   Task<Status> fill(const Level& level, std::unique_ptr<EscapedWalk>& walk);
   WalkedKey take(Level& level, const std::string& rest);
   Task<Result<std::optional<WalkedKey>>> visit_directory(std::string key, node::Inode inode);
 
   BucketDirectories& directories_;
-  const Terms terms_;
+  const Query query_;
   bool begun_ = false;
   std::uint64_t returned_ = 0;  // keys
   std::vector<Level> levels_;

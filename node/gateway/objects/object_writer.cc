@@ -79,8 +79,8 @@ Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Chan
 Task<Result<node::Inode>> ObjectWriter::store_small(std::string path, ByteVector content, node::Attributes attributes,
                                                     node::Change change) {
   set_labels(attributes.xattrs, chunker::etag_of_inline(content), labels_());
-  Send send = [this, &content, &attributes](const std::string& to, const node::Change& terms) {
-    return files_.store_small(to, content, attributes, terms);
+  Send send = [this, &content, &attributes](const std::string& to, const node::Change& conditions) {
+    return files_.store_small(to, content, attributes, conditions);
   };
   co_return co_await commit_with(path, std::move(change), attributes, std::move(send));
 }
@@ -97,10 +97,10 @@ Task<Result<node::OpenedUpload>> ObjectWriter::open_upload(std::string path, std
   }
 }
 
-Task<Result<node::Inode>> ObjectWriter::commit(std::string path, node::CommitOrder order, node::Change change) {
+Task<Result<node::Inode>> ObjectWriter::commit(std::string path, node::CommitRequest order, node::Change change) {
   set_labels(order.attributes.xattrs, order.manifest.etag, labels_());
-  Send send = [this, &order](const std::string& to, const node::Change& terms) {
-    return files_.commit(to, order, terms);
+  Send send = [this, &order](const std::string& to, const node::Change& conditions) {
+    return files_.commit(to, order, conditions);
   };
   co_return co_await commit_with(path, std::move(change), order.attributes, std::move(send));
 }
@@ -118,7 +118,7 @@ Task<Status> ObjectWriter::refer(node::UploadKey upload, std::vector<ChunkId> ch
   return files_.refer(std::move(upload), std::move(chunks), timeout);
 }
 
-Task<Result<node::Inode>> ObjectWriter::edit(std::string path, node::EditOrder order, node::Change change) {
+Task<Result<node::Inode>> ObjectWriter::edit(std::string path, node::EditRequest order, node::Change change) {
   return files_.edit(std::move(path), std::move(order), std::move(change));
 }
 

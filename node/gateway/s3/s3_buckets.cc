@@ -66,10 +66,10 @@ Task<Result<std::vector<Bucket>>> find_buckets(S3Request& at) {
 // Fails with `not_empty` if the bucket has an object or a version.
 Task<Status> check_empty(S3Request& at, std::string path) {
   BucketReader directories(at.client, std::move(path));
-  KeyWalk::Terms terms;
-  terms.versions = true;
-  terms.page = kEmptinessPage;
-  KeyWalk walk(directories, std::move(terms));
+  KeyWalk::Query query;
+  query.versions = true;
+  query.page = kEmptinessPage;
+  KeyWalk walk(directories, std::move(query));
   while (true) {
     CO_ASSIGN_OR_RETURN(const auto found, co_await walk.next());
     if (!found) co_return Status();

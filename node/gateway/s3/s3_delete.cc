@@ -18,7 +18,7 @@ constexpr std::size_t kDeleteListMax = 1000;
 constexpr std::size_t kDeleteBodyMax = 4 * kMiB;
 constexpr std::size_t kDeletesAtOnce = 16;
 
-Result<ObjectConditions> conditions_of(const DeleteOrder& order) {
+Result<ObjectConditions> conditions_of(const DeleteRequest& order) {
   ObjectConditions conditions;
   conditions.match = order.etag;
   conditions.size = parse_number(order.size);
@@ -30,7 +30,7 @@ Result<ObjectConditions> conditions_of(const DeleteOrder& order) {
 }
 
 // Succeeds if there is no such object.
-Task<Result<Deletion>> carry_out(S3Request& at, const DeleteOrder& order) {
+Task<Result<Deletion>> carry_out(S3Request& at, const DeleteRequest& order) {
   CO_ASSIGN_OR_RETURN(ObjectConditions conditions, conditions_of(order));
   auto paths = paths_of(at.bucket, order.key);
   if (!paths.ok()) co_return Deletion();  // such a key cannot exist
@@ -60,7 +60,7 @@ Task<Reply> check_bucket(S3Request& at) {
 }
 
 struct OrderedDeletion {
-  const DeleteOrder* order = nullptr;
+  const DeleteRequest* order = nullptr;
   Result<Deletion> result = Code::cancelled;
 };
 
@@ -93,7 +93,7 @@ Task<Reply> delete_object(S3Request& at) {
     Reply refused = co_await check_bucket(at);
     if (refused.error) co_return refused;
   }
-  DeleteOrder order;
+  DeleteRequest order;
   order.key = at.key;
   order.version = requested_object(at).version;
   order.etag = at.request.header("if-match");

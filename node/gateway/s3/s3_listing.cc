@@ -111,13 +111,13 @@ class KeyPage {
 };
 
 std::unique_ptr<KeyWalk> KeyPage::walk_after(std::string after) const {
-  KeyWalk::Terms terms;
-  terms.prefix = query_.prefix;
-  terms.after = std::move(after);
-  terms.group = query_.delimiter == "/";
-  terms.versions = query_.versions;
-  terms.page = query_.max + 1;
-  return std::make_unique<KeyWalk>(directories_, std::move(terms));
+  KeyWalk::Query walk_query;
+  walk_query.prefix = query_.prefix;
+  walk_query.after = std::move(after);
+  walk_query.group = query_.delimiter == "/";
+  walk_query.versions = query_.versions;
+  walk_query.page = query_.max + 1;
+  return std::make_unique<KeyWalk>(directories_, std::move(walk_query));
 }
 
 // Replaces the key by a common prefix if it has the delimiter behind the prefix. The walk does that for directories.

@@ -106,9 +106,9 @@ Task<Status> replace_locks(node::ClientParts& client, std::string path, node::In
   node::AttributeChange change;
   if (!locks.empty()) change.xattrs.push_back(text_attribute(kLocksAttribute, locks_text(locks)));
   if (locks.empty()) change.xattrs_gone.push_back(std::string(kLocksAttribute));
-  node::Change terms = client.names.change(client.timeout);
-  terms.only_if.version = file.version;
-  return client.files.apply_for_status(std::move(path), node::op::SetAttributes{std::move(change)}, terms);
+  node::Change conditions = client.names.change(client.timeout);
+  conditions.only_if.version = file.version;
+  return client.files.apply_for_status(std::move(path), node::op::SetAttributes{std::move(change)}, conditions);
 }
 
 // A file that is locked before it exists is created without content.

@@ -40,16 +40,16 @@ void MaintenanceScanner::prioritize(dht::PartitionNumber partition) {
   if (watched != watched_.end()) watched->second.prioritize = true;
 }
 
-PartitionScanOptions MaintenanceScanner::terms(dht::PartitionNumber partition) const {
-  PartitionScanOptions terms;
-  terms.now = env_.now();
+PartitionScanOptions MaintenanceScanner::scan_options(dht::PartitionNumber partition) const {
+  PartitionScanOptions scan_options;
+  scan_options.now = env_.now();
   auto ages = histories_.find(partition);
-  if (ages != histories_.end()) terms.history = &ages->second;
-  terms.upload_silence = options_.upload_silence;
-  terms.follow_up = options_.follow_up;
-  terms.reclaim_grace = options_.reclaim_grace;
-  terms.free_space = options_.free_space;
-  return terms;
+  if (ages != histories_.end()) scan_options.history = &ages->second;
+  scan_options.upload_silence = options_.upload_silence;
+  scan_options.follow_up = options_.follow_up;
+  scan_options.reclaim_grace = options_.reclaim_grace;
+  scan_options.free_space = options_.free_space;
+  return scan_options;
 }
 
 void MaintenanceScanner::record_versions() {
@@ -98,7 +98,8 @@ Task<Status> MaintenanceScanner::scan_one(dht::PartitionNumber partition, dht::V
   watched->second.looked = env_.now();
   watched->second.prioritize = false;
   // The scan uses entries of these maps, which are removed only between scans.
-  auto found = co_await scan_partition(env_, records_, partition, placement_, terms(partition), watched->second.cursor);
+  auto found =
+      co_await scan_partition(env_, records_, partition, placement_, scan_options(partition), watched->second.cursor);
   if (found.is(Code::not_leader)) co_return Status();
   if (!found.ok()) co_return found.error();
   watched->second.counts = found->counts;

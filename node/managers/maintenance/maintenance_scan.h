@@ -74,7 +74,7 @@ class MaintenanceScanner {
   std::vector<dht::PartitionNumber> due(bool urgent) const;
   Task<Status> scan(std::vector<dht::PartitionNumber> partitions);
   Task<Status> scan_one(dht::PartitionNumber partition, dht::Version version);
-  PartitionScanOptions terms(dht::PartitionNumber partition) const;
+  PartitionScanOptions scan_options(dht::PartitionNumber partition) const;
   void record_versions();
   std::optional<dht::PartitionNumber> next_to_collect();
 

@@ -25,7 +25,7 @@ std::optional<net::TrashItem> item_of(std::uint32_t partition, const dht::Record
   item.type = static_cast<std::uint8_t>(entry->type);
   item.size = label->size;
   item.removed = label->removed;
-  item.expires = label->removed + Duration(seconds(label->kept_s)).count();
+  item.expires = label->removed + Duration(seconds(label->retention_s)).count();
   item.id = label->id;
   return item;
 }
@@ -168,7 +168,7 @@ Task<Result<net::RetentionResponse>> TrashService::describe(Id directory, Durati
   CO_ASSIGN_OR_RETURN(RetentionPolicy policy, co_await policies_.read(directory, timeout));
   net::RetentionResponse response;
   response.policy = policy;
-  CO_ASSIGN_OR_RETURN(response.trash_s, co_await policies_.kept_in(directory, timeout));
+  CO_ASSIGN_OR_RETURN(response.trash_s, co_await policies_.retention_in(directory, timeout));
   co_return response;
 }
 

@@ -108,10 +108,10 @@ Status check_rules(const std::vector<AccessRule>& rules, const std::string& labe
   return Status();
 }
 
-Status check_terms(const TokenTerms& terms) {
-  if (terms.uses < 1 || terms.uses > kTokenUsesMax)
+Status check_terms(const TokenLimits& limits) {
+  if (limits.uses < 1 || limits.uses > kTokenUsesMax)
     return Error(Code::invalid_argument, "the number of uses must be from 1 to " + std::to_string(kTokenUsesMax));
-  if (terms.life <= Duration(0) || terms.life > kTokenLifeMax)
+  if (limits.life <= Duration(0) || limits.life > kTokenLifeMax)
     return Error(Code::invalid_argument, "the lifetime of a token must be positive and at most one year");
   return Status();
 }
@@ -245,13 +245,13 @@ dht::Write AccessRegistry::restoring(const net::AccessKey& key) const {
 
 Id AccessRegistry::keys_partition_key() { return access_key_key("").partition_key; }
 
-Task<Result<JoinTokenInfo>> AccessRegistry::add_token(net::Secret secret, TokenTerms terms, Duration timeout) {
-  CO_RETURN_IF_ERROR(check_terms(terms));
+Task<Result<JoinTokenInfo>> AccessRegistry::add_token(net::Secret secret, TokenLimits limits, Duration timeout) {
+  CO_RETURN_IF_ERROR(check_terms(limits));
   TokenRecord record;
   record.secret = secret;
   record.created_ns = wall_now();
-  record.expires_ns = record.created_ns + terms.life.count();
-  record.uses_left = terms.uses;
+  record.expires_ns = record.created_ns + limits.life.count();
+  record.uses_left = limits.uses;
   std::string id = net::JoinToken::id_of(secret);
   CO_RETURN_IF_ERROR(co_await add(join_token_key(id), encode(record), timeout));
   co_return info_of(id, record);

@@ -34,11 +34,11 @@ struct JoinTokenInfo {
   std::vector<NodeId> redeemed_by;
 };
 
-struct TokenTerms {
+struct TokenLimits {
   std::uint32_t uses = 1;
   Duration life = std::chrono::hours(24);
 
-  TokenTerms() {}
+  TokenLimits() {}
 };
 
 // Every method is linearizable. A revoked key cannot open new connections; RevokedKeyMonitor closes the existing ones.
@@ -66,7 +66,7 @@ class AccessRegistry {
   static Id keys_partition_key();
 
   // `exists` when there is a token with this secret.
-  Task<Result<JoinTokenInfo>> add_token(net::Secret secret, TokenTerms terms, Duration timeout);
+  Task<Result<JoinTokenInfo>> add_token(net::Secret secret, TokenLimits limits, Duration timeout);
   Task<Result<std::vector<JoinTokenInfo>>> tokens(Duration timeout);
   Task<Status> revoke_token(std::string id, Duration timeout);
   Task<Result<net::Secret>> find_token(std::string id, Duration timeout);

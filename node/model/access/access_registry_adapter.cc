@@ -20,11 +20,11 @@ dht::TokenView view_of(const JoinTokenInfo& info) {
 
 }  // namespace
 
-Task<Result<dht::TokenView>> AccessRegistryAdapter::add_token(net::Secret secret, dht::TokenTerms terms,
+Task<Result<dht::TokenView>> AccessRegistryAdapter::add_token(net::Secret secret, dht::TokenLimits limits,
                                                               Duration timeout) {
-  TokenTerms ours;
-  ours.uses = terms.uses;
-  ours.life = terms.lifetime;
+  TokenLimits ours;
+  ours.uses = limits.uses;
+  ours.life = limits.lifetime;
   CO_ASSIGN_OR_RETURN(JoinTokenInfo info, co_await registry_.add_token(secret, ours, timeout));
   co_return view_of(info);
 }

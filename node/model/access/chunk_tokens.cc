@@ -15,9 +15,9 @@ namespace {
 constexpr unsigned kScopeShift = 24;
 static_assert(kChunkSizeMax < 1 << kScopeShift);
 
-net::TokenSeal seal_of(const Id& id, ChunkTerms terms, std::uint8_t level, std::int64_t expires,
+net::TokenSeal seal_of(const Id& id, ChunkGrant grant, std::uint8_t level, std::int64_t expires,
                        const std::string& access_key, const Id& key) {
-  const std::uint32_t packed = std::uint32_t(terms.scope) << kScopeShift | terms.plain_size;
+  const std::uint32_t packed = std::uint32_t(grant.scope) << kScopeShift | grant.plain_size;
   ByteVector message;
   Encoder encoder(message);
   encoder(id, packed, level, expires, access_key);
@@ -28,18 +28,18 @@ net::TokenSeal seal_of(const Id& id, ChunkTerms terms, std::uint8_t level, std::
   return seal;
 }
 
-ChunkTerms terms_if_whole(const chunker::Extent& extent) {
+ChunkGrant grant_if_whole(const chunker::Extent& extent) {
   const bool raw = !extent.compressed && !extent.sealed;
   const bool part = extent.chunk_offset > 0 || (raw && chunker::kHeaderSize + extent.length != extent.stored_size);
-  if (part) return ChunkTerms{TokenScope::none, 0};
-  return ChunkTerms{TokenScope::whole, raw ? 0 : static_cast<std::uint32_t>(extent.length)};
+  if (part) return ChunkGrant{TokenScope::none, 0};
+  return ChunkGrant{TokenScope::whole, raw ? 0 : static_cast<std::uint32_t>(extent.length)};
 }
 
 }  // namespace
 
-ChunkTerms ChunkTerms::of(const net::ChunkToken& token) {
+ChunkGrant ChunkGrant::of(const net::ChunkToken& token) {
   const auto packed = load_le<std::uint32_t>(token.seal.data());
-  return ChunkTerms{static_cast<TokenScope>(packed >> kScopeShift), packed % (1u << kScopeShift)};
+  return ChunkGrant{static_cast<TokenScope>(packed >> kScopeShift), packed % (1u << kScopeShift)};
 }
 
 Id ChunkTokenSealer::key_of(ByteView secret) { return hmac_sha256(secret, as_bytes("vortex chunk token 2")); }
@@ -65,7 +65,7 @@ net::ChunkTokens ChunkTokenSealer::issue(const FileLayout& layout, const std::st
     grant(grants, level, record, replaced ? TokenScope::none : TokenScope::whole);
     offset += length;
   }
-  grants.push_back(Grant{FileLayout::id_of(encode(layout)), ChunkTerms{TokenScope::layout, 0}});
+  grants.push_back(Grant{FileLayout::id_of(encode(layout)), ChunkGrant{TokenScope::layout, 0}});
   return sign(level, expiry(), grants, access_key);
 }
 
@@ -74,20 +74,20 @@ net::ChunkTokens ChunkTokenSealer::extend(const net::ChunkToken& node, const std
   CHECK(node.level > 0);
   const auto level = static_cast<std::uint8_t>(node.level - 1);
   std::vector<Grant> grants;
-  for (const chunker::Record& record : records) grant(grants, level, record, ChunkTerms::of(node).scope);
+  for (const chunker::Record& record : records) grant(grants, level, record, ChunkGrant::of(node).scope);
   return sign(level, node.expires, grants, access_key);
 }
 
 void ChunkTokenSealer::grant(std::vector<Grant>& grants, std::uint8_t level, const chunker::Record& record,
                              TokenScope scope) {
-  Grant next{Id(), ChunkTerms{scope, 0}};
+  Grant next{Id(), ChunkGrant{scope, 0}};
   if (level > 0) {
     next.id = chunker::decode_reference(record)->node;
   } else {
     const chunker::Extent extent = *chunker::decode_extent(record);
     if (extent.is_hole()) return;
     next.id = extent.chunk;
-    if (scope == TokenScope::whole) next.terms = terms_if_whole(extent);
+    if (scope == TokenScope::whole) next.grant = grant_if_whole(extent);
   }
   if (grants.empty() || grants.back().id != next.id) grants.push_back(next);
 }
@@ -102,26 +102,26 @@ net::ChunkTokens ChunkTokenSealer::sign(std::uint8_t level, std::int64_t expires
   for (const Grant& granted : grants) {
     net::ChunkTokens::Sealed& sealed = tokens.chunks.emplace_back();
     sealed.chunk = granted.id;
-    sealed.seal = seal_of(granted.id, granted.terms, level, expires, access_key, keys.front());
+    sealed.seal = seal_of(granted.id, granted.grant, level, expires, access_key, keys.front());
   }
   return tokens;
 }
 
 bool ChunkTokenSealer::valid(const ChunkId& chunk, const net::ChunkToken& token, const std::string& access_key) const {
-  return ChunkTerms::of(token).scope != TokenScope::layout && is_signed(chunk, token, access_key);
+  return ChunkGrant::of(token).scope != TokenScope::layout && is_signed(chunk, token, access_key);
 }
 
 // A client can store any layout as a file, and gets a token with the same id for its chunk.
 bool ChunkTokenSealer::valid_for_layout(ByteView encoded, const net::ChunkToken& token,
                                         const std::string& access_key) const {
-  return ChunkTerms::of(token).scope == TokenScope::layout && is_signed(FileLayout::id_of(encoded), token, access_key);
+  return ChunkGrant::of(token).scope == TokenScope::layout && is_signed(FileLayout::id_of(encoded), token, access_key);
 }
 
 bool ChunkTokenSealer::is_signed(const Id& id, const net::ChunkToken& token, const std::string& access_key) const {
   if (clock_.wall_now().time_since_epoch().count() >= token.expires) return false;
-  const ChunkTerms terms = ChunkTerms::of(token);
+  const ChunkGrant grant = ChunkGrant::of(token);
   auto fits = [&](const Id& key) {
-    return equal_constant_time(seal_of(id, terms, token.level, token.expires, access_key, key), token.seal);
+    return equal_constant_time(seal_of(id, grant, token.level, token.expires, access_key, key), token.seal);
   };
   return std::ranges::any_of(keys_(), fits);
 }
@@ -130,10 +130,10 @@ Error only_part_readable() {
   return Error(Code::permission_denied, "permission denied: only a part of the chunk belongs to the file");
 }
 
-Status check_plain_size(const ChunkTerms& terms, ByteView stored) {
+Status check_plain_size(const ChunkGrant& grant, ByteView stored) {
   const auto header = chunker::decode_header(stored);
   if (!header.ok()) return header.error();
-  return header->plain_size == terms.plain_size ? Status() : Status(only_part_readable());
+  return header->plain_size == grant.plain_size ? Status() : Status(only_part_readable());
 }
 
 bool needs_tokens(const net::PeerInfo& peer) {

@@ -33,13 +33,13 @@ enum class TokenScope : std::uint8_t {
 };
 
 // What a token permits. This is the beginning of its seal, which clients can read but not change.
-struct ChunkTerms {
+struct ChunkGrant {
   TokenScope scope = TokenScope::all;
   // If not 0, the chunk belongs to the file as a whole only if its content has this size. The extent of a compressed
   // chunk does not tell that, so the header of a copy must be compared.
   std::uint32_t plain_size = 0;
 
-  static ChunkTerms of(const net::ChunkToken& token);
+  static ChunkGrant of(const net::ChunkToken& token);
   // A manifest node is readable with any of its tokens.
   static bool withhold_data(const net::ChunkToken& token) {
     return token.level == 0 && of(token).scope == TokenScope::none;
@@ -69,7 +69,7 @@ class ChunkTokenSealer {
  private:
   struct Grant {
     Id id;
-    ChunkTerms terms;
+    ChunkGrant grant;
   };
   static void grant(std::vector<Grant>& grants, std::uint8_t level, const chunker::Record& record, TokenScope scope);
   net::ChunkTokens sign(std::uint8_t level, std::int64_t expires, const std::vector<Grant>& grants,
@@ -84,7 +84,7 @@ class ChunkTokenSealer {
 // The error for a chunk that its token does not open.
 Error only_part_readable();
 // Compares the size in the terms with the header at the beginning of a copy.
-Status check_plain_size(const ChunkTerms& terms, ByteView stored);
+Status check_plain_size(const ChunkGrant& grant, ByteView stored);
 
 // Members and administrators read chunks and their records without tokens: they have access to all metadata.
 bool needs_tokens(const net::PeerInfo& peer);

@@ -5,7 +5,7 @@
 
 #include "net/messages/file_system.h"
 #include "node/model/protocol/change.h"
-#include "node/model/protocol/edit_order.h"
+#include "node/model/protocol/edit_request.h"
 #include "node/model/schema/upload.h"
 
 namespace vnetfs::node {
@@ -26,12 +26,12 @@ enum class RemoveWhat : std::uint8_t {
 constexpr RemoveWhat max_enum_value(RemoveWhat) { return RemoveWhat::file_without_trash; }
 
 // Gives a file the content whose chunks the upload refers to.
-struct CommitOrder {
+struct CommitRequest {
   UploadKey upload;
   chunker::Manifest manifest;
   bool keeps_uploads = false;  // an edit of the content whose ETag is in the conditions
   Attributes attributes;       // used if the file is new
-  CommitOrder() {}
+  CommitRequest() {}
   VORTEX_FIELDS(upload, manifest, keeps_uploads, attributes, kExtensions)
 };
 
@@ -95,7 +95,7 @@ struct SetAttributes {
 
 // The index is sent, so a new operation goes to the end.
 using FileOperation =
-    std::variant<op::Store, CommitOrder, EditOrder, op::Copy, op::MakeDirectory, op::MakeSymlink, op::MakeSpecial,
+    std::variant<op::Store, CommitRequest, EditRequest, op::Copy, op::MakeDirectory, op::MakeSymlink, op::MakeSpecial,
                  op::Link, op::Rename, op::Remove, op::RemoveTree, op::SetAttributes>;
 
 struct FileChange {

@@ -26,13 +26,13 @@ struct WatchLeasesResponse {
 };
 
 // Returns entries of a directory that the client may keep until it is recalled.
-struct KeepDirectoryRequest {
+struct CacheDirectoryRequest {
   std::uint64_t client = 0;
   std::string path;
   std::string after;  // return names after this one
   VORTEX_FIELDS(client, path, after)
 };
-struct KeepDirectoryResponse {
+struct CacheDirectoryResponse {
   bool granted = false;        // if not, the rest is empty: the directory is changed too often, or there are too many
   node::Inode directory;       // with the first page
   node::DetailedListing page;  // the inodes lack manifest, uploads and policy
@@ -102,7 +102,7 @@ struct IdentifyFileResponse {
 // Write leases on directories, which are recalled and returned like those on files.
 
 // What a client needs to make entries as a member would.
-struct NewEntryTerms {
+struct NewEntryDefaults {
   std::uint32_t inline_max = 0;    // bytes of a file
   std::uint32_t uid = 0, gid = 0;  // of the access key; they take the place of 0
   std::uint64_t salt = 0;          // for the ids (node/model/schema/new_entry.h)
@@ -121,8 +121,8 @@ struct LeaseDirectoryRequest {
 struct LeaseDirectoryResponse {
   node::Inode inode;
   std::vector<std::uint32_t> names;  // their hashes
-  NewEntryTerms terms;
-  VORTEX_FIELDS(inode, names, terms)
+  NewEntryDefaults defaults;
+  VORTEX_FIELDS(inode, names, defaults)
 };
 
 // Creates the entries in one step, except for those whose names exist. While the lease is held, new directories get

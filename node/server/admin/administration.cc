@@ -42,16 +42,16 @@ Status may_administer(const net::RequestContext& context) {
 }
 
 Task<Result<net::CreateTokenResponse>> AdminService::create_token(net::CreateTokenRequest request, Duration timeout) {
-  dht::TokenTerms terms;
-  terms.uses = request.uses;
+  dht::TokenLimits limits;
+  limits.uses = request.uses;
   if (request.life_s > static_cast<std::uint64_t>(to_seconds(kTokenLifeMax)))
     co_return Error(Code::invalid_argument, "a token can be valid for at most one year");
-  terms.lifetime = seconds(request.life_s);
-  CO_ASSIGN_OR_RETURN(net::JoinToken token, co_await membership_.create_token(terms, timeout));
+  limits.lifetime = seconds(request.life_s);
+  CO_ASSIGN_OR_RETURN(net::JoinToken token, co_await membership_.create_token(limits, timeout));
   net::CreateTokenResponse response;
   response.token = token.to_text();
   response.id = token.id();
-  response.expires_ns = (env_.clock().wall_now() + terms.lifetime).time_since_epoch().count();
+  response.expires_ns = (env_.clock().wall_now() + limits.lifetime).time_since_epoch().count();
   co_return response;
 }
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "node/model/protocol/kept_directories.h"
+#include "node/model/protocol/cached_directories.h"
 #include "node/server/service/response_memory.h"
 
 namespace vnetfs::node {
@@ -61,15 +61,15 @@ void ClientLeases::serve(net::Dispatcher& dispatcher) {
     return on_watch(this, std::move(context), std::move(request));
   });
   auto on_keep = [](ClientLeases* self, ResponseMemory* memory, net::RequestContext context,
-                    net::KeepDirectoryRequest request) -> Task<Result<net::KeepDirectoryResponse>> {
+                    net::CacheDirectoryRequest request) -> Task<Result<net::CacheDirectoryResponse>> {
     CO_ASSIGN_OR_RETURN(Caller caller, self->files_.caller_of(context));
     CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory->reserve_listing(caller.key, kEntriesAtOnce));
     const Duration timeout = time_left(self->env_, context);
     co_return co_await self->keep(std::move(caller), std::move(request), timeout);
   };
   auto listings = std::make_shared<ResponseMemory>(env_.loop());
-  dispatcher.on<net::KeepDirectory>(
-      [this, on_keep, listings](net::RequestContext context, net::KeepDirectoryRequest request) {
+  dispatcher.on<net::CacheDirectory>(
+      [this, on_keep, listings](net::RequestContext context, net::CacheDirectoryRequest request) {
         return on_keep(this, listings.get(), std::move(context), std::move(request));
       });
 }
@@ -170,12 +170,12 @@ void ClientLeases::note_delay(const std::string& key) {
 void ClientLeases::extend(Client& client) {
   const Instant now = env_.now();
   Instant until = now + kReliedMax;
-  std::erase_if(client.directories, [now](const auto& kept) { return now >= kept.second.until; });
+  std::erase_if(client.directories, [now](const auto& cached) { return now >= cached.second.until; });
   const bool barred = is_barred(client.key);
   std::vector<Id> ending;
-  for (const auto& [directory, kept] : client.directories) {
+  for (const auto& [directory, cached] : client.directories) {
     // This also has the lease extended.
-    const bool held = !barred && leases_.held(directory) == kept.lease;
+    const bool held = !barred && leases_.held(directory) == cached.lease;
     const Instant end = leases_.held_until(directory);
     if (held && end >= now + kLeftMin) {
       until = std::min(until, end);
@@ -228,9 +228,9 @@ Task<Result<net::WatchLeasesResponse>> ClientLeases::watch(Caller caller, net::W
   co_return response;
 }
 
-Task<Result<net::KeepDirectoryResponse>> ClientLeases::keep(Caller caller, net::KeepDirectoryRequest request,
-                                                            Duration timeout) {
-  net::KeepDirectoryResponse response;
+Task<Result<net::CacheDirectoryResponse>> ClientLeases::keep(Caller caller, net::CacheDirectoryRequest request,
+                                                             Duration timeout) {
+  net::CacheDirectoryResponse response;
   ClientPtr client = find(request.client, caller);
   if (!client) co_return response;
   Namespace& names = files_.names();
@@ -245,7 +245,7 @@ Task<Result<net::KeepDirectoryResponse>> ClientLeases::keep(Caller caller, net::
     if (!acquired.ok()) co_return response;
   }
   const std::uint64_t lease = leases_.held(directory);
-  net::KeepDirectoryResponse found;
+  net::CacheDirectoryResponse found;
   if (request.after.empty()) {
     CO_ASSIGN_OR_RETURN(Inode inode, co_await names.stat(caller, request.path, FollowSymlinks::no, timeout));
     found.directory = without_content(std::move(inode));
@@ -287,9 +287,9 @@ bool ClientLeases::may_keep(Client& client, const Id& directory, std::uint64_t l
   if (!held || leases_.held_until(directory) < client.relies_until) return false;
   // A directory that the client has read again stays.
   if (known == client.directories.end() && !has_room(client)) return false;
-  Kept& kept = client.directories[directory];
-  kept.lease = lease;
-  kept.until = env_.now() + kDirectoryKept * 3 / 2;
+  Kept& cached = client.directories[directory];
+  cached.lease = lease;
+  cached.until = env_.now() + kDirectoryCacheTtl * 3 / 2;
   return true;
 }
 

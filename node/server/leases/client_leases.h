@@ -30,7 +30,7 @@ class ClientLeases {
   // `stale` if the client has sent another request meanwhile.
   Task<Result<net::WatchLeasesResponse>> watch(Caller caller, net::WatchLeasesRequest request);
   // Requires read permission for the directory, and thus for everything in it.
-  Task<Result<net::KeepDirectoryResponse>> keep(Caller caller, net::KeepDirectoryRequest request, Duration timeout);
+  Task<Result<net::CacheDirectoryResponse>> keep(Caller caller, net::CacheDirectoryRequest request, Duration timeout);
   // Returns when no client relies on these directories any more.
   Task<Status> recall(std::vector<Id> directories);
 

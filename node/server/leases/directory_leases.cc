@@ -55,19 +55,19 @@ Task<bool> has_leases_left(dht::Records& records, std::deque<net::LeasedFile>& l
 
 }  // namespace
 
-Task<Result<net::NewEntryTerms>> WriteLeaseService::terms_for(const Caller& caller, Id directory, Duration timeout) {
+Task<Result<net::NewEntryDefaults>> WriteLeaseService::terms_for(const Caller& caller, Id directory, Duration timeout) {
   if (!has_room_()) co_return not_leased("space is scarce");
   if (QuotaGuard* quotas = files_->names().tree().quotas()) {
     Growth nothing = Growth::of(directory, 0, 0);
     auto room = co_await quotas->reserve(std::move(nothing), timeout);
     if (!room.ok() || *room) co_return not_leased("a quota applies");
   }
-  net::NewEntryTerms terms;
-  CO_ASSIGN_OR_RETURN(terms.inline_max, co_await files_->inline_limits().max(directory, std::string(), timeout));
-  terms.uid = caller.uid;
-  terms.gid = caller.gid;
-  terms.salt = key_tag(caller.key);
-  co_return terms;
+  net::NewEntryDefaults defaults;
+  CO_ASSIGN_OR_RETURN(defaults.inline_max, co_await files_->inline_limits().max(directory, std::string(), timeout));
+  defaults.uid = caller.uid;
+  defaults.gid = caller.gid;
+  defaults.salt = key_tag(caller.key);
+  co_return defaults;
 }
 
 Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::RequestContext context,
@@ -79,7 +79,7 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
                       co_await names.find_directory(caller, std::move(request.directory), Permission::write, timeout));
   if (!caller.may(Permission::read, found.path)) co_return caller.denied("read", found.path);
   net::LeaseDirectoryResponse response;
-  CO_ASSIGN_OR_RETURN(response.terms, co_await terms_for(caller, found.id, timeout));
+  CO_ASSIGN_OR_RETURN(response.defaults, co_await terms_for(caller, found.id, timeout));
   net::LeasedFile leased;
   leased.file = found.id;
   leased.hold = request.hold;
@@ -97,7 +97,8 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
   if (env_.now() < directories_after_) co_return Error(Code::busy, "a quota is being set");
   client->answered = env_.now();
   response.inode = inode;
-  response.terms.inline_max = std::min(response.terms.inline_max, inline_max_of(inode.policy.value_or(FilePolicy())));
+  response.defaults.inline_max =
+      std::min(response.defaults.inline_max, inline_max_of(inode.policy.value_or(FilePolicy())));
   co_return response;
 }
 

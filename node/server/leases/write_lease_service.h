@@ -65,7 +65,7 @@ class WriteLeaseService {
   // The same for a session, which must not have ended.
   Task<Result<ClientPtr>> admit(Id session, std::string key, net::LeasedFile lease, Duration timeout);
   WriteLease lease_of(const Caller& caller, const Id& secret, const Id& hold) const;
-  Task<Result<net::NewEntryTerms>> terms_for(const Caller& caller, Id directory, Duration timeout);
+  Task<Result<net::NewEntryDefaults>> terms_for(const Caller& caller, Id directory, Duration timeout);
   // Sets `storing` if a client has not finished in time.
   Task<void> recall_own_directories(bool pause, bool& storing);
   // Returns the version of the file.

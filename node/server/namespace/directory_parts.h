@@ -41,7 +41,7 @@ struct PartOptions {
 class DirectoryParts {
  public:
   DirectoryParts(Env& env, dht::Records& records, PartOptions options)
-      : env_(env), records_(records), options_(options), maintenance_turn_(env.loop(), 1) {}
+      : env_(env), records_(records), options_(options), maintenance_mutex_(env.loop(), 1) {}
 
   // Where the name belongs according to the cache, which may be outdated: a condition on the part header detects that.
   EntryLocation locate(const Id& directory, const std::string& name) const;
@@ -95,7 +95,7 @@ class DirectoryParts {
   const PartOptions options_;
   LruCache<Id, Forks> hints_{options_.hints_max};
   LruCache<Id, Place> places_{options_.parents_max};  // by partition key of the part
-  Semaphore maintenance_turn_;                        // counts or splits one part at a time
+  Semaphore maintenance_mutex_;                       // counts or splits one part at a time
 };
 
 }  // namespace vnetfs::node

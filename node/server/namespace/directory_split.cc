@@ -236,7 +236,7 @@ Task<Status> DirectoryParts::maintain(Id directory, std::string name, Duration t
     CO_ASSIGN_OR_RETURN(ByteVector after, co_await first_entry(records_, *location.old_partition_key, timeout));
     if (before != after) co_return Status();
   }
-  CO_ASSIGN_OR_RETURN(Permit turn, co_await maintenance_turn_.acquire(1));
+  CO_ASSIGN_OR_RETURN(Permit lock, co_await maintenance_mutex_.acquire(1));
   if (location.old_partition_key) co_return co_await finish_split(directory, location.part.parent(), timeout);
   CO_ASSIGN_OR_RETURN(bool large, co_await too_large(location.partition_key, timeout));
   if (!large) co_return Status();

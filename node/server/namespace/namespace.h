@@ -64,6 +64,10 @@ class Namespace {
   Task<Result<Resolved>> resolve(Caller caller, std::string path, Permission right, FollowSymlinks follow,
                                  Duration timeout);
 
+  // Resolves a name to be created, moved or removed: a trailing slash does not follow a symbolic link.
+  Task<Result<Resolved>> resolve_name(Caller caller, std::string path, Duration timeout);
+  // Where the name goes if it is removed.
+  Task<Result<Tree::Trash>> trash_for(const Resolved& at, Duration timeout);
   // Resolves the path of a file to be written.
   Task<Result<Resolved>> resolve_file(Caller caller, std::string path, FollowSymlinks follow, Duration timeout);
 
@@ -120,29 +124,10 @@ class Namespace {
   Task<Result<RemovedTree>> remove_tree(Caller caller, std::string path, std::uint64_t max, Change change);
 
  private:
-  // Repeats a change whose directory was renamed or removed between the resolution of its path and the commit.
-  // `attempt` receives references to objects in this coroutine's frame.
-  template <class Answer, class... Params, class... Args>
-  Task<Answer> repeat_if_moved(Task<Answer> (Namespace::*attempt)(const Caller&, std::string, const Change&, Params...),
-                               Caller caller, std::string path, Change change, Args... args);
   Task<Result<Inode>> try_put(const Caller& caller, std::string path, const Change& change, const NewContent& content,
                               const Attributes& attributes, std::optional<Resolved>& known);
   Task<Result<Inode>> put_at(const Caller& caller, Resolved at, const NewContent& content, const Attributes& attributes,
                              Change change);
-  Task<Result<Inode>> try_mkdir(const Caller& caller, std::string path, const Change& change,
-                                const Attributes& attributes);
-  Task<Result<Inode>> try_symlink(const Caller& caller, std::string path, const Change& change,
-                                  const std::string& target, const Attributes& attributes);
-  Task<Result<Inode>> try_make_special(const Caller& caller, std::string path, const Change& change,
-                                       const SpecialFile& file, const Attributes& attributes);
-  Task<Result<Inode>> try_link(const Caller& caller, std::string path, const Change& change, const std::string& to);
-  Task<Result<Inode>> try_set(const Caller& caller, std::string path, const Change& change, FollowSymlinks follow,
-                              const AttributeChange& attributes);
-  Task<Status> try_unlink(const Caller& caller, std::string path, const Change& change, UseTrash use);
-  Task<Status> try_rmdir(const Caller& caller, std::string path, const Change& change);
-  Task<Status> try_rmdir_plain(const Caller& caller, std::string path, const Change& change);
-  Task<Status> try_rename(const Caller& caller, std::string path, const Change& change, const std::string& to,
-                          RenameOptions options);
 
   Task<Status> try_remove_tree(const Caller& caller, std::string path, const Change& change, std::uint64_t max,
                                RemovedTree& removed);
@@ -158,8 +143,6 @@ class Namespace {
   Task<Status> leave_directories(Walk& walk, std::size_t depth, Duration timeout);
   // The error if the inode found for this path is not the one that a handle names, or not a directory as required.
   static Status check_found(const Resolved& at, const Inode& inode);
-  // Resolves a name to be created, moved or removed: a trailing slash does not follow a symbolic link.
-  Task<Result<Resolved>> resolve_name(Caller caller, std::string path, Duration timeout);
   // `invalid_path` if the name is reserved, and does not exist from before that.
   Task<Status> check_reserved(const Resolved& at, Duration timeout);
   // Sets `directory` to the one that has this name in it, or to nothing if there is none.
@@ -168,8 +151,6 @@ class Namespace {
   Task<Result<Inode>> mkdir_in(const Caller& caller, std::optional<FoundDirectory>& directory, const Path& path,
                                const Attributes& attributes, Change change);
   Task<Result<Inode>> mkdir_last(Caller caller, std::string path, Attributes attributes, Change change, bool unmade);
-  Task<Error> missing(Resolved at, Duration timeout);
-  Task<Result<Tree::Trash>> trash_for(const Resolved& at, Duration timeout);
 
   Tree& tree_;
   const FileHandles handles_;

@@ -30,6 +30,141 @@ Task<Result<bool>> has_own_settings(Tree& tree, Id parent, Id directory, Duratio
   co_return retention.trash_s || !retention.snapshots.empty();
 }
 
+// The error for a name with a trailing slash that is to become something other than a directory.
+Task<Error> missing(Namespace& names, Resolved at, Duration timeout) {
+  auto entry = co_await names.tree().entry(at.directory.id, at.name, timeout);
+  if (!entry.ok()) co_return entry.error();
+  if (entry->has_value()) co_return Code::exists;
+  co_return Code::not_found;
+}
+
+Task<Result<Inode>> resolve_and_mkdir(Namespace& names, const Caller& caller, std::string path, const Change& change,
+                                      const Attributes& attributes) {
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, std::move(path), change.timeout));
+  if (at.root()) co_return Code::exists;
+  co_return co_await names.tree().mkdir(at.directory, at.name, attributes, change);
+}
+
+Task<Result<Inode>> resolve_and_symlink(Namespace& names, const Caller& caller, std::string path, const Change& change,
+                                        const std::string& target, const Attributes& attributes) {
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, std::move(path), change.timeout));
+  if (at.root()) co_return Code::exists;
+  if (at.wants_directory) co_return co_await missing(names, at, change.timeout);
+  co_return co_await names.tree().symlink(at.directory, at.name, target, attributes, change);
+}
+
+Task<Result<Inode>> resolve_and_make_special(Namespace& names, const Caller& caller, std::string path,
+                                             const Change& change, const SpecialFile& file,
+                                             const Attributes& attributes) {
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, std::move(path), change.timeout));
+  if (at.root()) co_return Code::exists;
+  if (at.wants_directory) co_return co_await missing(names, at, change.timeout);
+  co_return co_await names.tree().make_special(at.directory, at.name, file, attributes, change);
+}
+
+Task<Result<Inode>> resolve_and_link(Namespace& names, const Caller& caller, std::string path, const Change& change,
+                                     const std::string& to) {
+  CO_ASSIGN_OR_RETURN(Resolved from, co_await names.resolve(caller, std::move(path), Permission::write,
+                                                            FollowSymlinks::no, change.timeout));
+  if (!from.root()) {
+    // A missing source is reported before any problem with the target.
+    CO_ASSIGN_OR_RETURN(std::optional<Entry> entry,
+                        co_await names.tree().entry(from.directory.id, from.name, change.timeout));
+    if (!entry) co_return Code::not_found;
+    const bool other = from.file && entry->id != *from.file;
+    if (other) co_return Error(Code::not_found, "the file was moved, removed or replaced");
+    if (from.wants_directory && entry->type != FileType::directory) co_return Code::not_directory;
+  }
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, to, change.timeout));
+  if (at.root()) co_return Code::exists;
+  CO_RETURN_IF_ERROR(caller.check_exposure(from.path, at.path));
+  if (at.wants_directory) co_return co_await missing(names, at, change.timeout);
+  if (from.root()) co_return Error(Code::is_directory, "directories cannot have hard links");
+  auto linked = co_await names.tree().link(from.directory, from.name, at.directory, at.name, change, caller.rights);
+  if (linked.ok()) hide_content(caller, from.path, *linked);
+  co_return linked;
+}
+
+Task<Result<Inode>> resolve_and_set(Namespace& names, const Caller& caller, std::string path, const Change& change,
+                                    FollowSymlinks follow, const AttributeChange& attributes) {
+  CO_ASSIGN_OR_RETURN(Resolved at,
+                      co_await names.resolve(caller, std::move(path), Permission::write, follow, change.timeout));
+  if (at.root()) co_return co_await names.tree().set_directory(at.directory.id, attributes, change);
+  if (at.wants_directory) {
+    CO_ASSIGN_OR_RETURN(std::optional<Entry> entry,
+                        co_await names.tree().entry(at.directory.id, at.name, change.timeout));
+    if (!entry) co_return Code::not_found;
+    if (entry->type != FileType::directory) co_return Code::not_directory;
+  }
+  Change same_file = change;
+  at.restrict(same_file);
+  auto set = co_await names.tree().set(at.directory, at.name, attributes, std::move(same_file));
+  if (set.ok()) hide_content(caller, at.path, *set);
+  co_return set;
+}
+
+Task<Status> resolve_and_unlink(Namespace& names, const Caller& caller, std::string path, const Change& change,
+                                UseTrash use) {
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, std::move(path), change.timeout));
+  if (at.root()) co_return Code::is_directory;
+  if (at.wants_directory) {
+    CO_ASSIGN_OR_RETURN(std::optional<Entry> entry,
+                        co_await names.tree().entry(at.directory.id, at.name, change.timeout));
+    if (!entry) co_return Code::not_found;
+    if (entry->type != FileType::directory) co_return Code::not_directory;
+  }
+  CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await names.trash_for(at, change.timeout));
+  if (use == UseTrash::no) trash.reset();
+  co_return co_await names.tree().unlink(at.directory, at.name, change, std::move(trash));
+}
+
+Task<Status> resolve_and_rmdir(Namespace& names, const Caller& caller, std::string path, const Change& change) {
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, std::move(path), change.timeout));
+  if (at.root()) co_return Error(Code::in_use, "the root directory cannot be removed");
+  CO_RETURN_IF_ERROR(co_await check_quota_stays(names.tree(), caller, at, change.timeout));
+  CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await names.trash_for(at, change.timeout));
+  co_return co_await names.tree().rmdir(at.directory, at.name, change, std::move(trash));
+}
+
+Task<Status> resolve_and_rmdir_plain(Namespace& names, const Caller& caller, std::string path, const Change& change) {
+  CO_ASSIGN_OR_RETURN(const Resolved at, co_await names.resolve_name(caller, path, change.timeout));
+  std::optional<Entry> entry;
+  if (!at.root()) {
+    CO_ASSIGN_OR_RETURN(entry, co_await names.tree().entry(at.directory.id, at.name, change.timeout));
+  }
+  if (entry && entry->kind == EntryKind::directory) {
+    CO_ASSIGN_OR_RETURN(const bool own,
+                        co_await has_own_settings(names.tree(), at.directory.id, entry->id, change.timeout));
+    if (own) co_return Error(Code::in_use, "the directory has a quota or policies");
+  }
+  co_return co_await resolve_and_rmdir(names, caller, std::move(path), change);
+}
+
+Task<Status> resolve_and_rename(Namespace& names, const Caller& caller, std::string path, const Change& change,
+                                const std::string& to, RenameOptions options) {
+  CO_ASSIGN_OR_RETURN(Resolved from, co_await names.resolve_name(caller, std::move(path), change.timeout));
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, to, change.timeout));
+  if (from.root() || at.root()) co_return Error(Code::in_use, "the root directory cannot be moved");
+  CO_RETURN_IF_ERROR(caller.check_exposure(from.path, at.path));
+  CO_RETURN_IF_ERROR(co_await check_quota_stays(names.tree(), caller, from, change.timeout));
+  CO_RETURN_IF_ERROR(co_await check_quota_stays(names.tree(), caller, at, change.timeout));
+  options.mover = caller.rights;
+  options.keeps_version = is_place_of_gateway(from.path) || is_place_of_gateway(at.path);
+  // Files that are open keep the permissions of the path where they were looked up, and for a moment so do the handles
+  // of a directory. What others store in it after a move must not become readable through them.
+  const Status exposed = caller.check_exposure(at.path, from.path);
+  options.files_only = !exposed.ok();
+  if (permits_other_name(caller, at.path, change.only_if.other_name)) options.other_name = change.only_if.other_name;
+  if (options.exchange) CO_RETURN_IF_ERROR(exposed);
+  if (from.wants_directory || at.wants_directory) {
+    CO_ASSIGN_OR_RETURN(std::optional<Entry> entry,
+                        co_await names.tree().entry(from.directory.id, from.name, change.timeout));
+    if (!entry) co_return Code::not_found;
+    if (entry->type != FileType::directory) co_return Code::not_directory;
+  }
+  co_return co_await names.tree().rename(from.directory, from.name, at.directory, at.name, options, change);
+}
+
 }  // namespace
 
 Task<Result<Inode>> Namespace::put_at(const Caller& caller, Resolved at, const NewContent& content,
@@ -66,37 +201,14 @@ Task<Result<Inode>> Namespace::put(Caller caller, std::string path, NewContent c
   caller.own(attributes);
   // `stale` may also mean that the copied file has changed; then the caller copies it again.
   if (content.copied) co_return co_await try_put(caller, std::move(path), change, content, attributes, known);
-  co_return co_await repeat_if_moved(&Namespace::try_put, std::move(caller), std::move(path), std::move(change),
+  co_return co_await repeat_if_moved(*this, &Namespace::try_put, std::move(caller), std::move(path), std::move(change),
                                      std::cref(content), std::cref(attributes), std::ref(known));
-}
-
-Task<Result<Inode>> Namespace::try_mkdir(const Caller& caller, std::string path, const Change& change,
-                                         const Attributes& attributes) {
-  CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, std::move(path), change.timeout));
-  if (at.root()) co_return Code::exists;
-  co_return co_await tree_.mkdir(at.directory, at.name, attributes, change);
 }
 
 Task<Result<Inode>> Namespace::mkdir(Caller caller, std::string path, Attributes attributes, Change change) {
   caller.own(attributes);
-  co_return co_await repeat_if_moved(&Namespace::try_mkdir, std::move(caller), std::move(path), std::move(change),
+  co_return co_await repeat_if_moved(*this, resolve_and_mkdir, std::move(caller), std::move(path), std::move(change),
                                      std::cref(attributes));
-}
-
-// The error for a name with a trailing slash that is to become something other than a directory.
-Task<Error> Namespace::missing(Resolved at, Duration timeout) {
-  auto entry = co_await tree_.entry(at.directory.id, at.name, timeout);
-  if (!entry.ok()) co_return entry.error();
-  if (entry->has_value()) co_return Code::exists;
-  co_return Code::not_found;
-}
-
-Task<Result<Inode>> Namespace::try_symlink(const Caller& caller, std::string path, const Change& change,
-                                           const std::string& target, const Attributes& attributes) {
-  CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, std::move(path), change.timeout));
-  if (at.root()) co_return Code::exists;
-  if (at.wants_directory) co_return co_await missing(at, change.timeout);
-  co_return co_await tree_.symlink(at.directory, at.name, target, attributes, change);
 }
 
 Task<Result<Inode>> Namespace::symlink(Caller caller, std::string target, std::string path, Attributes attributes,
@@ -104,67 +216,20 @@ Task<Result<Inode>> Namespace::symlink(Caller caller, std::string target, std::s
   caller.own(attributes);
   if (caller.rights) CO_RETURN_IF_ERROR(check_link_target(*caller.rights, target));
   if (caller.rights) narrow_link_rights(attributes.xattrs, *caller.rights);
-  co_return co_await repeat_if_moved(&Namespace::try_symlink, std::move(caller), std::move(path), std::move(change),
+  co_return co_await repeat_if_moved(*this, resolve_and_symlink, std::move(caller), std::move(path), std::move(change),
                                      std::cref(target), std::cref(attributes));
-}
-
-Task<Result<Inode>> Namespace::try_make_special(const Caller& caller, std::string path, const Change& change,
-                                                const SpecialFile& file, const Attributes& attributes) {
-  CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, std::move(path), change.timeout));
-  if (at.root()) co_return Code::exists;
-  if (at.wants_directory) co_return co_await missing(at, change.timeout);
-  co_return co_await tree_.make_special(at.directory, at.name, file, attributes, change);
 }
 
 Task<Result<Inode>> Namespace::make_special(Caller caller, std::string path, SpecialFile file, Attributes attributes,
                                             Change change) {
   caller.own(attributes);
-  co_return co_await repeat_if_moved(&Namespace::try_make_special, std::move(caller), std::move(path),
+  co_return co_await repeat_if_moved(*this, resolve_and_make_special, std::move(caller), std::move(path),
                                      std::move(change), std::cref(file), std::cref(attributes));
 }
 
-Task<Result<Inode>> Namespace::try_link(const Caller& caller, std::string path, const Change& change,
-                                        const std::string& to) {
-  CO_ASSIGN_OR_RETURN(Resolved from,
-                      co_await resolve(caller, std::move(path), Permission::write, FollowSymlinks::no, change.timeout));
-  if (!from.root()) {
-    // A missing source is reported before any problem with the target.
-    CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree_.entry(from.directory.id, from.name, change.timeout));
-    if (!entry) co_return Code::not_found;
-    const bool other = from.file && entry->id != *from.file;
-    if (other) co_return Error(Code::not_found, "the file was moved, removed or replaced");
-    if (from.wants_directory && entry->type != FileType::directory) co_return Code::not_directory;
-  }
-  CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, to, change.timeout));
-  if (at.root()) co_return Code::exists;
-  CO_RETURN_IF_ERROR(caller.check_exposure(from.path, at.path));
-  if (at.wants_directory) co_return co_await missing(at, change.timeout);
-  if (from.root()) co_return Error(Code::is_directory, "directories cannot have hard links");
-  auto linked = co_await tree_.link(from.directory, from.name, at.directory, at.name, change, caller.rights);
-  if (linked.ok()) hide_content(caller, from.path, *linked);
-  co_return linked;
-}
-
 Task<Result<Inode>> Namespace::link(Caller caller, std::string path, std::string to, Change change) {
-  co_return co_await repeat_if_moved(&Namespace::try_link, std::move(caller), std::move(path), std::move(change),
+  co_return co_await repeat_if_moved(*this, resolve_and_link, std::move(caller), std::move(path), std::move(change),
                                      std::cref(to));
-}
-
-Task<Result<Inode>> Namespace::try_set(const Caller& caller, std::string path, const Change& change,
-                                       FollowSymlinks follow, const AttributeChange& attributes) {
-  CO_ASSIGN_OR_RETURN(Resolved at,
-                      co_await resolve(caller, std::move(path), Permission::write, follow, change.timeout));
-  if (at.root()) co_return co_await tree_.set_directory(at.directory.id, attributes, change);
-  if (at.wants_directory) {
-    CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree_.entry(at.directory.id, at.name, change.timeout));
-    if (!entry) co_return Code::not_found;
-    if (entry->type != FileType::directory) co_return Code::not_directory;
-  }
-  Change same_file = change;
-  at.restrict(same_file);
-  auto set = co_await tree_.set(at.directory, at.name, attributes, std::move(same_file));
-  if (set.ok()) hide_content(caller, at.path, *set);
-  co_return set;
 }
 
 Task<Result<Inode>> Namespace::set(Caller caller, std::string path, FollowSymlinks follow, AttributeChange attributes,
@@ -175,90 +240,32 @@ Task<Result<Inode>> Namespace::set(Caller caller, std::string path, FollowSymlin
   if (!unrestricted && std::ranges::count(attributes.xattrs_gone, kLinkRightsAttribute) > 0)
     co_return Error(Code::permission_denied,
                     "permission denied: removing " + std::string(kLinkRightsAttribute) + " requires a key with rw:/");
-  co_return co_await repeat_if_moved(&Namespace::try_set, std::move(caller), std::move(path), std::move(change), follow,
-                                     std::cref(attributes));
+  co_return co_await repeat_if_moved(*this, resolve_and_set, std::move(caller), std::move(path), std::move(change),
+                                     follow, std::cref(attributes));
 }
 
 Task<Result<Tree::Trash>> Namespace::trash_for(const Resolved& at, Duration timeout) {
   Path directory = at.path;
   directory.names.pop_back();
-  return tree_.trash().terms(at.directory.id, std::move(directory), at.expires != 0, timeout);
-}
-
-Task<Status> Namespace::try_unlink(const Caller& caller, std::string path, const Change& change, UseTrash use) {
-  CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, std::move(path), change.timeout));
-  if (at.root()) co_return Code::is_directory;
-  if (at.wants_directory) {
-    CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree_.entry(at.directory.id, at.name, change.timeout));
-    if (!entry) co_return Code::not_found;
-    if (entry->type != FileType::directory) co_return Code::not_directory;
-  }
-  CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(at, change.timeout));
-  if (use == UseTrash::no) trash.reset();
-  co_return co_await tree_.unlink(at.directory, at.name, change, std::move(trash));
+  return tree_.trash().target_for(at.directory.id, std::move(directory), at.expires != 0, timeout);
 }
 
 Task<Status> Namespace::unlink(Caller caller, std::string path, Change change, UseTrash use) {
-  co_return co_await repeat_if_moved(&Namespace::try_unlink, std::move(caller), std::move(path), std::move(change),
+  co_return co_await repeat_if_moved(*this, resolve_and_unlink, std::move(caller), std::move(path), std::move(change),
                                      use);
 }
 
-Task<Status> Namespace::try_rmdir(const Caller& caller, std::string path, const Change& change) {
-  CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, std::move(path), change.timeout));
-  if (at.root()) co_return Error(Code::in_use, "the root directory cannot be removed");
-  CO_RETURN_IF_ERROR(co_await check_quota_stays(tree_, caller, at, change.timeout));
-  CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(at, change.timeout));
-  co_return co_await tree_.rmdir(at.directory, at.name, change, std::move(trash));
-}
-
 Task<Status> Namespace::rmdir(Caller caller, std::string path, Change change) {
-  co_return co_await repeat_if_moved(&Namespace::try_rmdir, std::move(caller), std::move(path), std::move(change));
-}
-
-Task<Status> Namespace::try_rmdir_plain(const Caller& caller, std::string path, const Change& change) {
-  CO_ASSIGN_OR_RETURN(const Resolved at, co_await resolve_name(caller, path, change.timeout));
-  std::optional<Entry> entry;
-  if (!at.root()) {
-    CO_ASSIGN_OR_RETURN(entry, co_await tree_.entry(at.directory.id, at.name, change.timeout));
-  }
-  if (entry && entry->kind == EntryKind::directory) {
-    CO_ASSIGN_OR_RETURN(const bool own, co_await has_own_settings(tree_, at.directory.id, entry->id, change.timeout));
-    if (own) co_return Error(Code::in_use, "the directory has a quota or policies");
-  }
-  co_return co_await try_rmdir(caller, std::move(path), change);
+  co_return co_await repeat_if_moved(*this, resolve_and_rmdir, std::move(caller), std::move(path), std::move(change));
 }
 
 Task<Status> Namespace::rmdir_plain(Caller caller, std::string path, Change change) {
-  co_return co_await repeat_if_moved(&Namespace::try_rmdir_plain, std::move(caller), std::move(path),
+  co_return co_await repeat_if_moved(*this, resolve_and_rmdir_plain, std::move(caller), std::move(path),
                                      std::move(change));
 }
 
-Task<Status> Namespace::try_rename(const Caller& caller, std::string path, const Change& change, const std::string& to,
-                                   RenameOptions options) {
-  CO_ASSIGN_OR_RETURN(Resolved from, co_await resolve_name(caller, std::move(path), change.timeout));
-  CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, to, change.timeout));
-  if (from.root() || at.root()) co_return Error(Code::in_use, "the root directory cannot be moved");
-  CO_RETURN_IF_ERROR(caller.check_exposure(from.path, at.path));
-  CO_RETURN_IF_ERROR(co_await check_quota_stays(tree_, caller, from, change.timeout));
-  CO_RETURN_IF_ERROR(co_await check_quota_stays(tree_, caller, at, change.timeout));
-  options.mover = caller.rights;
-  options.keeps_version = is_place_of_gateway(from.path) || is_place_of_gateway(at.path);
-  // Files that are open keep the permissions of the path where they were looked up, and for a moment so do the handles
-  // of a directory. What others store in it after a move must not become readable through them.
-  const Status exposed = caller.check_exposure(at.path, from.path);
-  options.files_only = !exposed.ok();
-  if (permits_other_name(caller, at.path, change.only_if.other_name)) options.other_name = change.only_if.other_name;
-  if (options.exchange) CO_RETURN_IF_ERROR(exposed);
-  if (from.wants_directory || at.wants_directory) {
-    CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree_.entry(from.directory.id, from.name, change.timeout));
-    if (!entry) co_return Code::not_found;
-    if (entry->type != FileType::directory) co_return Code::not_directory;
-  }
-  co_return co_await tree_.rename(from.directory, from.name, at.directory, at.name, options, change);
-}
-
 Task<Status> Namespace::rename(Caller caller, std::string path, std::string to, RenameOptions options, Change change) {
-  co_return co_await repeat_if_moved(&Namespace::try_rename, std::move(caller), std::move(path), std::move(change),
+  co_return co_await repeat_if_moved(*this, resolve_and_rename, std::move(caller), std::move(path), std::move(change),
                                      std::cref(to), std::cref(options));
 }
 

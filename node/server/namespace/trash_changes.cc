@@ -43,13 +43,13 @@ Task<Attempt> try_restore(TreeTransaction& tx, const FoundDirectory& directory, 
 
 }  // namespace
 
-bool TrashChanges::keep(const EntryLocation& from, TrashRecord record, std::uint64_t size, const TrashTerms& terms) {
+bool TrashChanges::keep(const EntryLocation& from, TrashRecord record, std::uint64_t size, const TrashTarget& target) {
   TrashLabel label;
   // A directory stays as long as what was in it.
-  label.kept_s = std::max(terms.kept_s, record.trash_s.value_or(0));
-  record.path = (terms.directory.root() ? "" : terms.directory.to_string()) + "/" + from.name;
+  label.retention_s = std::max(target.retention_s, record.trash_s.value_or(0));
+  record.path = (target.directory.root() ? "" : target.directory.to_string()) + "/" + from.name;
   // No request could name a longer path.
-  if (label.kept_s == 0 || record.path.size() > kPathMax) return false;
+  if (label.retention_s == 0 || record.path.size() > kPathMax) return false;
   label.removed = tree_.wall_now();
   label.size = size;
   label.id = tree_.env().random().next();
@@ -59,24 +59,24 @@ bool TrashChanges::keep(const EntryLocation& from, TrashRecord record, std::uint
 }
 
 bool TrashChanges::keep_file(const EntryLocation& from, const Entry& entry, std::uint64_t size,
-                             const Tree::Trash& terms) {
-  if (!terms || terms->kept_s == 0) return false;
+                             const Tree::Trash& target) {
+  if (!target || target->retention_s == 0) return false;
   TrashRecord record;
   record.entry = encode_record(entry);
-  return keep(from, std::move(record), size, *terms);
+  return keep(from, std::move(record), size, *target);
 }
 
-Task<Status> TrashChanges::keep_directory(EntryLocation from, DirectoryHeader header, const Tree::Trash& terms) {
+Task<Status> TrashChanges::keep_directory(EntryLocation from, DirectoryHeader header, const Tree::Trash& target) {
   if (tree_.trash().bins().empty()) co_return Status();
   plan_.erase(tree_.trash().retention_key(header.id));
-  if (!terms) co_return Status();
+  if (!target) co_return Status();
   CO_ASSIGN_OR_RETURN(RetentionPolicy own, co_await tree_.trash().read(header.id, tx_.left()));
   TrashRecord record;
   record.entry = encode_record(entry_of(EntryKind::directory, header.id, FileType::directory));
   record.header = encode_record(header);
   record.trash_s = own.trash_s;
   QuotaGuard* quotas = tree_.quotas();
-  if (!keep(from, std::move(record), 0, *terms) || quotas == nullptr) co_return Status();
+  if (!keep(from, std::move(record), 0, *target) || quotas == nullptr) co_return Status();
   CO_ASSIGN_OR_RETURN(const bool limited, co_await quotas->has_quota(header.id, tx_.left()));
   if (!limited) co_return Status();
   CO_ASSIGN_OR_RETURN(auto quota, co_await tree_.records().get(quota_key(header.id), tx_.left()));

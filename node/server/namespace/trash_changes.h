@@ -11,10 +11,11 @@ class TrashChanges {
   // For one attempt of an operation.
   TrashChanges(TreeTransaction& tx, NamespacePlan& plan) : tree_(tx.tree()), plan_(plan), tx_(tx) {}
 
-  // Keeps the name of a file if the terms say so, and returns whether they do. `entry`: as it is to be restored.
-  bool keep_file(const EntryLocation& from, const Entry& entry, std::uint64_t size, const Tree::Trash& terms);
+  // Keeps the name of a file if the target has a retention time, and returns whether it has. `entry`: as it is to be
+  // restored.
+  bool keep_file(const EntryLocation& from, const Entry& entry, std::uint64_t size, const Tree::Trash& target);
   // The same for a directory. In any case, removes its retention policy.
-  Task<Status> keep_directory(EntryLocation from, DirectoryHeader header, const Tree::Trash& terms);
+  Task<Status> keep_directory(EntryLocation from, DirectoryHeader header, const Tree::Trash& target);
   // Requires that the number of names that an inode record has in the trash is unchanged, and adds -1, 0 or 1 to it.
   // Returns whether there are any then.
   Task<Result<bool>> count_names(Id file, int added);
@@ -27,7 +28,7 @@ class TrashChanges {
   static Task<Result<std::size_t>> purge_all(Tree& tree, std::vector<dht::Record> batch, Duration timeout);
 
  private:
-  bool keep(const EntryLocation& from, TrashRecord record, std::uint64_t size, const TrashTerms& terms);
+  bool keep(const EntryLocation& from, TrashRecord record, std::uint64_t size, const TrashTarget& target);
   Result<Inode> restore_directory(const TrashRecord& record, Entry& entry, const EntryLocation& to);
 
   Tree& tree_;

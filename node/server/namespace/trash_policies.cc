@@ -54,9 +54,9 @@ Task<Result<TrashPolicies::Known>> TrashPolicies::load(Id directory, Duration ti
 }
 
 // `stale` when the parents do not lead to the root. Then those that were used are forgotten: they may have been moved.
-Task<Result<TrashTerms>> TrashPolicies::try_ascend(Id directory, Parents parents, Instant deadline) {
-  TrashTerms terms;
-  std::optional<std::uint32_t> kept_s;
+Task<Result<TrashTarget>> TrashPolicies::try_ascend(Id directory, Parents parents, Instant deadline) {
+  TrashTarget target;
+  std::optional<std::uint32_t> retention_s;
   std::vector<Id> used;
   for (std::size_t length = 0; length <= kPathMax;) {
     const Known* cached = known_.find(directory);
@@ -68,56 +68,56 @@ Task<Result<TrashTerms>> TrashPolicies::try_ascend(Id directory, Parents parents
     }
     if (known.is(Code::stale)) break;
     if (!known.ok()) co_return known.error();
-    if (!kept_s) kept_s = known->trash_s;
+    if (!retention_s) retention_s = known->trash_s;
     if (directory == kRootDirectory) {
       const auto usual = std::chrono::ceil<std::chrono::seconds>(options_.kept).count();
-      terms.kept_s = kept_s.value_or(static_cast<std::uint32_t>(usual));
-      std::ranges::reverse(terms.directory.names);
-      co_return terms;
+      target.retention_s = retention_s.value_or(static_cast<std::uint32_t>(usual));
+      std::ranges::reverse(target.directory.names);
+      co_return target;
     }
     used.push_back(directory);
     length += known->name.size() + 1;
-    terms.directory.names.push_back(std::move(known->name));
+    target.directory.names.push_back(std::move(known->name));
     directory = known->parent;
   }
   for (const Id& each : used) forget(each);
   co_return Code::stale;
 }
 
-Task<Result<std::optional<TrashTerms>>> TrashPolicies::ascend(Id directory, Parents parents, Duration timeout) {
+Task<Result<std::optional<TrashTarget>>> TrashPolicies::ascend(Id directory, Parents parents, Duration timeout) {
   const Instant deadline = env_.now() + timeout;
   for (int ascents = 0; ascents < kAscents; ++ascents) {
-    auto terms = co_await try_ascend(directory, parents, deadline);
-    if (terms.ok()) co_return std::optional<TrashTerms>(std::move(*terms));
-    if (!terms.is(Code::stale)) co_return terms.error();
+    auto target = co_await try_ascend(directory, parents, deadline);
+    if (target.ok()) co_return std::optional<TrashTarget>(std::move(*target));
+    if (!target.is(Code::stale)) co_return target.error();
   }
-  co_return std::optional<TrashTerms>();
+  co_return std::optional<TrashTarget>();
 }
 
-Task<Result<std::optional<TrashTerms>>> TrashPolicies::terms(Id directory, Path path, bool by_handle,
-                                                             Duration timeout) {
-  if (!options_.partitions || suspended_) co_return std::optional<TrashTerms>();
+Task<Result<std::optional<TrashTarget>>> TrashPolicies::target_for(Id directory, Path path, bool by_handle,
+                                                                   Duration timeout) {
+  if (!options_.partitions || suspended_) co_return std::optional<TrashTarget>();
   if (bins().empty()) co_return Error(Code::busy, "the node is starting");
   // The place decides the policy, and who may restore the item. So cached parents count only if a path that was just
   // resolved confirms them: another member may have moved a directory.
-  std::optional<TrashTerms> terms;
+  std::optional<TrashTarget> target;
   if (!by_handle) {
-    CO_ASSIGN_OR_RETURN(terms, co_await ascend(directory, Parents::cached, timeout));
+    CO_ASSIGN_OR_RETURN(target, co_await ascend(directory, Parents::cached, timeout));
   }
-  if (!terms || terms->directory.names != path.names) {
-    CO_ASSIGN_OR_RETURN(terms, co_await ascend(directory, Parents::current, timeout));
+  if (!target || target->directory.names != path.names) {
+    CO_ASSIGN_OR_RETURN(target, co_await ascend(directory, Parents::current, timeout));
   }
-  if (!terms) co_return terms;
-  const std::vector<std::string>& names = terms->directory.names;
+  if (!target) co_return target;
+  const std::vector<std::string>& names = target->directory.names;
   // The S3 gateway removes the parts of an upload when it has joined them.
-  if (std::ranges::find(names, kUploadsDirectory) != names.end()) terms.reset();
-  co_return terms;
+  if (std::ranges::find(names, kUploadsDirectory) != names.end()) target.reset();
+  co_return target;
 }
 
-Task<Result<std::uint32_t>> TrashPolicies::kept_in(Id directory, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(std::optional<TrashTerms> terms, co_await ascend(directory, Parents::current, timeout));
-  if (!terms) co_return Error(Code::not_found, "the directory has been removed");
-  co_return terms->kept_s;
+Task<Result<std::uint32_t>> TrashPolicies::retention_in(Id directory, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(std::optional<TrashTarget> target, co_await ascend(directory, Parents::current, timeout));
+  if (!target) co_return Error(Code::not_found, "the directory has been removed");
+  co_return target->retention_s;
 }
 
 }  // namespace vnetfs::node

@@ -21,9 +21,9 @@ struct TrashOptions {
 };
 
 // For the names that are removed from one directory.
-struct TrashTerms {
+struct TrashTarget {
   Path directory;
-  std::uint32_t kept_s = 0;
+  std::uint32_t retention_s = 0;
 };
 
 class TrashPolicies {
@@ -43,9 +43,9 @@ class TrashPolicies {
   Task<Result<RetentionPolicy>> read(Id directory, Duration timeout);
 
   // Nothing if the trash is not to be used. `path`: of the directory. `by_handle`: it may have been renamed since.
-  Task<Result<std::optional<TrashTerms>>> terms(Id directory, Path path, bool by_handle, Duration timeout);
+  Task<Result<std::optional<TrashTarget>>> target_for(Id directory, Path path, bool by_handle, Duration timeout);
   // The time that applies in the directory, even if the trash is suspended.
-  Task<Result<std::uint32_t>> kept_in(Id directory, Duration timeout);
+  Task<Result<std::uint32_t>> retention_in(Id directory, Duration timeout);
 
   // The directory was moved, or its policy was changed.
   void forget(const Id& directory) { known_.erase(directory); }
@@ -63,8 +63,8 @@ class TrashPolicies {
   // `stale` when the directory does not exist.
   Task<Result<Known>> load(Id directory, Duration timeout);
   // Follows the parents to the root. Nothing if the directory does not exist or its path is too long.
-  Task<Result<std::optional<TrashTerms>>> ascend(Id directory, Parents parents, Duration timeout);
-  Task<Result<TrashTerms>> try_ascend(Id directory, Parents parents, Instant deadline);
+  Task<Result<std::optional<TrashTarget>>> ascend(Id directory, Parents parents, Duration timeout);
+  Task<Result<TrashTarget>> try_ascend(Id directory, Parents parents, Instant deadline);
 
   Env& env_;
   dht::Records& records_;

@@ -78,7 +78,7 @@ class Tree {
   Task<Result<Inode>> mkdir(FoundDirectory directory, std::string name, Attributes attributes, Change change);
   Task<Result<Inode>> set(FoundDirectory directory, std::string name, AttributeChange attributes, Change change);
   Task<Result<Inode>> set_directory(Id id, AttributeChange attributes, Change change);
-  using Trash = std::optional<TrashTerms>;  // none: the name is not kept in the trash
+  using Trash = std::optional<TrashTarget>;  // none: the name is not kept in the trash
   Task<Status> unlink(FoundDirectory directory, std::string name, Change change, Trash trash = std::nullopt);
   Task<Status> rmdir(FoundDirectory directory, std::string name, Change change, Trash trash = std::nullopt);
   // Gives what this record of the trash has a new name. `expired` when the record is gone.

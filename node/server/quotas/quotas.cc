@@ -37,16 +37,16 @@ struct Quotas::Demand {
   QuotaAccount::Request request;
 };
 
-class Quotas::Room final : public Reservation {
+class Quotas::Allowance final : public Reservation {
  public:
-  explicit Room(std::vector<Demand> demands) : demands_(std::move(demands)) {
+  explicit Allowance(std::vector<Demand> demands) : demands_(std::move(demands)) {
     for (const Demand& demand : demands_) demand.account->state.begin_change(demand.request.added);
   }
-  ~Room() override {
+  ~Allowance() override {
     for (const Demand& demand : demands_) demand.account->state.end_change(demand.request.added);
   }
-  Room(const Room&) = delete;
-  Room& operator=(const Room&) = delete;
+  Allowance(const Allowance&) = delete;
+  Allowance& operator=(const Allowance&) = delete;
 
  private:
   const std::vector<Demand> demands_;
@@ -155,7 +155,7 @@ Task<Result<std::unique_ptr<QuotaGuard::Reservation>>> Quotas::find_room(const G
       if (waits) undecided = demand.account;
       if (verdict == QuotaAccount::Verdict::refuse) co_return co_await refusal(demand, deadline);
     }
-    if (!undecided) co_return std::unique_ptr<Reservation>(std::make_unique<Room>(std::move(demands)));
+    if (!undecided) co_return std::unique_ptr<Reservation>(std::make_unique<Allowance>(std::move(demands)));
     CO_RETURN_IF_ERROR(co_await wait_for_count(std::move(undecided), deadline));
   }
 }

@@ -41,7 +41,7 @@ class Quotas final : public QuotaGuard {
  private:
   struct Account;
   struct Demand;
-  class Room;
+  class Allowance;
   // The quotas that concern a change.
   struct Concerned {
     std::vector<Id> to, from;

@@ -75,19 +75,19 @@ Task<Result<bool>> ChunkRecords::used_by(ChunkId chunk, Id stored_by, Duration t
   co_return false;
 }
 
-Task<Result<UploadKey>> ChunkRecords::open_upload(Id partition_key, Upload terms, Duration timeout) {
+Task<Result<UploadKey>> ChunkRecords::open_upload(Id partition_key, Upload upload_record, Duration timeout) {
   UploadKey name;
   name.partition_key = partition_key;
   name.id = env_.random().id();
-  CO_RETURN_IF_ERROR(co_await open_upload_as(name, std::move(terms), timeout));
+  CO_RETURN_IF_ERROR(co_await open_upload_as(name, std::move(upload_record), timeout));
   co_return name;
 }
 
-Task<Status> ChunkRecords::open_upload_as(UploadKey name, Upload terms, Duration timeout) {
+Task<Status> ChunkRecords::open_upload_as(UploadKey name, Upload upload_record, Duration timeout) {
   Upload upload;
-  upload.replicas = terms.replicas;
-  upload.copies_min = terms.copies_min;
-  upload.stored_by = terms.stored_by;
+  upload.replicas = upload_record.replicas;
+  upload.copies_min = upload_record.copies_min;
+  upload.stored_by = upload_record.stored_by;
   upload.opened = upload.renewed = wall_now();
   BatchPlan plan;
   plan.adds_data();

@@ -27,10 +27,10 @@ class ChunkRecords {
   ChunkRecords(Env& env, dht::Records& records) : env_(env), records_(records) {}
 
   // -- stores --
-  // Takes the numbers of copies and the access key from `terms`.
-  Task<Result<UploadKey>> open_upload(Id partition_key, Upload terms, Duration timeout);
+  // Takes the numbers of copies and the access key from `upload_record`.
+  Task<Result<UploadKey>> open_upload(Id partition_key, Upload upload_record, Duration timeout);
   // The same with a given key, whose id must be new.
-  Task<Status> open_upload_as(UploadKey upload, Upload terms, Duration timeout);
+  Task<Status> open_upload_as(UploadKey upload, Upload upload_record, Duration timeout);
   // `expired` when the upload is not open any more.
   Task<Result<Upload>> open_upload_record(UploadKey upload, Duration timeout);
   // Tells the garbage collector that the writer is alive. `expired` when the upload was aborted.

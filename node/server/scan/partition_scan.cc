@@ -38,8 +38,12 @@ std::optional<Id> id_behind(ByteView name) {
 class PartitionScanner {
  public:
   PartitionScanner(const LedRecords& records, dht::PartitionNumber partition, Placement& placement,
-                   const PartitionScanOptions& terms, const ScanCursor& cursor)
-      : records_(records), partition_(partition), placement_(placement), terms_(terms), from_(cursor.from) {}
+                   const PartitionScanOptions& scan_options, const ScanCursor& cursor)
+      : records_(records),
+        partition_(partition),
+        placement_(placement),
+        scan_options_(scan_options),
+        from_(cursor.from) {}
 
   void take(const dht::PackedRecord& record) {
     const dht::KeyView key = record.key();
@@ -96,7 +100,7 @@ class PartitionScanner {
   }
 
   bool unchanged_for(dht::Version version, Duration age) const {
-    return terms_.history && version <= terms_.history->unchanged_for(age, terms_.now);
+    return scan_options_.history && version <= scan_options_.history->unchanged_for(age, scan_options_.now);
   }
 
   void header(const dht::PackedRecord& record) {
@@ -165,9 +169,10 @@ class PartitionScanner {
     // A chunk without holders or drops can be removed immediately. After drops, a receipt for an erased copy may still
     // arrive.
     const bool bare = record_.unreferenced_since != 0 && record_.holders.empty();
-    bool due = reclaimable && ((bare && record_.drops.empty()) || unchanged_for(version_, terms_.reclaim_grace));
-    const bool early = reclaimable && !due && !bare && terms_.free_space &&
-                       unchanged_for(version_, terms_.free_space->grace(record_.holders, terms_.reclaim_grace));
+    bool due = reclaimable && ((bare && record_.drops.empty()) || unchanged_for(version_, scan_options_.reclaim_grace));
+    const bool early =
+        reclaimable && !due && !bare && scan_options_.free_space &&
+        unchanged_for(version_, scan_options_.free_space->grace(record_.holders, scan_options_.reclaim_grace));
     due = due || early;
     if (due || (bare ? to_erase(record_) : !record_.drops.empty())) {
       ReclaimableChunk chunk;
@@ -213,23 +218,23 @@ class PartitionScanner {
     stale.name.partition_key = key.partition_key;
     stale.name.id = *id;
     stale.version = record.version();
-    stale.settled = unchanged_for(record.version(), terms_.unconfirmed_kept);
-    Duration age = terms_.upload_silence;
+    stale.settled = unchanged_for(record.version(), scan_options_.unconfirmed_kept);
+    Duration age = scan_options_.upload_silence;
     if (!record.in_file()) {
       auto upload = decode_record<Upload>(record.value());
       if (!upload.ok()) return;
-      if (upload->state != UploadState::open) age = terms_.follow_up;
+      if (upload->state != UploadState::open) age = scan_options_.follow_up;
     }
     if (unchanged_for(record.version(), age)) note(Kind::upload, key, found_.garbage.uploads, stale);
   }
 
   void release(const dht::PackedRecord& record) {
-    if (!unchanged_for(record.version(), terms_.follow_up)) return;
+    if (!unchanged_for(record.version(), scan_options_.follow_up)) return;
     note(Kind::release, record.key(), found_.garbage.releases, record.key().copy());
   }
 
   void operation(const dht::PackedRecord& record) {
-    const Duration kept = is_last_batch(record.key().name) ? kLastBatchKept : terms_.operations_kept;
+    const Duration kept = is_last_batch(record.key().name) ? kLastBatchKept : scan_options_.operations_kept;
     if (!unchanged_for(record.version(), kept)) return;
     VersionedKey old;
     old.key = record.key().copy();
@@ -253,7 +258,7 @@ class PartitionScanner {
   const LedRecords& records_;
   const dht::PartitionNumber partition_;
   Placement& placement_;
-  const PartitionScanOptions& terms_;
+  const PartitionScanOptions& scan_options_;
   const std::array<std::optional<dht::Key>, kFindingKinds> from_;
   std::array<std::optional<dht::Key>, kFindingKinds> next_;
   std::array<std::size_t, kFindingKinds> noted_{};
@@ -299,8 +304,8 @@ Result<std::optional<ChunkRecord>> chunk_record_in(const dht::PackedRecord& reco
 }
 
 Task<Result<ScanResult>> scan_partition(Env& env, const LedRecords& records, dht::PartitionNumber partition,
-                                        Placement& placement, PartitionScanOptions terms, ScanCursor& cursor) {
-  PartitionScanner scanner(records, partition, placement, terms, cursor);
+                                        Placement& placement, PartitionScanOptions scan_options, ScanCursor& cursor) {
+  PartitionScanner scanner(records, partition, placement, scan_options, cursor);
   PartitionScanner* to = &scanner;
   VisitRecord visit = [to](const dht::PackedRecord& record) {
     to->take(record);

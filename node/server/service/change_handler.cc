@@ -36,10 +36,12 @@ class ChangeExecutor {
   Task<Status> operator()(op::Remove& removal);
   Task<Status> operator()(op::RemoveTree&);
   Task<Status> operator()(op::SetAttributes& set);
-  Task<Status> operator()(CommitOrder& order) {
+  Task<Status> operator()(CommitRequest& order) {
     return take(service_.commit(caller_, path_, std::move(order), options_));
   }
-  Task<Status> operator()(EditOrder& order) { return take(service_.edit(caller_, path_, std::move(order), options_)); }
+  Task<Status> operator()(EditRequest& order) {
+    return take(service_.edit(caller_, path_, std::move(order), options_));
+  }
   Task<Status> operator()(op::Copy& copy) { return take(service_.copy(caller_, path_, copy.to, options_)); }
   Task<Status> operator()(op::Link& link) { return take(names_.link(caller_, path_, link.to, options_)); }
   Task<Status> operator()(op::MakeSymlink& link) {
@@ -217,8 +219,8 @@ Task<std::optional<Resolved>> ChangeBatch::resolve(Directory& parent, const File
 
 // The latency of these operations steers background copies. That of the others depends on the size of files or trees.
 bool is_timed(const FileOperation& operation) {
-  return std::holds_alternative<op::Store>(operation) || std::holds_alternative<CommitOrder>(operation) ||
-         std::holds_alternative<EditOrder>(operation);
+  return std::holds_alternative<op::Store>(operation) || std::holds_alternative<CommitRequest>(operation) ||
+         std::holds_alternative<EditRequest>(operation);
 }
 
 Task<Result<net::ChangeFilesResponse>> change_files(FileService& service, net::RequestContext context,

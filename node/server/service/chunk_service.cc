@@ -129,15 +129,15 @@ Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore&
   const std::string& key = context.peer->credential;
   if (!service.access().tokens || !service.access().tokens->valid(request.id, request.token, key))
     co_return Error(Code::expired, "the permission to read the chunk is not valid any more; open the file again");
-  const ChunkTerms terms = ChunkTerms::of(request.token);
+  const ChunkGrant grant = ChunkGrant::of(request.token);
   const bool has_header = request.offset == 0 && request.length >= chunker::kHeaderSize;
-  if (ChunkTerms::withhold_data(request.token) || (terms.plain_size != 0 && !has_header))
+  if (ChunkGrant::withhold_data(request.token) || (grant.plain_size != 0 && !has_header))
     co_return only_part_readable();
   const std::size_t bytes_max = std::clamp<std::uint64_t>(request.length, 1, kChunkStoredMax);
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(key, bytes_max));
   CO_ASSIGN_OR_RETURN(Chunk chunk, co_await store.get(request.id, request.offset, request.length));
   service.step(kill_points::kChunkRead);
-  if (terms.plain_size != 0) CO_RETURN_IF_ERROR(check_plain_size(terms, chunk.bytes));
+  if (grant.plain_size != 0) CO_RETURN_IF_ERROR(check_plain_size(grant, chunk.bytes));
   net::ChunkTokens tokens;
   if (request.token.level > 0 && chunk.bytes.size() == chunk.length) {
     const auto level = static_cast<std::uint8_t>(request.token.level - 1);

@@ -203,9 +203,9 @@ Task<Status> FileService::Compaction::commit_with_rest(const Logged& compacted, 
                                                        UploadRun& run) {
   FileMutexes::User user(service_.file_mutexes_, NameInDirectory(directory_, name_));
   for (unsigned tries = 0; tries < kCompactionCommits; ++tries) {
-    CO_ASSIGN_OR_RETURN(Permit turn, co_await user.mutex().acquire(1));
+    CO_ASSIGN_OR_RETURN(Permit permit, co_await user.mutex().acquire(1));
     Status done = co_await try_commit(compacted, base, run);
-    turn.release();
+    permit.release();
     // The file was changed through another member, or its uploads are being replaced.
     if (!done.is(Code::precondition_failed) && !done.is(Code::in_use)) co_return done;
     const Duration pause = done.is(Code::in_use) ? seconds(1) : kCompactionPause;
@@ -216,7 +216,7 @@ Task<Status> FileService::Compaction::commit_with_rest(const Logged& compacted, 
 
 Task<Status> FileService::Compaction::compact() {
   Env& env = service_.env_;
-  CO_ASSIGN_OR_RETURN(const Permit turn, co_await service_.compacting_.acquire(1));
+  CO_ASSIGN_OR_RETURN(const Permit permit, co_await service_.compacting_.acquire(1));
   CO_ASSIGN_OR_RETURN(const Logged compacted, co_await read_logged());
   const Id id = env.random().id();
   CO_ASSIGN_OR_RETURN(const OpenedUpload upload,

@@ -40,7 +40,7 @@ Task<Status> FileService::Consolidation::commit_under(OpenedFile file, UploadKey
 
 Task<Status> FileService::Consolidation::consolidate(const OpenedUpload& upload) {
   FileMutexes::User user(service_.file_mutexes_, NameInDirectory(directory_, name_));
-  std::optional<Permit> turn;
+  std::optional<Permit> lock;
   std::optional<std::uint64_t> unreadable;  // the version whose chunks were not found
   Status done;
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
@@ -59,11 +59,11 @@ Task<Status> FileService::Consolidation::consolidate(const OpenedUpload& upload)
       unreadable = version;
     }
     // The file has changed. Only the difference remains to be referred to: other changes wait for that.
-    if (referred && !turn) {
-      CO_ASSIGN_OR_RETURN(turn, co_await user.mutex().acquire(1));
+    if (referred && !lock) {
+      CO_ASSIGN_OR_RETURN(lock, co_await user.mutex().acquire(1));
       continue;
     }
-    turn.reset();
+    lock.reset();
     CO_RETURN_IF_ERROR(co_await sleep_for(service_.env_, kTryAgain));
   }
   if (done.is(Code::expired)) co_return Error(Code::busy, "the upload has expired; try again");

@@ -105,13 +105,13 @@ Task<Status> CopyRecorder::record_copies(UploadKey upload, std::vector<StoredCop
     std::erase_if(stored.receipts, [this](const Receipt& receipt) { return !counts(receipt.node); });
     CO_RETURN_IF_ERROR(take_facts(stored));
   }
-  CO_ASSIGN_OR_RETURN(Upload terms, co_await chunks_.open_upload_record(upload, timeout));
+  CO_ASSIGN_OR_RETURN(Upload upload_record, co_await chunks_.open_upload_record(upload, timeout));
   kill_point(env_, kill_points::kAddingCopies);
   BoundedTasks tasks(env_.loop(), kChunksAtOnce);
   for (StoredCopies& stored : copies) {
-    stored.stored_by = terms.stored_by;
-    stored.replicas = terms.replicas;
-    co_await tasks.start(add_checked(chunks_, options_, std::move(stored), upload, terms.copies_min, timeout));
+    stored.stored_by = upload_record.stored_by;
+    stored.replicas = upload_record.replicas;
+    co_await tasks.start(add_checked(chunks_, options_, std::move(stored), upload, upload_record.copies_min, timeout));
   }
   const Status status = co_await tasks.join();
   kill_point(env_, kill_points::kCopiesAdded);
@@ -119,10 +119,11 @@ Task<Status> CopyRecorder::record_copies(UploadKey upload, std::vector<StoredCop
 }
 
 Task<Status> CopyRecorder::refer(UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(const Upload terms, co_await chunks_.open_upload_record(upload, timeout));
+  CO_ASSIGN_OR_RETURN(const Upload upload_record, co_await chunks_.open_upload_record(upload, timeout));
   BoundedTasks tasks(env_.loop(), kChunksAtOnce);
   for (const ChunkId& chunk : chunks)
-    co_await tasks.start(chunks_.add_reference(chunk, upload, terms.replicas, terms.stored_by, timeout));
+    co_await tasks.start(
+        chunks_.add_reference(chunk, upload, upload_record.replicas, upload_record.stored_by, timeout));
   co_return co_await tasks.join();
 }
 

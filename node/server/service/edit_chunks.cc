@@ -179,11 +179,11 @@ Task<Result<UploadRun*>> FileService::Edit::uploading() {
   if (run_) co_return run_.get();
   OpenedUpload opened;
   if (order_.upload) {
-    CO_ASSIGN_OR_RETURN(Upload terms, co_await service_.chunks_.open_upload_record(*order_.upload, left()));
+    CO_ASSIGN_OR_RETURN(Upload upload_record, co_await service_.chunks_.open_upload_record(*order_.upload, left()));
     CO_ASSIGN_OR_RETURN(opened.policy, co_await policy_in(service_.names().tree(), directory_.id, left()));
     opened.upload = *order_.upload;
-    opened.policy.replicas = terms.replicas;
-    opened.copies_min = terms.copies_min;
+    opened.policy.replicas = upload_record.replicas;
+    opened.copies_min = upload_record.copies_min;
   } else {
     CO_ASSIGN_OR_RETURN(opened, co_await service_.open_upload(caller_, path_, 0, left()));
   }

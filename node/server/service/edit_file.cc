@@ -54,7 +54,7 @@ Status check_editable(const Precondition& only_if, const Inode& inode) {
 
 }  // namespace
 
-FileService::Edit::Edit(FileService& service, Caller caller, std::string path, EditOrder order, Change change)
+FileService::Edit::Edit(FileService& service, Caller caller, std::string path, EditRequest order, Change change)
     : service_(service),
       env_(service.env_),
       tree_(service.names_.tree()),
@@ -378,7 +378,7 @@ Task<Result<NewContent>> FileService::Edit::apply_small(OpenedFile file, std::ui
   co_return NewContent::of(std::move(bytes));
 }
 
-Task<Result<Inode>> FileService::edit(Caller caller, std::string path, EditOrder order, Change change) {
+Task<Result<Inode>> FileService::edit(Caller caller, std::string path, EditRequest order, Change change) {
   CO_RETURN_IF_ERROR(validate(order));
   Edit edit(*this, std::move(caller), std::move(path), std::move(order), std::move(change));
   auto stored = co_await edit.run();

@@ -8,7 +8,7 @@
 #include "base/limits.h"
 #include "base/result.h"
 #include "chunker/manifest_edit.h"
-#include "node/model/protocol/edit_order.h"
+#include "node/model/protocol/edit_request.h"
 
 namespace vnetfs::node {
 

@@ -32,7 +32,7 @@ struct FileService::SmallEdit {
 
 class FileService::Edit {
  public:
-  Edit(FileService& service, Caller caller, std::string path, EditOrder order, Change change);
+  Edit(FileService& service, Caller caller, std::string path, EditRequest order, Change change);
 
   // Without what identifies the content, unless the caller may read the file.
   Task<Result<Inode>> run();
@@ -90,7 +90,7 @@ class FileService::Edit {
   LocalMetadataClient files_;
   const Caller caller_;
   const std::string path_;
-  EditOrder order_;
+  EditRequest order_;
   const Change change_;
   const Instant deadline_;
   FoundDirectory directory_;  // where the file was found, and its name there

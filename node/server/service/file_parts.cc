@@ -27,7 +27,7 @@ class LoggedLayouts {
     const Id id = FileLayout::id_of(encoded);
     if (Layout known = find(id)) co_return known;
     // One index at a time for each key, so that its requests do not delay those of others.
-    CO_ASSIGN_OR_RETURN(const auto turn, co_await loading_.reserve(access_key, ResponseMemory::kKeyBytesMax));
+    CO_ASSIGN_OR_RETURN(const auto permit, co_await loading_.reserve(access_key, ResponseMemory::kKeyBytesMax));
     if (Layout known = find(id)) co_return known;
     FileExtents extents(service_.env().loop(), reader, service_.cached_nodes(), layout.manifest, layout.log);
     CO_ASSIGN_OR_RETURN(const LogIndex* index, co_await extents.index());
@@ -102,15 +102,15 @@ void serve_file_parts(net::Dispatcher& dispatcher, FileService& service) {
 }
 
 Task<Status> check_whole(FileService& service, ChunkId chunk, net::ChunkToken token) {
-  const ChunkTerms terms = ChunkTerms::of(token);
-  if (ChunkTerms::withhold_data(token)) co_return only_part_readable();
-  if (terms.plain_size == 0) co_return Status();
+  const ChunkGrant grant = ChunkGrant::of(token);
+  if (ChunkGrant::withhold_data(token)) co_return only_part_readable();
+  if (grant.plain_size == 0) co_return Status();
   std::vector<NodeId> owners;
   if (service.holders()) owners = service.holders()->owners(chunk, ReadOptions().copies);
   for (const NodeId& owner : owners) {
     auto header = co_await service.holders()->get(owner, chunk, 0, chunker::kHeaderSize, kHeaderTimeout);
     if (header.is(Code::cancelled)) co_return Code::cancelled;
-    if (header.ok()) co_return check_plain_size(terms, header->bytes);
+    if (header.ok()) co_return check_plain_size(grant, header->bytes);
   }
   co_return only_part_readable();
 }

@@ -167,12 +167,12 @@ Task<Result<OpenedUpload>> FileService::open_upload(Caller caller, std::string p
                                                std::to_string(nodes) + " accept data");
   }
   opened.copies_min = static_cast<std::uint8_t>(std::min<std::size_t>(opened.policy.replicas_min, nodes));
-  Upload terms;
-  terms.replicas = opened.policy.replicas;
-  terms.copies_min = opened.copies_min;
-  terms.stored_by = stored_by(caller);
+  Upload upload_record;
+  upload_record.replicas = opened.policy.replicas;
+  upload_record.copies_min = opened.copies_min;
+  upload_record.stored_by = stored_by(caller);
   Id partition_key = names_.tree().upload_partition_key(at.directory.id, at.name);
-  CO_ASSIGN_OR_RETURN(opened.upload, co_await chunks_.open_upload(partition_key, terms, timeout));
+  CO_ASSIGN_OR_RETURN(opened.upload, co_await chunks_.open_upload(partition_key, upload_record, timeout));
   kill_point(env_, kill_points::kUploadOpened);
   co_return opened;
 }
@@ -191,7 +191,7 @@ Task<Result<std::optional<Inode>>> FileService::executed(const Caller& caller, s
   co_return co_await names_.tree().result_of(at.directory.id, at.name, change);
 }
 
-Task<Result<Inode>> FileService::commit(Caller caller, std::string path, CommitOrder order, Change change) {
+Task<Result<Inode>> FileService::commit(Caller caller, std::string path, CommitRequest order, Change change) {
   Status checked = co_await check_manifest(caller, order.manifest, order.upload, change.timeout);
   if (checked.is(Code::permission_denied)) {
     // The file may have been stored by this change, and replaced since: then the references are gone.

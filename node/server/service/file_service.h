@@ -65,9 +65,9 @@ class FileService {
   Task<Result<OpenedUpload>> open_upload(Caller caller, std::string path, std::uint8_t replicas, Duration timeout);
   // `permission_denied` when the manifest names chunks that were not stored with the upload, unless the caller may read
   // everything anyway.
-  Task<Result<Inode>> commit(Caller caller, std::string path, CommitOrder order, Change change);
+  Task<Result<Inode>> commit(Caller caller, std::string path, CommitRequest order, Change change);
   // Changes a part of the file's content, as of the moment of the commit.
-  Task<Result<Inode>> edit(Caller caller, std::string path, EditOrder order, Change change);
+  Task<Result<Inode>> edit(Caller caller, std::string path, EditRequest order, Change change);
   // The partition key of the name's entry. Requires read permission.
   Task<Result<net::LocateFileResponse>> locate(Caller caller, std::string path, Duration timeout);
   // Copies a file by reference, without transferring its data. The target gets the content that the source has at that

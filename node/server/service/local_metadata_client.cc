@@ -28,11 +28,11 @@ Task<Status> LocalMetadataClient::refer(UploadKey upload, std::vector<ChunkId> c
   return service_.copies().refer(upload, std::move(chunks), timeout);
 }
 
-Task<Result<Inode>> LocalMetadataClient::commit(std::string path, CommitOrder order, Change change) {
+Task<Result<Inode>> LocalMetadataClient::commit(std::string path, CommitRequest order, Change change) {
   return service_.commit(caller_, std::move(path), std::move(order), std::move(change));
 }
 
-Task<Result<Inode>> LocalMetadataClient::edit(std::string path, EditOrder order, Change change) {
+Task<Result<Inode>> LocalMetadataClient::edit(std::string path, EditRequest order, Change change) {
   return service_.edit(caller_, std::move(path), std::move(order), std::move(change));
 }
 

@@ -100,7 +100,7 @@ Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestCo
 Task<Result<net::LockFileResponse>> serve(SessionService& service, net::RequestContext context,
                                           net::LockFileRequest request) {
   CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
-  SessionService::LockOrder order;
+  SessionService::LockRequest order;
   order.session = session_id(caller.key, request.session);
   order.handle = std::move(request.handle);
   order.lock = request.lock;

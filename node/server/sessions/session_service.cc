@@ -84,7 +84,7 @@ Task<Status> SessionService::remove_open(Caller caller, Id session, std::string 
                                            std::move(change));
 }
 
-Task<Result<LockAnswer>> SessionService::lock(Caller caller, LockOrder order, Duration timeout) {
+Task<Result<LockAnswer>> SessionService::lock(Caller caller, LockRequest order, Duration timeout) {
   AdvisoryLock& wanted = order.lock;
   wanted.session = order.session;
   CO_RETURN_IF_ERROR(complete(wanted));

@@ -25,7 +25,7 @@ class SessionService {
   Task<Status> keep_open(Caller caller, Id session, std::string handle, Duration timeout,
                          std::optional<Id> attempt = std::nullopt);
   Task<Status> release_open(Id file, Id session, Duration timeout, std::optional<Id> attempt);
-  struct LockOrder {
+  struct LockRequest {
     Id session;  // its id
     std::string handle;
     AdvisoryLock lock;  // its session is ignored
@@ -35,7 +35,7 @@ class SessionService {
     std::optional<Id> attempt;
   };
   // Shared locks require read permission, exclusive ones write permission.
-  Task<Result<LockAnswer>> lock(Caller caller, LockOrder order, Duration timeout);
+  Task<Result<LockAnswer>> lock(Caller caller, LockRequest order, Duration timeout);
   // Afterwards, the changes above fail if they belong to this attempt. `busy` if its access key has cancelled too many.
   Task<Status> cancel_attempt(Id file, Id attempt, Duration timeout);
 

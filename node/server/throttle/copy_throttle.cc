@@ -16,7 +16,7 @@ constexpr double kChargedMax = 2.0 * static_cast<double>(kChunkStoredMax);
 
 CopyThrottle::CopyThrottle(Env& env)
     : env_(env),
-      turn_(env.loop(), 1),
+      mutex_(env.loop(), 1),
       clients_(env.metrics()),
       rate_gauge_(env.metrics().gauge("vortex_background_copy_bytes_per_second",
                                       "Rate limit for background copies while clients are busy; 0: no limit")),
@@ -54,7 +54,7 @@ std::optional<Duration> CopyThrottle::wait() {
 }
 
 Task<Status> CopyThrottle::admit(std::size_t bytes) {
-  CO_ASSIGN_OR_RETURN(Permit turn, co_await turn_.acquire(1));
+  CO_ASSIGN_OR_RETURN(Permit lock, co_await mutex_.acquire(1));
   while (const auto left = wait()) CO_RETURN_IF_ERROR(co_await sleep_for(env_, *left));
   owed_ += static_cast<double>(bytes);
   co_return Status();

@@ -63,7 +63,7 @@ class CopyThrottle {
   Task<Status> admit(std::size_t bytes);
   // Accounts for bytes that were read without waiting; the next copy waits longer instead.
   void charge(std::size_t bytes);
-  std::size_t waiting() const { return turn_.waiting(); }
+  std::size_t waiting() const { return mutex_.waiting(); }
   // The current limit in bytes per second; nothing when there are no active clients.
   std::optional<double> rate() const { return controller_.rate(env_.now()); }
   // Describes the limit if copies were delayed lately; otherwise empty.
@@ -80,7 +80,7 @@ class CopyThrottle {
 
   Env& env_;
   CopyRateController controller_;
-  Semaphore turn_;            // held by the one copy that is waiting for the rate
+  Semaphore mutex_;           // held by the one copy that is waiting for the rate
   double owed_ = 0;           // bytes copied ahead of the current rate
   Instant settled_{};         // when `owed_` was updated
   double reported_rate_ = 0;  // the rate that delayed a copy lately; 0: none was delayed

@@ -73,40 +73,40 @@ class MemoryDirectories final : public BucketDirectories {
   std::set<std::string> paths_;
 };
 
-Task<void> collect(KeyWalk& walk, const KeyWalk::Terms& terms, std::vector<std::string>& into, std::size_t max) {
+Task<void> collect(KeyWalk& walk, const KeyWalk::Query& query, std::vector<std::string>& into, std::size_t max) {
   while (into.size() < max) {
     auto found = co_await walk.next();
     REQUIRE(found.ok());
     if (!*found) co_return;
     // Only directories are grouped by the walk.
     std::string key = (*found)->key;
-    const std::size_t slash = terms.group ? key.find('/', terms.prefix.size()) : std::string::npos;
+    const std::size_t slash = query.group ? key.find('/', query.prefix.size()) : std::string::npos;
     if (slash != std::string::npos) key.resize(slash + 1);
     const bool repeated = slash != std::string::npos && !(*found)->prefix &&
-                          (terms.after.starts_with(key) || (!into.empty() && into.back() == key));
+                          (query.after.starts_with(key) || (!into.empty() && into.back() == key));
     if (!repeated) into.push_back(key);
   }
 }
 
-std::vector<std::string> walked(BucketDirectories& directories, KeyWalk::Terms terms, std::size_t max) {
+std::vector<std::string> walked(BucketDirectories& directories, KeyWalk::Query query, std::size_t max) {
   LoopWorld world;
   TaskGroup group(world.loop);
   std::vector<std::string> keys;
-  KeyWalk walk(directories, terms);
-  group.spawn(collect(walk, terms, keys, max));
+  KeyWalk walk(directories, query);
+  group.spawn(collect(walk, query, keys, max));
   world.run();
   REQUIRE_EQ(group.size(), 0);
   return keys;
 }
 
 // What S3 would list.
-std::vector<std::string> expected_keys(const std::set<std::string>& keys, const KeyWalk::Terms& terms) {
+std::vector<std::string> expected_keys(const std::set<std::string>& keys, const KeyWalk::Query& query) {
   std::vector<std::string> listed;
   for (std::string key : keys) {
-    if (!key.starts_with(terms.prefix) || key <= terms.after) continue;
-    const std::size_t slash = terms.group ? key.find('/', terms.prefix.size()) : std::string::npos;
+    if (!key.starts_with(query.prefix) || key <= query.after) continue;
+    const std::size_t slash = query.group ? key.find('/', query.prefix.size()) : std::string::npos;
     if (slash != std::string::npos) key.resize(slash + 1);
-    if ((slash != std::string::npos && terms.after.starts_with(key)) || (!listed.empty() && listed.back() == key))
+    if ((slash != std::string::npos && query.after.starts_with(key)) || (!listed.empty() && listed.back() == key))
       continue;
     listed.push_back(key);
   }
@@ -136,20 +136,20 @@ TEST_CASE("keys are listed in the order of their bytes, from any key, with any p
     for (int i = 0; versions && i < 10; ++i) directories.add_versions(*keys.insert(random_key()).first);
     directories.add_objects(current);
     for (int i = 0; i < 20; ++i) {
-      KeyWalk::Terms terms;
-      terms.versions = versions;
-      if (random() % 2 == 0) terms.prefix = random_key().substr(0, random() % 2 == 0 ? 3 : 300);
-      if (random() % 2 == 0) terms.after = random_key();
-      terms.group = random() % 2 == 0;
-      terms.page = 1 + random() % 4;
+      KeyWalk::Query query;
+      query.versions = versions;
+      if (random() % 2 == 0) query.prefix = random_key().substr(0, random() % 2 == 0 ? 3 : 300);
+      if (random() % 2 == 0) query.after = random_key();
+      query.group = random() % 2 == 0;
+      query.page = 1 + random() % 4;
       // Where a page ended.
-      const std::vector<std::string> all = expected_keys(keys, terms);
-      if (!all.empty() && random() % 2 == 0) terms.after = all[random() % all.size()];
+      const std::vector<std::string> all = expected_keys(keys, query);
+      if (!all.empty() && random() % 2 == 0) query.after = all[random() % all.size()];
       CAPTURE(round);
-      CAPTURE(terms.prefix);
-      CAPTURE(terms.after);
-      CAPTURE(terms.group);
-      REQUIRE((walked(directories, terms, 1000) == expected_keys(keys, terms)));
+      CAPTURE(query.prefix);
+      CAPTURE(query.after);
+      CAPTURE(query.group);
+      REQUIRE((walked(directories, query, 1000) == expected_keys(keys, query)));
     }
   }
 }
@@ -178,10 +178,10 @@ TEST_CASE("a prefix without objects is not listed") {
 TEST_CASE("a page is read without reading the rest of the bucket") {
   MemoryDirectories directories;
   for (int i = 0; i < 200; ++i) directories.add("d" + std::to_string(100 + i) + "/file");
-  KeyWalk::Terms terms;
-  terms.page = 10;
-  terms.after = "d150/file";
-  EXPECT_EQ(walked(directories, terms, 5).front(), "d151/file");
+  KeyWalk::Query query;
+  query.page = 10;
+  query.after = "d150/file";
+  EXPECT_EQ(walked(directories, query, 5).front(), "d151/file");
   EXPECT_LE(directories.reads, 10);
 }
 
@@ -189,10 +189,10 @@ TEST_CASE("a page that continues in a directory does not read a page of the dire
   MemoryDirectories directories;
   for (int i = 0; i < 200; ++i) directories.add("d" + std::to_string(100 + i) + "/file");
   for (int i = 0; i < 200; ++i) directories.add("d150/more" + std::to_string(100 + i));
-  KeyWalk::Terms terms;
-  terms.page = 100;
-  terms.after = "d150/file";
-  EXPECT_EQ(walked(directories, terms, 100).back(), "d150/more199");
+  KeyWalk::Query query;
+  query.page = 100;
+  query.after = "d150/file";
+  EXPECT_EQ(walked(directories, query, 100).back(), "d150/more199");
   // Both directories are also asked for escaped keys.
   EXPECT_LT(directories.entries_asked, 3 * 100 + 50);
 }
@@ -203,9 +203,9 @@ TEST_CASE("a page of escaped keys is read without reading the others") {
   const std::string stem = "/" + std::string(600, 'x');
   for (int i = 0; i < 200; ++i) keys.insert(stem + std::to_string(100 + i));
   directories.add_objects(keys);
-  KeyWalk::Terms terms;
-  terms.page = 10;
-  terms.after = stem + "250";
-  EXPECT_EQ(walked(directories, terms, 5).front(), stem + "251");
+  KeyWalk::Query query;
+  query.page = 10;
+  query.after = stem + "250";
+  EXPECT_EQ(walked(directories, query, 5).front(), stem + "251");
   EXPECT_LE(directories.reads, 2);
 }

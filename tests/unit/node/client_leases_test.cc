@@ -25,12 +25,12 @@ struct Keeper {
     if (!reply.ok()) co_return reply.error();
     co_return std::move(reply->response);
   }
-  Task<Result<net::KeepDirectoryResponse>> keep(std::uint64_t number, std::string path) {
-    net::KeepDirectoryRequest request;
+  Task<Result<net::CacheDirectoryResponse>> keep(std::uint64_t number, std::string path) {
+    net::CacheDirectoryRequest request;
     request.client = number;
     request.path = std::move(path);
     const net::CallOptions options(kPatience);
-    auto reply = co_await client.session.peers().call<net::KeepDirectory>(node, request, options);
+    auto reply = co_await client.session.peers().call<net::CacheDirectory>(node, request, options);
     if (!reply.ok()) co_return reply.error();
     co_return std::move(reply->response);
   }
@@ -52,14 +52,14 @@ Task<Status> keep_what_is_readable(Env& env, MountedCluster cluster) {
   CO_RETURN_IF_ERROR(co_await reader.start());
   CO_RETURN_IF_ERROR(co_await other.start());
   CO_ASSIGN_OR_RETURN(net::WatchLeasesResponse watched, co_await reader.watch(0));
-  CO_ASSIGN_OR_RETURN(net::KeepDirectoryResponse kept, co_await reader.keep(watched.client, "/open"));
+  CO_ASSIGN_OR_RETURN(net::CacheDirectoryResponse kept, co_await reader.keep(watched.client, "/open"));
   for (int tries = 0; !kept.granted && tries < 100; ++tries) {
     CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(500)));
     CO_ASSIGN_OR_RETURN(watched, co_await reader.watch(watched.client));
     CO_ASSIGN_OR_RETURN(kept, co_await reader.keep(watched.client, "/open"));
   }
   EXPECT(kept.granted);
-  EXPECT_EQ(kept.entries.size(), 1);
+  EXPECT_EQ(kept.page.entries.size(), 1);
   for (const char* path : {"/", "/hidden"}) {
     auto refused = co_await reader.keep(watched.client, path);
     EXPECT(refused.is(Code::permission_denied));

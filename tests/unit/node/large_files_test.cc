@@ -70,7 +70,7 @@ struct HeldMember {
 };
 
 Task<Result<Inode>> write_bytes(HeldMember* member, std::string path, std::size_t size) {
-  EditOrder order;
+  EditRequest order;
   order.create.emplace();
   order.bytes = random_bytes(size, 7);
   order.ranges.emplace_back().length = size;

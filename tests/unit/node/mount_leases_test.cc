@@ -8,7 +8,7 @@ namespace {
 
 // Looks the name up until the directory is kept.
 Task<Status> keep_root(Env& env, FakeKernel& kernel, std::string name) {
-  for (int tries = 0; kernel.mount.kept_directories() == 0; ++tries) {
+  for (int tries = 0; kernel.mount.cached_directories() == 0; ++tries) {
     if (tries == 1000) co_return Error(Code::timed_out, "the mount does not keep the directory");
     auto found = co_await kernel.find(name);
     if (!found.ok() && !found.is(Code::not_found)) co_return found.error();
@@ -181,7 +181,7 @@ Task<Status> stop_gateway(Env& env, MountedCluster cluster) {
   REQUIRE(machine != nullptr);
   machine->stop();
   CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(50)));
-  EXPECT_EQ(kernel.mount.kept_directories(), 0);
+  EXPECT_EQ(kernel.mount.cached_directories(), 0);
   const net::Target other = members.next();
   members.ended(other);
   EXPECT(other.address != node.address);

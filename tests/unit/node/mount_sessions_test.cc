@@ -104,14 +104,14 @@ Task<Status> count_together(Env& env, FakeKernel& one, FakeKernel& two) {
   // A program that closes the file releases its locks.
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor other, co_await two.open("counter"));
   OpenFiles &here = one.mount.files(), &there = two.mount.files();
-  CO_ASSIGN_OR_RETURN(net::LockOutcome outcome, co_await here.lock(*file, exclusive_lock(), 0));
+  CO_ASSIGN_OR_RETURN(net::LockOutcome outcome, co_await here.locks().lock(*file, exclusive_lock(), 0));
   EXPECT(outcome == net::LockOutcome::granted);
-  CO_ASSIGN_OR_RETURN(outcome, co_await there.lock(*other, exclusive_lock(), 0));
+  CO_ASSIGN_OR_RETURN(outcome, co_await there.locks().lock(*other, exclusive_lock(), 0));
   EXPECT(outcome == net::LockOutcome::blocked);
-  CO_ASSIGN_OR_RETURN(std::optional<AdvisoryLock> held, co_await there.test_lock(*other, exclusive_lock()));
+  CO_ASSIGN_OR_RETURN(std::optional<AdvisoryLock> held, co_await there.locks().test_lock(*other, exclusive_lock()));
   EXPECT(held.has_value());
-  CO_RETURN_IF_ERROR(co_await here.unlock_closed(*file, exclusive_lock().owner));
-  CO_ASSIGN_OR_RETURN(outcome, co_await there.lock(*other, exclusive_lock(), 0));
+  CO_RETURN_IF_ERROR(co_await here.locks().unlock_closed(*file, exclusive_lock().owner));
+  CO_ASSIGN_OR_RETURN(outcome, co_await there.locks().lock(*other, exclusive_lock(), 0));
   EXPECT(outcome == net::LockOutcome::granted);
   co_return Status();
 }
@@ -220,18 +220,18 @@ Task<Status> close_locked(Env&, FakeKernel& one, FakeKernel& two) {
   AdvisoryLock whole = exclusive_lock();
   whole.kind = LockKind::whole;
   for (const AdvisoryLock& lock : {exclusive_lock(), whole}) {
-    CO_ASSIGN_OR_RETURN(net::LockOutcome outcome, co_await here.lock(*file, lock, 0));
+    CO_ASSIGN_OR_RETURN(net::LockOutcome outcome, co_await here.locks().lock(*file, lock, 0));
     EXPECT(outcome == net::LockOutcome::granted);
     // A program closes the file, but the owner of the lock is the open file.
-    CO_RETURN_IF_ERROR(co_await here.unlock_closed(*file, exclusive_lock().owner + 1));
-    CO_ASSIGN_OR_RETURN(outcome, co_await there.lock(*other, lock, 0));
+    CO_RETURN_IF_ERROR(co_await here.locks().unlock_closed(*file, exclusive_lock().owner + 1));
+    CO_ASSIGN_OR_RETURN(outcome, co_await there.locks().lock(*other, lock, 0));
     EXPECT(outcome == net::LockOutcome::blocked);
   }
   EXPECT(file->has_locks());
-  CO_RETURN_IF_ERROR(co_await here.unlock_all(*file));
+  CO_RETURN_IF_ERROR(co_await here.locks().unlock_all(*file));
   EXPECT(!file->has_locks());
   for (const AdvisoryLock& lock : {exclusive_lock(), whole}) {
-    CO_ASSIGN_OR_RETURN(net::LockOutcome outcome, co_await there.lock(*other, lock, 0));
+    CO_ASSIGN_OR_RETURN(net::LockOutcome outcome, co_await there.locks().lock(*other, lock, 0));
     EXPECT(outcome == net::LockOutcome::granted);
   }
   co_return Status();

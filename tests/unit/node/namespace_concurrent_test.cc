@@ -252,7 +252,7 @@ Task<Status> execute(FilesClient& client, sim::TreeOperation& operation, Change 
     case Kind::rmdir:
       co_return co_await client.names.rmdir(client.root, operation.path, change);
     case Kind::write: {
-      const EditOrder order = sim::order_to_write(operation.value);
+      const EditRequest order = sim::order_to_write(operation.value);
       co_return outcome_of(co_await client.service.edit(client.root, operation.path, order, change));
     }
     case Kind::chmod: {

@@ -54,7 +54,7 @@ struct SessionRig : FileRig {
   }
   Result<LockAnswer> lock(const std::string& handle, const Id& session, bool exclusive = true,
                           const Caller& caller = Caller::root()) {
-    SessionService::LockOrder order;
+    SessionService::LockRequest order;
     order.session = session;
     order.handle = handle;
     order.lock.exclusive = exclusive;

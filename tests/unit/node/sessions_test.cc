@@ -195,7 +195,7 @@ TEST_CASE("an access key has a limited number of locks and open files, and gets 
     handles.push_back(rig.look_up("/" + std::to_string(i)));
   }
   auto acquire = [&](const char* key, std::size_t file) {
-    SessionService::LockOrder order;
+    SessionService::LockRequest order;
     order.session = session_id(key, SessionRig::id_of(static_cast<std::uint8_t>(file)));
     order.handle = handles[file];
     auto locked = rig.run([&](Env&) { return limited.lock(rig.root, order, seconds(1)); });

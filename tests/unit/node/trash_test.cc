@@ -108,9 +108,9 @@ TEST_CASE("a file follows the trash policy of the place to which another member 
     EXPECT_EQ(rig.trashed("/").size(), 1);
   }
   SUBCASE("by a handle") {
-    const auto terms =
-        rig.run([&](Env&) { return rig.tree.trash().terms(moved, *Path::parse("/scratch/d"), true, seconds(1)); });
-    EXPECT_EQ((*terms)->directory.to_string(), "/d");
+    const auto target =
+        rig.run([&](Env&) { return rig.tree.trash().target_for(moved, *Path::parse("/scratch/d"), true, seconds(1)); });
+    EXPECT_EQ((*target)->directory.to_string(), "/d");
   }
 }
 
@@ -187,7 +187,7 @@ TEST_CASE("the deep check reports a file in the trash whose content is missing")
 TEST_CASE("the trash has its specified keys, and scheduled snapshots their specified names") {
   TrashLabel label;
   label.removed = 1;
-  label.kept_s = 2;
+  label.retention_s = 2;
   label.size = 3;
   label.id = 4;
   EXPECT_EQ(to_hex(trash_key(Id(), "/a", label).name),
@@ -308,7 +308,7 @@ Task<Status> read_snapshot_in_mount(Env&, FakeKernel& kernel) {
   }
   CO_RETURN_IF_ERROR(co_await store_in_cluster(kernel.client, "/a", 10));
   // Also when the directory is kept, and has no such entry.
-  while (mount.kept_directories() == 0) (void)(co_await kernel.find("missing")).ok();
+  while (mount.cached_directories() == 0) (void)(co_await kernel.find("missing")).ok();
   CO_ASSIGN_OR_RETURN(MountedInode * list, co_await kernel.find(".snapshots"));
   for (const char* name : {"one", "two"}) {
     CO_ASSIGN_OR_RETURN(Mount::Entry top, co_await mount.look_up(*list, name));

@@ -13,7 +13,7 @@ namespace {
 struct OpenUpload {
   OpenedUpload upload;
   std::unique_ptr<UploadRun> run;
-  CommitOrder order;
+  CommitRequest order;
 };
 
 Task<Status> send_as(FileRig* rig, MetadataClient* files, OpenUpload* begun, ByteView content) {

@@ -15,7 +15,7 @@ struct FileRange {
 };
 
 // Applied to the content that the file has when the change is committed, in this order: size, holes, ranges.
-struct EditOrder {
+struct EditRequest {
   std::optional<std::uint64_t> size;  // truncate or extend to this size
   std::uint64_t size_min = 0;         // extend to at least this size
   std::vector<FileRange> holes;       // what lies beyond the end of the file is ignored
@@ -27,7 +27,7 @@ struct EditOrder {
   std::optional<UploadKey> upload;
   std::optional<Attributes> create;  // a missing file is created with these attributes
 
-  EditOrder() {}
+  EditRequest() {}
   VORTEX_FIELDS(size, size_min, holes, ranges, append, bytes, manifest, upload, create, kExtensions)
 };
 
@@ -36,6 +36,6 @@ inline constexpr std::size_t kEditRangesMax = 4096;
 inline constexpr std::uint64_t kEditExtentsMax = std::uint64_t(1) << 20;
 
 // Required for every order that was received.
-Status validate(const EditOrder& order);
+Status validate(const EditRequest& order);
 
 }  // namespace vnetfs::node

@@ -7,7 +7,7 @@
 namespace vnetfs::node {
 
 // A client reads a directory again after this time.
-inline constexpr Duration kDirectoryKept = seconds(120);
+inline constexpr Duration kDirectoryCacheTtl = seconds(120);
 
 // How long a client may rely on what a node has said that long ago, since their clocks may differ in rate.
 constexpr Duration relied_on(Duration of_node) { return of_node * 4 / 5; }

@@ -3,15 +3,15 @@
 
 namespace vnetfs::node {
 
-Result<const Inode*> Mount::find_kept(const std::vector<std::string>& names) {
+Result<const Inode*> Mount::find_cached(const std::vector<std::string>& names) {
   MountedInode* directory = &root();
   for (const std::string& name : names) {
-    const DirectoryCache::DirectoryPtr kept = directories_.find(directory->id);
-    if (!kept) {
+    const DirectoryCache::DirectoryPtr cached = directories_.find(directory->id);
+    if (!cached) {
       directories_.missed(*directory, DirectoryCache::Miss::look_up);
       return Code::unsupported;
     }
-    const KeptDirectory::Entry* entry = kept->find(name);
+    const CachedDirectory::Entry* entry = cached->find(name);
     if (entry == nullptr || entry->inode.type != FileType::directory) {
       if (entry != nullptr && &name != &names.back()) return Code::unsupported;
       return directories_.look_up(directory->id, name);

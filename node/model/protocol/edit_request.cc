@@ -1,4 +1,4 @@
-#include "node/model/protocol/edit_order.h"
+#include "node/model/protocol/edit_request.h"
 
 #include "chunker/manifest.h"
 
@@ -9,7 +9,7 @@ namespace {
 Error beyond_maximum() { return Error(Code::too_large, "the file would exceed the maximum file size"); }
 
 // Checks the ranges and returns the number of new bytes.
-Result<std::uint64_t> sum_ranges(const EditOrder& order) {
+Result<std::uint64_t> sum_ranges(const EditRequest& order) {
   std::uint64_t total = 0, end = 0;
   for (const FileRange& range : order.ranges) {
     if (range.offset > chunker::kFileSizeMax || range.length > chunker::kFileSizeMax - range.offset)
@@ -23,7 +23,7 @@ Result<std::uint64_t> sum_ranges(const EditOrder& order) {
 
 }  // namespace
 
-Status validate(const EditOrder& order) {
+Status validate(const EditRequest& order) {
   if (order.ranges.size() > kEditRangesMax || order.holes.size() > kEditRangesMax)
     return Error(Code::too_large, "one change may have up to " + std::to_string(kEditRangesMax) + " ranges; split it");
   if (order.append && order.ranges.size() != 1)
