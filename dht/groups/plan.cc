@@ -43,9 +43,16 @@ std::optional<Step> drop_learners(const GroupFacts& facts) {
   return change_to(std::move(target));
 }
 
+// A voter that may return keeps its vote while no node can take its place. Otherwise three voters of which one is
+// away would become a single one, whose disk alone would have what is committed.
 std::size_t votes_wanted(const GroupFacts& facts) {
-  std::size_t wanted_count = facts.wanted.size();
-  return wanted_count % 2 == 1 ? wanted_count : std::max<std::size_t>(wanted_count, 2) - 1;
+  auto is_away = [&facts](const Replica& voter) {
+    return !names(facts.wanted, voter.node) && facts.state(voter.node) == NodeAvailability::unavailable;
+  };
+  const std::vector<Replica>& voters = facts.configuration.voters;
+  const auto away = static_cast<std::size_t>(std::ranges::count_if(voters, is_away));
+  const std::size_t count = std::max(facts.wanted.size(), std::min(facts.wanted.size() + away, voters.size()));
+  return count % 2 == 1 ? count : std::max<std::size_t>(count, 2) - 1;
 }
 
 // Learners that may become voters now, best first.

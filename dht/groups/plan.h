@@ -13,9 +13,9 @@ namespace vnetfs::dht::groups {
 // Can the node hold replicas?
 enum class NodeAvailability : std::uint8_t {
   available,    // alive and active
-  unavailable,  // temporarily not alive; its replicas stay
+  unavailable,  // not alive, but may return; its replicas stay until other nodes are wanted in its place
   draining,     // alive; its replicas are to be moved away
-  gone,         // left, evicted or lost; its replicas are to be replaced
+  gone,         // left or evicted
 };
 
 struct GroupFacts {

@@ -169,8 +169,10 @@ Task<void> GroupNode::create_groups() {
 std::vector<NodeId> GroupNode::owners(dht::groups::GroupId group, std::size_t count) const {
   const Id place = sha256(as_bytes("group " + std::to_string(group)));
   std::vector<NodeId> nodes;
-  for (std::size_t number = 1; number <= shared_.nodes; ++number)
-    if (state(shared_.id(number)) != dht::groups::NodeAvailability::gone) nodes.push_back(shared_.id(number));
+  for (std::size_t number = 1; number <= shared_.nodes; ++number) {
+    const Instant heard = std::max(failure_detector_.liveness().heard(shared_.id(number)), started_);
+    if (number == number_ || env_.now() <= heard + shared_.rereplicate_after) nodes.push_back(shared_.id(number));
+  }
   std::sort(nodes.begin(), nodes.end(), [&place](const NodeId& a, const NodeId& b) { return closer(place, a, b); });
   nodes.resize(std::min(nodes.size(), count));
   return nodes;
@@ -179,7 +181,6 @@ std::vector<NodeId> GroupNode::owners(dht::groups::GroupId group, std::size_t co
 dht::groups::NodeAvailability GroupNode::state(const NodeId& node) const {
   if (node == shared_.id(number_)) return dht::groups::NodeAvailability::available;
   Instant heard = std::max(failure_detector_.liveness().heard(node), started_);
-  if (env_.now() > heard + shared_.rereplicate_after) return dht::groups::NodeAvailability::gone;
   return env_.now() > heard + seconds(3) ? dht::groups::NodeAvailability::unavailable
                                          : dht::groups::NodeAvailability::available;
 }

@@ -21,16 +21,16 @@ void start_nodes(World& world, RecordsSetup& shared) {
   }
 }
 
+std::optional<dht::groups::GroupView> view_on(Machine& machine, std::uint32_t partition) {
+  if (!machine.running() || !machine.program() || !machine.as<RecordsNode>().host()) return std::nullopt;
+  return machine.as<RecordsNode>().host()->view(partition);
+}
+
 // Whether the partition has a leader and three voters with intact replicas, so that one disk may be lost.
 bool sound(World& world, const RecordsSetup& shared, std::uint32_t partition) {
-  auto view_on = [&](std::size_t number) -> std::optional<dht::groups::GroupView> {
-    Machine& machine = world.machine(number);
-    if (!machine.running() || !machine.program() || !machine.as<RecordsNode>().host()) return std::nullopt;
-    return machine.as<RecordsNode>().host()->view(partition);
-  };
   std::optional<dht::groups::GroupView> leader;
   for (std::size_t number = 1; number <= shared.nodes; ++number) {
-    auto view = view_on(number);
+    auto view = view_on(world.machine(number), partition);
     if (!view || view->role != dht::raft::Role::leader || (leader && leader->term > view->term)) continue;
     if (world.machine(number).as<RecordsNode>().host()->may_read_now(partition)) leader = std::move(view);
   }
@@ -39,7 +39,7 @@ bool sound(World& world, const RecordsSetup& shared, std::uint32_t partition) {
   if (!(leader->configuration == leader->decided)) return false;
   std::size_t there = 0;
   for (std::size_t number = 1; number <= shared.nodes; ++number) {
-    auto view = view_on(number);
+    auto view = view_on(world.machine(number), partition);
     there += view && !view->damaged && leader->configuration.is_voter(view->self);
   }
   return there == 3;
@@ -64,6 +64,27 @@ std::size_t lose_disks(World& world, const RecordsSetup& shared, Dice& dice, Dur
   return lost;
 }
 
+// A line for each replica, to explain why a partition does not answer.
+std::string describe_replicas(World& world, const RecordsSetup& shared) {
+  auto name = [](const dht::raft::Replica& replica) {
+    return " " + replica.node.short_hex() + "/" + std::to_string(replica.generation % 1000);
+  };
+  std::string text;
+  for (std::uint32_t partition = 0; partition < shared.partitions; ++partition) {
+    for (std::size_t number = 1; number <= shared.nodes; ++number) {
+      const auto view = view_on(world.machine(number), partition);
+      if (!view) continue;
+      text += "\n  partition " + std::to_string(partition) + " on m" + std::to_string(number) + name(view->self) +
+              ": term " + std::to_string(view->term) + ", commit " + std::to_string(view->commit) +
+              (view->leader ? ", led" : "") + (view->damaged ? ", damaged" : "") +
+              (view->configuration.joint() ? ", joint" : "") + ", voters";
+      for (const dht::raft::Replica& member : view->configuration.members())
+        if (view->configuration.is_voter(member)) text += name(member);
+    }
+  }
+  return text;
+}
+
 // The objects outlive the auditor, which may not finish.
 void read_and_audit(Run& run, World& world, RecordsSetup& shared, RecordsWorkload& workload,
                     std::optional<Status>& audited) {
@@ -78,7 +99,7 @@ void read_and_audit(Run& run, World& world, RecordsSetup& shared, RecordsWorkloa
   last.start(program(audit, &shared, &workload, &audited));
   world.run_until([&audited] { return audited.has_value(); }, seconds(120));
   std::string why = "records cannot be read after the faults have ended";
-  if (audited && !audited->ok()) why += ": " + audited->error().to_string();
+  if (audited && !audited->ok()) why += ": " + audited->error().to_string() + describe_replicas(world, shared);
   run.expect(audited && audited->ok(), FailureKind::liveness, why);
 }
 
@@ -122,7 +143,8 @@ void forget_moments(Run& run, World& world, RecordsSetup& shared, RecordsWorkloa
       kept += world.machine(number).as<RecordsNode>().moments_kept();
     return kept == 0;
   };
-  run.expect(world.run_until(forgotten, seconds(90)), FailureKind::liveness, "released moments are still kept");
+  if (!world.run_until(forgotten, seconds(90)))
+    run.expect(false, FailureKind::liveness, "released moments are still kept" + describe_replicas(world, shared));
 }
 
 // Adds them to the machines that fail.

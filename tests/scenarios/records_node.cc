@@ -246,8 +246,10 @@ Task<void> RecordsNode::grow() {
 std::vector<NodeId> RecordsNode::owners(dht::groups::GroupId group, std::size_t count) const {
   const Id place = dht::partition_id(group, shared_.partitions);
   std::vector<NodeId> nodes;
-  for (std::size_t number = 1; number <= shared_.nodes; ++number)
-    if (state(shared_.id(number)) != dht::groups::NodeAvailability::gone) nodes.push_back(shared_.id(number));
+  for (std::size_t number = 1; number <= shared_.nodes; ++number) {
+    const Instant heard = std::max(failure_detector_.liveness().heard(shared_.id(number)), started_);
+    if (number == number_ || env_.now() <= heard + shared_.rereplicate_after) nodes.push_back(shared_.id(number));
+  }
   std::sort(nodes.begin(), nodes.end(), [&place](const NodeId& a, const NodeId& b) { return closer(place, a, b); });
   nodes.resize(std::min(nodes.size(), count));
   return nodes;
@@ -256,7 +258,6 @@ std::vector<NodeId> RecordsNode::owners(dht::groups::GroupId group, std::size_t 
 dht::groups::NodeAvailability RecordsNode::state(const NodeId& node) const {
   if (node == shared_.id(number_)) return dht::groups::NodeAvailability::available;
   const Instant heard = std::max(failure_detector_.liveness().heard(node), started_);
-  if (env_.now() > heard + shared_.rereplicate_after) return dht::groups::NodeAvailability::gone;
   return env_.now() > heard + seconds(2) ? dht::groups::NodeAvailability::unavailable
                                          : dht::groups::NodeAvailability::available;
 }

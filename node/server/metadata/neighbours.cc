@@ -11,8 +11,8 @@ using dht::groups::NodeAvailability;
 
 NodeAvailability Neighbours::state(const NodeId& node) const {
   dht::MembershipState state = directory_.membership_state(node);
-  if (!dht::is_member(state) || directory_.lost(node)) return NodeAvailability::gone;
-  if (directory_.health(node) == dht::Health::dead) return NodeAvailability::unavailable;
+  if (!dht::is_member(state)) return NodeAvailability::gone;
+  if (directory_.health(node) == dht::Health::dead || directory_.lost(node)) return NodeAvailability::unavailable;
   return state == dht::MembershipState::draining ? NodeAvailability::draining : NodeAvailability::available;
 }
 

@@ -82,6 +82,17 @@ TEST_CASE("a group moves to other nodes altogether, also if all its learners are
   EXPECT(voters_at_end(facts) == std::vector<std::uint8_t>{4, 5, 6});
 }
 
+TEST_CASE("a voter that no node can replace keeps its vote until it is evicted") {
+  GroupFacts facts = moving_to({1, 2}, {});
+  NodeAvailability third = NodeAvailability::unavailable;
+  facts.state = [&third](const NodeId& node) {
+    return node == replica_on(3).node ? third : NodeAvailability::available;
+  };
+  EXPECT(voters_at_end(facts) == std::vector<std::uint8_t>{1, 2, 3});
+  third = NodeAvailability::gone;
+  EXPECT(voters_at_end(facts) == std::vector<std::uint8_t>{1});
+}
+
 TEST_CASE("working voters are replaced together, and one that is down at once") {
   GroupFacts facts = moving_to({1, 4, 5}, {});
   facts.caught_up = [](const raft::Replica& replica) { return replica != replica_on(5); };
