@@ -237,12 +237,12 @@ Task<Status> MomentKeeper::in_all_partitions(Step step, MomentId moment, Instant
 Task<Status> MomentKeeper::reach(PartitionNumber partition, MomentId, Instant deadline) {
   TransactionId none;
   none.home = partition;
-  Backoff backoff = operations_.backoff();
+  Backoff backoff = operations_.backoff(deadline);
   while (true) {
     auto reached = co_await client_.state_of(none, deadline);
     if (reached.ok()) co_return Status();
     if (!may_retry(reached.error().code())) co_return reached.error();
-    CO_RETURN_IF_ERROR(co_await backoff.wait(0, deadline));
+    CO_RETURN_IF_ERROR(co_await backoff.wait());
     if (env_.now() >= deadline)
       co_return Error(Code::unreachable, "partition " + std::to_string(partition) + " has no leader");
   }

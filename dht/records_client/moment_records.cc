@@ -19,7 +19,7 @@ Task<Result<Page>> MomentRecords::scan(Id partition_key, ByteVector from, ByteVe
   const Instant deadline = env_.now() + timeout;
   if (client_.partitions() == 0) CO_RETURN_IF_ERROR(co_await client_.find_partitions(deadline));
   const PartitionNumber partition = partition_of(partition_key, client_.partitions());
-  Backoff backoff(env_, options_);
+  Backoff backoff(env_, deadline, options_.backoff_min, options_.backoff_max);
   while (true) {
     auto page = co_await client_.scan_moment(partition, moment_, partition_key, from, end, limits, deadline);
     if (page.ok()) {
@@ -28,7 +28,7 @@ Task<Result<Page>> MomentRecords::scan(Id partition_key, ByteVector from, ByteVe
       continue;
     }
     if (!may_retry(page.error().code())) co_return page;
-    CO_RETURN_IF_ERROR(co_await backoff.wait(page.error().retry_after_ms(), deadline));
+    CO_RETURN_IF_ERROR(co_await backoff.wait(page.error().retry_after_ms()));
     if (env_.now() >= deadline) co_return Error(Code::timed_out, "last attempt: " + page.error().to_string());
   }
 }

@@ -18,16 +18,6 @@ Error too_late(const Operations::Attempts& attempts, const Error& last) {
 
 }  // namespace
 
-Task<Status> Backoff::wait(std::uint32_t hint_ms, Instant deadline) {
-  const Instant now = env_.now();
-  if (now >= deadline) co_return Code::timed_out;
-  const auto half = static_cast<std::uint64_t>(next_.count() / 2);
-  Duration wait(half + env_.random().below(half + 1));
-  next_ = std::min(next_ * 2, options_.backoff_max);
-  wait = std::max<Duration>(wait, milliseconds(hint_ms));
-  co_return co_await sleep_until(env_, std::min(deadline, now + wait));
-}
-
 Operations::Ticket::Ticket(PartitionNumber partition, std::shared_ptr<Session> session)
     : partition_(partition), session_(std::move(session)) {
   CHECK_MSG(session_->id != 0, "an operation outside a session could be executed twice");
@@ -128,7 +118,7 @@ void Operations::forget_session(const Ticket& ticket) {
 
 Task<Result<Outcome>> Operations::run(PartitionNumber partition, const Command& command, Attempts& attempts,
                                       Instant deadline) {
-  Backoff waits = backoff();
+  Backoff waits = backoff(deadline);
   while (true) {
     auto outcome = co_await client_.apply(partition, command, deadline);
     if (outcome.ok() && outcome->kind != OutcomeKind::busy) co_return outcome;
@@ -141,7 +131,7 @@ Task<Result<Outcome>> Operations::run(PartitionNumber partition, const Command& 
       unknown_.add();
       co_return Error(Code::outcome_unknown, last.to_string());
     }
-    Status waited = co_await waits.wait(last.retry_after_ms(), deadline);
+    Status waited = co_await waits.wait(last.retry_after_ms());
     if (waited.is(Code::cancelled)) co_return Code::cancelled;
     if (!waited.ok() || env_.now() >= deadline) {
       if (attempts.unknown) unknown_.add();
@@ -198,7 +188,7 @@ Task<Status> Operations::resolve_blockers(PartitionNumber partition, std::vector
     backoff.reset();
     co_return Status();
   }
-  co_return co_await backoff.wait(0, deadline);
+  co_return co_await backoff.wait();
 }
 
 Task<Result<bool>> Operations::resolve_decided(PartitionNumber partition, std::vector<TransactionId> writers,

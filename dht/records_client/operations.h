@@ -6,6 +6,7 @@
 #include <memory>
 #include <set>
 
+#include "base/backoff.h"
 #include "base/env.h"
 #include "base/event.h"
 #include "base/lru_cache.h"
@@ -24,21 +25,6 @@ struct RecordsClientOptions {
   Duration backoff_min = milliseconds(2), backoff_max = milliseconds(300);
 
   RecordsClientOptions() {}
-};
-
-// Exponential backoff with jitter: each wait is random within the upper half of the current interval.
-class Backoff {
- public:
-  Backoff(Env& env, const RecordsClientOptions& options) : env_(env), options_(options), next_(options.backoff_min) {}
-  // Waits at least as long as the response demanded (`hint_ms`), and at most until the deadline. `timed_out` if the
-  // deadline has already passed.
-  Task<Status> wait(std::uint32_t hint_ms, Instant deadline);
-  void reset() { next_ = options_.backoff_min; }
-
- private:
-  Env& env_;
-  const RecordsClientOptions& options_;
-  Duration next_;
 };
 
 class Operations {
@@ -111,7 +97,7 @@ class Operations {
   Env& env() { return env_; }
   PartitionClient& client() { return client_; }
   const RecordsClientOptions& options() const { return options_; }
-  Backoff backoff() { return Backoff(env_, options_); }
+  Backoff backoff(Instant deadline) { return Backoff(env_, deadline, options_.backoff_min, options_.backoff_max); }
 
  private:
   Task<Status> open(PartitionNumber partition, std::shared_ptr<Session> session, Instant deadline);

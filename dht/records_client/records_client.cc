@@ -6,12 +6,12 @@
 namespace vnetfs::dht {
 
 Task<Result<std::uint32_t>> RecordsClient::partitions(Instant deadline) {
-  Backoff backoff = operations_.backoff();
+  Backoff backoff = operations_.backoff(deadline);
   while (client_.partitions() == 0) {
     Status found = co_await client_.find_partitions(deadline);
     if (client_.partitions() != 0) break;
     if (!found.ok() && !may_retry(found.error().code())) co_return found.error();
-    CO_RETURN_IF_ERROR(co_await backoff.wait(0, deadline));
+    CO_RETURN_IF_ERROR(co_await backoff.wait());
     if (env_.now() >= deadline) co_return Error(Code::timed_out, "no node responded with the number of partitions");
   }
   co_return client_.partitions();
@@ -21,7 +21,7 @@ Task<Result<std::optional<Record>>> RecordsClient::get(Key key, Duration timeout
   const Instant deadline = env_.now() + timeout;
   if (client_.partitions() == 0) CO_RETURN_IF_ERROR(co_await partitions(deadline));
   const PartitionNumber partition = partition_of(key.partition_key, client_.partitions());
-  Backoff backoff = operations_.backoff();
+  Backoff backoff = operations_.backoff(deadline);
   while (true) {
     auto answer = co_await client_.get(partition, key, deadline);
     Error last(Code::busy, "blocked by a transaction");
@@ -36,7 +36,7 @@ Task<Result<std::optional<Record>>> RecordsClient::get(Key key, Duration timeout
       last = std::move(answer).error();
     }
     if (!may_retry(last.code())) co_return last;
-    CO_RETURN_IF_ERROR(co_await backoff.wait(last.retry_after_ms(), deadline));
+    CO_RETURN_IF_ERROR(co_await backoff.wait(last.retry_after_ms()));
     if (env_.now() >= deadline) co_return Error(Code::timed_out, "last attempt: " + last.to_string());
   }
 }
@@ -46,7 +46,7 @@ Task<Result<Page>> RecordsClient::scan(Id partition_key, ByteVector from, ByteVe
   const Instant deadline = env_.now() + timeout;
   if (client_.partitions() == 0) CO_RETURN_IF_ERROR(co_await partitions(deadline));
   const PartitionNumber partition = partition_of(partition_key, client_.partitions());
-  Backoff backoff = operations_.backoff();
+  Backoff backoff = operations_.backoff(deadline);
   while (true) {
     auto answer = co_await client_.scan(partition, partition_key, from, end, limits, deadline);
     Error last(Code::busy, "blocked by a transaction");
@@ -60,7 +60,7 @@ Task<Result<Page>> RecordsClient::scan(Id partition_key, ByteVector from, ByteVe
       last = std::move(answer).error();
     }
     if (!may_retry(last.code())) co_return last;
-    CO_RETURN_IF_ERROR(co_await backoff.wait(last.retry_after_ms(), deadline));
+    CO_RETURN_IF_ERROR(co_await backoff.wait(last.retry_after_ms()));
     if (env_.now() >= deadline) co_return Error(Code::timed_out, "last attempt: " + last.to_string());
   }
 }
@@ -87,7 +87,7 @@ Task<Result<Commit>> RecordsClient::commit_across(std::vector<BatchPart> parts, 
 }
 
 Task<Result<Commit>> RecordsClient::commit_within(BatchPart part, std::size_t writes, Instant deadline) {
-  Backoff backoff = operations_.backoff();
+  Backoff backoff = operations_.backoff(deadline);
   CO_ASSIGN_OR_RETURN(Operations::Ticket ticket, co_await operations_.begin(part.partition, deadline));
   Command command;
   command.kind = CommandKind::batch;

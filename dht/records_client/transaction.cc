@@ -25,12 +25,12 @@ Task<void> abort_undecided(Operations& operations, TransactionId id, std::vector
 Task<Result<Commit>> Transaction::run(Instant deadline) {
   CHECK_MSG(parts_.size() >= 2 && std::ranges::is_sorted(parts_, {}, &BatchPart::partition),
             "transactions that prepare partitions in different orders could block each other");
-  Backoff backoff = operations_.backoff();
+  Backoff backoff = operations_.backoff(deadline);
   while (true) {
     Commit commit;
     CO_ASSIGN_OR_RETURN(Step step, co_await attempt(commit, deadline));
     if (step != Step::again) co_return commit;
-    CO_RETURN_IF_ERROR(co_await backoff.wait(0, deadline));
+    CO_RETURN_IF_ERROR(co_await backoff.wait());
     if (operations_.env().now() >= deadline) co_return Code::timed_out;
   }
 }
@@ -86,7 +86,7 @@ Task<Result<Transaction::Prepared>> Transaction::prepare_at(std::size_t part, co
   ticket.stamp(command);
   if (part == 0)
     for (std::size_t other = 1; other < parts_.size(); ++other) command.participants.push_back(parts_[other].partition);
-  Backoff backoff = operations_.backoff();
+  Backoff backoff = operations_.backoff(deadline);
   // Only the decision takes effect, so unknown outcomes of preparations do not matter.
   Operations::Attempts attempts;
   while (true) {

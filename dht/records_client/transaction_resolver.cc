@@ -71,7 +71,7 @@ Task<void> TransactionResolver::work() {
 Task<Status> TransactionResolver::resolve(Unfinished unfinished) {
   const Instant deadline = env_.now() + kResolvePeriod;
   if (unfinished.transaction.home != unfinished.partition) {
-    Backoff backoff = operations_.backoff();
+    Backoff backoff = operations_.backoff(deadline);
     std::vector<TransactionId> one(1, unfinished.transaction);
     co_return co_await operations_.resolve_blockers(unfinished.partition, std::move(one), backoff, deadline);
   }

@@ -29,7 +29,7 @@ Status status_in(const Result<T>& response) {
 Task<Status> RemoteMetadataClient::send(const net::Exchange& exchange, std::vector<Change*> changes, bool repeatable,
                                         Duration timeout, std::optional<net::Target>* member) {
   const Instant begun = env_.now();
-  Backoff backoff(env_, timeout, kRetryPauseMin, kRetryPauseMax);
+  Backoff backoff(env_, env_.now() + timeout, kRetryPauseMin, kRetryPauseMax);
   bool unknown = false;
   std::optional<Error> isolation;  // says more than the errors of nodes that are down
   for (bool chosen = member && *member;; chosen = false) {

@@ -14,7 +14,7 @@ inline constexpr Duration kMovedPause = milliseconds(1);
 template <class Function, class... Args>
 std::invoke_result_t<Function, Namespace&, Caller&, std::string&, Change&, Args&...> repeat_if_moved(
     Namespace& names, Function attempt, Caller caller, std::string path, Change change, Args... args) {
-  Backoff backoff(names.tree().env(), change.timeout, kMovedPause, kMovedPause);
+  Backoff backoff(names.tree().env(), names.tree().env().now() + change.timeout, kMovedPause, kMovedPause);
   while (true) {
     auto answer = co_await std::invoke(attempt, names, caller, path, change, args...);
     if (!answer.is(Code::stale)) co_return answer;

@@ -14,7 +14,7 @@ TreeTransaction::TreeTransaction(Tree& tree, Duration timeout)
     : tree_(tree),
       records_(tree.records()),
       parts_(tree.parts()),
-      backoff_(tree.env(), timeout, kConflictPauseMin, kConflictPauseMax) {}
+      backoff_(tree.env(), tree.env().now() + timeout, kConflictPauseMin, kConflictPauseMax) {}
 
 Task<Status> TreeTransaction::back_off() {
   if (backoff_.expired() && unknown) co_return Code::outcome_unknown;

@@ -136,7 +136,7 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
 }
 
 Task<Result<Inode>> FileService::copy(Caller caller, std::string path, std::string to, Change change) {
-  Backoff backoff(env_, change.timeout, milliseconds(1), milliseconds(1));
+  Backoff backoff(env_, env_.now() + change.timeout, milliseconds(1), milliseconds(1));
   while (true) {
     auto copied = co_await try_copy(caller, path, to, change);
     if (!copied.is(Code::stale)) co_return copied;
