@@ -53,6 +53,7 @@ class Group final : public std::enable_shared_from_this<Group> {
   // --- storage ---
   // Queues a base record after all other writes. `done` is called when it is durable or was given up.
   void write_base(Base base, WriteQueue::Done done);
+  bool has_pending_writes() const { return !writes_.empty() || raft_.has_ready(); }
   // The checkpoint named by `base` is durable, and its base record is at `lsn`.
   void checkpointed(const Base& base, wal::Lsn lsn);
   // The same for a received snapshot. Returns false if the replica has advanced beyond it in the meantime and keeps its

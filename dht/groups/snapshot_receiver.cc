@@ -103,9 +103,12 @@ Task<Status> SnapshotReceiver::install(std::shared_ptr<Group> group, const NodeI
     CO_RETURN_IF_ERROR(co_await frozen->save(*writer));
     CO_RETURN_IF_ERROR(co_await writer->finish());
   }
-  while (group->base_writing) CO_RETURN_IF_ERROR(co_await sleep_for(context_.env, kFetchPause));
   const raft::Raft& raft = group->raft();
-  if (group->gone || raft.term() != offer.term || raft.commit() >= offer.index) co_return Code::stale;
+  auto is_stale = [&] { return group->gone || raft.term() != offer.term || raft.commit() >= offer.index; };
+  // If the log is full, checkpoints must make space for the pending writes first.
+  while (!is_stale() && (group->base_writing || group->has_pending_writes()))
+    CO_RETURN_IF_ERROR(co_await sleep_for(context_.env, kFetchPause));
+  if (is_stale()) co_return Code::stale;
   Base before = group->base();
   base.group_epoch = before.group_epoch;
   base.self = before.self;

@@ -97,8 +97,9 @@ void WriteQueue::add(raft::Ready ready) {
 void WriteQueue::add_base(const Base& base, Done done) {
   auto write = std::make_unique<Write>(*this);
   write->batch.add(base);
-  // A record that makes all earlier ones void must not overtake them.
-  write->frees_space = !base.discard;
+  // A record that makes all earlier ones void must not overtake them. Otherwise it needs the reserve, too: its
+  // group cannot write a checkpoint until it is durable.
+  write->frees_space = !base.discard || empty();
   write->done = std::move(done);
   enqueue(std::move(write));
 }

@@ -27,6 +27,7 @@ class WriteQueue {
   void add(raft::Ready ready);
   // Queues a base record. `done` is called when it is durable or was given up.
   void add_base(const Base& base, Done done);
+  bool empty() const { return writes_.empty(); }
   // Passes queued writes to the log.
   void submit(Instant now);
   // Informs Raft about completed writes, and sends their messages.
