@@ -32,6 +32,7 @@ template <class Method>
 Task<Result<net::Reply<Method>>> RemoteHolders::call(NodeId node, typename Method::Request request,
                                                      net::CallOptions options) {
   const Instant deadline = env_.now() + options.timeout;
+  if (view_.target(node).address.host.empty()) co_await view_.discover(node, deadline);
   while (true) {
     auto reply = co_await peers_.call<Method>(view_.target(node), request, options);
     if (!reply.is(Code::too_few_nodes)) co_return reply;

@@ -17,6 +17,8 @@ class ClusterView {
   virtual const dht::Ring& ring() = 0;
   // The node's address; empty when unknown.
   virtual net::Target target(const NodeId& node) = 0;
+  // Tries to learn the address of a node that may have joined a moment ago.
+  virtual Task<void> discover(NodeId, Instant) { co_return; }
   // Nodes that are considered dead are tried last.
   virtual bool dead(const NodeId& node) = 0;
   // Of a client with an access key.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/backoff.h"
 #include "base/decrease.h"
 #include "base/event.h"
 
@@ -269,6 +270,16 @@ void Session::failed(const net::Target& target, const Error& error) {
     if (other.address == target.address) continue;
     gateway_ = std::move(other);
     return;
+  }
+}
+
+// The gateway itself may learn of the node only by the next rounds of gossip.
+Task<void> Session::discover(NodeId node, Instant deadline) {
+  constexpr Duration kGossipTime = seconds(2);
+  Backoff backoff(env_, std::min(deadline, env_.now() + kGossipTime), milliseconds(100), milliseconds(500));
+  for (Status status; status.ok() && !member(node) && !backoff.expired();) {
+    status = co_await refresh(deadline - env_.now());
+    if (status.ok() && !member(node)) status = co_await backoff.pause();
   }
 }
 

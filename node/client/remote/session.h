@@ -56,6 +56,7 @@ class Session final : public NodeSelector, public ClusterView {
   void failed(const net::Target& target, const Error& error) override;
   const dht::Ring& ring() override { return ring_; }
   net::Target target(const NodeId& node) override;
+  Task<void> discover(NodeId node, Instant deadline) override;
   bool dead(const NodeId& node) override;
   TokenCache* tokens() override { return &tokens_; }
   void refused_token(const ChunkId& chunk, const net::Target& node) override;
