@@ -59,7 +59,8 @@ Task<Result<bool>> Checker::change(std::string what, Expected expected, Task<Sta
   // A refusal is not final if an earlier attempt was lost with its node: that might still be executed. Such a request
   // does not wait for its timeout, and changes nothing.
   const bool required = answers_required_;
-  const bool refusable = expected.after.empty() || expected.may_refuse;
+  const bool over_quota = !model_.quota_exact || model_.usage(true) + expected.quota_needed > kQuotaBytes;
+  const bool refusable = expected.after.empty() || expected.may_refuse || (expected.quota_needed > 0 && over_quota);
   if (required && refusable && result.is(Code::outcome_unknown) && env_.now() < begun + kActorTimeout / 2) {
     answers_required_ = false;
     expected.after.clear();

@@ -26,6 +26,14 @@ Status status_in(const Result<T>& response) {
 
 }  // namespace
 
+bool depends_on_names(const Error& refusal) {
+  constexpr std::array kCodes = {Code::exists,       Code::not_found,        Code::not_empty,
+                                 Code::is_directory, Code::not_directory,    Code::permission_denied,
+                                 Code::invalid_path, Code::invalid_argument, Code::in_use,
+                                 Code::no_space,     Code::metadata_full};
+  return std::ranges::count(kCodes, refusal.code()) > 0;
+}
+
 Task<Status> RemoteMetadataClient::send(const net::Exchange& exchange, std::vector<Change*> changes, bool repeatable,
                                         Duration timeout, std::optional<net::Target>* member) {
   const Instant begun = env_.now();

@@ -26,11 +26,9 @@ inline bool in_doubt(const Error& error) {
 inline bool is_transient_refusal(const Error& error) {
   return error.is(Code::unreachable) || error.is(Code::busy) || error.is(Code::not_leader);
 }
-// Whether the same change could succeed after another client has created, removed or renamed something.
-inline bool depends_on_names(const Error& refusal) {
-  return refusal.is(Code::exists) || refusal.is(Code::not_found) || refusal.is(Code::not_empty) ||
-         refusal.is(Code::is_directory) || refusal.is(Code::not_directory);
-}
+// Whether the same change could succeed after another client has created, removed or renamed something. That can also
+// take a symbolic link out of its way, or free space.
+bool depends_on_names(const Error& refusal);
 
 template <class Request>
 std::vector<Change*> changes_in(Request& request) {

@@ -144,17 +144,20 @@ Task<Result<ChangeResult>> make_through_first(sim::FullClient& client, Address f
   co_return co_await client.files.apply(std::move(change), &member);
 }
 
+template <Code kRefusal>
 Task<Status> refuse_after_lost_attempt(Env& env, MountedCluster cluster) {
   sim::World& world = *cluster.world;
   sim::FullClient client(env, cluster.plan, cluster.key);
   const Address first = sim::session_options(cluster.plan, cluster.key).addresses.front();
   CO_RETURN_IF_ERROR(co_await client.session.connect(kLatePatience));
-  CO_RETURN_IF_ERROR(co_await make_through_first(client, first, "/d"));
-  auto refused = co_await make_through_first(client, first, "/d");
-  EXPECT(refused.is(Code::exists));
+  const Attributes attributes;
+  CO_RETURN_IF_ERROR(co_await client.names.make_symlink("loop", "/loop", attributes, kLatePatience));
+  const std::string path = kRefusal == Code::exists ? "/loop" : "/loop/d";
+  auto refused = co_await make_through_first(client, first, path);
+  EXPECT(refused.is(kRefusal));
   world.network().partition({&world.machine(world.machines())}, {&world.machine(1)});
   const Instant deadline = env.now() + kLatePatience;
-  refused = co_await make_through_first(client, first, "/d");
+  refused = co_await make_through_first(client, first, path);
   EXPECT(refused.is(Code::outcome_unknown));
   EXPECT(env.now() < deadline);  // so another node has answered
   co_await client.session.stop();
@@ -176,7 +179,8 @@ TEST_CASE("a late request does not release a file that is kept again") {
 }
 
 TEST_CASE("a refusal has an unknown outcome if a late request could still succeed") {
-  MountRig().run(refuse_after_lost_attempt);
+  MountRig().run(refuse_after_lost_attempt<Code::exists>);
+  MountRig().run(refuse_after_lost_attempt<Code::invalid_path>);
 }
 
 TEST_CASE("an access key can cancel a limited number of late requests, until their records are removed") {
