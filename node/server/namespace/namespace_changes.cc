@@ -245,9 +245,10 @@ Task<Result<Inode>> Namespace::set(Caller caller, std::string path, FollowSymlin
 }
 
 Task<Result<Tree::Trash>> Namespace::trash_for(const Resolved& at, Duration timeout) {
-  Path directory = at.path;
-  directory.names.pop_back();
-  return tree_.trash().target_for(at.directory.id, std::move(directory), at.expires != 0, timeout);
+  if (at.above.empty()) return tree_.trash().target_for(at.directory.id, std::nullopt, timeout);
+  Ancestors above{at.path, at.above};
+  above.path.names.pop_back();
+  return tree_.trash().target_for(at.directory.id, std::move(above), timeout);
 }
 
 Task<Status> Namespace::unlink(Caller caller, std::string path, Change change, UseTrash use) {

@@ -32,7 +32,6 @@ Task<Attempt> try_remove(TreeTransaction& tx, const FoundDirectory& directory, s
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
   if (is_rmdir) {
     tx.tree().parts().forget(slot.entry.id);
-    tx.tree().trash().forget(slot.entry.id);
     (void)(co_await tx.tree().forget_operations(slot.entry.id, kLeftOperationsMax)).ok();
   }
   Inode gone;

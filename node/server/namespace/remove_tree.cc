@@ -113,7 +113,7 @@ Task<Status> TreeRemoval::empty(Id directory, Path path) {
     if (listing.is(Code::not_found)) co_return Status();
     if (!listing.ok()) co_return listing.error();
     if (listing->entries.empty()) break;
-    CO_ASSIGN_OR_RETURN(const Tree::Trash trash, co_await tree_.trash().target_for(directory, path, false, timeout_));
+    CO_ASSIGN_OR_RETURN(const Tree::Trash trash, co_await tree_.trash().target_for(directory, std::nullopt, timeout_));
     co_await remove_entries(directory, path, *listing, trash);
     if (!listing->more) break;
     after = listing->entries.back().name;

@@ -202,8 +202,6 @@ Task<Attempt> commit_rename(TreeTransaction& tx, Slot from, Slot to, const MoveP
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
   if (is_directory(from)) tx.tree().parts().forget_parent(from.entry.id);
   if (is_directory(to)) tx.tree().parts().forget_parent(to.entry.id);
-  tx.tree().trash().forget(from.entry.id);
-  tx.tree().trash().forget(to.entry.id);
   tx.tree().entry_made(to.location);
   Inode result;
   result.id = from.entry.id;

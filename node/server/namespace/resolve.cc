@@ -72,6 +72,15 @@ struct Namespace::Walk {
     if (i == 0) return directories[0].id;
     return FoundDirectory(directories[i].id, directories[i - 1].id, directories[i].name);
   }
+  // Up to the directory that contains the last name. Empty unless the walk began at the root.
+  std::vector<Id> ids_from_root() const {
+    std::vector<Id> ids;
+    if (directories.front().id != kRootDirectory || !base.root()) return ids;
+    ids.reserve(directories.size());
+    for (const Directory& directory : directories) ids.push_back(directory.id);
+    if (!last) ids.pop_back();
+    return ids;
+  }
   Resolved resolved() {
     Resolved out;
     out.wants_directory = wants_directory;
@@ -222,6 +231,7 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
   }
   Resolved resolved = walk.resolved();
   resolved.expires = expires;
+  if (right == Permission::write) resolved.above = walk.ids_from_root();
   if (resolved.links && !resolved.links->permit(right, resolved.path)) co_return LinkRights::denied(whole);
   if (!caller.may(right, resolved.path)) co_return denied(whole);
   if (walk.links > 0 && leads_into_upload(whole, resolved.path)) co_return denied(whole);

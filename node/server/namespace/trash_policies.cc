@@ -30,94 +30,66 @@ Task<Result<RetentionPolicy>> TrashPolicies::read(Id directory, Duration timeout
   co_return decode_record<RetentionPolicy>(record->value);
 }
 
-Task<Result<TrashPolicies::Known>> TrashPolicies::load(Id directory, Duration timeout) {
-  Known known;
-  known.until = env_.now() + kCached;
-  // The policy of a directory moves with it.
-  const Known* cached = known_.find(directory);
-  const bool has_policy = cached && env_.now() < cached->until;
-  if (has_policy) known = *cached;
-  if (directory != kRootDirectory) {
-    const dht::Key key = key_of(directory, RecordKind::header);
-    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
-    if (!record) co_return Code::stale;
+Task<Result<std::uint32_t>> TrashPolicies::retention_of(const Ancestors& above, Duration timeout) {
+  for (auto id = above.ids.rbegin(); id != above.ids.rend(); ++id) {
+    const Known* known = known_.find(*id);
+    if (!known || known->until <= env_.now()) {
+      const Instant until = env_.now() + kCached;
+      CO_ASSIGN_OR_RETURN(const RetentionPolicy policy, co_await read(*id, timeout));
+      known = &known_.put(*id, {policy.trash_s, until});
+    }
+    if (known->trash_s) co_return *known->trash_s;
+  }
+  co_return static_cast<std::uint32_t>(std::chrono::ceil<std::chrono::seconds>(options_.kept).count());
+}
+
+Task<Result<Ancestors>> TrashPolicies::try_ascend(Id directory, Duration timeout) {
+  Ancestors above;
+  above.ids.push_back(directory);
+  for (std::size_t length = 0; above.ids.back() != kRootDirectory;) {
+    const dht::Key key = key_of(above.ids.back(), RecordKind::header);
+    CO_ASSIGN_OR_RETURN(const std::optional<dht::Record> record, co_await records_.get(key, timeout));
+    if (!record || length > kPathMax) co_return Error(Code::not_found, "the directory has been removed");
     CO_ASSIGN_OR_RETURN(DirectoryHeader header, decode_record<DirectoryHeader>(record->value));
-    known.parent = header.parent;
-    known.name = std::move(header.name);
+    length += header.name.size() + 1;
+    above.path.names.push_back(std::move(header.name));
+    above.ids.push_back(header.parent);
   }
-  if (!has_policy) {
-    CO_ASSIGN_OR_RETURN(RetentionPolicy policy, co_await read(directory, timeout));
-    known.trash_s = policy.trash_s;
-  }
-  known_[directory] = known;
-  co_return known;
+  std::ranges::reverse(above.path.names);
+  std::ranges::reverse(above.ids);
+  co_return above;
 }
 
-// `stale` when the parents do not lead to the root. Then those that were used are forgotten: they may have been moved.
-Task<Result<TrashTarget>> TrashPolicies::try_ascend(Id directory, Parents parents, Instant deadline) {
-  TrashTarget target;
-  std::optional<std::uint32_t> retention_s;
-  std::vector<Id> used;
-  for (std::size_t length = 0; length <= kPathMax;) {
-    const Known* cached = known_.find(directory);
-    Result<Known> known = Code::stale;
-    if (parents == Parents::cached && cached && env_.now() < cached->until) {
-      known = *cached;
-    } else {
-      known = co_await load(directory, std::max<Duration>(deadline - env_.now(), Duration(1)));
-    }
-    if (known.is(Code::stale)) break;
-    if (!known.ok()) co_return known.error();
-    if (!retention_s) retention_s = known->trash_s;
-    if (directory == kRootDirectory) {
-      const auto usual = std::chrono::ceil<std::chrono::seconds>(options_.kept).count();
-      target.retention_s = retention_s.value_or(static_cast<std::uint32_t>(usual));
-      std::ranges::reverse(target.directory.names);
-      co_return target;
-    }
-    used.push_back(directory);
-    length += known->name.size() + 1;
-    target.directory.names.push_back(std::move(known->name));
-    directory = known->parent;
-  }
-  for (const Id& each : used) forget(each);
-  co_return Code::stale;
+// Parents are not cached: another member may have just moved a directory, and the place decides both the policy and
+// who may restore an item. They are read one by one, so a concurrent move can break the chain.
+Task<Result<Ancestors>> TrashPolicies::ascend(Id directory, Duration timeout) {
+  Result<Ancestors> above = Code::not_found;
+  for (int ascents = 0; ascents < kAscents && above.is(Code::not_found); ++ascents)
+    above = co_await try_ascend(directory, timeout);
+  co_return above;
 }
 
-Task<Result<std::optional<TrashTarget>>> TrashPolicies::ascend(Id directory, Parents parents, Duration timeout) {
-  const Instant deadline = env_.now() + timeout;
-  for (int ascents = 0; ascents < kAscents; ++ascents) {
-    auto target = co_await try_ascend(directory, parents, deadline);
-    if (target.ok()) co_return std::optional<TrashTarget>(std::move(*target));
-    if (!target.is(Code::stale)) co_return target.error();
-  }
-  co_return std::optional<TrashTarget>();
-}
-
-Task<Result<std::optional<TrashTarget>>> TrashPolicies::target_for(Id directory, Path path, bool by_handle,
+Task<Result<std::optional<TrashTarget>>> TrashPolicies::target_for(Id directory, std::optional<Ancestors> above,
                                                                    Duration timeout) {
-  if (!options_.partitions || suspended_) co_return std::optional<TrashTarget>();
+  if (!options_.partitions || suspended_) co_return std::nullopt;
   if (bins().empty()) co_return Error(Code::busy, "the node is starting");
-  // The place decides the policy, and who may restore the item. So cached parents count only if a path that was just
-  // resolved confirms them: another member may have moved a directory.
-  std::optional<TrashTarget> target;
-  if (!by_handle) {
-    CO_ASSIGN_OR_RETURN(target, co_await ascend(directory, Parents::cached, timeout));
+  if (!above) {
+    auto found = co_await ascend(directory, timeout);
+    if (found.is(Code::not_found)) co_return std::nullopt;
+    CO_ASSIGN_OR_RETURN(above, std::move(found));
   }
-  if (!target || target->directory.names != path.names) {
-    CO_ASSIGN_OR_RETURN(target, co_await ascend(directory, Parents::current, timeout));
-  }
-  if (!target) co_return target;
-  const std::vector<std::string>& names = target->directory.names;
+  CHECK(above->ids.front() == kRootDirectory && above->ids.back() == directory);
   // The S3 gateway removes the parts of an upload when it has joined them.
-  if (std::ranges::find(names, kUploadsDirectory) != names.end()) target.reset();
+  if (std::ranges::count(above->path.names, kUploadsDirectory) > 0) co_return std::nullopt;
+  TrashTarget target;
+  CO_ASSIGN_OR_RETURN(target.retention_s, co_await retention_of(*above, timeout));
+  target.directory = std::move(above->path);
   co_return target;
 }
 
 Task<Result<std::uint32_t>> TrashPolicies::retention_in(Id directory, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(std::optional<TrashTarget> target, co_await ascend(directory, Parents::current, timeout));
-  if (!target) co_return Error(Code::not_found, "the directory has been removed");
-  co_return target->retention_s;
+  CO_ASSIGN_OR_RETURN(const Ancestors above, co_await ascend(directory, timeout));
+  co_return co_await retention_of(above, timeout);
 }
 
 }  // namespace vnetfs::node

@@ -26,6 +26,12 @@ struct TrashTarget {
   std::uint32_t retention_s = 0;
 };
 
+// The path of a directory, and the ids of all directories on it, from the root to itself.
+struct Ancestors {
+  Path path;
+  std::vector<Id> ids;
+};
+
 class TrashPolicies {
  public:
   // A node uses a policy for this time after it began to read it.
@@ -42,29 +48,25 @@ class TrashPolicies {
   // The directory's own policy, which is empty if it has none.
   Task<Result<RetentionPolicy>> read(Id directory, Duration timeout);
 
-  // Nothing if the trash is not to be used. `path`: of the directory. `by_handle`: it may have been renamed since.
-  Task<Result<std::optional<TrashTarget>>> target_for(Id directory, Path path, bool by_handle, Duration timeout);
+  // Nothing if the trash is not to be used. `above`: if the path of the directory was just resolved.
+  Task<Result<std::optional<TrashTarget>>> target_for(Id directory, std::optional<Ancestors> above, Duration timeout);
   // The time that applies in the directory, even if the trash is suspended.
   Task<Result<std::uint32_t>> retention_in(Id directory, Duration timeout);
 
-  // The directory was moved, or its policy was changed.
+  // The policy of the directory was changed.
   void forget(const Id& directory) { known_.erase(directory); }
   // While space is very scarce, nothing is put into the trash.
   void suspend(bool suspended) { suspended_ = suspended; }
 
  private:
-  enum class Parents { cached, current };
   struct Known {
-    Id parent;
-    std::string name;
     std::optional<std::uint32_t> trash_s;
     Instant until;
   };
-  // `stale` when the directory does not exist.
-  Task<Result<Known>> load(Id directory, Duration timeout);
-  // Follows the parents to the root. Nothing if the directory does not exist or its path is too long.
-  Task<Result<std::optional<TrashTarget>>> ascend(Id directory, Parents parents, Duration timeout);
-  Task<Result<TrashTarget>> try_ascend(Id directory, Parents parents, Instant deadline);
+  Task<Result<std::uint32_t>> retention_of(const Ancestors& above, Duration timeout);
+  // `not_found` if the directory does not exist, or its path is too long.
+  Task<Result<Ancestors>> ascend(Id directory, Duration timeout);
+  Task<Result<Ancestors>> try_ascend(Id directory, Duration timeout);
 
   Env& env_;
   dht::Records& records_;

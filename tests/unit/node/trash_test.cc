@@ -107,9 +107,18 @@ TEST_CASE("a file follows the trash policy of the place to which another member 
     REQUIRE(rig.unlink("/d/b").ok());
     EXPECT_EQ(rig.trashed("/").size(), 1);
   }
+  SUBCASE("by its former path, below another directory") {
+    const Change change;
+    const RenameOptions usual;
+    REQUIRE(rig.run([&](Env&) { return other.rename(kRootDirectory, "scratch", kRootDirectory, "old", usual, change); })
+                .ok());
+    const Id fresh = rig.mkdir("/scratch")->id;
+    REQUIRE(rig.run([&](Env&) { return other.rename(kRootDirectory, "d", fresh, "d", usual, change); }).ok());
+    REQUIRE(rig.unlink("/scratch/d/b").ok());
+    EXPECT_EQ(rig.trashed("/").size(), 1);
+  }
   SUBCASE("by a handle") {
-    const auto target =
-        rig.run([&](Env&) { return rig.tree.trash().target_for(moved, *Path::parse("/scratch/d"), true, seconds(1)); });
+    const auto target = rig.run([&](Env&) { return rig.tree.trash().target_for(moved, std::nullopt, seconds(1)); });
     EXPECT_EQ((*target)->directory.to_string(), "/d");
   }
 }
