@@ -16,6 +16,11 @@ bool may_succeed_later(const Change& change, const Error& refusal) {
   return refusal.is(Code::precondition_failed) ? !change.only_if.version : depends_on_names(refusal);
 }
 
+bool is_repeatable(const FileChange& change) {
+  const auto* directory = std::get_if<op::MakeDirectory>(&change.operation);
+  return change.options.operation || (directory && directory->parents);
+}
+
 Error wrong_number_of_results() { return Error(Code::bad_message, "the response has a wrong number of results"); }
 
 template <class T>
@@ -67,7 +72,7 @@ Task<Status> RemoteMetadataClient::send(const net::Exchange& exchange, std::vect
 }
 
 Task<Result<ChangeResult>> RemoteMetadataClient::apply(FileChange change, std::optional<net::Target>* member) {
-  const bool repeatable = change.options.operation.has_value();
+  const bool repeatable = is_repeatable(change);
   const Duration timeout = change.options.timeout;
   net::ChangeFilesRequest request;
   request.changes.push_back(std::move(change));
@@ -89,8 +94,7 @@ Task<Status> RemoteMetadataClient::apply_for_status(std::string path, FileOperat
 Task<Result<std::vector<Result<Inode>>>> RemoteMetadataClient::apply_batch(std::vector<FileChange> changes,
                                                                            Duration timeout) {
   const std::size_t count = changes.size();
-  const bool repeatable =
-      std::ranges::all_of(changes, [](const FileChange& one) { return one.options.operation.has_value(); });
+  const bool repeatable = std::ranges::all_of(changes, is_repeatable);
   net::ChangeFilesRequest request;
   request.changes = std::move(changes);
   auto response = co_await call<net::ChangeFiles>(std::move(request), repeatable, timeout);

@@ -49,7 +49,7 @@ struct Copy {
   std::string to;
   VORTEX_FIELDS(to, kExtensions)
 };
-// In `.snapshots`, takes a snapshot.
+// In `.snapshots`, takes a snapshot, unless it is a part of a batch.
 struct MakeDirectory {
   Attributes attributes;
   bool parents = false;  // create missing parents; succeed if the directory exists

@@ -35,7 +35,7 @@ inline constexpr std::size_t kEditRangesMax = 4096;
 // The maximum number of extents that one change may write: 4 TiB in chunks of the default size.
 inline constexpr std::uint64_t kEditExtentsMax = std::uint64_t(1) << 20;
 
-// Required for every order that was received.
-Status validate(const EditRequest& order);
+// Required for every request that was received.
+Status validate(const EditRequest& request);
 
 }  // namespace vnetfs::node

@@ -13,6 +13,8 @@ namespace {
 
 constexpr std::uint64_t kRemovedInOneStep = 4000;
 constexpr std::size_t kBatchedAtOnce = 64;
+// The errors of a whole batch must fit its response.
+constexpr std::size_t kMessageBytesMax = 512;
 // The result of a change must not wait for long for what only comes with it.
 constexpr Duration kDirectoryAfterTimeout = milliseconds(100);
 
@@ -36,11 +38,11 @@ class ChangeExecutor {
   Task<Status> operator()(op::Remove& removal);
   Task<Status> operator()(op::RemoveTree&);
   Task<Status> operator()(op::SetAttributes& set);
-  Task<Status> operator()(CommitRequest& order) {
-    return take(service_.commit(caller_, path_, std::move(order), options_));
+  Task<Status> operator()(CommitRequest& request) {
+    return take(service_.commit(caller_, path_, std::move(request), options_));
   }
-  Task<Status> operator()(EditRequest& order) {
-    return take(service_.edit(caller_, path_, std::move(order), options_));
+  Task<Status> operator()(EditRequest& request) {
+    return take(service_.edit(caller_, path_, std::move(request), options_));
   }
   Task<Status> operator()(op::Copy& copy) { return take(service_.copy(caller_, path_, copy.to, options_)); }
   Task<Status> operator()(op::Link& link) { return take(names_.link(caller_, path_, link.to, options_)); }
@@ -137,7 +139,8 @@ Task<Status> ChangeExecutor::operator()(op::SetAttributes& set) {
 // Executes several changes concurrently, and resolves the path of each directory once.
 class ChangeBatch {
  public:
-  ChangeBatch(FileService& service, const Caller& caller) : service_(service), caller_(caller) {}
+  ChangeBatch(FileService& service, const Caller& caller, Instant deadline)
+      : service_(service), caller_(caller), deadline_(deadline) {}
   Task<Status> run(std::vector<FileChange>& changes, std::vector<ChangeResult>& results);
 
  private:
@@ -156,6 +159,7 @@ class ChangeBatch {
 
   FileService& service_;
   const Caller& caller_;
+  const Instant deadline_;
   std::map<std::string, Directory> directories_;
 };
 
@@ -179,8 +183,11 @@ Task<Status> ChangeBatch::execute(FileChange& change, ChangeResult& result, std:
   Directory& parent = directory(directory_part(change.path));
   CO_ASSIGN_OR_RETURN(Permit lock, co_await parent.mutex.acquire(1));
   ChangeExecutor executor(service_, caller_, change, result);
+  change.options.timeout = deadline_ - service_.env().now();
   Status done;
-  if (auto* store = std::get_if<op::Store>(&change.operation)) {
+  if (change.options.timeout <= Duration(0)) {
+    done = Error(Code::busy, "the earlier changes of the batch have used up its time");
+  } else if (auto* store = std::get_if<op::Store>(&change.operation)) {
     std::optional<Resolved> known = co_await resolve(parent, change);
     lock.release();
     done = co_await executor(*store, std::move(known));
@@ -193,7 +200,7 @@ Task<Status> ChangeBatch::execute(FileChange& change, ChangeResult& result, std:
   result.inode.attributes.xattrs.clear();
   if (done.ok() || done.is(Code::cancelled)) co_return done;
   result.code = static_cast<std::uint16_t>(done.error().code());
-  result.message = done.error().message();
+  result.message = done.error().message().substr(0, kMessageBytesMax);
   co_return Status();
 }
 
@@ -227,15 +234,16 @@ Task<Result<net::ChangeFilesResponse>> change_files(FileService& service, net::R
                                                     net::ChangeFilesRequest request) {
   CO_ASSIGN_OR_RETURN(const Caller caller, service.caller_of(context));
   if (request.changes.size() > net::kBatchChangesMax) co_return Code::too_large;
-  for (FileChange& change : request.changes) change.options.timeout = time_left(service.env(), context);
+  const Duration timeout = time_left(service.env(), context);
   net::ChangeFilesResponse response;
   response.results.resize(request.changes.size());
   if (request.changes.size() != 1) {
-    ChangeBatch batch(service, caller);
+    ChangeBatch batch(service, caller, service.env().now() + timeout);
     CO_RETURN_IF_ERROR(co_await batch.run(request.changes, response.results));
     co_return response;
   }
   FileChange& change = request.changes.front();
+  change.options.timeout = timeout;
   CopyThrottle::ClientRequest timed(is_timed(change.operation) ? service.throttle() : nullptr, RequestKind::write_name,
                                     context);
   ChangeExecutor executor(service, caller, change, response.results.front());
