@@ -5,6 +5,7 @@
 #include "node/model/access/private_uploads.h"
 #include "node/model/schema/object_names.h"
 #include "node/model/schema/quota.h"
+#include "node/model/schema/xattrs.h"
 #include "node/server/namespace/hide_content.h"
 #include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/quota_checks.h"
@@ -234,6 +235,10 @@ Task<Result<Inode>> Namespace::link(Caller caller, std::string path, std::string
 
 Task<Result<Inode>> Namespace::set(Caller caller, std::string path, FollowSymlinks follow, AttributeChange attributes,
                                    Change change) {
+  // Before they are compared with each other and with the present ones, which takes quadratic time.
+  CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
+  if (attributes.xattrs_gone.size() > kXattrsBytesMax / kXattrOverhead)
+    co_return Error(Code::too_large, "no file has that many extended attributes");
   if (attributes.policy) CO_RETURN_IF_ERROR(caller.check_replicas(attributes.policy->replicas));
   const Path everything;
   const bool unrestricted = caller.may(Permission::read, everything) && caller.may(Permission::write, everything);

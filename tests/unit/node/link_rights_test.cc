@@ -93,6 +93,15 @@ TEST_CASE("a link does not tell a more powerful client which names exist beyond 
   EXPECT_EQ(answers.size(), 1);
 }
 
+TEST_CASE("a change of more attributes than a file can have is refused before it is looked at") {
+  LinkRig rig;
+  AttributeChange add, remove;
+  add.xattrs.assign(100'000, Xattr{"user.a", {}});
+  remove.xattrs_gone.assign(100'000, "user.a");
+  EXPECT(rig.set(rig.tenant, "/tenant", FollowSymlinks::no, add).is(Code::too_large));
+  EXPECT(rig.set(rig.tenant, "/tenant", FollowSymlinks::no, remove).is(Code::too_large));
+}
+
 TEST_CASE("a link stays restricted when it is moved or copied, and a key cannot widen its rights") {
   LinkRig rig;
   Attributes forged;
