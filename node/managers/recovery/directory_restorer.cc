@@ -108,8 +108,7 @@ Task<Status> DirectoryRestorer::restore_target(const dht::Record& record, const 
 }
 
 Task<Status> DirectoryRestorer::restore_name(const dht::Record& record, DirectoryHeader header, bool orphans) {
-  // Headers of the first format have no name.
-  if (header.id == kRootDirectory || header.name.empty()) co_return Status();
+  if (header.id == kRootDirectory) co_return Status();
   BatchPlan plan = if_unchanged(record);
   CO_ASSIGN_OR_RETURN(const auto parent, co_await get(key_of(header.parent, RecordKind::header)));
   if (!parent && !orphans) co_return Status();

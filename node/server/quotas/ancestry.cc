@@ -54,8 +54,7 @@ Task<Result<Path>> Ancestry::path_of(Id directory, Duration timeout) {
     if (path.names.size() == kAncestorsMax) co_return too_many_ancestors();
     CO_ASSIGN_OR_RETURN(std::optional<DirectoryHeader> header, co_await header_of(directory, timeout));
     if (!header) co_return Error(Code::not_found, "the directory has been removed");
-    // A header of the first format has no name.
-    path.names.push_back(header->name.empty() ? "(directory " + directory.short_hex() + ")" : header->name);
+    path.names.push_back(header->name);
     directory = header->parent;
   }
   std::ranges::reverse(path.names);
