@@ -147,6 +147,17 @@ def versions_and_other_clients(cluster, s3):
     expect(versions(s3, "mixed") == before, f"a backup that replaces the files keeps their ids: {versions(s3, 'mixed')}")
 
 
+def version_becomes_chunked(cluster, s3):
+    put(s3, "/stricter")
+    put(s3, "/stricter/o", b"small")
+    etag = s3.ask("GET", "/stricter/o").headers["etag"]
+    cluster.run("policy", "set", "/stricter", "inline-max=0")
+    set_versioning(s3, "stricter", "Enabled")
+    put(s3, "/stricter/o", b"next")
+    old = s3.ask("GET", "/stricter/o", {"versionId": "null"})
+    expect((old.body, old.headers["etag"]) == (b"small", etag), "a small object stays the same as a version in chunks")
+
+
 def main(programs):
     with Cluster(programs, 3, flags=("--partitions", "16")) as cluster:
         cluster.wait_healthy()
@@ -161,6 +172,7 @@ def main(programs):
         move_onto_snapshots(cluster, s3)
         hard_links(cluster, s3)
         versions_and_other_clients(cluster, s3)
+        version_becomes_chunked(cluster, s3)
 
 
 if __name__ == "__main__":

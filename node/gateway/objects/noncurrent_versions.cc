@@ -2,10 +2,12 @@
 
 #include <algorithm>
 
+#include "node/client/transfer/file_reader.h"
 #include "node/gateway/objects/bucket_directories.h"
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/object_file.h"
 #include "node/gateway/objects/object_metadata.h"
+#include "node/model/schema/content_attributes.h"
 
 namespace vnetfs::gateway {
 
@@ -22,6 +24,18 @@ std::optional<StoredVersion> as_version(ObjectFile file) {
   version.file = std::move(file);
   version.label = *label;
   return version;
+}
+
+// The copy of a small file is stored in chunks if its place demands that, and then has another inner ETag.
+Task<Result<bool>> has_same_content(node::ClientParts& client, const node::Inode& file, const ObjectFile& copy) {
+  if (file.size != copy.inode.size) co_return false;
+  if (file.manifest || !copy.inode.manifest) co_return file.etag == copy.inode.etag;
+  auto opened = co_await client.files.open(copy.path, client.timeout);
+  if (!opened.ok() && !is_absent(opened.error())) co_return opened.error();
+  if (!opened.ok() || opened->inode.version != copy.inode.version) co_return Code::precondition_failed;
+  node::FileReader reader(client.env, client.files, client.holders, std::move(*opened));
+  CO_ASSIGN_OR_RETURN(const Buffer content, co_await reader.read(0, file.size));
+  co_return chunker::etag_of_inline(content.view()) == file.etag;
 }
 
 }  // namespace
@@ -80,8 +94,11 @@ Task<Status> NoncurrentVersions::make_directory() const {
 }
 
 Task<Status> NoncurrentVersions::copy_attributes(const ObjectFile& file, const ObjectFile& copy) const {
-  const node::Attributes &wanted = file.inode.attributes, &present = copy.inode.attributes;
-  const bool same_content = file.inode.etag == copy.inode.etag && file.inode.size == copy.inode.size;
+  CO_ASSIGN_OR_RETURN(const bool same_content, co_await has_same_content(client_, file.inode, copy));
+  const node::Attributes& present = copy.inode.attributes;
+  node::Attributes wanted = file.inode.attributes;
+  if (file.inode.etag != copy.inode.etag)
+    node::move_description(wanted.xattrs, to_hex(file.inode.etag), to_hex(copy.inode.etag));
   const bool same_xattrs = wanted.xattrs == present.xattrs && wanted.mode == present.mode;
   if (same_content && same_xattrs && wanted.modified == present.modified) co_return Status();
   // The copy is outdated only if it was read while the file had not changed.
