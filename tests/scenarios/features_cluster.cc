@@ -184,8 +184,11 @@ bool ZonedCluster::check_deeply() {
   Machine& auditor = world_.add_machine("auditor");
   auto report = world_.run(auditor, deep_check, plan_, keys_.at(Key::admin));
   // A chunk is marked after its last reference is gone. If the power fails in between, the next scan does that.
-  auto is_unmarked = [](const std::string& finding) { return finding.ends_with("is not marked for deletion"); };
-  if (report.ok() && !report->sound() && std::ranges::all_of(report->findings, is_unmarked)) {
+  // A removed file may be released while the partitions are read one after the other.
+  auto may_pass = [](const std::string& finding) {
+    return finding.ends_with("is not marked for deletion") || finding.ends_with("by a removed file");
+  };
+  if (report.ok() && !report->sound() && std::ranges::all_of(report->findings, may_pass)) {
     world_.run_for(kScannedWithin);
     report = world_.run(auditor, deep_check, plan_, keys_.at(Key::admin));
   }

@@ -156,11 +156,18 @@ Task<Status> outlive_secrets(Env& env, MountedCluster cluster) {
   CO_ASSIGN_OR_RETURN(const std::unique_ptr<FakeKernel> home, co_await mount_home(env, cluster, root));
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await home->create("removed"));
   CO_RETURN_IF_ERROR(co_await home->mount.remove(home->mount.root(), "removed", RemoveWhat::file));
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor renamed, co_await home->create("old"));
+  CO_RETURN_IF_ERROR(co_await home->store(*renamed));
+  CO_RETURN_IF_ERROR(
+      co_await home->mount.rename(home->mount.root(), "old", home->mount.root(), "new", RenameMode::replace));
   const net::ReplaceSecretRequest replace;
   for (int secret = 0; secret < 2; ++secret) {
     CO_RETURN_IF_ERROR(co_await root.client.session.ask<net::ReplaceSecret>(replace, kTroubleTimeout));
     CO_RETURN_IF_ERROR(co_await sleep_for(env, kTroubleTimeout));
   }
+  CO_RETURN_IF_ERROR(co_await home->write(*renamed, 0, "text"));
+  CO_RETURN_IF_ERROR(co_await home->store(*renamed));
+  renamed.reset();
   CO_RETURN_IF_ERROR(co_await home->write(*file, 0, "text"));
   CO_RETURN_IF_ERROR(co_await home->store(*file));
   file.reset();
@@ -186,7 +193,7 @@ TEST_CASE("a mount works again when its directory is restored from the trash") {
   MountRig().run(restore_mounted_directory);
 }
 
-TEST_CASE("a removed file that is open stays usable when the cluster secret is replaced twice") {
+TEST_CASE("a removed or renamed file that is open stays usable when the cluster secret is replaced twice") {
   MountRig().run(outlive_secrets);
 }
 
