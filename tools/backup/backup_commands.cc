@@ -125,9 +125,10 @@ Result<Summary> next_summary(Remote& at, const Repository& repository, const std
 
 // Returns false if the access key does not permit it.
 Task<Result<bool>> take_snapshot(TemporarySnapshot& snapshot, std::string path, cli::Output& out) {
-  Status taken = co_await snapshot.create();
+  auto taken = co_await snapshot.create();
   for (unsigned attempt = 1; taken.is(Code::busy) && attempt < kSnapshotAttempts; ++attempt)
     taken = co_await snapshot.create();
+  if (taken.ok() && node::is_unconfirmed(*taken)) out.warn(std::string(node::kUnconfirmedSnapshot));
   if (taken.ok() || taken.is(Code::permission_denied)) co_return taken.ok();
   out.hint("try again, or use --no-snapshot if the backup need not show a single moment");
   co_return remote::about("cannot take a snapshot of " + printable(path), taken.error());

@@ -50,12 +50,12 @@ Task<void> TemporarySnapshot::keep_renewed() {
   }
 }
 
-Task<Status> TemporarySnapshot::create() {
+Task<Result<node::Inode>> TemporarySnapshot::create() {
   CO_RETURN_IF_ERROR(co_await renew(at_.timeout));
   if (renewing_.size() == 0) renewing_.spawn(keep_renewed());
-  CO_RETURN_IF_ERROR(co_await at_.names.create_snapshot(directory_, name_, at_.timeout));
-  created_ = true;
-  co_return Status();
+  auto created = co_await at_.names.create_snapshot(directory_, name_, at_.timeout);
+  created_ = created.ok();
+  co_return created;
 }
 
 Task<void> TemporarySnapshot::remove() {

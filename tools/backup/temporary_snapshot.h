@@ -15,7 +15,7 @@ class TemporarySnapshot {
   TemporarySnapshot(remote::Remote& at, std::string directory);
 
   // `permission_denied` without an administration key.
-  Task<Status> create();
+  Task<Result<node::Inode>> create();
   // Where the directory is read.
   std::string path() const;
   // Deletes the snapshot, also if the caller is cancelled. If that fails, the cluster does it later.

@@ -40,6 +40,8 @@ Task<Status> create(Remote& at, const cli::Invocation& invocation, cli::Output& 
   if (!made.ok()) co_return at.failed(Attempt::create, path, made.error());
   out.put("path", path);
   out.put("name", name);
+  out.put("unconfirmed", node::is_unconfirmed(*made));
+  if (node::is_unconfirmed(*made)) out.warn(std::string(node::kUnconfirmedSnapshot));
   out.put("created", node::time_text(made->attributes.modified));
   out.text(remote::printable(path) + "\n");
   co_return Status();
@@ -55,7 +57,12 @@ Task<Status> list(Remote& at, const cli::Invocation& invocation, cli::Output& ou
   table.column("CREATED");
   for (const auto& entry : listing->entries) {
     const std::string created = node::time_text(entry.inode.attributes.modified);
-    all.push_back({{"name", entry.name}, {"path", remote::below(path, entry.name)}, {"created", created}});
+    const bool unconfirmed = node::is_unconfirmed(entry.inode);
+    if (unconfirmed) out.warn(remote::printable(entry.name) + ": " + std::string(node::kUnconfirmedSnapshot));
+    all.push_back({{"name", entry.name},
+                   {"path", remote::below(path, entry.name)},
+                   {"created", created},
+                   {"unconfirmed", unconfirmed}});
     table.row({remote::printable(entry.name), created});
   }
   out.text(table.to_text());

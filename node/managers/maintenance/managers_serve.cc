@@ -121,7 +121,8 @@ Task<Result<net::ReportReplicationResponse>> Managers::replication(bool everywhe
   };
   TaskGroup asking(env_.loop());
   net::ReportReplicationRequest request;
-  if (everywhere) asking.spawn(ask_members<net::ReportReplication>(env_, membership_, request, deadline, take));
+  auto run = [](Task<std::size_t> question) -> Task<void> { co_await std::move(question); };
+  if (everywhere) asking.spawn(run(ask_members<net::ReportReplication>(env_, membership_, request, deadline, take)));
   std::vector<net::LeaderlessPartition> leaderless = co_await leaderless_.report(kCountWithin);
   co_await scanner_.catch_up(kCountWithin);
   net::ReplicationReport own = replication_report();

@@ -135,6 +135,8 @@ Task<Result<SnapshotRecord>> SnapshotSchedule::take(const Scheduled& scheduled, 
       created = co_await snapshots_.share(place, latest);
     } else {
       created = co_await snapshots_.create(place, change, latest.moment);
+      if (created.ok() && created->unconfirmed)
+        events_.add("snapshot", place.name + ": " + std::string(kUnconfirmedSnapshot));
     }
   }
   co_return created;

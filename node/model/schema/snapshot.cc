@@ -2,7 +2,32 @@
 
 #include <algorithm>
 
+#include "base/hash.h"
+
+#include <algorithm>
+
 namespace vnetfs::node {
+
+namespace {
+constexpr std::uint32_t kSnapshotsMode = 0555;
+constexpr std::string_view kUnconfirmedAttribute = "system.vortex.unconfirmed";
+}  // namespace
+
+Inode snapshot_inode(const Id& directory, std::string_view name, const SnapshotRecord& snapshot) {
+  Inode inode;
+  ByteVector text = to_vector(directory.bytes);
+  text.insert(text.end(), name.begin(), name.end());
+  inode.id = sha256(text);
+  inode.type = FileType::directory;
+  inode.attributes.mode = kSnapshotsMode;
+  inode.attributes.modified = inode.attributes.changed = inode.attributes.accessed = snapshot.created;
+  if (snapshot.unconfirmed) inode.attributes.xattrs.emplace_back().name = kUnconfirmedAttribute;
+  return inode;
+}
+
+bool is_unconfirmed(const Inode& snapshot) {
+  return std::ranges::count(snapshot.attributes.xattrs, kUnconfirmedAttribute, &Xattr::name) > 0;
+}
 
 std::optional<SnapshotPath> snapshot_path_in(std::string_view path, std::size_t ignored) {
   for (std::size_t slash = path.find('/', ignored); slash != std::string_view::npos;

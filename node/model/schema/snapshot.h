@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "base/error.h"
+#include "node/model/schema/inode.h"
 #include "node/model/schema/keys.h"
 
 namespace vnetfs::node {
@@ -20,8 +21,15 @@ struct SnapshotRecord {
   dht::MomentId moment = 0;
   FileTime created = 0;
   std::optional<OperationId> operation;  // that created it
-  VORTEX_FIELDS(moment, created, operation)
+  bool unconfirmed = false;              // see `kUnconfirmedSnapshot`
+  VORTEX_FIELDS(moment, created, operation, kExtensions, unconfirmed)
 };
+
+inline constexpr std::string_view kUnconfirmedSnapshot =
+    "a mount or a node did not respond, so the snapshot may lack new files that were closed but not yet synced";
+// The directory that represents a snapshot in the list of all, and in the response to its creation.
+Inode snapshot_inode(const Id& directory, std::string_view name, const SnapshotRecord& snapshot);
+bool is_unconfirmed(const Inode& snapshot);
 
 inline dht::Key snapshot_key(const Id& directory, std::string_view name) {
   return key_of(directory, RecordKind::snapshot, as_bytes(name));

@@ -154,21 +154,23 @@ Task<Result<net::RecallDirectoriesResponse>> WriteLeaseService::handle(net::Requ
   co_return response;
 }
 
-Task<void> WriteLeaseService::recall_directories(Instant deadline, bool pause) {
+Task<bool> WriteLeaseService::recall_directories(Instant deadline, bool pause) {
   const Instant until = env_.now() + std::min(kSlowClientsAwaited, (deadline - env_.now()) / 2);
   net::RecallDirectoriesRequest request;
   request.pause = pause;
   bool storing = false;
+  std::size_t silent = 0;
   auto take = [&storing](net::RecallDirectoriesResponse response) { storing = storing || response.storing; };
   do {
     storing = false;
     TaskGroup own(env_.loop());
     own.spawn(recall_own_directories(pause, storing));
-    co_await ask_members<net::RecallDirectories>(env_, membership_, request, deadline, take);
+    silent = co_await ask_members<net::RecallDirectories>(env_, membership_, request, deadline, take);
     co_await join_or_cancel(own);
-    if (own.cancelled()) co_return;
+    if (own.cancelled()) co_return false;
   } while (storing && env_.now() + kDirectoriesStored < until);
   if (storing) env_.log().warn("sessions", "a snapshot or a new quota lacks files that a mount has not stored in time");
+  co_return !storing && silent == 0;
 }
 
 // A recall without a file concerns all directories. The client returns it like a lease.

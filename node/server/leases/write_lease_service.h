@@ -27,8 +27,8 @@ class WriteLeaseService {
   LeaseGuard& guard() { return recalls_; }
   // Has the clients of all members store the entries that they buffer, and with `pause` buffer none for some seconds.
   // Members that do not respond delay this by two seconds, and clients that are slow or silent by ten, or by half of
-  // the time until the deadline.
-  Task<void> recall_directories(Instant deadline, bool pause);
+  // the time until the deadline. Returns false in these cases.
+  Task<bool> recall_directories(Instant deadline, bool pause);
 
  private:
   // A session to which this member has granted leases. Shared with the requests that use it.

@@ -78,7 +78,8 @@ Task<Result<SnapshotRecord>> Snapshots::keep_and_name(Location place, Change cha
   CO_RETURN_IF_ERROR(check_name(place.name));
   CO_ASSIGN_OR_RETURN(std::optional<SnapshotRecord> earlier, co_await created_before(place, change));
   if (earlier) co_return std::move(*earlier);
-  if (store_buffered) co_await store_buffered(env_.now() + change.timeout);
+  bool confirmed = true;
+  if (store_buffered) confirmed = co_await store_buffered(env_.now() + change.timeout);
   BatchPlan plan;
   require_free(plan, place);
   std::vector<dht::Condition> conditions = plan.take().conditions;
@@ -95,6 +96,7 @@ Task<Result<SnapshotRecord>> Snapshots::keep_and_name(Location place, Change cha
   snapshot.moment = *moment;
   snapshot.created = env_.clock().wall_now().time_since_epoch().count();
   snapshot.operation = change.operation;
+  snapshot.unconfirmed = !confirmed;
   auto named = co_await name(place, std::move(snapshot));
   co_return named;
 }
@@ -119,9 +121,14 @@ Task<Result<SnapshotRecord>> Snapshots::name(const Location& place, SnapshotReco
 }
 
 Task<Result<SnapshotRecord>> Snapshots::share(Location place, dht::MomentHold existing) {
+  CO_ASSIGN_OR_RETURN(const auto owner, co_await names_.tree().records().get(existing.owner, kNamedWithin));
   SnapshotRecord snapshot;
   snapshot.moment = existing.moment;
   snapshot.created = existing.taken;
+  if (owner) {
+    CO_ASSIGN_OR_RETURN(const SnapshotRecord first, decode_record<SnapshotRecord>(owner->value));
+    snapshot.unconfirmed = first.unconfirmed;
+  }
   dht::Batch batch = naming_batch(place, snapshot);
   dht::MomentKeeper::share(batch, existing, snapshot_key(place.directory.id, place.name));
   CO_ASSIGN_OR_RETURN(const dht::Commit commit,

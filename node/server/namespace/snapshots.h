@@ -35,8 +35,9 @@ class Snapshots {
   Snapshots(Env& env, Namespace& names, dht::PartitionClient& partitions, dht::MomentKeeper& moments)
       : env_(env), names_(names), partitions_(partitions), moments_(moments), tasks_(env.loop()) {}
   Task<void> stop() { return tasks_.stop(); }
-  // Awaited before a snapshot is taken: has clients store the files that they have closed. May be empty.
-  std::function<Task<void>(Instant deadline)> store_buffered;
+  // Awaited before a snapshot is taken: has clients store the files that they have closed, and returns whether all
+  // have confirmed that. May be empty.
+  std::function<Task<bool>(Instant deadline)> store_buffered;
 
   // What a path refers to if it contains `.snapshots`.
   struct Location {

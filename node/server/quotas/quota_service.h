@@ -19,7 +19,7 @@ class QuotaService {
   // Messages 230 to 234.
   void serve(net::Dispatcher& dispatcher);
   // Awaited before a quota is set: has clients store the files that they have closed. May be empty.
-  std::function<Task<void>(Instant deadline)> store_buffered;
+  std::function<Task<bool>(Instant deadline)> store_buffered;
 
  private:
   template <class Method>

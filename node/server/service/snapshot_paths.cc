@@ -9,20 +9,6 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::uint32_t kSnapshotsMode = 0555;
-
-Inode snapshot_inode(const Id& directory, std::string_view name, FileTime created) {
-  Inode inode;
-  ByteVector text = to_vector(directory.bytes);
-  text.insert(text.end(), name.begin(), name.end());
-  inode.id = sha256(text);
-  inode.type = FileType::directory;
-  inode.links = 1;
-  inode.attributes.mode = kSnapshotsMode;
-  inode.attributes.modified = inode.attributes.changed = inode.attributes.accessed = created;
-  return inode;
-}
-
 // A snapshot pauses all changes, and keeps deleted data of the whole cluster.
 Status may_create(const Caller& caller) {
   const Path everything;
@@ -72,7 +58,7 @@ Task<Result<DetailedListing>> FileService::list_snapshots(Id directory, std::str
     listing.more = listing.entries.size() == std::max<std::size_t>(max, 1);
     if (listing.more) break;
     ListedInode& entry = listing.entries.emplace_back();
-    entry.inode = snapshot_inode(directory, named.name, named.snapshot.created);
+    entry.inode = snapshot_inode(directory, named.name, named.snapshot);
     entry.name = std::move(named.name);
   }
   co_return listing;
@@ -121,7 +107,7 @@ Task<Result<OpenedFile>> FileService::open_snapshot_path(Caller caller, std::str
   CO_ASSIGN_OR_RETURN(ReadAt at, co_await read_at(caller, std::move(path), timeout));
   if (at.list_of) {
     OpenedFile list;
-    list.inode = snapshot_inode(*at.list_of, kSnapshotsName, 0);
+    list.inode = snapshot_inode(*at.list_of, kSnapshotsName, SnapshotRecord());
     co_return list;
   }
   co_return co_await open_in(*at.names, std::move(caller), std::move(at.path), follow_link, content, timeout);
@@ -139,7 +125,7 @@ Task<Result<std::optional<Inode>>> FileService::make_snapshot(Caller caller, std
   const std::string name = place->name;
   CO_ASSIGN_OR_RETURN(SnapshotRecord made,
                       co_await options_.snapshots->create(std::move(*place), change, std::nullopt));
-  co_return std::optional<Inode>(snapshot_inode(directory, name, made.created));
+  co_return std::optional<Inode>(snapshot_inode(directory, name, made));
 }
 
 Task<Result<bool>> FileService::remove_snapshot(Caller caller, std::string path, bool directory, Change change) {

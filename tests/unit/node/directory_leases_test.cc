@@ -2,6 +2,7 @@
 // time.
 #include "node/client/remote/remote_quotas.h"
 #include "node/model/protocol/client_lease_messages.h"
+#include "node/model/schema/snapshot.h"
 #include "node/server/quotas/ancestry.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/sim/fabric.h"
@@ -369,6 +370,21 @@ Task<void> take_snapshot(FakeKernel* kernel) {
   EXPECT(taken.ok());
 }
 
+Task<Status> snapshot_stalled_mount(Env&, FakeKernel& one, FakeKernel& two) {
+  CO_ASSIGN_OR_RETURN(const Inode before, co_await two.client.names.create_snapshot("/", "before", kPatience));
+  EXPECT(!is_unconfirmed(before));
+  net::LeaseDirectoryRequest lease;
+  CO_ASSIGN_OR_RETURN(lease.session, co_await one.session.session(kPatience));
+  CO_RETURN_IF_ERROR(co_await two.client.names.make_directory("/leased", false, Attributes(), kPatience));
+  lease.directory = "/leased";
+  CO_RETURN_IF_ERROR(co_await one.client.files.call<net::LeaseDirectory>(lease, true, kPatience));
+  CO_ASSIGN_OR_RETURN(const Inode stalled, co_await two.client.names.create_snapshot("/", "stalled", kPatience));
+  EXPECT(is_unconfirmed(stalled));
+  CO_ASSIGN_OR_RETURN(const auto listed, co_await two.client.names.list("/.snapshots", "before", 1, kPatience));
+  EXPECT(is_unconfirmed(listed.entries.at(0).inode));
+  co_return Status();
+}
+
 // The holder does not ask for recalls, as if it could not reach the member that has granted the lease.
 Task<Status> snapshot_silent_mount(Env& env, FakeKernel& one, FakeKernel& two) {
   net::LeaseDirectoryRequest lease;
@@ -436,6 +452,8 @@ TEST_CASE("buffered entries that a quota refuses are stored when there is room")
 TEST_CASE("a batch of entries that is repeated after a long outage brings back no removed file") {
   MountRig().run(repeat_batch_late);
 }
+
+TEST_CASE("a snapshot says that a mount has not stored its files") { MountRig().run(snapshot_stalled_mount); }
 
 TEST_CASE("a snapshot waits for a mount that has lost contact with its member") {
   MountRig().run(snapshot_silent_mount);

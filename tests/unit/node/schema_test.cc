@@ -70,8 +70,9 @@ void expect_golden(const std::string& name) {
   auto again = decode_record<T>(bytes);
   REQUIRE(again.ok());
   EXPECT_EQ(to_hex(encode_record(*again)), to_hex(bytes));
-  // Empty extensions at the end may be missing.
+  // Extensions at the end may be missing.
   if (name == "Inode" || name == "Entry") bytes.pop_back();
+  if (name == "SnapshotRecord") bytes.resize(bytes.size() - 2);
   for (std::size_t size = 0; size < bytes.size(); ++size) EXPECT(!decode_record<T>(ByteView(bytes).first(size)).ok());
   bytes[0] = T::kFormat + 1;
   EXPECT(decode_record<T>(bytes).is(Code::unsupported_version));
