@@ -11,7 +11,10 @@ namespace vnetfs::node {
 
 namespace {
 
-static_assert(kScheduledMomentsMax < dht::kMomentsMax);
+// The first snapshot of a rule is taken at once, usually with a moment of its own. With this number of moments in the
+// cluster, it waits for the next interval instead, where all directories share one.
+constexpr std::size_t kEarlyMomentsMax = 64;
+static_assert(kScheduledMomentsMax + kEarlyMomentsMax < dht::kMomentsMax);
 constexpr Duration kScheduleEvery = seconds(2), kScheduleTimeout = seconds(20);
 // An attempt may pause all changes, so the time between failing ones doubles, up to this number of times.
 constexpr unsigned kScheduleDoublingsMax = 7;
@@ -63,6 +66,7 @@ Task<Status> SnapshotSchedule::find_schedules() {
       Scheduled scheduled;
       std::ranges::copy(*id, scheduled.directory.bytes.begin());
       scheduled.version = record.version();
+      scheduled.found = env_.clock().wall_now().time_since_epoch().count();
       const auto known = schedules_.find(scheduled.directory);
       if (known != schedules_.end() && known->second.version == scheduled.version) scheduled = known->second;
       found.emplace(scheduled.directory, scheduled);
@@ -165,6 +169,10 @@ Task<Result<bool>> SnapshotSchedule::follow_rule(const Scheduled& scheduled, Sna
   const std::string ahead = scheduled_snapshot_name(rule, now + kClocksDifferMax.count());
   auto covers = [&](const Snapshots::Named& each) { return each.name >= place.name && each.name <= ahead; };
   if (std::ranges::any_of(taken, covers)) co_return true;
+  if (taken.empty() && interval_begin(rule, scheduled.found) == interval_begin(rule, now)) {
+    CO_ASSIGN_OR_RETURN(const auto moments, co_await snapshots_.moments(kScheduleTimeout));
+    if (moments.size() >= kEarlyMomentsMax) co_return true;
+  }
   const dht::MomentId previous = taken.empty() ? 0 : taken.back().snapshot.moment;
   auto created = co_await take(scheduled, rule, now, previous);
   // Only deleting a snapshot ends that. Those go that later ones would have replaced by now, and no others: a program

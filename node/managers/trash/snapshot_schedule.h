@@ -31,7 +31,8 @@ class SnapshotSchedule {
   struct Scheduled {
     Id directory;
     dht::Version version = 0;  // of its policy
-    // Between these times no snapshot is due, and none is to be deleted.
+    FileTime found = 0;        // when this node first saw that
+                               // Between these times no snapshot is due, and none is to be deleted.
     FileTime idle_from = 0, idle_until = 0;
     unsigned failures = 0;
     Instant next_attempt;

@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -55,6 +56,7 @@ class Snapshots {
   Task<Result<SnapshotRecord>> share(Location place, dht::MomentHold existing);
   // A hold of the latest moment; its moment is 0 if there are no snapshots.
   Task<Result<dht::MomentHold>> latest(Duration timeout);
+  Task<Result<std::set<dht::MomentId>>> moments(Duration timeout) { return moments_.needed(timeout); }
   // Whether the record had this version at the moment.
   Task<Result<bool>> existed_at(dht::MomentId moment, dht::Key key, dht::Version version, Duration timeout);
   Task<Status> remove(Location place, Change change);

@@ -306,6 +306,29 @@ Task<Status> outgrow_memory(sim::FullClient& client, RemoteTrash& trash, const s
   return outgrow_trash(client, trash, 0, 600, milliseconds(20));
 }
 
+Task<Status> schedule_one_by_one(sim::FullClient& client, RemoteTrash& trash, const sim::ClusterPlan&) {
+  constexpr int kDirectories = 70;
+  constexpr Duration kEvery = std::chrono::minutes(10);
+  auto next_interval = [&] {
+    return sleep_for(client.env, kEvery - client.env.clock().wall_now().time_since_epoch() % kEvery + seconds(30));
+  };
+  RetentionPolicy policy;
+  policy.snapshots.emplace_back().every_s = kEvery / seconds(1);
+  policy.snapshots.back().kept = 2;
+  CO_RETURN_IF_ERROR(co_await next_interval());
+  for (int number = 0; number < kDirectories; ++number) {
+    const std::string path = "/" + std::to_string(number);
+    CO_RETURN_IF_ERROR(co_await client.names.make_directory(path, false, Attributes(), kTrashTestTimeout));
+    CO_RETURN_IF_ERROR(co_await trash.set_policy(path, policy, false, true));
+    CO_RETURN_IF_ERROR(co_await sleep_for(client.env, seconds(5)));
+  }
+  CO_RETURN_IF_ERROR(co_await next_interval());
+  CO_ASSIGN_OR_RETURN(const auto first, co_await client.names.list("/0/.snapshots", "", 9, kTrashTestTimeout));
+  CO_ASSIGN_OR_RETURN(const auto last, co_await client.names.list("/69/.snapshots", "", 9, kTrashTestTimeout));
+  EXPECT((first.entries.size() == 2 && last.entries.size() == 1));
+  co_return Status();
+}
+
 Task<Status> read_snapshot_in_mount(Env&, FakeKernel& kernel) {
   Mount& mount = kernel.mount;
   CO_RETURN_IF_ERROR(co_await store_in_cluster(kernel.client, "/a", 50'000));
@@ -340,6 +363,10 @@ Task<Status> read_snapshot_in_mount(Env&, FakeKernel& kernel) {
 
 TEST_CASE("a key learns and restores nothing from the trash outside its rights") {
   run_with_trash(sim::ClusterPlan(), respects_rights);
+}
+
+TEST_CASE("schedules that are set one after the other do not use up the moments") {
+  run_with_trash(sim::ClusterPlan(), schedule_one_by_one);
 }
 
 TEST_CASE("the trash gives way when the disks are full") {
