@@ -52,6 +52,9 @@ def lose_majority(cluster):
         cluster.run("dev", "kill", "2")
     fails(cluster, DENIED, "administration key", "--key", writer, "recover", "--all", "--yes-lose-data")
     expect("vortex recover" in outcome(cluster, "doctor")[1], "doctor recommends the command")
+    until("the nodes are taken for alive", lambda: cluster.json("status", node=3)["nodes_alive"] == 1)
+    lost = next(each["id"] for each in cluster.json("nodes", node=3)["nodes"] if each["health"] != "alive")
+    fails(cluster, REFUSED, "vortex recover", "evict", lost)
     cluster.run("dev", "kill", "3")
     cluster.run("dev", "start", "3")
 

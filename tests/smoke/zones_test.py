@@ -55,7 +55,7 @@ def lose_zone(cluster):
     for node in FIRST_ZONE:
         cluster.run("dev", "kill", node)
     store_and_fetch(cluster, "/meanwhile", contents)
-    until("doctor does not warn of the next failure", lambda: "should survive the failure" in findings(cluster))
+    until("doctor does not warn of the next failure", lambda: "would not survive the failure" in findings(cluster))
     expect(tolerates(cluster, 0), "nothing else may fail")
     for node in FIRST_ZONE:
         cluster.run("dev", "start", node)

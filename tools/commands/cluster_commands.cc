@@ -167,8 +167,9 @@ Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output
   } else {
     out.text(chunks_text(state));
     out.text(tolerance_text(state));
-    out.text("space       " + human_size(state.bytes_stored) + " of " + human_size(state.bytes_capacity) +
-             " used, including all copies; " + human_size(state.bytes_left) + " free\n");
+    out.text("space       " + human_size(state.bytes_stored + state.bytes_metadata) + " of " +
+             human_size(state.bytes_capacity) + " used, including all copies; " + human_size(state.bytes_left) +
+             " free\n");
   }
   auto show = [&out](const std::string& title, const net::WorkReport& work) {
     if (work.active || work.paused || work.left > 0) out.text(title + work_text(work) + "\n");

@@ -406,7 +406,7 @@ class Doctor {
     auto check = [&](std::size_t wanted, std::size_t metadata, std::size_t chunks, const char* one, const char* many) {
       if (std::min(metadata, chunks) >= wanted) return false;
       find(Severity::warning,
-           "the cluster should survive the failure of " + counted(wanted, one, many) + ", but " +
+           "the cluster would not survive the failure of " + counted(wanted, one, many) + " now: " +
                (metadata < wanted ? "some metadata partitions would lose their majority"
                                   : "some chunks would have no available copy"),
            fix);

@@ -25,6 +25,7 @@ using remote::Remote;
 // Each request scans all records. The pause depends on its duration, so that scans take at most a fifth of the time.
 constexpr Duration kAskAgainMin = milliseconds(500), kAskAgainMax = seconds(10);
 constexpr int kRestShare = 4;
+constexpr Duration kElectedWithin = seconds(10);
 
 // Shows on a terminal why a node is not removed yet, in a line that is updated in place.
 class StatusLine {
@@ -152,9 +153,23 @@ Result<net::Member> member_or_left(const net::ListMembersResponse& members, cons
   return left;
 }
 
+// An eviction is a change of records, and follows a scan of all partitions. Elections are awaited.
+Task<Status> await_majorities(Remote& at, cli::Output& out) {
+  const Instant last = at.env.now() + std::min(at.timeout, kElectedWithin);
+  while (true) {
+    CO_ASSIGN_OR_RETURN(const remote::ClusterState state, co_await remote::read_cluster_state(at));
+    if (state.without_leader == 0 || 2 * state.nodes_alive > state.nodes_total) co_return Status();
+    if (at.env.now() >= last) break;
+    CO_RETURN_IF_ERROR(co_await sleep_for(at.env, kAskAgainMin));
+  }
+  out.hint("restart the nodes that are down; if their disks are lost, see what can be rebuilt: vortex recover");
+  co_return Error(Code::precondition_failed, "no node can be evicted while partitions have lost their majority");
+}
+
 Task<Status> evict(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(net::Member node, member_or_left(at.session.members(), invocation.arguments[0]));
   if (invocation.has("--force")) co_return co_await evict_by_force(at, std::move(node), out);
+  CO_RETURN_IF_ERROR(co_await await_majorities(at, out));
   const std::string name = node.id.short_hex();
   bool drains = node.state == MembershipState::draining;
   // Also if it is listed as draining: the list may be older than an `undrain`.

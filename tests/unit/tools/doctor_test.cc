@@ -173,16 +173,16 @@ TEST_CASE("data that would not survive what the policy intends is reported") {
   state.metadata_tolerates = net::FailureTolerance{1, 0};
   EXPECT(diagnose(state, {}).empty());
   for (std::size_t i = 0; i < 6; ++i) state.members.members[i].zone = "zone" + std::to_string(i % 3);
-  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of 1 zone, but some metadata", "wait healthy"));
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of 1 zone now: some metadata", "wait healthy"));
   state.metadata_tolerates.zones = 1;
   // A directory may ask for a single copy.
   state.chunks_tolerate = net::FailureTolerance{0, 0};
   EXPECT(diagnose(state, {}).empty());
   EXPECT_EQ(state.tolerates().nodes, 0);
   state.degraded_chunks_tolerate.zones = 0;
-  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of 1 zone, but some chunks", ""));
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of 1 zone now: some chunks", ""));
   state.metadata_tolerates.nodes = 0;
-  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of 1 more node, but some metadata", ""));
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of 1 more node now: some metadata", ""));
 }
 
 TEST_CASE("a cluster is not healthy while replicas are misplaced or records cannot be read") {
