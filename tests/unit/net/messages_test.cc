@@ -89,27 +89,27 @@ std::string lines_of() {
   return out.str();
 }
 
-  template <class... T>
-  std::string lines_of_alternatives(const std::variant<T...>&) {
-    return (("  operation [" + to_hex(filled<T>()) + "]\n") + ...);
-  }
+template <class... T>
+std::string lines_of_alternatives(const std::variant<T...>&) {
+  return (("  operation [" + to_hex(filled<T>()) + "]\n") + ...);
+}
 
-  template <class Message>
-  void expect_round_trip() {
-    ByteVector bytes = filled<Message>();
-    auto message = decode<Message>(bytes);
-    REQUIRE(message.ok());
-    EXPECT_EQ(to_hex(encode(*message)), to_hex(bytes));
-    // No field is zero, so a zero at the end is an empty list of extensions, which may be missing.
-    ByteView required = bytes;
-    while (!required.empty() && required.back() == 0) required = required.first(required.size() - 1);
-    for (std::size_t size = 0; size < required.size(); ++size)
-      EXPECT(!Decodable(*message).decode(required.first(size)).ok());
-    bytes.push_back(1);
-    EXPECT(!Decodable(*message).decode(bytes).ok());
-    bytes.push_back(7);
-    EXPECT(Decodable(*message).decode(bytes).ok());
-  }
+template <class Message>
+void expect_round_trip() {
+  ByteVector bytes = filled<Message>();
+  auto message = decode<Message>(bytes);
+  REQUIRE(message.ok());
+  EXPECT_EQ(to_hex(encode(*message)), to_hex(bytes));
+  // No field is zero, so a zero at the end is an empty list of extensions, which may be missing.
+  ByteView required = bytes;
+  while (!required.empty() && required.back() == 0) required = required.first(required.size() - 1);
+  for (std::size_t size = 0; size < required.size(); ++size)
+    EXPECT(!Decodable(*message).decode(required.first(size)).ok());
+  bytes.push_back(1);
+  EXPECT(!Decodable(*message).decode(bytes).ok());
+  bytes.push_back(7);
+  EXPECT(Decodable(*message).decode(bytes).ok());
+}
 
 }  // namespace
 
