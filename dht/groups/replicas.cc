@@ -109,6 +109,7 @@ Task<Status> Replicas::remove(GroupId id) {
   if (!group) co_return Status();
   detach(*group);
   Status dropped = co_await context_.log->drop_owner(owner_of(id));
+  if (!dropped.ok()) tasks_.spawn(discard_records(id, context_.log->end()));
   while (group->checkpointing || group->installing)
     CO_RETURN_IF_ERROR(co_await sleep_for(context_.env, kStatePollPeriod));
   // A late snapshot may have a directory as well.
@@ -118,6 +119,16 @@ Task<Status> Replicas::remove(GroupId id) {
   if (context_.listener) context_.listener->left(id);
   tasks_.spawn(delete_files(std::move(instance), std::move(named)));
   co_return dropped;
+}
+
+// Records that belong to no replica would keep the log from ever being truncated. Those from `end` on may be a new
+// replica's.
+Task<void> Replicas::discard_records(GroupId id, wal::Lsn end) {
+  Status discarded = Code::no_space;
+  while (discarded.is(Code::no_space) || discarded.is(Code::busy)) {
+    discarded = co_await sleep_for(context_.env, kNoSpaceRetry);
+    if (discarded.ok()) discarded = co_await context_.log->truncate(owner_of(id), end);
+  }
 }
 
 Task<void> Replicas::delete_files(std::shared_ptr<Instance> instance, std::string other_directory) {

@@ -210,6 +210,9 @@ void records_on(Run& run, bool moving, bool leases = false, bool moments = false
   run.expect(workload.done > before + std::uint64_t(leases ? 3 : 10), FailureKind::liveness,
              "no progress after the faults have ended");
 
+  // A client that has died while it kept a moment delays the next one by 40 s.
+  if (moments) world.run_until([&workload] { return workload.moments > 3; }, seconds(60));
+
   // The remaining client resolves the transactions that dead clients left.
   for (std::size_t number = 1; number <= 3; ++number) world.find_machine("user" + std::to_string(number))->kill();
   read_and_audit(run, world, shared, workload, audited);
