@@ -1,5 +1,8 @@
 #include "node/server/service/copy_recorder.h"
+
 #include <algorithm>
+
+#include "base/backoff.h"
 #include "base/bounded_tasks.h"
 #include "node/model/protocol/kill_points.h"
 
@@ -8,20 +11,32 @@ namespace vnetfs::node {
 namespace {
 
 constexpr std::size_t kChunksAtOnce = 32;
+constexpr Duration kBusyHolderAwaited = seconds(2);
 constexpr int kSealTries = 20;
 constexpr Duration kSealPause = milliseconds(200);
 // Every member knows of an eviction after this time.
 constexpr Duration kKnownWithin = seconds(10);
 constexpr Duration kFilePollPeriod = milliseconds(20);
 
+// A holder that is busy has not disproved its copy.
+Task<Result<Receipt>> prove_copy(Env& env, const FileServiceOptions& options, NodeId holder, ChunkId chunk,
+                                 Duration timeout) {
+  Backoff backoff(env, env.now() + std::min(timeout, kBusyHolderAwaited), kFilePollPeriod, kSealPause);
+  while (true) {
+    auto proven = co_await options.prove(holder, chunk, timeout);
+    if (!proven.is(Code::busy) || backoff.expired()) co_return proven;
+    CO_RETURN_IF_ERROR(co_await backoff.pause(proven.error().retry_after_ms()));
+  }
+}
+
 // Has the holders verify all unverified copies, so that different access keys can share the chunk.
-Task<Status> prove_all(ChunkRecords& chunks, const FileServiceOptions& options, StoredCopies& stored,
+Task<Status> prove_all(Env& env, ChunkRecords& chunks, const FileServiceOptions& options, StoredCopies& stored,
                        Duration timeout) {
   std::vector<NodeId> proven;
   std::vector<Receipt> receipts;
   for (Receipt& receipt : stored.receipts) {
     if (!receipt.checked) {
-      auto compared = co_await options.prove(receipt.node, stored.chunk, timeout);
+      auto compared = co_await prove_copy(env, options, receipt.node, stored.chunk, timeout);
       if (compared.is(Code::cancelled)) co_return Code::cancelled;
       if (!compared.ok()) continue;
       receipt = std::move(*compared);
@@ -34,18 +49,18 @@ Task<Status> prove_all(ChunkRecords& chunks, const FileServiceOptions& options, 
   if (!record || record->checked || record->stored_by == stored.stored_by) co_return Status();
   for (const Holder& holder : record->holders) {
     if (std::ranges::find(proven, holder.node) != proven.end()) continue;
-    auto compared = co_await options.prove(holder.node, stored.chunk, timeout);
+    auto compared = co_await prove_copy(env, options, holder.node, stored.chunk, timeout);
     if (compared.is(Code::cancelled)) co_return Code::cancelled;
     if (compared.ok()) proven.push_back(holder.node);
   }
   co_return co_await chunks.mark_checked(stored.chunk, std::move(proven), timeout);
 }
 
-Task<Status> add_checked(ChunkRecords& chunks, const FileServiceOptions& options, StoredCopies stored, UploadKey upload,
-                         std::size_t copies_min, Duration timeout) {
+Task<Status> add_checked(Env& env, ChunkRecords& chunks, const FileServiceOptions& options, StoredCopies stored,
+                         UploadKey upload, std::size_t copies_min, Duration timeout) {
   Status added = co_await chunks.add_copies(stored, upload, copies_min, timeout);
   if (!added.is(Code::permission_denied) || !options.prove) co_return added;
-  CO_RETURN_IF_ERROR(co_await prove_all(chunks, options, stored, timeout));
+  CO_RETURN_IF_ERROR(co_await prove_all(env, chunks, options, stored, timeout));
   co_return co_await chunks.add_copies(std::move(stored), upload, copies_min, timeout);
 }
 
@@ -111,7 +126,8 @@ Task<Status> CopyRecorder::record_copies(UploadKey upload, std::vector<StoredCop
   for (StoredCopies& stored : copies) {
     stored.stored_by = upload_record.stored_by;
     stored.replicas = upload_record.replicas;
-    co_await tasks.start(add_checked(chunks_, options_, std::move(stored), upload, upload_record.copies_min, timeout));
+    co_await tasks.start(
+        add_checked(env_, chunks_, options_, std::move(stored), upload, upload_record.copies_min, timeout));
   }
   const Status status = co_await tasks.join();
   kill_point(env_, kill_points::kCopiesAdded);
