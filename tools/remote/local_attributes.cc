@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <ranges>
 
 #include "node/model/schema/posix_acl.h"
 #include "tools/remote/local_io.h"
@@ -120,7 +119,8 @@ Status set_owner(const std::string& path, const node::Attributes& attributes) {
 Status set_attributes(const std::string& path, const node::Attributes& attributes, std::uint64_t& incomplete) {
   bool all = true;
   // Access control lists come last, since they may forbid writing.
-  for (const node::Xattr& xattr : std::views::reverse(attributes.xattrs)) {
+  for (auto at = attributes.xattrs.rbegin(); at != attributes.xattrs.rend(); ++at) {
+    const node::Xattr& xattr = *at;
     // The cluster keeps these for itself.
     if (xattr.name.starts_with("system.vortex.")) continue;
     const bool set = is_transferred(xattr) &&
