@@ -183,12 +183,19 @@ bool ZonedCluster::restore_power() {
 bool ZonedCluster::check_deeply() {
   Machine& auditor = world_.add_machine("auditor");
   auto report = world_.run(auditor, deep_check, plan_, keys_.at(Key::admin));
+  // The partitions are read one after the other, while the nodes may release a file or empty the trash. So
+  // only findings count that the next check has, too.
+  std::vector<std::string> before;
+  auto persists = [&before](const std::string& finding) { return std::ranges::count(before, finding) > 0; };
+  for (int checks = 1; checks < 4 && report.ok() && !report->sound(); ++checks) {
+    if (std::ranges::any_of(report->findings, persists)) break;
+    before = report->findings;
+    world_.run_for(seconds(1));
+    report = world_.run(auditor, deep_check, plan_, keys_.at(Key::admin));
+  }
   // A chunk is marked after its last reference is gone. If the power fails in between, the next scan does that.
-  // A removed file may be released while the partitions are read one after the other.
-  auto may_pass = [](const std::string& finding) {
-    return finding.ends_with("is not marked for deletion") || finding.ends_with("by a removed file");
-  };
-  if (report.ok() && !report->sound() && std::ranges::all_of(report->findings, may_pass)) {
+  auto is_unmarked = [](const std::string& finding) { return finding.ends_with("is not marked for deletion"); };
+  if (report.ok() && !report->sound() && std::ranges::all_of(report->findings, is_unmarked)) {
     world_.run_for(kScannedWithin);
     report = world_.run(auditor, deep_check, plan_, keys_.at(Key::admin));
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <ranges>
+#include <utility>
 
 namespace vnetfs::sim::features {
 
@@ -91,6 +92,7 @@ Model with_content(Model model, const Caller& caller, const std::string& path, c
     add_file(model, path, File());
   File& file = model.files[model.names.at(path)];
   file.contents = contents;
+  ++file.replaced;
   file.version.clear();
   return model;
 }

@@ -63,6 +63,7 @@ struct File {
   std::string version;      // for S3; empty after a change through another interface
   bool open = false;        // in a mount
   bool buffered = false;    // the mount may still store writes
+  unsigned replaced = 0;    // its whole content
   unsigned names_lost = 0;  // by removals and renames
   unsigned moved_away = 0;  // to another bucket
 };

@@ -62,7 +62,10 @@ Task<Status> FileProgram::open(std::string path, bool keep) {
 }
 
 Task<Status> FileProgram::catch_up() {
-  if (modelled().buffered || modelled().contents.contains(content_)) co_return Status();
+  if (modelled().buffered) co_return Status();
+  // The mount may have seen another content before this one has returned.
+  const bool replaced = std::exchange(opened_.replaced, modelled().replaced) != modelled().replaced;
+  if (!replaced && modelled().contents.contains(content_)) co_return Status();
   content_ = *modelled().contents.begin();
   co_return co_await sleep_for(env_, kNoticedWithin);
 }
