@@ -144,11 +144,11 @@ Task<Status> WriteBack::send(MountedInode& inode) {
     const std::string locked = file.locked_handle();
     if (files_.locks().lost_locks(file)) co_return files_.locks().locks_lost();
     // Changes under a lease that was lost must not undo later ones of other clients. Appends cannot.
-    const bool late = file.lease.lost && !file.sending_appends;
-    if (late && file.inode.etag != file.lease.etag) co_return changed_after_lease();
+    const bool untouched = file.lease.lost && file.inode.etag == file.lease.etag;
+    if (file.lease.lost && !untouched && !file.sending_appends) co_return changed_after_lease();
     const bool leased = !file.lease.handle.empty();
     Status stored;
-    if (!file.sending.empty()) stored = co_await send_content(inode, tries > 0 && !late);
+    if (!file.sending.empty()) stored = co_await send_content(inode, tries > 0 && !untouched);
     if (stored.ok() && file.attributes) stored = co_await send_attributes(inode);
     // A request got no answer, and its repetition met a change of another client. The operation id decides it.
     if (stored.is(Code::outcome_unknown) && env_.now() < deadline) {

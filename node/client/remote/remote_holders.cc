@@ -35,7 +35,9 @@ Task<Result<net::Reply<Method>>> RemoteHolders::call(NodeId node, typename Metho
   if (view_.target(node).address.host.empty()) co_await view_.discover(node, deadline);
   while (true) {
     auto reply = co_await peers_.call<Method>(view_.target(node), request, options);
-    if (!reply.is(Code::too_few_nodes)) co_return reply;
+    // Another node can store or send a chunk, but only this one can sync its copies.
+    const bool irreplaceable = std::is_same_v<Method, net::SyncChunks>;
+    if (!reply.is(Code::too_few_nodes) && !(irreplaceable && reply.is(Code::busy))) co_return reply;
     const Duration pause = milliseconds(reply.error().retry_after_ms());
     if (pause == Duration(0) || env_.now() + pause >= deadline) co_return reply;
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, pause));

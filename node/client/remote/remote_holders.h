@@ -32,6 +32,7 @@ class RemoteHolders final : public ChunkHolders {
   RemoteHolders(Env& env, net::Peers& peers, ClusterView& view) : env_(env), peers_(peers), view_(view) {}
 
   std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override;
+  bool dead(const NodeId& node) override { return view_.dead(node); }
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
   Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) override;
   Task<Result<std::vector<Receipt>>> sync(NodeId node, std::vector<Receipt> staged, Duration timeout) override;
@@ -46,7 +47,7 @@ class RemoteHolders final : public ChunkHolders {
 
  private:
   Task<Result<HeldBytes>> get(NodeId node, net::GetChunkRequest request, Duration timeout);
-  // Repeats the call while the node cannot check our access key, as during an election.
+  // Repeats the call while the node cannot check our access key, as during an election, or is too busy to sync.
   template <class Method>
   Task<Result<net::Reply<Method>>> call(NodeId node, typename Method::Request request, net::CallOptions options);
 

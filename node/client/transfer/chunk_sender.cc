@@ -34,6 +34,7 @@ struct ChunkSender::Race {
   std::size_t running = 0;  // requests in flight
   std::size_t late = 0;     // those of them that have exceeded `slow_after`
   unsigned wave = 0;        // 1: substitutes for late nodes have been started
+  bool repeated = false;    // earlier attempts have taken longer than `slow_after`
   Error last{Code::too_few_nodes};
   Event changed;
 };
@@ -65,10 +66,11 @@ Task<void> ChunkSender::send_to(Race& race, NodeId node) {
 }
 
 Task<Status> ChunkSender::stage(PendingChunk& pending) {
-  const Instant retry_until = env_.now() + options_.retry_for;
+  const Instant begun = env_.now(), retry_until = begun + options_.retry_for;
   while (true) {
     Race race(env_.loop());
     race.pending = &pending;
+    race.repeated = env_.now() > begun + options_.slow_after;
     CO_RETURN_IF_ERROR(co_await ask_owners(race));
     const std::size_t copies = pending.staged.size() + pending.durable.size();
     if (copies >= options_.copies_min) co_return Status();
@@ -89,9 +91,21 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
   TaskGroup group(env_.loop());
   std::vector<NodeId> owners = holders_.owners(pending.chunk, options_.copies + options_.substitutes);
   std::size_t next = 0;
-  std::size_t wanted = options_.copies - std::min(options_.copies, pending.durable.size());
+  // Nodes that seem dead are only the last resort for the minimum of copies: a machine without power does not even
+  // refuse a connection, and would delay every store.
+  const auto is_alive = [this](const NodeId& node) { return !holders_.dead(node); };
+  const auto alive =
+      static_cast<std::size_t>(std::stable_partition(owners.begin(), owners.end(), is_alive) - owners.begin());
+  const std::size_t copies = std::min(options_.copies, std::max(alive, options_.copies_min));
+  const std::size_t wanted = copies - std::min(copies, pending.durable.size());
+  auto enough = [&] { return pending.staged.size() + pending.durable.size() >= options_.copies_min; };
+  auto last_resort = [&] {
+    const bool failed = race.running == 0 && (race.repeated || !race.last.is(Code::busy));
+    return !enough() && (alive < options_.copies_min || race.wave > 0 || failed);
+  };
   auto launch = [&](std::size_t count) {
     for (; next < owners.size() && count > 0; ++next) {
+      if (next >= alive && !last_resort()) break;
       NodeId node = owners[next];
       if (std::find(pending.tried.begin(), pending.tried.end(), node) != pending.tried.end()) continue;
       pending.tried.push_back(node);
@@ -122,8 +136,7 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
     std::size_t on_time = race.running - race.late;
     if (on_time < missing) launch(missing - on_time);
     if (next != before) ++stats_.substituted;
-    bool enough = pending.staged.size() + pending.durable.size() >= options_.copies_min;
-    if (race.running == 0 || (timeouts > 1 && enough)) break;
+    if (race.running == 0 || (timeouts > 1 && enough())) break;
     cancelled = !co_await race.changed.wait();
   }
   env_.clock().cancel(timer);

@@ -23,6 +23,8 @@ class ChunkHolders {
   virtual ~ChunkHolders() = default;
   // The chunk's owners by the ring, preferred ones first. Fewer than `count` when there are fewer nodes.
   virtual std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) = 0;
+  // As far as the caller knows; it may have returned.
+  virtual bool dead(const NodeId&) { return false; }
 
   // Receipts for staged copies. touch() fails with `not_found` when the node does not have the bytes; they must be put
   // then.

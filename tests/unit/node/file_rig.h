@@ -32,6 +32,7 @@ class MemoryHolders final : public ChunkHolders {
   struct Node {
     std::uint64_t epoch = 1, sequence = 0;
     bool dead = false;
+    bool seems_dead = false;
     Duration delay{0};
     std::size_t busy = 0;  // refuses this many copy requests as busy
     std::map<ChunkId, Copy> copies;
@@ -56,6 +57,7 @@ class MemoryHolders final : public ChunkHolders {
   void restart(std::size_t number);
 
   std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override;
+  bool dead(const NodeId& node) override { return nodes_.at(node).seems_dead; }
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
   Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) override;
   Task<Result<std::vector<Receipt>>> sync(NodeId node, std::vector<Receipt> staged, Duration timeout) override;

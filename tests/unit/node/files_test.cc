@@ -493,3 +493,20 @@ TEST_CASE("chunks of a slow source are recorded during the upload") {
   };
   EXPECT(rig.world.run(rig.machine, body, &rig).ok());
 }
+
+TEST_CASE("a store does not wait for a node that is known to be dead, unless it cannot do without it") {
+  FileRig rig(3);
+  Env& env = rig.machine.env();
+  rig.holders.node(3).seems_dead = true;
+  rig.holders.node(3).delay = std::chrono::hours(1);
+  const Instant begun = env.now();
+  REQUIRE(rig.store("/a", ByteVector(100'000, 1)).ok());
+  EXPECT_LT(env.now() - begun, seconds(1));
+
+  // It has returned, and another one is silent, or refuses connections.
+  std::swap(rig.holders.node(2).delay, rig.holders.node(3).delay);
+  EXPECT(rig.store("/b", ByteVector(100'000, 2)).ok());
+  rig.holders.node(2).delay = Duration(0);
+  rig.holders.node(2).dead = true;
+  EXPECT(rig.store("/c", ByteVector(100'000, 3)).ok());
+}
