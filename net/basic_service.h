@@ -5,7 +5,7 @@
 
 namespace vnetfs::net {
 
-// Echo, EchoBulk and Describe. The dispatcher must outlive the handlers.
+// Echo and EchoBulk. The dispatcher must outlive the handlers.
 void serve_basics(Dispatcher& dispatcher);
 
 }  // namespace vnetfs::net

@@ -109,8 +109,7 @@ bool Channel::admit_request(const FrameHeader& header) {
 }
 
 bool Channel::serves(const FrameHeader& header) const {
-  return may_call(peer_.role, find_method(header.method)->caller) &&
-         (!peer_.unconfirmed || is_diagnostic(header.method));
+  return peer_.may_call(*find_method(header.method)) && (!peer_.unconfirmed || is_diagnostic(header.method));
 }
 
 Status Channel::handle(Frame& frame) {
@@ -166,9 +165,10 @@ Status Channel::handle_request(Frame& frame) {
 
 void Channel::refuse(const FrameHeader& header) {
   const MethodInfo& method = *find_method(header.method);
-  if (!may_call(peer_.role, method.caller)) {
+  if (!peer_.may_call(method)) {
     context_.metrics.refused_permission.add();
     std::string text = std::string(method.name) + " is not permitted for the role " + to_string(peer_.role);
+    if (method.caller == Caller::admin) text = "permission denied: an administration key is required";
     answer_error(method, header.request_id, Error(Code::permission_denied, std::move(text)));
     return;
   }

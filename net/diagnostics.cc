@@ -14,7 +14,6 @@ namespace vnetfs::net {
 bool is_diagnostic(std::uint16_t method) {
   switch (method) {
     case Echo::kInfo.number:
-    case Describe::kInfo.number:
     case ListMembers::kInfo.number:
     case ReportNodes::kInfo.number:
     case ReportPartitions::kInfo.number:

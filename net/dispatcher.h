@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include <functional>
 #include "net/call.h"
 #include "net/handshaker.h"
 #include "net/messages/message_row.h"
@@ -39,9 +40,16 @@ class Dispatcher {
 
   // A coroutine:      Task<Result<Reply<M>>> (RequestContext, M::Request)
   // or, if it is fast: Result<Reply<M>>       (RequestContext&, M::Request&)   called between two frames.
-  // It may return Result<M::Response> if there is no payload. A method has one handler.
-  template <class Method, class F>
-  void on(F handler);
+  // It may return Result<M::Response> if there is no payload, or a Status if the response is Empty. `bound` are passed
+  // before these arguments, as with std::bind_front. A method has one handler; a generic one can serve several.
+  template <class... Methods, class F, class... Bound>
+  void on(F handler, Bound... bound) {
+    if constexpr (sizeof...(Bound) == 0) {
+      (add_typed<Methods>(handler), ...);
+    } else {
+      on<Methods...>(std::bind_front(handler, bound...));
+    }
+  }
 
   // Null if this node does not serve the method.
   const Handler* find(std::uint16_t method) const {
@@ -49,6 +57,8 @@ class Dispatcher {
   }
 
  private:
+  template <class Method, class F>
+  void add_typed(F handler);
   void add(std::uint16_t method, std::unique_ptr<Handler> handler);
   std::vector<std::unique_ptr<Handler>> handlers_;  // by method number
 };

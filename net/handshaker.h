@@ -42,6 +42,10 @@ struct PeerInfo {
   bool unconfirmed = false;
 
   PeerInfo() = default;
+
+  bool may_call(const MethodInfo& method) const {
+    return net::may_call(role, method.caller, rights && rights->administrator());
+  }
 };
 
 // An authenticated connection. Nothing has been read beyond the handshake.

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "net/channel.h"
+#include "net/messages/message_row.h"
 
 namespace vnetfs::net {
 
@@ -22,6 +23,11 @@ void respond(Channel& channel, const MethodInfo& method, std::uint64_t id, Resul
   if (!result.ok()) return channel.answer(method, id, result.error());
   channel.answer(method, id, Encodable(result->response), std::move(result->payload));
 }
+inline void respond(Channel& channel, const MethodInfo& method, std::uint64_t id, Status& result) {
+  if (!result.ok()) return channel.answer(method, id, result.error());
+  channel.answer(method, id, Encodable(Empty()), Buffer());
+}
+
 template <class Answer>
 Task<void> respond_later(Channel& channel, const MethodInfo& method, std::uint64_t id, Task<Answer> task) {
   Answer result = co_await std::move(task);
@@ -29,7 +35,8 @@ Task<void> respond_later(Channel& channel, const MethodInfo& method, std::uint64
 }
 
 template <class Answer, class Method>
-concept AnswerTo = std::is_convertible_v<typename Answer::value_type, Reply<Method>>;
+concept AnswerTo = std::is_convertible_v<typename Answer::value_type, Reply<Method>> ||
+    (std::is_same_v<Answer, Status>&& std::is_same_v<typename Method::Response, Empty>);
 
 template <class T>
 struct TaskValue : std::false_type {};
@@ -83,7 +90,7 @@ class TaskHandler final : public Handler {
 }  // namespace detail
 
 template <class Method, class F>
-void Dispatcher::on(F handler) {
+void Dispatcher::add_typed(F handler) {
   using Request = typename Method::Request;
   if constexpr (detail::is_task_handler<F, Request>()) {
     static_assert(

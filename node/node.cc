@@ -11,6 +11,7 @@
 #include "node/model/access/access_registry_adapter.h"
 #include "node/model/access/revoked_key_monitor.h"
 #include "node/server/admin/admin_service.h"
+#include "node/server/admin/administration.h"
 #include "node/server/admin/history_service.h"
 #include "node/server/disks/chunk_store.h"
 #include "node/server/disks/disk_monitor.h"
@@ -123,6 +124,7 @@ struct Node::Parts {
   std::unique_ptr<Retention> retention;
   std::unique_ptr<Recovery> recovery;
   std::unique_ptr<AdminService> admin;
+  std::unique_ptr<Administration> administration;
   std::unique_ptr<HistoryService> history;
   std::unique_ptr<ServerKeys> connected_keys;
   std::unique_ptr<RevokedKeyMonitor> revoked_key_monitor;
@@ -187,8 +189,10 @@ Task<Status> Node::Parts::open() {
   auto note = [this](std::string text) { managers->events().add("recovery", std::move(text)); };
   recovery = std::make_unique<Recovery>(env, dispatcher, *membership, *metadata, *registry, *files,
                                         managers->placement(), managers->copies(), note);
-  admin = std::make_unique<AdminService>(env, *membership, *metadata, *chunks, *data_disk, *registry, options.version);
+  admin = std::make_unique<AdminService>(env, *membership, *metadata, *chunks, *data_disk, options.version);
   admin->serve(dispatcher);
+  administration = std::make_unique<Administration>(env, *membership, *metadata, registry->access());
+  administration->serve(dispatcher);
   record_history();
   decisions = std::make_unique<dht::DecisionStore>(env, metadata->records());
   membership->use(*registry, *decisions);

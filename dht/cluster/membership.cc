@@ -74,14 +74,8 @@ Membership::Membership(Env& env, net::Dispatcher& dispatcher, MembershipOptions 
       saved_event_(env.loop()),
       tasks_(env.loop()) {
   net_context_.limits = options_.connections;
-  auto join = [this](net::RequestContext context, net::JoinRequest request) {
-    return serve_join(std::move(context), std::move(request));
-  };
-  dispatcher.on<net::Join>(join);
-  auto catch_up = [this](net::RequestContext& context, net::CatchUpRequest& request) {
-    return serve_catch_up(context, request);
-  };
-  dispatcher.on<net::CatchUp>(catch_up);
+  dispatcher.on<net::Join>(&Membership::serve_join, this);
+  dispatcher.on<net::CatchUp>(&Membership::serve_catch_up, this);
   auto absent = [this](net::RequestContext&, net::ListAbsentMembersRequest&) -> Result<net::ListAbsentMembersResponse> {
     return list_absent();
   };

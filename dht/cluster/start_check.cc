@@ -328,10 +328,7 @@ std::vector<net::WaitingNode> StartCheck::waiting_nodes() const {
 }
 
 void StartCheck::serve(net::Dispatcher& dispatcher) {
-  auto ask_start = [this](net::RequestContext context, net::AskStartRequest request) {
-    return serve_ask_start(std::move(context), std::move(request));
-  };
-  dispatcher.on<net::AskStart>(ask_start);
+  dispatcher.on<net::AskStart>(&StartCheck::serve_ask_start, this);
   auto name = [this](net::RequestContext&, net::NameProcessRequest&) -> Result<net::NameProcessResponse> {
     net::NameProcessResponse response;
     response.process = process_;

@@ -320,13 +320,7 @@ void Host::Impl::on_response(const NodeId& node, const net::SendRaftMessagesResp
 }
 
 void Host::Impl::serve(net::Dispatcher& dispatcher) {
-  dispatcher.on<net::SendRaftMessages>([this](net::RequestContext& context, net::SendRaftMessagesRequest& request) {
-    return receive(context, request);
-  });
-  dispatcher.on<net::SendUrgentRaftMessages>(
-      [this](net::RequestContext& context, net::SendRaftMessagesRequest& request) {
-        return receive(context, request);
-      });
+  dispatcher.on<net::SendRaftMessages, net::SendUrgentRaftMessages>(&Impl::receive, this);
   dispatcher.on<net::CreateReplica>([this](net::RequestContext, net::CreateReplicaRequest request) {
     return replica_requests.create(std::move(request));
   });

@@ -50,22 +50,21 @@ Task<Status> ReplicaRequests::remove_previous(const net::CreateReplicaRequest& r
   co_return co_await replicas_.remove(request.group);
 }
 
-Task<Result<net::RemoveReplicaResponse>> ReplicaRequests::remove(net::RemoveReplicaRequest request) {
+Task<Status> ReplicaRequests::remove(net::RemoveReplicaRequest request) {
   const GroupId id = request.replica.group;
   auto configuration = decode<raft::Configuration>(request.configuration);
   if (!configuration.ok() || !configuration->validate().ok())
     co_return Error(Code::invalid_argument, "invalid configuration");
-  if (!scheduler_.started() || request.group_epoch < context_.recoveries.epoch_of(id))
-    co_return net::RemoveReplicaResponse();
+  if (!scheduler_.started() || request.group_epoch < context_.recoveries.epoch_of(id)) co_return Status();
   if (creating_.contains(id)) co_return Error(Code::busy);
   if (const DamagedReplica* damaged = damaged_.find(id)) {
     if (is_unneeded(*damaged, request, *configuration)) CO_RETURN_IF_ERROR(co_await damaged_.remove(id));
-    co_return net::RemoveReplicaResponse();
+    co_return Status();
   }
   auto group = replicas_.find(id);
   if (!group || group->base().self.generation != request.replica.generation ||
       group->base().group_epoch > request.group_epoch)
-    co_return net::RemoveReplicaResponse();
+    co_return Status();
   const raft::Raft& raft = group->raft();
   bool counted_on = raft.configuration().contains(group->base().self);
   // A removed replica may have started elections in later terms, so for a replica that considers itself a member only
@@ -77,7 +76,7 @@ Task<Result<net::RemoveReplicaResponse>> ReplicaRequests::remove(net::RemoveRepl
     co_return Error(Code::stale, "the replica on this node has a newer configuration");
   group.reset();
   CO_RETURN_IF_ERROR(co_await replicas_.remove(id));
-  co_return net::RemoveReplicaResponse();
+  co_return Status();
 }
 
 bool ReplicaRequests::is_unneeded(const DamagedReplica& damaged, const net::RemoveReplicaRequest& request,

@@ -18,7 +18,7 @@ class ReplicaRequests {
       : context_(context), scheduler_(scheduler), replicas_(replicas), damaged_(damaged) {}
 
   Task<Result<net::CreateReplicaResponse>> create(net::CreateReplicaRequest request);
-  Task<Result<net::RemoveReplicaResponse>> remove(net::RemoveReplicaRequest request);
+  Task<Status> remove(net::RemoveReplicaRequest request);
 
   // Keeps both kinds of requests for a group from being executed. False if a replica is being created already.
   bool reserve(GroupId id) { return creating_.insert(id).second; }

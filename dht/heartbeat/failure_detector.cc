@@ -45,20 +45,14 @@ FailureDetector::FailureDetector(Env& env, net::Peers& peers, net::Dispatcher& d
       late_(env.metrics().counter("vortex_heartbeats_delayed_total",
                                   "Times that this process was delayed and missed a heartbeat")),
       tasks_(env.loop()) {
-  auto answer = [this](net::RequestContext& context, net::HeartbeatRequest& request) {
-    return serve(context, request);
-  };
-  dispatcher.on<net::Heartbeat>(answer);
+  dispatcher.on<net::Heartbeat>(&FailureDetector::serve, this);
   auto compare = [this](net::RequestContext& context,
                         net::CompareMembersRequest& request) -> Result<net::CompareMembersResponse> {
     if (stopped_) return Error(Code::busy, "not in service");
     return comparison_.serve(context.peer->id, request);
   };
   dispatcher.on<net::CompareMembers>(compare);
-  auto ask = [this](net::RequestContext context, net::ProbeRequest request) {
-    return probe(std::move(context), std::move(request));
-  };
-  dispatcher.on<net::Probe>(ask);
+  dispatcher.on<net::Probe>(&FailureDetector::probe, this);
 }
 
 FailureDetector::~FailureDetector() { CHECK(stopped_ && timer_ == kNoTimer); }

@@ -27,13 +27,7 @@ ReadLeases::ReadLeases(Env& env, net::Peers& peers, PartitionTable& table, Remot
       tasks_(env.loop()) {}
 
 void ReadLeases::serve(net::Dispatcher& dispatcher) {
-  auto on_request = [](ReadLeases* self, net::RecallLeasesRequest request) -> Task<Result<net::RecallLeasesResponse>> {
-    CO_RETURN_IF_ERROR(co_await self->recall(std::move(request)));
-    co_return net::RecallLeasesResponse();
-  };
-  dispatcher.on<net::RecallLeases>([this, on_request](net::RequestContext, net::RecallLeasesRequest request) {
-    return on_request(this, std::move(request));
-  });
+  dispatcher.on<net::RecallLeases>([this](net::RequestContext, auto request) { return recall(std::move(request)); });
 }
 
 Task<Status> ReadLeases::acquire(std::vector<Id> partition_keys, Duration timeout) {

@@ -286,21 +286,8 @@ net::FindPartitionsResponse RecordsServer::find(const net::FindPartitionsRequest
 }
 
 void RecordsServer::serve_records(net::Dispatcher& dispatcher) {
-  dispatcher.on<net::GetRecord>([this](net::RequestContext context, net::GetRecordRequest request) {
-    return serve(std::move(request), context.deadline);
-  });
-  dispatcher.on<net::ScanRecords>([this](net::RequestContext context, net::ScanRecordsRequest request) {
-    return serve(std::move(request), context.deadline);
-  });
-  dispatcher.on<net::ScanMoment>([this](net::RequestContext context, net::ScanMomentRequest request) {
-    return serve(std::move(request), context.deadline);
-  });
-  dispatcher.on<net::ApplyCommand>([this](net::RequestContext context, net::ApplyCommandRequest request) {
-    return serve(std::move(request), context.deadline);
-  });
-  dispatcher.on<net::GetTransactionState>([this](net::RequestContext context, net::GetTransactionStateRequest request) {
-    return serve(std::move(request), context.deadline);
-  });
+  dispatcher.on<net::GetRecord, net::ScanRecords, net::ScanMoment, net::ApplyCommand, net::GetTransactionState>(
+      [this](net::RequestContext context, auto request) { return serve(std::move(request), context.deadline); });
   dispatcher.on<net::FindPartitions>([this](net::RequestContext& context, net::FindPartitionsRequest& request) {
     net::FindPartitionsResponse response = find(request);
     // It would tell a client when and where others change something.
@@ -311,7 +298,7 @@ void RecordsServer::serve_records(net::Dispatcher& dispatcher) {
   dispatcher.on<net::AnnouncePartitions>([this](net::RequestContext&, net::AnnouncePartitionsRequest& request) {
     for (const net::PartitionLocation& location : request.locations)
       if (table_.learn(location) && on_announcement_) on_announcement_(location.partition);
-    return Result<net::AnnouncePartitionsResponse>(net::AnnouncePartitionsResponse());
+    return Status();
   });
 }
 

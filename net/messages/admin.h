@@ -11,9 +11,7 @@
 namespace vnetfs::net {
 
 // Returns the members, for placing and fetching chunks.
-struct ListMembersRequest {
-  VORTEX_FIELDS()
-};
+struct ListMembersRequest : Empty {};
 struct ListMembersResponse {
   ClusterId cluster;
   ClusterSettings settings;
@@ -93,9 +91,7 @@ struct TokenReport {
   std::uint32_t redeemed = 0;
   VORTEX_FIELDS(id, created_ns, expires_ns, uses_left, redeemed)
 };
-struct ListTokensRequest {
-  VORTEX_FIELDS()
-};
+struct ListTokensRequest : Empty {};
 struct ListTokensResponse {
   std::vector<TokenReport> tokens;
   VORTEX_FIELDS(tokens)
@@ -103,9 +99,6 @@ struct ListTokensResponse {
 struct RevokeTokenRequest {
   std::string id;
   VORTEX_FIELDS(id)
-};
-struct RevokeTokenResponse {
-  VORTEX_FIELDS()
 };
 
 // Rules are written as in "rw:/photos".
@@ -127,18 +120,17 @@ struct KeyReport {
   VORTEX_FIELDS(id, label, rules, created_ns)
 };
 struct ListKeysRequest {
-  VORTEX_FIELDS()
+  std::optional<std::string> only;  // the id of a key
+  VORTEX_FIELDS(only)
 };
 struct ListKeysResponse {
   std::vector<KeyReport> keys;
-  VORTEX_FIELDS(keys)
+  std::string s3_secret;  // of that key; the key itself is shown only when it is created
+  VORTEX_FIELDS(keys, s3_secret)
 };
 struct RevokeKeyRequest {
   std::string id;
   VORTEX_FIELDS(id)
-};
-struct RevokeKeyResponse {
-  VORTEX_FIELDS()
 };
 
 // Changes the membership state of a node: drain, activate or evict. Eviction is refused if partitions would be lost
@@ -159,13 +151,13 @@ struct SetMembershipStateResponse {
   X(176, ListMembers,      ListMembersRequest,      ListMembersResponse,      kFrameBodyMax, 0, 0, frame, true,  client, normal) \
   X(177, ReportNodes,      ReportNodesRequest,      ReportNodesResponse,      kFrameBodyMax, 0, 0, frame, true,  client, normal) \
   X(178, ReportPartitions, ReportPartitionsRequest, ReportPartitionsResponse, kFrameBodyMax, 0, 0, frame, true,  client, normal) \
-  X(179, CreateToken,      CreateTokenRequest,      CreateTokenResponse,      4 * kKiB,      0, 0, frame, false, client, normal) \
-  X(180, ListTokens,       ListTokensRequest,       ListTokensResponse,       kFrameBodyMax, 0, 0, frame, true,  client, normal) \
-  X(181, RevokeToken,      RevokeTokenRequest,      RevokeTokenResponse,      1 * kKiB,      0, 0, frame, true,  client, normal) \
-  X(182, CreateKey,        CreateKeyRequest,        CreateKeyResponse,        kFrameBodyMax, 0, 0, frame, false, client, normal) \
-  X(183, ListKeys,         ListKeysRequest,         ListKeysResponse,         kFrameBodyMax, 0, 0, frame, true,  client, normal) \
-  X(184, RevokeKey,        RevokeKeyRequest,        RevokeKeyResponse,        1 * kKiB,      0, 0, frame, true,  client, normal) \
-  X(185, SetMembershipState,      SetMembershipStateRequest,      SetMembershipStateResponse,      4 * kKiB,      0, 0, frame, true,  client, normal)
+  X(179, CreateToken,      CreateTokenRequest,      CreateTokenResponse,      4 * kKiB,      0, 0, frame, false, admin, normal) \
+  X(180, ListTokens,       ListTokensRequest,       ListTokensResponse,       kFrameBodyMax, 0, 0, frame, true,  admin, normal) \
+  X(181, RevokeToken,      RevokeTokenRequest,      Empty,      1 * kKiB,      0, 0, frame, true,  admin, normal) \
+  X(182, CreateKey,        CreateKeyRequest,        CreateKeyResponse,        kFrameBodyMax, 0, 0, frame, false, admin, normal) \
+  X(183, ListKeys,         ListKeysRequest,         ListKeysResponse,         kFrameBodyMax, 0, 0, frame, true,  admin, normal) \
+  X(184, RevokeKey,        RevokeKeyRequest,        Empty,        1 * kKiB,      0, 0, frame, true,  admin, normal) \
+  X(185, SetMembershipState,      SetMembershipStateRequest,      SetMembershipStateResponse,      4 * kKiB,      0, 0, frame, true,  admin, normal)
 // clang-format on
 VORTEX_ADMIN_MESSAGES(VORTEX_MESSAGE_TAG)
 

@@ -28,27 +28,10 @@ struct EchoBulkResponse {
   VORTEX_FIELDS(received_bytes)
 };
 
-// Returns the supported protocol versions and methods.
-struct MethodDescription {
-  std::uint16_t number = 0;
-  std::string name;
-  VORTEX_FIELDS(number, name)
-};
-struct DescribeRequest {
-  VORTEX_FIELDS()
-};
-struct DescribeResponse {
-  std::uint16_t version = 0;
-  std::uint16_t version_oldest = 0;
-  std::vector<MethodDescription> methods;  // methods that this caller may use on this node
-  VORTEX_FIELDS(version, version_oldest, methods)
-};
-
 // clang-format off
 #define VORTEX_BASIC_MESSAGES(X) \
   X(2, Echo,     EchoRequest,     EchoResponse,     64 * kKiB, kPayloadMax, kPayloadMax, frame, true, anyone, normal) \
-  X(3, EchoBulk, EchoBulkRequest, EchoBulkResponse, 1 * kKiB,  kPayloadMax, kPayloadMax, own,   true, anyone, bulk) \
-  X(4, Describe, DescribeRequest, DescribeResponse, 64 * kKiB, 0,            0,            frame, true, anyone, normal)
+  X(3, EchoBulk, EchoBulkRequest, EchoBulkResponse, 1 * kKiB,  kPayloadMax, kPayloadMax, own,   true, anyone, bulk)
 // clang-format on
 VORTEX_BASIC_MESSAGES(VORTEX_MESSAGE_TAG)
 

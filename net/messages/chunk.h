@@ -52,9 +52,6 @@ struct EraseChunkRequest {
   std::uint64_t sequence = 0;
   VORTEX_FIELDS(id, epoch, sequence)
 };
-struct EraseChunkResponse {
-  VORTEX_FIELDS()
-};
 
 // Reads a range of a chunk; the response's payload is the range, truncated at the end of the chunk. For members and
 // administrators: other clients use ReadChunk.
@@ -78,7 +75,7 @@ struct GetChunkResponse {
   X(33, TouchChunk, TouchChunkRequest, TouchChunkResponse, 1 * kKiB,  0,           0,           frame, true, client, normal) \
   X(34, SyncChunks, SyncChunksRequest, SyncChunksResponse, 64 * kKiB, 0,           0,           frame, true, client, normal) \
   X(35, GetChunk,   GetChunkRequest,   GetChunkResponse,   1 * kKiB,  0,           kPayloadMax, frame, true, client, bulk) \
-  X(36, EraseChunk, EraseChunkRequest, EraseChunkResponse, 1 * kKiB,  0,           0,           frame, true, member, normal)
+  X(36, EraseChunk, EraseChunkRequest, Empty, 1 * kKiB,  0,           0,           frame, true, member, normal)
 // clang-format on
 VORTEX_CHUNK_MESSAGES(VORTEX_MESSAGE_TAG)
 

@@ -19,24 +19,24 @@
 #define VORTEX_CHUNK_READ_MESSAGES(X) \
   X(161, ReadChunk, ReadChunkRequest, ReadChunkResponse, 8 * kKiB, 0, kPayloadMax, frame, true, client, bulk) \
   X(162, FindChunks, FindChunksRequest, FindChunksResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
-  X(235, ReadFilePart, ReadFilePartRequest, ReadFilePartResponse, kFrameBodyMax, 0, kPayloadMax, frame, true, client, bulk)
+  X(235, ReadFilePart, ReadFilePartRequest, Empty, kFrameBodyMax, 0, kPayloadMax, frame, true, client, bulk)
 
 #define VORTEX_UPLOAD_MESSAGES(X) \
   X(138, OpenUpload, OpenUploadRequest, node::OpenedUpload, 64 * kKiB, 0, 0, frame, false, client, normal) \
-  X(139, RenewUpload, UploadRequest, UploadResponse, 1 * kKiB, 0, 0, frame, true, client, normal) \
-  X(140, AddCopies, AddCopiesRequest, UploadResponse, 256 * kKiB, 0, 0, frame, true, client, normal) \
-  X(143, AbortUpload, UploadRequest, UploadResponse, 1 * kKiB, 0, 0, frame, true, client, normal) \
-  X(164, ReferToChunks, ReferToChunksRequest, UploadResponse, 64 * kKiB, 0, 0, frame, true, client, normal)
+  X(139, RenewUpload, UploadRequest, Empty, 1 * kKiB, 0, 0, frame, true, client, normal) \
+  X(140, AddCopies, AddCopiesRequest, Empty, 256 * kKiB, 0, 0, frame, true, client, normal) \
+  X(143, AbortUpload, UploadRequest, Empty, 1 * kKiB, 0, 0, frame, true, client, normal) \
+  X(164, ReferToChunks, ReferToChunksRequest, Empty, 64 * kKiB, 0, 0, frame, true, client, normal)
 
 #define VORTEX_SESSION_MESSAGES(X) \
-  X(149, RenewSession, RenewSessionRequest, SessionResponse, 8 * kKiB, 0, 0, frame, true, client, normal) \
-  X(150, EndSession, EndSessionRequest, SessionResponse, 1 * kKiB, 0, 0, frame, true, client, normal) \
+  X(149, RenewSession, RenewSessionRequest, Empty, 8 * kKiB, 0, 0, frame, true, client, normal) \
+  X(150, EndSession, EndSessionRequest, Empty, 1 * kKiB, 0, 0, frame, true, client, normal) \
   X(151, ListSessions, ListSessionsRequest, ListSessionsResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
-  X(152, RemoveOpenFile, RemoveOpenFileRequest, SessionResponse, 64 * kKiB, 0, 0, frame, false, client, normal) \
-  X(171, KeepOpenFile, KeepOpenFileRequest, SessionResponse, 16 * kKiB, 0, 0, frame, false, client, normal) \
+  X(152, RemoveOpenFile, RemoveOpenFileRequest, Empty, 64 * kKiB, 0, 0, frame, false, client, normal) \
+  X(171, KeepOpenFile, KeepOpenFileRequest, Empty, 16 * kKiB, 0, 0, frame, false, client, normal) \
   X(172, LockFile, LockFileRequest, LockFileResponse, 16 * kKiB, 0, 0, frame, false, client, normal) \
-  X(173, UnlockFile, UnlockFileRequest, SessionResponse, 1 * kKiB, 0, 0, frame, false, client, normal) \
-  X(174, CancelAttempt, CancelAttemptRequest, SessionResponse, 1 * kKiB, 0, 0, frame, true, client, normal)
+  X(173, UnlockFile, UnlockFileRequest, Empty, 1 * kKiB, 0, 0, frame, false, client, normal) \
+  X(174, CancelAttempt, CancelAttemptRequest, Empty, 1 * kKiB, 0, 0, frame, true, client, normal)
 
 #define VORTEX_TRASH_MESSAGES(X) \
   X(223, ListTrash, ListTrashRequest, ListTrashResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
@@ -45,15 +45,15 @@
   X(226, ReportTrash, ReportTrashRequest, ReportTrashResponse, 1 * kKiB, 0, 0, frame, true, client, normal) \
   X(227, GetRetention, GetRetentionRequest, RetentionResponse, 64 * kKiB, 0, 0, frame, true, client, normal) \
   X(228, SetRetention, SetRetentionRequest, RetentionResponse, 64 * kKiB, 0, 0, frame, false, client, normal) \
-  X(229, AnnounceFreeMemory, AnnounceFreeMemoryRequest, AnnounceFreeMemoryResponse, 1 * kKiB, 0, 0, frame, true, member, normal)
+  X(229, AnnounceFreeMemory, AnnounceFreeMemoryRequest, Empty, 1 * kKiB, 0, 0, frame, true, member, normal)
 
 #define VORTEX_CLIENT_LEASE_MESSAGES(X) \
   X(158, WatchLeases, WatchLeasesRequest, WatchLeasesResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(159, CacheDirectory, CacheDirectoryRequest, CacheDirectoryResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(240, AcquireWriteLease, AcquireWriteLeaseRequest, AcquireWriteLeaseResponse, 16 * kKiB, 0, 0, frame, true, client, normal) \
-  X(241, ReturnWriteLease, ReturnWriteLeaseRequest, WriteLeaseResponse, 1 * kKiB, 0, 0, frame, true, client, normal) \
+  X(241, ReturnWriteLease, ReturnWriteLeaseRequest, Empty, 1 * kKiB, 0, 0, frame, true, client, normal) \
   X(242, WatchWriteLeases, WatchWriteLeasesRequest, WatchWriteLeasesResponse, 64 * kKiB, 0, 0, frame, true, client, normal) \
-  X(243, RecallWriteLease, RecallWriteLeaseRequest, WriteLeaseResponse, 1 * kKiB, 0, 0, frame, true, member, normal) \
+  X(243, RecallWriteLease, RecallWriteLeaseRequest, Empty, 1 * kKiB, 0, 0, frame, true, member, normal) \
   X(244, IdentifyFile, IdentifyFileRequest, IdentifyFileResponse, 16 * kKiB, 0, 0, frame, true, client, normal) \
   X(290, LeaseDirectory, LeaseDirectoryRequest, LeaseDirectoryResponse, 256 * kKiB, 0, 0, frame, true, client, normal) \
   X(291, AddEntries, AddEntriesRequest, AddEntriesResponse, kFrameBodyMax, 0, 0, frame, false, client, normal) \

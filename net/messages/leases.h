@@ -31,14 +31,11 @@ struct RecallLeasesRequest {
   std::vector<Id> partition_keys;
   VORTEX_FIELDS(holder, partition_keys)
 };
-struct RecallLeasesResponse {
-  VORTEX_FIELDS()
-};
 
 // clang-format off
 #define VORTEX_LEASES_MESSAGES(X) \
   X(156, AcquireLeases, AcquireLeasesRequest, AcquireLeasesResponse, kFrameBodyMax, 0, 0, frame, true, member, control) \
-  X(157, RecallLeases,  RecallLeasesRequest,  RecallLeasesResponse,  kFrameBodyMax, 0, 0, frame, true, member, control)
+  X(157, RecallLeases,  RecallLeasesRequest,  Empty,  kFrameBodyMax, 0, 0, frame, true, member, control)
 // clang-format on
 VORTEX_LEASES_MESSAGES(VORTEX_MESSAGE_TAG)
 

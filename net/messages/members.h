@@ -109,9 +109,7 @@ struct AbsentMember {
   std::uint64_t dead_for_ms = 0;
   VORTEX_FIELDS(id, for_ms, dead_for_ms)
 };
-struct ListAbsentMembersRequest {
-  VORTEX_FIELDS()
-};
+struct ListAbsentMembersRequest : Empty {};
 struct ListAbsentMembersResponse {
   std::vector<AbsentMember> members;
   VORTEX_FIELDS(members)
@@ -142,9 +140,7 @@ struct AskStartResponse {
 };
 
 // Returns the process that listens on an address.
-struct NameProcessRequest {
-  VORTEX_FIELDS()
-};
+struct NameProcessRequest : Empty {};
 struct NameProcessResponse {
   std::uint64_t process = 0;
   bool takes_part = false;
@@ -211,12 +207,7 @@ struct ChangeSettingsResponse {
 };
 
 // Requests a new cluster secret. It replaces the current one within seconds.
-struct ReplaceSecretRequest {
-  VORTEX_FIELDS()
-};
-struct ReplaceSecretResponse {
-  VORTEX_FIELDS()
-};
+struct ReplaceSecretRequest : Empty {};
 
 // clang-format off
 #define VORTEX_MEMBERS_MESSAGES(X) \
@@ -225,11 +216,11 @@ struct ReplaceSecretResponse {
   X(66, CompareMembers, CompareMembersRequest, CompareMembersResponse, kFrameBodyMax, 0, 0, frame, true,  member, normal) \
   X(67, Join,           JoinRequest,           JoinResponse,           128 * kKiB,    0, 0, frame, true,  joiner, control) \
   X(68, CatchUp,        CatchUpRequest,        CatchUpResponse,        80 * kKiB,     0, 0, frame, true,  joiner, control) \
-  X(70, ChangeSettings, ChangeSettingsRequest, ChangeSettingsResponse, 1 * kKiB,      0, 0, frame, true,  client, normal) \
+  X(70, ChangeSettings, ChangeSettingsRequest, ChangeSettingsResponse, 1 * kKiB,      0, 0, frame, true,  admin, normal) \
   X(71, ListAbsentMembers,     ListAbsentMembersRequest,     ListAbsentMembersResponse,     64 * kKiB,     0, 0, frame, true,  member, normal) \
   X(72, AskStart,       AskStartRequest,       AskStartResponse,       1 * kKiB,      0, 0, frame, true,  member, control) \
   X(73, NameProcess,    NameProcessRequest,    NameProcessResponse,    1 * kKiB,      0, 0, frame, true,  member, control) \
-  X(74, ReplaceSecret,  ReplaceSecretRequest,  ReplaceSecretResponse,  1 * kKiB,      0, 0, frame, true,  client, normal)
+  X(74, ReplaceSecret,  ReplaceSecretRequest,  Empty,  1 * kKiB,      0, 0, frame, true,  admin, normal)
 // clang-format on
 VORTEX_MEMBERS_MESSAGES(VORTEX_MESSAGE_TAG)
 

@@ -7,8 +7,18 @@
 // Each row has a number of its own.
 #pragma once
 
+#include "base/codec.h"
 #include "base/limits.h"
 #include "net/messages/method.h"
+
+namespace vnetfs::net {
+
+// A message without fields. The handler of a method with this response returns a Status.
+struct Empty {
+  VORTEX_FIELDS()
+};
+
+}  // namespace vnetfs::net
 
 #define VORTEX_METHOD_INFO(num, Name, body, in, out, sum, again, who, prio) \
   MethodInfo { num, #Name, body, in, out, PayloadChecksum::sum, again, Caller::who, Priority::prio }

@@ -10,7 +10,6 @@
 #include "net/messages/file_system.h"
 #include "net/messages/history.h"
 #include "net/messages/kademlia.h"
-#include "net/messages/key_secrets.h"
 #include "net/messages/leases.h"
 #include "net/messages/members.h"
 #include "net/messages/metrics.h"
@@ -44,7 +43,6 @@
   VORTEX_READ_RECORDS_MESSAGES(X)  \
   VORTEX_METRICS_MESSAGES(X)       \
   VORTEX_REPLICATION_MESSAGES(X)   \
-  VORTEX_KEY_SECRETS_MESSAGES(X)   \
   VORTEX_REPAIR_MESSAGES(X)        \
   VORTEX_REMOVAL_MESSAGES(X)       \
   VORTEX_SPACE_MESSAGES(X)         \

@@ -17,7 +17,7 @@ constexpr Role max_enum_value(Role) { return Role::member; }
 const char* to_string(Role role);
 
 // The peers that may call a method. Members may call every method.
-enum class Caller : std::uint8_t { anyone, joiner, client, member };
+enum class Caller : std::uint8_t { anyone, joiner, client, admin, member };
 
 // The order of sending. `bulk` uses a separate connection.
 enum class Priority : std::uint8_t { control, normal, bulk };
@@ -46,7 +46,8 @@ const MethodInfo* find_method(std::uint16_t number);
 // In order of their numbers.
 std::span<const MethodInfo> all_methods();
 
-constexpr bool may_call(Role role, Caller caller) {
+// `administrator`: the peer has an administration key.
+constexpr bool may_call(Role role, Caller caller, bool administrator = false) {
   switch (caller) {
     case Caller::anyone:
       return true;
@@ -54,6 +55,8 @@ constexpr bool may_call(Role role, Caller caller) {
       return role == Role::joiner || role == Role::member;
     case Caller::client:
       return role == Role::client || role == Role::member;
+    case Caller::admin:
+      return (role == Role::client && administrator) || role == Role::member;
     case Caller::member:
       return role == Role::member;
   }

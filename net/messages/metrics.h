@@ -10,9 +10,7 @@ namespace vnetfs::net {
 
 // Returns all metrics of the receiver in Prometheus' text format. `too_large` if they do not fit a frame's body; a node
 // has about 20 KiB.
-struct ReportMetricsRequest {
-  VORTEX_FIELDS()
-};
+struct ReportMetricsRequest : Empty {};
 struct ReportMetricsResponse {
   std::string text;
   VORTEX_FIELDS(text)

@@ -36,9 +36,6 @@ struct ReportMountRequest {
   MountActivity activity;
   VORTEX_FIELDS(session, activity)
 };
-struct ReportMountResponse {
-  VORTEX_FIELDS()
-};
 
 // The reports that the receiver has: those of this access key, and for an administrator all.
 struct ListMountReportsRequest {
@@ -59,7 +56,7 @@ struct ListMountReportsResponse {
 
 // clang-format off
 #define VORTEX_MOUNT_REPORTS_MESSAGES(X) \
-  X(260, ReportMount,      ReportMountRequest,      ReportMountResponse,      4 * kKiB,      0, 0, frame, false, client, normal) \
+  X(260, ReportMount,      ReportMountRequest,      Empty,      4 * kKiB,      0, 0, frame, false, client, normal) \
   X(261, ListMountReports, ListMountReportsRequest, ListMountReportsResponse, kFrameBodyMax, 0, 0, frame, true,  client, normal)
 // clang-format on
 VORTEX_MOUNT_REPORTS_MESSAGES(VORTEX_MESSAGE_TAG)

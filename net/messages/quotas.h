@@ -76,20 +76,15 @@ struct CountUsageResponse {
 };
 
 // Sent to all members after a quota was changed. They respond when they have read it.
-struct AnnounceQuotasRequest {
-  VORTEX_FIELDS()
-};
-struct AnnounceQuotasResponse {
-  VORTEX_FIELDS()
-};
+struct AnnounceQuotasRequest : Empty {};
 
 // clang-format off
 #define VORTEX_QUOTAS_MESSAGES(X) \
-  X(230, SetQuota,       SetQuotaRequest,       SetQuotaResponse,       64 * kKiB,     0, 0, frame, true, client, normal) \
+  X(230, SetQuota,       SetQuotaRequest,       SetQuotaResponse,       64 * kKiB,     0, 0, frame, true, admin, normal) \
   X(231, GetQuotas,      GetQuotasRequest,      GetQuotasResponse,      kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(232, ListQuotas,     ListQuotasRequest,     ListQuotasResponse,     kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(233, CountUsage,     CountUsageRequest,     CountUsageResponse,     kFrameBodyMax, 0, 0, frame, true, member, normal) \
-  X(234, AnnounceQuotas, AnnounceQuotasRequest, AnnounceQuotasResponse, 1 * kKiB,      0, 0, frame, true, member, normal)
+  X(234, AnnounceQuotas, AnnounceQuotasRequest, Empty, 1 * kKiB,      0, 0, frame, true, member, normal)
 // clang-format on
 VORTEX_QUOTAS_MESSAGES(VORTEX_MESSAGE_TAG)
 

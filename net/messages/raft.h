@@ -53,9 +53,6 @@ struct RemoveReplicaRequest {
   ByteVector configuration;
   VORTEX_FIELDS(replica, group_epoch, term, index, configuration)
 };
-struct RemoveReplicaResponse {
-  VORTEX_FIELDS()
-};
 
 // A leader offers a snapshot to a replica that can no longer catch up from the log.
 struct OfferSnapshotRequest {
@@ -92,7 +89,7 @@ struct FetchSnapshotPieceResponse {
   X(96,  SendRaftMessages,          SendRaftMessagesRequest,          SendRaftMessagesResponse,          64 * kKiB, 4 * kMiB, 0,        frame, true, member, normal) \
   X(97,  SendUrgentRaftMessages,    SendRaftMessagesRequest,          SendRaftMessagesResponse,          64 * kKiB, 1 * kMiB, 0,        frame, true, member, control) \
   X(98,  CreateReplica,      CreateReplicaRequest,      CreateReplicaResponse,      64 * kKiB, 0,        0,        frame, true, member, normal) \
-  X(99,  RemoveReplica,     RemoveReplicaRequest,     RemoveReplicaResponse,     64 * kKiB, 0,        0,        frame, true, member, normal) \
+  X(99,  RemoveReplica,     RemoveReplicaRequest,     Empty,     64 * kKiB, 0,        0,        frame, true, member, normal) \
   X(100, OfferSnapshot,      OfferSnapshotRequest,      OfferSnapshotResponse,      64 * kKiB, 0,        0,        frame, true, member, normal) \
   X(101, FetchSnapshotPiece, FetchSnapshotPieceRequest, FetchSnapshotPieceResponse, 1 * kKiB,  0,        2 * kMiB, frame, true, member, bulk)
 // clang-format on

@@ -34,7 +34,7 @@ struct ReadRecordsResponse {
 
 // clang-format off
 #define VORTEX_READ_RECORDS_MESSAGES(X) \
-  X(186, ReadRecords, ReadRecordsRequest, ReadRecordsResponse, kFrameBodyMax, 0, 0, frame, true, client, normal)
+  X(186, ReadRecords, ReadRecordsRequest, ReadRecordsResponse, kFrameBodyMax, 0, 0, frame, true, admin, normal)
 // clang-format on
 VORTEX_READ_RECORDS_MESSAGES(VORTEX_MESSAGE_TAG)
 

@@ -114,9 +114,6 @@ struct AnnouncePartitionsRequest {
   std::vector<PartitionLocation> locations;
   VORTEX_FIELDS(locations)
 };
-struct AnnouncePartitionsResponse {
-  VORTEX_FIELDS()
-};
 
 // clang-format off
 #define VORTEX_RECORDS_MESSAGES(X) \
@@ -125,7 +122,7 @@ struct AnnouncePartitionsResponse {
   X(114, ApplyCommand,   ApplyCommandRequest,   ApplyCommandResponse,   kFrameBodyMax, 0, 0, frame, false, member, normal) \
   X(115, GetTransactionState, GetTransactionStateRequest, GetTransactionStateResponse, 64 * kKiB,     0, 0, frame, true,  member, normal) \
   X(116, FindPartitions, FindPartitionsRequest, FindPartitionsResponse, kFrameBodyMax, 0, 0, frame, true,  client, normal) \
-  X(117, AnnouncePartitions, AnnouncePartitionsRequest, AnnouncePartitionsResponse, kFrameBodyMax, 0, 0, frame, true,  member, normal)
+  X(117, AnnouncePartitions, AnnouncePartitionsRequest, Empty, kFrameBodyMax, 0, 0, frame, true,  member, normal)
 // clang-format on
 VORTEX_RECORDS_MESSAGES(VORTEX_MESSAGE_TAG)
 

@@ -87,9 +87,6 @@ struct RecordRecoveriesRequest {
   std::vector<Recovery> recoveries;
   VORTEX_FIELDS(recoveries)
 };
-struct RecordRecoveriesResponse {
-  VORTEX_FIELDS()
-};
 
 // Creates the group of the recovery's epoch, with the receiver as its only member.
 struct RebuildPartitionRequest {
@@ -97,9 +94,6 @@ struct RebuildPartitionRequest {
   std::uint64_t generation = 0;      // of the receiver's replica, whose data is used; 0: the partition begins empty
   std::vector<ByteVector> commands;  // applied before anything else
   VORTEX_FIELDS(recovery, generation, commands)
-};
-struct RebuildPartitionResponse {
-  VORTEX_FIELDS()
 };
 
 struct RestoredRecords {
@@ -181,11 +175,11 @@ struct RecoverPartitionsResponse {
 #define VORTEX_RECOVERY_MESSAGES(X) \
   X(203, ListRecoveries,    ListRecoveriesRequest,    ListRecoveriesResponse,    kFrameBodyMax, 0, 0, frame, true, member, control) \
   X(204, SurveyReplicas,    SurveyReplicasRequest,    SurveyReplicasResponse,    kFrameBodyMax, 0, 0, frame, true, member, normal) \
-  X(205, RecordRecoveries,  RecordRecoveriesRequest,  RecordRecoveriesResponse,  kFrameBodyMax, 0, 0, frame, true, member, normal) \
-  X(206, RebuildPartition,  RebuildPartitionRequest,  RebuildPartitionResponse,  kFrameBodyMax, 0, 0, frame, true, member, normal) \
+  X(205, RecordRecoveries,  RecordRecoveriesRequest,  Empty,  kFrameBodyMax, 0, 0, frame, true, member, normal) \
+  X(206, RebuildPartition,  RebuildPartitionRequest,  Empty,  kFrameBodyMax, 0, 0, frame, true, member, normal) \
   X(207, RestoreRecords,    RestoreRecordsRequest,    RestoreRecordsResponse,    64 * kKiB,     0, 0, frame, true, member, normal) \
-  X(208, ReportRecovery,    ReportRecoveryRequest,    ReportRecoveryResponse,    kFrameBodyMax, 0, 0, frame, true, client, normal) \
-  X(209, RecoverPartitions, RecoverPartitionsRequest, RecoverPartitionsResponse, kFrameBodyMax, 0, 0, frame, true, client, normal)
+  X(208, ReportRecovery,    ReportRecoveryRequest,    ReportRecoveryResponse,    kFrameBodyMax, 0, 0, frame, true, admin, normal) \
+  X(209, RecoverPartitions, RecoverPartitionsRequest, RecoverPartitionsResponse, kFrameBodyMax, 0, 0, frame, true, admin, normal)
 // clang-format on
 VORTEX_RECOVERY_MESSAGES(VORTEX_MESSAGE_TAG)
 

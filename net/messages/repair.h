@@ -175,7 +175,7 @@ struct ListEventsResponse {
   X(194, CompareInventory, CompareInventoryRequest, CompareInventoryResponse, kFrameBodyMax, 0, 0, frame, true, member, normal) \
   X(195, ReconcileCopies,    ReconcileCopiesRequest,    ReconcileCopiesResponse,    kFrameBodyMax, 0, 0, frame, true, member, normal) \
   X(196, ReportMaintenance,  ReportMaintenanceRequest,  ReportMaintenanceResponse,  kFrameBodyMax, 0, 0, frame, true, client, normal) \
-  X(197, ControlManagers, ControlManagersRequest, ControlManagersResponse, 1 * kKiB,      0, 0, frame, true, client, normal) \
+  X(197, ControlManagers, ControlManagersRequest, ControlManagersResponse, 1 * kKiB,      0, 0, frame, true, admin, normal) \
   X(198, ListEvents,    ListEventsRequest,    ListEventsResponse,    kFrameBodyMax, 0, 0, frame, true, client, normal)
 // clang-format on
 VORTEX_REPAIR_MESSAGES(VORTEX_MESSAGE_TAG)

@@ -16,17 +16,11 @@ struct AnnounceFreeSpaceRequest {
   std::uint32_t free_permille = 1000;
   VORTEX_FIELDS(free_permille)
 };
-struct AnnounceFreeSpaceResponse {
-  VORTEX_FIELDS()
-};
 
 // Sent to all members before the sender ends because of its disk.
 struct AnnounceDiskFailureRequest {
   std::string why;
   VORTEX_FIELDS(why)
-};
-struct AnnounceDiskFailureResponse {
-  VORTEX_FIELDS()
 };
 
 struct DiskFailure {
@@ -65,8 +59,8 @@ struct ReportDisksResponse {
 
 // clang-format off
 #define VORTEX_SPACE_MESSAGES(X) \
-  X(200, AnnounceFreeSpace,   AnnounceFreeSpaceRequest,   AnnounceFreeSpaceResponse,   1 * kKiB,      0, 0, frame, true, member, normal) \
-  X(201, AnnounceDiskFailure, AnnounceDiskFailureRequest, AnnounceDiskFailureResponse, 4 * kKiB,      0, 0, frame, true, member, normal) \
+  X(200, AnnounceFreeSpace,   AnnounceFreeSpaceRequest,   Empty,   1 * kKiB,      0, 0, frame, true, member, normal) \
+  X(201, AnnounceDiskFailure, AnnounceDiskFailureRequest, Empty, 4 * kKiB,      0, 0, frame, true, member, normal) \
   X(202, ReportDisks,         ReportDisksRequest,         ReportDisksResponse,         kFrameBodyMax, 0, 0, frame, true, client, normal)
 // clang-format on
 VORTEX_SPACE_MESSAGES(VORTEX_MESSAGE_TAG)

@@ -187,7 +187,6 @@ node::FileServiceOptions RepairNode::service_options(Roster& roster, node::Chunk
   node::FileServiceOptions options;
   Roster* known = &roster;
   options.active_nodes = [known] { return known->ring().size(); };
-  options.caller_of = [](const net::RequestContext&) -> Result<node::Caller> { return node::Caller::root(); };
   options.prove = [&holders](NodeId node, ChunkId chunk, Duration timeout) {
     return node::prove(holders, node, chunk, timeout);
   };

@@ -96,7 +96,6 @@ node::FileServiceOptions service_options(const ClusterFacts& facts, node::ChunkH
   node::FileServiceOptions options;
   std::size_t nodes = facts.nodes;
   options.active_nodes = [nodes] { return nodes; };
-  options.caller_of = [](const net::RequestContext&) -> Result<node::Caller> { return node::Caller::root(); };
   options.holders = &holders;
   options.prove = [&holders](NodeId node, ChunkId chunk, Duration timeout) {
     return node::prove(holders, node, chunk, timeout);

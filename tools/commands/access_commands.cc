@@ -3,7 +3,6 @@
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
-#include "net/messages/key_secrets.h"
 #include "node/model/access/s3_secret.h"
 #include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
@@ -97,24 +96,26 @@ Task<Status> key_create(Remote& at, const cli::Invocation& invocation, cli::Outp
 }
 
 Task<Status> key_show(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
-  net::ShowKeyRequest request;
-  request.id = invocation.arguments[0];
-  auto key = co_await at.session.ask<net::ShowKey>(request, at.timeout);
-  if (!key.ok()) co_return explain_id("access key", "key list", request.id, key.error(), out);
+  net::ListKeysRequest request;
+  request.only = invocation.arguments[0];
+  auto found = co_await at.session.ask<net::ListKeys>(request, at.timeout);
+  if (found.ok() && found->keys.empty()) found = Code::not_found;
+  if (!found.ok()) co_return explain_id("access key", "key list", *request.only, found.error(), out);
+  const net::KeyReport& key = found->keys.front();
   TextTable table;
   for (const char* title : {"LABEL", "RULES", "S3 ACCESS KEY ID", "S3 SECRET ACCESS KEY"}) table.column(title);
-  table.row({label_text(key->label), rules_text(key->rules), request.id, key->s3_secret});
+  table.row({label_text(key.label), rules_text(key.rules), key.id, found->s3_secret});
   out.text(table.to_text());
-  out.put("id", request.id);
-  out.put("label", key->label);
-  out.put("rules", key->rules);
-  put_s3(out, request.id, key->s3_secret);
+  out.put("id", key.id);
+  out.put("label", key.label);
+  out.put("rules", key.rules);
+  put_s3(out, key.id, found->s3_secret);
   co_return Status();
 }
 
 Task<Status> key_list(Remote& at, const cli::Invocation&, cli::Output& out) {
-  CO_ASSIGN_OR_RETURN(net::ListKeysResponse all,
-                      co_await at.session.ask<net::ListKeys>(net::ListKeysRequest(), at.timeout));
+  const net::ListKeysRequest request;
+  CO_ASSIGN_OR_RETURN(net::ListKeysResponse all, co_await at.session.ask<net::ListKeys>(request, at.timeout));
   json keys = json::array();
   TextTable table;
   for (const char* title : {"ID", "LABEL", "RULES"}) table.column(title);

@@ -62,7 +62,7 @@ Task<void> DiskReporter::announce() {
     if (free >= kScarcePermille) continue;
     net::AnnounceFreeSpaceRequest request;
     request.free_permille = free;
-    auto take = [](net::AnnounceFreeSpaceResponse) {};
+    auto take = [](net::Empty) {};
     co_await ask_members<net::AnnounceFreeSpace>(env_, membership_, request, env_.now() + kAnnounceTimeout, take);
   }
 }
@@ -70,7 +70,7 @@ Task<void> DiskReporter::announce() {
 Task<void> DiskReporter::announce_failure(std::string why) {
   net::AnnounceDiskFailureRequest request;
   request.why = std::move(why);
-  auto take = [](net::AnnounceDiskFailureResponse) {};
+  auto take = [](net::Empty) {};
   co_await ask_members<net::AnnounceDiskFailure>(env_, membership_, request, env_.now() + kAnnounceTimeout, take);
 }
 
@@ -108,7 +108,7 @@ Task<Result<net::ReportDisksResponse>> DiskReporter::reports(bool everywhere, In
 void DiskReporter::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::AnnounceFreeSpace>([this](net::RequestContext& context, net::AnnounceFreeSpaceRequest& request) {
     free_space_.note(context.peer->id, request.free_permille);
-    return Result<net::AnnounceFreeSpaceResponse>(net::AnnounceFreeSpaceResponse());
+    return Status();
   });
   dispatcher.on<net::AnnounceDiskFailure>(
       [this](net::RequestContext& context, net::AnnounceDiskFailureRequest& request) {
@@ -117,7 +117,7 @@ void DiskReporter::serve(net::Dispatcher& dispatcher) {
         events_.add("disk", "node " + node.short_hex() + " ends: " + request.why);
         if (failures_.size() >= kFailuresKept) failures_.erase(failures_.begin());
         failures_[node] = std::move(request.why);
-        return Result<net::AnnounceDiskFailureResponse>(net::AnnounceDiskFailureResponse());
+        return Status();
       });
   dispatcher.on<net::ReportDisks>([this](net::RequestContext context, net::ReportDisksRequest request) {
     return limited(context.peer, reports(request.everywhere, context.deadline));

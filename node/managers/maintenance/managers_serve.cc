@@ -3,7 +3,6 @@
 
 #include "net/typed_handlers.h"
 #include "node/managers/maintenance/managers.h"
-#include "node/server/admin/admin_service.h"
 #include "node/server/admin/ask_members.h"
 #include "node/server/admin/limited_reports.h"
 #include "node/server/scan/tolerance.h"
@@ -185,15 +184,8 @@ void Managers::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::ListEvents>([this](net::RequestContext context, net::ListEventsRequest request) {
     return limited(context.peer, list_events(request, context.deadline));
   });
-  auto guarded = [](Managers* self, net::RequestContext context,
-                    net::ControlManagersRequest request) -> Task<Result<net::ControlManagersResponse>> {
-    CO_RETURN_IF_ERROR(may_administer(context));
-    co_return co_await self->control(request, context.deadline);
-  };
   dispatcher.on<net::ControlManagers>(
-      [this, guarded](net::RequestContext context, net::ControlManagersRequest request) {
-        return guarded(this, std::move(context), request);
-      });
+      [this](net::RequestContext context, auto request) { return control(request, context.deadline); });
 }
 
 }  // namespace vnetfs::node

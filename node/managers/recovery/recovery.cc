@@ -1,25 +1,8 @@
 #include "node/managers/recovery/recovery.h"
 
 #include "net/typed_handlers.h"
-#include "node/server/admin/admin_service.h"
 
 namespace vnetfs::node {
-
-namespace {
-
-template <class Response>
-Task<Result<Response>> empty_response(Task<Status> task) {
-  CO_RETURN_IF_ERROR(co_await std::move(task));
-  co_return Response();
-}
-
-template <class Response>
-Task<Result<Response>> if_permitted(Status permitted, Task<Result<Response>> task) {
-  CO_RETURN_IF_ERROR(std::move(permitted));
-  co_return co_await std::move(task);
-}
-
-}  // namespace
 
 Recovery::Recovery(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, Metadata& metadata,
                    AccessRegistryAdapter& keys, FilesStack& files, Placement& placement, RepairPort& copies,
@@ -55,21 +38,17 @@ void Recovery::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::SurveyReplicas>(
       [this](net::RequestContext, net::SurveyReplicasRequest request) { return surveyor_.answer(std::move(request)); });
   dispatcher.on<net::RecordRecoveries>([this](net::RequestContext, net::RecordRecoveriesRequest request) {
-    return empty_response<net::RecordRecoveriesResponse>(coordinator_.record(std::move(request.recoveries)));
+    return coordinator_.record(std::move(request.recoveries));
   });
   dispatcher.on<net::RebuildPartition>([this](net::RequestContext, net::RebuildPartitionRequest request) {
-    return empty_response<net::RebuildPartitionResponse>(groups_.rebuild(std::move(request)));
+    return groups_.rebuild(std::move(request));
   });
-  dispatcher.on<net::RestoreRecords>(
-      [this](net::RequestContext, net::RestoreRecordsRequest request) { return check_.answer(std::move(request)); });
-  dispatcher.on<net::ListFileRecords>(
-      [this](net::RequestContext, net::ListFileRecordsRequest request) { return check_.answer(std::move(request)); });
-  dispatcher.on<net::ReportRecovery>([this](net::RequestContext context, net::ReportRecoveryRequest request) {
-    return if_permitted(may_administer(context), coordinator_.report(request.first));
-  });
-  dispatcher.on<net::RecoverPartitions>([this](net::RequestContext context, net::RecoverPartitionsRequest request) {
-    return if_permitted(may_administer(context),
-                        coordinator_.recover(std::move(request.partitions), context.peer->credential));
+  dispatcher.on<net::RestoreRecords, net::ListFileRecords>(
+      [this](net::RequestContext, auto request) { return check_.answer(std::move(request)); });
+  dispatcher.on<net::ReportRecovery>(
+      [this](net::RequestContext, auto request) { return coordinator_.report(request.first); });
+  dispatcher.on<net::RecoverPartitions>([this](net::RequestContext context, auto request) {
+    return coordinator_.recover(std::move(request.partitions), context.peer->credential);
   });
 }
 

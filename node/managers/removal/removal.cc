@@ -7,7 +7,6 @@
 #include "base/units.h"
 #include "net/call_until_accepted.h"
 #include "net/typed_handlers.h"
-#include "node/server/admin/admin_service.h"
 
 namespace vnetfs::node {
 
@@ -201,19 +200,15 @@ Task<Result<dht::Member>> NodeRemoval::set_membership_state(NodeId node, Members
 }
 
 void NodeRemoval::serve(net::Dispatcher& dispatcher) {
-  auto guarded = [](NodeRemoval* self, net::RequestContext context,
-                    net::SetMembershipStateRequest request) -> Task<Result<net::SetMembershipStateResponse>> {
-    CO_RETURN_IF_ERROR(may_administer(context));
+  auto decide = [](NodeRemoval* self, net::RequestContext context,
+                   net::SetMembershipStateRequest request) -> Task<Result<net::SetMembershipStateResponse>> {
     const Duration left = context.deadline - self->env_.now();
     net::SetMembershipStateResponse response;
     CO_ASSIGN_OR_RETURN(response.member,
                         co_await self->set_membership_state(request.id, request.state, request.force, left));
     co_return response;
   };
-  dispatcher.on<net::SetMembershipState>(
-      [this, guarded](net::RequestContext context, net::SetMembershipStateRequest request) {
-        return guarded(this, std::move(context), request);
-      });
+  dispatcher.on<net::SetMembershipState>(decide, this);
 }
 
 }  // namespace vnetfs::node

@@ -40,7 +40,7 @@ Task<Result<bool>> may_read_directory(const Caller& caller, Ancestry& ancestry, 
 
 Task<Result<net::ListPoliciesResponse>> list_policies(FileService& files, ResponseMemory& memory,
                                                       net::RequestContext context, net::PolicyPosition at) {
-  CO_ASSIGN_OR_RETURN(const Caller caller, files.caller_of(context));
+  const Caller caller = files.caller_of(context);
   if (at.name.size() > kNameMax) co_return Error(Code::invalid_argument, "not a position in the list of policies");
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(caller.key, kPolicyListingBytes));
   Env& env = files.env();

@@ -65,7 +65,7 @@ Task<void> TrashExpiry::watch_space() {
     tree_.trash().suspend(kept == 0);
     const bool scarce = request.free_permille < kScarcePermille;
     if (scarce != was_scarce || (scarce && turn % kAnnounceMemoryOneIn == 0)) {
-      auto take = [](net::AnnounceFreeMemoryResponse) {};
+      auto take = [](net::Empty) {};
       co_await ask_members<net::AnnounceFreeMemory>(env_, membership_, request, env_.now() + seconds(2), take);
     }
     Status slept = co_await sleep_for(env_, kWatchSpaceEvery);
@@ -177,7 +177,7 @@ Task<Result<net::ReportTrashResponse>> TrashExpiry::report(net::RequestContext c
 void TrashExpiry::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::AnnounceFreeMemory>([this](net::RequestContext& context, net::AnnounceFreeMemoryRequest& request) {
     memory_.note(context.peer->id, request.free_permille);
-    return Result<net::AnnounceFreeMemoryResponse>(net::AnnounceFreeMemoryResponse());
+    return Status();
   });
   dispatcher.on<net::ReportTrash>([this](net::RequestContext context, net::ReportTrashRequest request) {
     return report(std::move(context), request.everywhere);

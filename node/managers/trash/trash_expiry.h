@@ -31,7 +31,6 @@ class TrashExpiry {
   // The arguments must outlive it. `free_memory`: the free share of this node's memory for metadata, in thousandths.
   TrashExpiry(Env& env, dht::Membership& membership, const LedRecords& records, Tree& tree, const FreeSpace& disks,
               std::function<std::uint32_t()> free_memory, EventLog& events);
-  // Messages 226 and 229.
   void serve(net::Dispatcher& dispatcher);
   void start();
   Task<void> stop() { return tasks_.stop(); }

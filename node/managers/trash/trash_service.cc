@@ -42,7 +42,7 @@ void TrashService::serve_one(net::Dispatcher& dispatcher) {
   using Request = typename Method::Request;
   auto checked = [](TrashService* self, net::RequestContext context,
                     Request request) -> Task<Result<typename Method::Response>> {
-    CO_ASSIGN_OR_RETURN(Caller caller, self->files_.caller_of(context));
+    Caller caller = self->files_.caller_of(context);
     if (self->policies_.bins().empty()) co_return Error(Code::busy, "the node is starting");
     co_return co_await self->answer(std::move(caller), std::move(request), time_left(self->env_, context));
   };

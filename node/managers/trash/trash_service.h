@@ -14,7 +14,6 @@ class TrashService {
   // `files` must outlive it.
   explicit TrashService(FileService& files)
       : env_(files.env()), files_(files), tree_(files.names().tree()), policies_(tree_.trash()) {}
-  // Messages 223 to 225, 227 and 228.
   void serve(net::Dispatcher& dispatcher);
 
  private:

@@ -64,9 +64,6 @@ struct ReadFilePartRequest {
   ChunkToken token;  // for the layout
   VORTEX_FIELDS(layout, offset, length, token)
 };
-struct ReadFilePartResponse {
-  VORTEX_FIELDS()
-};
 
 VORTEX_CHUNK_READ_MESSAGES(VORTEX_MESSAGE_TAG)
 

@@ -47,9 +47,6 @@ struct LeasedFile {
   bool operator==(const LeasedFile&) const = default;
   VORTEX_FIELDS(file, hold)
 };
-struct WriteLeaseResponse {
-  VORTEX_FIELDS()
-};
 
 // The file must be kept open. The member that grants the lease passes on its recalls. `in_use` if there is another
 // lease, which is recalled.

@@ -10,10 +10,6 @@
 
 namespace vnetfs::net {
 
-struct SessionResponse {
-  VORTEX_FIELDS()
-};
-
 // Opens the session if `renewals` is 0, otherwise renews it. `expired` when it has ended.
 struct RenewSessionRequest {
   Id session;

@@ -92,9 +92,6 @@ struct AnnounceFreeMemoryRequest {
   std::uint32_t free_permille = 1000;
   VORTEX_FIELDS(free_permille)
 };
-struct AnnounceFreeMemoryResponse {
-  VORTEX_FIELDS()
-};
 
 VORTEX_TRASH_MESSAGES(VORTEX_MESSAGE_TAG)
 

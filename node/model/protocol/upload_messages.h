@@ -17,9 +17,6 @@ struct UploadRequest {
   node::UploadKey upload;
   VORTEX_FIELDS(upload)
 };
-struct UploadResponse {
-  VORTEX_FIELDS()
-};
 
 struct AddCopiesRequest {
   node::UploadKey upload;

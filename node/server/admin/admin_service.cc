@@ -19,14 +19,12 @@ bool votes(const dht::raft::Configuration& decided, const dht::raft::Replica& re
 }  // namespace
 
 AdminService::AdminService(Env& env, dht::Membership& membership, Metadata& metadata, ChunkStore& chunks,
-                           const DiskMonitor& data_disk, AccessRegistryAdapter& registry, std::string version)
+                           const DiskMonitor& data_disk, std::string version)
     : env_(env),
       membership_(membership),
       metadata_(metadata),
       chunks_(chunks),
       data_disk_(data_disk),
-      registry_(registry),
-      decisions_(env, metadata.records()),
       version_(std::move(version)),
       started_(env.now()) {
   Labels labels{{"node", membership.id().hex()}, {"version", version_}};
@@ -124,8 +122,6 @@ Task<Result<net::ReportPartitionsResponse>> AdminService::partitions_everywhere(
 void AdminService::serve(net::Dispatcher& dispatcher) {
   serve_views(dispatcher);
   serve_old_disks(dispatcher);
-  serve_administration(dispatcher);
-  serve_read_records(dispatcher);
 }
 
 void AdminService::serve_views(net::Dispatcher& dispatcher) {

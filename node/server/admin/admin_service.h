@@ -19,7 +19,7 @@ class AdminService {
  public:
   // The arguments must outlive it.
   AdminService(Env& env, dht::Membership& membership, Metadata& metadata, ChunkStore& chunks,
-               const DiskMonitor& data_disk, AccessRegistryAdapter& registry, std::string version);
+               const DiskMonitor& data_disk, std::string version);
   // Registers the message handlers, so the dispatcher must not be in use yet.
   void serve(net::Dispatcher& dispatcher);
 
@@ -33,30 +33,17 @@ class AdminService {
   Task<Result<net::ReportNodesResponse>> nodes_everywhere(Instant deadline);
   Task<Result<net::ReportPartitionsResponse>> partitions_everywhere(Instant deadline);
 
-  Task<Result<net::CreateTokenResponse>> create_token(net::CreateTokenRequest request, Duration timeout);
-  Task<Result<net::ListTokensResponse>> list_tokens(Duration timeout);
-  Task<Result<net::CreateKeyResponse>> create_key(net::CreateKeyRequest request, Duration timeout);
-  Task<Result<net::RevokeKeyResponse>> revoke_key(std::string id, Duration timeout);
-  Task<Result<net::ListKeysResponse>> list_keys(Duration timeout);
-  Task<Result<net::ReadRecordsResponse>> read_records(net::ReadRecordsRequest request, Duration timeout);
-  void serve_read_records(net::Dispatcher& dispatcher);
   Task<Result<net::ReportOldDisksResponse>> old_disks_everywhere(Instant deadline);
   void serve_old_disks(net::Dispatcher& dispatcher);
   void serve_views(net::Dispatcher& dispatcher);
-  void serve_administration(net::Dispatcher& dispatcher);
 
   Env& env_;
   dht::Membership& membership_;
   Metadata& metadata_;
   ChunkStore& chunks_;
   const DiskMonitor& data_disk_;
-  AccessRegistryAdapter& registry_;
-  dht::DecisionStore decisions_;
   const std::string version_;
   const Instant started_;
 };
-
-// Fails with `permission_denied` unless the caller is a member or has an administration key.
-Status may_administer(const net::RequestContext& context);
 
 }  // namespace vnetfs::node

@@ -1,47 +1,13 @@
-// Message handlers for join tokens, access keys and cluster settings.
-#include "net/messages/key_secrets.h"
+#include "node/server/admin/administration.h"
+
+#include "net/channel.h"
 #include "net/typed_handlers.h"
 #include "node/model/access/access_key.h"
 #include "node/model/access/s3_secret.h"
-#include "node/server/admin/admin_service.h"
 
 namespace vnetfs::node {
 
-namespace {
-
-// A handler that is run only for administrators: `act(AdminService&, request, time left)`.
-template <class Method>
-using Act = Task<Result<typename Method::Response>> (*)(AdminService*, typename Method::Request, Duration);
-
-template <class Method>
-Task<Result<typename Method::Response>> guarded(AdminService* views, Env* env, Act<Method> act,
-                                                net::RequestContext context, typename Method::Request request) {
-  CO_RETURN_IF_ERROR(may_administer(context));
-  Duration left = context.deadline - env->now();
-  co_return co_await act(views, std::move(request), left);
-}
-
-Task<Result<net::ShowKeyResponse>> show_key(AccessRegistry& keys, std::string id, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(net::AccessKey key, co_await keys.find_key(std::move(id), timeout));
-  net::ShowKeyResponse response;
-  response.s3_secret = s3_secret_of(key.secret);
-  const auto* rights = dynamic_cast<const Rights*>(key.rights.get());
-  if (!rights) co_return response;
-  response.label = rights->label();
-  for (const AccessRule& rule : rights->rules()) response.rules.push_back(to_string(rule));
-  co_return response;
-}
-
-}  // namespace
-
-Status may_administer(const net::RequestContext& context) {
-  if (context.peer->role == net::Role::member) return Status();
-  const auto* rights = dynamic_cast<const Rights*>(context.peer->rights.get());
-  if (rights && rights->administer()) return Status();
-  return Error(Code::permission_denied, "permission denied: an administration key is required");
-}
-
-Task<Result<net::CreateTokenResponse>> AdminService::create_token(net::CreateTokenRequest request, Duration timeout) {
+Task<Result<net::CreateTokenResponse>> Administration::answer(net::CreateTokenRequest request, Duration timeout) {
   dht::TokenLimits limits;
   limits.uses = request.uses;
   if (request.life_s > static_cast<std::uint64_t>(to_seconds(kTokenLifeMax)))
@@ -55,8 +21,8 @@ Task<Result<net::CreateTokenResponse>> AdminService::create_token(net::CreateTok
   co_return response;
 }
 
-Task<Result<net::ListTokensResponse>> AdminService::list_tokens(Duration timeout) {
-  CO_ASSIGN_OR_RETURN(std::vector<JoinTokenInfo> tokens, co_await registry_.access().tokens(timeout));
+Task<Result<net::ListTokensResponse>> Administration::answer(net::ListTokensRequest, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(std::vector<JoinTokenInfo> tokens, co_await registry_.tokens(timeout));
   net::ListTokensResponse response;
   for (const JoinTokenInfo& info : tokens) {
     net::TokenReport& report = response.tokens.emplace_back();
@@ -69,7 +35,7 @@ Task<Result<net::ListTokensResponse>> AdminService::list_tokens(Duration timeout
   co_return response;
 }
 
-Task<Result<net::CreateKeyResponse>> AdminService::create_key(net::CreateKeyRequest request, Duration timeout) {
+Task<Result<net::CreateKeyResponse>> Administration::answer(net::CreateKeyRequest request, Duration timeout) {
   std::vector<AccessRule> rules;
   for (const std::string& text : request.rules) {
     CO_ASSIGN_OR_RETURN(AccessRule rule, parse_access_rule(text));
@@ -77,17 +43,22 @@ Task<Result<net::CreateKeyResponse>> AdminService::create_key(net::CreateKeyRequ
   }
   AccessKeyText key;
   key.cluster = membership_.cluster();
-  CO_ASSIGN_OR_RETURN(key.secret, co_await registry_.access().create_key(std::move(rules), request.label, timeout));
+  CO_ASSIGN_OR_RETURN(key.secret, co_await registry_.create_key(std::move(rules), request.label, timeout));
   net::CreateKeyResponse response;
   response.key = key.to_text();
   response.id = key.id();
   co_return response;
 }
 
-Task<Result<net::ListKeysResponse>> AdminService::list_keys(Duration timeout) {
-  CO_ASSIGN_OR_RETURN(std::vector<AccessKeyInfo> keys, co_await registry_.access().keys(timeout));
+Task<Result<net::ListKeysResponse>> Administration::answer(net::ListKeysRequest request, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(std::vector<AccessKeyInfo> keys, co_await registry_.keys(timeout));
   net::ListKeysResponse response;
+  if (request.only) {
+    CO_ASSIGN_OR_RETURN(const net::AccessKey key, co_await registry_.find_key(*request.only, timeout));
+    response.s3_secret = s3_secret_of(key.secret);
+  }
   for (const AccessKeyInfo& info : keys) {
+    if (request.only && info.id != *request.only) continue;
     net::KeyReport& report = response.keys.emplace_back();
     report.id = info.id;
     report.label = info.label;
@@ -98,67 +69,34 @@ Task<Result<net::ListKeysResponse>> AdminService::list_keys(Duration timeout) {
 }
 
 // A key that could administer the cluster could also let nodes join, which then knew the cluster secret.
-Task<Result<net::RevokeKeyResponse>> AdminService::revoke_key(std::string id, Duration timeout) {
+Task<Status> Administration::answer(net::RevokeKeyRequest request, Duration timeout) {
   Instant deadline = env_.now() + timeout;
-  CO_ASSIGN_OR_RETURN(net::AccessKey key, co_await registry_.access().find_key(id, timeout));
-  CO_RETURN_IF_ERROR(co_await registry_.access().revoke_key(std::move(id), deadline - env_.now()));
-  const auto* rights = dynamic_cast<const Rights*>(key.rights.get());
-  if (!rights || !rights->administer()) co_return net::RevokeKeyResponse();
+  CO_ASSIGN_OR_RETURN(net::AccessKey key, co_await registry_.find_key(request.id, timeout));
+  CO_RETURN_IF_ERROR(co_await registry_.revoke_key(request.id, deadline - env_.now()));
+  if (!key.rights || !key.rights->administrator()) co_return Status();
   Status requested = co_await decisions_.request_secret(deadline - env_.now());
   if (!requested.ok())
     co_return std::move(requested).error().with_context(
         "revoked, but the cluster secret was not replaced; run 'vortex secret replace'");
-  co_return net::RevokeKeyResponse();
+  co_return Status();
 }
 
-void AdminService::serve_administration(net::Dispatcher& dispatcher) {
-  auto on = [this, &dispatcher]<class Method>(Method, Act<Method> act) {
-    dispatcher.on<Method>([this, act](net::RequestContext context, typename Method::Request request) {
-      return guarded<Method>(this, &env_, act, std::move(context), std::move(request));
-    });
-  };
-  on(
-      net::CreateToken(), +[](AdminService* self, net::CreateTokenRequest request, Duration left) {
-        return self->create_token(std::move(request), left);
-      });
-  on(
-      net::ListTokens(),
-      +[](AdminService* self, net::ListTokensRequest, Duration left) { return self->list_tokens(left); });
-  on(
-      net::RevokeToken(),
-      +[](AdminService* self, net::RevokeTokenRequest request,
-          Duration left) -> Task<Result<net::RevokeTokenResponse>> {
-        CO_RETURN_IF_ERROR(co_await self->registry_.access().revoke_token(std::move(request.id), left));
-        co_return net::RevokeTokenResponse();
-      });
-  on(
-      net::CreateKey(), +[](AdminService* self, net::CreateKeyRequest request, Duration left) {
-        return self->create_key(std::move(request), left);
-      });
-  on(
-      net::ListKeys(), +[](AdminService* self, net::ListKeysRequest, Duration left) { return self->list_keys(left); });
-  on(
-      net::ShowKey(), +[](AdminService* self, net::ShowKeyRequest request, Duration left) {
-        return show_key(self->registry_.access(), std::move(request.id), left);
-      });
-  on(
-      net::RevokeKey(), +[](AdminService* self, net::RevokeKeyRequest request, Duration left) {
-        return self->revoke_key(std::move(request.id), left);
-      });
-  on(
-      net::ReplaceSecret(),
-      +[](AdminService* self, net::ReplaceSecretRequest, Duration left) -> Task<Result<net::ReplaceSecretResponse>> {
-        CO_RETURN_IF_ERROR(co_await self->decisions_.request_secret(left));
-        co_return net::ReplaceSecretResponse();
-      });
-  on(
-      net::ChangeSettings(),
-      +[](AdminService* self, net::ChangeSettingsRequest request,
-          Duration left) -> Task<Result<net::ChangeSettingsResponse>> {
-        net::ChangeSettingsResponse response;
-        auto changing = self->membership_.change_settings(request.topology, milliseconds(request.heartbeat_ms), left);
-        CO_ASSIGN_OR_RETURN(response.settings, co_await std::move(changing));
-        co_return response;
+Task<Status> Administration::answer(net::RevokeTokenRequest request, Duration timeout) {
+  return registry_.revoke_token(std::move(request.id), timeout);
+}
+
+Task<Result<net::ChangeSettingsResponse>> Administration::answer(net::ChangeSettingsRequest request, Duration timeout) {
+  net::ChangeSettingsResponse response;
+  CO_ASSIGN_OR_RETURN(response.settings, co_await membership_.change_settings(
+                                             request.topology, milliseconds(request.heartbeat_ms), timeout));
+  co_return response;
+}
+
+void Administration::serve(net::Dispatcher& dispatcher) {
+  dispatcher.on<net::CreateToken, net::ListTokens, net::RevokeToken, net::CreateKey, net::ListKeys, net::RevokeKey,
+                net::ReplaceSecret, net::ChangeSettings, net::ReadRecords>(
+      [this](net::RequestContext context, auto request) {
+        return answer(std::move(request), context.deadline - env_.now());
       });
 }
 

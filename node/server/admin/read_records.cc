@@ -3,7 +3,7 @@
 #include "net/messages/read_records.h"
 #include "net/typed_handlers.h"
 #include "node/model/access/access_registry.h"
-#include "node/server/admin/admin_service.h"
+#include "node/server/admin/administration.h"
 #include "node/server/scan/led_records.h"
 
 namespace vnetfs::node {
@@ -44,7 +44,7 @@ bool gather(Gathered& into, const dht::PackedRecord& record) {
 
 }  // namespace
 
-Task<Result<net::ReadRecordsResponse>> AdminService::read_records(net::ReadRecordsRequest request, Duration timeout) {
+Task<Result<net::ReadRecordsResponse>> Administration::answer(net::ReadRecordsRequest request, Duration timeout) {
   Instant deadline = env_.now() + timeout;
   HostRecords led(metadata_.host());
   Gathered gathered;
@@ -66,18 +66,6 @@ Task<Result<net::ReadRecordsResponse>> AdminService::read_records(net::ReadRecor
   auto gone = [](const net::ReadRecord& read) { return read.value.empty(); };
   std::erase_if(gathered.response.records, gone);
   co_return std::move(gathered.response);
-}
-
-void AdminService::serve_read_records(net::Dispatcher& dispatcher) {
-  auto read = [](AdminService* self, net::RequestContext context,
-                 net::ReadRecordsRequest request) -> Task<Result<net::ReadRecordsResponse>> {
-    CO_RETURN_IF_ERROR(may_administer(context));
-    Duration left = context.deadline - self->env_.now();
-    co_return co_await self->read_records(std::move(request), left);
-  };
-  dispatcher.on<net::ReadRecords>([this, read](net::RequestContext context, net::ReadRecordsRequest request) {
-    return read(this, std::move(context), std::move(request));
-  });
 }
 
 }  // namespace vnetfs::node

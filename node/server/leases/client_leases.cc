@@ -54,24 +54,18 @@ ClientLeases::ClientLeases(FileService& files, dht::ReadLeases& leases)
 void ClientLeases::serve(net::Dispatcher& dispatcher) {
   auto on_watch = [](ClientLeases* self, net::RequestContext context,
                      net::WatchLeasesRequest request) -> Task<Result<net::WatchLeasesResponse>> {
-    CO_ASSIGN_OR_RETURN(Caller caller, self->files_.caller_of(context));
+    Caller caller = self->files_.caller_of(context);
     co_return co_await self->watch(std::move(caller), std::move(request));
   };
-  dispatcher.on<net::WatchLeases>([this, on_watch](net::RequestContext context, net::WatchLeasesRequest request) {
-    return on_watch(this, std::move(context), std::move(request));
-  });
-  auto on_keep = [](ClientLeases* self, ResponseMemory* memory, net::RequestContext context,
+  dispatcher.on<net::WatchLeases>(on_watch, this);
+  auto on_keep = [](ClientLeases* self, std::shared_ptr<ResponseMemory> memory, net::RequestContext context,
                     net::CacheDirectoryRequest request) -> Task<Result<net::CacheDirectoryResponse>> {
-    CO_ASSIGN_OR_RETURN(Caller caller, self->files_.caller_of(context));
+    Caller caller = self->files_.caller_of(context);
     CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory->reserve_listing(caller.key, kEntriesAtOnce));
     const Duration timeout = time_left(self->env_, context);
     co_return co_await self->keep(std::move(caller), std::move(request), timeout);
   };
-  auto listings = std::make_shared<ResponseMemory>(env_.loop());
-  dispatcher.on<net::CacheDirectory>(
-      [this, on_keep, listings](net::RequestContext context, net::CacheDirectoryRequest request) {
-        return on_keep(this, listings.get(), std::move(context), std::move(request));
-      });
+  dispatcher.on<net::CacheDirectory>(on_keep, this, std::make_shared<ResponseMemory>(env_.loop()));
 }
 
 void ClientLeases::stop() {

@@ -22,7 +22,6 @@ class ClientLeases {
   // The arguments must outlive it. Observes the recalls of `leases`.
   ClientLeases(FileService& files, dht::ReadLeases& leases);
 
-  // Messages 158 and 159.
   void serve(net::Dispatcher& dispatcher);
   // Recalls everything. When a client has confirmed that, it continues with another node.
   void stop();

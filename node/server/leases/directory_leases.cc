@@ -72,7 +72,7 @@ Task<Result<net::NewEntryDefaults>> WriteLeaseService::terms_for(const Caller& c
 
 Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::RequestContext context,
                                                                     net::LeaseDirectoryRequest request) {
-  CO_ASSIGN_OR_RETURN(const Caller caller, files_->caller_of(context));
+  const Caller caller = files_->caller_of(context);
   const Duration timeout = time_left(env_, context);
   Namespace& names = files_->names();
   CO_ASSIGN_OR_RETURN(const Namespace::Base found,
@@ -105,7 +105,7 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
 Task<Result<net::AddEntriesResponse>> WriteLeaseService::handle(net::RequestContext context,
                                                                 net::AddEntriesRequest request) {
   CopyThrottle::ClientRequest timed(files_->throttle(), RequestKind::write_name, context);
-  CO_ASSIGN_OR_RETURN(const Caller caller, files_->caller_of(context));
+  const Caller caller = files_->caller_of(context);
   LeasedDirectory::Addition addition;
   const FileTime now = env_.clock().wall_now().time_since_epoch().count();
   CO_ASSIGN_OR_RETURN(addition.entries, checked_entries(std::move(request.entries), now));

@@ -32,23 +32,11 @@ WriteLeaseService::WriteLeaseService(Env& env, dht::Records& records, dht::Membe
                                       "Entries that clients had buffered and stored through this node")),
       recalls_(env, records, [this](Id file, WriteLease lease) { return notify(file, lease); }) {}
 
-template <class Method>
-void WriteLeaseService::serve(net::Dispatcher& dispatcher) {
-  dispatcher.on<Method>([this](net::RequestContext context, typename Method::Request request) {
-    return handle(std::move(context), std::move(request));
-  });
-}
-
 void WriteLeaseService::serve(net::Dispatcher& dispatcher, FileService& files) {
   files_ = &files;
-  serve<net::AcquireWriteLease>(dispatcher);
-  serve<net::ReturnWriteLease>(dispatcher);
-  serve<net::WatchWriteLeases>(dispatcher);
-  serve<net::RecallWriteLease>(dispatcher);
-  serve<net::IdentifyFile>(dispatcher);
-  serve<net::LeaseDirectory>(dispatcher);
-  serve<net::AddEntries>(dispatcher);
-  serve<net::RecallDirectories>(dispatcher);
+  dispatcher.on<net::AcquireWriteLease, net::ReturnWriteLease, net::WatchWriteLeases, net::RecallWriteLease,
+                net::IdentifyFile, net::LeaseDirectory, net::AddEntries, net::RecallDirectories>(
+      [this](net::RequestContext context, auto request) { return handle(std::move(context), std::move(request)); });
 }
 
 WriteLeaseService::ClientPtr WriteLeaseService::find(const Id& session) const {
@@ -131,7 +119,7 @@ Task<Result<std::uint64_t>> WriteLeaseService::grant(Id file, WriteLease lease, 
 
 Task<Result<net::AcquireWriteLeaseResponse>> WriteLeaseService::handle(net::RequestContext context,
                                                                        net::AcquireWriteLeaseRequest request) {
-  CO_ASSIGN_OR_RETURN(const Caller caller, files_->caller_of(context));
+  const Caller caller = files_->caller_of(context);
   const Duration timeout = time_left(env_, context);
   Namespace& names = files_->names();
   net::LeasedFile leased;
@@ -149,9 +137,8 @@ Task<Result<net::AcquireWriteLeaseResponse>> WriteLeaseService::handle(net::Requ
   co_return response;
 }
 
-Task<Result<net::WriteLeaseResponse>> WriteLeaseService::handle(net::RequestContext context,
-                                                                net::ReturnWriteLeaseRequest request) {
-  CO_ASSIGN_OR_RETURN(const Caller caller, files_->caller_of(context));
+Task<Status> WriteLeaseService::handle(net::RequestContext context, net::ReturnWriteLeaseRequest request) {
+  const Caller caller = files_->caller_of(context);
   const Id session = session_id(caller.key, request.session);
   const net::LeasedFile& lease = request.lease;
   if (!lease.file.is_zero())
@@ -161,12 +148,12 @@ Task<Result<net::WriteLeaseResponse>> WriteLeaseService::handle(net::RequestCont
     std::erase(client->leases, lease);
     client->awaited.erase(lease.hold);
   }
-  co_return net::WriteLeaseResponse();
+  co_return Status();
 }
 
 Task<Result<net::WatchWriteLeasesResponse>> WriteLeaseService::handle(net::RequestContext context,
                                                                       net::WatchWriteLeasesRequest request) {
-  CO_ASSIGN_OR_RETURN(const Caller caller, files_->caller_of(context));
+  const Caller caller = files_->caller_of(context);
   const ClientPtr client = find(session_id(caller.key, request.session));
   if (!client) co_return Error(Code::stale, "this node knows of no write leases of the session");
   client->heard = env_.now();
@@ -184,15 +171,14 @@ Task<Result<net::WatchWriteLeasesResponse>> WriteLeaseService::handle(net::Reque
   co_return response;
 }
 
-Task<Result<net::WriteLeaseResponse>> WriteLeaseService::handle(net::RequestContext,
-                                                                net::RecallWriteLeaseRequest request) {
+Task<Status> WriteLeaseService::handle(net::RequestContext, net::RecallWriteLeaseRequest request) {
   pass_on(request);
-  co_return net::WriteLeaseResponse();
+  co_return Status();
 }
 
 Task<Result<net::IdentifyFileResponse>> WriteLeaseService::handle(net::RequestContext context,
                                                                   net::IdentifyFileRequest request) {
-  CO_ASSIGN_OR_RETURN(Caller caller, files_->caller_of(context));
+  Caller caller = files_->caller_of(context);
   const Duration timeout = time_left(env_, context);
   Namespace& names = files_->names();
   CO_ASSIGN_OR_RETURN(const Resolved at, co_await names.resolve(std::move(caller), std::move(request.path),

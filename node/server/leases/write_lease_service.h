@@ -21,7 +21,7 @@ class WriteLeaseService {
  public:
   // The arguments must outlive it. `has_room`: false when new files may be refused soon.
   WriteLeaseService(Env& env, dht::Records& records, dht::Membership& membership, std::function<bool()> has_room);
-  // Messages 240 to 244, and 290 to 292. `files` must outlive the handlers, and its tree must use guard().
+  // `files` must outlive the handlers, and its tree must use guard().
   void serve(net::Dispatcher& dispatcher, FileService& files);
   Task<void> stop() { return recalls_.stop(); }
   LeaseGuard& guard() { return recalls_; }
@@ -48,15 +48,13 @@ class WriteLeaseService {
 
   Task<Result<net::AcquireWriteLeaseResponse>> handle(net::RequestContext context,
                                                       net::AcquireWriteLeaseRequest request);
-  Task<Result<net::WriteLeaseResponse>> handle(net::RequestContext context, net::ReturnWriteLeaseRequest request);
+  Task<Status> handle(net::RequestContext context, net::ReturnWriteLeaseRequest request);
   Task<Result<net::WatchWriteLeasesResponse>> handle(net::RequestContext context, net::WatchWriteLeasesRequest request);
-  Task<Result<net::WriteLeaseResponse>> handle(net::RequestContext context, net::RecallWriteLeaseRequest request);
+  Task<Status> handle(net::RequestContext context, net::RecallWriteLeaseRequest request);
   Task<Result<net::IdentifyFileResponse>> handle(net::RequestContext context, net::IdentifyFileRequest request);
   Task<Result<net::LeaseDirectoryResponse>> handle(net::RequestContext context, net::LeaseDirectoryRequest request);
   Task<Result<net::AddEntriesResponse>> handle(net::RequestContext context, net::AddEntriesRequest request);
   Task<Result<net::RecallDirectoriesResponse>> handle(net::RequestContext context, net::RecallDirectoriesRequest);
-  template <class Method>
-  void serve(net::Dispatcher& dispatcher);
 
   ClientPtr find(const Id& session) const;
   Result<ClientPtr> find_or_add(const Id& session, const std::string& key);

@@ -1,7 +1,6 @@
 #include "node/server/quotas/quota_service.h"
 
 #include "net/typed_handlers.h"
-#include "node/server/admin/admin_service.h"
 #include "node/server/admin/ask_members.h"
 
 namespace vnetfs::node {
@@ -11,7 +10,6 @@ constexpr std::size_t kQuotasListed = 64;
 }  // namespace
 
 Task<Result<net::SetQuotaResponse>> QuotaService::answer(net::RequestContext context, net::SetQuotaRequest request) {
-  CO_RETURN_IF_ERROR(may_administer(context));
   CO_ASSIGN_OR_RETURN(const Namespace::Base directory,
                       co_await files_.names().find_directory(Caller::root(), std::move(request.path), Permission::write,
                                                              time_left(env_, context)));
@@ -24,7 +22,7 @@ Task<Result<net::SetQuotaResponse>> QuotaService::answer(net::RequestContext con
   // Nodes for which this fails read the change some seconds later.
   (void)(co_await table.refresh(time_left(env_, context) / 2)).ok();
   const net::AnnounceQuotasRequest announcement;
-  auto ignore = [](net::AnnounceQuotasResponse) {};
+  auto ignore = [](net::Empty) {};
   co_await ask_members<net::AnnounceQuotas>(env_, membership_, announcement, context.deadline, ignore);
   net::SetQuotaResponse response;
   response.existed = changed.existed;
@@ -54,7 +52,7 @@ Task<Result<std::optional<net::QuotaReport>>> QuotaService::report(const Caller&
 
 Task<Result<net::GetQuotasResponse>> QuotaService::answer(net::RequestContext context, net::GetQuotasRequest request) {
   const Instant deadline = env_.now() + time_left(env_, context);
-  CO_ASSIGN_OR_RETURN(const Caller caller, files_.caller_of(context));
+  const Caller caller = files_.caller_of(context);
   CO_ASSIGN_OR_RETURN(const Resolved at,
                       co_await files_.names().resolve(caller, request.path, Permission::read, FollowSymlinks::yes,
                                                       time_left(env_, context)));
@@ -81,7 +79,7 @@ Task<Result<net::ListQuotasResponse>> QuotaService::answer(net::RequestContext c
                                                            net::ListQuotasRequest request) {
   const Duration timeout = time_left(env_, context);
   const Instant deadline = env_.now() + timeout, enough = env_.now() + timeout / 4;
-  CO_ASSIGN_OR_RETURN(const Caller caller, files_.caller_of(context));
+  const Caller caller = files_.caller_of(context);
   CO_RETURN_IF_ERROR(co_await quotas_.table().refresh(timeout));
   net::ListQuotasResponse response;
   response.next = request.after;
@@ -102,25 +100,14 @@ Task<Result<net::CountUsageResponse>> QuotaService::answer(net::RequestContext c
   return quotas_.counter().step(std::move(request), time_left(env_, context));
 }
 
-Task<Result<net::AnnounceQuotasResponse>> QuotaService::answer(net::RequestContext context,
-                                                               net::AnnounceQuotasRequest) {
+Task<Status> QuotaService::answer(net::RequestContext context, net::AnnounceQuotasRequest) {
   CO_RETURN_IF_ERROR(co_await quotas_.table().refresh(time_left(env_, context)));
-  co_return net::AnnounceQuotasResponse();
-}
-
-template <class Method>
-void QuotaService::serve_method(net::Dispatcher& dispatcher) {
-  dispatcher.on<Method>([this](net::RequestContext context, typename Method::Request request) {
-    return answer(std::move(context), std::move(request));
-  });
+  co_return Status();
 }
 
 void QuotaService::serve(net::Dispatcher& dispatcher) {
-  serve_method<net::SetQuota>(dispatcher);
-  serve_method<net::GetQuotas>(dispatcher);
-  serve_method<net::ListQuotas>(dispatcher);
-  serve_method<net::CountUsage>(dispatcher);
-  serve_method<net::AnnounceQuotas>(dispatcher);
+  dispatcher.on<net::SetQuota, net::GetQuotas, net::ListQuotas, net::CountUsage, net::AnnounceQuotas>(
+      [this](net::RequestContext context, auto request) { return answer(std::move(context), std::move(request)); });
 }
 
 }  // namespace vnetfs::node

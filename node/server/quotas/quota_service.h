@@ -16,19 +16,16 @@ class QuotaService {
   QuotaService(Quotas& quotas, FileService& files, dht::Membership& membership)
       : env_(files.env()), quotas_(quotas), files_(files), membership_(membership) {}
 
-  // Messages 230 to 234.
   void serve(net::Dispatcher& dispatcher);
   // Awaited before a quota is set: has clients store the files that they have closed. May be empty.
   std::function<Task<bool>(Instant deadline)> store_buffered;
 
  private:
-  template <class Method>
-  void serve_method(net::Dispatcher& dispatcher);
   Task<Result<net::SetQuotaResponse>> answer(net::RequestContext context, net::SetQuotaRequest request);
   Task<Result<net::GetQuotasResponse>> answer(net::RequestContext context, net::GetQuotasRequest request);
   Task<Result<net::ListQuotasResponse>> answer(net::RequestContext context, net::ListQuotasRequest request);
   Task<Result<net::CountUsageResponse>> answer(net::RequestContext context, net::CountUsageRequest request);
-  Task<Result<net::AnnounceQuotasResponse>> answer(net::RequestContext context, net::AnnounceQuotasRequest request);
+  Task<Status> answer(net::RequestContext context, net::AnnounceQuotasRequest request);
   // Nothing when the quota or its directory was removed.
   Task<Result<std::optional<net::QuotaReport>>> report(const Caller& caller, Id directory, bool recent,
                                                        Instant deadline);

@@ -232,7 +232,7 @@ bool is_timed(const FileOperation& operation) {
 
 Task<Result<net::ChangeFilesResponse>> change_files(FileService& service, net::RequestContext context,
                                                     net::ChangeFilesRequest request) {
-  CO_ASSIGN_OR_RETURN(const Caller caller, service.caller_of(context));
+  const Caller caller = service.caller_of(context);
   if (request.changes.size() > net::kBatchChangesMax) co_return Code::too_large;
   const Duration timeout = time_left(service.env(), context);
   net::ChangeFilesResponse response;
@@ -261,7 +261,7 @@ Task<Result<net::ChangeFilesResponse>> change_files(FileService& service, net::R
 }  // namespace
 
 void serve_changes(net::Dispatcher& dispatcher, FileService& service) {
-  serve_with<net::ChangeFiles>(dispatcher, service, change_files);
+  dispatcher.on<net::ChangeFiles>(change_files, std::ref(service));
 }
 
 }  // namespace vnetfs::node

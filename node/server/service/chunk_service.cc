@@ -150,13 +150,13 @@ Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore&
   co_return reply;
 }
 
-Task<Result<net::EraseChunkResponse>> erase(ChunkStore& store, net::EraseChunkRequest request) {
+Task<Status> erase(ChunkStore& store, net::EraseChunkRequest request) {
   if (request.epoch > CopyNumber::kEpochMax || request.sequence > CopyNumber::kSequenceMax)
     co_return Error(Code::invalid_argument, "invalid copy number");
   CopyNumber up_to(request.epoch, request.sequence);
   auto erased = co_await store.erase(request.id, up_to);
   if (!erased.ok()) co_return erased.error();
-  co_return net::EraseChunkResponse();
+  co_return Status();
 }
 
 }  // namespace
@@ -255,15 +255,9 @@ Task<Result<std::vector<Receipt>>> ChunkService::sync(std::vector<Receipt> stage
 }
 
 void ChunkService::serve(net::Dispatcher& dispatcher) {
-  dispatcher.on<net::PutChunk>([this](net::RequestContext context, net::PutChunkRequest request) {
-    return vnetfs::node::put(*this, std::move(context), std::move(request));
-  });
-  dispatcher.on<net::TouchChunk>([this](net::RequestContext context, net::TouchChunkRequest request) {
-    return vnetfs::node::touch(*this, std::move(context), std::move(request));
-  });
-  dispatcher.on<net::SyncChunks>([this](net::RequestContext context, net::SyncChunksRequest request) {
-    return vnetfs::node::sync(*this, std::move(context), std::move(request));
-  });
+  dispatcher.on<net::PutChunk>(node::put, std::ref(*this));
+  dispatcher.on<net::TouchChunk>(node::touch, std::ref(*this));
+  dispatcher.on<net::SyncChunks>(node::sync, std::ref(*this));
   dispatcher.on<net::GetChunk>([this](net::RequestContext context, net::GetChunkRequest request) {
     return vnetfs::node::get(*this, store_, std::move(context), std::move(request));
   });

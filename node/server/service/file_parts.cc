@@ -86,7 +86,7 @@ Task<Result<net::Reply<net::ReadFilePart>>> read_file_part(FileService& service,
     layout->erase_patched(range.offset, bytes.writable());
   }
   timed.sent(bytes.size());
-  co_return net::Reply<net::ReadFilePart>(net::ReadFilePartResponse(), std::move(bytes));
+  co_return net::Reply<net::ReadFilePart>(net::Empty(), std::move(bytes));
 }
 
 }  // namespace

@@ -23,6 +23,11 @@ Id stored_by(const Caller& caller) {
   return sha256(as_bytes(caller.key));
 }
 
+// The label of a client's access key, for messages; its id if it has none.
+std::string key_name(const net::PeerInfo& client) {
+  const auto* rights = dynamic_cast<const Rights*>(client.rights.get());
+  return rights && !rights->label().empty() ? rights->label() : client.credential;
+}
 }  // namespace
 
 Duration time_left(Env& env, const net::RequestContext& context) {
@@ -67,9 +72,16 @@ bool FileService::is_durable(const Id& partition_key, std::size_t copies) const 
   return !options_.durable_at || options_.durable_at(partition_key) >= copies;
 }
 
-Result<Caller> FileService::caller_of(const net::RequestContext& context) const {
-  if (options_.caller_of) return options_.caller_of(context);
-  return Error(Code::permission_denied, "no authorization is configured");
+Caller FileService::caller_of(const net::RequestContext& context) const {
+  if (context.peer->role == net::Role::member) return Caller::root();
+  Caller caller;
+  caller.key = context.peer->credential;
+  caller.name = key_name(*context.peer);
+  caller.rights = std::dynamic_pointer_cast<const Rights>(context.peer->rights);
+  if (!caller.rights) caller.rights = std::make_shared<Rights>(std::vector<AccessRule>());
+  // A node can only be drained if enough others remain for all copies.
+  if (!caller.rights->administer() && options_.replicas) caller.replicas_max = options_.replicas();
+  return caller;
 }
 
 void FileService::follow(FollowUp work) { (void)follow_ups_.try_push(std::move(work)); }

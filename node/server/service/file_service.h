@@ -84,7 +84,7 @@ class FileService {
   ChunkHolders* holders() const { return options_.holders; }
   chunker::NodeSource& cached_nodes() { return edited_nodes_; }
   const ChunkTokenSealer* tokens() const { return options_.tokens; }
-  Result<Caller> caller_of(const net::RequestContext& context) const;
+  Caller caller_of(const net::RequestContext& context) const;
 
  private:
   // Where a path is read: among the present names, or in a snapshot.

@@ -42,8 +42,8 @@ struct FileServiceOptions {
   const ChunkTokenSealer* tokens = nullptr;
   // Measures the latency of client requests.
   CopyThrottle* throttle = nullptr;
-  // Maps a connection to its caller. Requests are refused if not set.
-  std::function<Result<Caller>(const net::RequestContext&)> caller_of;
+  // The cluster's default number of copies. Only administrators may require more.
+  std::function<std::uint32_t()> replicas;
 
   FileServiceOptions() {}
 };

@@ -7,14 +7,6 @@
 namespace vnetfs::node {
 
 namespace {
-// The label of a client's access key, for messages; its id if it has none.
-std::string key_name(const net::PeerInfo& client) {
-  const auto* rights = dynamic_cast<const Rights*>(client.rights.get());
-  return rights && !rights->label().empty() ? rights->label() : client.credential;
-}
-}  // namespace
-
-namespace {
 // Keys for a purpose, derived from each of the cluster's secrets.
 std::function<std::vector<Id>()> member_keys(dht::Membership& membership, Id (*derive)(ByteView)) {
   return [&membership, derive] {
@@ -57,17 +49,7 @@ ChunkAccess FilesStack::chunk_access() {
 
 FileServiceOptions FilesStack::service_options(DurableAt durable_at) {
   FileServiceOptions options;
-  options.caller_of = [this](const net::RequestContext& context) -> Result<Caller> {
-    if (context.peer->role == net::Role::member) return Caller::root();
-    Caller caller;
-    caller.key = context.peer->credential;
-    caller.name = key_name(*context.peer);
-    caller.rights = std::dynamic_pointer_cast<const Rights>(context.peer->rights);
-    if (!caller.rights) return Error(Code::permission_denied, "the access key grants no permissions in this cluster");
-    // A node can only be drained if enough others remain for all copies.
-    if (!caller.rights->administer()) caller.replicas_max = membership_.settings().replicas;
-    return caller;
-  };
+  options.replicas = [this] { return membership_.settings().replicas; };
   options.member = [this](const NodeId& node) {
     return !membership_.directory().knows(node) || dht::is_member(membership_.directory().membership_state(node));
   };

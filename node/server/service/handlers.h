@@ -16,12 +16,11 @@ void serve_uploads(net::Dispatcher& dispatcher, FileService& service);
 using LeaderOfKey = std::function<std::optional<NodeId>(const Id& partition_key)>;
 void serve_leaders(net::Dispatcher& dispatcher, FileService& service, LeaderOfKey leader_of);
 
-template <class Method>
-void serve_with(net::Dispatcher& dispatcher, FileService& service,
-                Task<Result<typename Method::Response>> (*handler)(FileService&, net::RequestContext,
-                                                                   typename Method::Request)) {
-  dispatcher.on<Method>([&service, handler](net::RequestContext context, typename Method::Request request) {
-    return handler(service, std::move(context), std::move(request));
+// For handlers that need only the caller and the remaining time: `handler(Caller, Request, Duration timeout)`.
+template <class... Methods, class F>
+void serve_callers(net::Dispatcher& dispatcher, FileService& files, F handler) {
+  dispatcher.on<Methods...>([&files, handler](net::RequestContext context, auto request) {
+    return handler(files.caller_of(context), std::move(request), time_left(files.env(), context));
   });
 }
 

@@ -26,7 +26,7 @@ net::ChunkTokens tokens_for(const ChunkTokenSealer& sealer, const OpenedFile& fi
 Task<Result<net::LookUpFileResponse>> look_up_file(FileService& service, net::RequestContext context,
                                                    net::LookUpFileRequest request) {
   CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::read_name, context);
-  CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
+  Caller caller = service.caller_of(context);
   Duration timeout = time_left(service.env(), context);
   const FollowSymlinks follow = request.follow ? FollowSymlinks::yes : FollowSymlinks::no;
   FileService::Found found;
@@ -51,7 +51,7 @@ Task<Result<net::LookUpFileResponse>> look_up_file(FileService& service, net::Re
 
 Task<Result<DetailedListing>> serve_listing(FileService& service, ResponseMemory& memory, net::RequestContext context,
                                             net::ListFilesRequest request) {
-  CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
+  Caller caller = service.caller_of(context);
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve_listing(caller.key, request.max));
   const Duration timeout = time_left(service.env(), context);
   auto page = co_await service.list_details(std::move(caller), request.path, request.after, request.max, timeout);
@@ -61,7 +61,7 @@ Task<Result<DetailedListing>> serve_listing(FileService& service, ResponseMemory
 
 Task<Result<TreePage>> serve_tree_listing(FileService& service, ResponseMemory& memory, net::RequestContext context,
                                           net::ListTreeRequest request) {
-  CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
+  Caller caller = service.caller_of(context);
   auto too_long = [](const std::string& name) { return name.size() > kNameMax; };
   if (request.after.size() > kPathMax / 2 + 1 || std::ranges::any_of(request.after, too_long))
     co_return Error(Code::invalid_path, "the tree is too deep to be listed");
@@ -79,7 +79,7 @@ Task<Result<TreePage>> serve_tree_listing(FileService& service, ResponseMemory& 
 
 Task<Result<net::LocateFileResponse>> locate_file(FileService& service, net::RequestContext context,
                                                   net::LocateFileRequest request) {
-  CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
+  Caller caller = service.caller_of(context);
   Duration timeout = time_left(service.env(), context);
   co_return co_await service.locate(std::move(caller), std::move(request.path), timeout);
 }
@@ -123,7 +123,7 @@ Task<Result<net::ReadSmallFilesResponse>> read_small_files(FileService& service,
                                                            net::ReadSmallFilesRequest request) {
   CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::read_name, context);
   SmallFilesRead read;
-  CO_ASSIGN_OR_RETURN(read.caller, service.caller_of(context));
+  read.caller = service.caller_of(context);
   if (request.names.size() > net::kSmallFilesMax) co_return Code::too_large;
   const std::size_t bytes_max = net::kSmallFilesBytesMax + kSmallFilesAtOnce * kInlineMax;
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(read.caller.key, bytes_max));
@@ -138,7 +138,7 @@ Task<Result<net::ReadSmallFilesResponse>> read_small_files(FileService& service,
 
 Task<Result<net::FindLeaderResponse>> find_leader(FileService& service, LeaderOfKey leader_of,
                                                   net::RequestContext context, net::FindLeaderRequest request) {
-  CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
+  Caller caller = service.caller_of(context);
   const Duration timeout = time_left(service.env(), context);
   CO_ASSIGN_OR_RETURN(
       const Id directory,
@@ -157,8 +157,8 @@ void serve_lookups(net::Dispatcher& dispatcher, FileService& service) {
       return handler(service, *memory, std::move(context), std::move(request));
     };
   };
-  serve_with<net::LookUpFile>(dispatcher, service, look_up_file);
-  serve_with<net::LocateFile>(dispatcher, service, locate_file);
+  dispatcher.on<net::LookUpFile>(look_up_file, std::ref(service));
+  dispatcher.on<net::LocateFile>(locate_file, std::ref(service));
   dispatcher.on<net::ListFiles>(with_memory(serve_listing));
   dispatcher.on<net::ListTree>(with_memory(serve_tree_listing));
   dispatcher.on<net::ReadSmallFiles>(with_memory(read_small_files));

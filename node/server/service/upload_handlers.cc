@@ -17,32 +17,26 @@ constexpr std::size_t kAddChunksMax = 1024;
 
 Task<Result<OpenedUpload>> serve_open_upload(FileService& service, net::RequestContext context,
                                              net::OpenUploadRequest request) {
-  CO_ASSIGN_OR_RETURN(Caller caller, service.caller_of(context));
+  Caller caller = service.caller_of(context);
   Duration timeout = time_left(service.env(), context);
   co_return co_await service.open_upload(std::move(caller), std::move(request.path), request.replicas, timeout);
 }
 
-Task<Result<net::UploadResponse>> serve_renew_upload(FileService& service, net::RequestContext context,
-                                                     net::UploadRequest request) {
+Task<Status> serve_renew_upload(FileService& service, net::RequestContext context, net::UploadRequest request) {
   CO_RETURN_IF_ERROR(check_may_write(context));
-  CO_RETURN_IF_ERROR(co_await service.chunks().renew_upload(request.upload, time_left(service.env(), context)));
-  co_return net::UploadResponse();
+  co_return co_await service.chunks().renew_upload(request.upload, time_left(service.env(), context));
 }
 
-Task<Result<net::UploadResponse>> serve_add_copies(FileService& service, net::RequestContext context,
-                                                   net::AddCopiesRequest request) {
+Task<Status> serve_add_copies(FileService& service, net::RequestContext context, net::AddCopiesRequest request) {
   CO_RETURN_IF_ERROR(check_may_write(context));
   if (request.copies.size() > kAddChunksMax) co_return Code::too_large;
-  CO_RETURN_IF_ERROR(co_await service.copies().add_copies(request.upload, std::move(request.copies),
-                                                          time_left(service.env(), context)));
-  co_return net::UploadResponse();
+  co_return co_await service.copies().add_copies(request.upload, std::move(request.copies),
+                                                 time_left(service.env(), context));
 }
 
-Task<Result<net::UploadResponse>> serve_abort_upload(FileService& service, net::RequestContext context,
-                                                     net::UploadRequest request) {
+Task<Status> serve_abort_upload(FileService& service, net::RequestContext context, net::UploadRequest request) {
   CO_RETURN_IF_ERROR(check_may_write(context));
-  CO_RETURN_IF_ERROR(co_await service.chunks().abort_upload(request.upload, time_left(service.env(), context)));
-  co_return net::UploadResponse();
+  co_return co_await service.chunks().abort_upload(request.upload, time_left(service.env(), context));
 }
 
 Status check_tokens(const FileService& service, const net::PeerInfo& client, const std::vector<Id>& chunks,
@@ -75,8 +69,8 @@ Task<Result<net::FindChunksResponse>> serve_find_chunks(FileService& service, ne
   co_return response;
 }
 
-Task<Result<net::UploadResponse>> serve_refer_to_chunks(FileService& service, net::RequestContext context,
-                                                        net::ReferToChunksRequest request) {
+Task<Status> serve_refer_to_chunks(FileService& service, net::RequestContext context,
+                                   net::ReferToChunksRequest request) {
   CO_RETURN_IF_ERROR(check_may_write(context));
   if (request.chunks.size() > kReferredAtOnce) co_return Code::too_large;
   CO_RETURN_IF_ERROR(check_tokens(service, *context.peer, request.chunks, request.tokens));
@@ -85,19 +79,18 @@ Task<Result<net::UploadResponse>> serve_refer_to_chunks(FileService& service, ne
     for (std::size_t i = 0; i < request.chunks.size(); ++i)
       CO_RETURN_IF_ERROR(co_await check_whole(service, request.chunks[i], request.tokens[i]));
   const Duration timeout = time_left(service.env(), context);
-  CO_RETURN_IF_ERROR(co_await service.copies().refer(request.upload, std::move(request.chunks), timeout));
-  co_return net::UploadResponse();
+  co_return co_await service.copies().refer(request.upload, std::move(request.chunks), timeout);
 }
 
 }  // namespace
 
 void serve_uploads(net::Dispatcher& dispatcher, FileService& service) {
-  serve_with<net::OpenUpload>(dispatcher, service, serve_open_upload);
-  serve_with<net::RenewUpload>(dispatcher, service, serve_renew_upload);
-  serve_with<net::AddCopies>(dispatcher, service, serve_add_copies);
-  serve_with<net::AbortUpload>(dispatcher, service, serve_abort_upload);
-  serve_with<net::FindChunks>(dispatcher, service, serve_find_chunks);
-  serve_with<net::ReferToChunks>(dispatcher, service, serve_refer_to_chunks);
+  dispatcher.on<net::OpenUpload>(serve_open_upload, std::ref(service));
+  dispatcher.on<net::RenewUpload>(serve_renew_upload, std::ref(service));
+  dispatcher.on<net::AddCopies>(serve_add_copies, std::ref(service));
+  dispatcher.on<net::AbortUpload>(serve_abort_upload, std::ref(service));
+  dispatcher.on<net::FindChunks>(serve_find_chunks, std::ref(service));
+  dispatcher.on<net::ReferToChunks>(serve_refer_to_chunks, std::ref(service));
 }
 
 }  // namespace vnetfs::node

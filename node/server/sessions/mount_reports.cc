@@ -14,17 +14,17 @@ constexpr std::size_t kReportsListedMax = 200;
 static_assert(kReportsListedMax * (2 * SessionRecord::kTextMax + 256) < kFrameBodyMax);
 constexpr Duration kExpiryPeriod = seconds(1);
 
-Task<Result<net::ReportMountResponse>> take_report(MountReports& reports, FileService& files,
-                                                   net::RequestContext context, net::ReportMountRequest request) {
-  CO_ASSIGN_OR_RETURN(const Caller caller, files.caller_of(context));
+Task<Status> take_report(MountReports& reports, FileService& files, net::RequestContext context,
+                         net::ReportMountRequest request) {
+  const Caller caller = files.caller_of(context);
   CO_RETURN_IF_ERROR(reports.add(caller.key, session_id(caller.key, request.session), std::move(request.activity)));
-  co_return net::ReportMountResponse();
+  co_return Status();
 }
 
 Task<Result<net::ListMountReportsResponse>> list_reports(MountReports& reports, FileService& files,
                                                          net::RequestContext context,
                                                          net::ListMountReportsRequest request) {
-  CO_ASSIGN_OR_RETURN(const Caller caller, files.caller_of(context));
+  const Caller caller = files.caller_of(context);
   std::optional<std::string> only;
   if (!caller.rights->administer()) only = caller.key;
   co_return reports.list(only, request.after);
@@ -45,13 +45,8 @@ MountReports::MountReports(Env& env)
       tasks_(env.loop()) {}
 
 void MountReports::serve(net::Dispatcher& dispatcher, FileService& files) {
-  dispatcher.on<net::ReportMount>([this, &files](net::RequestContext context, net::ReportMountRequest request) {
-    return take_report(*this, files, std::move(context), std::move(request));
-  });
-  dispatcher.on<net::ListMountReports>(
-      [this, &files](net::RequestContext context, net::ListMountReportsRequest request) {
-        return list_reports(*this, files, std::move(context), std::move(request));
-      });
+  dispatcher.on<net::ReportMount>(take_report, std::ref(*this), std::ref(files));
+  dispatcher.on<net::ListMountReports>(list_reports, std::ref(*this), std::ref(files));
 }
 
 Status MountReports::add(const std::string& access_key, const Id& session, net::MountActivity activity) {

@@ -5,6 +5,7 @@
 #include "node/model/protocol/lock_rules.h"
 #include "node/model/protocol/session_messages.h"
 #include "node/model/schema/attempt.h"
+#include "node/server/service/handlers.h"
 #include "node/server/sessions/session_service.h"
 
 namespace vnetfs::node {
@@ -15,14 +16,7 @@ constexpr std::size_t kListedMax = 200;  // of the largest sessions, these fit a
 static_assert(kListedMax * (4 * SessionRecord::kTextMax + 128) < kFrameBodyMax);
 constexpr Duration kWaitMax = seconds(10);
 
-Result<net::SessionResponse> answer(const Status& status) {
-  if (!status.ok()) return status.error();
-  return net::SessionResponse();
-}
-
-Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestContext context,
-                                         net::RenewSessionRequest request) {
-  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+Task<Status> serve(SessionService& service, Caller caller, net::RenewSessionRequest request, Duration timeout) {
   for (const std::string* text : {&request.program, &request.host, &request.mount_point})
     if (text->size() > SessionRecord::kTextMax) co_return Code::too_large;
   SessionRecord record;
@@ -35,23 +29,18 @@ Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestCo
   record.opened = request.opened_ns;
   record.renewals = request.renewals;
   const Id session = session_id(caller.key, request.session);
-  Duration timeout = time_left(service.files().env(), context);
-  co_return answer(co_await service.registry().renew(session, std::move(record), timeout));
+  co_return co_await service.registry().renew(session, std::move(record), timeout);
 }
 
-Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestContext context,
-                                         net::EndSessionRequest request) {
-  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+Task<Status> serve(SessionService& service, Caller caller, net::EndSessionRequest request, Duration timeout) {
   const Id session = session_id(caller.key, request.session);
-  co_return answer(co_await service.registry().end(session, time_left(service.files().env(), context)));
+  co_return co_await service.registry().end(session, timeout);
 }
 
-Task<Result<net::ListSessionsResponse>> serve(SessionService& service, net::RequestContext context,
-                                              net::ListSessionsRequest request) {
-  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+Task<Result<net::ListSessionsResponse>> serve(SessionService& service, Caller caller, net::ListSessionsRequest request,
+                                              Duration timeout) {
   const bool all = caller.rights->administer();
-  CO_ASSIGN_OR_RETURN(auto found, co_await service.registry().list(request.after, kListedMax,
-                                                                   time_left(service.files().env(), context)));
+  CO_ASSIGN_OR_RETURN(auto found, co_await service.registry().list(request.after, kListedMax, timeout));
   net::ListSessionsResponse response;
   if (found.size() == kListedMax) response.next = found.back().id;
   for (SessionRegistry::Listed& session : found) {
@@ -68,14 +57,12 @@ Task<Result<net::ListSessionsResponse>> serve(SessionService& service, net::Requ
   co_return response;
 }
 
-Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestContext context,
-                                         net::RemoveOpenFileRequest request) {
-  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+Task<Status> serve(SessionService& service, Caller caller, net::RemoveOpenFileRequest request, Duration timeout) {
   const Id session = session_id(caller.key, request.session);
   Change change = std::move(request.conditions);
-  change.timeout = time_left(service.files().env(), context);
-  co_return answer(co_await service.remove_open(std::move(caller), session, std::move(request.path),
-                                                std::move(request.replacement), std::move(change)));
+  change.timeout = timeout;
+  co_return co_await service.remove_open(std::move(caller), session, std::move(request.path),
+                                         std::move(request.replacement), std::move(change));
 }
 
 // Only sessions that exist may keep files and locks.
@@ -86,20 +73,16 @@ Task<Status> must_exist(SessionService& service, Id session, Duration timeout) {
   co_return Error(Code::expired, "the client session has ended, because it was not renewed in time");
 }
 
-Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestContext context,
-                                         net::KeepOpenFileRequest request) {
-  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+Task<Status> serve(SessionService& service, Caller caller, net::KeepOpenFileRequest request, Duration timeout) {
   const Id session = session_id(caller.key, request.session);
-  Duration timeout = time_left(service.files().env(), context);
   const Id attempt = attempt_id(session, request.attempt);
-  if (request.handle.empty()) co_return answer(co_await service.release_open(request.file, session, timeout, attempt));
+  if (request.handle.empty()) co_return co_await service.release_open(request.file, session, timeout, attempt);
   CO_RETURN_IF_ERROR(co_await must_exist(service, session, timeout));
-  co_return answer(co_await service.keep_open(std::move(caller), session, std::move(request.handle), timeout, attempt));
+  co_return co_await service.keep_open(std::move(caller), session, std::move(request.handle), timeout, attempt);
 }
 
-Task<Result<net::LockFileResponse>> serve(SessionService& service, net::RequestContext context,
-                                          net::LockFileRequest request) {
-  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+Task<Result<net::LockFileResponse>> serve(SessionService& service, Caller caller, net::LockFileRequest request,
+                                          Duration timeout) {
   SessionService::LockRequest order;
   order.session = session_id(caller.key, request.session);
   order.handle = std::move(request.handle);
@@ -109,7 +92,6 @@ Task<Result<net::LockFileResponse>> serve(SessionService& service, net::RequestC
   order.wait = std::min<Duration>(milliseconds(request.wait_ms), kWaitMax);
   order.attempt = attempt_id(order.session, request.attempt);
   const Id session = order.session;
-  Duration timeout = time_left(service.files().env(), context);
   if (!order.test) CO_RETURN_IF_ERROR(co_await must_exist(service, session, timeout));
   CO_ASSIGN_OR_RETURN(LockAnswer locked, co_await service.lock(std::move(caller), std::move(order), timeout));
   net::LockFileResponse response;
@@ -124,45 +106,27 @@ Task<Result<net::LockFileResponse>> serve(SessionService& service, net::RequestC
   co_return response;
 }
 
-Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestContext context,
-                                         net::UnlockFileRequest request) {
-  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+Task<Status> serve(SessionService& service, Caller caller, net::UnlockFileRequest request, Duration timeout) {
   AdvisoryLock range = request.lock;
   range.session = session_id(caller.key, request.session);
   CO_RETURN_IF_ERROR(complete(range));
-  Duration timeout = time_left(service.files().env(), context);
   const Id attempt = attempt_id(range.session, request.attempt);
   if (request.ticket != 0)
-    co_return answer(co_await service.locks().withdraw(request.file, range.session, request.ticket, timeout, attempt));
-  co_return answer(co_await service.locks().unlock(request.file, range, timeout, attempt));
+    co_return co_await service.locks().withdraw(request.file, range.session, request.ticket, timeout, attempt);
+  co_return co_await service.locks().unlock(request.file, range, timeout, attempt);
 }
 
-Task<Result<net::SessionResponse>> serve(SessionService& service, net::RequestContext context,
-                                         net::CancelAttemptRequest request) {
-  CO_ASSIGN_OR_RETURN(Caller caller, service.files().caller_of(context));
+Task<Status> serve(SessionService& service, Caller caller, net::CancelAttemptRequest request, Duration timeout) {
   const Id attempt = attempt_id(session_id(caller.key, request.session), request.attempt);
-  co_return answer(co_await service.cancel_attempt(request.file, attempt, time_left(service.files().env(), context)));
-}
-
-template <class Method>
-void serve_with(net::Dispatcher& dispatcher, SessionService& service) {
-  SessionService* self = &service;
-  dispatcher.on<Method>([self](net::RequestContext context, typename Method::Request request) {
-    return serve(*self, std::move(context), std::move(request));
-  });
+  co_return co_await service.cancel_attempt(request.file, attempt, timeout);
 }
 
 }  // namespace
 
 void SessionService::serve(net::Dispatcher& dispatcher) {
-  serve_with<net::RenewSession>(dispatcher, *this);
-  serve_with<net::EndSession>(dispatcher, *this);
-  serve_with<net::ListSessions>(dispatcher, *this);
-  serve_with<net::RemoveOpenFile>(dispatcher, *this);
-  serve_with<net::KeepOpenFile>(dispatcher, *this);
-  serve_with<net::LockFile>(dispatcher, *this);
-  serve_with<net::UnlockFile>(dispatcher, *this);
-  serve_with<net::CancelAttempt>(dispatcher, *this);
+  serve_callers<net::RenewSession, net::EndSession, net::ListSessions, net::RemoveOpenFile, net::KeepOpenFile,
+                net::LockFile, net::UnlockFile, net::CancelAttempt>(
+      dispatcher, files(), [this](auto... arguments) { return node::serve(*this, std::move(arguments)...); });
 }
 
 }  // namespace vnetfs::node

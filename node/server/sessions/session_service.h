@@ -15,7 +15,6 @@ class SessionService {
   // and cancelled attempts.
   SessionService(FileService& files, dht::Records& records, std::size_t of_key_max = KeyLimit::kDefaultMax);
 
-  // Messages 149 to 152, and 171 to 174.
   void serve(net::Dispatcher& dispatcher);
 
   // Removes `path`, or renames `replacement` to it. The removed file stays for the session.

@@ -27,7 +27,7 @@ class AnnouncingMember final : public Program {
       ++heard;
       for (const net::PartitionLocation& place : request.locations)
         if (table_.learn(place)) announcer_.changed(place.partition);
-      return Result<net::AnnouncePartitionsResponse>(net::AnnouncePartitionsResponse());
+      return Status();
     });
     end_.dispatcher.on<net::GetRecord>([this](net::RequestContext&, net::GetRecordRequest& request) {
       const net::PartitionLocation* known = table_.find(request.partition);

@@ -80,9 +80,6 @@ TEST_CASE("a call is answered with the response and its payload") {
     EXPECT_EQ(as_text(reply->response.data), "moon");
     EXPECT(equal(reply->payload, ramp(size)));
   }
-  auto description = world.run(pair.client->call<Describe>(DescribeRequest()));
-  REQUIRE(description.ok());
-  EXPECT_GE(description->response.methods.size(), 3);
 }
 
 TEST_CASE("both ends call over one connection") {
@@ -148,6 +145,9 @@ TEST_CASE("an unknown method and one that the caller may not use are answered wi
   EXPECT(reply.is(Code::unknown_method));
   EXPECT(pair.client->open());
   EXPECT(may_call(Role::member, Caller::client));
+  EXPECT(may_call(Role::client, Caller::admin, true));
+  EXPECT(!may_call(Role::client, Caller::admin));
+  EXPECT(!may_call(Role::joiner, Caller::admin, true));
   EXPECT(!may_call(Role::client, Caller::member));
   EXPECT(!may_call(Role::client, Caller::joiner));
   EXPECT(!may_call(Role::unauthenticated, Caller::joiner));
