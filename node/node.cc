@@ -10,9 +10,9 @@
 #include "node/model/access/access_key.h"
 #include "node/model/access/access_registry_adapter.h"
 #include "node/model/access/revoked_key_monitor.h"
-#include "node/server/admin/admin_service.h"
 #include "node/server/admin/administration.h"
 #include "node/server/admin/history_service.h"
+#include "node/server/admin/node_reporter.h"
 #include "node/server/disks/chunk_store.h"
 #include "node/server/disks/disk_monitor.h"
 #include "node/server/leases/client_leases.h"
@@ -95,7 +95,7 @@ struct Node::Parts {
   void watch_disks();
   // Whether this node is far from refusing new files. The other nodes are assumed to be as full.
   bool has_room() const;
-  void record_history();
+  void serve_status();
   std::string path(const std::string& name) const { return options.data + "/" + name; }
   Task<Status> write_file(std::string name, std::string text);
   Task<Result<bool>> is_there(std::string name);
@@ -123,7 +123,8 @@ struct Node::Parts {
   std::unique_ptr<Managers> managers;
   std::unique_ptr<Retention> retention;
   std::unique_ptr<Recovery> recovery;
-  std::unique_ptr<AdminService> admin;
+  std::unique_ptr<StatusService> status;
+  std::unique_ptr<NodeReporter> reporter;
   std::unique_ptr<Administration> administration;
   std::unique_ptr<HistoryService> history;
   std::unique_ptr<ServerKeys> connected_keys;
@@ -189,11 +190,9 @@ Task<Status> Node::Parts::open() {
   auto note = [this](std::string text) { managers->events().add("recovery", std::move(text)); };
   recovery = std::make_unique<Recovery>(env, dispatcher, *membership, *metadata, *registry, *files,
                                         managers->placement(), managers->copies(), note);
-  admin = std::make_unique<AdminService>(env, *membership, *metadata, *chunks, *data_disk, options.version);
-  admin->serve(dispatcher);
   administration = std::make_unique<Administration>(env, *membership, *metadata, registry->access());
   administration->serve(dispatcher);
-  record_history();
+  serve_status();
   decisions = std::make_unique<dht::DecisionStore>(env, metadata->records());
   membership->use(*registry, *decisions);
   connected_keys = std::make_unique<ServerKeys>(membership->server(), *registry);
@@ -418,14 +417,19 @@ Task<Result<bool>> Node::Parts::is_there(std::string name) {
   co_return std::ranges::any_of(entries, [&name](const DirectoryEntry& entry) { return entry.name == name; });
 }
 
-void Node::Parts::record_history() {
+void Node::Parts::serve_status() {
+  status = std::make_unique<StatusService>(env, dispatcher, *membership);
+  reporter = std::make_unique<NodeReporter>(env, *membership, *metadata, *chunks, *data_disk, options.version);
+  reporter->serve(dispatcher, *status);
+  managers->report_to(*status);
+  status->provide(net::status::kTrash, [this](auto& report) { report.trash = retention->trash_totals(); });
   HistoryService::Sources sources;
-  sources.node = [this] { return admin->report(); };
+  sources.node = [this] { return reporter->report(); };
   sources.chunks_under = [this] {
     bool complete = false;
     return managers->scanner().counts(complete).under;
   };
-  history = std::make_unique<HistoryService>(env, dispatcher, *membership, std::move(sources));
+  history = std::make_unique<HistoryService>(env, *status, std::move(sources));
 }
 
 // Also works after a start that failed halfway.

@@ -1,4 +1,4 @@
-// Administration: status of nodes and partitions, tokens, access keys and membership.
+// Administration: tokens, access keys and membership.
 #pragma once
 
 #include <cstdint>
@@ -18,59 +18,6 @@ struct ListMembersResponse {
   std::vector<Member> members;
   std::vector<NodeId> lost;  // dead for so long that their data is replicated elsewhere
   VORTEX_FIELDS(cluster, settings, members, lost)
-};
-
-// The status of one node.
-struct NodeReport {
-  NodeId id;
-  std::string version;
-  std::uint64_t uptime_s = 0;
-  std::uint64_t capacity = 0;  // for chunks, in bytes
-  std::uint64_t used = 0;
-  std::uint64_t disk_available = 0;  // for chunks: without what is kept for metadata and for deleting data
-  std::uint64_t chunks = 0;
-  std::uint64_t chunks_damaged = 0;
-  std::uint32_t groups = 0;
-  std::uint32_t leads = 0;
-  std::uint64_t metadata_bytes = 0;  // memory used by metadata
-  VORTEX_FIELDS(id, version, uptime_s, capacity, used, disk_available, chunks, chunks_damaged, groups, leads,
-                metadata_bytes)
-};
-// Returns the status of the receiver, or of all nodes that can be reached.
-struct ReportNodesRequest {
-  bool everywhere = false;
-  VORTEX_FIELDS(everywhere)
-};
-struct ReportNodesResponse {
-  std::vector<NodeReport> nodes;
-  VORTEX_FIELDS(nodes)
-};
-
-struct PartitionReplica {
-  NodeId node;
-  bool voter = false;
-  VORTEX_FIELDS(node, voter)
-};
-struct PartitionReport {
-  std::uint32_t id = 0;
-  NodeId leader;
-  std::uint64_t term = 0;
-  std::vector<PartitionReplica> members;
-  std::uint64_t applied = 0;
-  std::uint64_t lag = 0;  // entries that the slowest member lags behind
-  std::uint64_t records = 0;
-  std::uint64_t bytes = 0;
-  VORTEX_FIELDS(id, leader, term, members, applied, lag, records, bytes)
-};
-// Returns the partitions that the receiver leads, or those of all nodes that can be reached.
-struct ReportPartitionsRequest {
-  bool everywhere = false;
-  VORTEX_FIELDS(everywhere)
-};
-struct ReportPartitionsResponse {
-  std::uint32_t partitions_total = 0;
-  std::vector<PartitionReport> partitions;
-  VORTEX_FIELDS(partitions_total, partitions)
 };
 
 struct CreateTokenRequest {
@@ -149,8 +96,6 @@ struct SetMembershipStateResponse {
 // clang-format off
 #define VORTEX_ADMIN_MESSAGES(X) \
   X(176, ListMembers,      ListMembersRequest,      ListMembersResponse,      kFrameBodyMax, 0, 0, frame, true,  client, normal) \
-  X(177, ReportNodes,      ReportNodesRequest,      ReportNodesResponse,      kFrameBodyMax, 0, 0, frame, true,  client, normal) \
-  X(178, ReportPartitions, ReportPartitionsRequest, ReportPartitionsResponse, kFrameBodyMax, 0, 0, frame, true,  client, normal) \
   X(179, CreateToken,      CreateTokenRequest,      CreateTokenResponse,      4 * kKiB,      0, 0, frame, false, admin, normal) \
   X(180, ListTokens,       ListTokensRequest,       ListTokensResponse,       kFrameBodyMax, 0, 0, frame, true,  admin, normal) \
   X(181, RevokeToken,      RevokeTokenRequest,      Empty,      1 * kKiB,      0, 0, frame, true,  admin, normal) \

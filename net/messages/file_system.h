@@ -42,10 +42,8 @@
   X(223, ListTrash, ListTrashRequest, ListTrashResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(224, RestoreFromTrash, RestoreFromTrashRequest, node::Inode, kFrameBodyMax, 0, 0, frame, false, client, normal) \
   X(225, EmptyTrash, EmptyTrashRequest, EmptyTrashResponse, 64 * kKiB, 0, 0, frame, false, client, normal) \
-  X(226, ReportTrash, ReportTrashRequest, ReportTrashResponse, 1 * kKiB, 0, 0, frame, true, client, normal) \
   X(227, GetRetention, GetRetentionRequest, RetentionResponse, 64 * kKiB, 0, 0, frame, true, client, normal) \
-  X(228, SetRetention, SetRetentionRequest, RetentionResponse, 64 * kKiB, 0, 0, frame, false, client, normal) \
-  X(229, AnnounceFreeMemory, AnnounceFreeMemoryRequest, Empty, 1 * kKiB, 0, 0, frame, true, member, normal)
+  X(228, SetRetention, SetRetentionRequest, RetentionResponse, 64 * kKiB, 0, 0, frame, false, client, normal)
 
 #define VORTEX_CLIENT_LEASE_MESSAGES(X) \
   X(158, WatchLeases, WatchLeasesRequest, WatchLeasesResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \

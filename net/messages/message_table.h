@@ -8,11 +8,9 @@
 #include "net/messages/chunk.h"
 #include "net/messages/file_records.h"
 #include "net/messages/file_system.h"
-#include "net/messages/history.h"
 #include "net/messages/kademlia.h"
 #include "net/messages/leases.h"
 #include "net/messages/members.h"
-#include "net/messages/metrics.h"
 #include "net/messages/moments.h"
 #include "net/messages/mount_reports.h"
 #include "net/messages/names.h"
@@ -25,8 +23,7 @@
 #include "net/messages/recovery.h"
 #include "net/messages/removal.h"
 #include "net/messages/repair.h"
-#include "net/messages/replication.h"
-#include "net/messages/space.h"
+#include "net/messages/status.h"
 
 #define VORTEX_MESSAGES(X)         \
   VORTEX_BASIC_MESSAGES(X)         \
@@ -39,15 +36,12 @@
   VORTEX_MOMENTS_MESSAGES(X)       \
   VORTEX_LEASES_MESSAGES(X)        \
   VORTEX_NAMES_MESSAGES(X)         \
+  VORTEX_STATUS_MESSAGES(X)        \
   VORTEX_ADMIN_MESSAGES(X)         \
   VORTEX_READ_RECORDS_MESSAGES(X)  \
-  VORTEX_METRICS_MESSAGES(X)       \
-  VORTEX_REPLICATION_MESSAGES(X)   \
   VORTEX_REPAIR_MESSAGES(X)        \
   VORTEX_REMOVAL_MESSAGES(X)       \
-  VORTEX_SPACE_MESSAGES(X)         \
   VORTEX_RECOVERY_MESSAGES(X)      \
-  VORTEX_HISTORY_MESSAGES(X)       \
   VORTEX_QUOTAS_MESSAGES(X)        \
   VORTEX_FILE_RECORDS_MESSAGES(X)  \
   VORTEX_POLICIES_MESSAGES(X)      \

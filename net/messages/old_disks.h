@@ -1,5 +1,4 @@
-// Disks that were restored to an earlier state: whether the cluster can replace the replicas on them, and reports for
-// administrators.
+// Disks that were restored to an earlier state: whether the cluster can replace the replicas on them.
 #pragma once
 
 #include <cstdint>
@@ -38,13 +37,6 @@ struct CompareReplicasResponse {
   VORTEX_FIELDS(takes_part, accepts_old_data, replicas, next)
 };
 
-// Replicas with damaged or outdated data, which take no part in their groups until they are replaced.
-struct DamagedReplicas {
-  NodeId node;
-  std::uint32_t count = 0;
-  std::vector<std::uint32_t> groups;  // the first of them
-  VORTEX_FIELDS(node, count, groups)
-};
 // A node that does not take part yet.
 struct WaitingNode {
   NodeId node;
@@ -52,21 +44,10 @@ struct WaitingNode {
   bool operator==(const WaitingNode&) const = default;
   VORTEX_FIELDS(node, needed_for)
 };
-// Returns what the receiver knows, or what all nodes know that can be reached.
-struct ReportOldDisksRequest {
-  bool everywhere = false;
-  VORTEX_FIELDS(everywhere)
-};
-struct ReportOldDisksResponse {
-  std::vector<DamagedReplicas> damaged;
-  std::vector<WaitingNode> waiting;
-  VORTEX_FIELDS(damaged, waiting)
-};
 
 // clang-format off
 #define VORTEX_OLD_DISKS_MESSAGES(X) \
-  X(75, CompareReplicas, CompareReplicasRequest, CompareReplicasResponse, kFrameBodyMax, 0, 0, frame, true, member, control) \
-  X(76, ReportOldDisks,  ReportOldDisksRequest,  ReportOldDisksResponse,  kFrameBodyMax, 0, 0, frame, true, client, normal)
+  X(75, CompareReplicas, CompareReplicasRequest, CompareReplicasResponse, kFrameBodyMax, 0, 0, frame, true, member, control)
 // clang-format on
 VORTEX_OLD_DISKS_MESSAGES(VORTEX_MESSAGE_TAG)
 

@@ -90,45 +90,6 @@ struct ReconcileCopiesResponse {
   VORTEX_FIELDS(settled)
 };
 
-struct ChunkCounts {
-  std::uint64_t chunks = 0, condemned = 0, lost = 0, endangered = 0, under = 0, misplaced = 0, bytes = 0;
-  VORTEX_FIELDS(chunks, condemned, lost, endangered, under, misplaced, bytes)
-};
-struct WorkReport {
-  bool active = false;
-  bool paused = false;
-  std::uint64_t done = 0, left = 0;  // chunks, since the manager was last idle
-  std::uint64_t bytes_done = 0, bytes_left = 0;
-  std::uint64_t rate_bytes = 0;  // bytes per second
-  std::string waits;             // why work is waiting, if it is
-  VORTEX_FIELDS(active, paused, done, left, bytes_done, bytes_left, rate_bytes, waits)
-};
-struct ScrubWork {
-  bool active = false;
-  std::uint64_t passes = 0, bytes = 0, values = 0, damaged = 0;  // of the current pass, or of the last one
-  std::int64_t finished_ns = 0;                                  // wall time when the last pass ended; 0: none
-  VORTEX_FIELDS(active, passes, bytes, values, damaged, finished_ns)
-};
-// The state of the partitions that a node leads, as seen by its managers.
-struct MaintenanceReport {
-  NodeId node;
-  std::uint32_t partitions_led = 0;
-  std::uint32_t partitions_seen = 0;  // partitions scanned since the membership last changed
-  ChunkCounts counts;
-  std::uint64_t under_peak = 0;
-  WorkReport repair, rebalance;
-  ScrubWork scrub;
-  VORTEX_FIELDS(node, partitions_led, partitions_seen, counts, under_peak, repair, rebalance, scrub)
-};
-struct ReportMaintenanceRequest {
-  bool everywhere = false;
-  VORTEX_FIELDS(everywhere)
-};
-struct ReportMaintenanceResponse {
-  std::vector<MaintenanceReport> nodes;
-  VORTEX_FIELDS(nodes)
-};
-
 enum class ManagerCommand : std::uint8_t {
   pause_repair,
   resume_repair,
@@ -151,32 +112,13 @@ struct ControlManagersResponse {
   VORTEX_FIELDS(nodes)
 };
 
-struct EventReport {
-  std::int64_t time_ns = 0;  // wall time
-  NodeId node;
-  std::string kind;
-  std::string text;
-  VORTEX_FIELDS(time_ns, node, kind, text)
-};
-struct ListEventsRequest {
-  bool everywhere = false;
-  std::uint32_t max = 100;  // the most recent events
-  VORTEX_FIELDS(everywhere, max)
-};
-struct ListEventsResponse {
-  std::vector<EventReport> events;
-  VORTEX_FIELDS(events)
-};
-
 // clang-format off
 #define VORTEX_REPAIR_MESSAGES(X) \
   X(192, CopyChunk,     CopyChunkRequest,     CopyChunkResponse,     8 * kKiB,      0, 0, frame, true, member, normal) \
   X(193, VerifyChunks,   VerifyChunksRequest,   VerifyChunksResponse,   64 * kKiB,     0, 0, frame, true, member, normal) \
   X(194, CompareInventory, CompareInventoryRequest, CompareInventoryResponse, kFrameBodyMax, 0, 0, frame, true, member, normal) \
   X(195, ReconcileCopies,    ReconcileCopiesRequest,    ReconcileCopiesResponse,    kFrameBodyMax, 0, 0, frame, true, member, normal) \
-  X(196, ReportMaintenance,  ReportMaintenanceRequest,  ReportMaintenanceResponse,  kFrameBodyMax, 0, 0, frame, true, client, normal) \
-  X(197, ControlManagers, ControlManagersRequest, ControlManagersResponse, 1 * kKiB,      0, 0, frame, true, admin, normal) \
-  X(198, ListEvents,    ListEventsRequest,    ListEventsResponse,    kFrameBodyMax, 0, 0, frame, true, client, normal)
+  X(197, ControlManagers, ControlManagersRequest, ControlManagersResponse, 1 * kKiB,      0, 0, frame, true, admin, normal)
 // clang-format on
 VORTEX_REPAIR_MESSAGES(VORTEX_MESSAGE_TAG)
 

@@ -39,9 +39,7 @@ std::vector<Quota> quotas_of(QuotaReports reports) {
 
 Task<vnetfs::Result<Space>> space_in(node::ClientParts& parts, std::string path) {
   CO_ASSIGN_OR_RETURN(const QuotaReports quotas, co_await node::get_quotas(parts.files, path, false, parts.timeout));
-  net::ReportNodesRequest request;
-  request.everywhere = true;
-  CO_ASSIGN_OR_RETURN(const auto report, co_await parts.session.ask<net::ReportNodes>(request, parts.timeout));
+  CO_ASSIGN_OR_RETURN(const auto report, co_await parts.session.report(net::status::kNodes, parts.timeout));
   Space space;
   for (const net::NodeReport& member : report.nodes) {
     space.total += member.capacity;

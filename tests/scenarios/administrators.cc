@@ -167,21 +167,15 @@ Task<Result<std::string>> first_deviation(FullClient& at) {
     dead += member.health == net::Health::dead ? 1 : 0;
     takes_data += member.state == net::MembershipState::active ? 1 : 0;
   }
-  net::ReportPartitionsRequest partitions;
-  partitions.everywhere = true;
-  CO_ASSIGN_OR_RETURN(net::ReportPartitionsResponse groups,
-                      co_await at.session.ask<net::ReportPartitions>(partitions, kAdminTimeout));
-  net::ReportMaintenanceRequest maintenance;
-  maintenance.everywhere = true;
-  CO_ASSIGN_OR_RETURN(net::ReportMaintenanceResponse reports,
-                      co_await at.session.ask<net::ReportMaintenance>(maintenance, kAdminTimeout));
+  CO_ASSIGN_OR_RETURN(net::StatusReport groups, co_await at.session.report(net::status::kPartitions, kAdminTimeout));
+  CO_ASSIGN_OR_RETURN(net::StatusReport reports, co_await at.session.report(net::status::kMaintenance, kAdminTimeout));
   const std::size_t all = groups.partitions_total;
   // Two nodes cannot have three voters.
   const std::ptrdiff_t votes = takes_data < 3 ? 1 : 3;
   std::size_t complete = 0, seen = 0, under = 0, misplaced = 0, lost = 0;
   for (const net::PartitionReport& group : groups.partitions)
     complete += std::ranges::count_if(group.members, &net::PartitionReplica::voter) >= votes ? 1 : 0;
-  for (const net::MaintenanceReport& report : reports.nodes) {
+  for (const net::MaintenanceReport& report : reports.maintenance) {
     seen += report.partitions_seen;
     under += report.counts.under;
     misplaced += report.counts.misplaced;

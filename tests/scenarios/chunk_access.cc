@@ -187,18 +187,16 @@ chunker::StoredChunk packed(ByteView content) {
 Task<ByteVector> totals(LimitedClient& client) {
   ByteVector told;
   Encoder encoder(told);
-  net::ReportPartitionsRequest partitions;
-  partitions.everywhere = true;
-  auto counted = co_await client.end.session.ask<net::ReportPartitions>(partitions, kAccessTimeout);
+  auto counted = co_await client.end.session.report(net::status::kPartitions, kAccessTimeout);
   if (counted.ok())
     for (const net::PartitionReport& partition : counted->partitions)
       encoder(partition.id, partition.applied, partition.records, partition.bytes);
-  net::ReportNodesRequest nodes;
-  auto node = co_await client.end.session.ask<net::ReportNodes>(nodes, kAccessTimeout);
+  net::ReportStatusRequest nodes(net::status::kNodes, false);
+  auto node = co_await client.end.session.ask<net::ReportStatus>(nodes, kAccessTimeout);
   if (node.ok()) encoder(node->nodes.front().chunks, node->nodes.front().used, node->nodes.front().disk_available);
-  net::ReportMaintenanceRequest maintenance;
-  auto chunks = co_await client.end.session.ask<net::ReportMaintenance>(maintenance, kAccessTimeout);
-  if (chunks.ok()) encoder(chunks->nodes.front().counts.chunks, chunks->nodes.front().counts.bytes);
+  net::ReportStatusRequest maintenance(net::status::kMaintenance, false);
+  auto chunks = co_await client.end.session.ask<net::ReportStatus>(maintenance, kAccessTimeout);
+  if (chunks.ok()) encoder(chunks->maintenance.front().counts.chunks, chunks->maintenance.front().counts.bytes);
   co_return told;
 }
 

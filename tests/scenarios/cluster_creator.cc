@@ -73,9 +73,7 @@ Task<Status> administer(FullClient& at, AdminAction action, Administration& resu
       CO_RETURN_IF_ERROR(co_await set_membership_state(at, "m3", net::MembershipState::evicted, true));
       break;
     case AdminAction::list_members: {
-      net::ReportPartitionsRequest request;
-      request.everywhere = true;
-      auto reports = co_await at.session.ask<net::ReportPartitions>(request, kDecisionTimeout);
+      auto reports = co_await at.session.report(net::status::kPartitions, kDecisionTimeout);
       if (!reports.ok()) co_return reports.error();
       for (const net::PartitionReport& report : reports->partitions)
         if (std::ranges::count_if(report.members, &net::PartitionReplica::voter) >= 3) ++result.complete;

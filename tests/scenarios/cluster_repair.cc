@@ -81,23 +81,17 @@ Task<Status> get_token(Env&, FullClient& client, ClusterFiles& state) {
 // The request behind `vortex status`.
 Task<Status> count(Env&, FullClient& client, ClusterFiles& state) {
   CO_RETURN_IF_ERROR(co_await client.session.connect(kPatience));
-  net::ReportMaintenanceRequest request;
-  request.everywhere = true;
-  CO_ASSIGN_OR_RETURN(net::ReportMaintenanceResponse reports,
-                      co_await client.session.ask<net::ReportMaintenance>(request, kPatience));
+  CO_ASSIGN_OR_RETURN(net::StatusReport reports, co_await client.session.report(net::status::kMaintenance, kPatience));
   state.counts = net::ChunkCounts();
   state.partitions_seen = 0;
-  for (const net::MaintenanceReport& report : reports.nodes) {
+  for (const net::MaintenanceReport& report : reports.maintenance) {
     state.partitions_seen += report.partitions_seen;
     state.counts.chunks += report.counts.chunks;
     state.counts.under += report.counts.under;
     state.counts.misplaced += report.counts.misplaced;
   }
   // A node whose vote a group needs must not be removed.
-  net::ReportPartitionsRequest everywhere;
-  everywhere.everywhere = true;
-  CO_ASSIGN_OR_RETURN(net::ReportPartitionsResponse groups,
-                      co_await client.session.ask<net::ReportPartitions>(everywhere, kPatience));
+  CO_ASSIGN_OR_RETURN(net::StatusReport groups, co_await client.session.report(net::status::kPartitions, kPatience));
   state.partitions_complete = 0;
   for (const net::PartitionReport& group : groups.partitions)
     if (std::ranges::count_if(group.members, &net::PartitionReplica::voter) >= 3) ++state.partitions_complete;

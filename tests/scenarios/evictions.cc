@@ -127,11 +127,9 @@ Task<void> evicting_administrator(Env& env, Evictions* all, std::vector<Machine*
 
 // Waits until every partition has a leader and this many voters.
 Task<Status> wait_for_partitions(FullClient& at, std::ptrdiff_t voters) {
-  net::ReportPartitionsRequest request;
-  request.everywhere = true;
   const Instant until = at.env.now() + kLedWithin;
   while (true) {
-    auto report = co_await at.session.ask<net::ReportPartitions>(request, kRequestPatience);
+    auto report = co_await at.session.report(net::status::kPartitions, kRequestPatience);
     std::size_t missing = 0;
     if (report.ok()) {
       missing = report->partitions_total -
@@ -191,10 +189,9 @@ Task<void> majority_inspector(Env& env, Evictions* all, std::optional<std::strin
 Task<void> wait_for_missing_copy(Env& env, Evictions* all, bool* reported) {
   FullClient end(env, all->plan, all->key);
   Status waited = co_await end.session.connect(kRequestPatience);
-  net::ListEventsRequest request;
-  request.everywhere = true;
+  net::ReportStatusRequest request(net::status::kEvents);
   while (waited.ok() && !*reported) {
-    auto listed = co_await end.session.ask<net::ListEvents>(request, seconds(1));
+    auto listed = co_await end.session.ask<net::ReportStatus>(request, seconds(1));
     if (listed.ok())
       for (const auto& event : listed->events) *reported = *reported || event.kind == "missing";
     waited = co_await sleep_for(env, milliseconds(250));

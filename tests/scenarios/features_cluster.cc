@@ -68,9 +68,7 @@ Status check_zones(FullClient& admin, const std::string& what, const std::vector
 }
 
 Task<Status> check_spread(FullClient& admin) {
-  net::ReportPartitionsRequest request;
-  request.everywhere = true;
-  CO_ASSIGN_OR_RETURN(const auto report, co_await admin.session.ask<net::ReportPartitions>(request, seconds(2)));
+  CO_ASSIGN_OR_RETURN(const auto report, co_await admin.session.report(net::status::kPartitions, seconds(2)));
   if (report.partitions.size() != report.partitions_total) co_return violation("a partition has no leader");
   for (const net::PartitionReport& partition : report.partitions) {
     std::vector<NodeId> voters;

@@ -211,10 +211,8 @@ Task<Result<std::uint64_t>> count_copies(Env& env, ClusterPlan plan, node::Acces
   FullClient client(env, plan, key);
   Result<std::uint64_t> copies = std::uint64_t(0);
   Status status = co_await client.session.connect(kVictimTimeout);
-  net::ReportNodesRequest everywhere;
-  everywhere.everywhere = true;
   if (status.ok()) {
-    auto reports = co_await client.session.ask<net::ReportNodes>(everywhere, kVictimTimeout);
+    auto reports = co_await client.session.report(net::status::kNodes, kVictimTimeout);
     if (!reports.ok()) status = reports.error();
     if (reports.ok() && reports->nodes.size() < plan.nodes) status = Error(Code::too_few_nodes);
     if (reports.ok())

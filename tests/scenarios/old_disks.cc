@@ -99,10 +99,8 @@ Task<void> count_partitions(Env& env, ClusterPlan plan, node::AccessKeyText key,
                             std::shared_ptr<PartitionCount> count) {
   FullClient end(env, plan, key);
   Status connected = co_await end.session.connect(kPatience);
-  net::ReportPartitionsRequest request;
-  request.everywhere = true;
   if (connected.ok()) {
-    auto reports = co_await end.session.ask<net::ReportPartitions>(request, kPatience);
+    auto reports = co_await end.session.report(net::status::kPartitions, kPatience);
     if (reports.ok())
       for (const net::PartitionReport& report : reports->partitions)
         if (std::ranges::count_if(report.members, &net::PartitionReplica::voter) >= 3) ++count->complete;

@@ -78,9 +78,7 @@ Task<Status> expect_file(FullClient& at, std::string path, std::string content) 
 Task<Status> await_placement(FullClient& at, State& state) {
   for (const net::Member& member : at.session.members().members)
     state.machines[member.id] = std::stoul(member.address.host.substr(1));
-  net::ReportPartitionsRequest request;
-  request.everywhere = true;
-  CO_ASSIGN_OR_RETURN(const auto report, co_await at.session.ask<net::ReportPartitions>(request, kRequest));
+  CO_ASSIGN_OR_RETURN(const auto report, co_await at.session.report(net::status::kPartitions, kRequest));
   if (state.machines.size() < kNodes || report.partitions.size() < kPartitions) co_return Code::busy;
   for (const net::PartitionReport& partition : report.partitions) {
     const Id position = dht::partition_id(partition.id, kPartitions);

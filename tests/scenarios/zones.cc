@@ -153,7 +153,7 @@ Task<Status> check_when_healthy(remote::Remote& at, ZonedCluster& cluster) {
     CO_RETURN_IF_ERROR(co_await read_zone_state(at, cluster));
     if (!cluster.state.healthy() || !is_up_to_date(cluster)) continue;
     status = Status();
-    for (const net::PartitionReport& partition : cluster.state.partitions.partitions)
+    for (const net::PartitionReport& partition : cluster.state.partitions)
       if (status.ok()) status = co_await check_zones_of(at, cluster, partition);
   }
   CO_RETURN_IF_ERROR(std::move(status));

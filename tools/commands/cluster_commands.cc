@@ -40,10 +40,7 @@ json partition_json(const net::PartitionReport& partition) {
 }
 
 Task<Status> partitions(Remote& from, const cli::Invocation&, cli::Output& out) {
-  net::ReportPartitionsRequest request;
-  request.everywhere = true;
-  CO_ASSIGN_OR_RETURN(net::ReportPartitionsResponse all,
-                      co_await from.session.ask<net::ReportPartitions>(request, from.timeout));
+  CO_ASSIGN_OR_RETURN(net::StatusReport all, co_await from.session.report(net::status::kPartitions, from.timeout));
   json list = json::array();
   TextTable table;
   table.column("PARTITION", TextTable::Align::right);
@@ -98,7 +95,7 @@ json status_with_totals(const ClusterState& state) {
   return {{"cluster_id", state.members.cluster.hex()},
           {"nodes_total", state.nodes_total},
           {"nodes_alive", state.nodes_alive},
-          {"partitions", state.partitions.partitions_total},
+          {"partitions", state.partitions_total},
           {"partitions_without_leader", state.without_leader},
           {"partitions_short_of_members", state.short_of_replicas},
           {"partitions_misplaced", state.partitions_misplaced},
@@ -158,9 +155,9 @@ Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output
   out.text("cluster     " + state.members.cluster.short_hex() + "\n");
   out.text("nodes       " + std::to_string(state.nodes_alive) + " of " + std::to_string(state.nodes_total) +
            " alive\n");
-  out.text("partitions  " + std::to_string(state.partitions.partitions_total) + ": " +
-           std::to_string(state.without_leader) + " without a leader, " + std::to_string(state.short_of_replicas) +
-           " with too few replicas, " + std::to_string(state.partitions_misplaced) + " misplaced\n");
+  out.text("partitions  " + std::to_string(state.partitions_total) + ": " + std::to_string(state.without_leader) +
+           " without a leader, " + std::to_string(state.short_of_replicas) + " with too few replicas, " +
+           std::to_string(state.partitions_misplaced) + " misplaced\n");
   if (state.totals_hidden) {
     out.text("space       " + human_size(state.bytes_capacity) +
              "; chunks and used space are only shown to keys with r:/\n");
@@ -206,7 +203,7 @@ Task<Status> wait_healthy(Remote& from, const cli::Invocation&, cli::Output& out
 
 Task<Status> show_trash_totals(Remote& from, cli::Output& out) {
   node::RemoteTrash trash(from.env, from.files, from.names, from.timeout);
-  CO_ASSIGN_OR_RETURN(net::ReportTrashResponse totals, co_await trash.totals());
+  CO_ASSIGN_OR_RETURN(net::TrashTotals totals, co_await trash.totals());
   out.put("bytes_trash", totals.bytes);
   out.put("trash_items", totals.items);
   out.put("trash_kept_percent", totals.kept_permille / 10);

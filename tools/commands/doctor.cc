@@ -42,10 +42,10 @@ std::uint64_t least_space(const net::NodeReport& node) { return std::min(kSpaceF
 class Doctor {
  public:
   Doctor(const remote::ClusterState& state, const std::vector<MembershipView>& views) : state_(state), views_(views) {
-    for (const net::NodeReport& report : state.nodes.nodes) reports_[report.id] = &report;
-    for (const net::ReplicationReport& report : state.replication.nodes)
+    for (const net::NodeReport& report : state.nodes) reports_[report.id] = &report;
+    for (const net::ReplicationReport& report : state.replication)
       if (report.capacity_given) capacity_given_.insert(report.node);
-    for (const net::DiskReport& disk : state.disks.nodes) {
+    for (const net::DiskReport& disk : state.disks) {
       disks_[disk.node] = &disk;
       for (const net::DiskFailure& failure : disk.failures) failures_[failure.node] = failure.why;
     }
@@ -113,7 +113,7 @@ class Doctor {
       return;
     }
     // It is running, and check_old_disks() tells why it sends no heartbeats.
-    if (std::ranges::count(state_.old_disks.waiting, member.id, &net::WaitingNode::node) > 0) return;
+    if (std::ranges::count(state_.waiting, member.id, &net::WaitingNode::node) > 0) return;
     auto failure = failures_.find(member.id);
     const std::string why = failure == failures_.end() ? "" : " (" + failure->second + ")";
     std::string restart = "restart it on " + member.address.host;
@@ -242,7 +242,7 @@ class Doctor {
                " fewer copies than the policy of the directory (" + std::to_string(state_.copies_wanted) +
                "), because there are not enough nodes",
            "add nodes; 'vortex policy set' changes only files that are stored later");
-    for (const net::NodeReport& node : state_.nodes.nodes)
+    for (const net::NodeReport& node : state_.nodes)
       if (node.chunks_damaged > 0)
         find(Severity::warning,
              "node " + node.id.short_hex() + " has " + counted(node.chunks_damaged, "damaged chunk", "damaged chunks"),
@@ -300,7 +300,7 @@ class Doctor {
 
   void compare_versions() {
     std::map<std::string, std::size_t> versions;
-    for (const net::NodeReport& report : state_.nodes.nodes) ++versions[report.version];
+    for (const net::NodeReport& report : state_.nodes) ++versions[report.version];
     if (versions.size() < 2) return;
     std::string list;
     for (const auto& [version, count] : versions)
@@ -311,7 +311,7 @@ class Doctor {
 
   // These replicas have no votes, so their partitions survive fewer failures.
   void check_old_disks() {
-    for (const net::DamagedReplicas& damaged : state_.old_disks.damaged) {
+    for (const net::DamagedReplicas& damaged : state_.damaged) {
       std::string partitions;
       for (std::uint32_t group : damaged.groups) partitions += (partitions.empty() ? "" : ", ") + std::to_string(group);
       if (damaged.count > damaged.groups.size()) partitions += ", …";
@@ -321,7 +321,7 @@ class Doctor {
                " that are not replaced yet (partitions " + partitions + ")",
            "they are replaced as soon as most of the other replicas of these partitions are running: start dead nodes");
     }
-    for (const net::WaitingNode& waiting : state_.old_disks.waiting) {
+    for (const net::WaitingNode& waiting : state_.waiting) {
       if (waiting.needed_for == 0) {
         find(Severity::note,
              name_of_id(waiting.node) + " does not take part until other nodes have confirmed its start");

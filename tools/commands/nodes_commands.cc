@@ -23,7 +23,7 @@ using remote::Remote;
 
 std::map<NodeId, net::NodeReport> by_id(const ClusterState& state) {
   std::map<NodeId, net::NodeReport> reports;
-  for (const net::NodeReport& report : state.nodes.nodes) reports[report.id] = report;
+  for (const net::NodeReport& report : state.nodes) reports[report.id] = report;
   return reports;
 }
 

@@ -72,7 +72,7 @@ Task<Status> scrub_start(Remote& at, const cli::Invocation&, cli::Output& out) {
 Task<Status> scrub_status(Remote& from, const cli::Invocation&, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
   json nodes = json::array();
-  for (const net::MaintenanceReport& node : state.maintenance.nodes) {
+  for (const net::MaintenanceReport& node : state.maintenance) {
     const net::ScrubWork& scrub = node.scrub;
     std::string finished = scrub.finished_ns == 0 ? std::string() : node::time_text(scrub.finished_ns);
     nodes.push_back({{"id", node.node.hex()},
@@ -95,10 +95,9 @@ Task<Status> scrub_status(Remote& from, const cli::Invocation&, cli::Output& out
 
 Task<Status> events(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(double count, invocation.number("--count", 100, 1));
-  net::ListEventsRequest request;
-  request.everywhere = true;
-  request.max = static_cast<std::uint32_t>(std::min(count, 1000.0));
-  CO_ASSIGN_OR_RETURN(net::ListEventsResponse all, co_await from.session.ask<net::ListEvents>(request, from.timeout));
+  net::ReportStatusRequest request(net::status::kEvents);
+  request.events_max = static_cast<std::uint32_t>(std::min(count, 1000.0));
+  CO_ASSIGN_OR_RETURN(net::StatusReport all, co_await from.session.ask<net::ReportStatus>(request, from.timeout));
   for (const net::EventReport& event : all.events) {
     std::string time = node::time_text(event.time_ns);
     out.text(time + "  " + event.node.short_hex() + "  " + event.kind + ": " + remote::printable(event.text) + "\n");

@@ -4,6 +4,7 @@
 #include <nlohmann/json_fwd.hpp>
 #include <vector>
 
+#include "net/messages/status.h"
 #include "tools/commands/doctor.h"
 #include "tools/remote/cluster_state.h"
 

@@ -33,10 +33,7 @@ Task<Result<Where>> partition_at(Remote& from, Id partition_key) {
     co_return Error(Code::bad_message, "the cluster reports an invalid number of partitions");
   Where where;
   where.partition = dht::partition_of(partition_key, partitions);
-  net::ReportPartitionsRequest request;
-  request.everywhere = true;
-  CO_ASSIGN_OR_RETURN(net::ReportPartitionsResponse all,
-                      co_await from.session.ask<net::ReportPartitions>(request, from.timeout));
+  CO_ASSIGN_OR_RETURN(net::StatusReport all, co_await from.session.report(net::status::kPartitions, from.timeout));
   for (net::PartitionReport& report : all.partitions)
     if (report.id == where.partition) where.report = std::move(report);
   co_return where;

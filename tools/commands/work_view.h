@@ -5,6 +5,7 @@
 #include <string>
 
 #include "net/messages/repair.h"
+#include "net/messages/status.h"
 
 namespace vnetfs {
 

@@ -3,7 +3,7 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
-#include "net/messages/history.h"
+#include "net/messages/status.h"
 #include "tools/commands/state_json.h"
 #include "tools/console/api.h"
 
@@ -15,7 +15,7 @@ constexpr std::uint32_t kEventsShown = 300;
 
 nlohmann::json detailed_nodes(const remote::ClusterState& state) {
   std::map<std::string, nlohmann::json> details;
-  for (const net::NodeReport& node : state.nodes.nodes) {
+  for (const net::NodeReport& node : state.nodes) {
     nlohmann::json& fields = details[node.id.hex()];
     fields["responds"] = true;
     fields["partitions"] = node.groups;
@@ -23,7 +23,7 @@ nlohmann::json detailed_nodes(const remote::ClusterState& state) {
     fields["chunks"] = node.chunks;
     fields["disk_available"] = node.disk_available;
   }
-  for (const net::DiskReport& disk : state.disks.nodes)
+  for (const net::DiskReport& disk : state.disks)
     if (disk.nearly_full) details[disk.node.hex()]["disk_full"] = true;
   for (const NodeId& id : state.members.lost) details[id.hex()]["lost"] = true;
   nlohmann::json nodes = nodes_json(state);
@@ -43,7 +43,7 @@ std::string overview_text(const remote::ClusterState& state, const std::vector<F
                     {"findings", findings_json(findings)}});
 }
 
-std::string history_text(const net::ReportHistoryResponse& history) {
+std::string history_text(const net::HistoryReport& history) {
   nlohmann::json columns = {{"step_s", history.step_s}};
   auto add = [&](const char* name, auto field) {
     nlohmann::json& column = columns[name] = nlohmann::json::array();
@@ -63,11 +63,9 @@ std::string history_text(const net::ReportHistoryResponse& history) {
 }
 
 Task<Result<std::string>> read_history(node::ClientParts& client, bool day) {
-  net::ReportHistoryRequest request;
-  request.everywhere = true;
-  request.day = day;
-  CO_ASSIGN_OR_RETURN(const auto history, co_await client.session.ask<net::ReportHistory>(request, kApiTimeout));
-  co_return history_text(history);
+  const std::uint32_t section = day ? net::status::kLastDay : net::status::kLastHour;
+  CO_ASSIGN_OR_RETURN(const auto report, co_await client.session.report(section, kApiTimeout));
+  co_return history_text(report.history);
 }
 
 }  // namespace
@@ -80,10 +78,9 @@ Task<Result<std::string>> read_overview(node::ClientParts& client) {
 }
 
 Task<Result<std::string>> read_events(node::ClientParts& client) {
-  net::ListEventsRequest request;
-  request.everywhere = true;
-  request.max = kEventsShown;
-  CO_ASSIGN_OR_RETURN(const auto all, co_await client.session.ask<net::ListEvents>(request, kApiTimeout));
+  net::ReportStatusRequest request(net::status::kEvents);
+  request.events_max = kEventsShown;
+  CO_ASSIGN_OR_RETURN(const auto all, co_await client.session.ask<net::ReportStatus>(request, kApiTimeout));
   co_return json_text({{"events", events_json(all.events)}});
 }
 

@@ -35,7 +35,7 @@ void add(net::ChunkCounts& sum, const net::ChunkCounts& one) {
 
 void summarize_chunks(ClusterState& state) {
   std::size_t seen = 0;
-  for (const net::MaintenanceReport& node : state.maintenance.nodes) {
+  for (const net::MaintenanceReport& node : state.maintenance) {
     seen += node.partitions_seen;
     add(state.counts, node.counts);
     state.under_peak += node.under_peak;
@@ -44,7 +44,7 @@ void summarize_chunks(ClusterState& state) {
   }
   const std::size_t partitions = state.members.settings.partitions;
   state.partitions_unscanned = partitions > seen ? partitions - seen : 0;
-  for (const net::ReplicationReport& node : state.replication.nodes) {
+  for (const net::ReplicationReport& node : state.replication) {
     state.below_policy += node.below_policy;
     state.copies_wanted = std::max(state.copies_wanted, node.copies_wanted);
     state.counted_s = std::max(state.counted_s, node.counted_ms / 1000);
@@ -58,12 +58,12 @@ void summarize_chunks(ClusterState& state) {
 // Of each partition, the replica with the latest state counts. Those that another node leads are skipped.
 void summarize_leaderless(ClusterState& state) {
   std::map<std::uint32_t, const net::LeaderlessPartition*> latest;
-  for (const net::ReplicationReport& node : state.replication.nodes)
+  for (const net::ReplicationReport& node : state.replication)
     for (const net::LeaderlessPartition& partition : node.leaderless) {
       const net::LeaderlessPartition*& best = latest[partition.id];
       if (!best || partition.applied > best->applied) best = &partition;
     }
-  for (const net::PartitionReport& led : state.partitions.partitions) latest.erase(led.id);
+  for (const net::PartitionReport& led : state.partitions) latest.erase(led.id);
   for (const auto& [id, partition] : latest) {
     ++state.leaderless.partitions;
     state.leaderless.age_s = std::max(state.leaderless.age_s, partition->age_s);
@@ -75,12 +75,12 @@ void summarize_leaderless(ClusterState& state) {
 
 void summarize_space(ClusterState& state) {
   std::set<NodeId> refusing;
-  for (const net::DiskReport& disk : state.disks.nodes) {
+  for (const net::DiskReport& disk : state.disks) {
     state.bytes_reclaimable += disk.bytes_dead + disk.bytes_condemned;
     state.bytes_metadata += disk.metadata.bytes;
     if (refuses_files(disk)) refusing.insert(disk.node);
   }
-  for (const net::NodeReport& node : state.nodes.nodes) {
+  for (const net::NodeReport& node : state.nodes) {
     state.bytes_stored += node.used;
     state.bytes_capacity += node.capacity;
     if (!refusing.contains(node.id)) state.bytes_left += node::space_left(node);
@@ -90,7 +90,7 @@ void summarize_space(ClusterState& state) {
 void summarize_placement(ClusterState& state) {
   const net::ClusterSettings& settings = state.members.settings;
   const dht::Ring ring = node::ring_of(state.members);
-  for (const net::PartitionReport& partition : state.partitions.partitions) {
+  for (const net::PartitionReport& partition : state.partitions) {
     const std::vector<NodeId> owners =
         ring.owners(dht::partition_id(partition.id, settings.partitions), settings.replicas);
     for (const NodeId& owner : owners) ++state.owned[owner];
@@ -109,7 +109,7 @@ void summarize(ClusterState& state) {
   }
   const net::ClusterSettings& settings = state.members.settings;
   // A partition with a leader has applied at least the entry with which that began.
-  const auto& partitions = state.partitions.partitions;
+  const auto& partitions = state.partitions;
   auto applied = [](const net::PartitionReport& partition) { return partition.applied > 0; };
   state.totals_hidden = !partitions.empty() && std::ranges::none_of(partitions, applied);
   std::size_t led = partitions.size();
@@ -119,7 +119,7 @@ void summarize(ClusterState& state) {
   std::size_t wanted = std::min<std::size_t>(settings.replicas, state.nodes_total);
   if (wanted % 2 == 0 && wanted > 0) --wanted;
   auto votes = [&dead](const net::PartitionReplica& replica) { return replica.voter && !dead.contains(replica.node); };
-  for (const net::PartitionReport& partition : state.partitions.partitions) {
+  for (const net::PartitionReport& partition : state.partitions) {
     auto voters = std::ranges::count_if(partition.members, votes);
     if (static_cast<std::size_t>(voters) < wanted) ++state.short_of_replicas;
   }
@@ -144,11 +144,10 @@ std::string ClusterState::problem() const {
   if (short_of_replicas > 0)
     return counted(short_of_replicas, "partition has", "partitions have") + " too few replicas";
   // The leaders of their partitions may still take these replicas for voters.
-  if (!old_disks.waiting.empty())
-    return counted(old_disks.waiting.size(), "node does", "nodes do") + " not take part yet";
-  if (!old_disks.damaged.empty())
-    return counted(old_disks.damaged.size(), "node has", "nodes have") + " outdated or damaged metadata replicas";
-  if (nodes.nodes.size() < nodes_total) return "not all nodes respond";
+  if (!waiting.empty()) return counted(waiting.size(), "node does", "nodes do") + " not take part yet";
+  if (!damaged.empty())
+    return counted(damaged.size(), "node has", "nodes have") + " outdated or damaged metadata replicas";
+  if (nodes.size() < nodes_total) return "not all nodes respond";
   if (partitions_misplaced > 0)
     return counted(partitions_misplaced, "partition has", "partitions have") + " misplaced replicas";
   if (partitions_unscanned > 0)
@@ -170,32 +169,19 @@ Task<Result<ClusterState>> read_cluster_state(Remote& from) {
   ClusterState state;
   CO_RETURN_IF_ERROR(co_await from.session.refresh(from.timeout));
   state.members = from.session.members();
-  net::ReportNodesRequest nodes;
-  nodes.everywhere = true;
-  CO_ASSIGN_OR_RETURN(state.nodes, co_await from.session.ask<net::ReportNodes>(nodes, from.timeout));
-  // Before the counts are requested, since this updates them.
-  net::ReportReplicationRequest replication;
-  replication.everywhere = true;
-  auto replicated = co_await from.session.ask<net::ReportReplication>(replication, from.timeout);
-  // Older nodes do not know this request, nor those about disks.
-  if (!replicated.ok() && !replicated.is(Code::unknown_method)) co_return std::move(replicated).error();
-  if (replicated.ok()) state.replication = std::move(*replicated);
-  // Before the partitions: a damaged replica is deleted after it has lost its vote, so one of the two reports shows it.
-  net::ReportOldDisksRequest old_disks;
-  old_disks.everywhere = true;
-  auto reported = co_await from.session.ask<net::ReportOldDisks>(old_disks, from.timeout);
-  if (!reported.ok() && !reported.is(Code::unknown_method)) co_return std::move(reported).error();
-  if (reported.ok()) state.old_disks = std::move(*reported);
-  net::ReportPartitionsRequest partitions;
-  partitions.everywhere = true;
-  CO_ASSIGN_OR_RETURN(state.partitions, co_await from.session.ask<net::ReportPartitions>(partitions, from.timeout));
-  net::ReportMaintenanceRequest maintenance;
-  maintenance.everywhere = true;
-  CO_ASSIGN_OR_RETURN(state.maintenance, co_await from.session.ask<net::ReportMaintenance>(maintenance, from.timeout));
-  net::ReportDisksRequest disks;
-  disks.everywhere = true;
-  auto disk_reports = co_await from.session.ask<net::ReportDisks>(disks, from.timeout);
-  if (disk_reports.ok()) state.disks = std::move(*disk_reports);
+  using namespace net::status;
+  // First, since this updates the counts of chunks. And a damaged replica is deleted after it has lost its vote, so
+  // either this report or that of its partition shows it.
+  CO_ASSIGN_OR_RETURN(net::StatusReport first, co_await from.session.report(kReplication | kOldDisks, from.timeout));
+  // By themselves, since thousands of them fill a response.
+  CO_ASSIGN_OR_RETURN(net::StatusReport led, co_await from.session.report(kPartitions, from.timeout));
+  net::StatusReport& rest = state;
+  CO_ASSIGN_OR_RETURN(rest, co_await from.session.report(kNodes | kMaintenance | kDisks, from.timeout));
+  state.replication = std::move(first.replication);
+  state.damaged = std::move(first.damaged);
+  state.waiting = std::move(first.waiting);
+  state.partitions_total = led.partitions_total;
+  state.partitions = std::move(led.partitions);
   summarize(state);
   summarize_space(state);
   summarize_placement(state);

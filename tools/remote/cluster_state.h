@@ -7,22 +7,13 @@
 #include <vector>
 
 #include "dht/members/member.h"
-#include "net/messages/old_disks.h"
-#include "net/messages/repair.h"
-#include "net/messages/replication.h"
-#include "net/messages/space.h"
+#include "net/messages/status.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs::remote {
 
-struct ClusterState {
+struct ClusterState : net::StatusReport {
   net::ListMembersResponse members;
-  net::ReportNodesResponse nodes;  // of the nodes that responded
-  net::ReportPartitionsResponse partitions;
-  net::ReportMaintenanceResponse maintenance;
-  net::ReportOldDisksResponse old_disks;
-  net::ReportReplicationResponse replication;
-  net::ReportDisksResponse disks;
 
   // The access key may not read everything: then all numbers of chunks, and used and free space, are 0.
   bool totals_hidden = false;

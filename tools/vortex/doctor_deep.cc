@@ -44,10 +44,7 @@ class ClusterRecords final : public node::RecordSource {
 
  private:
   Task<Status> find_leaders() {
-    net::ReportPartitionsRequest request;
-    request.everywhere = true;
-    CO_ASSIGN_OR_RETURN(net::ReportPartitionsResponse all,
-                        co_await from_.session.ask<net::ReportPartitions>(request, from_.timeout));
+    CO_ASSIGN_OR_RETURN(net::StatusReport all, co_await from_.session.report(net::status::kPartitions, from_.timeout));
     for (const net::PartitionReport& report : all.partitions) leaders_[report.id] = report.leader;
     co_return Status();
   }

@@ -2,7 +2,7 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 
-#include "net/messages/metrics.h"
+#include "net/messages/status.h"
 #include "tools/cli/output.h"
 #include "tools/commands/nodes_view.h"
 #include "tools/remote/remote.h"
@@ -14,20 +14,20 @@ namespace {
 
 using remote::Remote;
 
-Task<Result<net::ReportMetricsResponse>> read_metrics(Remote& from, std::optional<std::string> node) {
-  net::ReportMetricsRequest request;
-  if (!node) co_return co_await from.session.ask<net::ReportMetrics>(request, from.timeout);
+Task<Result<net::StatusReport>> read_metrics(Remote& from, std::optional<std::string> node) {
+  net::ReportStatusRequest request(net::status::kMetrics, false);
+  if (!node) co_return co_await from.session.ask<net::ReportStatus>(request, from.timeout);
   CO_ASSIGN_OR_RETURN(net::Member member, member_named(from.session.members(), *node));
   net::Target target(member.id, member.address);
-  auto reply = co_await from.session.peers().call<net::ReportMetrics>(target, request, net::CallOptions(from.timeout));
+  auto reply = co_await from.session.peers().call<net::ReportStatus>(target, request, net::CallOptions(from.timeout));
   if (!reply.ok()) co_return std::move(reply).error().with_context("node " + member.id.short_hex());
   co_return std::move(reply->response);
 }
 
 Task<Status> metrics(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
-  CO_ASSIGN_OR_RETURN(net::ReportMetricsResponse response, co_await read_metrics(from, invocation.text("--node")));
-  out.text(response.text);
-  out.put("text", std::move(response.text));
+  CO_ASSIGN_OR_RETURN(net::StatusReport response, co_await read_metrics(from, invocation.text("--node")));
+  out.text(response.metrics);
+  out.put("text", std::move(response.metrics));
   co_return Status();
 }
 

@@ -34,10 +34,8 @@ class SpaceReader {
 
   Task<Result<mount::Space>> read() {
     if (remote_.env.now() < until_) co_return space_;
-    net::ReportNodesRequest request;
-    request.everywhere = true;
-    CO_ASSIGN_OR_RETURN(net::ReportNodesResponse response,
-                        co_await remote_.session.ask<net::ReportNodes>(request, remote_.timeout));
+    CO_ASSIGN_OR_RETURN(net::StatusReport response,
+                        co_await remote_.session.report(net::status::kNodes, remote_.timeout));
     space_ = mount::Space();
     for (const net::NodeReport& node : response.nodes) {
       space_.capacity += node.capacity;

@@ -29,9 +29,8 @@ struct Sample {
 Sample sample_of(const ClusterState& state, Instant now) {
   Sample sample;
   sample.at = now;
-  for (const net::NodeReport& report : state.nodes.nodes) sample.nodes[report.id] = report;
-  for (const net::PartitionReport& partition : state.partitions.partitions)
-    sample.applied[partition.leader] += partition.applied;
+  for (const net::NodeReport& report : state.nodes) sample.nodes[report.id] = report;
+  for (const net::PartitionReport& partition : state.partitions) sample.applied[partition.leader] += partition.applied;
   return sample;
 }
 

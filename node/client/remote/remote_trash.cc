@@ -155,10 +155,10 @@ Task<Result<std::uint64_t>> RemoteTrash::empty(std::string path) {
   }
 }
 
-Task<Result<net::ReportTrashResponse>> RemoteTrash::totals() {
-  net::ReportTrashRequest request;
-  request.everywhere = true;
-  co_return co_await files_.call<net::ReportTrash>(request, true, timeout_);
+Task<Result<net::TrashTotals>> RemoteTrash::totals() {
+  const net::ReportStatusRequest request(net::status::kTrash);
+  CO_ASSIGN_OR_RETURN(const auto report, co_await files_.call<net::ReportStatus>(request, true, timeout_));
+  co_return report.trash;
 }
 
 Task<Result<RemoteTrash::Policy>> RemoteTrash::policy(std::string path) {

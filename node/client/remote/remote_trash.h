@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "net/messages/status.h"
 #include "node/client/remote/remote_namespace.h"
 #include "node/model/protocol/trash_messages.h"
 #include "node/model/schema/path.h"
@@ -50,7 +51,7 @@ class RemoteTrash {
   Task<Result<RestoredTree>> restore(std::string path, TrashFilter filter, std::string to);
   // Returns the number of purged items.
   Task<Result<std::uint64_t>> empty(std::string path);
-  Task<Result<net::ReportTrashResponse>> totals();
+  Task<Result<net::TrashTotals>> totals();
 
   struct Policy {
     RetentionPolicy own;

@@ -295,6 +295,31 @@ void Session::refused_token(const ChunkId& chunk, const net::Target& node) {
 
 std::optional<net::Target> Session::take_refuser(const ChunkId& chunk) { return refusers_.take(chunk); }
 
+Task<Status> Session::send(const net::Exchange& exchange, Duration timeout) {
+  constexpr Duration kNextNodeAfter = milliseconds(10);
+  const Instant deadline = env_.now() + timeout;
+  for (std::size_t tries = 1;; ++tries) {
+    net::Target to = gateway_;
+    Status reply = co_await peers_.send(to, exchange, net::CallOptions(deadline - env_.now()));
+    if (reply.ok()) co_return reply;
+    failed(to, reply.error());
+    const Duration pause = milliseconds(reply.error().retry_after_ms());
+    // The node is overloaded, or has no contact to a majority, as during an election. It has not executed the request.
+    const bool later = (reply.is(Code::busy) || reply.is(Code::too_few_nodes)) && pause > Duration(0);
+    const bool elsewhere = reply.is(Code::unreachable) || (exchange.method.idempotent && reply.is(Code::closed));
+    const bool tried_all = tries > members_.members.size() || gateway_.address == to.address;
+    const bool again = later || (elsewhere && !tried_all);
+    if (!again || env_.now() + pause >= deadline) co_return reply;
+    // After `unreachable`, a delay means that this node is not tried at the moment; the next one can be asked soon.
+    const Duration wait = later ? pause : std::min(pause, kNextNodeAfter);
+    if (wait > Duration(0)) CO_RETURN_IF_ERROR(co_await sleep_for(env_, wait));
+  }
+}
+
+Task<Result<net::StatusReport>> Session::report(std::uint32_t sections, Duration timeout) {
+  return ask<net::ReportStatus>(net::ReportStatusRequest(sections), timeout);
+}
+
 bool Session::dead(const NodeId& node) {
   const net::Member* known = member(node);
   return !known || known->health == net::Health::dead || failed_recently(known->address);

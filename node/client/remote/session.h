@@ -10,6 +10,7 @@
 #include "base/task_group.h"
 #include "net/memory_credentials.h"
 #include "net/messages/admin.h"
+#include "net/messages/status.h"
 #include "net/peers.h"
 #include "net/secure_handshaker.h"
 #include "node/client/remote/remote_holders.h"
@@ -48,6 +49,8 @@ class Session final : public NodeSelector, public ClusterView {
   // Sends a message that any node can answer to the gateway, or to another node when that is unreachable.
   template <class Method>
   Task<Result<typename Method::Response>> ask(typename Method::Request request, Duration timeout);
+  // These sections (net::status) of the status of all nodes that can be reached.
+  Task<Result<net::StatusReport>> report(std::uint32_t sections, Duration timeout);
 
   // The gateway or, when many requests are in flight, other nodes in turn, so that a busy client does not load a single
   // node.
@@ -64,6 +67,7 @@ class Session final : public NodeSelector, public ClusterView {
 
  private:
   struct Search;
+  Task<Status> send(const net::Exchange& exchange, Duration timeout);
   static net::LocalEndpoint local_end(const SessionOptions& options);
   // Asks these nodes for the list of members, one after another without waiting long for any of them. The first one
   // that responds becomes the gateway. Otherwise returns the error of the last one.
@@ -102,28 +106,12 @@ class Session final : public NodeSelector, public ClusterView {
 // The ring over the members that store data, by their capacities and zones.
 dht::Ring ring_of(const net::ListMembersResponse& members);
 
-// Pause between two unreachable nodes.
-inline constexpr Duration kNextNodeAfter = milliseconds(10);
-
 template <class Method>
 Task<Result<typename Method::Response>> Session::ask(typename Method::Request request, Duration timeout) {
-  const Instant deadline = env_.now() + timeout;
-  for (std::size_t tries = 1;; ++tries) {
-    net::Target to = gateway_;
-    auto reply = co_await peers_.call<Method>(to, request, net::CallOptions(deadline - env_.now()));
-    if (reply.ok()) co_return std::move(reply->response);
-    failed(to, reply.error());
-    const Duration pause = milliseconds(reply.error().retry_after_ms());
-    // The node is overloaded, or has no contact to a majority, as during an election. It has not executed the request.
-    const bool later = (reply.is(Code::busy) || reply.is(Code::too_few_nodes)) && pause > Duration(0);
-    const bool elsewhere = reply.is(Code::unreachable) || (Method::kInfo.idempotent && reply.is(Code::closed));
-    const bool tried_all = tries > members_.members.size() || gateway_.address == to.address;
-    const bool again = later || (elsewhere && !tried_all);
-    if (!again || env_.now() + pause >= deadline) co_return std::move(reply).error();
-    // After `unreachable`, a delay means that this node is not tried at the moment; the next one can be asked soon.
-    const Duration wait = later ? pause : std::min(pause, kNextNodeAfter);
-    if (wait > Duration(0)) CO_RETURN_IF_ERROR(co_await sleep_for(env_, wait));
-  }
+  net::Reply<Method> reply;
+  const net::Exchange exchange(request, reply);
+  CO_RETURN_IF_ERROR(co_await send(exchange, timeout));
+  co_return std::move(reply.response);
 }
 
 }  // namespace vnetfs::node

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "net/messages/admin.h"
+#include "net/messages/status.h"
 
 namespace vnetfs::node {
 

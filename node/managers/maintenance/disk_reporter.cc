@@ -6,7 +6,6 @@
 #include "net/typed_handlers.h"
 #include "node/managers/maintenance/report_metrics.h"
 #include "node/server/admin/ask_members.h"
-#include "node/server/admin/limited_reports.h"
 
 namespace vnetfs::node {
 
@@ -60,18 +59,18 @@ Task<void> DiskReporter::announce() {
     const std::uint32_t free = free_permille();
     free_space_.note(membership_.id(), free);
     if (free >= kScarcePermille) continue;
-    net::AnnounceFreeSpaceRequest request;
-    request.free_permille = free;
+    net::AnnounceSpaceRequest request;
+    request.disk_permille = free;
     auto take = [](net::Empty) {};
-    co_await ask_members<net::AnnounceFreeSpace>(env_, membership_, request, env_.now() + kAnnounceTimeout, take);
+    co_await ask_members<net::AnnounceSpace>(env_, membership_, request, env_.now() + kAnnounceTimeout, take);
   }
 }
 
 Task<void> DiskReporter::announce_failure(std::string why) {
-  net::AnnounceDiskFailureRequest request;
-  request.why = std::move(why);
+  net::AnnounceSpaceRequest request;
+  request.disk_failure = std::move(why);
   auto take = [](net::Empty) {};
-  co_await ask_members<net::AnnounceDiskFailure>(env_, membership_, request, env_.now() + kAnnounceTimeout, take);
+  co_await ask_members<net::AnnounceSpace>(env_, membership_, request, env_.now() + kAnnounceTimeout, take);
 }
 
 net::DiskReport DiskReporter::report() const {
@@ -93,34 +92,16 @@ net::DiskReport DiskReporter::report() const {
   return report;
 }
 
-Task<Result<net::ReportDisksResponse>> DiskReporter::reports(bool everywhere, Instant deadline) {
-  net::ReportDisksResponse all;
-  all.nodes.push_back(report());
-  if (!everywhere) co_return all;
-  net::ReportDisksRequest request;
-  auto take = [&all](net::ReportDisksResponse response) {
-    std::ranges::move(response.nodes, std::back_inserter(all.nodes));
-  };
-  co_await ask_members<net::ReportDisks>(env_, membership_, request, deadline, take);
-  co_return all;
-}
-
 void DiskReporter::serve(net::Dispatcher& dispatcher) {
-  dispatcher.on<net::AnnounceFreeSpace>([this](net::RequestContext& context, net::AnnounceFreeSpaceRequest& request) {
-    free_space_.note(context.peer->id, request.free_permille);
+  dispatcher.on<net::AnnounceSpace>([this](net::RequestContext& context, net::AnnounceSpaceRequest& request) {
+    const NodeId node = context.peer->id;
+    if (request.disk_permille) free_space_.note(node, *request.disk_permille);
+    if (request.memory_permille) free_memory_.note(node, *request.memory_permille);
+    if (!request.disk_failure) return Status();
+    if (failures_.size() >= kFailuresKept) failures_.erase(failures_.begin());
+    failures_[node] = request.disk_failure->substr(0, kFailureTextMax);
+    events_.add("disk", "node " + node.short_hex() + " ends: " + failures_[node]);
     return Status();
-  });
-  dispatcher.on<net::AnnounceDiskFailure>(
-      [this](net::RequestContext& context, net::AnnounceDiskFailureRequest& request) {
-        const NodeId node = context.peer->id;
-        request.why.resize(std::min(request.why.size(), kFailureTextMax));
-        events_.add("disk", "node " + node.short_hex() + " ends: " + request.why);
-        if (failures_.size() >= kFailuresKept) failures_.erase(failures_.begin());
-        failures_[node] = std::move(request.why);
-        return Status();
-      });
-  dispatcher.on<net::ReportDisks>([this](net::RequestContext context, net::ReportDisksRequest request) {
-    return limited(context.peer, reports(request.everywhere, context.deadline));
   });
 }
 

@@ -9,7 +9,7 @@
 
 #include "dht/cluster/membership.h"
 #include "net/dispatcher.h"
-#include "net/messages/space.h"
+#include "net/messages/status.h"
 #include "node/managers/maintenance/events.h"
 #include "node/server/disks/chunk_store.h"
 #include "node/server/disks/disk_monitor.h"
@@ -33,6 +33,10 @@ class DiskReporter {
   void start() { tasks_.spawn(announce()); }
   Task<void> stop() { return tasks_.stop(); }
 
+  net::DiskReport report() const;
+  // What nodes announce about their memory for metadata.
+  FreeSpace& free_memory() { return free_memory_; }
+
   // A problem that the start of this node has found.
   void add_problem(std::string text);
   // Tells all members why this node is about to end.
@@ -45,14 +49,13 @@ class DiskReporter {
   Task<void> announce();
   std::uint32_t free_permille() const;
   std::uint64_t dead_bytes() const;
-  net::DiskReport report() const;
-  Task<Result<net::ReportDisksResponse>> reports(bool everywhere, Instant deadline);
 
   Env& env_;
   dht::Membership& membership_;
   const ChunkStore& chunks_;
   const NodeDisks disks_;
   FreeSpace& free_space_;
+  FreeSpace free_memory_{env_.clock()};
   EventLog& events_;
   std::vector<std::string> problems_;
   std::map<NodeId, std::string> failures_;  // of other nodes

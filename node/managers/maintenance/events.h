@@ -6,6 +6,7 @@
 
 #include "base/env.h"
 #include "net/messages/repair.h"
+#include "net/messages/status.h"
 
 namespace vnetfs::node {
 

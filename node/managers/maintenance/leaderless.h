@@ -7,7 +7,7 @@
 
 #include "base/env.h"
 #include "dht/groups/host.h"
-#include "net/messages/replication.h"
+#include "net/messages/status.h"
 #include "node/server/scan/partition_scan.h"
 
 namespace vnetfs::node {

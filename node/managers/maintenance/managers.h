@@ -14,6 +14,7 @@
 #include "node/managers/replication/copier.h"
 #include "node/managers/replication/manager_settings.h"
 #include "node/managers/replication/repair_client.h"
+#include "node/server/admin/status_service.h"
 #include "node/server/disks/scrub_loop.h"
 #include "node/server/metadata/metadata.h"
 #include "node/server/service/files_stack.h"
@@ -49,6 +50,7 @@ class Managers {
   // Call it when the node takes part in its cluster.
   void start();
   Task<void> stop();
+  void report_to(StatusService& status);
 
   // The disk was found in an earlier state; `replicas` tells what happens to the metadata replicas on it. Verifies all
   // chunks.
@@ -71,9 +73,7 @@ class Managers {
   net::MaintenanceReport report() const;
   // Without the partitions that have no leader.
   net::ReplicationReport replication_report() const;
-  Task<Result<net::ReportMaintenanceResponse>> reports(bool everywhere, Instant deadline);
-  Task<Result<net::ReportReplicationResponse>> replication(bool everywhere, Instant deadline);
-  Task<Result<net::ListEventsResponse>> list_events(net::ListEventsRequest request, Instant deadline);
+  Task<net::ReplicationReport> count_replication();
   Task<Result<net::ControlManagersResponse>> control(net::ControlManagersRequest request, Instant deadline);
   Task<void> follow_settings();
   Task<void> watch_leaders();

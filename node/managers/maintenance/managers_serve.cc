@@ -4,14 +4,12 @@
 #include "net/typed_handlers.h"
 #include "node/managers/maintenance/managers.h"
 #include "node/server/admin/ask_members.h"
-#include "node/server/admin/limited_reports.h"
 #include "node/server/scan/tolerance.h"
 
 namespace vnetfs::node {
 
 namespace {
 
-constexpr std::size_t kEventsAnswered = 1000;
 // Two steps of this duration leave time to collect the responses of all members.
 constexpr Duration kCountWithin = milliseconds(700);
 static_assert(2 * kCountWithin < kMembersAnswerWithin);
@@ -84,18 +82,6 @@ net::MaintenanceReport Managers::report() const {
   return report;
 }
 
-Task<Result<net::ReportMaintenanceResponse>> Managers::reports(bool everywhere, Instant deadline) {
-  net::ReportMaintenanceResponse all;
-  all.nodes.push_back(report());
-  if (!everywhere) co_return all;
-  net::ReportMaintenanceRequest request;
-  auto take = [&all](net::ReportMaintenanceResponse response) {
-    std::ranges::move(response.nodes, std::back_inserter(all.nodes));
-  };
-  co_await ask_members<net::ReportMaintenance>(env_, membership_, request, deadline, take);
-  co_return all;
-}
-
 net::ReplicationReport Managers::replication_report() const {
   net::ReplicationReport own;
   own.node = membership_.id();
@@ -113,39 +99,19 @@ net::ReplicationReport Managers::replication_report() const {
   return own;
 }
 
-Task<Result<net::ReportReplicationResponse>> Managers::replication(bool everywhere, Instant deadline) {
-  net::ReportReplicationResponse all;
-  auto take = [&all](net::ReportReplicationResponse response) {
-    std::ranges::move(response.nodes, std::back_inserter(all.nodes));
-  };
-  TaskGroup asking(env_.loop());
-  net::ReportReplicationRequest request;
-  auto run = [](Task<std::size_t> question) -> Task<void> { co_await std::move(question); };
-  if (everywhere) asking.spawn(run(ask_members<net::ReportReplication>(env_, membership_, request, deadline, take)));
+Task<net::ReplicationReport> Managers::count_replication() {
   std::vector<net::LeaderlessPartition> leaderless = co_await leaderless_.report(kCountWithin);
   co_await scanner_.catch_up(kCountWithin);
   net::ReplicationReport own = replication_report();
   own.leaderless = std::move(leaderless);
-  co_await join_or_cancel(asking);
-  all.nodes.push_back(std::move(own));
-  co_return all;
+  co_return own;
 }
 
-Task<Result<net::ListEventsResponse>> Managers::list_events(net::ListEventsRequest request, Instant deadline) {
-  const std::size_t max = std::min<std::size_t>(request.max, kEventsAnswered);
-  net::ListEventsResponse all;
-  all.events = events_.latest(max);
-  if (!request.everywhere) co_return all;
-  net::ListEventsRequest each;
-  each.max = request.max;
-  auto take = [&all](net::ListEventsResponse response) {
-    std::ranges::move(response.events, std::back_inserter(all.events));
-  };
-  co_await ask_members<net::ListEvents>(env_, membership_, each, deadline, take);
-  std::ranges::stable_sort(all.events, {}, &net::EventReport::time_ns);
-  if (all.events.size() > max)
-    all.events.erase(all.events.begin(), all.events.end() - static_cast<std::ptrdiff_t>(max));
-  co_return all;
+void Managers::report_to(StatusService& status) {
+  status.count_replication = [this] { return count_replication(); };
+  status.provide(net::status::kMaintenance, [this](auto& all) { all.maintenance.push_back(report()); });
+  status.provide(net::status::kDisks, [this](auto& all) { all.disks.push_back(disk_reporter_.report()); });
+  status.provide(net::status::kEvents, [this](auto& all) { all.events = events_.latest(SIZE_MAX); });
 }
 
 Task<Result<net::ControlManagersResponse>> Managers::control(net::ControlManagersRequest request, Instant deadline) {
@@ -175,15 +141,6 @@ void Managers::serve(net::Dispatcher& dispatcher) {
   removal_check_.serve(dispatcher);
   removal_.serve(dispatcher);
   disk_reporter_.serve(dispatcher);
-  dispatcher.on<net::ReportMaintenance>([this](net::RequestContext context, net::ReportMaintenanceRequest request) {
-    return limited(context.peer, reports(request.everywhere, context.deadline));
-  });
-  dispatcher.on<net::ReportReplication>([this](net::RequestContext context, net::ReportReplicationRequest request) {
-    return limited(context.peer, replication(request.everywhere, context.deadline));
-  });
-  dispatcher.on<net::ListEvents>([this](net::RequestContext context, net::ListEventsRequest request) {
-    return limited(context.peer, list_events(request, context.deadline));
-  });
   dispatcher.on<net::ControlManagers>(
       [this](net::RequestContext context, auto request) { return control(request, context.deadline); });
 }

@@ -4,8 +4,7 @@
 #include "base/metrics.h"
 #include "dht/cluster/membership.h"
 #include "net/messages/repair.h"
-#include "net/messages/replication.h"
-#include "net/messages/space.h"
+#include "net/messages/status.h"
 #include "node/server/disks/chunk_store.h"
 
 namespace vnetfs::node {

@@ -18,11 +18,10 @@ Retention::Retention(Env& env, net::Dispatcher& dispatcher, dht::Membership& mem
                      FilesStack& files, Managers& managers, std::uint64_t memory_max)
     : records_(metadata.host()),
       service_(files.service()),
-      expiry_(env, membership, records_, files.tree(), managers.free_space(), free_memory_of(metadata, memory_max),
-              managers.events()),
+      expiry_(env, membership, records_, files.tree(), managers.free_space(), managers.disk_reporter().free_memory(),
+              free_memory_of(metadata, memory_max), managers.events()),
       schedule_(env, records_, files.tree().trash(), files.snapshots(), managers.events()) {
   service_.serve(dispatcher);
-  expiry_.serve(dispatcher);
   serve_policy_listing(dispatcher, files.service());
 }
 

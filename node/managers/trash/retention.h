@@ -1,6 +1,7 @@
 // The parts of a node that keep earlier states by policy: the trash, and snapshots on a schedule.
 #pragma once
 
+#include "net/messages/status.h"
 #include "node/managers/maintenance/managers.h"
 #include "node/managers/trash/snapshot_schedule.h"
 #include "node/managers/trash/trash_expiry.h"
@@ -16,6 +17,7 @@ class Retention {
   // Call it when the node takes part in its cluster.
   void start();
   Task<void> stop();
+  net::TrashTotals trash_totals() const { return expiry_.totals(); }
 
  private:
   HostRecords records_;

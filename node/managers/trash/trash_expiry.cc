@@ -35,7 +35,8 @@ Task<Status> purge_piece(Tree& tree, std::vector<dht::Record> records, std::vect
 }  // namespace
 
 TrashExpiry::TrashExpiry(Env& env, dht::Membership& membership, const LedRecords& records, Tree& tree,
-                         const FreeSpace& disks, std::function<std::uint32_t()> free_memory, EventLog& events)
+                         const FreeSpace& disks, FreeSpace& memory, std::function<std::uint32_t()> free_memory,
+                         EventLog& events)
     : env_(env),
       membership_(membership),
       records_(records),
@@ -43,7 +44,7 @@ TrashExpiry::TrashExpiry(Env& env, dht::Membership& membership, const LedRecords
       disks_(disks),
       free_memory_(std::move(free_memory)),
       events_(events),
-      memory_(env.clock()),
+      memory_(memory),
       tasks_(env.loop()) {}
 
 void TrashExpiry::start() {
@@ -53,20 +54,20 @@ void TrashExpiry::start() {
 
 Task<void> TrashExpiry::watch_space() {
   for (unsigned turn = 0;; ++turn) {
-    net::AnnounceFreeMemoryRequest request;
-    request.free_permille = free_memory_();
+    net::AnnounceSpaceRequest request;
+    request.memory_permille = free_memory_();
     const bool was_scarce = memory_.permille(membership_.id()) < kScarcePermille;
-    memory_.note(membership_.id(), request.free_permille);
+    memory_.note(membership_.id(), *request.memory_permille);
     const std::uint32_t kept = trash_kept_permille(std::min(disks_.least(), memory_.least()));
     const bool used = std::ranges::any_of(bins_, [](const auto& bin) { return bin.second.items > 0; });
     if (kept < 1000 && kept_permille_ == 1000 && used)
       events_.add("trash", "disk space or memory for metadata is scarce on a node: the trash is emptied early");
     kept_permille_ = kept;
     tree_.trash().suspend(kept == 0);
-    const bool scarce = request.free_permille < kScarcePermille;
+    const bool scarce = *request.memory_permille < kScarcePermille;
     if (scarce != was_scarce || (scarce && turn % kAnnounceMemoryOneIn == 0)) {
       auto take = [](net::Empty) {};
-      co_await ask_members<net::AnnounceFreeMemory>(env_, membership_, request, env_.now() + seconds(2), take);
+      co_await ask_members<net::AnnounceSpace>(env_, membership_, request, env_.now() + seconds(2), take);
     }
     Status slept = co_await sleep_for(env_, kWatchSpaceEvery);
     if (!slept.ok()) co_return;
@@ -154,34 +155,15 @@ Task<Status> TrashExpiry::purge(dht::PartitionNumber partition, std::vector<dht:
   co_return co_await tasks.join();
 }
 
-Task<Result<net::ReportTrashResponse>> TrashExpiry::report(net::RequestContext context, bool everywhere) {
-  if (!reads_everything(*context.peer))
-    co_return Error(Code::permission_denied, "the size of the trash is only shown to keys with r:/");
-  net::ReportTrashResponse all;
+net::TrashTotals TrashExpiry::totals() const {
+  net::TrashTotals all;
   all.kept_permille = kept_permille_;
   for (const auto& [partition, bin] : bins_) {
     if (records_.state(partition) == nullptr) continue;
     all.items += bin.items;
     all.bytes += bin.bytes;
   }
-  auto take = [&all](net::ReportTrashResponse other) {
-    all.items += other.items;
-    all.bytes += other.bytes;
-    all.kept_permille = std::min(all.kept_permille, other.kept_permille);
-  };
-  const net::ReportTrashRequest each;
-  if (everywhere) co_await ask_members<net::ReportTrash>(env_, membership_, each, context.deadline, take);
-  co_return all;
-}
-
-void TrashExpiry::serve(net::Dispatcher& dispatcher) {
-  dispatcher.on<net::AnnounceFreeMemory>([this](net::RequestContext& context, net::AnnounceFreeMemoryRequest& request) {
-    memory_.note(context.peer->id, request.free_permille);
-    return Status();
-  });
-  dispatcher.on<net::ReportTrash>([this](net::RequestContext context, net::ReportTrashRequest request) {
-    return report(std::move(context), request.everywhere);
-  });
+  return all;
 }
 
 }  // namespace vnetfs::node

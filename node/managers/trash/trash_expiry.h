@@ -7,6 +7,7 @@
 #include <map>
 
 #include "dht/cluster/membership.h"
+#include "net/messages/status.h"
 #include "node/managers/maintenance/events.h"
 #include "node/model/protocol/trash_messages.h"
 #include "node/server/namespace/tree.h"
@@ -30,8 +31,9 @@ class TrashExpiry {
  public:
   // The arguments must outlive it. `free_memory`: the free share of this node's memory for metadata, in thousandths.
   TrashExpiry(Env& env, dht::Membership& membership, const LedRecords& records, Tree& tree, const FreeSpace& disks,
-              std::function<std::uint32_t()> free_memory, EventLog& events);
-  void serve(net::Dispatcher& dispatcher);
+              FreeSpace& memory, std::function<std::uint32_t()> free_memory, EventLog& events);
+  // Of the partitions that this node leads, as last counted.
+  net::TrashTotals totals() const;
   void start();
   Task<void> stop() { return tasks_.stop(); }
 
@@ -47,7 +49,6 @@ class TrashExpiry {
   Task<Result<bool>> expire(dht::PartitionNumber partition);
   Task<Status> purge(dht::PartitionNumber partition, std::vector<dht::Key> due);
   bool is_due(const TrashLabel& label, dht::Version version, const Bin& bin) const;
-  Task<Result<net::ReportTrashResponse>> report(net::RequestContext context, bool everywhere);
 
   Env& env_;
   dht::Membership& membership_;
@@ -56,7 +57,7 @@ class TrashExpiry {
   const FreeSpace& disks_;
   const std::function<std::uint32_t()> free_memory_;
   EventLog& events_;
-  FreeSpace memory_;
+  FreeSpace& memory_;
   std::uint32_t kept_permille_ = 1000;
   std::map<dht::PartitionNumber, Bin> bins_;  // of the partitions that this node leads; removed only between rounds
   Duration walked_{0};                        // the time spent on walking through bins in this round

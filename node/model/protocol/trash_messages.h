@@ -57,18 +57,6 @@ struct EmptyTrashResponse {
   VORTEX_FIELDS(purged, next)
 };
 
-// The totals of the partitions that the receiver leads, or of all nodes that can be reached, as last counted. Requires
-// the right to read everything.
-struct ReportTrashRequest {
-  bool everywhere = false;
-  VORTEX_FIELDS(everywhere)
-};
-struct ReportTrashResponse {
-  std::uint64_t items = 0, bytes = 0;
-  std::uint32_t kept_permille = 1000;  // of the time that policies ask for; less when space is scarce
-  VORTEX_FIELDS(items, bytes, kept_permille)
-};
-
 struct GetRetentionRequest {
   std::string path;
   VORTEX_FIELDS(path)
@@ -85,12 +73,6 @@ struct SetRetentionRequest {
   node::RetentionPolicy policy;
   bool trash = false, snapshots = false;  // the parts of it that are set
   VORTEX_FIELDS(path, policy, trash, snapshots)
-};
-
-// Sent to all members, every few seconds while less than a fifth of the sender's memory for metadata is free.
-struct AnnounceFreeMemoryRequest {
-  std::uint32_t free_permille = 1000;
-  VORTEX_FIELDS(free_permille)
 };
 
 VORTEX_TRASH_MESSAGES(VORTEX_MESSAGE_TAG)

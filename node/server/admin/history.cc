@@ -30,14 +30,15 @@ void History::record(net::HistorySample measured) {
   sample.chunks_under = std::max(sample.chunks_under, measured.chunks_under);
 }
 
-net::ReportHistoryResponse History::report() const {
-  net::ReportHistoryResponse response;
+net::HistoryReport History::report() const {
+  net::HistoryReport response;
   response.step_s = step_s_;
   response.samples.assign(samples_.begin(), samples_.end());
   return response;
 }
 
-void History::add_to(net::ReportHistoryResponse& sum, const net::ReportHistoryResponse& other) const {
+void add_history(net::HistoryReport& sum, const net::HistoryReport& other) {
+  if (sum.step_s == 0) sum.step_s = other.step_s;
   if (other.step_s != sum.step_s) return;
   std::map<std::int64_t, net::HistorySample> by_time;
   for (const net::HistorySample& one : sum.samples) by_time[one.time_s] = one;
@@ -50,7 +51,7 @@ void History::add_to(net::ReportHistoryResponse& sum, const net::ReportHistoryRe
     sample.capacity += one.capacity;
     sample.chunks_under += one.chunks_under;
   }
-  while (by_time.size() > samples_max_) by_time.erase(by_time.begin());
+  while (by_time.size() > std::max(sum.samples.size(), other.samples.size())) by_time.erase(by_time.begin());
   sum.samples.clear();
   for (const auto& [time, sample] : by_time) sum.samples.push_back(sample);
 }

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <deque>
 
-#include "net/messages/history.h"
+#include "net/messages/status.h"
 
 namespace vnetfs::node {
 
@@ -16,14 +16,15 @@ class History {
 
   // Adds a measurement to the interval that contains its time. If the clock was set back, later samples are dropped.
   void record(net::HistorySample measured);
-  net::ReportHistoryResponse report() const;
-  // Adds the report of another node. The sum keeps as many of the latest samples as one history.
-  void add_to(net::ReportHistoryResponse& sum, const net::ReportHistoryResponse& other) const;
+  net::HistoryReport report() const;
 
  private:
   const std::uint32_t step_s_;
   const std::size_t samples_max_;
   std::deque<net::HistorySample> samples_;  // in order of time
 };
+
+// Adds the report of another node. The sum keeps as many of the latest samples as the longer of the two.
+void add_history(net::HistoryReport& sum, const net::HistoryReport& other);
 
 }  // namespace vnetfs::node

@@ -2,9 +2,7 @@
 
 #include <utility>
 
-#include "net/typed_handlers.h"
 #include "node/model/access/chunk_tokens.h"
-#include "node/server/admin/ask_members.h"
 #include "node/server/throttle/client_metrics.h"
 
 namespace vnetfs::node {
@@ -16,16 +14,14 @@ constexpr std::size_t kHourSamples = 3600 / kHourStepS, kDaySamples = 86'400 / k
 
 }  // namespace
 
-HistoryService::HistoryService(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, Sources sources)
+HistoryService::HistoryService(Env& env, StatusService& status, Sources sources)
     : env_(env),
-      membership_(membership),
       sources_(std::move(sources)),
       hour_(kHourStepS, kHourSamples),
       day_(kDayStepS, kDaySamples),
       tasks_(env.loop()) {
-  dispatcher.on<net::ReportHistory>([this](net::RequestContext context, net::ReportHistoryRequest request) {
-    return report(std::move(context), request);
-  });
+  status.provide(net::status::kLastHour, [this](auto& report) { report.history = hour_.report(); });
+  status.provide(net::status::kLastDay, [this](auto& report) { report.history = day_.report(); });
 }
 
 Task<void> HistoryService::run() {
@@ -59,18 +55,6 @@ net::HistorySample HistoryService::measure() {
   sample.capacity = node.capacity;
   sample.chunks_under = sources_.chunks_under();
   return sample;
-}
-
-Task<Result<net::ReportHistoryResponse>> HistoryService::report(net::RequestContext context,
-                                                                net::ReportHistoryRequest request) {
-  if (!reads_everything(*context.peer))
-    co_return Error(Code::permission_denied, "the history is only shown to access keys that may read everything (r:/)");
-  const History& history = request.day ? day_ : hour_;
-  net::ReportHistoryResponse sum = history.report();
-  if (!std::exchange(request.everywhere, false)) co_return sum;
-  auto take = [&sum, &history](net::ReportHistoryResponse other) { history.add_to(sum, other); };
-  co_await ask_members<net::ReportHistory>(env_, membership_, request, context.deadline, take);
-  co_return sum;
 }
 
 }  // namespace vnetfs::node

@@ -30,30 +30,21 @@ void limit(net::WorkReport& work) {
 
 }  // namespace
 
-void limit(net::ReportNodesResponse& response) {
-  for (net::NodeReport& node : response.nodes) {
+void limit(net::StatusReport& report) {
+  for (net::NodeReport& node : report.nodes) {
     node.used = node.chunks = node.chunks_damaged = node.metadata_bytes = 0;
     node.disk_available = node.capacity;
   }
-}
-
-void limit(net::ReportPartitionsResponse& response) {
-  for (net::PartitionReport& partition : response.partitions)
+  for (net::PartitionReport& partition : report.partitions)
     partition.applied = partition.lag = partition.records = partition.bytes = 0;
-}
-
-void limit(net::ReportMaintenanceResponse& response) {
-  for (net::MaintenanceReport& node : response.nodes) {
+  for (net::MaintenanceReport& node : report.maintenance) {
     node.counts = net::ChunkCounts();
     node.under_peak = 0;
     limit(node.repair);
     limit(node.rebalance);
     node.scrub.values = node.scrub.bytes = node.scrub.damaged = 0;
   }
-}
-
-void limit(net::ReportReplicationResponse& response) {
-  for (net::ReplicationReport& node : response.nodes) {
+  for (net::ReplicationReport& node : report.replication) {
     node.below_policy = node.unreadable = node.copies_wanted = 0;
     node.chunks = node.degraded = net::FailureTolerance();
     for (net::LeaderlessPartition& partition : node.leaderless) {
@@ -62,14 +53,15 @@ void limit(net::ReportReplicationResponse& response) {
       partition.counts = net::ChunkCounts();
     }
   }
-}
-
-void limit(net::ReportDisksResponse& response) {
-  for (net::DiskReport& disk : response.nodes) {
+  for (net::DiskReport& disk : report.disks) {
     disk.available = disk.bytes_dead = disk.bytes_condemned = 0;
     disk.nearly_full = disk.full = false;
     disk.metadata = net::MetadataUsage();
   }
+  std::erase_if(report.events, [](const net::EventReport& event) {
+    return std::ranges::find(kNodeEvents, event.kind) == kNodeEvents.end();
+  });
+  report.metrics = limited_metrics(report.metrics);
 }
 
 std::string limited_metrics(std::string_view text) {
@@ -84,12 +76,6 @@ std::string limited_metrics(std::string_view text) {
     text.remove_prefix(metric.size());
   }
   return shown;
-}
-
-void limit(net::ListEventsResponse& response) {
-  std::erase_if(response.events, [](const net::EventReport& event) {
-    return std::ranges::find(kNodeEvents, event.kind) == kNodeEvents.end();
-  });
 }
 
 }  // namespace vnetfs::node

@@ -19,7 +19,7 @@
 #include "dht/records_client/records_server.h"
 #include "dht/records_client/remote_partition_client.h"
 #include "dht/records_client/transaction_resolver.h"
-#include "net/messages/space.h"
+#include "net/messages/status.h"
 #include "node/server/disks/disk_monitor.h"
 #include "node/server/metadata/nearest_nodes.h"
 #include "node/server/metadata/neighbours.h"

@@ -1,7 +1,7 @@
 #include "node/server/metadata/partition_sizes.h"
 
 #include "dht/partition/partition_machine.h"
-#include "net/messages/admin.h"
+#include "net/messages/status.h"
 
 namespace vnetfs::node {
 
@@ -55,8 +55,8 @@ void PartitionSizes::request(dht::PartitionNumber partition) {
 
 Task<void> PartitionSizes::ask(net::Target leader) {
   const net::CallOptions options(kAskTimeout);
-  const net::ReportPartitionsRequest request;
-  auto reply = co_await peers_.call<net::ReportPartitions>(std::move(leader), request, options);
+  const net::ReportStatusRequest request(net::status::kPartitions, false);
+  auto reply = co_await peers_.call<net::ReportStatus>(std::move(leader), request, options);
   if (!reply.ok()) co_return;
   for (const net::PartitionReport& report : reply->response.partitions) reported_[report.id] = report.records;
 }

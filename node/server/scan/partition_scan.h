@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "net/messages/replication.h"
+#include "net/messages/status.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/upload.h"
 #include "node/server/scan/assess_replication.h"

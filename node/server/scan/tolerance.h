@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <vector>
 
-#include "net/messages/replication.h"
+#include "net/messages/status.h"
 
 namespace vnetfs::node {
 

@@ -45,8 +45,8 @@ TEST_CASE("the histories of nodes are added interval by interval") {
   node::History one(10, 3), other(10, 3);
   for (std::int64_t time : {100, 110, 120}) one.record(measurement_at(time, 1));
   for (std::int64_t time : {120, 130}) other.record(measurement_at(time, 4));
-  net::ReportHistoryResponse sum = one.report();
-  one.add_to(sum, other.report());
+  net::HistoryReport sum = one.report();
+  node::add_history(sum, other.report());
   REQUIRE(sum.samples.size() == 3);
   EXPECT_EQ(sum.samples[0].bytes_received, 1u);
   EXPECT_EQ(sum.samples[1].bytes_received, 5u);

@@ -8,7 +8,7 @@ using namespace vnetfs::node;
 TEST_CASE("a client that may not read everything cannot tell from totals whether content is new") {
   // Before and after a chunk of 4 MiB was stored.
   auto nodes = [](std::uint64_t chunks) {
-    net::ReportNodesResponse response;
+    net::StatusReport response;
     net::NodeReport& node = response.nodes.emplace_back();
     node.capacity = 100 * kGiB;
     node.chunks = chunks;
@@ -23,8 +23,8 @@ TEST_CASE("a client that may not read everything cannot tell from totals whether
   EXPECT(nodes(0) == nodes(1));
   EXPECT(nodes(20) == nodes(10'000));
   auto maintenance = [](std::uint64_t chunks) {
-    net::ReportMaintenanceResponse response;
-    net::MaintenanceReport& node = response.nodes.emplace_back();
+    net::StatusReport response;
+    net::MaintenanceReport& node = response.maintenance.emplace_back();
     node.counts.chunks = chunks;
     node.counts.bytes = chunks * 4 * kMiB;
     node.counts.under = node.under_peak = node.repair.left = node.repair.done = chunks + 1;
@@ -37,8 +37,8 @@ TEST_CASE("a client that may not read everything cannot tell from totals whether
   EXPECT(maintenance(0) == maintenance(1));
   EXPECT(maintenance(0) == maintenance(10'000));
   auto replication = [](std::uint64_t chunks) {
-    net::ReportReplicationResponse response;
-    net::ReplicationReport& node = response.nodes.emplace_back();
+    net::StatusReport response;
+    net::ReplicationReport& node = response.replication.emplace_back();
     node.below_policy = chunks;
     node.copies_wanted = chunks > 0 ? 3 : 0;
     node.leaderless.emplace_back().counts.chunks = chunks;
@@ -47,7 +47,7 @@ TEST_CASE("a client that may not read everything cannot tell from totals whether
   };
   EXPECT(replication(0) == replication(10'000));
   auto partitions = [](std::uint64_t records) {
-    net::ReportPartitionsResponse response;
+    net::StatusReport response;
     net::PartitionReport& partition = response.partitions.emplace_back();
     partition.records = partition.applied = partition.lag = records;
     partition.bytes = records * 300;
@@ -56,8 +56,8 @@ TEST_CASE("a client that may not read everything cannot tell from totals whether
   };
   EXPECT(partitions(0) == partitions(10'000));
   auto disks = [](std::uint64_t chunks) {
-    net::ReportDisksResponse response;
-    net::DiskReport& disk = response.nodes.emplace_back();
+    net::StatusReport response;
+    net::DiskReport& disk = response.disks.emplace_back();
     disk.available = 80 * kGiB + 100 * kMiB - chunks * 4 * kMiB;
     disk.bytes_dead = disk.bytes_condemned = chunks * 4 * kMiB;
     disk.nearly_full = disk.full = chunks > 100;
@@ -68,7 +68,7 @@ TEST_CASE("a client that may not read everything cannot tell from totals whether
 }
 
 TEST_CASE("events about chunks are only for clients that may read everything") {
-  net::ListEventsResponse response;
+  net::StatusReport response;
   for (const char* kind : {"health", "damage", "missing", "full", "member", "something new"})
     response.events.emplace_back().kind = kind;
   limit(response);

@@ -290,7 +290,7 @@ Task<Status> outgrow_trash(sim::FullClient& client, RemoteTrash& trash, std::siz
     CO_RETURN_IF_ERROR(std::move(stored));
     CO_RETURN_IF_ERROR(co_await client.names.remove(path, RemoveWhat::file, kTrashTestTimeout));
     CO_RETURN_IF_ERROR(co_await sleep_for(client.env, pause));
-    CO_ASSIGN_OR_RETURN(net::ReportTrashResponse totals, co_await trash.totals());
+    CO_ASSIGN_OR_RETURN(net::TrashTotals totals, co_await trash.totals());
     most = std::max(most, totals.items);
   }
   CO_ASSIGN_OR_RETURN(std::vector<net::TrashItem> left, co_await trash.list("/", all));

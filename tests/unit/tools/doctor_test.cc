@@ -23,12 +23,12 @@ remote::ClusterState well(std::size_t nodes) {
     member.address.port = 7400;
     member.state = net::MembershipState::active;
     member.capacity = kCapacity;
-    net::NodeReport& report = state.nodes.nodes.emplace_back();
+    net::NodeReport& report = state.nodes.emplace_back();
     report.id = member.id;
     report.version = "1.0";
     report.capacity = kCapacity;
     report.disk_available = kCapacity;
-    state.disks.nodes.emplace_back().node = member.id;
+    state.disks.emplace_back().node = member.id;
   }
   return state;
 }
@@ -62,7 +62,7 @@ TEST_CASE("a dead node is reported with the command to use, and is severe until 
   remote::ClusterState state = well(5);
   net::Member& dead = state.members.members[2];
   dead.health = net::Health::dead;
-  state.nodes.nodes.erase(state.nodes.nodes.begin() + 2);
+  state.nodes.erase(state.nodes.begin() + 2);
   std::string evict = "vortex evict " + dead.id.short_hex();
   auto findings = diagnose(state, {});
   EXPECT(says(findings, Finding::Severity::critical, dead.address.to_string() + " is dead", evict));
@@ -88,18 +88,18 @@ TEST_CASE("differing views point to a bad connection between two nodes") {
 TEST_CASE("a drained node may be stopped only when it is empty") {
   remote::ClusterState state = well(4);
   state.members.members[0].state = net::MembershipState::draining;
-  state.nodes.nodes[0].used = 1000;
+  state.nodes[0].used = 1000;
   auto findings = diagnose(state, {});
   EXPECT(says(findings, Finding::Severity::note, "still holds", ""));
   EXPECT(!says(findings, Finding::Severity::note, "", "vortex evict"));
-  state.nodes.nodes[0].used = 0;
+  state.nodes[0].used = 0;
   EXPECT(says(diagnose(state, {}), Finding::Severity::note, "drained", "vortex evict"));
 }
 
 TEST_CASE("with an access key that is not told, nothing is concluded from missing totals") {
   remote::ClusterState state = well(4);
   state.members.members[0].state = net::MembershipState::draining;
-  for (net::NodeReport& node : state.nodes.nodes) node.disk_available = 0;
+  for (net::NodeReport& node : state.nodes) node.disk_available = 0;
   state.totals_hidden = true;
   auto findings = diagnose(state, {});
   EXPECT_EQ(findings.size(), 2);
@@ -126,13 +126,13 @@ TEST_CASE("too few nodes, too many for all-to-all, and groups without a leader a
 
 TEST_CASE("space that is promised but not available is reported in advance") {
   remote::ClusterState state = well(3);
-  state.nodes.nodes[1].used = kCapacity * 95 / 100;
-  state.nodes.nodes[1].disk_available = kCapacity / 20;
-  state.nodes.nodes[2].disk_available = kCapacity / 10;
+  state.nodes[1].used = kCapacity * 95 / 100;
+  state.nodes[1].disk_available = kCapacity / 20;
+  state.nodes[2].disk_available = kCapacity / 10;
   // By default, the capacity is the size of the disk, which other files may use.
   EXPECT(diagnose(state, {}).size() == 1);
-  net::ReplicationReport& report = state.replication.nodes.emplace_back();
-  report.node = state.nodes.nodes[2].id;
+  net::ReplicationReport& report = state.replication.emplace_back();
+  report.node = state.nodes[2].id;
   report.capacity_given = true;
   auto findings = diagnose(state, {});
   EXPECT(findings.size() == 2);
@@ -142,13 +142,13 @@ TEST_CASE("space that is promised but not available is reported in advance") {
 
 TEST_CASE("full disks, damage found by the last start and the reasons of dead nodes are reported") {
   remote::ClusterState state = well(5);
-  state.disks.nodes[0].full = state.disks.nodes[0].nearly_full = true;
-  state.disks.nodes[1].nearly_full = true;
-  state.disks.nodes[2].problems.push_back("the metadata log was damaged in 1 place");
+  state.disks[0].full = state.disks[0].nearly_full = true;
+  state.disks[1].nearly_full = true;
+  state.disks[2].problems.push_back("the metadata log was damaged in 1 place");
   state.members.members[4].health = net::Health::dead;
-  state.nodes.nodes.pop_back();
-  state.disks.nodes.pop_back();
-  net::DiskFailure& failure = state.disks.nodes[3].failures.emplace_back();
+  state.nodes.pop_back();
+  state.disks.pop_back();
+  net::DiskFailure& failure = state.disks[3].failures.emplace_back();
   failure.node = state.members.members[4].id;
   failure.why = "/data has not been accessible";
   auto findings = diagnose(state, {});
@@ -196,7 +196,7 @@ TEST_CASE("a cluster is not healthy while replicas are misplaced or records cann
 
 TEST_CASE("whatever makes stores fail for lack of space is critical") {
   remote::ClusterState state = well(3);
-  net::MetadataUsage& usage = state.disks.nodes[0].metadata;
+  net::MetadataUsage& usage = state.disks[0].metadata;
   usage.memory_max = 100;
   usage.memory = 95;
   EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of its metadata memory", "--metadata-memory"));
@@ -205,9 +205,9 @@ TEST_CASE("whatever makes stores fail for lack of space is critical") {
   EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "of its metadata memory", "--metadata-memory"));
   EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "for snapshots", "delete old snapshots"));
   state = well(3);
-  state.nodes.nodes[0].disk_available = kMiB;
+  state.nodes[0].disk_available = kMiB;
   EXPECT(!says(diagnose(state, {}), Finding::Severity::critical, "", ""));
-  state.nodes.nodes[1].used = kCapacity - kMiB;
+  state.nodes[1].used = kCapacity - kMiB;
   EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "the cluster is full: 2 of 3 nodes", "remove files"));
 }
 
@@ -230,7 +230,7 @@ TEST_CASE("a node that is alive but accepts no connections at its address is rep
   EXPECT(says(findings, Finding::Severity::warning, "10.0.0.4:7400 is alive, but cannot be reached", "--listen"));
   state.owned[views[3].node] = 12;
   EXPECT(diagnose(state, {}).empty());
-  state.nodes.nodes[3].uptime_s = 60;
+  state.nodes[3].uptime_s = 60;
   EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "holds none of its 12 partitions", "--listen"));
 }
 
@@ -242,7 +242,7 @@ TEST_CASE("fewer zones than copies are reported") {
 
 TEST_CASE("replicas that are not replaced yet are listed, and so are nodes that wait because of old disks") {
   remote::ClusterState state = well(3);
-  net::DamagedReplicas& damaged = state.old_disks.damaged.emplace_back();
+  net::DamagedReplicas& damaged = state.damaged.emplace_back();
   damaged.node = state.members.members[1].id;
   damaged.count = 3;
   damaged.groups = {4, 17};
@@ -250,7 +250,7 @@ TEST_CASE("replicas that are not replaced yet are listed, and so are nodes that 
   EXPECT(findings.size() == 1);
   EXPECT(says(findings, Finding::Severity::warning, "10.0.0.2:7400 has 3 outdated", "start dead nodes"));
   EXPECT(says(findings, Finding::Severity::warning, "(partitions 4, 17, …)", ""));
-  net::WaitingNode& waiting = state.old_disks.waiting.emplace_back();
+  net::WaitingNode& waiting = state.waiting.emplace_back();
   waiting.node = state.members.members[2].id;
   waiting.needed_for = 1;
   EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "1 partition has no majority without it",
@@ -262,11 +262,11 @@ TEST_CASE("replicas that are not replaced yet are listed, and so are nodes that 
 TEST_CASE("a cluster is not healthy while replicas on an old disk are listed as voters") {
   remote::ClusterState state = well(3);
   EXPECT(state.healthy());
-  state.old_disks.waiting.emplace_back();
+  state.waiting.emplace_back();
   EXPECT_EQ(state.problem(), "1 node does not take part yet");
   EXPECT(says(diagnose(state, {}), Finding::Severity::note, "until other nodes have confirmed its start", ""));
-  state.old_disks.waiting.clear();
-  state.old_disks.damaged.emplace_back().count = 16;
+  state.waiting.clear();
+  state.damaged.emplace_back().count = 16;
   EXPECT_EQ(state.problem(), "1 node has outdated or damaged metadata replicas");
 }
 
@@ -278,7 +278,7 @@ TEST_CASE("missing copies, paused repair and full disks are reported, and shown 
   state.below_policy = 7;
   state.copies_wanted = 5;
   state.repair.paused = true;
-  state.nodes.nodes[1].disk_available = kCapacity / 100;
+  state.nodes[1].disk_available = kCapacity / 100;
   auto findings = diagnose(state, {});
   EXPECT(says(findings, Finding::Severity::critical, "1 chunk has no known copy", "--deep"));
   EXPECT(says(findings, Finding::Severity::warning, "2 chunks have at most one available copy", ""));

@@ -1,13 +1,53 @@
-// Diagnostics of replication, also for partitions that have lost their majority.
+// What the managers of a node report about chunks and their work (net/messages/status.h).
 #pragma once
 
 #include <algorithm>
-#include <cstdint>
-#include <vector>
-
-#include "net/messages/repair.h"
+#include "base/codec.h"
+#include "base/id.h"
 
 namespace vnetfs::net {
+
+struct ChunkCounts {
+  std::uint64_t chunks = 0, condemned = 0, lost = 0, endangered = 0, under = 0, misplaced = 0, bytes = 0;
+  VORTEX_FIELDS(chunks, condemned, lost, endangered, under, misplaced, bytes)
+};
+
+struct WorkReport {
+  bool active = false;
+  bool paused = false;
+  std::uint64_t done = 0, left = 0;  // chunks, since the manager was last idle
+  std::uint64_t bytes_done = 0, bytes_left = 0;
+  std::uint64_t rate_bytes = 0;  // bytes per second
+  std::string waits;             // why work is waiting, if it is
+  VORTEX_FIELDS(active, paused, done, left, bytes_done, bytes_left, rate_bytes, waits)
+};
+
+struct ScrubWork {
+  bool active = false;
+  std::uint64_t passes = 0, bytes = 0, values = 0, damaged = 0;  // of the current pass, or of the last one
+  std::int64_t finished_ns = 0;                                  // wall time when the last pass ended; 0: none
+  VORTEX_FIELDS(active, passes, bytes, values, damaged, finished_ns)
+};
+
+// The state of the partitions that a node leads, as seen by its managers.
+struct MaintenanceReport {
+  NodeId node;
+  std::uint32_t partitions_led = 0;
+  std::uint32_t partitions_seen = 0;  // partitions scanned since the membership last changed
+  ChunkCounts counts;
+  std::uint64_t under_peak = 0;
+  WorkReport repair, rebalance;
+  ScrubWork scrub;
+  VORTEX_FIELDS(node, partitions_led, partitions_seen, counts, under_peak, repair, rebalance, scrub)
+};
+
+struct EventReport {
+  std::int64_t time_ns = 0;  // wall time
+  NodeId node;
+  std::string kind;
+  std::string text;
+  VORTEX_FIELDS(time_ns, node, kind, text)
+};
 
 // How many nodes, or else how many zones, may fail at the same time, whichever they are, while some data stays
 // available. Without any data, there is no limit.
@@ -33,6 +73,7 @@ struct LeaderlessPartition {
   ChunkCounts counts;
   VORTEX_FIELDS(id, term, applied, age_s, voters, records, counted, counts)
 };
+
 struct ReplicationReport {
   NodeId node;
   // Chunks with fewer copies than their policy asks for, because there are not enough nodes.
@@ -49,21 +90,11 @@ struct ReplicationReport {
   VORTEX_FIELDS(node, below_policy, copies_wanted, counted_ms, capacity_given, leaderless, metadata, chunks, degraded,
                 unreadable)
 };
-// Counts the chunks of changed partitions again, if that is possible within a second, and returns the status of the
-// receiver, or of all nodes that can be reached. ReportMaintenance returns the counts.
-struct ReportReplicationRequest {
-  bool everywhere = false;
-  VORTEX_FIELDS(everywhere)
-};
-struct ReportReplicationResponse {
-  std::vector<ReplicationReport> nodes;
-  VORTEX_FIELDS(nodes)
-};
 
-// clang-format off
-#define VORTEX_REPLICATION_MESSAGES(X) \
-  X(188, ReportReplication, ReportReplicationRequest, ReportReplicationResponse, kFrameBodyMax, 0, 0, frame, true, client, normal)
-// clang-format on
-VORTEX_REPLICATION_MESSAGES(VORTEX_MESSAGE_TAG)
+struct TrashTotals {
+  std::uint64_t items = 0, bytes = 0;
+  std::uint32_t kept_permille = 1000;  // of the time that policies ask for; less when space is scarce
+  VORTEX_FIELDS(items, bytes, kept_permille)
+};
 
 }  // namespace vnetfs::net

@@ -1,0 +1,115 @@
+#include "node/server/admin/node_reporter.h"
+
+#include <algorithm>
+
+#include "net/typed_handlers.h"
+
+namespace vnetfs::node {
+
+namespace {
+constexpr std::size_t kDamagedGroupsNamed = 16;
+
+// True for voters. During a change of the configuration only those of both the old and the new one count as voters.
+bool votes(const dht::raft::Configuration& decided, const dht::raft::Replica& replica) {
+  auto in = [&replica](const std::vector<dht::raft::Replica>& list) { return std::ranges::count(list, replica) > 0; };
+  return in(decided.voters) && (!decided.joint() || in(decided.outgoing));
+}
+}  // namespace
+
+NodeReporter::NodeReporter(Env& env, dht::Membership& membership, Metadata& metadata, ChunkStore& chunks,
+                           const DiskMonitor& data_disk, std::string version)
+    : env_(env),
+      membership_(membership),
+      metadata_(metadata),
+      chunks_(chunks),
+      data_disk_(data_disk),
+      version_(std::move(version)),
+      started_(env.now()) {
+  Labels labels{{"node", membership.id().hex()}, {"version", version_}};
+  env.metrics().gauge("vortex_node_info", "Always 1; the labels identify the node", std::move(labels)).set(1);
+}
+
+net::ListMembersResponse NodeReporter::members() const {
+  net::ListMembersResponse response;
+  response.cluster = membership_.cluster();
+  response.settings = membership_.settings();
+  const dht::MemberDirectory& directory = membership_.directory();
+  directory.for_each([&](const dht::Member& member) {
+    if (!dht::is_member(member.state)) return;
+    response.members.push_back(member);
+    if (directory.lost(member.id)) response.lost.push_back(member.id);
+  });
+  return response;
+}
+
+net::NodeReport NodeReporter::report() const {
+  net::NodeReport report;
+  report.id = membership_.id();
+  report.version = version_;
+  report.uptime_s = static_cast<std::uint64_t>(to_seconds(env_.now() - started_));
+  if (auto self = membership_.directory().find(membership_.id())) report.capacity = self->capacity;
+  wal::values::ValueStoreStats stats = chunks_.stats();
+  report.used = stats.live_bytes;
+  report.disk_available = data_disk_.available_for_chunks();
+  report.chunks = stats.values;
+  report.chunks_damaged = stats.damaged;
+  for (dht::groups::GroupId group : metadata_.host().groups()) {
+    auto view = metadata_.host().view(group);
+    if (!view) continue;
+    ++report.groups;
+    if (view->role == dht::raft::Role::leader) ++report.leads;
+    report.metadata_bytes += view->state_bytes;
+  }
+  return report;
+}
+
+void NodeReporter::report_partitions(net::StatusReport& response) const {
+  response.partitions_total = membership_.settings().partitions;
+  dht::groups::Host& host = metadata_.host();
+  for (dht::groups::GroupId group : host.groups()) {
+    auto view = host.view(group);
+    if (!view || view->role != dht::raft::Role::leader) continue;
+    net::PartitionReport& report = response.partitions.emplace_back();
+    report.id = group;
+    report.leader = membership_.id();
+    report.term = view->term;
+    report.applied = view->applied;
+    report.bytes = view->state_bytes;
+    const std::vector<dht::raft::Replica> lost = host.lost_members(group);
+    for (const dht::raft::Replica& replica : view->configuration.members()) {
+      net::PartitionReplica& member = report.members.emplace_back();
+      member.node = replica.node;
+      member.voter = votes(view->decided, replica) && std::ranges::count(lost, replica) == 0;
+      report.lag = std::max(report.lag, host.lag_of(group, replica).value_or(0));
+    }
+    const auto* machine = static_cast<const dht::PartitionMachine*>(host.machine(group));
+    if (machine) report.records = machine->state().records().size();
+  }
+}
+
+void NodeReporter::report_old_disks(net::StatusReport& response) const {
+  net::DamagedReplicas damaged;
+  damaged.node = membership_.id();
+  for (dht::groups::GroupId group : metadata_.host().groups()) {
+    auto view = metadata_.host().view(group);
+    if (!view || !view->damaged) continue;
+    ++damaged.count;
+    if (damaged.groups.size() < kDamagedGroupsNamed) damaged.groups.push_back(group);
+  }
+  if (damaged.count > 0) response.damaged.push_back(std::move(damaged));
+  response.waiting = membership_.start_check().waiting_nodes();
+  // Nodes that are not dead are asked themselves: they may take part by now.
+  std::erase_if(response.waiting, [this](const net::WaitingNode& waiting) {
+    return waiting.node != membership_.id() && membership_.directory().health(waiting.node) != dht::Health::dead;
+  });
+}
+
+void NodeReporter::serve(net::Dispatcher& dispatcher, StatusService& status) {
+  dispatcher.on<net::ListMembers>(
+      [this](net::RequestContext&, net::ListMembersRequest&) -> Result<net::ListMembersResponse> { return members(); });
+  status.provide(net::status::kNodes, [this](auto& all) { all.nodes.push_back(report()); });
+  status.provide(net::status::kPartitions, std::bind_front(&NodeReporter::report_partitions, this));
+  status.provide(net::status::kOldDisks, std::bind_front(&NodeReporter::report_old_disks, this));
+}
+
+}  // namespace vnetfs::node
