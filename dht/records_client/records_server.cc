@@ -15,6 +15,19 @@ constexpr std::uint32_t kPausedRetryMs = 5;
 
 bool led_elsewhere(const Error& error) { return error.is(Code::not_leader) || error.is(Code::not_found); }
 
+Result<ScanResult> scan_state(const Partition& state, const net::ScanRecordsRequest& request) {
+  ScanLimits limits;
+  limits.records = request.records_max;
+  limits.bytes = request.bytes_max;
+  if (!request.moment) return state.scan(request.partition_key, request.from, request.end, limits);
+  auto then = state.scan_moment(*request.moment, request.partition_key, request.from, request.end, limits);
+  if (!then) return Error(Code::expired, "the records of this snapshot have been deleted");
+  ScanResult page;
+  page.records = std::move(then->records);
+  page.next = std::move(then->next);
+  return page;
+}
+
 }  // namespace
 
 RecordsServer::RecordsServer(Env& env, groups::Host& host, PartitionMachineFactory& machines, PartitionTable& table,
@@ -77,14 +90,9 @@ Task<Result<net::GetRecordResponse>> RecordsServer::serve(net::GetRecordRequest 
   key.name = std::move(request.name);
   net::GetRecordResponse response;
   for (int tries = 0; tries < kReadTries; ++tries) {
-    if (!host_.may_read_now(partition)) {
-      Status current = co_await host_.read_barrier(partition, deadline);
-      if (!current.ok() && !led_elsewhere(current.error())) co_return current.error();
-      if (!current.ok() || !machine(partition)) {
-        response.redirect = redirect(partition);
-        co_return response;
-      }
-    }
+    if (!host_.may_read_now(partition))
+      CO_RETURN_IF_ERROR(co_await await_readable(partition, response.redirect, deadline));
+    if (response.redirect) co_return response;
     PartitionMachine& from = *machine(partition);
     ReadResult seen = from.state().get(key);
     if (seen.writer) response.writer = to_name(*seen.writer);
@@ -141,43 +149,17 @@ Task<Result<bool>> RecordsServer::read_values(PartitionNumber partition, const P
 Task<Result<net::ScanRecordsResponse>> RecordsServer::serve(net::ScanRecordsRequest request, Instant deadline) {
   const PartitionNumber partition = request.partition;
   scans_.add();
-  ScanLimits limits;
-  limits.records = request.records_max;
-  limits.bytes = request.bytes_max;
   for (int tries = 0; tries < kReadTries; ++tries) {
     net::ScanRecordsResponse response;
     if (!host_.may_read_now(partition))
       CO_RETURN_IF_ERROR(co_await await_readable(partition, response.redirect, deadline));
     if (response.redirect) co_return response;
     const PartitionMachine* const source = machine(partition);
-    ScanResult page = source->state().scan(request.partition_key, request.from, request.end, limits);
+    CO_ASSIGN_OR_RETURN(ScanResult page, scan_state(source->state(), request));
     CO_ASSIGN_OR_RETURN(bool read, co_await read_values(partition, source, page.records, response.records));
     if (!read) continue;
     response.next = std::move(page.next);
     for (const TransactionId& writer : page.writers) response.writers.push_back(to_name(writer));
-    co_return response;
-  }
-  co_return Code::busy;
-}
-
-Task<Result<net::ScanMomentResponse>> RecordsServer::serve(net::ScanMomentRequest request, Instant deadline) {
-  const PartitionNumber partition = request.partition;
-  scans_.add();
-  ScanLimits limits;
-  limits.records = request.records_max;
-  limits.bytes = request.bytes_max;
-  for (int tries = 0; tries < kReadTries; ++tries) {
-    net::ScanMomentResponse response;
-    if (!host_.may_read_now(partition))
-      CO_RETURN_IF_ERROR(co_await await_readable(partition, response.redirect, deadline));
-    if (response.redirect) co_return response;
-    const PartitionMachine* const source = machine(partition);
-    auto page = source->state().scan_moment(request.moment, request.partition_key, request.from, request.end, limits);
-    if (!page) co_return response;
-    CO_ASSIGN_OR_RETURN(bool read, co_await read_values(partition, source, page->records, response.records));
-    if (!read) continue;
-    response.kept = true;
-    response.next = std::move(page->next);
     co_return response;
   }
   co_return Code::busy;
@@ -258,14 +240,8 @@ Task<Result<net::GetTransactionStateResponse>> RecordsServer::serve(net::GetTran
                                                                     Instant deadline) {
   const PartitionNumber home = request.transaction.home;
   net::GetTransactionStateResponse response;
-  if (!host_.may_read_now(home)) {
-    Status current = co_await host_.read_barrier(home, deadline);
-    if (!current.ok() && !led_elsewhere(current.error())) co_return current.error();
-    if (!current.ok() || !machine(home)) {
-      response.redirect = redirect(home);
-      co_return response;
-    }
-  }
+  if (!host_.may_read_now(home)) CO_RETURN_IF_ERROR(co_await await_readable(home, response.redirect, deadline));
+  if (response.redirect) co_return response;
   response.state = static_cast<std::uint8_t>(machine(home)->state().state_of(from_name(request.transaction)));
   co_return response;
 }
@@ -286,7 +262,7 @@ net::FindPartitionsResponse RecordsServer::find(const net::FindPartitionsRequest
 }
 
 void RecordsServer::serve_records(net::Dispatcher& dispatcher) {
-  dispatcher.on<net::GetRecord, net::ScanRecords, net::ScanMoment, net::ApplyCommand, net::GetTransactionState>(
+  dispatcher.on<net::GetRecord, net::ScanRecords, net::ApplyCommand, net::GetTransactionState>(
       [this](net::RequestContext context, auto request) { return serve(std::move(request), context.deadline); });
   dispatcher.on<net::FindPartitions>([this](net::RequestContext& context, net::FindPartitionsRequest& request) {
     net::FindPartitionsResponse response = find(request);

@@ -26,7 +26,6 @@ class RecordsServer final : public RecordsService {
 
   Task<Result<net::GetRecordResponse>> serve(net::GetRecordRequest request, Instant deadline) override;
   Task<Result<net::ScanRecordsResponse>> serve(net::ScanRecordsRequest request, Instant deadline) override;
-  Task<Result<net::ScanMomentResponse>> serve(net::ScanMomentRequest request, Instant deadline) override;
   Task<Result<net::ApplyCommandResponse>> serve(net::ApplyCommandRequest request, Instant deadline) override;
   Task<Result<net::GetTransactionStateResponse>> serve(net::GetTransactionStateRequest request,
                                                        Instant deadline) override;

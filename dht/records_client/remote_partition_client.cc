@@ -157,13 +157,8 @@ Task<Result<GetAnswer>> RemotePartitionClient::get(PartitionNumber partition, Ke
 
 Task<Result<ScanAnswer>> RemotePartitionClient::scan(PartitionNumber partition, Id partition_key, ByteVector from,
                                                      ByteVector end, ScanLimits limits, Instant deadline) {
-  net::ScanRecordsRequest request;
-  request.partition = partition;
-  request.partition_key = partition_key;
-  request.from = std::move(from);
-  request.end = std::move(end);
-  request.records_max = limits.records;
-  request.bytes_max = limits.bytes;
+  net::ScanRecordsRequest request{partition,      partition_key, std::move(from), std::move(end),
+                                  limits.records, limits.bytes,  std::nullopt};
   CO_ASSIGN_OR_RETURN(auto response, co_await ask<net::ScanRecords>(partition, std::move(request), deadline));
   ScanAnswer answer;
   answer.page.records = records_in(partition_key, std::move(response.records));
@@ -175,16 +170,9 @@ Task<Result<ScanAnswer>> RemotePartitionClient::scan(PartitionNumber partition, 
 Task<Result<Page>> RemotePartitionClient::scan_moment(PartitionNumber partition, MomentId moment, Id partition_key,
                                                       ByteVector from, ByteVector end, ScanLimits limits,
                                                       Instant deadline) {
-  net::ScanMomentRequest request;
-  request.partition = partition;
-  request.moment = moment;
-  request.partition_key = partition_key;
-  request.from = std::move(from);
-  request.end = std::move(end);
-  request.records_max = limits.records;
-  request.bytes_max = limits.bytes;
-  CO_ASSIGN_OR_RETURN(auto response, co_await ask<net::ScanMoment>(partition, std::move(request), deadline));
-  if (!response.kept) co_return Error(Code::expired, "the records of this moment are not kept any more");
+  net::ScanRecordsRequest request{partition,      partition_key, std::move(from), std::move(end),
+                                  limits.records, limits.bytes,  moment};
+  CO_ASSIGN_OR_RETURN(auto response, co_await ask<net::ScanRecords>(partition, std::move(request), deadline));
   Page page;
   page.records = records_in(partition_key, std::move(response.records));
   page.next = std::move(response.next);

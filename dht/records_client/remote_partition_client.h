@@ -7,7 +7,6 @@
 #include "base/env.h"
 #include "dht/records_client/partition_client.h"
 #include "dht/records_client/partition_table.h"
-#include "net/messages/moments.h"
 
 namespace vnetfs::dht {
 
@@ -17,7 +16,6 @@ class RecordsService {
   virtual ~RecordsService() = default;
   virtual Task<Result<net::GetRecordResponse>> serve(net::GetRecordRequest request, Instant deadline) = 0;
   virtual Task<Result<net::ScanRecordsResponse>> serve(net::ScanRecordsRequest request, Instant deadline) = 0;
-  virtual Task<Result<net::ScanMomentResponse>> serve(net::ScanMomentRequest request, Instant deadline) = 0;
   virtual Task<Result<net::ApplyCommandResponse>> serve(net::ApplyCommandRequest request, Instant deadline) = 0;
   virtual Task<Result<net::GetTransactionStateResponse>> serve(net::GetTransactionStateRequest request,
                                                                Instant deadline) = 0;

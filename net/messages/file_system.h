@@ -14,7 +14,15 @@
   X(163, LookUpFile, LookUpFileRequest, LookUpFileResponse, 256 * kKiB, 0, 0, frame, true, client, normal) \
   X(250, ListTree, ListTreeRequest, node::TreePage, kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(283, ReadSmallFiles, ReadSmallFilesRequest, ReadSmallFilesResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
-  X(284, FindLeader, FindLeaderRequest, FindLeaderResponse, 64 * kKiB, 0, 0, frame, true, client, normal)
+  X(284, IdentifyFile, IdentifyFileRequest, IdentifyFileResponse, 64 * kKiB, 0, 0, frame, true, client, normal)
+
+#define VORTEX_CHUNK_MESSAGES(X) \
+  X(32, PutChunk,   PutChunkRequest,   PutChunkResponse,   1 * kKiB,  kPayloadMax, 0,           frame, true, client, bulk) \
+  X(33, TouchChunk, TouchChunkRequest, TouchChunkResponse, 1 * kKiB,  0,           0,           frame, true, client, normal) \
+  X(34, SyncChunks, SyncChunksRequest, SyncChunksResponse, 64 * kKiB, 0,           0,           frame, true, client, normal) \
+  X(36, EraseChunk, EraseChunkRequest, Empty, 1 * kKiB,  0,           0,           frame, true, member, normal) \
+  X(192, CopyChunk,     CopyChunkRequest,     CopyResult,     8 * kKiB,      0, 0, frame, true, member, normal) \
+  X(193, VerifyChunk,   VerifyChunkRequest,   VerifyChunkResponse,   64 * kKiB,     0, 0, frame, true, member, normal)
 
 #define VORTEX_CHUNK_READ_MESSAGES(X) \
   X(161, ReadChunk, ReadChunkRequest, ReadChunkResponse, 8 * kKiB, 0, kPayloadMax, frame, true, client, bulk) \
@@ -52,7 +60,6 @@
   X(241, ReturnWriteLease, ReturnWriteLeaseRequest, Empty, 1 * kKiB, 0, 0, frame, true, client, normal) \
   X(242, WatchWriteLeases, WatchWriteLeasesRequest, WatchWriteLeasesResponse, 64 * kKiB, 0, 0, frame, true, client, normal) \
   X(243, RecallWriteLease, RecallWriteLeaseRequest, Empty, 1 * kKiB, 0, 0, frame, true, member, normal) \
-  X(244, IdentifyFile, IdentifyFileRequest, IdentifyFileResponse, 16 * kKiB, 0, 0, frame, true, client, normal) \
   X(290, LeaseDirectory, LeaseDirectoryRequest, LeaseDirectoryResponse, 256 * kKiB, 0, 0, frame, true, client, normal) \
   X(291, AddEntries, AddEntriesRequest, AddEntriesResponse, kFrameBodyMax, 0, 0, frame, false, client, normal) \
   X(292, RecallDirectories, RecallDirectoriesRequest, RecallDirectoriesResponse, 1 * kKiB, 0, 0, frame, true, member, normal)

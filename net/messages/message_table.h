@@ -5,13 +5,11 @@
 
 #include "net/messages/admin.h"
 #include "net/messages/basic.h"
-#include "net/messages/chunk.h"
 #include "net/messages/file_records.h"
 #include "net/messages/file_system.h"
 #include "net/messages/kademlia.h"
 #include "net/messages/leases.h"
 #include "net/messages/members.h"
-#include "net/messages/moments.h"
 #include "net/messages/mount_reports.h"
 #include "net/messages/names.h"
 #include "net/messages/old_disks.h"
@@ -33,7 +31,6 @@
   VORTEX_KADEMLIA_MESSAGES(X)      \
   VORTEX_RAFT_MESSAGES(X)          \
   VORTEX_RECORDS_MESSAGES(X)       \
-  VORTEX_MOMENTS_MESSAGES(X)       \
   VORTEX_LEASES_MESSAGES(X)        \
   VORTEX_NAMES_MESSAGES(X)         \
   VORTEX_STATUS_MESSAGES(X)        \

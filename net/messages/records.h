@@ -60,7 +60,9 @@ struct ScanRecordsRequest {
   Id partition_key;
   ByteVector from, end;
   std::uint32_t records_max = 0, bytes_max = 0;
-  VORTEX_FIELDS(partition, partition_key, from, end, records_max, bytes_max)
+  // Reads the records as they were then; `expired` if it was deleted. The page may be empty although more follows.
+  std::optional<std::uint64_t> moment;
+  VORTEX_FIELDS(partition, partition_key, from, end, records_max, bytes_max, moment)
 };
 struct ScannedRecord {
   std::uint64_t version = 0;

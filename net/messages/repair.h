@@ -1,10 +1,7 @@
-// Replication, rebalancing, inventory and scrubbing: creating and verifying copies of chunks, comparing disks with the
-// chunk records, and reports. Receipts and copy numbers are those of net/messages/chunk.h.
+// Comparing disks with the chunk records, and commands for the managers.
 #pragma once
 
-#include <array>
 #include <cstdint>
-#include <string>
 #include <vector>
 
 #include "base/codec.h"
@@ -13,54 +10,10 @@
 
 namespace vnetfs::net {
 
-// Identifies further copies of a chunk after one was verified against its id: the GMAC of its stored form, with a key
-// made for this purpose. Without content it is not set.
-struct Fingerprint {
-  std::array<std::uint8_t, 16> key{}, mac{};
-  std::uint32_t length = 0;  // length of the content
-  std::uint16_t form = 0;
-  VORTEX_FIELDS(key, mac, length, form)
-};
-
-// Makes the receiver store the chunk: it uses its own copy or fetches one from `sources`, verifies it against the id,
-// and makes it durable. `busy` if it has enough copies in progress.
-struct CopyChunkRequest {
-  ChunkId chunk;
-  std::uint32_t size = 0;  // size according to the chunk record
-  std::vector<NodeId> sources;
-  bool urgent = false;  // one more failure may lose the chunk, so it has priority over clients
-  VORTEX_FIELDS(chunk, size, sources, urgent)
-};
-struct CopyChunkResponse {
-  ByteVector receipt;         // for a durable copy
-  std::uint64_t moved = 0;    // bytes transferred over the network
-  std::vector<NodeId> lacks;  // sources without an intact copy
-  // The source that was used, and the number of its copy, which is intact; zero if nothing was transferred.
-  NodeId source;
-  std::uint64_t source_epoch = 0, source_sequence = 0;
-  Fingerprint fingerprint;
-  VORTEX_FIELDS(receipt, moved, lacks, source, source_epoch, source_sequence, fingerprint)
-};
-
 struct CopyId {
   ChunkId chunk;
   std::uint64_t epoch = 0, sequence = 0;
   VORTEX_FIELDS(chunk, epoch, sequence)
-};
-struct CopyToVerify {
-  ChunkId chunk;
-  std::uint64_t epoch = 0, sequence = 0;
-  Fingerprint fingerprint;
-  VORTEX_FIELDS(chunk, epoch, sequence, fingerprint)
-};
-// Reads and verifies these copies, or newer ones, completely.
-struct VerifyChunksRequest {
-  std::vector<CopyToVerify> copies;
-  VORTEX_FIELDS(copies)
-};
-struct VerifyChunksResponse {
-  ByteVector sound;  // 1 for each intact copy, 0 otherwise; in the same order
-  VORTEX_FIELDS(sound)
 };
 
 // Compares the chunks on the sender's disk with the chunk records, for these partitions and all ids from `from` to
@@ -114,8 +67,6 @@ struct ControlManagersResponse {
 
 // clang-format off
 #define VORTEX_REPAIR_MESSAGES(X) \
-  X(192, CopyChunk,     CopyChunkRequest,     CopyChunkResponse,     8 * kKiB,      0, 0, frame, true, member, normal) \
-  X(193, VerifyChunks,   VerifyChunksRequest,   VerifyChunksResponse,   64 * kKiB,     0, 0, frame, true, member, normal) \
   X(194, CompareInventory, CompareInventoryRequest, CompareInventoryResponse, kFrameBodyMax, 0, 0, frame, true, member, normal) \
   X(195, ReconcileCopies,    ReconcileCopiesRequest,    ReconcileCopiesResponse,    kFrameBodyMax, 0, 0, frame, true, member, normal) \
   X(197, ControlManagers, ControlManagersRequest, ControlManagersResponse, 1 * kKiB,      0, 0, frame, true, admin, normal)

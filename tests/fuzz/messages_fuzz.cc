@@ -5,6 +5,7 @@
 #include "net/message_ref.h"
 #include "net/messages/message_table.h"
 #include "node/model/protocol/change_messages.h"
+#include "node/model/protocol/chunk_messages.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/protocol/client_lease_messages.h"
 #include "node/model/protocol/lookup_messages.h"

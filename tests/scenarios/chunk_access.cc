@@ -172,10 +172,8 @@ Task<Answers> probe(LimitedClient& writer, NodeId holder, const chunker::StoredC
   answers.put = refusal_in(sent);
   if (!sent.ok()) co_return answers;
   answers.existed = sent->existed;
-  auto receipt = decode<node::Receipt>(sent->receipt);
-  if (!receipt.ok()) co_return answers;
-  answers.checked = receipt->checked;
-  answers.length = receipt->length;
+  answers.checked = sent->receipt.checked;
+  answers.length = sent->receipt.length;
   co_return answers;
 }
 

@@ -20,8 +20,9 @@ struct CopyNumber {
   CopyNumber(std::uint64_t e, std::uint64_t s) : epoch(e), sequence(s) {}
   // Packed into one number with the same order, as in records on disk.
   static CopyNumber unpack(std::uint64_t packed) { return CopyNumber(packed >> kSequenceBits, packed & kSequenceMax); }
+  bool valid() const { return epoch <= kEpochMax && sequence <= kSequenceMax; }
   std::uint64_t packed() const {
-    CHECK(epoch <= kEpochMax && sequence <= kSequenceMax);
+    CHECK(valid());
     return epoch << kSequenceBits | sequence;
   }
   auto operator<=>(const CopyNumber&) const = default;

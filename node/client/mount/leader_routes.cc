@@ -68,9 +68,9 @@ RemoteMetadataClient& LeaderRoutes::files_for(const MountedInode& inode) {
 }
 
 Task<void> LeaderRoutes::find_leader(Id directory, std::string handle) {
-  net::FindLeaderRequest request;
-  request.directory = std::move(handle);
-  auto found = co_await usual_.call<net::FindLeader>(request, true, timeout_);
+  net::IdentifyFileRequest request;
+  request.path = std::move(handle);
+  auto found = co_await usual_.call<net::IdentifyFile>(request, true, timeout_);
   if (!found.ok() || !found->leader || session_.dead(*found->leader)) co_return;
   const NodeId id = *found->leader;
   if (!leaders_.contains(id) && leaders_.size() >= kLeadersMax) co_return;
@@ -81,7 +81,7 @@ Task<void> LeaderRoutes::find_leader(Id directory, std::string handle) {
   // No program must wait to find out that this client cannot reach the member.
   net::Target target = session_.target(id);
   const net::CallOptions options(timeout_);
-  auto reply = co_await session_.peers().call<net::FindLeader>(std::move(target), std::move(request), options);
+  auto reply = co_await session_.peers().call<net::IdentifyFile>(std::move(target), std::move(request), options);
   leader->reached = reply.ok();
 }
 

@@ -2,25 +2,11 @@
 
 #include <algorithm>
 
-#include "net/messages/chunk.h"
 #include "node/model/access/file_layout.h"
+#include "node/model/protocol/chunk_messages.h"
 #include "node/model/protocol/chunk_read_messages.h"
 
 namespace vnetfs::node {
-
-namespace {
-
-template <class Method>
-HeldBytes held_in(net::Reply<Method> reply) {
-  HeldBytes held;
-  held.bytes = std::move(reply.payload);
-  held.length = reply.response.length;
-  held.form = reply.response.form;
-  held.number = CopyNumber(reply.response.epoch, reply.response.sequence);
-  return held;
-}
-
-}  // namespace
 
 std::vector<NodeId> RemoteHolders::owners(const ChunkId& chunk, std::size_t count) {
   std::vector<NodeId> owners = view_.ring().owners(chunk, std::min(count, dht::kOwnersMax));
@@ -52,49 +38,31 @@ Task<Result<Receipt>> RemoteHolders::put(NodeId node, ChunkId chunk, std::uint16
   request.form = form;
   net::CallOptions options(timeout, std::move(stored));
   CO_ASSIGN_OR_RETURN(auto reply, co_await call<net::PutChunk>(node, request, std::move(options)));
-  co_return decode<Receipt>(reply.response.receipt);
+  co_return reply.response.receipt;
 }
 
 Task<Result<Receipt>> RemoteHolders::touch(NodeId node, ChunkId chunk, Duration timeout) {
   net::TouchChunkRequest request;
   request.id = chunk;
   CO_ASSIGN_OR_RETURN(auto reply, co_await call<net::TouchChunk>(node, request, net::CallOptions(timeout)));
-  co_return decode<Receipt>(reply.response.receipt);
+  co_return reply.response.receipt;
 }
 
 Task<Result<std::vector<Receipt>>> RemoteHolders::sync(NodeId node, std::vector<Receipt> staged, Duration timeout) {
   net::SyncChunksRequest request;
-  for (const Receipt& receipt : staged) request.receipts.push_back(encode(receipt));
+  request.receipts = std::move(staged);
   CO_ASSIGN_OR_RETURN(auto reply, co_await call<net::SyncChunks>(node, std::move(request), net::CallOptions(timeout)));
-  std::vector<Receipt> durable;
-  for (const ByteVector& bytes : reply.response.receipts) {
-    CO_ASSIGN_OR_RETURN(Receipt receipt, decode<Receipt>(bytes));
-    durable.push_back(std::move(receipt));
-  }
-  co_return durable;
+  co_return std::move(reply.response.receipts);
 }
 
 Task<Result<HeldBytes>> RemoteHolders::get(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
                                            Duration timeout) {
-  std::optional<net::ChunkToken> token;
-  if (tokens()) token = tokens()->find(chunk);
-  if (token) {
-    net::ReadChunkRequest request;
-    request.id = chunk;
-    request.offset = offset;
-    request.length = length;
-    request.token = *token;
-    auto reply = co_await call<net::ReadChunk>(node, request, net::CallOptions(timeout));
-    if (reply.is(Code::expired)) view_.refused_token(chunk, view_.target(node));
-    if (!reply.ok()) co_return std::move(reply).error();
-    tokens()->add(reply->response.tokens);
-    co_return held_in(std::move(*reply));
-  }
-  net::GetChunkRequest request;
+  net::ReadChunkRequest request;
+  if (tokens()) request.token = tokens()->find(chunk);
   request.id = chunk;
   request.offset = offset;
   request.length = length;
-  co_return co_await get(node, request, timeout);
+  return get(node, request, timeout);
 }
 
 Task<Result<HeldBytes>> RemoteHolders::get_part(NodeId node, ByteVector layout, std::uint64_t offset,
@@ -118,23 +86,26 @@ Task<Result<HeldBytes>> RemoteHolders::get_part(NodeId node, ByteVector layout, 
 }
 
 Task<Result<HeldBytes>> RemoteHolders::get_to_copy(NodeId node, ChunkId chunk, Duration timeout) {
-  net::GetChunkRequest request;
+  net::ReadChunkRequest request;
   request.id = chunk;
   request.length = kChunkStoredMax;
   request.background = true;
-  co_return co_await get(node, request, timeout);
+  return get(node, request, timeout);
 }
 
-Task<Result<HeldBytes>> RemoteHolders::get(NodeId node, net::GetChunkRequest request, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(auto reply, co_await call<net::GetChunk>(node, request, net::CallOptions(timeout)));
-  co_return held_in(std::move(reply));
+Task<Result<HeldBytes>> RemoteHolders::get(NodeId node, net::ReadChunkRequest request, Duration timeout) {
+  auto reply = co_await call<net::ReadChunk>(node, request, net::CallOptions(timeout));
+  if (request.token && reply.is(Code::expired)) view_.refused_token(request.id, view_.target(node));
+  if (!reply.ok()) co_return std::move(reply).error();
+  if (request.token) tokens()->add(reply->response.tokens);
+  HeldBytes held{std::move(reply->payload), reply->response.length, reply->response.form, reply->response.number};
+  co_return held;
 }
 
 Task<Status> RemoteHolders::erase(NodeId node, ChunkId chunk, CopyNumber up_to, Duration timeout) {
   net::EraseChunkRequest request;
   request.id = chunk;
-  request.epoch = up_to.epoch;
-  request.sequence = up_to.sequence;
+  request.up_to = up_to;
   auto reply = co_await call<net::EraseChunk>(node, request, net::CallOptions(timeout));
   if (!reply.ok()) co_return reply.error();
   co_return Status();

@@ -4,9 +4,10 @@
 #include <functional>
 
 #include "dht/ring/ring.h"
-#include "net/messages/chunk.h"
 #include "net/peers.h"
 #include "node/model/protocol/chunk_holders.h"
+#include "node/model/protocol/chunk_messages.h"
+#include "node/model/protocol/chunk_read_messages.h"
 
 namespace vnetfs::node {
 
@@ -46,7 +47,7 @@ class RemoteHolders final : public ChunkHolders {
   Task<Status> erase(NodeId node, ChunkId chunk, CopyNumber up_to, Duration timeout);
 
  private:
-  Task<Result<HeldBytes>> get(NodeId node, net::GetChunkRequest request, Duration timeout);
+  Task<Result<HeldBytes>> get(NodeId node, net::ReadChunkRequest request, Duration timeout);
   // Repeats the call while the node cannot check our access key, as during an election, or is too busy to sync.
   template <class Method>
   Task<Result<net::Reply<Method>>> call(NodeId node, typename Method::Request request, net::CallOptions options);

@@ -110,8 +110,8 @@ Task<Status> InventoryServer::process_orphan(NodeId holder, HeldCopy copy) {
     if (need.good.empty()) {
       // No other copy is available: record this one, wherever it is.
       std::vector<NodeId> no_sources;
-      CO_ASSIGN_OR_RETURN(RepairPort::Made made, co_await port_.copy(holder, copy.chunk, known.record->stored_size,
-                                                                     std::move(no_sources), true));
+      CO_ASSIGN_OR_RETURN(net::CopyResult made, co_await port_.copy(holder, copy.chunk, known.record->stored_size,
+                                                                    std::move(no_sources), true));
       co_return co_await chunks_.add_copy(std::move(made.receipt), kRecordTimeout);
     }
     // Keep it while copies are missing. A copy on an owner is recorded by repair.

@@ -14,7 +14,6 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::size_t kProofsAtOnceMax = 1024;
 constexpr Duration kLately = seconds(3);
 // Shorter waits are caused by the event loop, not by the rate.
 constexpr Duration kHeldBack = milliseconds(1);
@@ -30,32 +29,11 @@ constexpr std::size_t kQueuedBytesMin = 64 * kKiB;
 // The burst size of the rate limit: at least two of the largest chunks.
 double burst_of(double rate) { return std::max(rate, 2.0 * static_cast<double>(kChunkStoredMax)); }
 
-Task<Result<net::CopyChunkResponse>> serve_copy(Copier* copier, net::CopyChunkRequest request) {
-  CO_ASSIGN_OR_RETURN(CopyResult copied,
-                      co_await copier->copy(request.chunk, request.size, std::move(request.sources), request.urgent));
-  net::CopyChunkResponse response;
-  response.receipt = encode(copied.receipt);
-  response.moved = copied.moved;
-  response.lacks = std::move(copied.lacks);
-  response.fingerprint = copied.fingerprint;
-  if (copied.source) {
-    response.source = copied.source->node;
-    response.source_epoch = copied.source->copy.epoch;
-    response.source_sequence = copied.source->copy.sequence;
-  }
-  co_return response;
-}
-
-Task<Result<net::VerifyChunksResponse>> serve_proofs(Copier* copier, net::VerifyChunksRequest request) {
-  if (request.copies.size() > kProofsAtOnceMax) co_return Error(Code::invalid_argument, "too many copies at once");
-  net::VerifyChunksResponse response;
-  for (const net::CopyToVerify& copy : request.copies) {
-    if (copy.epoch > CopyNumber::kEpochMax || copy.sequence > CopyNumber::kSequenceMax)
-      co_return Error(Code::invalid_argument, "invalid copy number");
-    const CopyNumber at_least(copy.epoch, copy.sequence);
-    CO_ASSIGN_OR_RETURN(bool sound, co_await copier->prove(copy.chunk, at_least, copy.fingerprint));
-    response.sound.push_back(sound ? 1 : 0);
-  }
+Task<Result<net::VerifyChunkResponse>> verify_copy(Copier* copier, net::RequestContext,
+                                                   net::VerifyChunkRequest request) {
+  if (!request.at_least.valid()) co_return Error(Code::invalid_argument, "invalid copy number");
+  net::VerifyChunkResponse response;
+  CO_ASSIGN_OR_RETURN(response.intact, co_await copier->prove(request.chunk, request.at_least, request.fingerprint));
   co_return response;
 }
 
@@ -175,7 +153,8 @@ Task<Result<HeldBytes>> Copier::fetch_from(NodeId source, ChunkId chunk, bool ur
   co_return held;
 }
 
-Task<Result<HeldBytes>> Copier::fetch(ChunkId chunk, std::vector<NodeId> sources, bool urgent, CopyResult& copied) {
+Task<Result<HeldBytes>> Copier::fetch(ChunkId chunk, std::vector<NodeId> sources, bool urgent,
+                                      net::CopyResult& copied) {
   const Instant deadline = env_.now() + options_.source_timeout;
   Error last(Code::too_few_nodes, "no source was named");
   while (!sources.empty() && env_.now() < deadline) {
@@ -219,9 +198,10 @@ Task<Result<Receipt>> Copier::keep(ChunkId chunk, HeldBytes held, bool urgent, P
   co_return co_await durable(std::move(*staged));
 }
 
-Task<Result<CopyResult>> Copier::copy(ChunkId chunk, std::uint32_t size, std::vector<NodeId> sources, bool urgent) {
+Task<Result<net::CopyResult>> Copier::copy(ChunkId chunk, std::uint32_t size, std::vector<NodeId> sources,
+                                           bool urgent) {
   CO_ASSIGN_OR_RETURN(Permit memory, co_await enter(size, urgent));
-  CopyResult copied;
+  net::CopyResult copied;
   auto there = co_await take_over(chunk, copied.fingerprint);
   if (there.ok()) {
     copied.receipt = std::move(*there);
@@ -249,10 +229,10 @@ Task<Result<bool>> Copier::prove(ChunkId chunk, CopyNumber at_least, net::Finger
 }
 
 void Copier::serve(net::Dispatcher& dispatcher) {
-  dispatcher.on<net::CopyChunk>(
-      [this](net::RequestContext, net::CopyChunkRequest request) { return serve_copy(this, std::move(request)); });
-  dispatcher.on<net::VerifyChunks>(
-      [this](net::RequestContext, net::VerifyChunksRequest request) { return serve_proofs(this, std::move(request)); });
+  dispatcher.on<net::CopyChunk>([this](net::RequestContext, auto request) {
+    return copy(request.chunk, request.size, std::move(request.sources), request.urgent);
+  });
+  dispatcher.on<net::VerifyChunk>(verify_copy, this);
 }
 
 }  // namespace vnetfs::node

@@ -9,6 +9,7 @@
 #include "net/dispatcher.h"
 #include "net/messages/repair.h"
 #include "node/client/remote/remote_holders.h"
+#include "node/model/protocol/chunk_messages.h"
 #include "node/model/schema/chunk_record.h"
 #include "node/server/service/chunk_service.h"
 
@@ -27,14 +28,6 @@ struct CopierOptions {
   CopierOptions() {}
 };
 
-struct CopyResult {
-  Receipt receipt;  // durable
-  std::uint64_t moved = 0;
-  std::vector<NodeId> lacks;     // sources without an intact copy
-  std::optional<Holder> source;  // the node that provided the bytes; its copy is intact
-  net::Fingerprint fingerprint;  // of the copy on this node
-};
-
 struct CopierStats {
   std::uint64_t copies = 0, taken_over = 0, bytes = 0, bad_sources = 0, proven = 0, disproven = 0;
 };
@@ -44,12 +37,12 @@ class Copier {
   // The arguments must outlive it.
   Copier(Env& env, ChunkStore& store, ChunkService& service, ChunkHolders& holders,
          CopierOptions options = CopierOptions());
-  // Handles CopyChunk and VerifyChunks.
+  // Handles CopyChunk and VerifyChunk.
   void serve(net::Dispatcher& dispatcher);
 
   // Fails with `too_few_nodes` when no source has an intact copy, and with `busy` or `no_space`. `urgent`: does not
   // wait for clients, nor for copies that do.
-  Task<Result<CopyResult>> copy(ChunkId chunk, std::uint32_t size, std::vector<NodeId> sources, bool urgent);
+  Task<Result<net::CopyResult>> copy(ChunkId chunk, std::uint32_t size, std::vector<NodeId> sources, bool urgent);
   // Returns whether this node has an intact copy with this number or a higher one. `known`: the fingerprint of another
   // copy, if there is one.
   Task<Result<bool>> prove(ChunkId chunk, CopyNumber at_least, net::Fingerprint known);
@@ -85,7 +78,7 @@ class Copier {
   Task<Result<Receipt>> durable(Receipt staged);
   // Fetches an intact copy from one of the sources. `copied` receives the source, and the sources without an intact
   // copy.
-  Task<Result<HeldBytes>> fetch(ChunkId chunk, std::vector<NodeId> sources, bool urgent, CopyResult& copied);
+  Task<Result<HeldBytes>> fetch(ChunkId chunk, std::vector<NodeId> sources, bool urgent, net::CopyResult& copied);
   Task<Result<HeldBytes>> fetch_from(NodeId source, ChunkId chunk, bool urgent, Duration timeout,
                                      net::Fingerprint& fingerprint);
   Task<Result<Receipt>> keep(ChunkId chunk, HeldBytes held, bool urgent, Permit memory);

@@ -15,8 +15,8 @@ class RepairClient final : public RepairPort {
                const ReceiptSealer& sealer)
       : self_(self), own_(own), peers_(peers), view_(view), holders_(holders), sealer_(sealer) {}
 
-  Task<Result<Made>> copy(NodeId target, ChunkId chunk, std::uint32_t size, std::vector<NodeId> sources,
-                          bool urgent) override;
+  Task<Result<net::CopyResult>> copy(NodeId target, ChunkId chunk, std::uint32_t size, std::vector<NodeId> sources,
+                                     bool urgent) override;
   Task<Result<bool>> prove(NodeId node, ChunkId chunk, CopyNumber at_least, net::Fingerprint known) override;
   Task<Status> erase(NodeId node, ChunkId chunk, CopyNumber up_to) override;
 

@@ -9,6 +9,7 @@
 #include "base/event.h"
 #include "base/task_group.h"
 #include "net/messages/repair.h"
+#include "node/model/protocol/chunk_messages.h"
 #include "node/server/references/chunk_records.h"
 #include "node/server/scan/partition_scan.h"
 
@@ -17,17 +18,10 @@ namespace vnetfs::node {
 // Creates, verifies and erases copies. Implemented over the network, and by tests.
 class RepairPort {
  public:
-  struct Made {
-    Receipt receipt;  // durable, with a valid signature
-    std::uint64_t moved = 0;
-    std::vector<NodeId> lacks;     // sources without an intact copy
-    std::optional<Holder> source;  // the node that provided the bytes; its copy was read completely and is intact
-    net::Fingerprint fingerprint;  // of the new copy
-  };
   virtual ~RepairPort() = default;
   // `urgent`: does not wait for clients, nor for copies that do.
-  virtual Task<Result<Made>> copy(NodeId target, ChunkId chunk, std::uint32_t size, std::vector<NodeId> sources,
-                                  bool urgent) = 0;
+  virtual Task<Result<net::CopyResult>> copy(NodeId target, ChunkId chunk, std::uint32_t size,
+                                             std::vector<NodeId> sources, bool urgent) = 0;
   // Makes the node read its copy completely. Returns whether it is intact and not older than `at_least`. `known`: the
   // fingerprint of another copy, if there is one.
   virtual Task<Result<bool>> prove(NodeId node, ChunkId chunk, CopyNumber at_least, net::Fingerprint known) = 0;

@@ -29,20 +29,22 @@ struct ChunkTokens {
   VORTEX_FIELDS(level, expires, chunks)
 };
 
-// Like GetChunk, for clients. `expired` when the token is not valid (any more): the file must be opened again.
+// Reads a range of a chunk; the response's payload is the range, truncated at the end of the chunk.
+// `expired` when the token is not valid (any more): the file must be opened again.
 struct ReadChunkRequest {
   Id id;
   std::uint64_t offset = 0;
   std::uint64_t length = 0;
-  ChunkToken token;
-  VORTEX_FIELDS(id, offset, length, token)
+  std::optional<ChunkToken> token;  // members and administrators need none
+  bool background = false;          // from a member: the whole chunk, for a further copy, at low priority
+  VORTEX_FIELDS(id, offset, length, token, background)
 };
 struct ReadChunkResponse {
   std::uint32_t length = 0;  // size of the whole stored form
   std::uint16_t form = 0;
-  std::uint64_t epoch = 0, sequence = 0;  // number of the copy that was read
-  ChunkTokens tokens;                     // for what a manifest node names
-  VORTEX_FIELDS(length, form, epoch, sequence, tokens)
+  node::CopyNumber number;  // of the copy that was read
+  ChunkTokens tokens;       // for what a manifest node names
+  VORTEX_FIELDS(length, form, number, tokens)
 };
 
 // Returns the records of chunks.

@@ -86,16 +86,6 @@ struct RecallWriteLeaseRequest {
   VORTEX_FIELDS(session_id, lease)
 };
 
-// Tells to which file a name belongs, without recalling its lease.
-struct IdentifyFileRequest {
-  std::string path;
-  VORTEX_FIELDS(path)
-};
-struct IdentifyFileResponse {
-  Id file;
-  VORTEX_FIELDS(file)
-};
-
 // Write leases on directories, which are recalled and returned like those on files.
 
 // What a client needs to make entries as a member would.

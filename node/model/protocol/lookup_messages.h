@@ -72,15 +72,16 @@ struct ReadSmallFilesResponse {
   VORTEX_FIELDS(files)
 };
 
-// The member that leads the partition with a directory's entries, as far as the one that is asked knows. It serves
-// requests for the directory without asking another one.
-struct FindLeaderRequest {
-  std::string directory;
-  VORTEX_FIELDS(directory)
+// Tells to which file or directory a name belongs, without recalling its write lease.
+struct IdentifyFileRequest {
+  std::string path;
+  VORTEX_FIELDS(path)
 };
-struct FindLeaderResponse {
+struct IdentifyFileResponse {
+  Id file;
+  // Of a directory's entries, as far as the member knows. It serves requests for them without asking another one.
   std::optional<NodeId> leader;
-  VORTEX_FIELDS(leader)
+  VORTEX_FIELDS(file, leader)
 };
 
 VORTEX_LOOKUP_MESSAGES(VORTEX_MESSAGE_TAG)

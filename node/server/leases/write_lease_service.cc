@@ -35,7 +35,7 @@ WriteLeaseService::WriteLeaseService(Env& env, dht::Records& records, dht::Membe
 void WriteLeaseService::serve(net::Dispatcher& dispatcher, FileService& files) {
   files_ = &files;
   dispatcher.on<net::AcquireWriteLease, net::ReturnWriteLease, net::WatchWriteLeases, net::RecallWriteLease,
-                net::IdentifyFile, net::LeaseDirectory, net::AddEntries, net::RecallDirectories>(
+                net::LeaseDirectory, net::AddEntries, net::RecallDirectories>(
       [this](net::RequestContext context, auto request) { return handle(std::move(context), std::move(request)); });
 }
 
@@ -174,22 +174,6 @@ Task<Result<net::WatchWriteLeasesResponse>> WriteLeaseService::handle(net::Reque
 Task<Status> WriteLeaseService::handle(net::RequestContext, net::RecallWriteLeaseRequest request) {
   pass_on(request);
   co_return Status();
-}
-
-Task<Result<net::IdentifyFileResponse>> WriteLeaseService::handle(net::RequestContext context,
-                                                                  net::IdentifyFileRequest request) {
-  Caller caller = files_->caller_of(context);
-  const Duration timeout = time_left(env_, context);
-  Namespace& names = files_->names();
-  CO_ASSIGN_OR_RETURN(const Resolved at, co_await names.resolve(std::move(caller), std::move(request.path),
-                                                                Permission::read, FollowSymlinks::no, timeout));
-  if (at.root()) co_return Code::is_directory;
-  if (at.file) co_return Error(Code::invalid_argument, "a file handle is not a name");
-  CO_ASSIGN_OR_RETURN(const std::optional<Entry> entry, co_await names.tree().entry(at.directory.id, at.name, timeout));
-  if (!entry) co_return Code::not_found;
-  net::IdentifyFileResponse response;
-  response.file = entry->id;
-  co_return response;
 }
 
 Task<void> WriteLeaseService::notify(Id file, WriteLease lease) {

@@ -51,7 +51,6 @@ class WriteLeaseService {
   Task<Status> handle(net::RequestContext context, net::ReturnWriteLeaseRequest request);
   Task<Result<net::WatchWriteLeasesResponse>> handle(net::RequestContext context, net::WatchWriteLeasesRequest request);
   Task<Status> handle(net::RequestContext context, net::RecallWriteLeaseRequest request);
-  Task<Result<net::IdentifyFileResponse>> handle(net::RequestContext context, net::IdentifyFileRequest request);
   Task<Result<net::LeaseDirectoryResponse>> handle(net::RequestContext context, net::LeaseDirectoryRequest request);
   Task<Result<net::AddEntriesResponse>> handle(net::RequestContext context, net::AddEntriesRequest request);
   Task<Result<net::RecallDirectoriesResponse>> handle(net::RequestContext context, net::RecallDirectoriesRequest);

@@ -6,8 +6,8 @@
 #include "base/pool.h"
 #include "chunker/unpack.h"
 #include "net/channel.h"
-#include "net/messages/chunk.h"
 #include "node/model/access/may_write.h"
+#include "node/model/protocol/chunk_messages.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/schema/chunk_record.h"
 #include "node/server/service/response_memory.h"
@@ -32,14 +32,13 @@ Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestConte
   if (context.payload.empty()) co_return Error(Code::invalid_argument, "the chunk is empty");
   timed.received(context.payload.size());
   net::PutChunkResponse response;
-  Receipt receipt;
+  Receipt& receipt = response.receipt;
   if (reads_everything(*context.peer)) {
     CO_ASSIGN_OR_RETURN(receipt,
                         co_await service.put(request.id, std::move(context.payload), request.form, response.existed));
   } else {
     CO_ASSIGN_OR_RETURN(receipt, co_await service.put_checked(request.id, std::move(context.payload), request.form));
   }
-  response.receipt = encode(receipt);
   co_return response;
 }
 
@@ -60,9 +59,8 @@ Task<Result<net::TouchChunkResponse>> touch(ChunkService& service, net::RequestC
     const bool own = co_await is_own(service, context, request.id);
     if (!own) co_return Code::not_found;
   }
-  CO_ASSIGN_OR_RETURN(Receipt receipt, co_await service.touch(request.id));
   net::TouchChunkResponse response;
-  response.receipt = encode(receipt);
+  CO_ASSIGN_OR_RETURN(response.receipt, co_await service.touch(request.id));
   co_return response;
 }
 
@@ -70,29 +68,17 @@ Task<Result<net::SyncChunksResponse>> sync(ChunkService& service, net::RequestCo
                                            net::SyncChunksRequest request) {
   CopyThrottle::ClientRequest timed(&service.throttle(), RequestKind::sync_chunks, context);
   CO_RETURN_IF_ERROR(check_may_write(context));
-  std::vector<Receipt> staged;
-  for (const ByteVector& bytes : request.receipts) {
-    CO_ASSIGN_OR_RETURN(Receipt receipt, decode<Receipt>(bytes));
-    staged.push_back(std::move(receipt));
-  }
-  CO_ASSIGN_OR_RETURN(std::vector<Receipt> durable, co_await service.sync(std::move(staged)));
   net::SyncChunksResponse response;
-  for (const Receipt& receipt : durable) response.receipts.push_back(encode(receipt));
+  CO_ASSIGN_OR_RETURN(response.receipts, co_await service.sync(std::move(request.receipts)));
   co_return response;
 }
 
-template <class Method>
-net::Reply<Method> reply_with(Chunk chunk) {
-  typename Method::Response response;
-  response.length = chunk.length;
-  response.form = chunk.form;
-  response.epoch = chunk.number.epoch;
-  response.sequence = chunk.number.sequence;
-  return net::Reply<Method>(std::move(response), std::move(chunk.bytes));
+net::Reply<net::ReadChunk> reply_with(Chunk chunk, net::ChunkTokens tokens) {
+  return {{chunk.length, chunk.form, chunk.number, std::move(tokens)}, std::move(chunk.bytes)};
 }
 
-Task<Result<net::Reply<net::GetChunk>>> get(ChunkService& service, ChunkStore& store, net::RequestContext context,
-                                            net::GetChunkRequest request) {
+Task<Result<net::Reply<net::ReadChunk>>> get(ChunkService& service, ChunkStore& store, net::RequestContext context,
+                                             net::ReadChunkRequest request) {
   CopyThrottle::ClientRequest timed(&service.throttle(), RequestKind::get_chunk, context);
   if (needs_tokens(*context.peer))
     co_return Error(Code::permission_denied, "permission denied: the file of this chunk must be opened first");
@@ -105,7 +91,7 @@ Task<Result<net::Reply<net::GetChunk>>> get(ChunkService& service, ChunkStore& s
   }
   service.step(kill_points::kChunkRead);
   timed.sent(chunk.bytes.size());
-  co_return reply_with<net::GetChunk>(std::move(chunk));
+  co_return reply_with(std::move(chunk), net::ChunkTokens());
 }
 
 // The records of a manifest node of which the copy is read as a whole. Tokens are issued only for what the real node
@@ -127,34 +113,30 @@ Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore&
                                               net::RequestContext context, net::ReadChunkRequest request) {
   CopyThrottle::ClientRequest timed(&service.throttle(), RequestKind::get_chunk, context);
   const std::string& key = context.peer->credential;
-  if (!service.access().tokens || !service.access().tokens->valid(request.id, request.token, key))
+  const net::ChunkToken& token = *request.token;
+  if (!service.access().tokens || !service.access().tokens->valid(request.id, token, key))
     co_return Error(Code::expired, "the permission to read the chunk is not valid any more; open the file again");
-  const ChunkGrant grant = ChunkGrant::of(request.token);
+  const ChunkGrant grant = ChunkGrant::of(token);
   const bool has_header = request.offset == 0 && request.length >= chunker::kHeaderSize;
-  if (ChunkGrant::withhold_data(request.token) || (grant.plain_size != 0 && !has_header))
-    co_return only_part_readable();
+  if (ChunkGrant::withhold_data(token) || (grant.plain_size != 0 && !has_header)) co_return only_part_readable();
   const std::size_t bytes_max = std::clamp<std::uint64_t>(request.length, 1, kChunkStoredMax);
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(key, bytes_max));
   CO_ASSIGN_OR_RETURN(Chunk chunk, co_await store.get(request.id, request.offset, request.length));
   service.step(kill_points::kChunkRead);
   if (grant.plain_size != 0) CO_RETURN_IF_ERROR(check_plain_size(grant, chunk.bytes));
   net::ChunkTokens tokens;
-  if (request.token.level > 0 && chunk.bytes.size() == chunk.length) {
-    const auto level = static_cast<std::uint8_t>(request.token.level - 1);
+  if (token.level > 0 && chunk.bytes.size() == chunk.length) {
+    const auto level = static_cast<std::uint8_t>(token.level - 1);
     CO_ASSIGN_OR_RETURN(const std::vector<chunker::Record> records, records_of(request.id, level, chunk));
-    tokens = service.access().tokens->extend(request.token, records, key);
+    tokens = service.access().tokens->extend(token, records, key);
   }
   timed.sent(chunk.bytes.size());
-  auto reply = reply_with<net::ReadChunk>(std::move(chunk));
-  reply.response.tokens = std::move(tokens);
-  co_return reply;
+  co_return reply_with(std::move(chunk), std::move(tokens));
 }
 
 Task<Status> erase(ChunkStore& store, net::EraseChunkRequest request) {
-  if (request.epoch > CopyNumber::kEpochMax || request.sequence > CopyNumber::kSequenceMax)
-    co_return Error(Code::invalid_argument, "invalid copy number");
-  CopyNumber up_to(request.epoch, request.sequence);
-  auto erased = co_await store.erase(request.id, up_to);
+  if (!request.up_to.valid()) co_return Error(Code::invalid_argument, "invalid copy number");
+  auto erased = co_await store.erase(request.id, request.up_to);
   if (!erased.ok()) co_return erased.error();
   co_return Status();
 }
@@ -258,11 +240,9 @@ void ChunkService::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::PutChunk>(node::put, std::ref(*this));
   dispatcher.on<net::TouchChunk>(node::touch, std::ref(*this));
   dispatcher.on<net::SyncChunks>(node::sync, std::ref(*this));
-  dispatcher.on<net::GetChunk>([this](net::RequestContext context, net::GetChunkRequest request) {
-    return vnetfs::node::get(*this, store_, std::move(context), std::move(request));
-  });
   auto memory = std::make_shared<ResponseMemory>(env_.loop());
   dispatcher.on<net::ReadChunk>([this, memory](net::RequestContext context, net::ReadChunkRequest request) {
+    if (!request.token) return node::get(*this, store_, std::move(context), std::move(request));
     return read(*this, store_, *memory, std::move(context), std::move(request));
   });
   dispatcher.on<net::EraseChunk>(

@@ -136,15 +136,19 @@ Task<Result<net::ReadSmallFilesResponse>> read_small_files(FileService& service,
   co_return std::move(read.response);
 }
 
-Task<Result<net::FindLeaderResponse>> find_leader(FileService& service, LeaderOfKey leader_of,
-                                                  net::RequestContext context, net::FindLeaderRequest request) {
-  Caller caller = service.caller_of(context);
-  const Duration timeout = time_left(service.env(), context);
-  CO_ASSIGN_OR_RETURN(
-      const Id directory,
-      co_await service.names().file_id(std::move(caller), std::move(request.directory), Permission::read, timeout));
-  net::FindLeaderResponse response;
-  response.leader = leader_of(directory);
+Task<Result<net::IdentifyFileResponse>> identify_file(Namespace* names, LeaderOfKey leader_of, Caller caller,
+                                                      net::IdentifyFileRequest request, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const Resolved at, co_await names->resolve(std::move(caller), std::move(request.path),
+                                                                 Permission::read, FollowSymlinks::no, timeout));
+  if (at.file) co_return Error(Code::invalid_argument, "a file handle is not a name");
+  net::IdentifyFileResponse response;
+  response.file = at.directory.id;
+  if (!at.root()) {
+    CO_ASSIGN_OR_RETURN(const auto entry, co_await names->tree().entry(at.directory.id, at.name, timeout));
+    if (!entry) co_return Code::not_found;
+    response.file = entry->id;
+  }
+  response.leader = leader_of(response.file);
   co_return response;
 }
 
@@ -165,9 +169,7 @@ void serve_lookups(net::Dispatcher& dispatcher, FileService& service) {
 }
 
 void serve_leaders(net::Dispatcher& dispatcher, FileService& service, LeaderOfKey leader_of) {
-  dispatcher.on<net::FindLeader>([&service, leader_of](net::RequestContext context, net::FindLeaderRequest request) {
-    return find_leader(service, leader_of, std::move(context), std::move(request));
-  });
+  serve_callers<net::IdentifyFile>(dispatcher, service, std::bind_front(identify_file, &service.names(), leader_of));
 }
 
 }  // namespace vnetfs::node

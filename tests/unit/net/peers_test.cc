@@ -2,9 +2,9 @@
 
 #include "base/metrics.h"
 #include "net/call_until_accepted.h"
-#include "net/messages/chunk.h"
 #include "net/messages/members.h"
 #include "net/typed_handlers.h"
+#include "node/model/protocol/chunk_messages.h"
 #include "tests/sim/fabric.h"
 #include "tests/unit/net/node.h"
 #include "tests/unit/test.h"

@@ -60,7 +60,8 @@ struct CopierRig {
     return chunk;
   }
   // Copies the chunk from that node to this one; `size` is the size in the chunk record.
-  Task<Result<CopyResult>> copy(const chunker::StoredChunk& chunk, std::size_t from, std::size_t size, bool urgent) {
+  Task<Result<net::CopyResult>> copy(const chunker::StoredChunk& chunk, std::size_t from, std::size_t size,
+                                     bool urgent) {
     return copier.copy(chunk.id, static_cast<std::uint32_t>(size), std::vector<NodeId>(1, MemoryHolders::id(from)),
                        urgent);
   }

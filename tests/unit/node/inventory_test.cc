@@ -113,7 +113,7 @@ struct InventoryRig {
 // Other nodes: one of them does not confirm its copy of a certain chunk, and all are busy at first.
 class BusyNodes final : public RepairPort {
  public:
-  Task<Result<Made>> copy(NodeId, ChunkId, std::uint32_t, std::vector<NodeId>, bool) override {
+  Task<Result<net::CopyResult>> copy(NodeId, ChunkId, std::uint32_t, std::vector<NodeId>, bool) override {
     co_return Code::unreachable;
   }
   Task<Result<bool>> prove(NodeId, ChunkId chunk, CopyNumber, net::Fingerprint) override {

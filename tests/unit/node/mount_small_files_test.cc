@@ -182,9 +182,9 @@ Task<Status> read_with_limited_key(Env& env, MountedCluster cluster) {
   EXPECT((found.files.size() == 1 && found.files.front().name == "file"));
   auto removed = co_await reader.names.remove("/pub/file", RemoveWhat::file, timeout);
   EXPECT(removed.is(Code::permission_denied));
-  net::FindLeaderRequest find;
-  find.directory = "/secret";
-  auto leader = co_await reader.files.call<net::FindLeader>(find, true, timeout);
+  net::IdentifyFileRequest find;
+  find.path = "/secret";
+  auto leader = co_await reader.files.call<net::IdentifyFile>(find, true, timeout);
   EXPECT(leader.is(Code::permission_denied));
   co_await reader.session.stop();
   co_return co_await root.stop();

@@ -12,8 +12,8 @@ class MemoryPort final : public RepairPort {
  public:
   explicit MemoryPort(FileRig& rig) : rig_(rig) {}
 
-  Task<Result<Made>> copy(NodeId target, ChunkId chunk, std::uint32_t, std::vector<NodeId> sources,
-                          bool urgent) override {
+  Task<Result<net::CopyResult>> copy(NodeId target, ChunkId chunk, std::uint32_t, std::vector<NodeId> sources,
+                                     bool urgent) override {
     order.push_back(chunk);
     if (!urgent) CO_RETURN_IF_ERROR(co_await sleep_for(rig_.machine.env(), clients_take));
     if (stuck.contains(chunk)) {
@@ -26,7 +26,7 @@ class MemoryPort final : public RepairPort {
       --failures;
       co_return Code::unreachable;
     }
-    Made made;
+    net::CopyResult made;
     auto touched = co_await rig_.holders.touch(target, chunk, seconds(1));
     if (touched.ok()) {
       ++taken_over;

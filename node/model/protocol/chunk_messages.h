@@ -1,0 +1,97 @@
+// Requests that store, copy, verify and erase chunks.
+#pragma once
+
+#include "net/messages/file_system.h"
+#include "node/model/schema/chunk_record.h"
+#include "node/model/schema/receipt.h"
+
+namespace vnetfs::net {
+
+// Stores a chunk; the payload is its stored form. The response is a sealed receipt for a
+// copy that becomes durable with SyncChunks.
+struct PutChunkRequest {
+  ChunkId id;
+  std::uint16_t form = 0;
+  VORTEX_FIELDS(id, form)
+};
+
+struct PutChunkResponse {
+  node::Receipt receipt;
+  bool existed = false;  // the chunk was stored already; the new copy has a new number anyway
+  VORTEX_FIELDS(receipt, existed)
+};
+
+// Returns a receipt with a new copy number for a chunk that is stored already, without sending it. `not_found` if it is
+// not.
+struct TouchChunkRequest {
+  ChunkId id;
+  VORTEX_FIELDS(id)
+};
+
+struct TouchChunkResponse {
+  node::Receipt receipt;
+  VORTEX_FIELDS(receipt)
+};
+
+// Makes copies durable and returns their receipts, marked as durable. `stale` if the node has restarted since it issued
+// one of them: then that copy may be lost.
+struct SyncChunksRequest {
+  std::vector<node::Receipt> receipts;
+  VORTEX_FIELDS(receipts)
+};
+
+struct SyncChunksResponse {
+  std::vector<node::Receipt> receipts;
+  VORTEX_FIELDS(receipts)
+};
+
+// Durably erases the copies up to this number. Later copies stay; this is not an error.
+struct EraseChunkRequest {
+  ChunkId id;
+  node::CopyNumber up_to;
+  VORTEX_FIELDS(id, up_to)
+};
+
+// Identifies further copies of a chunk after one was verified against its id: the GMAC of its stored form, with a key
+// made for this purpose. Without content it is not set.
+struct Fingerprint {
+  std::array<std::uint8_t, 16> key{}, mac{};
+  std::uint32_t length = 0;  // length of the content
+  std::uint16_t form = 0;
+  VORTEX_FIELDS(key, mac, length, form)
+};
+
+// Makes the receiver store the chunk: it uses its own copy or fetches one from `sources`, verifies it against the id,
+// and makes it durable. `busy` if it has enough copies in progress.
+struct CopyChunkRequest {
+  ChunkId chunk;
+  std::uint32_t size = 0;  // size according to the chunk record
+  std::vector<NodeId> sources;
+  bool urgent = false;  // one more failure may lose the chunk, so it has priority over clients
+  VORTEX_FIELDS(chunk, size, sources, urgent)
+};
+
+struct CopyResult {
+  node::Receipt receipt;  // durable
+  std::uint64_t moved = 0;
+  std::vector<NodeId> lacks;           // sources without an intact copy
+  std::optional<node::Holder> source;  // the node that provided the bytes; its copy is intact
+  Fingerprint fingerprint;             // of the new copy
+  VORTEX_FIELDS(receipt, moved, lacks, source, fingerprint)
+};
+
+// Reads and verifies this copy, or a newer one, completely.
+struct VerifyChunkRequest {
+  ChunkId chunk;
+  node::CopyNumber at_least;
+  Fingerprint fingerprint;
+  VORTEX_FIELDS(chunk, at_least, fingerprint)
+};
+struct VerifyChunkResponse {
+  bool intact = false;
+  VORTEX_FIELDS(intact)
+};
+
+VORTEX_CHUNK_MESSAGES(VORTEX_MESSAGE_TAG)
+
+}  // namespace vnetfs::net
