@@ -40,7 +40,6 @@
   X(149, RenewSession, RenewSessionRequest, Empty, 8 * kKiB, 0, 0, frame, true, client, normal) \
   X(150, EndSession, EndSessionRequest, Empty, 1 * kKiB, 0, 0, frame, true, client, normal) \
   X(151, ListSessions, ListSessionsRequest, ListSessionsResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
-  X(152, RemoveOpenFile, RemoveOpenFileRequest, Empty, 64 * kKiB, 0, 0, frame, false, client, normal) \
   X(171, KeepOpenFile, KeepOpenFileRequest, Empty, 16 * kKiB, 0, 0, frame, false, client, normal) \
   X(172, LockFile, LockFileRequest, LockFileResponse, 16 * kKiB, 0, 0, frame, false, client, normal) \
   X(173, UnlockFile, UnlockFileRequest, Empty, 1 * kKiB, 0, 0, frame, false, client, normal) \
@@ -48,7 +47,6 @@
 
 #define VORTEX_TRASH_MESSAGES(X) \
   X(223, ListTrash, ListTrashRequest, ListTrashResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
-  X(224, RestoreFromTrash, RestoreFromTrashRequest, node::Inode, kFrameBodyMax, 0, 0, frame, false, client, normal) \
   X(225, EmptyTrash, EmptyTrashRequest, EmptyTrashResponse, 64 * kKiB, 0, 0, frame, false, client, normal) \
   X(227, GetRetention, GetRetentionRequest, RetentionResponse, 64 * kKiB, 0, 0, frame, true, client, normal) \
   X(228, SetRetention, SetRetentionRequest, RetentionResponse, 64 * kKiB, 0, 0, frame, false, client, normal)
@@ -61,6 +59,5 @@
   X(242, WatchWriteLeases, WatchWriteLeasesRequest, WatchWriteLeasesResponse, 64 * kKiB, 0, 0, frame, true, client, normal) \
   X(243, RecallWriteLease, RecallWriteLeaseRequest, Empty, 1 * kKiB, 0, 0, frame, true, member, normal) \
   X(290, LeaseDirectory, LeaseDirectoryRequest, LeaseDirectoryResponse, 256 * kKiB, 0, 0, frame, true, client, normal) \
-  X(291, AddEntries, AddEntriesRequest, AddEntriesResponse, kFrameBodyMax, 0, 0, frame, false, client, normal) \
   X(292, RecallDirectories, RecallDirectoriesRequest, RecallDirectoriesResponse, 1 * kKiB, 0, 0, frame, true, member, normal)
 // clang-format on

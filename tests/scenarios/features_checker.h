@@ -24,7 +24,7 @@ class Checker {
   Task<Status> read_version(Actor& s3, NoncurrentVersion version);
   // After an attempt to remove the name: it must be in the trash if it was removed.
   Task<Status> find_in_trash(std::string path);
-  const net::TrashKey& trash_key(const TrashedName& name) const { return trash_keys_.at(*name.id); }
+  const node::TrashKey& trash_key(const TrashedName& name) const { return trash_keys_.at(*name.id); }
   // Compares the whole tree.
   Task<Status> audit();
 
@@ -48,8 +48,8 @@ class Checker {
   Run& run_;
   LibraryActor& admin_;
   Model model_;
-  std::map<std::uint64_t, net::TrashKey> trash_keys_;  // of all items that were ever listed, by id
-  std::vector<std::uint64_t> usage_at_;                // the largest possible usage of the quota before each request
+  std::map<std::uint64_t, node::TrashKey> trash_keys_;  // of all items that were ever listed, by id
+  std::vector<std::uint64_t> usage_at_;                 // the largest possible usage of the quota before each request
   bool answers_required_ = false;
   bool has_leftovers_ = false;  // an interrupted request has left a temporary file, or an upload
 };

@@ -48,7 +48,7 @@ class LibraryActor final : public Actor {
   Task<Status> remove(std::string path) override {
     return client_.names.remove(std::move(path), node::RemoveWhat::file, kActorTimeout);
   }
-  Task<Status> restore(net::TrashKey item, std::string path) {
+  Task<Status> restore(node::TrashKey item, std::string path) {
     return without_value(trash_.restore_item(std::move(item), std::move(path)));
   }
 

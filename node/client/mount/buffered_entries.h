@@ -90,10 +90,10 @@ class BufferedEntries {
   Task<Status> await_all(std::vector<EntryPtr> entries);
   void begin_storing(MountedInode& directory);
   Task<void> store_entries(MountedInode& directory);
-  net::AddEntriesRequest take_batch(MountedInode& directory, std::vector<MountedInode*>& batch);
-  Task<Result<net::AddEntriesResponse>> send(MountedInode& directory, net::AddEntriesRequest request);
+  op::AddEntries take_batch(MountedInode& directory, std::vector<MountedInode*>& batch);
+  Task<Result<AddedEntries>> send(MountedInode& directory, op::AddEntries request);
   static void note_failure(DirectoryLease& lease, const Error& error);
-  void note_stored(MountedInode& inode, net::AddedEntry added, bool go_on);
+  void note_stored(MountedInode& inode, AddedEntry added, bool go_on);
   void give_up(MountedInode& inode, const Error& why);
   void remove(MountedInode& inode, Status result);
 

@@ -115,11 +115,11 @@ void BufferedEntries::begin_storing(MountedInode& directory) {
   group_.spawn(store_entries(directory));
 }
 
-net::AddEntriesRequest BufferedEntries::take_batch(MountedInode& directory, std::vector<MountedInode*>& batch) {
+op::AddEntries BufferedEntries::take_batch(MountedInode& directory, std::vector<MountedInode*>& batch) {
   DirectoryLease& lease = *directory.lease;
-  net::AddEntriesRequest request;
+  op::AddEntries request;
   std::size_t bytes = 0;
-  while (!lease.due.empty() && batch.size() < net::kAddedEntriesMax && bytes < kEntryBatchBytes) {
+  while (!lease.due.empty() && batch.size() < op::AddEntries::kMax && bytes < kEntryBatchBytes) {
     MountedInode& inode = *batch.emplace_back(lease.due.extract(lease.due.begin()).mapped());
     BufferedEntry& buffered = *inode.buffered;
     buffered.sent = env_.now();
@@ -141,15 +141,15 @@ net::AddEntriesRequest BufferedEntries::take_batch(MountedInode& directory, std:
   const HeldLeases::HeldLease& held = leases_.held(directory.id);
   request.session = held.secret;
   request.hold = held.hold;
-  request.conditions = client_.names().change(client_.timeout());
   return request;
 }
 
 // Repeats the request until the cluster has executed or refused it. A lack of space is not final: programs have closed
 // these files, and cannot be told.
-Task<Result<net::AddEntriesResponse>> BufferedEntries::send(MountedInode& directory, net::AddEntriesRequest request) {
+Task<Result<AddedEntries>> BufferedEntries::send(MountedInode& directory, op::AddEntries request) {
+  Change change = client_.names().change(client_.timeout());
   while (true) {
-    auto added = co_await client_.add_entries(directory, request);
+    auto added = co_await client_.add_entries(directory, request, change);
     if (added.ok() && added->entries.size() != request.entries.size()) co_return Code::bad_message;
     if (added.ok() || added.is(Code::stale)) co_return added;
     const bool full = lacks_space(added.error());
@@ -158,7 +158,7 @@ Task<Result<net::AddEntriesResponse>> BufferedEntries::send(MountedInode& direct
                     Field("why", added.error()));
     note_failure(*directory.lease, added.error());
     changed_.notify_all();
-    request.conditions.is_retry = true;
+    change.is_retry = true;
     const Duration pause = full ? kEntriesAgainIfFull : kEntriesAgain;
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, pause));
   }
@@ -177,7 +177,7 @@ Task<void> BufferedEntries::store_entries(MountedInode& directory) {
   DirectoryLease& lease = *directory.lease;
   while (!lease.due.empty()) {
     std::vector<MountedInode*> batch;
-    net::AddEntriesRequest request = take_batch(directory, batch);
+    op::AddEntries request = take_batch(directory, batch);
     const Instant sent = env_.now();
     auto added = co_await send(directory, std::move(request));
     if (group_.cancelled()) co_return;
@@ -203,7 +203,7 @@ Task<void> BufferedEntries::store_entries(MountedInode& directory) {
   return_if_done(directory);
 }
 
-void BufferedEntries::note_stored(MountedInode& inode, net::AddedEntry added, bool go_on) {
+void BufferedEntries::note_stored(MountedInode& inode, AddedEntry added, bool go_on) {
   const InodePin stays(table_, inode);
   MountedInode& directory = *inode.buffered->directory;
   Inode& stored = inode_of(inode);

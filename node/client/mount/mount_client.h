@@ -63,7 +63,7 @@ class MountClient {
   // Returns those that are stored inline, or some of them, with their names and without handles.
   using SmallFiles = std::vector<std::pair<std::string, LookedUp>>;
   Task<Result<SmallFiles>> read_small_files(MountedInode& directory, std::vector<std::string> names);
-  Task<Result<net::AddEntriesResponse>> add_entries(MountedInode& directory, net::AddEntriesRequest request);
+  Task<Result<AddedEntries>> add_entries(MountedInode& directory, const op::AddEntries& entries, Change change);
 
   // The paths for requests.
   Task<Result<std::string>> path_of(MountedInode& inode);
@@ -81,9 +81,6 @@ class MountClient {
 
  private:
   RemoteMetadataClient& files_for(const MountedInode& inode) { return routes_.files_for(inode); }
-  // Sends a request that has the path of the directory in its field `directory`.
-  template <class Method>
-  Task<Result<typename Method::Response>> call_in(MountedInode& directory, typename Method::Request request);
   // The path of the change is a name in the directory.
   Task<Result<ChangeResult>> change_in(MountedInode& directory, FileChange change);
   Task<Result<LookedUp>> ask(RemoteMetadataClient& files, std::string path, bool content);

@@ -6,16 +6,6 @@
 
 namespace vnetfs::node {
 
-template <class Method>
-Task<Result<typename Method::Response>> MountClient::call_in(MountedInode& directory,
-                                                             typename Method::Request request) {
-  Request<typename Method::Response> send = [&](std::string path) {
-    request.directory = std::move(path);
-    return files_for(directory).template call<Method>(request, true, timeout_);
-  };
-  co_return co_await at(directory, std::move(send));
-}
-
 Task<Result<ChangeResult>> MountClient::change_in(MountedInode& directory, FileChange change) {
   std::string name = change.path;
   CO_RETURN_IF_ERROR(check_name(name));
@@ -43,16 +33,24 @@ Task<Result<Inode>> MountClient::replace_small(MountedInode& file, std::string p
   return files_for(file).apply_for_inode(std::move(path), std::move(store), std::move(change));
 }
 
-Task<Result<net::AddEntriesResponse>> MountClient::add_entries(MountedInode& directory,
-                                                               net::AddEntriesRequest request) {
-  return call_in<net::AddEntries>(directory, std::move(request));
+Task<Result<AddedEntries>> MountClient::add_entries(MountedInode& directory, const op::AddEntries& entries,
+                                                    Change change) {
+  Request<ChangeResult> send = [&](std::string path) {
+    return files_for(directory).apply(FileChange(std::move(path), entries, change));
+  };
+  CO_ASSIGN_OR_RETURN(ChangeResult result, co_await at(directory, std::move(send)));
+  co_return std::move(result.added);
 }
 
 Task<Result<MountClient::SmallFiles>> MountClient::read_small_files(MountedInode& directory,
                                                                     std::vector<std::string> names) {
   net::ReadSmallFilesRequest request;
   request.names = std::move(names);
-  CO_ASSIGN_OR_RETURN(auto response, co_await call_in<net::ReadSmallFiles>(directory, std::move(request)));
+  Request<net::ReadSmallFilesResponse> send = [&](std::string path) {
+    request.directory = std::move(path);
+    return files_for(directory).call<net::ReadSmallFiles>(request, true, timeout_);
+  };
+  CO_ASSIGN_OR_RETURN(auto response, co_await at(directory, std::move(send)));
   SmallFiles files;
   for (net::ReadSmallFile& file : response.files) {
     LookedUp found;

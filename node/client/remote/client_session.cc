@@ -140,25 +140,20 @@ Task<Result<Id>> ClientSession::session(Duration timeout) {
   co_return *secret_;
 }
 
-Task<Status> ClientSession::remove_open(std::string path, std::optional<std::string> replacement, Duration timeout) {
+Task<Status> ClientSession::remove_open(std::string path, FileOperation operation, Duration timeout) {
   Change change;
   env_.random().fill(change.operation.emplace());
-  net::RemoveOpenFileRequest request;
-  CO_ASSIGN_OR_RETURN(request.session, co_await session(timeout));
-  request.path = std::move(path);
-  request.replacement = std::move(replacement);
-  request.conditions = change;
-  auto removed = co_await files_.call<net::RemoveOpenFile>(std::move(request), true, timeout);
-  if (!removed.ok()) co_return removed.error();
-  co_return Status();
+  change.timeout = timeout;
+  CO_ASSIGN_OR_RETURN(change.kept_for, co_await session(timeout));
+  co_return co_await files_.apply_for_status(std::move(path), std::move(operation), std::move(change));
 }
 
 Task<Status> ClientSession::unlink_open(std::string path, Duration timeout) {
-  return remove_open(std::move(path), std::nullopt, timeout);
+  return remove_open(std::move(path), op::Remove(), timeout);
 }
 
 Task<Status> ClientSession::rename_onto_open(std::string path, std::string to, Duration timeout) {
-  return remove_open(std::move(to), std::move(path), timeout);
+  return remove_open(std::move(path), op::Rename{std::move(to)}, timeout);
 }
 
 Task<Status> ClientSession::keep(net::KeepOpenFileRequest request, Duration timeout) {

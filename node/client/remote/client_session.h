@@ -78,7 +78,7 @@ class ClientSession {
   Task<Status> renew(Duration timeout);
   Task<void> keep_renewed();
   void lose();
-  Task<Status> remove_open(std::string path, std::optional<std::string> replacement, Duration timeout);
+  Task<Status> remove_open(std::string path, FileOperation operation, Duration timeout);
   Task<Status> keep(net::KeepOpenFileRequest request, Duration timeout);
   Task<Result<LockAnswer>> ask(NodeSelector& member, Id file, net::LockFileRequest request, Duration timeout);
   Task<Status> ask(NodeSelector& member, net::UnlockFileRequest request, Duration timeout);

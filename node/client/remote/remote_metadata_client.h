@@ -33,7 +33,6 @@ bool depends_on_names(const Error& refusal);
 template <class Request>
 std::vector<Change*> changes_in(Request& request) {
   std::vector<Change*> changes;
-  if constexpr (requires { request.conditions.is_retry; }) changes.push_back(&request.conditions);
   if constexpr (std::is_same_v<Request, net::ChangeFilesRequest>)
     for (FileChange& change : request.changes) changes.push_back(&change.options);
   return changes;

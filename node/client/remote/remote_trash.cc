@@ -55,12 +55,8 @@ Task<Result<std::vector<net::TrashItem>>> RemoteTrash::list(std::string path, Tr
   co_return items;
 }
 
-Task<Result<Inode>> RemoteTrash::restore_item(net::TrashKey item, std::string to) {
-  net::RestoreFromTrashRequest request;
-  request.key = std::move(item);
-  request.to = std::move(to);
-  request.conditions = names_.change(timeout_);
-  co_return co_await files_.call<net::RestoreFromTrash>(std::move(request), true, timeout_);
+Task<Result<Inode>> RemoteTrash::restore_item(TrashKey item, std::string to) {
+  return files_.apply_for_inode(std::move(to), op::Restore{std::move(item)}, names_.change(timeout_));
 }
 
 Task<Status> RemoteTrash::restore_parents(Path path) {

@@ -45,7 +45,7 @@ class RemoteTrash {
   // By path, and for each path the latest removal first.
   Task<Result<std::vector<net::TrashItem>>> list(std::string path, TrashFilter filter);
   // A file, or a directory without its contents. `exists` if the name does, `expired` if the item is gone.
-  Task<Result<Inode>> restore_item(net::TrashKey item, std::string to);
+  Task<Result<Inode>> restore_item(TrashKey item, std::string to);
   // Restores the latest removal of the path and of each path below it, at `to` if that is not empty. Never replaces
   // anything. Missing directories above the path are restored or created. Can be repeated after an interruption.
   Task<Result<RestoredTree>> restore(std::string path, TrashFilter filter, std::string to);

@@ -1,6 +1,7 @@
 #include "node/managers/trash/trash_service.h"
 
 #include <algorithm>
+#include "node/server/service/handlers.h"
 
 namespace vnetfs::node {
 
@@ -37,30 +38,18 @@ bool is_at(const Path& wanted, bool below, const std::string& text) {
 
 }  // namespace
 
-template <class Method>
-void TrashService::serve_one(net::Dispatcher& dispatcher) {
-  using Request = typename Method::Request;
-  auto checked = [](TrashService* self, net::RequestContext context,
-                    Request request) -> Task<Result<typename Method::Response>> {
-    Caller caller = self->files_.caller_of(context);
-    if (self->policies_.bins().empty()) co_return Error(Code::busy, "the node is starting");
-    co_return co_await self->answer(std::move(caller), std::move(request), time_left(self->env_, context));
-  };
-  dispatcher.on<Method>([this, checked](net::RequestContext context, Request request) {
-    return checked(this, std::move(context), std::move(request));
-  });
-}
-
 void TrashService::serve(net::Dispatcher& dispatcher) {
-  serve_one<net::ListTrash>(dispatcher);
-  serve_one<net::RestoreFromTrash>(dispatcher);
-  serve_one<net::EmptyTrash>(dispatcher);
-  serve_one<net::GetRetention>(dispatcher);
-  serve_one<net::SetRetention>(dispatcher);
+  auto checked = [](TrashService* self, Caller caller, auto request,
+                    Duration timeout) -> decltype(self->answer(caller, request, timeout)) {
+    if (self->policies_.bins().empty()) co_return Error(Code::busy, "the node is starting");
+    co_return co_await self->answer(std::move(caller), std::move(request), timeout);
+  };
+  serve_callers<net::ListTrash, net::EmptyTrash, net::GetRetention, net::SetRetention>(dispatcher, files_,
+                                                                                       std::bind_front(checked, this));
 }
 
 // Reads only the range of the path, so that positions contain no other paths.
-Task<Result<TrashService::Found>> TrashService::find(Path path, bool below, net::TrashKey after, Duration timeout) {
+Task<Result<TrashService::Found>> TrashService::find(Path path, bool below, TrashKey after, Duration timeout) {
   const Instant begun = env_.now();
   const TrashRange range = trash_range(path.to_string(), below);
   Found found;
@@ -127,41 +116,6 @@ Task<Result<net::EmptyTrashResponse>> TrashService::answer(Caller caller, net::E
     break;
   }
   co_return response;
-}
-
-Task<Result<Inode>> TrashService::try_restore(const Caller& caller, const net::RestoreFromTrashRequest& request,
-                                              Change change) {
-  // The same error for what is missing and for what the caller may not know of.
-  const Error missing(Code::expired, "it is not in the trash any more");
-  if (request.key.partition >= policies_.bins().size() || !trash_label_in(request.key.name)) co_return missing;
-  CO_ASSIGN_OR_RETURN(Resolved at,
-                      co_await files_.names().resolve_file(caller, request.to, FollowSymlinks::no, change.timeout));
-  if (at.file) co_return Code::exists;
-  dht::Key key;
-  key.partition_key = policies_.bins()[request.key.partition];
-  key.name = request.key.name;
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tree_.records().get(key, change.timeout));
-  if (!record) {
-    CO_ASSIGN_OR_RETURN(std::optional<Inode> before, co_await tree_.result_of(at.directory.id, at.name, change));
-    if (before) co_return std::move(*before);
-    co_return missing;
-  }
-  CO_ASSIGN_OR_RETURN(TrashRecord trashed, decode_record<TrashRecord>(record->value));
-  CO_ASSIGN_OR_RETURN(Path from, Path::parse(trashed.path));
-  if (!caller.may(Permission::read, from)) co_return missing;
-  if (!caller.may(Permission::write, from)) co_return caller.denied("write", from);
-  co_return co_await tree_.restore(std::move(*record), std::move(at.directory), std::move(at.name), std::move(change),
-                                   caller.rights);
-}
-
-Task<Result<Inode>> TrashService::answer(Caller caller, net::RestoreFromTrashRequest request, Duration timeout) {
-  Change change = std::move(request.conditions);
-  change.timeout = timeout;
-  auto restored = co_await try_restore(caller, request, std::move(change));
-  // The client repeats the request.
-  if (restored.is(Code::stale)) co_return Error(Code::busy, "the directory was renamed meanwhile");
-  if (!restored.ok()) co_return restored.error();
-  co_return restored;
 }
 
 Task<Result<net::RetentionResponse>> TrashService::describe(Id directory, Duration timeout) {

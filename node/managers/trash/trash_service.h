@@ -17,10 +17,7 @@ class TrashService {
   void serve(net::Dispatcher& dispatcher);
 
  private:
-  template <class Method>
-  void serve_one(net::Dispatcher& dispatcher);
   Task<Result<net::ListTrashResponse>> answer(Caller caller, net::ListTrashRequest request, Duration timeout);
-  Task<Result<Inode>> answer(Caller caller, net::RestoreFromTrashRequest request, Duration timeout);
   Task<Result<net::EmptyTrashResponse>> answer(Caller caller, net::EmptyTrashRequest request, Duration timeout);
   Task<Result<net::RetentionResponse>> answer(Caller caller, net::GetRetentionRequest request, Duration timeout);
   Task<Result<net::RetentionResponse>> answer(Caller caller, net::SetRetentionRequest request, Duration timeout);
@@ -29,8 +26,7 @@ class TrashService {
     net::ListTrashResponse listed;
     std::vector<dht::Record> records;  // one for each item
   };
-  Task<Result<Found>> find(Path path, bool below, net::TrashKey after, Duration timeout);
-  Task<Result<Inode>> try_restore(const Caller& caller, const net::RestoreFromTrashRequest& request, Change change);
+  Task<Result<Found>> find(Path path, bool below, TrashKey after, Duration timeout);
   Task<Result<net::RetentionResponse>> describe(Id directory, Duration timeout);
   // Fails if the cluster cannot keep the snapshots of this policy beside those of the other directories.
   Task<Status> check_schedules(Id directory, RetentionPolicy policy, Duration timeout);

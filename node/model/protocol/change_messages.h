@@ -6,6 +6,7 @@
 #include "net/messages/file_system.h"
 #include "node/model/protocol/change.h"
 #include "node/model/protocol/edit_request.h"
+#include "node/model/schema/new_entry.h"
 #include "node/model/schema/upload.h"
 
 namespace vnetfs::node {
@@ -91,12 +92,29 @@ struct SetAttributes {
   VORTEX_FIELDS(attributes, follow, kExtensions)
 };
 
+// Gives a file of the trash, or a directory without its contents, a name that does not exist. Requires the right to
+// write to both paths. `expired` when it is not in the trash.
+struct Restore {
+  TrashKey item;
+  VORTEX_FIELDS(item, kExtensions)
+};
+// Creates what a client has buffered under its write lease on a directory (docs/directory-leases.md), in one step,
+// except for names that exist. While the lease is held, new directories get leases with the same hold. Requires an
+// operation id.
+struct AddEntries {
+  static constexpr std::size_t kMax = 128;
+  Id session, hold;
+  std::vector<NewEntry> entries;  // with different names
+  FileTime modified = 0;          // of the directory; 0: it stays
+  VORTEX_FIELDS(session, hold, entries, modified, kExtensions)
+};
+
 }  // namespace op
 
 // The index is sent, so a new operation goes to the end.
 using FileOperation =
     std::variant<op::Store, CommitRequest, EditRequest, op::Copy, op::MakeDirectory, op::MakeSymlink, op::MakeSpecial,
-                 op::Link, op::Rename, op::Remove, op::RemoveTree, op::SetAttributes>;
+                 op::Link, op::Rename, op::Remove, op::RemoveTree, op::SetAttributes, op::Restore, op::AddEntries>;
 
 struct FileChange {
   std::string path;
@@ -111,6 +129,19 @@ struct FileChange {
   VORTEX_FIELDS(path, operation, options, return_directory, kExtensions)
 };
 
+struct AddedEntry {
+  Id id;  // zero: the name belongs to another file
+  std::uint64_t version = 0;
+  std::string handle;  // of a directory
+  VORTEX_FIELDS(id, version, handle)
+};
+
+struct AddedEntries {
+  std::vector<AddedEntry> entries;  // in the order of the request
+  bool go_on = false;               // false: the lease has ended, or would not be granted now
+  VORTEX_FIELDS(entries, go_on)
+};
+
 struct ChangeResult {
   std::uint16_t code = 0;  // of the error; 0: none
   std::string message;
@@ -118,9 +149,10 @@ struct ChangeResult {
   std::optional<Inode> directory;  // read after the change; none if that has failed
   std::uint64_t removed = 0;       // entries of a tree
   bool more = false;
+  AddedEntries added;
 
   ChangeResult() {}
-  VORTEX_FIELDS(code, message, inode, directory, removed, more, kExtensions)
+  VORTEX_FIELDS(code, message, inode, directory, removed, more, added, kExtensions)
 };
 
 }  // namespace vnetfs::node

@@ -112,30 +112,6 @@ struct LeaseDirectoryResponse {
   VORTEX_FIELDS(inode, names, defaults)
 };
 
-// Creates the entries in one step, except for those whose names exist. While the lease is held, new directories get
-// leases with the same hold.
-inline constexpr std::size_t kAddedEntriesMax = 128;
-struct AddEntriesRequest {
-  Id session;
-  std::string directory;
-  Id hold;
-  std::vector<node::NewEntry> entries;  // with different names
-  std::int64_t modified = 0;            // of the directory; 0: it stays
-  node::Change conditions;              // only `operation`, which is required, and `is_retry`
-  VORTEX_FIELDS(session, directory, hold, entries, modified, conditions)
-};
-struct AddedEntry {
-  Id id;  // zero: the name belongs to another file
-  std::uint64_t version = 0;
-  std::string handle;  // of a directory
-  VORTEX_FIELDS(id, version, handle)
-};
-struct AddEntriesResponse {
-  std::vector<AddedEntry> entries;  // in the order of the request
-  bool go_on = false;               // false: the lease has ended, or would not be granted now
-  VORTEX_FIELDS(entries, go_on)
-};
-
 // Returns when the clients of this member have stored the entries that they had buffered, or have not done so in time.
 struct RecallDirectoriesRequest {
   bool pause = false;  // it grants no leases on directories for some seconds

@@ -1,4 +1,4 @@
-// Client sessions. attempts.h has the messages for their locks, and for files that they keep open.
+// Client sessions, their locks, and the files that they keep open.
 //
 // `session` is a random secret of the client. The session's id is derived from it and the access key, so that no other
 // client can use the session (node/model/schema/session.h).
@@ -41,16 +41,6 @@ struct ListSessionsResponse {
   std::vector<ListedSession> sessions;
   std::optional<Id> next;  // there are more
   VORTEX_FIELDS(sessions, next)
-};
-
-// Removes a name of a file that the client has open; with `replacement`, renames that file to `path` instead. The open
-// file can be used by its handle until the session releases it, even if this was its last name.
-struct RemoveOpenFileRequest {
-  Id session;
-  std::string path;
-  std::optional<std::string> replacement;
-  node::Change conditions;
-  VORTEX_FIELDS(session, path, replacement, conditions)
 };
 
 // Requests of a client session that change the locks of a file, or whether it is kept open. Each is an attempt with a

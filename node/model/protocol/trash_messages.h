@@ -7,14 +7,8 @@
 
 namespace vnetfs::net {
 
-// The key of a record of the trash. As a position: all records up to this one.
-struct TrashKey {
-  std::uint32_t partition = 0;
-  ByteVector name;
-  VORTEX_FIELDS(partition, name)
-};
 struct TrashItem {
-  TrashKey key;
+  node::TrashKey key;
   std::string path;
   std::uint8_t type = 0;                  // FileType
   std::uint64_t size = 0;                 // 0 if the file had other names
@@ -27,33 +21,24 @@ struct TrashItem {
 struct ListTrashRequest {
   std::string path;
   bool below = true;  // also at the paths below it
-  TrashKey after;
+  node::TrashKey after;
   VORTEX_FIELDS(path, below, after)
 };
 struct ListTrashResponse {
   std::vector<TrashItem> items;
-  std::optional<TrashKey> next;  // continue after it
+  std::optional<node::TrashKey> next;  // continue after it
   VORTEX_FIELDS(items, next)
-};
-
-// Gives a file, or a directory without its contents, a name that does not exist. Requires the right to write to both
-// paths. `expired` when it is not in the trash.
-struct RestoreFromTrashRequest {
-  TrashKey key;
-  std::string to;
-  node::Change conditions;
-  VORTEX_FIELDS(key, to, conditions)
 };
 
 // Purges what ListTrash would return. Requires the rights to read and write the path.
 struct EmptyTrashRequest {
   std::string path;
-  TrashKey after;
+  node::TrashKey after;
   VORTEX_FIELDS(path, after)
 };
 struct EmptyTrashResponse {
   std::uint64_t purged = 0;
-  std::optional<TrashKey> next;
+  std::optional<node::TrashKey> next;
   VORTEX_FIELDS(purged, next)
 };
 

@@ -31,7 +31,7 @@ constexpr Duration kWatchesAgain = milliseconds(250);
 Error not_leased(const char* why) { return Error(Code::unsupported, std::string("no write lease is granted: ") + why); }
 
 Result<std::vector<NewEntry>> checked_entries(std::vector<NewEntry> entries, FileTime now) {
-  if (entries.size() > net::kAddedEntriesMax) return Code::too_large;
+  if (entries.size() > op::AddEntries::kMax) return Code::too_large;
   std::set<std::string> names;
   for (NewEntry& entry : entries) {
     RETURN_IF_ERROR(validate(entry));
@@ -102,22 +102,23 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
   co_return response;
 }
 
-Task<Result<net::AddEntriesResponse>> WriteLeaseService::handle(net::RequestContext context,
-                                                                net::AddEntriesRequest request) {
-  CopyThrottle::ClientRequest timed(files_->throttle(), RequestKind::write_name, context);
-  const Caller caller = files_->caller_of(context);
+Task<Result<AddedEntries>> WriteLeaseService::add_entries(Caller caller, std::string path, op::AddEntries request,
+                                                          Change change) {
+  const Instant deadline = env_.now() + change.timeout;
+  auto left = [&] { return std::max<Duration>(deadline - env_.now(), milliseconds(1)); };
   LeasedDirectory::Addition addition;
   const FileTime now = env_.clock().wall_now().time_since_epoch().count();
   CO_ASSIGN_OR_RETURN(addition.entries, checked_entries(std::move(request.entries), now));
-  for (const NewEntry& entry : addition.entries) timed.received(entry.content.size());
+  for (const NewEntry& entry : addition.entries)
+    if (files_->throttle()) files_->throttle()->clients().received.add(entry.content.size());
   addition.salt = key_tag(caller.key);
   addition.modified = request.modified;
-  addition.change.operation = request.conditions.operation;
-  addition.change.is_retry = request.conditions.is_retry;
+  addition.change.operation = change.operation;
+  addition.change.is_retry = change.is_retry;
   if (!addition.change.operation) co_return Error(Code::invalid_argument, "adding entries requires an operation id");
   Namespace& names = files_->names();
-  CO_ASSIGN_OR_RETURN(const Resolved at, co_await names.resolve(caller, request.directory, Permission::write,
-                                                                FollowSymlinks::no, time_left(env_, context)));
+  CO_ASSIGN_OR_RETURN(const Resolved at,
+                      co_await names.resolve(caller, path, Permission::write, FollowSymlinks::no, left()));
   if (!at.root()) co_return Error(Code::invalid_argument, "not the handle of a directory");
   for (NewEntry& entry : addition.entries) {
     if (entry.type != FileType::symlink) continue;
@@ -125,19 +126,19 @@ Task<Result<net::AddEntriesResponse>> WriteLeaseService::handle(net::RequestCont
     narrow_link_rights(entry.attributes.xattrs, *caller.rights);
   }
   const WriteLease lease = lease_of(caller, request.session, request.hold);
-  LeasedDirectory directory(names.tree(), at.directory.id, lease, time_left(env_, context));
+  LeasedDirectory directory(names.tree(), at.directory.id, lease, left());
   CO_ASSIGN_OR_RETURN(const LeasedDirectory::Added added, co_await directory.add(addition));
-  net::AddEntriesResponse response;
+  AddedEntries response;
   response.go_on = added.held && !added.limited && has_room_();
   // The metadata may have too few replicas for contents by now.
   if (std::ranges::any_of(addition.entries, [](const NewEntry& entry) {
         return entry.type == FileType::regular && !entry.content.empty();
       })) {
-    auto inline_max = co_await files_->inline_limits().max(at.directory.id, std::string(), time_left(env_, context));
+    auto inline_max = co_await files_->inline_limits().max(at.directory.id, std::string(), left());
     response.go_on = response.go_on && inline_max.ok() && *inline_max > 0;
   }
   for (std::size_t i = 0; i < added.entries.size(); ++i) {
-    net::AddedEntry& entry = response.entries.emplace_back();
+    AddedEntry& entry = response.entries.emplace_back();
     entry.id = added.entries[i].id;
     entry.version = added.entries[i].version;
     if (entry.id.is_zero() || addition.entries[i].type != FileType::directory) continue;

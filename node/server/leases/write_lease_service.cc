@@ -34,8 +34,9 @@ WriteLeaseService::WriteLeaseService(Env& env, dht::Records& records, dht::Membe
 
 void WriteLeaseService::serve(net::Dispatcher& dispatcher, FileService& files) {
   files_ = &files;
+  files.add_entries = std::bind_front(&WriteLeaseService::add_entries, this);
   dispatcher.on<net::AcquireWriteLease, net::ReturnWriteLease, net::WatchWriteLeases, net::RecallWriteLease,
-                net::LeaseDirectory, net::AddEntries, net::RecallDirectories>(
+                net::LeaseDirectory, net::RecallDirectories>(
       [this](net::RequestContext context, auto request) { return handle(std::move(context), std::move(request)); });
 }
 

@@ -120,6 +120,8 @@ class Namespace {
   // The same, but `in_use` if the directory has a quota, or policies that it has not inherited.
   Task<Status> rmdir_plain(Caller caller, std::string path, Change change);
   Task<Status> rename(Caller caller, std::string path, std::string to, RenameOptions options, Change change);
+  // As op::Restore.
+  Task<Result<Inode>> restore(Caller caller, TrashKey item, std::string path, Change change);
   // Removes a file, or a directory with its contents, about `max` entries in one call. Any caller can continue at any
   // time. The operation id stands for the whole removal: after it was completed, a retry does not remove what was
   // created in its place.

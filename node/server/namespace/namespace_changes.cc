@@ -141,6 +141,32 @@ Task<Status> resolve_and_rmdir_plain(Namespace& names, const Caller& caller, std
   co_return co_await resolve_and_rmdir(names, caller, std::move(path), change);
 }
 
+Task<Result<Inode>> resolve_and_restore(Namespace& names, const Caller& caller, std::string path, const Change& change,
+                                        const TrashKey& item) {
+  Tree& tree = names.tree();
+  if (tree.trash().bins().empty()) co_return Error(Code::busy, "the node is starting");
+  // The same error for what is missing and for what the caller may not know of.
+  const Error missing(Code::expired, "it is not in the trash any more");
+  if (item.partition >= tree.trash().bins().size() || !trash_label_in(item.name)) co_return missing;
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_file(caller, path, FollowSymlinks::no, change.timeout));
+  if (at.file) co_return Code::exists;
+  dht::Key key;
+  key.partition_key = tree.trash().bins()[item.partition];
+  key.name = item.name;
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tree.records().get(key, change.timeout));
+  if (!record) {
+    CO_ASSIGN_OR_RETURN(std::optional<Inode> before, co_await tree.result_of(at.directory.id, at.name, change));
+    if (before) co_return std::move(*before);
+    co_return missing;
+  }
+  CO_ASSIGN_OR_RETURN(TrashRecord trashed, decode_record<TrashRecord>(record->value));
+  CO_ASSIGN_OR_RETURN(Path from, Path::parse(trashed.path));
+  if (!caller.may(Permission::read, from)) co_return missing;
+  if (!caller.may(Permission::write, from)) co_return caller.denied("write", from);
+  co_return co_await tree.restore(std::move(*record), std::move(at.directory), std::move(at.name), change,
+                                  caller.rights);
+}
+
 Task<Status> resolve_and_rename(Namespace& names, const Caller& caller, std::string path, const Change& change,
                                 const std::string& to, RenameOptions options) {
   CO_ASSIGN_OR_RETURN(Resolved from, co_await names.resolve_name(caller, std::move(path), change.timeout));
@@ -208,8 +234,8 @@ Task<Result<Inode>> Namespace::put(Caller caller, std::string path, NewContent c
 
 Task<Result<Inode>> Namespace::mkdir(Caller caller, std::string path, Attributes attributes, Change change) {
   caller.own(attributes);
-  co_return co_await repeat_if_moved(*this, resolve_and_mkdir, std::move(caller), std::move(path), std::move(change),
-                                     std::cref(attributes));
+  return repeat_if_moved(*this, resolve_and_mkdir, std::move(caller), std::move(path), std::move(change),
+                         std::move(attributes));
 }
 
 Task<Result<Inode>> Namespace::symlink(Caller caller, std::string target, std::string path, Attributes attributes,
@@ -224,13 +250,12 @@ Task<Result<Inode>> Namespace::symlink(Caller caller, std::string target, std::s
 Task<Result<Inode>> Namespace::make_special(Caller caller, std::string path, SpecialFile file, Attributes attributes,
                                             Change change) {
   caller.own(attributes);
-  co_return co_await repeat_if_moved(*this, resolve_and_make_special, std::move(caller), std::move(path),
-                                     std::move(change), std::cref(file), std::cref(attributes));
+  return repeat_if_moved(*this, resolve_and_make_special, std::move(caller), std::move(path), std::move(change),
+                         std::move(file), std::move(attributes));
 }
 
 Task<Result<Inode>> Namespace::link(Caller caller, std::string path, std::string to, Change change) {
-  co_return co_await repeat_if_moved(*this, resolve_and_link, std::move(caller), std::move(path), std::move(change),
-                                     std::cref(to));
+  return repeat_if_moved(*this, resolve_and_link, std::move(caller), std::move(path), std::move(change), std::move(to));
 }
 
 Task<Result<Inode>> Namespace::set(Caller caller, std::string path, FollowSymlinks follow, AttributeChange attributes,
@@ -257,22 +282,25 @@ Task<Result<Tree::Trash>> Namespace::trash_for(const Resolved& at, Duration time
 }
 
 Task<Status> Namespace::unlink(Caller caller, std::string path, Change change, UseTrash use) {
-  co_return co_await repeat_if_moved(*this, resolve_and_unlink, std::move(caller), std::move(path), std::move(change),
-                                     use);
+  return repeat_if_moved(*this, resolve_and_unlink, std::move(caller), std::move(path), std::move(change), use);
+}
+
+Task<Result<Inode>> Namespace::restore(Caller caller, TrashKey item, std::string path, Change change) {
+  return repeat_if_moved(*this, resolve_and_restore, std::move(caller), std::move(path), std::move(change),
+                         std::move(item));
 }
 
 Task<Status> Namespace::rmdir(Caller caller, std::string path, Change change) {
-  co_return co_await repeat_if_moved(*this, resolve_and_rmdir, std::move(caller), std::move(path), std::move(change));
+  return repeat_if_moved(*this, resolve_and_rmdir, std::move(caller), std::move(path), std::move(change));
 }
 
 Task<Status> Namespace::rmdir_plain(Caller caller, std::string path, Change change) {
-  co_return co_await repeat_if_moved(*this, resolve_and_rmdir_plain, std::move(caller), std::move(path),
-                                     std::move(change));
+  return repeat_if_moved(*this, resolve_and_rmdir_plain, std::move(caller), std::move(path), std::move(change));
 }
 
 Task<Status> Namespace::rename(Caller caller, std::string path, std::string to, RenameOptions options, Change change) {
-  co_return co_await repeat_if_moved(*this, resolve_and_rename, std::move(caller), std::move(path), std::move(change),
-                                     std::cref(to), std::cref(options));
+  return repeat_if_moved(*this, resolve_and_rename, std::move(caller), std::move(path), std::move(change),
+                         std::move(to), std::move(options));
 }
 
 }  // namespace vnetfs::node

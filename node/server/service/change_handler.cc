@@ -4,6 +4,7 @@
 #include "base/bounded_tasks.h"
 #include "node/model/protocol/change_messages.h"
 #include "node/model/protocol/kill_points.h"
+#include "node/model/schema/session.h"
 #include "node/model/schema/snapshot.h"
 #include "node/server/service/handlers.h"
 
@@ -37,6 +38,8 @@ class ChangeExecutor {
   Task<Status> operator()(op::Rename& rename);
   Task<Status> operator()(op::Remove& removal);
   Task<Status> operator()(op::RemoveTree&);
+  Task<Status> operator()(op::AddEntries& entries);
+  Task<Status> operator()(op::Restore& restore) { return take(names_.restore(caller_, restore.item, path_, options_)); }
   Task<Status> operator()(op::SetAttributes& set);
   Task<Status> operator()(CommitRequest& request) {
     return take(service_.commit(caller_, path_, std::move(request), options_));
@@ -136,6 +139,12 @@ Task<Status> ChangeExecutor::operator()(op::SetAttributes& set) {
   co_return co_await take(names_.set(caller_, path_, follow, std::move(set.attributes), options_));
 }
 
+Task<Status> ChangeExecutor::operator()(op::AddEntries& entries) {
+  if (!service_.add_entries) co_return Code::unsupported;
+  CO_ASSIGN_OR_RETURN(result_.added, co_await service_.add_entries(caller_, path_, std::move(entries), options_));
+  co_return Status();
+}
+
 // Executes several changes concurrently, and resolves the path of each directory once.
 class ChangeBatch {
  public:
@@ -227,7 +236,7 @@ Task<std::optional<Resolved>> ChangeBatch::resolve(Directory& parent, const File
 // The latency of these operations steers background copies. That of the others depends on the size of files or trees.
 bool is_timed(const FileOperation& operation) {
   return std::holds_alternative<op::Store>(operation) || std::holds_alternative<CommitRequest>(operation) ||
-         std::holds_alternative<EditRequest>(operation);
+         std::holds_alternative<EditRequest>(operation) || std::holds_alternative<op::AddEntries>(operation);
 }
 
 Task<Result<net::ChangeFilesResponse>> change_files(FileService& service, net::RequestContext context,
@@ -235,6 +244,12 @@ Task<Result<net::ChangeFilesResponse>> change_files(FileService& service, net::R
   const Caller caller = service.caller_of(context);
   if (request.changes.size() > net::kBatchChangesMax) co_return Code::too_large;
   const Duration timeout = time_left(service.env(), context);
+  for (FileChange& change : request.changes) {
+    if (!change.options.kept_for) continue;
+    if (!std::holds_alternative<op::Remove>(change.operation) && !std::holds_alternative<op::Rename>(change.operation))
+      co_return Error(Code::invalid_argument, "only removing and renaming can leave a file to a session");
+    change.options.kept_for = session_id(caller.key, *change.options.kept_for);
+  }
   net::ChangeFilesResponse response;
   response.results.resize(request.changes.size());
   if (request.changes.size() != 1) {

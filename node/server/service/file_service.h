@@ -73,6 +73,9 @@ class FileService {
   // Copies a file by reference, without transferring its data. The target gets the content that the source has at that
   // moment.
   Task<Result<Inode>> copy(Caller caller, std::string path, std::string to, Change change);
+  // Set by the service that grants write leases.
+  std::function<Task<Result<AddedEntries>>(Caller, std::string path, op::AddEntries, Change)> add_entries;
+
   InlineLimits& inline_limits() { return inline_limits_; }
   CopyRecorder& copies() { return copies_; }
 

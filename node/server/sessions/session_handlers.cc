@@ -57,14 +57,6 @@ Task<Result<net::ListSessionsResponse>> serve(SessionService& service, Caller ca
   co_return response;
 }
 
-Task<Status> serve(SessionService& service, Caller caller, net::RemoveOpenFileRequest request, Duration timeout) {
-  const Id session = session_id(caller.key, request.session);
-  Change change = std::move(request.conditions);
-  change.timeout = timeout;
-  co_return co_await service.remove_open(std::move(caller), session, std::move(request.path),
-                                         std::move(request.replacement), std::move(change));
-}
-
 // Only sessions that exist may keep files and locks.
 Task<Status> must_exist(SessionService& service, Id session, Duration timeout) {
   std::vector<Id> one(1, session);
@@ -124,8 +116,8 @@ Task<Status> serve(SessionService& service, Caller caller, net::CancelAttemptReq
 }  // namespace
 
 void SessionService::serve(net::Dispatcher& dispatcher) {
-  serve_callers<net::RenewSession, net::EndSession, net::ListSessions, net::RemoveOpenFile, net::KeepOpenFile,
-                net::LockFile, net::UnlockFile, net::CancelAttempt>(
+  serve_callers<net::RenewSession, net::EndSession, net::ListSessions, net::KeepOpenFile, net::LockFile,
+                net::UnlockFile, net::CancelAttempt>(
       dispatcher, files(), [this](auto... arguments) { return node::serve(*this, std::move(arguments)...); });
 }
 

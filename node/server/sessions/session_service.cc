@@ -75,15 +75,6 @@ Task<Status> SessionService::release_open(Id file, Id session, Duration timeout,
   co_return Status();
 }
 
-Task<Status> SessionService::remove_open(Caller caller, Id session, std::string path,
-                                         std::optional<std::string> replacement, Change change) {
-  change.kept_for = session;
-  if (!replacement) co_return co_await files_.names().unlink(std::move(caller), std::move(path), std::move(change));
-  const RenameOptions options;
-  co_return co_await files_.names().rename(std::move(caller), std::move(*replacement), std::move(path), options,
-                                           std::move(change));
-}
-
 Task<Result<LockAnswer>> SessionService::lock(Caller caller, LockRequest order, Duration timeout) {
   AdvisoryLock& wanted = order.lock;
   wanted.session = order.session;

@@ -17,9 +17,6 @@ class SessionService {
 
   void serve(net::Dispatcher& dispatcher);
 
-  // Removes `path`, or renames `replacement` to it. The removed file stays for the session.
-  Task<Status> remove_open(Caller caller, Id session, std::string path, std::optional<std::string> replacement,
-                           Change change);
   // The file stays for the session, whichever client removes it, until it is released.
   Task<Status> keep_open(Caller caller, Id session, std::string handle, Duration timeout,
                          std::optional<Id> attempt = std::nullopt);

@@ -262,12 +262,11 @@ Task<Status> store_after_revocation(Env& env, BufferingKernel& one, FakeKernel& 
   co_return Status();
 }
 
-Task<Result<net::AddEntriesResponse>> send_entries(FakeKernel& kernel, std::vector<NewEntry> entries, Change change) {
-  net::AddEntriesRequest request;
-  request.directory = "/";
-  for (const NewEntry& entry : entries) request.entries.push_back(entry);
-  request.conditions = change;
-  co_return co_await kernel.client.files.call<net::AddEntries>(std::move(request), true, kPatience);
+Task<Result<AddedEntries>> send_entries(FakeKernel& kernel, std::vector<NewEntry> entries, Change change) {
+  op::AddEntries added;
+  added.entries = std::move(entries);
+  CO_ASSIGN_OR_RETURN(const ChangeResult result, co_await kernel.client.files.apply(FileChange("/", added, change)));
+  co_return result.added;
 }
 
 Task<Status> send_hostile_entries(Env& env, MountedCluster cluster) {
@@ -291,10 +290,10 @@ Task<Status> send_hostile_entries(Env& env, MountedCluster cluster) {
   // Equal seeds give different ids, and a request that arrives twice does not bring back what was removed.
   entries[1].content.clear();
   const Change change = names.change(kPatience);
-  CO_ASSIGN_OR_RETURN(const net::AddEntriesResponse first, co_await send_entries(root, entries, change));
+  CO_ASSIGN_OR_RETURN(const AddedEntries first, co_await send_entries(root, entries, change));
   EXPECT(first.entries[0].id != first.entries[1].id);
   CO_RETURN_IF_ERROR(co_await names.remove("/a", RemoveWhat::file, kPatience));
-  CO_ASSIGN_OR_RETURN(const net::AddEntriesResponse second, co_await send_entries(root, entries, change));
+  CO_ASSIGN_OR_RETURN(const AddedEntries second, co_await send_entries(root, entries, change));
   EXPECT((second.entries[0].id.is_zero() && second.entries[1].id == first.entries[1].id));
 
   for (const std::string rule : {"r:/", "w:/"}) {
@@ -397,12 +396,10 @@ Task<Status> snapshot_silent_mount(Env& env, FakeKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(3)));
   NewEntry entry;
   entry.name = "file";
-  net::AddEntriesRequest batch;
+  op::AddEntries batch;
   batch.session = lease.session;
-  batch.directory = "/";
   batch.entries.push_back(entry);
-  batch.conditions = one.client.names.change(kPatience);
-  CO_RETURN_IF_ERROR(co_await one.client.files.call<net::AddEntries>(batch, true, kPatience));
+  CO_RETURN_IF_ERROR(co_await one.client.files.apply(FileChange("/", batch, one.client.names.change(kPatience))));
   net::ReturnWriteLeaseRequest end;
   end.session = lease.session;
   end.lease.file = one.mount.root().id;

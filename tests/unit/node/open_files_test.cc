@@ -100,7 +100,9 @@ TEST_CASE("a file that is replaced by a rename while it is open keeps its conten
   REQUIRE(rig.put("/f", "old").ok());
   REQUIRE(rig.put("/g", "new").ok());
   const std::string handle = rig.look_up("/f");
-  REQUIRE(rig.run([&](Env&) { return rig.sessions.remove_open(rig.root, session, "/f", "/g", Change()); }).ok());
+  Change open;
+  open.kept_for = session;
+  REQUIRE(rig.run([&](Env&) { return rig.names.rename(rig.root, "/g", "/f", RenameOptions(), open); }).ok());
   EXPECT_EQ(*rig.text("/f"), "new");
   EXPECT_EQ(*rig.text(handle), "old");
   EXPECT(rig.stat("/g").is(Code::not_found));

@@ -46,7 +46,9 @@ struct SessionRig : FileRig {
   }
   // Removes a name of a file that the session has open.
   Status unlink_open(const std::string& path, const Id& session) {
-    return run([&](Env&) { return sessions.remove_open(root, session, path, std::nullopt, Change()); });
+    Change open;
+    open.kept_for = session;
+    return run([&](Env&) { return names.unlink(root, path, open); });
   }
   Status release(const Id& file, const Id& session) {
     const std::vector<Id> these(1, session);
