@@ -1,6 +1,7 @@
 // Returns raw records, for the consistency check in node/server/namespace/audit.h. Those that contain secrets are left
 // out.
 #include "net/messages/read_records.h"
+#include "base/backoff.h"
 #include "net/typed_handlers.h"
 #include "node/model/access/access_registry.h"
 #include "node/server/admin/administration.h"
@@ -42,11 +43,26 @@ bool gather(Gathered& into, const dht::PackedRecord& record) {
   return true;
 }
 
+// The records lack the writes of a transaction until it is finished here, though other partitions may have theirs. If
+// its coordinator has died, that takes two passes of the resolver.
+Task<Status> await_transactions(Env& env, const LedRecords& led, dht::PartitionNumber partition, Instant deadline) {
+  std::vector<dht::TransactionId> awaited;
+  if (const dht::Partition* state = led.state(partition))
+    for (const auto& prepared : state->intents().prepared()) awaited.push_back(prepared.first);
+  for (Backoff backoff(env, deadline, milliseconds(5), milliseconds(500)); !awaited.empty();) {
+    if (backoff.expired()) co_return Error(Code::busy, "the partition has unfinished transactions");
+    CO_RETURN_IF_ERROR(co_await backoff.pause());
+    const dht::Partition* state = led.state(partition);
+    std::erase_if(awaited, [state](const auto& id) { return !state || !state->intents().prepared().contains(id); });
+  }
+  co_return Status();
+}
 }  // namespace
 
 Task<Result<net::ReadRecordsResponse>> Administration::answer(net::ReadRecordsRequest request, Duration timeout) {
   Instant deadline = env_.now() + timeout;
   HostRecords led(metadata_.host());
+  if (request.name.empty()) CO_RETURN_IF_ERROR(co_await await_transactions(env_, led, request.partition, deadline));
   Gathered gathered;
   dht::Key from;
   from.partition_key = request.partition_key;
