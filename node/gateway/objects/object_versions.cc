@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/gateway/objects/implied_directories.h"
+#include "node/model/schema/content_attributes.h"
 #include "node/model/schema/quota.h"
 
 namespace vnetfs::gateway {
@@ -71,6 +72,11 @@ Task<Result<std::uint64_t>> ObjectVersions::keep_current(const std::optional<Obj
   // The file was stored or changed by other means. It stays the null version only if it cannot replace another one.
   node::AttributeChange change;
   change.xattrs.push_back(new_label(greatest + 1, !latest).attribute());
+  // Beside the description of another content, which a program has copied, the label would not count.
+  const std::vector<node::Xattr> valid = node::valid_xattrs(current->inode);
+  for (const node::Xattr& xattr : current->inode.attributes.xattrs)
+    if (node::describes_content(xattr) && std::ranges::count(valid, xattr) == 0)
+      change.xattrs_gone.push_back(xattr.name);
   CO_RETURN_IF_ERROR(co_await set_unchanged(client_, *current, std::move(change)));
   co_return Code::precondition_failed;
 }
