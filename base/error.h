@@ -10,6 +10,10 @@ namespace vnetfs {
 
 // X(name, number, exit status of the command line, whether a retry may help, default text).
 // Numbers are sent over the network and never reused.
+//   stale            a record or file has changed or gone since the caller read it: read it again
+//   superseded       the request is from an earlier term, configuration, epoch or process than the receiver knows
+//   secret_replaced  the member must catch up before it can connect
+//   forgotten        the node no longer has what it kept for the caller, such as a staged copy: begin again
 #define VORTEX_ERRORS(X)                                      \
   X(internal, 1, 1, false, "internal error")                  \
   X(cancelled, 2, 8, false, "cancelled")                      \
@@ -45,7 +49,10 @@ namespace vnetfs {
   X(not_leader, 32, 8, true, "not the leader")                \
   X(stale, 33, 8, true, "stale")                              \
   X(unsupported, 34, 1, false, "not supported")               \
-  X(failed, 35, 1, false, "failed")
+  X(failed, 35, 1, false, "failed")                           \
+  X(superseded, 36, 8, true, "superseded")                    \
+  X(secret_replaced, 37, 8, true, "cluster secret replaced")  \
+  X(forgotten, 38, 8, true, "forgotten by the node")
 
 enum class Code : std::uint16_t {
 #define X(name, number, exit_status, retry, text) name = number,

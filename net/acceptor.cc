@@ -103,7 +103,7 @@ Result<Admitted> Acceptor::check_cluster_secret(const Proof& proof) const {
     if (!good || (replaced && !member)) return Error(Code::unauthenticated, "wrong cluster secret");
     return Admitted{key, nullptr};
   }
-  if (member) return Error(Code::stale, "the cluster secret has been replaced");
+  if (member) return Error(Code::secret_replaced, "the cluster secret has been replaced");
   return Error(Code::unauthenticated, "wrong cluster secret");
 }
 

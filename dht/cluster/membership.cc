@@ -83,7 +83,7 @@ Membership::Membership(Env& env, net::Dispatcher& dispatcher, MembershipOptions 
   start_check_.serve(dispatcher);
   auto down = [this](const NodeId& id, const Error& error) {
     failure_detector_.connection_down(id);
-    if (error.is(Code::stale)) catch_up_with(id);
+    if (error.is(Code::secret_replaced)) catch_up_with(id);
     if (error.is(Code::permission_denied)) refused_by(id);
     if (on_down_) on_down_(id, error);
   };

@@ -97,7 +97,7 @@ Task<void> Membership::contact_members() {
   for (net::Target& target : targets) {
     Status compared = co_await failure_detector_.compare_with(target, kMemberCallTimeout);
     if (compared.is(Code::cancelled)) co_return;
-    if (compared.is(Code::stale)) catch_up_with(target);
+    if (compared.is(Code::secret_replaced)) catch_up_with(target);
     if (!compared.ok()) continue;
     contacted_member_ = true;
     co_await request_absences(std::move(target));

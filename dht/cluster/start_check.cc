@@ -181,8 +181,8 @@ Task<void> StartCheck::ask(net::Target whom, Duration timeout, Answers& answers)
   const Instant deadline = env_.now() + timeout;
   auto answer = co_await call_once<net::AskStart>(env_, net_context_, handshaker_, whom, std::move(request), deadline);
   --answers.awaited;
-  answers.refused = answers.refused || answer.is(Code::stale) || answer.is(Code::permission_denied);
-  if (answer.is(Code::stale)) answers.has_newer_secret = whom;
+  answers.refused = answers.refused || answer.is(Code::secret_replaced) || answer.is(Code::permission_denied);
+  if (answer.is(Code::secret_replaced)) answers.has_newer_secret = whom;
   if (answer.is(Code::permission_denied)) node_.refused_by(whom.id);
   if (answer.ok()) {
     answers.missing.erase(whom.id);
@@ -212,7 +212,7 @@ Task<Result<bool>> StartCheck::evaluate(const Answers& answers) {
   if (answers.rival || answers.responded.empty()) co_return false;
   if (answers.boot_epoch >= node_.boot_epoch()) {
     CO_RETURN_IF_ERROR(co_await node_.raise_boot_epoch(answers.boot_epoch));
-    co_return Error(Code::stale,
+    co_return Error(Code::superseded,
                     options_.directory + " is older than what other nodes have seen of this node: start it again");
   }
   const bool known_as_old = !history_->holds(history_->mark_of(node_.id()));

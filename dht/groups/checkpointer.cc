@@ -45,7 +45,7 @@ Task<void> Checkpointer::checkpoint(std::shared_ptr<Group> group) {
       base.instance = group->instance()->number;
     }
     Status saved = co_await save(group, base, moved);
-    well = saved.ok() || saved.is(Code::stale);
+    well = saved.ok() || saved.is(Code::superseded);
     if (!well && !saved.is(Code::cancelled))
       context_.env.log().warn("raft", "cannot write a checkpoint", Field("group", group->id()),
                               Field("why", saved.error()));
@@ -65,7 +65,7 @@ Task<Status> Checkpointer::save(std::shared_ptr<Group> group, Base base, bool fi
   }
   while (group->base_writing) CO_RETURN_IF_ERROR(co_await sleep_for(context_.env, kStatePollPeriod));
   // A snapshot was installed in the meantime.
-  if (group->gone || group->instance() != instance || group->base().index > base.index) co_return Code::stale;
+  if (group->gone || group->instance() != instance || group->base().index > base.index) co_return Code::superseded;
   base.discard = false;
   CO_ASSIGN_OR_RETURN(wal::Lsn lsn, co_await bases_.write(group, base));
   group->checkpointed(base, lsn);

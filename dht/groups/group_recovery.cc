@@ -105,7 +105,7 @@ Task<Status> GroupRecovery::rebuild_reserved(net::RebuildPartitionRequest reques
   Status rebuilt;
   auto group = replicas_.find(id);
   if (known().epoch_of(id) != request.recovery.epoch) {
-    rebuilt = Error(Code::stale, "another recovery of the partition has begun");
+    rebuilt = Error(Code::superseded, "another recovery of the partition has begun");
   } else if (!group || group->fenced()) {
     // No checkpoint of the old replica may be recorded after the first base record of the new one.
     while (rebuilt.ok() && group && (group->checkpointing || group->installing != 0))
@@ -123,7 +123,7 @@ Task<Status> GroupRecovery::replace(net::RebuildPartitionRequest request) {
   std::shared_ptr<Group> old = replicas_.find(id);
   const Index last = old ? old->raft().log().last_index() : 0;
   if (request.generation != (last == 0 ? 0 : old->base().self.generation) || last >= start_of(request.recovery.epoch))
-    co_return Error(Code::stale, "the replica on this node has changed");
+    co_return Error(Code::superseded, "the replica on this node has changed");
   if (damaged_.find(id)) CO_RETURN_IF_ERROR(co_await damaged_.remove(id));
 
   CO_ASSIGN_OR_RETURN(std::shared_ptr<Instance> instance, co_await instances_.create(id));

@@ -42,7 +42,7 @@ class GroupRecovery {
 
   // Replaces the fenced replica by the only member of a new group, which has its state with the whole log applied.
   // Takes effect with a single write to the log; before it, the replica is unchanged. Continues if the caller is
-  // cancelled. `stale`: the replica or the group's epoch is not the one that the request names.
+  // cancelled. `superseded`: the replica or the group's epoch is not the one that the request names.
   Task<Status> rebuild(net::RebuildPartitionRequest request);
 
   // Leaders on this node serve requests only before these times: in groups with other voters, and without. Until it is

@@ -276,7 +276,7 @@ Result<net::SendRaftMessagesResponse> Host::Impl::receive(net::RequestContext& c
   if (!scheduler.started()) return Code::unreachable;
   const NodeId from = context.peer->id;
   if (context.peer->boot_epoch < liveness.boot_epoch(from))
-    return Error(Code::stale, "message from before the sender's latest start");
+    return Error(Code::superseded, "message from before the sender's latest start");
   net::LogMark mark;
   mark.boot_epoch = context.peer->boot_epoch;
   mark.start = request.start;

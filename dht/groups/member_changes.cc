@@ -24,7 +24,7 @@ Task<Status> MemberChanges::commit(GroupId id, raft::Configuration target, Insta
         raft.commit() >= index && !raft.configuration().joint() && raft.configuration_index() <= raft.commit();
     if (settled)
       co_return raft.configuration() == target ? Status()
-                                               : Status(Error(Code::stale, "another change was committed first"));
+                                               : Status(Error(Code::superseded, "another change was committed first"));
     if (raft.term() != term) co_return Error(Code::outcome_unknown, "leadership was lost");
     if (context_.env.now() >= deadline) co_return Error(Code::outcome_unknown, "not committed in time");
   }

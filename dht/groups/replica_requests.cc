@@ -12,7 +12,7 @@ Task<Result<net::CreateReplicaResponse>> ReplicaRequests::create(net::CreateRepl
   if (!configuration.ok() || !configuration->validate().ok())
     co_return Error(Code::invalid_argument, "invalid configuration");
   if (request.group_epoch < context_.recoveries.epoch_of(request.group))
-    co_return Error(Code::stale, "the group has been recovered without this leader");
+    co_return Error(Code::superseded, "the group has been recovered without this leader");
   if (!scheduler_.started() || !reserve(request.group))
     co_return Error(Code::busy, "another replica is being created").with_retry_after(net::kBusyRetryMs);
   auto generation = co_await find_or_create(request, *configuration);
@@ -36,7 +36,7 @@ Task<Status> ReplicaRequests::remove_previous(const net::CreateReplicaRequest& r
                                               const raft::Configuration& configuration) {
   if (const DamagedReplica* damaged = damaged_.find(request.group)) {
     if (configuration.contains(damaged->self))
-      co_return Error(Code::stale, "the group still has a damaged replica of this node as a member");
+      co_return Error(Code::superseded, "the group still has a damaged replica of this node as a member");
     co_return co_await damaged_.remove(request.group);
   }
   auto group = replicas_.find(request.group);
@@ -45,7 +45,7 @@ Task<Status> ReplicaRequests::remove_previous(const net::CreateReplicaRequest& r
   bool empty = raft.configuration().voters.empty() && raft.log().last_index() == 0;
   // The indices of a later epoch are higher.
   if (!empty && request.index <= raft.configuration_index())
-    co_return Error(Code::stale, "the replica on this node has a newer configuration");
+    co_return Error(Code::superseded, "the replica on this node has a newer configuration");
   group.reset();
   co_return co_await replicas_.remove(request.group);
 }
@@ -73,7 +73,7 @@ Task<Status> ReplicaRequests::remove(net::RemoveReplicaRequest request) {
   bool newer = request.index > raft.configuration_index();
   if (!counted_on) newer = request.index >= raft.configuration_index() && request.term >= raft.term();
   if (configuration->contains(group->base().self) || !newer)
-    co_return Error(Code::stale, "the replica on this node has a newer configuration");
+    co_return Error(Code::superseded, "the replica on this node has a newer configuration");
   group.reset();
   CO_RETURN_IF_ERROR(co_await replicas_.remove(id));
   co_return Status();

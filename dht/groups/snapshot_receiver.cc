@@ -20,7 +20,7 @@ Result<net::OfferSnapshotResponse> SnapshotReceiver::on_offer(const NodeId& from
     return Error(Code::invalid_argument, "invalid configuration");
   raft::Raft& raft = group->raft();
   if (request.snapshot == 0) return Error(Code::invalid_argument, "the snapshot has no id");
-  if (request.term < raft.term()) return Error(Code::stale, "the snapshot is from an earlier term");
+  if (request.term < raft.term()) return Error(Code::superseded, "the snapshot is from an earlier term");
   raft.seen_term(request.term, context_.env.now());
   context_.schedule(*group);
   net::OfferSnapshotResponse response;
@@ -68,7 +68,7 @@ Task<Status> SnapshotReceiver::fetch(std::shared_ptr<Group> group, NodeId from, 
   while (true) {
     // A new leader offers its own snapshot, and a replica that has caught up needs none.
     if (group->gone || group->raft().term() != offer.term || group->raft().commit() >= offer.index)
-      co_return Code::stale;
+      co_return Code::superseded;
     CO_ASSIGN_OR_RETURN(auto target, transport_.target(from));
     auto reply = co_await peers_.call<net::FetchSnapshotPiece>(target, request, net::CallOptions(kPieceTimeout));
     if (reply.is(Code::cancelled)) co_return Code::cancelled;
@@ -108,7 +108,7 @@ Task<Status> SnapshotReceiver::install(std::shared_ptr<Group> group, const NodeI
   // If the log is full, checkpoints must make space for the pending writes first.
   while (!is_stale() && (group->base_writing || group->has_pending_writes()))
     CO_RETURN_IF_ERROR(co_await sleep_for(context_.env, kFetchPause));
-  if (is_stale()) co_return Code::stale;
+  if (is_stale()) co_return Code::superseded;
   Base before = group->base();
   base.group_epoch = before.group_epoch;
   base.self = before.self;

@@ -298,7 +298,7 @@ Result<net::HeartbeatResponse> FailureDetector::serve(net::RequestContext& conte
   Instant now = env_.now();
   Link& link = link_to(id);
   if (!note_heard(link, context.peer->boot_epoch, now))
-    return Error(Code::stale, "heartbeat from before the sender's latest start");
+    return Error(Code::superseded, "heartbeat from before the sender's latest start");
   take_message(link, request.gossip);
   response.gossip = message_for(link);
   liveness_.promise(id, now + options_.lease);

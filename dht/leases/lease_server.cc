@@ -220,7 +220,7 @@ Task<void> LeaseServer::recall_from(PartitionNumber partition, std::uint64_t num
       co_return;
     }
     // An earlier process of the node held these leases. Its clients may still rely on them.
-    if (returned.is(Code::stale)) break;
+    if (returned.is(Code::forgotten)) break;
     Status slept = co_await sleep_for(env_, kRecallRetry);
     if (!slept.ok()) co_return;
   }

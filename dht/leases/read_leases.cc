@@ -112,7 +112,7 @@ void ReadLeases::learn(const NodeId& node, const Id& key, LeaseAnswer answer) {
 }
 
 Task<Status> ReadLeases::recall(net::RecallLeasesRequest request) {
-  if (request.holder != process_) co_return Error(Code::stale, "an earlier process of this node held the leases");
+  if (request.holder != process_) co_return Error(Code::forgotten, "an earlier process of this node held the leases");
   for (const Id& key : request.partition_keys) leases_.recall(key);
   if (on_recall_) CO_RETURN_IF_ERROR(co_await on_recall_(std::move(request.partition_keys)));
   co_return Status();

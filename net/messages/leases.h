@@ -25,7 +25,7 @@ struct AcquireLeasesResponse {
 };
 
 // Sent by the leader to a holder before records change. The response means that the holder does not rely on the leases
-// any more. `stale`: they belong to an earlier process of the node.
+// any more. `forgotten`: they belong to an earlier process of the node.
 struct RecallLeasesRequest {
   std::uint64_t holder = 0;
   std::vector<Id> partition_keys;

@@ -82,7 +82,7 @@ struct SurveyReplicasResponse {
   VORTEX_FIELDS(waits_for, recovering, running, replicas, recoveries)
 };
 
-// Durable on return. `stale` if one of them is at the stage `fenced`, and the receiver knows a rival or later one.
+// Durable on return. `superseded` if one of them is at the stage `fenced`, and the receiver knows a rival or later one.
 struct RecordRecoveriesRequest {
   std::vector<Recovery> recoveries;
   VORTEX_FIELDS(recoveries)

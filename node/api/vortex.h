@@ -59,7 +59,10 @@ enum class Code : std::uint16_t {
   not_leader = 32,
   stale = 33,
   unsupported = 34,
-  failed = 35
+  failed = 35,
+  superseded = 36,
+  secret_replaced = 37,
+  forgotten = 38
 };
 
 struct Error {

@@ -249,7 +249,7 @@ Task<Result<PutResult>> ValueStore::touch(Id id) {
 
 Task<Status> ValueStore::sync(std::uint64_t epoch, std::vector<std::uint64_t> sequences) {
   if (epoch != core_->context.epoch)
-    co_return Error(Code::stale, "the copies were put before the last restart; put them again");
+    co_return Error(Code::forgotten, "the copies were put before the last restart; put them again");
   for (std::uint64_t sequence : sequences)
     if (sequence == 0 || sequence > core_->last_sequence)
       co_return Error(Code::invalid_argument, "unknown copy number");

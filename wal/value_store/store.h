@@ -78,8 +78,8 @@ class ValueStore {
   // Gives an existing value a new copy number, without its bytes being sent again. Returns `not_found` if it does not
   // exist.
   Task<Result<PutResult>> touch(Id id);
-  // Makes these copies durable, together with everything else that was put. Returns `stale` if they were put before the
-  // last start, since unsynced copies may have been lost.
+  // Makes these copies durable, together with everything else that was put. Returns `forgotten` if they were put before
+  // the last start, since unsynced copies may have been lost.
   Task<Status> sync(std::uint64_t epoch, std::vector<std::uint64_t> sequences);
   Task<Status> sync();
 

@@ -122,7 +122,7 @@ Task<Result<RecoveryCoordinator::Recoveries>> RecoveryCoordinator::carry_out(con
   // Of two recoveries at once, the one that is second on the first node ends before it has had any effect.
   Status fenced = co_await record_on(before.responses.begin()->first, planned);
   if (fenced.ok()) fenced = co_await record_everywhere(before, planned);
-  if (fenced.is(Code::stale)) co_return try_again("another recovery is in progress");
+  if (fenced.is(Code::superseded)) co_return try_again("another recovery is in progress");
   if (!fenced.ok()) co_return std::move(fenced).error().with_context("cannot fence the old replicas");
   std::vector<std::uint32_t> wanted;
   for (const net::Recovery& recovery : planned) wanted.push_back(recovery.partition);
@@ -161,7 +161,7 @@ Task<Status> RecoveryCoordinator::record(std::vector<net::Recovery> recoveries) 
     if (recovery.partition >= partitions()) co_return Code::invalid_argument;
     const std::uint32_t known = groups_.known().epoch_of(recovery.partition);
     const bool rival = known != recovery.epoch && dht::groups::round_of(known) >= dht::groups::round_of(recovery.epoch);
-    if (rival && recovery.stage == net::RecoveryStage::fenced) co_return Code::stale;
+    if (rival && recovery.stage == net::RecoveryStage::fenced) co_return Code::superseded;
   }
   co_return co_await groups_.learn(std::move(recoveries));
 }

@@ -31,8 +31,8 @@ class ChunkHolders {
   virtual Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,
                                     Duration timeout) = 0;
   virtual Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) = 0;
-  // Makes staged copies durable and returns durable receipts. `stale` when the node has restarted since it issued one
-  // of the receipts.
+  // Makes staged copies durable and returns durable receipts. `forgotten` when the node has restarted since it issued
+  // one of the receipts.
   virtual Task<Result<std::vector<Receipt>>> sync(NodeId node, std::vector<Receipt> staged, Duration timeout) = 0;
   // Reads a range of the stored form, truncated at its end.
   virtual Task<Result<HeldBytes>> get(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,

@@ -33,8 +33,8 @@ struct TouchChunkResponse {
   VORTEX_FIELDS(receipt)
 };
 
-// Makes copies durable and returns their receipts, marked as durable. `stale` if the node has restarted since it issued
-// one of them: then that copy may be lost.
+// Makes copies durable and returns their receipts, marked as durable. `forgotten` if the node has restarted since it
+// issued one of them: then that copy may be lost.
 struct SyncChunksRequest {
   std::vector<node::Receipt> receipts;
   VORTEX_FIELDS(receipts)

@@ -68,8 +68,8 @@ struct ReturnWriteLeaseRequest {
   VORTEX_FIELDS(session, lease)
 };
 
-// Returns when leases that this member has granted were recalled, or after a second. `stale` if it does not know the
-// session.
+// Returns when leases that this member has granted were recalled, or after a second. `forgotten` if it does not know
+// the session.
 struct WatchWriteLeasesRequest {
   Id session;
   VORTEX_FIELDS(session)

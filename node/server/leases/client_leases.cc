@@ -212,7 +212,7 @@ Task<Result<net::WatchLeasesResponse>> ClientLeases::watch(Caller caller, net::W
     const bool woken = co_await wait(client, answer_at);
     if (!woken) co_return Code::cancelled;
   }
-  if (client->watches != number) co_return Error(Code::stale, "the client has sent another request");
+  if (client->watches != number) co_return Error(Code::superseded, "the client has sent another request");
   if (stopping_ && client->recalls.empty()) co_return Error(Code::closed, "the node is stopping");
   // A client that ignores recalls gets no more time.
   if (!stopping_ && client->confirmed >= client->told) extend(*client);

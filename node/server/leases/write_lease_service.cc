@@ -156,7 +156,7 @@ Task<Result<net::WatchWriteLeasesResponse>> WriteLeaseService::handle(net::Reque
                                                                       net::WatchWriteLeasesRequest request) {
   const Caller caller = files_->caller_of(context);
   const ClientPtr client = find(session_id(caller.key, request.session));
-  if (!client) co_return Error(Code::stale, "this node knows of no write leases of the session");
+  if (!client) co_return Error(Code::forgotten, "this node knows of no write leases of the session");
   client->heard = env_.now();
   const Instant until = env_.now() + kLeaseWatchTime;
   const TimerId timer = env_.clock().call_at(until, UniqueFunction<void()>([client] { client->changed.notify_all(); }));

@@ -216,13 +216,13 @@ Task<Result<std::vector<Receipt>>> ChunkService::sync(std::vector<Receipt> stage
     auto there = co_await store_.stat(receipt.chunk);
     if (!there.ok() && !there.is(Code::not_found)) co_return there.error();
     if (!there.ok() || there->number < receipt.copy)
-      co_return Error(Code::stale, "a staged copy was erased; send the chunk again");
+      co_return Error(Code::forgotten, "a staged copy was erased; send the chunk again");
     if (there->number == receipt.copy) continue;
     others = true;
     if (store_.recently_verified(receipt.chunk)) continue;
     auto touched = co_await store_.touch(receipt.chunk);
     if (touched.is(Code::not_found))
-      co_return Error(Code::stale, "a staged copy was replaced by a damaged one; send the chunk again");
+      co_return Error(Code::forgotten, "a staged copy was replaced by a damaged one; send the chunk again");
     if (!touched.ok()) co_return touched.error();
   }
   if (others) CO_RETURN_IF_ERROR(co_await store_.sync());

@@ -51,7 +51,7 @@ Task<Status> create_and_remove(Env& env) {
   auto another = co_await requests.remove(remove_request(self.generation + 1, others, 5));
   EXPECT(another.ok());
   auto still_member = co_await requests.remove(remove_request(self.generation, all, 5));
-  EXPECT(still_member.is(Code::stale));
+  EXPECT(still_member.is(Code::superseded));
   EXPECT(rig.find(kRequested) != nullptr);
   auto removed = co_await requests.remove(remove_request(self.generation, others, 5));
   EXPECT(removed.ok());
@@ -70,7 +70,7 @@ Task<Status> replace_damaged(Env& env) {
   ReplicaRequests requests(rig, rig.scheduler, rig.replicas, rig.damaged);
   const std::vector<raft::Replica> all = {other_replica(1), self}, others(1, other_replica(1));
   auto counted_on = co_await requests.create(create_request(all, 9));
-  EXPECT(counted_on.is(Code::stale));
+  EXPECT(counted_on.is(Code::superseded));
   // The replica stays until it is recorded that it is damaged.
   auto created = co_await requests.create(create_request(others, 10));
   EXPECT(created.is(Code::busy));

@@ -37,7 +37,7 @@ void expect_rejected(SnapshotReceiver& receiver, const Group& group) {
   EXPECT(receiver.on_offer(leader, offer).is(Code::invalid_argument));
   offer = offer_to(group);
   offer.term = 0;
-  EXPECT(receiver.on_offer(leader, offer).is(Code::stale));
+  EXPECT(receiver.on_offer(leader, offer).is(Code::superseded));
 }
 
 Task<Status> receive_offers(Env& env) {

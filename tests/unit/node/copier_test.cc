@@ -206,7 +206,7 @@ TEST_CASE("a receipt is not valid for wrong bytes that replaced the copy") {
   REQUIRE(put.ok());
   REQUIRE(rig.rig.run([&](Env&) { return rig.store->erase(wanted.id, put->copy); }).ok());
   rig.put(wanted.id, other);
-  EXPECT(rig.rig.run([&](Env&) { return rig.service.sync(std::vector<Receipt>(1, *put)); }).is(Code::stale));
+  EXPECT(rig.rig.run([&](Env&) { return rig.service.sync(std::vector<Receipt>(1, *put)); }).is(Code::forgotten));
 }
 
 TEST_CASE("a copy that was erased in the meantime is not reported as durable") {
@@ -223,7 +223,7 @@ TEST_CASE("a copy that was erased in the meantime is not reported as durable") {
   EXPECT(synced->at(0).durable);
   REQUIRE(rig.rig.run([&](Env&) { return rig.store->erase(chunk.id, staged->copy); }).ok());
   synced = rig.rig.run([&](Env&) { return rig.service.sync(std::vector<Receipt>(1, *staged)); });
-  EXPECT(synced.is(Code::stale));
+  EXPECT(synced.is(Code::forgotten));
   // Stored again with a higher copy number, the old receipt is valid for it as well.
   rig.put(chunk.id, chunk);
   EXPECT(rig.rig.run([&](Env&) { return rig.service.sync(std::vector<Receipt>(1, *staged)); }).ok());

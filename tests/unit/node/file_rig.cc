@@ -84,7 +84,7 @@ Task<Result<std::vector<Receipt>>> MemoryHolders::sync(NodeId id, std::vector<Re
   if (before_sync) std::exchange(before_sync, {})();
   CO_ASSIGN_OR_RETURN(Node * node, co_await reach(id, timeout));
   for (Receipt& receipt : staged) {
-    if (receipt.copy.epoch != node->epoch) co_return Code::stale;
+    if (receipt.copy.epoch != node->epoch) co_return Code::forgotten;
     auto copy = node->copies.find(receipt.chunk);
     if (copy != node->copies.end()) copy->second.durable = true;
     receipt.durable = true;

@@ -131,7 +131,7 @@ TEST_CASE("a sync of copies from before a restart fails, whatever became of them
   rig.machine.power_cut();
   REQUIRE(rig.open().ok());
   EXPECT_GT(rig.store->epoch(), put->number.epoch);
-  EXPECT(rig.run([&](Env&) { return rig.store->sync(put->number.epoch, sequences); }).is(Code::stale));
+  EXPECT(rig.run([&](Env&) { return rig.store->sync(put->number.epoch, sequences); }).is(Code::forgotten));
   EXPECT(rig.get(id_of(1)).ok());
 }
 
