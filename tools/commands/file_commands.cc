@@ -1,9 +1,9 @@
 // Commands that change directory entries without transferring data.
 #include <nlohmann/json.hpp>
 
+#include "node/client/remote/copy_tree.h"
 #include "tools/cli/output.h"
 #include "tools/commands/shared_commands.h"
-#include "tools/remote/copy_tree.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/remote.h"
@@ -113,7 +113,12 @@ Task<Status> cp(Remote& to, const cli::Invocation& invocation, cli::Output& out)
     std::string path = target.for_source(source);
     if (invocation.has("--recursive")) {
       if (remote::last_name(source) == ".") path = target.path;
-      CO_ASSIGN_OR_RETURN(std::uint64_t count, co_await remote::copy_tree(to, source, path));
+      node::CopyTreeOptions options;
+      options.timeout = to.timeout;
+      options.explain = std::bind_front(&Remote::failed, &to, remote::Attempt::copy);
+      auto top = co_await to.names.stat(source, false, to.timeout);
+      if (!top.ok()) co_return options.explain(source, top.error());
+      CO_ASSIGN_OR_RETURN(std::uint64_t count, co_await node::copy_tree(to.env, to.names, source, *top, path, options));
       out.put("copied", entries += count);
       continue;
     }

@@ -3,8 +3,8 @@
 #include <cerrno>
 #include <filesystem>
 
+#include "node/client/remote/hard_links.h"
 #include "tools/remote/file_text.h"
-#include "tools/remote/hard_links.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/local_io.h"
 #include "tools/remote/local_link.h"
@@ -50,7 +50,7 @@ class FetchWalk {
   Transfer& done_;
   TreeEntries entries_;
   ParallelTransfers transfers_;
-  HardLinks<Id> links_;
+  node::HardLinks<Id> links_;
   std::vector<Directory> directories_;  // parents first
 };
 

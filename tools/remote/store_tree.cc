@@ -5,9 +5,9 @@
 #include <cerrno>
 #include <filesystem>
 
+#include "node/client/remote/hard_links.h"
 #include "node/model/schema/snapshot.h"
 #include "tools/remote/file_text.h"
-#include "tools/remote/hard_links.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/local_io.h"
 #include "tools/remote/local_link.h"
@@ -81,7 +81,7 @@ class StoreWalk {
   NewDirectories new_directories_;
   ParallelTransfers transfers_;
   SmallFiles small_;
-  HardLinks<std::pair<dev_t, ino_t>> links_;
+  node::HardLinks<std::pair<dev_t, ino_t>> links_;
   std::vector<Directory> directories_;  // parents first
 };
 

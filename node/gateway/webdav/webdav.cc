@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "node/client/remote/copy_tree.h"
 #include "node/client/remote/directory_cursor.h"
 #include "node/gateway/http/uri.h"
 #include "node/gateway/objects/bucket_directories.h"
@@ -42,34 +43,21 @@ Task<Reply> make_collection(HttpConnection& http, node::ClientParts& client, std
   co_return Reply(201);
 }
 
-// Copies a file by reference, or a directory with its contents. Symbolic links in it are not followed: they could bring
-// files into the copy that its readers may not read. `top`: the first directory of the copy, once it exists.
-Task<Status> copy_tree(node::ClientParts& client, ObjectFile from, std::string to, bool deep, std::optional<Id> top) {
-  const node::Inode& inode = from.inode;
-  if (node::is_special(inode.type))
-    co_return Error(Code::invalid_argument, from.path + " is a special file, which cannot be copied");
-  if (inode.type == node::FileType::symlink) {
-    CO_RETURN_IF_ERROR(co_await client.names.make_symlink(inode.target, to, inode.attributes, client.timeout));
+// Without `deep`, a directory is copied without its contents.
+Task<Status> copy_resource(node::ClientParts& client, ObjectFile from, std::string to, bool deep) {
+  if (!deep && is_collection(from.inode)) {
+    CO_RETURN_IF_ERROR(co_await client.names.make_directory(to, false, from.inode.attributes, client.timeout));
     co_return Status();
   }
-  if (!is_collection(inode)) {
-    CO_RETURN_IF_ERROR(co_await client.names.copy(from.path, to, client.timeout));
-    co_return Status();
-  }
-  if (inode.id == top) co_return Error(Code::permission_denied, "one path contains the other");
-  CO_ASSIGN_OR_RETURN(const node::Inode made,
-                      co_await client.names.make_directory(to, false, inode.attributes, client.timeout));
-  if (!top) top = made.id;
-  node::DirectoryCursor cursor(client.names, from.path, client.timeout);
-  while (deep && cursor.more()) {
-    CO_ASSIGN_OR_RETURN(auto page, co_await cursor.next());
-    for (const auto& named : page) {
-      const std::string below = "/" + named.name;
-      const ObjectFile entry(from.path + below, named.inode);
-      CO_RETURN_IF_ERROR(co_await copy_tree(client, entry, to + below, true, top));
-    }
-  }
-  co_return Status();
+  node::CopyTreeOptions options;
+  options.timeout = client.timeout;
+  options.at_once = 1;  // the limits of the gateway count requests
+  options.archive = false;
+  auto copied = co_await node::copy_tree(client.env, client.names, from.path, from.inode, to, options);
+  if (copied.ok()) co_return Status();
+  if (node::is_copy_into_itself(copied.error()))
+    co_return Error(Code::permission_denied, "one path contains the other");
+  co_return copied.error();
 }
 
 Task<Status> remove_any(node::ClientParts& client, std::string path, const node::Inode& inode) {
@@ -123,7 +111,7 @@ Task<Result<bool>> copy_to(node::ClientParts& client, ObjectFile from, std::stri
   const std::string id = to_hex(ByteView(client.env.random().id().bytes).first(8));
   const std::string copy = to.substr(0, to.rfind('/') + 1) + ".vortex-copy-" + id;
   Result<bool> moved = false;
-  Status copied = co_await copy_tree(client, std::move(from), copy, deep, std::nullopt);
+  Status copied = co_await copy_resource(client, std::move(from), copy, deep);
   if (copied.ok()) {
     moved = co_await move_to(client, copy, std::move(to), overwrite);
   } else {

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-namespace vnetfs::remote {
+namespace vnetfs::node {
 
 // `Id` identifies a file on the side that is read.
 template <class Id>
@@ -29,4 +29,4 @@ class HardLinks {
   std::vector<Link> links_;
 };
 
-}  // namespace vnetfs::remote
+}  // namespace vnetfs::node
