@@ -161,7 +161,7 @@ void vortex_raft_groups(Run& run) {
   World& world = run.make_world(options);
   Dice dice = world.dice("raft-groups");
   StopMachines stopped{world};
-  shared.world = &world;
+  shared.use(world);
   shared.nodes = dice.between(3, 5);
   shared.clients = shared.managed = true;
   shared.checkpoint_bytes = dice.one_in(2) ? 8 * kKiB : 64 * kKiB;

@@ -15,41 +15,9 @@
 namespace vnetfs::sim {
 
 namespace {
-constexpr std::uint16_t kRaftPort = 7400;
 constexpr Duration kProposalTimeout = seconds(4);
 
-net::Secret secret_of(const World& world) {
-  Dice dice(world.seed(), "cluster secret");
-  return net::Secret::random(dice);
-}
-
-ClusterId cluster_of(const World& world) { return sha256(as_bytes("groups " + std::to_string(world.seed()))); }
-
-net::LocalEndpoint local_end(const GroupSetup& shared, std::size_t number, std::uint64_t boot_epoch) {
-  net::LocalEndpoint local;
-  local.identity = shared.identity(number);
-  local.transport = net::Transport::plain;
-  local.boot_epoch = boot_epoch;
-  return local;
-}
 }  // namespace
-
-net::Identity GroupSetup::identity(std::size_t number) const {
-  Dice dice(world->seed(), "identity", number);
-  return net::Identity::generate(dice);
-}
-
-NodeId GroupSetup::id(std::size_t number) const {
-  auto known = ids.find(number);
-  if (known == ids.end()) known = ids.emplace(number, identity(number).id()).first;
-  return known->second;
-}
-
-std::optional<Address> GroupSetup::address_of(const NodeId& node) const {
-  for (std::size_t number = 1; number <= nodes; ++number)
-    if (id(number) == node) return Address{"m" + std::to_string(number), kRaftPort};
-  return std::nullopt;
-}
 
 GroupModel& GroupSetup::model(dht::groups::GroupId group) {
   auto& model = models[group];
@@ -57,42 +25,8 @@ GroupModel& GroupSetup::model(dht::groups::GroupId group) {
   return *model;
 }
 
-namespace {
-dht::FailureDetectorOptions heartbeat_options(const GroupSetup& shared, std::size_t number) {
-  dht::FailureDetectorOptions options;
-  options.self = shared.id(number);
-  return options;
-}
-}  // namespace
-
 GroupNode::GroupNode(Env& env, GroupSetup& shared, std::size_t number, std::uint64_t boot_epoch)
-    : env_(env),
-      shared_(shared),
-      number_(number),
-      boot_epoch_(boot_epoch),
-      credentials_(cluster_of(*shared.world), secret_of(*shared.world)),
-      handshaker_(env.random(), local_end(shared, number, boot_epoch), credentials_, net::PresentedCredential()),
-      net_context_(env, dispatcher_),
-      peers_(net_context_, handshaker_),
-      server_(net_context_, handshaker_),
-      failure_detector_(env, peers_, dispatcher_, directory_, heartbeat_options(shared, number)),
-      ending_(env.loop()),
-      tasks_(env.loop()) {
-  for (std::size_t other = 1; other <= shared.nodes; ++other) {
-    dht::Member member;
-    member.id = shared.id(other);
-    member.address = *shared.address_of(member.id);
-    member.boot_epoch = other == number ? boot_epoch : 0;
-    member.decision_version = 1;
-    member.state = dht::MembershipState::active;
-    member.capacity = 1;
-    auto merged = directory_.merge(member);
-    CHECK_MSG(merged.ok(), merged.error().to_string());
-  }
-  peers_.on_down([this](const NodeId& id, const Error&) { failure_detector_.connection_down(id); });
-}
-
-GroupNode::~GroupNode() = default;
+    : RaftMember(env, shared, number, boot_epoch), shared_(shared) {}
 
 std::unique_ptr<dht::groups::StateMachine> GroupNode::make(dht::groups::GroupId group, std::string) {
   return std::make_unique<HistoryMachine>(env_, shared_.model(group));
@@ -102,59 +36,13 @@ HistoryMachine* GroupNode::tally(dht::groups::GroupId group) {
   return host_ ? static_cast<HistoryMachine*>(host_->machine(group)) : nullptr;
 }
 
-Task<void> GroupNode::run() {
-  dht::groups::HostOptions options;
-  options.self = shared_.id(number_);
-  options.boot_epoch = boot_epoch_;
-  options.directory = "meta";
-  options.checkpoint_bytes = shared_.checkpoint_bytes;
-  options.wal.segment_bytes = 1 * kMiB;
-  options.wal.group_bytes = 256 * kKiB;
-  options.wal.live_segments_max = 64;
-  GroupSetup* all = &shared_;
-  options.disk_nearly_full = [all] { return all->disks_nearly_full; };
-  auto address_of = [all](const NodeId& node) { return all->address_of(node); };
-  auto opened = co_await dht::groups::Host::open(env_, options, *this, failure_detector_.liveness(), dispatcher_,
-                                                 peers_, address_of);
-  if (!opened.ok()) {
-    if (!opened.is(Code::cancelled)) env_.fail_stop(opened.error().to_string());
-    co_await peers_.stop();
-    co_return;
-  }
-  host_ = std::move(*opened);
-  std::vector<NodeId> partners;
-  for (std::size_t other = 1; other <= shared_.nodes; ++other) partners.push_back(shared_.id(other));
-  failure_detector_.set_partners(std::move(partners));
-  failure_detector_.set_piggyback(&host_->terms());
-  failure_detector_.on_lease_in_doubt([this](const NodeId& id) { host_->terms().recheck(id); });
-  failure_detector_.start();
-  host_->start(nullptr);
-  Address everywhere;
-  everywhere.port = kRaftPort;
-  Status listening = server_.listen(everywhere);
-  CHECK_MSG(listening.ok(), listening.error().to_string());
-  started_ = env_.now();
-  const dht::groups::PlacementView& near = *this;
-  manager_ = std::make_unique<dht::groups::GroupManager>(env_, *host_, near, shared_.manager);
-  if (shared_.managed) manager_->start();
+Task<Status> GroupNode::open() {
+  CO_RETURN_IF_ERROR(co_await open_host(*this));
+  start();
   if (shared_.managed && number_ == 1) tasks_.spawn(create_groups());
   if (shared_.clients)
     for (const auto& [group, model] : shared_.models) tasks_.spawn(client(group));
-  bool asked = stopping_;
-  if (!stopping_) asked = co_await ending_.wait();
-  if (asked) co_await host_->hand_over(seconds(2));
-  co_await tasks_.stop();
-  co_await manager_->stop();
-  co_await failure_detector_.stop();
-  co_await server_.stop();
-  co_await peers_.stop();
-  co_await host_->stop();
-}
-
-Task<void> GroupNode::stop() {
-  stopping_ = true;
-  ending_.wake();
-  co_return;
+  co_return Status();
 }
 
 Task<void> GroupNode::create_groups() {
@@ -164,25 +52,6 @@ Task<void> GroupNode::create_groups() {
     if (!host_->view(group)) missing.push_back(group);
   Status created = co_await host_->create(std::move(missing));
   shared_.created = created.ok();
-}
-
-std::vector<NodeId> GroupNode::owners(dht::groups::GroupId group, std::size_t count) const {
-  const Id place = sha256(as_bytes("group " + std::to_string(group)));
-  std::vector<NodeId> nodes;
-  for (std::size_t number = 1; number <= shared_.nodes; ++number) {
-    const Instant heard = std::max(failure_detector_.liveness().heard(shared_.id(number)), started_);
-    if (number == number_ || env_.now() <= heard + shared_.rereplicate_after) nodes.push_back(shared_.id(number));
-  }
-  std::sort(nodes.begin(), nodes.end(), [&place](const NodeId& a, const NodeId& b) { return closer(place, a, b); });
-  nodes.resize(std::min(nodes.size(), count));
-  return nodes;
-}
-
-dht::groups::NodeAvailability GroupNode::state(const NodeId& node) const {
-  if (node == shared_.id(number_)) return dht::groups::NodeAvailability::available;
-  Instant heard = std::max(failure_detector_.liveness().heard(node), started_);
-  return env_.now() > heard + seconds(3) ? dht::groups::NodeAvailability::unavailable
-                                         : dht::groups::NodeAvailability::available;
 }
 
 Task<Status> GroupNode::propose_one(GroupModel& model, dht::groups::GroupId group) {

@@ -11,12 +11,8 @@
 
 #include "dht/groups/group_manager.h"
 #include "dht/groups/host.h"
-#include "dht/heartbeat/failure_detector.h"
 #include "dht/members/member_directory.h"
-#include "net/memory_credentials.h"
-#include "net/peers.h"
-#include "net/secure_handshaker.h"
-#include "net/server.h"
+#include "tests/scenarios/raft_member.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/program.h"
 #include "tests/sim/world.h"
@@ -51,26 +47,13 @@ class GroupModel {
 };
 
 // Settings and state shared by all nodes of a scenario.
-struct GroupSetup {
-  World* world = nullptr;
-  std::size_t nodes = 3;
+struct GroupSetup : RaftCluster {
   std::map<dht::groups::GroupId, std::unique_ptr<GroupModel>> models;
-  std::size_t checkpoint_bytes = 64 * kKiB;
   std::size_t padding = 200;  // maximum size of the commands
   bool clients = false;       // every leader proposes and reads
-  bool managed = false;       // every node has a manager; the first one creates the groups
-  bool created = false;
-  bool quiet = false;  // clients pause
-  bool disks_nearly_full = false;
-  Duration rereplicate_after = seconds(20);
-  dht::groups::GroupManagerOptions manager;
+  bool quiet = false;         // clients pause
 
-  net::Identity identity(std::size_t number) const;
-  // Cached: generating a key takes as long as a thousand events.
-  NodeId id(std::size_t number) const;
-  std::optional<Address> address_of(const NodeId& id) const;
   GroupModel& model(dht::groups::GroupId group);
-  mutable std::map<std::size_t, NodeId> ids;
 };
 
 // A state machine that remembers all commands in their order.
@@ -102,44 +85,20 @@ class HistoryMachine final : public dht::groups::StateMachine {
   ByteVector loading_;
 };
 
-class GroupNode final : public Program, private dht::groups::StateMachineFactory, private dht::groups::PlacementView {
+class GroupNode final : private dht::groups::StateMachineFactory, public RaftMember {
  public:
   GroupNode(Env& env, GroupSetup& shared, std::size_t number, std::uint64_t boot_epoch);
-  ~GroupNode() override;
-  Task<void> run() override;
-  Task<void> stop() override;
-
-  // Null until it has read its disk.
-  dht::groups::Host* host() { return host_.get(); }
   HistoryMachine* tally(dht::groups::GroupId group);
 
  private:
   std::unique_ptr<dht::groups::StateMachine> make(dht::groups::GroupId group, std::string directory) override;
-  std::vector<NodeId> owners(dht::groups::GroupId group, std::size_t count) const override;
-  dht::groups::NodeAvailability state(const NodeId& node) const override;
+  Task<Status> open() override;
   Task<void> create_groups();
   Task<void> client(dht::groups::GroupId group);
   Task<Status> propose_one(GroupModel& model, dht::groups::GroupId group);
   Task<Status> read_one(GroupModel& model, dht::groups::GroupId group);
 
-  Env& env_;
   GroupSetup& shared_;
-  const std::size_t number_;
-  const std::uint64_t boot_epoch_;
-  net::Dispatcher dispatcher_;
-  net::MemoryCredentials credentials_;
-  net::SecureHandshaker handshaker_;
-  net::NetworkContext net_context_;
-  net::Peers peers_;
-  net::Server server_;
-  dht::MemberDirectory directory_;
-  dht::FailureDetector failure_detector_;
-  std::unique_ptr<dht::groups::Host> host_;
-  std::unique_ptr<dht::groups::GroupManager> manager_;
-  Instant started_{};
-  WaitPoint ending_;
-  bool stopping_ = false;
-  TaskGroup tasks_;
 };
 
 // Makes this the machine's program, also after restarts. `shared` outlives the world.

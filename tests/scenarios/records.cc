@@ -168,7 +168,7 @@ void records_on(Run& run, bool moving, bool leases = false, bool moments = false
   World& world = run.make_world(options);
   Dice dice = world.dice("records");
   RecordsSetup shared;
-  shared.world = &world;
+  shared.use(world);
   shared.partitions = std::uint32_t(1) << dice.between(0, 3);
   shared.managed = moving;
   if (moving) shared.nodes = 5;

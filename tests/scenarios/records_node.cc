@@ -10,31 +10,6 @@ namespace vnetfs::sim {
 
 namespace {
 
-constexpr std::uint16_t kRecordsPort = 7400;
-
-net::Secret records_secret(const RecordsSetup& shared) {
-  Dice dice(shared.world->seed(), "records secret");
-  return net::Secret::random(dice);
-}
-
-ClusterId records_cluster(const RecordsSetup& shared) {
-  return sha256(as_bytes("records " + std::to_string(shared.world->seed())));
-}
-
-net::LocalEndpoint local_end_of(const RecordsSetup& shared, std::size_t number, std::uint64_t boot_epoch) {
-  net::LocalEndpoint local;
-  local.identity = shared.identity(number);
-  local.transport = net::Transport::plain;
-  local.boot_epoch = boot_epoch;
-  return local;
-}
-
-dht::FailureDetectorOptions beats_of(const RecordsSetup& shared, std::size_t number) {
-  dht::FailureDetectorOptions options;
-  options.self = shared.id(number);
-  return options;
-}
-
 dht::AddressOf addresses_of(const RecordsSetup& shared) {
   return [&shared](const NodeId& node) { return shared.address_of(node); };
 }
@@ -49,138 +24,38 @@ dht::RemotePartitionClient::KnownNodes all_nodes_of(const RecordsSetup& shared) 
 
 }  // namespace
 
-net::Identity RecordsSetup::identity(std::size_t number) const {
-  Dice dice(world->seed(), "records identity", number);
-  return net::Identity::generate(dice);
-}
-
-NodeId RecordsSetup::id(std::size_t number) const {
-  auto known = ids.find(number);
-  if (known == ids.end()) known = ids.emplace(number, identity(number).id()).first;
-  return known->second;
-}
-
-net::Target RecordsSetup::target(std::size_t number) const {
-  return net::Target(id(number), world->machine(number).address(kRecordsPort));
-}
-
-std::optional<Address> RecordsSetup::address_of(const NodeId& node) const {
-  for (std::size_t number = 1; number <= nodes; ++number)
-    if (id(number) == node) return world->machine(number).address(kRecordsPort);
-  return std::nullopt;
-}
-
-RecordsEndpoint::RecordsEndpoint(Env& env, const RecordsSetup& shared, std::size_t number, std::uint64_t boot_epoch)
-    : credentials(records_cluster(shared), records_secret(shared)),
-      handshaker(env.random(), local_end_of(shared, number, boot_epoch), credentials, net::PresentedCredential()),
-      net_context(env, dispatcher),
-      peers(net_context, handshaker) {}
-
 RecordsNode::RecordsNode(Env& env, RecordsSetup& shared, std::size_t number, std::uint64_t boot_epoch)
-    : env_(env),
+    : RecordsMachines(env),
+      RaftMember(env, shared, number, boot_epoch),
       shared_(shared),
-      number_(number),
-      boot_epoch_(boot_epoch),
-      end_(env, shared, number, boot_epoch),
-      server_(end_.net_context, end_.handshaker),
-      failure_detector_(env, end_.peers, end_.dispatcher, directory_, beats_of(shared, number)),
-      machines_(env),
       table_(shared.partitions),
       port_(env, end_.peers, table_, addresses_of(shared), all_nodes_of(shared)),
       client_(env, port_),
-      moments_(env, port_, client_, client_.operations()),
-      ending_(env.loop()),
-      tasks_(env.loop()) {
-  fill_directory();
-}
+      moments_(env, port_, client_, client_.operations()) {}
 
-void RecordsNode::fill_directory() {
-  for (std::size_t number = 1; number <= shared_.nodes; ++number) {
-    dht::Member member;
-    member.id = shared_.id(number);
-    member.address = shared_.target(number).address;
-    member.boot_epoch = number == number_ ? boot_epoch_ : 1;
-    member.decision_version = 1;
-    member.state = dht::MembershipState::active;
-    member.capacity = kGiB;
-    CHECK(directory_.merge(member).ok());
-  }
-}
-
-Task<void> RecordsNode::run() {
-  dht::groups::HostOptions options;
-  options.self = shared_.id(number_);
-  options.boot_epoch = boot_epoch_;
-  options.directory = "meta";
-  options.checkpoint_bytes = shared_.checkpoint_bytes;
-  options.wal.segment_bytes = 1 * kMiB;
-  options.wal.group_bytes = 256 * kKiB;
-  options.wal.live_segments_max = 64;
-  if (shared_.short_log != 0) {
-    options.checkpoint_bytes = 4 * kMiB;
-    options.wal.segment_bytes = 128 * kKiB;
-    options.wal.group_bytes = 32 * kKiB;
-    options.wal.live_segments_max = shared_.short_log;
-  }
-  dht::AddressOf address_of = addresses_of(shared_);
-  auto opened = co_await dht::groups::Host::open(env_, options, machines_, failure_detector_.liveness(),
-                                                 end_.dispatcher, end_.peers, address_of);
-  if (!opened.ok()) {
-    if (!opened.is(Code::cancelled)) env_.fail_stop(opened.error().to_string());
-    co_await failure_detector_.stop();
-    co_await end_.peers.stop();
-    co_return;
-  }
-  host_ = std::move(*opened);
-  records_ = std::make_unique<dht::RecordsServer>(env_, *host_, machines_, table_, address_of);
+Task<Status> RecordsNode::open() {
+  CO_RETURN_IF_ERROR(co_await open_host(machines_));
+  records_ = std::make_unique<dht::RecordsServer>(env_, *host_, machines_, table_, addresses_of(shared_));
   records_->serve_records(end_.dispatcher);
   port_.set_local(shared_.id(number_), records_.get());
   open_leases();
   transaction_resolver_ = std::make_unique<dht::TransactionResolver>(env_, *host_, client_.operations());
-  failure_detector_.set_piggyback(&host_->terms());
-  std::vector<NodeId> partners;
-  for (std::size_t number = 1; number <= shared_.nodes; ++number)
-    if (number != number_) partners.push_back(shared_.id(number));
-  failure_detector_.set_partners(std::move(partners));
-  failure_detector_.on_lease_in_doubt([this](const NodeId& node) { host_->terms().recheck(node); });
-  end_.peers.on_down([this](const NodeId& node, const Error&) { failure_detector_.connection_down(node); });
-  host_->start(nullptr);
-  Address everywhere;
-  everywhere.port = kRecordsPort;
-  Status listening = server_.listen(everywhere);
-  CHECK_MSG(listening.ok(), listening.error().to_string());
-  failure_detector_.start();
+  start();
   transaction_resolver_->start();
   lease_server_->start();
   leases_->start();
-  started_ = env_.now();
-  const dht::groups::PlacementView& near = *this;
-  manager_ = std::make_unique<dht::groups::GroupManager>(env_, *host_, near, dht::groups::GroupManagerOptions());
-  if (shared_.managed) manager_->start();
   if (number_ == 1) tasks_.spawn(grow());
   if (shared_.cached) tasks_.spawn(shared_.cached->caching_client(env_, client_, *leases_));
   if (shared_.transfers) tasks_.spawn(transfer_leaderships());
-  bool asked = stopping_;
-  if (!stopping_) asked = co_await ending_.wait();
-  if (asked) co_await host_->hand_over(seconds(2));
-  co_await tasks_.stop();
-  co_await manager_->stop();
+  co_return Status();
+}
+
+Task<void> RecordsNode::stop_services() {
   co_await transaction_resolver_->stop();
   co_await moment_watch_->stop();
   co_await leases_->stop();
   co_await lease_server_->stop();
   co_await client_.stop(milliseconds(100));
-  co_await server_.stop();
-  failure_detector_.set_piggyback(nullptr);
-  co_await failure_detector_.stop();
-  co_await end_.peers.stop();
-  co_await host_->stop();
-}
-
-Task<void> RecordsNode::stop() {
-  stopping_ = true;
-  ending_.wake();
-  co_return;
 }
 
 std::size_t RecordsNode::moments_kept() const {
@@ -241,25 +116,6 @@ Task<void> RecordsNode::grow() {
     Status slept = co_await sleep_for(env_, milliseconds(100));
     if (!slept.ok()) co_return;
   }
-}
-
-std::vector<NodeId> RecordsNode::owners(dht::groups::GroupId group, std::size_t count) const {
-  const Id place = dht::partition_id(group, shared_.partitions);
-  std::vector<NodeId> nodes;
-  for (std::size_t number = 1; number <= shared_.nodes; ++number) {
-    const Instant heard = std::max(failure_detector_.liveness().heard(shared_.id(number)), started_);
-    if (number == number_ || env_.now() <= heard + shared_.rereplicate_after) nodes.push_back(shared_.id(number));
-  }
-  std::sort(nodes.begin(), nodes.end(), [&place](const NodeId& a, const NodeId& b) { return closer(place, a, b); });
-  nodes.resize(std::min(nodes.size(), count));
-  return nodes;
-}
-
-dht::groups::NodeAvailability RecordsNode::state(const NodeId& node) const {
-  if (node == shared_.id(number_)) return dht::groups::NodeAvailability::available;
-  const Instant heard = std::max(failure_detector_.liveness().heard(node), started_);
-  return env_.now() > heard + seconds(2) ? dht::groups::NodeAvailability::unavailable
-                                         : dht::groups::NodeAvailability::available;
 }
 
 Task<Status> RecordsNode::grow_one(std::uint32_t partition) {

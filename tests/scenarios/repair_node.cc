@@ -69,7 +69,7 @@ net::Target Roster::target(const NodeId& node) const {
   auto number = numbers_.find(node);
   Address address;
   if (number != numbers_.end()) address.host = "m" + std::to_string(number->second);
-  address.port = kStoragePort;
+  address.port = kTestNodePort;
   return net::Target(node, address);
 }
 
@@ -154,16 +154,16 @@ node::InventoryOptions inventory_options(std::size_t size) {
 }  // namespace
 
 RepairNode::Managers::Managers(Env& env, RepairNode& node)
-    : holders(node.self(), *node.store_, *node.chunk_service_, node.end_.holders),
+    : holders(*node.holders_.all),
       copier(env, *node.store_, *node.chunk_service_, holders),
-      calls(node.self(), copier, node.end_.peers, node.view_, holders, node.sealer_),
+      calls(node.self(), copier, node.end_.peers, node.end_, holders, node.sealer_),
       repair(env, node.chunk_records_, node.places_, calls),
       garbage_collector(
           env, node.records_, node.chunk_records_, node.reader_, node.places_,
           [this](NodeId at, ChunkId chunk, node::CopyNumber up_to) { return calls.erase(at, chunk, up_to); }),
       maintenance(env, node.led_, node.places_, garbage_collector, maintenance_options(size_of(node.roster_))),
       desk(env, node.led_, node.chunk_records_, node.places_, calls, node.led_),
-      inventory_calls(node.self(), desk, node.end_.peers, node.view_, node.led_),
+      inventory_calls(node.self(), desk, node.end_.peers, node.end_, node.led_),
       inventory(env, *node.store_, inventory_calls, inventory_options(size_of(node.roster_))) {
   maintenance.on_needs([this](dht::PartitionNumber partition, std::vector<node::RepairTask> needs) {
     repair.needs(partition, std::move(needs));
@@ -183,74 +183,30 @@ Task<void> RepairNode::Managers::stop() {
   co_await garbage_collector.stop();
 }
 
-node::FileServiceOptions RepairNode::service_options(Roster& roster, node::ChunkHolders& holders) {
-  node::FileServiceOptions options;
-  Roster* known = &roster;
-  options.active_nodes = [known] { return known->ring().size(); };
-  options.prove = [&holders](NodeId node, ChunkId chunk, Duration timeout) {
-    return node::prove(holders, node, chunk, timeout);
-  };
-  return options;
-}
-
 RepairNode::RepairNode(Env& env, Roster& roster, std::size_t number)
-    : env_(env),
+    : RosterView(roster),
+      StorageNode(env, roster.facts(), number, this),
       roster_(roster),
-      number_(number),
-      view_(roster),
-      end_(env, roster.facts(), number, &view_),
-      server_(end_.net_context, *end_.handshaker),
-      sealer_(as_bytes("receipts of " + std::to_string(roster.facts().seed))),
-      records_(env, *roster.facts().partitions, roster.facts().records),
-      tree_(env, records_),
-      names_(tree_),
-      chunk_records_(env, records_),
-      files_(file_service_, node::Caller::root()),
-      reader_(env, files_, end_.holders),
-      file_service_(env, names_, chunk_records_, reader_, sealer_, service_options(roster, end_.holders)),
       led_(roster, number),
-      places_(env, roster),
-      ending_(env.loop()) {}
+      places_(env, roster) {}
 
 Task<Status> RepairNode::open() {
-  node::ChunkStoreOptions options;
-  options.matches_id = node::is_chunk;
-  options.on_damage = [this](const wal::values::Damage& damage) {
-    if (managers_ && damage.id) managers_->inventory.lost(*damage.id);
-  };
-  CO_ASSIGN_OR_RETURN(store_, co_await node::ChunkStore::open(env_, "chunks", options));
-  chunk_service_ = std::make_unique<node::ChunkService>(env_, self(), *store_, sealer_);
-  chunk_service_->serve(end_.dispatcher);
-  file_service_.serve(end_.dispatcher);
-  managers_ = std::make_unique<Managers>(env_, *this);
-  managers_->copier.serve(end_.dispatcher);
-  managers_->desk.serve(end_.dispatcher);
-  Address everywhere;
-  everywhere.port = kStoragePort;
-  CO_RETURN_IF_ERROR(server_.listen(everywhere));
+  // A node that left is not admitted again.
+  if (!roster_.belongs(number_)) co_return Code::cancelled;
+  CO_RETURN_IF_ERROR(co_await StorageNode::open());
   managers_->start();
   co_return Status();
 }
 
-Task<void> RepairNode::run() {
-  // A node that left is not admitted again.
-  Status opened = Code::cancelled;
-  if (roster_.belongs(number_)) opened = co_await open();
-  if (opened.ok() && !stopping_) co_await ending_.wait();
-  if (!opened.ok() && !opened.is(Code::cancelled)) env_.fail_stop(opened.error().to_string());
-  if (managers_) co_await managers_->stop();
-  co_await server_.stop();
-  co_await file_service_.stop();
-  co_await tree_.stop();
-  co_await end_.stop();
-  if (!store_) co_return;
-  (void)(co_await store_->stop()).ok();
+void RepairNode::add_services() {
+  managers_ = std::make_unique<Managers>(env_, *this);
+  managers_->copier.serve(end_.dispatcher);
+  managers_->desk.serve(end_.dispatcher);
 }
 
-Task<void> RepairNode::stop() {
-  stopping_ = true;
-  ending_.wake();
-  co_return;
+Task<void> RepairNode::close(bool orderly) {
+  if (managers_) co_await managers_->stop();
+  co_await StorageNode::close(orderly);
 }
 
 }  // namespace vnetfs::sim

@@ -59,7 +59,7 @@ class Roster {
   std::map<dht::PartitionNumber, std::size_t> leaders_, leaders_before_;
 };
 
-class RosterView final : public node::ClusterView {
+class RosterView : public node::ClusterView {
  public:
   explicit RosterView(const Roster& roster) : roster_(roster) {}
   const dht::Ring& ring() override { return roster_.ring(); }
@@ -105,11 +105,9 @@ class RosterRecords final : public node::LedRecords, public node::PartitionLeade
   const std::size_t self_;
 };
 
-class RepairNode final : public Program {
+class RepairNode final : private RosterView, public StorageNode {
  public:
   RepairNode(Env& env, Roster& roster, std::size_t number);
-  Task<void> run() override;
-  Task<void> stop() override;
   // Null while the store is not open.
   node::ChunkStore* store() { return managers_ ? store_.get() : nullptr; }
   node::RepairManager& repair() { return managers_->repair; }
@@ -120,7 +118,7 @@ class RepairNode final : public Program {
     Managers(Env& env, RepairNode& node);
     void start();
     Task<void> stop();
-    node::MemberHolders holders;
+    node::MemberHolders& holders;
     node::Copier copier;
     node::RepairClient calls;
     node::RepairManager repair;
@@ -130,31 +128,18 @@ class RepairNode final : public Program {
     node::InventoryClient inventory_calls;
     node::Inventory inventory;
   };
-  Task<Status> open();
+  Task<Status> open() override;
+  Task<void> close(bool orderly) override;
+  void add_services() override;
+  void damaged(const wal::values::Damage& damage) override {
+    if (managers_ && damage.id) managers_->inventory.lost(*damage.id);
+  }
   NodeId self() const { return roster_.id(number_); }
-  static node::FileServiceOptions service_options(Roster& roster, node::ChunkHolders& holders);
 
-  Env& env_;
   Roster& roster_;
-  const std::size_t number_;
-  RosterView view_;
-  MemberEndpoint end_;
-  net::Server server_;
-  node::ReceiptSealer sealer_;
-  std::unique_ptr<node::ChunkStore> store_;
-  std::unique_ptr<node::ChunkService> chunk_service_;
-  dht::LocalRecords records_;
-  node::Tree tree_;
-  node::Namespace names_;
-  node::ChunkRecords chunk_records_;
-  node::LocalMetadataClient files_;
-  node::ChunkReader reader_;
-  node::FileService file_service_;
   RosterRecords led_;
   RosterPlaces places_;
   std::unique_ptr<Managers> managers_;
-  WaitPoint ending_;
-  bool stopping_ = false;
 };
 
 }  // namespace vnetfs::sim

@@ -4,18 +4,11 @@ namespace vnetfs::sim {
 
 namespace {
 
-net::LocalEndpoint local_end(const World& world, std::uint32_t number, net::Transport transport) {
-  net::LocalEndpoint local;
-  local.identity = RpcNode::identity(world, number);
-  local.boot_epoch = 1;
-  local.transport = transport;
-  return local;
-}
-
-net::MemoryCredentials credentials_of(const World& world) {
-  Dice dice = world.dice("cluster");
-  Id cluster = dice.id();
-  return net::MemoryCredentials(cluster, net::Secret::random(dice));
+FixedCluster rpc_cluster(const World& world, net::Transport transport) {
+  FixedCluster cluster;
+  cluster.seed = world.seed();
+  cluster.transport = transport;
+  return cluster;
 }
 
 class SlowEcho {
@@ -43,22 +36,18 @@ Result<net::Reply<net::Echo>> echo_at_once(net::RequestContext& context, net::Ec
 }  // namespace
 
 net::Identity RpcNode::identity(const World& world, std::uint32_t number) {
-  Dice dice = world.dice("identity", number);
-  return net::Identity::generate(dice);
+  return rpc_cluster(world, net::Transport::plain).identity(number);
 }
 
 RpcNode::RpcNode(Env& e, World& world, std::uint32_t number, RpcSettings settings)
-    : env(e),
-      credentials_(credentials_of(world)),
-      handshaker(e.random(), local_end(world, number, settings.transport), credentials_, net::PresentedCredential()),
-      net_context(e, dispatcher_),
-      server(net_context, handshaker),
-      peers(net_context, handshaker),
+    : TestEndpoint(e, rpc_cluster(world, settings.transport), number, 1),
+      env(e),
+      server(net_context, *handshaker),
       closing_(e.loop()) {
   if (settings.patience > Duration(0)) {
-    dispatcher_.on<net::Echo>(SlowEcho(e, settings.patience));
+    dispatcher.on<net::Echo>(SlowEcho(e, settings.patience));
   } else {
-    dispatcher_.on<net::Echo>(echo_at_once);
+    dispatcher.on<net::Echo>(echo_at_once);
   }
 }
 

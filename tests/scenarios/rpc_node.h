@@ -6,6 +6,7 @@
 #include "net/peers.h"
 #include "net/secure_handshaker.h"
 #include "net/server.h"
+#include "tests/scenarios/test_node.h"
 #include "tests/sim/world.h"
 
 namespace vnetfs::sim {
@@ -18,7 +19,7 @@ struct RpcSettings {
   Duration patience{0};
 };
 
-class RpcNode {
+class RpcNode : public TestEndpoint {
  public:
   RpcNode(Env& env, World& world, std::uint32_t number, RpcSettings settings);
 
@@ -29,15 +30,7 @@ class RpcNode {
 
   Env& env;
 
- private:
-  net::MemoryCredentials credentials_;
-  net::Dispatcher dispatcher_;
-
- public:
-  net::SecureHandshaker handshaker;
-  net::NetworkContext net_context;
   net::Server server;
-  net::Peers peers;
 
  private:
   TaskGroup closing_;

@@ -7,10 +7,6 @@
 #include <memory>
 #include <vector>
 
-#include "net/memory_credentials.h"
-#include "net/peers.h"
-#include "net/secure_handshaker.h"
-#include "net/server.h"
 #include "node/client/remote/remote_holders.h"
 #include "node/client/remote/remote_metadata_client.h"
 #include "node/client/transfer/fetcher.h"
@@ -19,35 +15,22 @@
 #include "node/server/service/file_service.h"
 #include "node/server/service/local_metadata_client.h"
 #include "node/server/service/member_holders.h"
+#include "tests/scenarios/test_node.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/program.h"
 #include "tests/support/local_records.h"
 
 namespace vnetfs::sim {
 
-inline constexpr std::uint16_t kStoragePort = 7400;
-
 // Facts about the simulated cluster that every member knows.
-struct ClusterFacts {
-  std::uint64_t seed = 1;
-  std::size_t nodes = 3;
-  net::Transport transport = net::Transport::plain;
-  bool proven = true;  // identities are authenticated; otherwise any claim is accepted, which is cheaper
+struct ClusterFacts : FixedCluster {
+  ClusterFacts() { client_rights = std::make_shared<node::Rights>(node::Rights::everything()); }
   dht::LocalPartitions* partitions = nullptr;
   dht::LocalRecordsOptions records;
-
-  net::Identity identity(std::size_t number) const;  // of node or client `number`, from 1
-  NodeId id(std::size_t number) const;
-  net::Target target(std::size_t number) const;
-  std::size_t number_of(const NodeId& node) const;  // 0 if unknown
-
- private:
-  // Cached ids, shared by all copies of this object, since creating an identity is slow.
-  std::shared_ptr<std::map<std::size_t, NodeId>> ids_ = std::make_shared<std::map<std::size_t, NodeId>>();
 };
 
 // The network side shared by nodes and clients, and the location of chunks.
-struct MemberEndpoint final : node::ClusterView {
+struct MemberEndpoint final : TestEndpoint, node::ClusterView {
   // `view`: the state of the cluster; without it all nodes are permanent members. `role`: member or client.
   MemberEndpoint(Env& env, const ClusterFacts& facts, std::size_t number, node::ClusterView* view = nullptr,
                  net::Role role = net::Role::member);
@@ -60,11 +43,6 @@ struct MemberEndpoint final : node::ClusterView {
   bool dead(const NodeId& node) override { return view_ && view_->dead(node); }
 
   const ClusterFacts facts;
-  net::Dispatcher dispatcher;
-  net::MemoryCredentials credentials;
-  const std::unique_ptr<net::Handshaker> handshaker;
-  net::NetworkContext net_context;
-  net::Peers peers;
   node::RemoteHolders holders;
 
  private:
@@ -75,6 +53,7 @@ struct MemberEndpoint final : node::ClusterView {
 // The holders as a member sees them: it has its own chunks without the network. Usable once `all` is set.
 struct HoldersOfMember final : node::ChunkHolders {
   std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override { return all->owners(chunk, count); }
+  bool dead(const NodeId& node) override { return all->dead(node); }
   Task<Result<node::Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,
                                   Duration timeout) override {
     return all->put(node, chunk, form, std::move(stored), timeout);
@@ -96,14 +75,18 @@ struct HoldersOfMember final : node::ChunkHolders {
   std::unique_ptr<node::MemberHolders> all;
 };
 
-class StorageNode final : public Program {
+class StorageNode : public TestNode {
  public:
-  StorageNode(Env& env, const ClusterFacts& facts, std::size_t number);
-  Task<void> run() override;
-  Task<void> stop() override;
+  // `view`: as for MemberEndpoint.
+  StorageNode(Env& env, const ClusterFacts& facts, std::size_t number, node::ClusterView* view = nullptr);
 
- private:
-  Env& env_;
+ protected:
+  Task<Status> open() override;
+  Task<void> close(bool orderly) override;
+  // Called before the node listens.
+  virtual void add_services() {}
+  virtual void damaged(const wal::values::Damage&) {}
+
   MemberEndpoint end_;
   const std::size_t number_;
   net::Server server_;
@@ -118,8 +101,6 @@ class StorageNode final : public Program {
   node::LocalMetadataClient files_;
   node::ChunkReader reader_;
   node::FileService file_service_;
-  WaitPoint ending_;
-  bool stopping_ = false;
 };
 
 // A client that may send its requests to any node.

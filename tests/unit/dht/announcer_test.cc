@@ -19,7 +19,7 @@ class AnnouncingMember final : public Program {
       : env_(env),
         shared_(shared),
         end_(env, shared, number, 1),
-        server_(end_.net_context, end_.handshaker),
+        server_(end_.net_context, *end_.handshaker),
         table_(shared.partitions),
         announcer_(env, end_.peers, table_, [this](auto partitions) { return audience(std::move(partitions)); }),
         ending_(env.loop()) {
@@ -71,7 +71,7 @@ class AnnouncingMember final : public Program {
   }
   Env& env_;
   RecordsSetup& shared_;
-  RecordsEndpoint end_;
+  TestEndpoint end_;
   net::Server server_;
   PartitionTable table_;
   Announcer announcer_;
@@ -93,7 +93,7 @@ TEST_CASE(
     "all members soon know a partition's new leader although each informs only a few, and then the traffic stops") {
   World world(1);
   RecordsSetup shared;
-  shared.world = &world;
+  shared.use(world);
   shared.nodes = 12;
   for (std::size_t number = 1; number <= shared.nodes; ++number) world.add_machine();
   for (std::size_t number = 1; number <= shared.nodes; ++number)
@@ -139,7 +139,7 @@ TEST_CASE(
 TEST_CASE("a location is forgotten if only former members respond") {
   World world(1);
   RecordsSetup shared;
-  shared.world = &world;
+  shared.use(world);
   shared.nodes = 2;
   for (std::size_t number = 1; number <= shared.nodes; ++number)
     world.add_machine().start([&shared, number](Env& env) -> std::unique_ptr<Program> {

@@ -29,7 +29,7 @@ class HeartbeatNode final : public Program {
       : env_(env),
         other_(shared.id(3 - number)),
         end_(env, shared, number, 1),
-        server_(end_.net_context, end_.handshaker),
+        server_(end_.net_context, *end_.handshaker),
         failure_detector_(env, end_.peers, end_.dispatcher, directory_, options_of(shared, number)),
         ending_(env.loop()) {
     for (std::size_t one = 1; one <= 2; ++one) {
@@ -70,7 +70,7 @@ class HeartbeatNode final : public Program {
   }
   Env& env_;
   const NodeId other_;
-  RecordsEndpoint end_;
+  TestEndpoint end_;
   net::Server server_;
   MemberDirectory directory_;
   FailureDetector failure_detector_;
@@ -83,7 +83,7 @@ TEST_CASE(
     "an acknowledgement that cannot list all groups with new terms extends no lease, but counts as a sign of life") {
   World world(1);
   RecordsSetup shared;
-  shared.world = &world;
+  shared.use(world);
   shared.nodes = 2;
   for (std::size_t number = 1; number <= 2; ++number) world.add_machine();
   for (std::size_t number = 1; number <= 2; ++number)

@@ -16,7 +16,7 @@ constexpr GroupId kGroups = 6;
 // Clients write to all groups all the time; managers distribute members and leaders.
 struct Cluster {
   explicit Cluster(std::uint64_t seed) : world(seed) {
-    shared.world = &world;
+    shared.use(world);
     shared.clients = shared.managed = true;
     for (GroupId group = 1; group <= kGroups; ++group) static_cast<void>(shared.model(group));
     for (std::size_t number = 1; number <= shared.nodes; ++number)

@@ -12,7 +12,7 @@ TEST_CASE(
   constexpr std::size_t kGroups = 200, kNodes = 3;
   sim::World world(1);
   sim::GroupSetup shared;
-  shared.world = &world;
+  shared.use(world);
   shared.nodes = kNodes;
   shared.managed = true;
   shared.manager.changes_at_once = 8;

@@ -20,7 +20,7 @@ struct GroupRig {
       : world(seed) {
     shared.managed = shared.created = managed;
     shared.checkpoint_bytes = checkpoint_bytes;
-    shared.world = &world;
+    shared.use(world);
     shared.nodes = nodes;
     shared.model(kGroup);
     for (std::size_t number = 1; number <= nodes; ++number) start_group_node(world.add_machine(), shared, number);

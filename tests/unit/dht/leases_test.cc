@@ -163,7 +163,7 @@ namespace {
 // One partition on nodes 1 to 3. Node 4 only holds leases and changes records.
 struct LeasesRig {
   explicit LeasesRig(std::uint64_t seed) : world(seed) {
-    shared.world = &world;
+    shared.use(world);
     shared.nodes = 4;
     shared.partitions = 1;
     for (std::size_t number = 1; number <= shared.nodes; ++number) world.add_machine();

@@ -38,7 +38,7 @@ Task<Status> leave_pending(Env&, Records& records) {
 // One partition on three nodes.
 struct WatchRig {
   WatchRig() : world(1) {
-    shared.world = &world;
+    shared.use(world);
     shared.partitions = 1;
     for (std::size_t number = 1; number <= shared.nodes; ++number) world.add_machine();
     for (std::size_t number = 1; number <= shared.nodes; ++number) {
