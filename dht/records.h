@@ -19,9 +19,9 @@ namespace vnetfs::dht {
 // record does not exist.
 using Version = std::uint64_t;
 
-// A moment of the whole cluster whose records stay readable until it is forgotten (docs/moments.md). Later moments have
-// greater ids.
-using MomentId = std::uint64_t;
+// An epoch of the whole cluster whose records stay readable until it is forgotten (docs/snapshots.md). Later epochs
+// have greater ids.
+using SnapshotEpoch = std::uint64_t;
 
 // Records with equal partition keys are in the same partition, ordered by name. A directory part, a file and a chunk
 // each have a partition key of their own.
@@ -43,7 +43,7 @@ enum class Must : std::uint8_t {
   have_version,  // the record has exactly this version; 0: it does not exist
   exist,         // the record exists, in any version
   range_empty,   // no record with this partition key has a name in [key.name, end); an empty end: no upper bound
-  range_unused,  // the same, and no moment that is kept has such a record either
+  range_unused,  // the same, and no epoch that is kept has such a record either
 };
 constexpr Must max_enum_value(Must) { return Must::range_unused; }
 constexpr bool is_range(Must must) { return must >= Must::range_empty; }

@@ -24,7 +24,7 @@ class CallWindow {
     return calls_.count() < calls_max && calls_.bytes() < bytes_max && bytes <= bytes_max - calls_.bytes();
   }
   // Coroutines that wait already come first, but no control call waits for others.
-  bool has_room(std::size_t bytes, Priority priority) const {
+  bool has_space(std::size_t bytes, Priority priority) const {
     return (queue_.size() == 0 || priority == Priority::control) && fits(bytes, priority);
   }
 

@@ -58,9 +58,9 @@ class Channel final : private Admission {
   Task<Result<Reply<Method>>> call(typename Method::Request request, CallOptions options = CallOptions());
 
   // Waits until a request with a payload of `bytes` fits the window. Nothing is reserved: call start() immediately.
-  Task<Status> wait_for_room(std::size_t bytes, Instant deadline) { return window_.wait(bytes, deadline); }
-  bool has_room(std::size_t bytes, Priority priority = Priority::normal) const {
-    return window_.has_room(bytes, priority);
+  Task<Status> wait_for_space(std::size_t bytes, Instant deadline) { return window_.wait(bytes, deadline); }
+  bool has_space(std::size_t bytes, Priority priority = Priority::normal) const {
+    return window_.has_space(bytes, priority);
   }
 
   // Sends a request without waiting. `busy` if the window is full. After an error `call` is not attached.
@@ -169,9 +169,9 @@ class Channel final : private Admission {
 
 template <class Method>
 Task<Result<Reply<Method>>> Channel::call(typename Method::Request request, CallOptions options) {
-  if (!has_room(options.payload.size(), Method::kInfo.priority)) {
+  if (!has_space(options.payload.size(), Method::kInfo.priority)) {
     Instant deadline = env_.now() + options.timeout;
-    CO_RETURN_IF_ERROR(co_await wait_for_room(options.payload.size(), deadline));
+    CO_RETURN_IF_ERROR(co_await wait_for_space(options.payload.size(), deadline));
     options.timeout = deadline - env_.now();
   }
   Reply<Method> reply;

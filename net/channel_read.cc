@@ -24,8 +24,8 @@ Task<void> Channel::read_loop() {
       if (more_frames_ && !unread_.must_stop_reading()) co_await yield(env_.loop());
       continue;
     }
-    MutableBytes room = parser_.room();
-    auto size = co_await connection_->read_some(room);
+    MutableBytes free_space = parser_.free_space();
+    auto size = co_await connection_->read_some(free_space);
     if (!open()) break;
     if (!size.ok()) {
       can_send_goodbye_ = false;

@@ -33,7 +33,8 @@ void Channel::answer(const MethodInfo& method, std::uint64_t request, Encodable 
   FrameHeader header = answer_header(Kind::response, method, request, !payload.empty());
   SendQueue& queue = writer_.queue();
   std::size_t before = queue.bytes();
-  Status added = queue.add(method.priority, header, response, method.body_max, std::move(payload), unread_.room());
+  Status added =
+      queue.add(method.priority, header, response, method.body_max, std::move(payload), unread_.free_space());
   if (!added.ok()) return answer_failed(method, request, std::move(added).error());
   answer_queued(queue.bytes() - before);
 }

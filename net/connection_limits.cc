@@ -8,8 +8,8 @@ ConnectionLimits ConnectionLimits::within(std::size_t most) {
   constexpr std::size_t kFewest = 16;
   ConnectionLimits limits;
   std::size_t all = limits.total() - kLinksClosingMax;
-  std::size_t room = most - std::min(most, kLinksClosingMax);
-  auto share = [&](std::size_t& limit) { limit = std::max(kFewest, limit * std::min(room, all) / all); };
+  std::size_t free_space = most - std::min(most, kLinksClosingMax);
+  auto share = [&](std::size_t& limit) { limit = std::max(kFewest, limit * std::min(free_space, all) / all); };
   share(limits.accepted);
   share(limits.links);
   share(limits.handshakes);

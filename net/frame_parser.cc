@@ -14,14 +14,14 @@ std::size_t frame_size(const FrameHeader& header) {
 }
 }  // namespace
 
-MutableBytes FrameParser::room() {
+MutableBytes FrameParser::free_space() {
   release();
   std::size_t needed = bytes_needed();
   if (shrink_wanted_) shrink_to(needed);
   if (state_ == State::payload) return payload_.writable().subspan(payload_filled_);
   std::size_t wanted = std::max({capacity_, needed, kReceiveBufferMin});
   // Grow the buffer only if a read brought several frames and the beginning of another one.
-  bool several = room_was_filled_ && ended_ > ended_before_ && buffered() > 0;
+  bool several = buffer_was_filled_ && ended_ > ended_before_ && buffered() > 0;
   if (several) wanted = std::max(wanted, std::min(4 * capacity_, kReceiveBuffer));
   if (wanted > capacity_) {
     reallocate(wanted);
@@ -48,7 +48,7 @@ std::size_t FrameParser::bytes_needed() const {
 void FrameParser::shrink_to(std::size_t needed) {
   std::size_t capacity = std::max(kReceiveBufferMin, needed);
   if (buffered() > capacity) return;
-  shrink_wanted_ = room_was_filled_ = false;
+  shrink_wanted_ = buffer_was_filled_ = false;
   if (capacity_ > capacity) reallocate(capacity);
   if (state_ == State::payload) frame_.body = body();
 }
@@ -86,7 +86,7 @@ void FrameParser::received(std::size_t size) {
   }
   end_ += size;
   CHECK(end_ <= capacity_);
-  room_was_filled_ = end_ == capacity_;
+  buffer_was_filled_ = end_ == capacity_;
   ended_before_ = ended_;
 }
 

@@ -10,7 +10,7 @@ namespace vnetfs::net {
 
 struct Frame {
   FrameHeader header;
-  ByteView body;         // valid until the next call of next() or room()
+  ByteView body;         // valid until the next call of next() or free_space()
   Buffer payload;        // can be kept
   bool refused = false;  // not admitted: body and payload are skipped without being stored
 };
@@ -22,7 +22,7 @@ class Admission {
   virtual bool admit(const FrameHeader& header) = 0;
 };
 
-// Usage: read into room(), call received(), then next() until it returns null. Small frames are collected in one
+// Usage: read into free_space(), call received(), then next() until it returns null. Small frames are collected in one
 // buffer. A payload is read directly into its own Buffer, except for the part that arrives together with its header.
 class FrameParser {
  public:
@@ -31,11 +31,11 @@ class FrameParser {
       : admission_(admission), version_(version) {}
 
   // Where to read the next bytes; never empty.
-  MutableBytes room();
+  MutableBytes free_space();
   void received(std::size_t size);
 
-  // The next complete frame, or null if more bytes are needed; valid until the next call of next() or room(). After an
-  // error the next frame cannot be found: close the connection.
+  // The next complete frame, or null if more bytes are needed; valid until the next call of next() or free_space().
+  // After an error the next frame cannot be found: close the connection.
   Result<Frame*> next();
 
   // Discards the incomplete frame, of which at least the header was received, and returns it as refused.
@@ -45,7 +45,7 @@ class FrameParser {
   void release() {
     if (state_ == State::done) discard_frame();
   }
-  // Releases unused memory at the next room(). The space returned before stays valid.
+  // Releases unused memory at the next free_space(). The space returned before stays valid.
   void shrink() { shrink_wanted_ = true; }
   // The size of the incomplete frame, as far as it is known, including refused ones; 0 if there is none.
   std::size_t under_way() const;
@@ -85,7 +85,7 @@ class FrameParser {
   std::size_t refused_size_ = 0;  // its total size
   std::uint64_t ended_ = 0;
   bool payloads_expected_ = false;  // the last frame had a large payload
-  bool room_was_filled_ = false;    // the last read filled the buffer
+  bool buffer_was_filled_ = false;  // the last read filled the buffer
   std::uint64_t ended_before_ = 0;  // ended() at that read
   bool shrink_wanted_ = false;
 };

@@ -34,28 +34,28 @@ class Load {
   void leave(Party& party);
 
   bool connection_fits(const Party& party, std::size_t guests_max) const {
-    return !party.guest || room(party, guests_max, &Usage::connections) > 0;
+    return !party.guest || free_space(party, guests_max, &Usage::connections) > 0;
   }
   // Whether another request may begin.
   bool request_fits(const Party& party) const {
     if (all_.requests >= kNodeRequestsMax || all_.bytes >= kNodeBytesMax || all_.answer_bytes > kNodeBytesMax)
       return false;
-    return !party.guest || (room(party, kGuestRequestsMax, &Usage::requests) > 0 &&
-                            room(party, kGuestBytesMax, &Usage::bytes) > 0 && !stalled(party));
+    return !party.guest || (free_space(party, kGuestRequestsMax, &Usage::requests) > 0 &&
+                            free_space(party, kGuestBytesMax, &Usage::bytes) > 0 && !stalled(party));
   }
   bool bytes_fit(const Party& party, std::size_t bytes) const {
     if (bytes > left(kNodeBytesMax, all_.bytes)) return false;
-    return !party.guest || bytes <= room(party, kGuestBytesMax, &Usage::bytes);
+    return !party.guest || bytes <= free_space(party, kGuestBytesMax, &Usage::bytes);
   }
   // The maximum size of a response.
-  std::size_t answer_room(const Party& party) const {
+  std::size_t answer_space(const Party& party) const {
     std::size_t free = left(kNodeBytesMax + kPayloadMax, all_.answer_bytes);
     if (!party.guest) return free;
-    return std::min(free, room(party, kGuestBytesMax + 2 * kPayloadMax, &Usage::answer_bytes));
+    return std::min(free, free_space(party, kGuestBytesMax + 2 * kPayloadMax, &Usage::answer_bytes));
   }
   // These guests do not read their responses.
   bool stalled(const Party& party) const {
-    return party.guest && room(party, kGuestBytesMax, &Usage::answer_bytes) == 0;
+    return party.guest && free_space(party, kGuestBytesMax, &Usage::answer_bytes) == 0;
   }
 
   void add(Party& party, std::size_t Usage::*what, std::size_t count) {
@@ -74,7 +74,7 @@ class Load {
  private:
   static std::size_t left(std::size_t limit, std::size_t used) { return limit - std::min(limit, used); }
   // How much more the party may use of what all guests together may use up to `max`.
-  std::size_t room(const Party& party, std::size_t max, std::size_t Usage::*what) const {
+  std::size_t free_space(const Party& party, std::size_t max, std::size_t Usage::*what) const {
     if (party.administrator) return left(max, guests_.*what);
     return left(left(max - max / kAdministratorsShare, guests_.*what), party.used.*what);
   }

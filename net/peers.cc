@@ -80,8 +80,8 @@ Task<Status> Peers::send(Target to, const Exchange& exchange, CallOptions option
       last_try = true;
       CO_ASSIGN_OR_RETURN(channel, co_await this->channel(to, purpose_of(exchange.method), deadline));
     }
-    if (!channel->has_room(options.payload.size(), exchange.method.priority))
-      CO_RETURN_IF_ERROR(co_await channel->wait_for_room(options.payload.size(), deadline));
+    if (!channel->has_space(options.payload.size(), exchange.method.priority))
+      CO_RETURN_IF_ERROR(co_await channel->wait_for_space(options.payload.size(), deadline));
     AwaitedCall waiting(env_.loop(), exchange);
     Status sent = channel->start(waiting, exchange.method, exchange.request, deadline - env_.now(), options.payload);
     if (!sent.ok()) {
@@ -128,7 +128,7 @@ Status Peers::begin_connecting(Peer& peer, Purpose purpose) {
     Error error(link.error.code(), std::string(link.error.message()));
     return std::move(error).with_retry_after(static_cast<std::uint32_t>(wait));
   }
-  if (links_ + connecting_ >= context_.limits.links && !make_room())
+  if (links_ + connecting_ >= context_.limits.links && !make_space())
     return Error(Code::busy, "too many open connections").with_retry_after(kBusyRetryMs);
   link.busy = true;
   link.begun = now;
@@ -326,7 +326,7 @@ void Peers::forget_unused(Instant now) {
 }
 
 // Closes the connection that was idle for the longest time. Returns false if none is idle.
-bool Peers::make_room() {
+bool Peers::make_space() {
   if (links_ + connecting_ >= context_.limits.links + kLinksClosingMax) return false;
   Link* oldest = nullptr;
   std::size_t open = 0;

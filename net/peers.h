@@ -121,7 +121,7 @@ class Peers {
   Task<void> clean_up();
   void close_idle(Instant now);
   void forget_unused(Instant now);
-  bool make_room();
+  bool make_space();
 
   NetworkContext& context_;
   Env& env_;

@@ -25,8 +25,8 @@ void WireBuffer::used(std::size_t size) {
   if (begin_ == end_) begin_ = end_ = 0;
 }
 
-void WireBuffer::make_room(std::size_t size) {
-  if (room() >= size) return;
+void WireBuffer::make_space(std::size_t size) {
+  if (free_space() >= size) return;
   std::size_t held = end_ - begin_;
   if (capacity_ - held >= size) {
     std::memmove(memory_.get(), memory_.get() + begin_, held);
@@ -70,7 +70,7 @@ int TlsBuffers::write(bio_st* bio, const char* from, int size) {
     BIO_set_retry_write(bio);
     return -1;
   }
-  outgoing.make_room(count);
+  outgoing.make_space(count);
   std::memcpy(outgoing.space().data(), from, count);
   outgoing.filled(count);
   return size;
@@ -97,12 +97,12 @@ MutableBytes TlsBuffers::receive_space() {
   // The rest of an incomplete record must fit.
   std::size_t held = incoming.size();
   std::size_t wanted = held == 0 ? receive_size_ : std::max(receive_size_, kTlsRecordMax);
-  incoming.make_room(wanted - std::min(wanted - 1, held));
+  incoming.make_space(wanted - std::min(wanted - 1, held));
   return incoming.space();
 }
 
 void TlsBuffers::received(std::size_t size) {
-  bool filled = size == incoming.room();
+  bool filled = size == incoming.free_space();
   incoming.filled(size);
   small_reads_ = size < WireBuffer::kIdle ? small_reads_ + 1 : 0;
   if (filled) receive_size_ = std::min(WireBuffer::kBulk, 4 * std::max(receive_size_, WireBuffer::kIdle));

@@ -22,13 +22,13 @@ class WireBuffer {
 
   ByteView bytes() const { return {memory_.get() + begin_, end_ - begin_}; }
   std::size_t size() const { return end_ - begin_; }
-  std::size_t room() const { return capacity_ - end_; }
-  MutableBytes space() { return {memory_.get() + end_, room()}; }
+  std::size_t free_space() const { return capacity_ - end_; }
+  MutableBytes space() { return {memory_.get() + end_, free_space()}; }
   void filled(std::size_t size) { end_ += size; }
   void used(std::size_t size);
 
   // Makes room for at least `size` bytes. May move the contents.
-  void make_room(std::size_t size);
+  void make_space(std::size_t size);
   // Sets the capacity. The buffer must be empty.
   void resize(std::size_t capacity);
   std::size_t capacity() const { return capacity_; }

@@ -228,7 +228,7 @@ class TlsStream::Source {
 void TlsStream::seal(TlsContent content, std::span<const ByteView> pieces) {
   std::size_t size = 0;
   for (ByteView piece : pieces) size += piece.size();
-  buffers_.outgoing.make_room(size + kTlsOverhead);
+  buffers_.outgoing.make_space(size + kTlsOverhead);
   buffers_.outgoing.filled(sealing_->seal(content, pieces, buffers_.outgoing.space().data()));
 }
 
@@ -245,7 +245,7 @@ void TlsStream::encrypt(Source& source) {
   constexpr std::size_t kNeeded = kTlsOverhead + kTlsKeyUpdate.size() + kTlsOverhead;
   if (buffers_.outgoing.size() == 0) buffers_.prepare_send(source.left());
   while (source.left() > 0) {
-    if (buffers_.outgoing.room() < std::min(source.left(), kTlsPlainMax) + kNeeded) return;
+    if (buffers_.outgoing.free_space() < std::min(source.left(), kTlsPlainMax) + kNeeded) return;
     if (sealing_->records() >= records_per_key_ || key_update_requested_) renew_key();
     seal(TlsContent::data, source.gather());
   }

@@ -36,9 +36,9 @@ class UnreadResponses {
     return bytes_ > kGuestUnreadResponses && load_.stalled(party_);
   }
   // The maximum size of a response at the moment. Small ones are always accepted.
-  std::size_t room() const {
+  std::size_t free_space() const {
     std::size_t own = bytes_ < kUnreadResponsesMax ? kUnreadResponsesMax - bytes_ : 0;
-    return std::max(kSmallResponse, std::min(own, load_.answer_room(party_)));
+    return std::max(kSmallResponse, std::min(own, load_.answer_space(party_)));
   }
 
  private:

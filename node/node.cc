@@ -94,7 +94,7 @@ struct Node::Parts {
   void serve_sessions();
   void watch_disks();
   // Whether this node is far from refusing new files. The other nodes are assumed to be as full.
-  bool has_room() const;
+  bool has_space() const;
   void serve_status();
   std::string path(const std::string& name) const { return options.data + "/" + name; }
   Task<Status> write_file(std::string name, std::string text);
@@ -160,11 +160,11 @@ Task<Status> Node::Parts::open() {
   tree.trash.kept = options.trash;
   tree.quotas = open_quotas();
   write_leases =
-      std::make_unique<WriteLeaseService>(env, metadata->records(), *membership, [this] { return has_room(); });
+      std::make_unique<WriteLeaseService>(env, metadata->records(), *membership, [this] { return has_space(); });
   tree.leases = &write_leases->guard();
   auto durable_at = [this](const Id& partition_key) { return metadata->durable_at(partition_key); };
   files = std::make_unique<FilesStack>(env, dispatcher, *membership, metadata->records(), *chunks, std::move(tree),
-                                       durable_at, metadata->partitions(), metadata->moments());
+                                       durable_at, metadata->partitions(), metadata->epochs());
   serve_leaders(dispatcher, files->service(), [this](const Id& key) { return leaders->leader_of(key); });
   quota_service = std::make_unique<QuotaService>(*quotas, files->service(), *membership);
   quota_service->serve(dispatcher);
@@ -250,7 +250,7 @@ void Node::Parts::serve_sessions() {
   quota_service->store_buffered = [this](Instant until) { return write_leases->recall_directories(until, true); };
 }
 
-bool Node::Parts::has_room() const {
+bool Node::Parts::has_space() const {
   const DiskMonitor& disk = meta_disk ? *meta_disk : *data_disk;
   return disk.available() > 2 * disk.margins().chunks && metadata->memory() < options.metadata_memory / 10 * 9;
 }

@@ -103,7 +103,7 @@ target_link_libraries(test_wal PRIVATE vortex_wal_support)
 # Includes the replacements for lower modules.
 file(GLOB support_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/support/*.cc ${CMAKE_CURRENT_SOURCE_DIR}/checkers/*.cc)
 set(shared_sources)
-foreach(name test_node raft_member raft_node raft_model records_moments records_node records_workload kademlia_swarm kademlia_flood open_handshaker)
+foreach(name test_node raft_member raft_node raft_model records_epochs records_node records_workload kademlia_swarm kademlia_flood open_handshaker)
   list(APPEND shared_sources ${CMAKE_CURRENT_SOURCE_DIR}/scenarios/${name}.cc)
 endforeach()
 add_library(vortex_support STATIC ${support_sources} ${shared_sources})

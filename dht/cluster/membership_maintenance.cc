@@ -182,7 +182,7 @@ void Membership::fill_routes() {
     std::size_t index = (from + i) % size;
     const NodeId& id = directory_.id_at(index);
     std::size_t bucket = kademlia_.table().bucket_of(id);
-    if (!full[bucket]) full[bucket] = !kademlia_.table().has_room(id);
+    if (!full[bucket]) full[bucket] = !kademlia_.table().has_space(id);
     if (full[bucket]) continue;
     if (id == this->id() || directory_.health_at(index) != Health::alive || !is_member(directory_.state_at(index)))
       continue;

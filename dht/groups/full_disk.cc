@@ -17,7 +17,7 @@ Status FullDisk::may_propose() const {
   if (!refused_since_) return Status();
   const bool alone = raft_.configuration().voters.size() == 1;
   if (!alone && raft_.commit() == raft_.log().last_index()) return Status();
-  if (alone || context_.env.now() >= std::max(*refused_since_, progressed_at_) + kRoomTimeout)
+  if (alone || context_.env.now() >= std::max(*refused_since_, progressed_at_) + kHeadroomTimeout)
     return Error(Code::no_space, "the log has no space left");
   return Error(Code::busy, "this node has no log space; another one may take over").with_retry_after(net::kBusyRetryMs);
 }

@@ -28,7 +28,7 @@ GroupMetrics::GroupMetrics(Metrics& m)
       leading(m.gauge("vortex_raft_groups_leading", "Raft groups that this node leads")),
       leaderless(m.gauge("vortex_raft_groups_leaderless", "Raft groups without a known leader")),
       damaged(m.gauge("vortex_raft_groups_damaged", "Replicas with damaged data on disk")),
-      without_room(
+      without_space(
           m.gauge("vortex_raft_groups_disk_full", "Replicas that cannot write because the disk or the log is full")),
       lag(m.gauge("vortex_raft_lag_entries",
                   "Log entries that the slowest member of any group led by this node lags behind")),

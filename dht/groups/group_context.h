@@ -43,7 +43,7 @@ struct GroupMetrics {
   Gauge& leading;
   Gauge& leaderless;
   Gauge& damaged;
-  Gauge& without_room;
+  Gauge& without_space;
   Gauge& lag;
   Gauge& log_bytes;
   Gauge& state_bytes;

@@ -29,7 +29,7 @@ GroupManager::GroupManager(Env& env, Host& host, const PlacementView& placement,
                                       "Membership changes that were given up")),
       transfers_(env.metrics().counter("vortex_raft_leadership_transfers_total",
                                        "Leaderships transferred to balance the load")),
-      unsettled_gauge_(env.metrics().gauge("vortex_raft_groups_misplaced",
+      misplaced_gauge_(env.metrics().gauge("vortex_raft_groups_misplaced",
                                            "Groups led by this node whose replicas are not on the wanted nodes")),
       tasks_(env.loop()) {}
 
@@ -39,7 +39,7 @@ Task<void> GroupManager::run() {
   while (true) {
     Status slept = co_await sleep_for(env_, options_.period);
     if (!slept.ok()) break;
-    unsettled_ = 0;
+    misplaced_ = 0;
     waiting_.clear();
     for (GroupId group : host_.groups()) {
       auto view = host_.view(group);
@@ -47,14 +47,14 @@ Task<void> GroupManager::run() {
       if (view) check_leaderless(*view);
     }
     std::erase_if(alone_since_, [this](const auto& entry) { return !host_.view(entry.first); });
-    unsettled_gauge_.set(unsettled_);
-    if (options_.balance_leaders && !paused_ && unsettled_ == 0) balance();
+    misplaced_gauge_.set(misplaced_);
+    if (options_.balance_leaders && !paused_ && misplaced_ == 0) balance();
   }
 }
 
 void GroupManager::look_at(const GroupView& view) {
   Step step = next(view);
-  if (view.configuration.joint() || step.kind != Step::Kind::nothing) ++unsettled_;
+  if (view.configuration.joint() || step.kind != Step::Kind::nothing) ++misplaced_;
   try_begin(view.group, std::move(step));
 }
 
@@ -116,11 +116,11 @@ Task<void> GroupManager::carry_out(GroupId group, Step step) {
 }
 
 void GroupManager::begin_waiting() {
-  bool room = true;
-  while (room && !waiting_.empty()) {
+  bool free_space = true;
+  while (free_space && !waiting_.empty()) {
     auto view = host_.view(waiting_.back());
     waiting_.pop_back();
-    if (view && view->role == raft::Role::leader) room = try_begin(view->group, next(*view));
+    if (view && view->role == raft::Role::leader) free_space = try_begin(view->group, next(*view));
   }
 }
 

@@ -45,7 +45,7 @@ class GroupManager {
   void pause(bool paused) { paused_ = paused; }
 
   // Groups led by this node whose members are not as wanted.
-  std::size_t unsettled() const { return unsettled_; }
+  std::size_t misplaced() const { return misplaced_; }
 
  private:
   Task<void> run();
@@ -68,13 +68,13 @@ class GroupManager {
   std::set<GroupId> busy_;
   std::vector<GroupId> waiting_;            // groups to try again; the next one is at the end
   std::map<GroupId, Instant> alone_since_;  // replicas without a leader: since when, or when they last asked
-  std::size_t unsettled_ = 0;
+  std::size_t misplaced_ = 0;
   bool paused_ = false;
   Instant next_balance_{};
   Counter& changes_;
   Counter& failures_;
   Counter& transfers_;
-  Gauge& unsettled_gauge_;
+  Gauge& misplaced_gauge_;
   TaskGroup tasks_;
 };
 

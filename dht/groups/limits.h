@@ -74,8 +74,8 @@ inline constexpr Duration kLostLeaderTimeout = seconds(2);
 inline constexpr std::size_t kWriteBytes = 1 * kMiB;
 inline constexpr Duration kNoSpaceRetry = milliseconds(500);
 // If a command proposed at least kProofAfter after the disk was full is committed, the leader concludes that other
-// replicas have space. Without progress for kRoomTimeout it returns `no_space` instead of `busy`.
-inline constexpr Duration kProofAfter = milliseconds(200), kRoomTimeout = seconds(1);
+// replicas have space. Without progress for kHeadroomTimeout it returns `no_space` instead of `busy`.
+inline constexpr Duration kProofAfter = milliseconds(200), kHeadroomTimeout = seconds(1);
 // Reported by a node with a full or nearly full disk instead of the number of groups that it leads, so that no
 // leadership is transferred to it.
 inline constexpr std::uint32_t kLeadsNoMore = std::numeric_limits<std::uint32_t>::max();

@@ -20,9 +20,9 @@ Task<Status> MemberChanges::commit(GroupId id, raft::Configuration target, Insta
     group = context_.find(id);
     if (!group) co_return Error(Code::outcome_unknown, "the replica was removed");
     const raft::Raft& raft = group->raft();
-    bool settled =
+    bool complete =
         raft.commit() >= index && !raft.configuration().joint() && raft.configuration_index() <= raft.commit();
-    if (settled)
+    if (complete)
       co_return raft.configuration() == target ? Status()
                                                : Status(Error(Code::superseded, "another change was committed first"));
     if (raft.term() != term) co_return Error(Code::outcome_unknown, "leadership was lost");

@@ -21,7 +21,7 @@ constexpr std::uint32_t next_epoch(std::uint32_t epoch, std::uint16_t random) {
   return (round_of(epoch) + 1) << 16 | random;
 }
 // The log of an epoch begins at this index and term, beyond all that earlier epochs can have used. So versions of
-// records and ids of sessions, transactions and moments are never used twice.
+// records and ids of sessions, transactions and epochs are never used twice.
 constexpr std::uint64_t start_of(std::uint32_t epoch) { return std::uint64_t(epoch) << 32; }
 
 ByteVector encode_recoveries(const std::vector<net::Recovery>& recoveries);

@@ -27,7 +27,7 @@ void publish(const ReplicaTotals& totals, GroupMetrics& metrics) {
   metrics.leading.set(totals.leading);
   metrics.leaderless.set(totals.leaderless);
   metrics.damaged.set(totals.damaged);
-  metrics.without_room.set(totals.disk_full);
+  metrics.without_space.set(totals.disk_full);
   metrics.lag.set(totals.lag);
   metrics.log_bytes.set(totals.log_bytes);
   metrics.state_bytes.set(totals.state_bytes);

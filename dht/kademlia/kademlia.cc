@@ -82,7 +82,7 @@ void Kademlia::named(const Contact& contact) {
 }
 
 void Kademlia::add_trusted(const Contact& contact) {
-  if (table_.find(contact.id) || table_.has_room(contact.id)) answered(contact);
+  if (table_.find(contact.id) || table_.has_space(contact.id)) answered(contact);
 }
 
 void Kademlia::answered(const Contact& contact) {

@@ -74,7 +74,7 @@ RoutingTable::AddResult RoutingTable::named(const Contact& contact) {
 // Adds a new contact if the bucket has room or can make some.
 bool RoutingTable::add(Bucket& bucket, const Contact& contact, Instant now) {
   bool fits = bucket.known.size() < limits_.bucket_max && size_ < limits_.table_max;
-  if (!fits && !make_room(bucket, contact)) return false;
+  if (!fits && !make_space(bucket, contact)) return false;
   drop_replacement(bucket, contact.id);
   auto position = position_of(bucket.known, contact.id);
   bucket.known.insert(position, VerifiedContact{contact, now, now, 0, Instant()});
@@ -83,7 +83,7 @@ bool RoutingTable::add(Bucket& bucket, const Contact& contact, Instant now) {
 }
 
 // Removes a failed contact, or the newest one of a network that exceeds its share in favour of a network that does not.
-bool RoutingTable::make_room(Bucket& bucket, const Contact& contact) {
+bool RoutingTable::make_space(Bucket& bucket, const Contact& contact) {
   auto worst = bucket.known.end();
   for (auto entry = bucket.known.begin(); entry != bucket.known.end(); ++entry)
     if (entry->failures > 0 && (worst == bucket.known.end() || entry->failures > worst->failures)) worst = entry;
@@ -288,7 +288,7 @@ const RoutingTable::VerifiedContact* RoutingTable::find(const NodeId& id) const 
   return position != bucket->known.end() && position->contact.id == id ? &*position : nullptr;
 }
 
-bool RoutingTable::has_room(const NodeId& id) const {
+bool RoutingTable::has_space(const NodeId& id) const {
   std::size_t index = bucket_of(id);
   return index >= buckets_.size() ? size_ < limits_.table_max : open(buckets_[index]);
 }

@@ -59,7 +59,7 @@ class RoutingTable {
   // For this node's own lookups: if there are too few, adds contacts that failed recently, then replacements.
   std::vector<Contact> candidates(const Id& target, std::size_t count) const;
   // Would a new verified contact with this id enter its bucket?
-  bool has_room(const NodeId& id) const;
+  bool has_space(const NodeId& id) const;
   // Null unless it is in a bucket.
   const VerifiedContact* find(const NodeId& id) const;
 
@@ -107,7 +107,7 @@ class RoutingTable {
   bool drop_replacement(Bucket& bucket, const NodeId& id);
   std::optional<Contact> challenge(VerifiedContact* oldest, Instant now, Duration silence);
   AddResult add_replacement(Bucket& bucket, const Contact& contact, std::optional<Instant> verified);
-  bool make_room(Bucket& bucket, const Contact& contact);
+  bool make_space(Bucket& bucket, const Contact& contact);
   void remove(Bucket& bucket, std::vector<VerifiedContact>::iterator position);
   bool promote(Bucket& bucket);
   template <class Take>

@@ -21,10 +21,10 @@ LeaseAnswer LeaseTable::grant(const Id& key, const LeaseHolder& holder, raft::In
   auto [at, added] = keys_.try_emplace(key);
   Leased& leased = at->second;
   // Commands in the log were proposed without begin_write().
-  if (added) leased.settled = last;
+  if (added) leased.barrier = last;
   leased.asked = now;
   if (leased.writes > 0 || now < leased.paused_until) return LeaseAnswer::refused;
-  if (applied < leased.settled) return LeaseAnswer::later;
+  if (applied < leased.barrier) return LeaseAnswer::later;
   auto [held, first] = leased.leases.try_emplace(holder);
   Lease& lease = held->second;
   leases_ += first;
@@ -41,7 +41,7 @@ void LeaseTable::end_write(const Id& key, raft::Index last) {
   Leased& leased = keys_.at(key);
   CHECK(leased.writes > 0);
   --leased.writes;
-  leased.settled = std::max(leased.settled, last);
+  leased.barrier = std::max(leased.barrier, last);
 }
 
 void LeaseTable::recall(const Id& key, Instant now, std::vector<Recall>& into) {

@@ -89,7 +89,7 @@ class LeaseTable {
   struct Leased {
     std::map<LeaseHolder, Lease> leases;
     std::size_t writes = 0;   // between begin_write() and end_write()
-    raft::Index settled = 0;  // the key may be changed by commands up to this index
+    raft::Index barrier = 0;  // the key may be changed by commands up to this index
     Instant asked;            // for the last time
     Instant paused_until;     // no leases before
     Duration pause{0};        // the last one

@@ -36,14 +36,14 @@ enum class CommandKind : std::uint8_t {
   decide,   // at home: a pending transaction is committed or aborted; an earlier decision stands
   resolve,  // in other partitions: intents are applied or dropped
   finish,   // at home: all other partitions are resolved
-  // The commands for `moment`, see moments.h.
-  pause,   // records cannot be changed until the moment is kept, or given up by `resume` or `forget`
-  resume,  // ends a pause for the moment
+  // The commands for `epoch`, see snapshot_epochs.h.
+  pause,   // records cannot be changed until the epoch is kept, or given up by `resume` or `forget`
+  resume,  // ends a pause for the epoch
   keep,    // at the end of a pause: the records as of this command stay readable
-  forget,  // the moment is not needed (any more)
+  forget,  // the epoch is not needed (any more)
 };
 constexpr CommandKind max_enum_value(CommandKind) { return CommandKind::forget; }
-constexpr bool concerns_moment(CommandKind kind) { return kind >= CommandKind::pause; }
+constexpr bool concerns_epoch(CommandKind kind) { return kind >= CommandKind::pause; }
 
 struct Command {
   CommandKind kind = CommandKind::batch;
@@ -53,17 +53,17 @@ struct Command {
   TransactionId transaction;                  // prepare, decide, resolve, finish
   bool commit = false;                        // decide, resolve
   std::vector<PartitionNumber> participants;  // prepare at home: all other partitions
-  MomentId moment = 0;                        // encoded only in commands that concern one
+  SnapshotEpoch epoch = 0;                    // encoded only in commands that concern one
 
   template <class Visitor>
   void visit_fields(Visitor& v) {
     v(kind, operation, acknowledged, batch, transaction, commit, participants);
-    if (concerns_moment(kind)) v(moment);
+    if (concerns_epoch(kind)) v(epoch);
   }
   template <class Visitor>
   void visit_fields(Visitor& v) const {
     v(kind, operation, acknowledged, batch, transaction, commit, participants);
-    if (concerns_moment(kind)) v(moment);
+    if (concerns_epoch(kind)) v(epoch);
   }
 };
 

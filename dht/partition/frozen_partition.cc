@@ -22,7 +22,7 @@ FrozenPartition::FrozenPartition(PartitionMachine& machine)
   Encoder encoder(tables);
   state.encode_tables(encoder);
   write_tables(tables, head_);
-  if (state.moments().used()) write_moments(state.moments(), head_);
+  if (state.epochs().used()) write_epochs(state.epochs(), head_);
 }
 
 std::vector<PackedRecordPtr> FrozenPartition::next_records(std::size_t bytes, ByteVector& out) {

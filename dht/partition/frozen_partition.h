@@ -26,7 +26,7 @@ class FrozenPartition final : public groups::FrozenState {
   Env& env_;
   std::vector<RecordMap> maps_;  // copies of Partition::all_records()
   ValueFiles::Held held_;
-  ByteVector head_;  // tables and moments, as far as they are not written yet
+  ByteVector head_;  // tables and epochs, as far as they are not written yet
   std::size_t map_ = 0;
   Key next_;  // in maps_[map_]
   bool map_begun_ = true;

@@ -23,8 +23,8 @@ inline constexpr std::size_t kSessionWindow = 1024;
 // Unfinished transactions per partition: those whose home it is, and those that hold intents.
 inline constexpr std::size_t kTransactionsMax = 4096;
 inline constexpr std::size_t kParticipantsMax = 1024;
-// Moments that a partition keeps.
-inline constexpr std::size_t kMomentsInPartitionMax = 1024;
+// Epochs that a partition keeps.
+inline constexpr std::size_t kEpochsInPartitionMax = 1024;
 // Blocking transactions named in one outcome.
 inline constexpr std::size_t kBlockersMax = 16;
 

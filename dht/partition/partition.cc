@@ -37,14 +37,14 @@ Applied Partition::apply(Version index, Command command) {
     case CommandKind::finish:
       return finish(command);
     case CommandKind::pause:
-      return pause(command.moment);
+      return pause(command.epoch);
     case CommandKind::resume:
-      moments_.resume(command.moment);
+      epochs_.resume(command.epoch);
       return applied(OutcomeKind::done);
     case CommandKind::keep:
-      return keep(index, command.moment);
+      return keep(index, command.epoch);
     case CommandKind::forget:
-      moments_.forget(command.moment);
+      epochs_.forget(command.epoch);
       return applied(OutcomeKind::done);
   }
   return applied(OutcomeKind::invalid);
@@ -81,7 +81,7 @@ std::optional<Applied> Partition::earlier_outcome(const Command& command) {
 
 Applied Partition::batch(Version index, const Command& command) {
   if (auto before = earlier_outcome(command)) return std::move(*before);
-  if (moments_.paused_for() != 0) return applied(OutcomeKind::busy);
+  if (epochs_.paused_for() != 0) return applied(OutcomeKind::busy);
   if (auto rejection = check_batch(command.batch, TransactionId())) {
     // A blocked operation may be retried under its number; a refused one is complete.
     if (rejection->outcome.kind == OutcomeKind::condition_failed) sessions_.remember(command.operation, 0);
@@ -97,7 +97,7 @@ Applied Partition::prepare(Version index, Command& command) {
   const bool home = command.transaction.home == number_;
   if (home && command.transaction.operation != command.operation) return applied(OutcomeKind::invalid);
   if (intents_.holds(command.transaction)) return applied(OutcomeKind::invalid);
-  if (moments_.paused_for() != 0) return applied(OutcomeKind::busy);
+  if (epochs_.paused_for() != 0) return applied(OutcomeKind::busy);
   if (intents_.size() >= kTransactionsMax || (home && transaction_records_.size() >= kTransactionsMax))
     return applied(OutcomeKind::busy);
   if (auto rejection = check_batch(command.batch, command.transaction)) {
@@ -142,9 +142,9 @@ Applied Partition::finish(const Command& command) {
 }
 
 // `blocked` until the transactions that were prepared before the pause are resolved. From then on, nothing changes.
-Applied Partition::pause(MomentId moment) {
-  if (moments_.full()) return applied(OutcomeKind::busy);
-  if (!moments_.pause(moment)) return applied(OutcomeKind::without_effect);
+Applied Partition::pause(SnapshotEpoch epoch) {
+  if (epochs_.full()) return applied(OutcomeKind::busy);
+  if (!epochs_.pause(epoch)) return applied(OutcomeKind::without_effect);
   if (intents_.empty()) return applied(OutcomeKind::done);
   Applied result = applied(OutcomeKind::blocked);
   for (const auto& [transaction, prepared] : intents_.prepared()) {
@@ -154,11 +154,11 @@ Applied Partition::pause(MomentId moment) {
   return result;
 }
 
-// Every record of the moment has a version below its position, and every later one above it: the version of what a
+// Every record of the epoch has a version below its position, and every later one above it: the version of what a
 // transaction writes is the index of its preparation.
-Applied Partition::keep(Version index, MomentId moment) {
-  const bool settled = moments_.paused_for() != moment || intents_.empty();
-  if (!settled || !moments_.keep(moment, index)) return applied(OutcomeKind::without_effect);
+Applied Partition::keep(Version index, SnapshotEpoch epoch) {
+  const bool drained = epochs_.paused_for() != epoch || intents_.empty();
+  if (!drained || !epochs_.keep(epoch, index)) return applied(OutcomeKind::without_effect);
   return applied(OutcomeKind::done, index);
 }
 
@@ -197,15 +197,15 @@ const PackedRecord* Partition::find_violation(const Condition& condition, bool& 
     return false;
   };
   records_.visit(condition.key, examine);
-  if (!first && condition.must == Must::range_unused) first = moments_.find_used(condition.key, condition.end);
+  if (!first && condition.must == Must::range_unused) first = epochs_.find_used(condition.key, condition.end);
   met = first == nullptr;
   return first;
 }
 
 void Partition::write(Version version, const std::vector<Write>& writes) {
   for (const Write& change : writes) {
-    if (!moments_.kept().empty())
-      if (const PackedRecord* record = records_.find(change.key)) moments_.before_change(*record);
+    if (!epochs_.kept().empty())
+      if (const PackedRecord* record = records_.find(change.key)) epochs_.before_change(*record);
     if (change.value) {
       records_.put(PackedRecord::make(change.key, version, *change.value, false));
     } else {
@@ -267,20 +267,20 @@ TransactionState Partition::state_of(const TransactionId& transaction) const {
 
 bool Partition::move_value(const KeyView& key, Version version, ByteView location) {
   const PackedRecord* record = records_.find(key);
-  if (!record || record->version() != version) return moments_.move_value(key, version, location);
+  if (!record || record->version() != version) return epochs_.move_value(key, version, location);
   records_.put(PackedRecord::make(key, version, location, true));
   return true;
 }
 
 std::vector<const RecordMap*> Partition::all_records() const {
   std::vector<const RecordMap*> all(1, &records_);
-  for (const Moments::Kept& kept : moments_.kept()) all.push_back(&kept.changed);
+  for (const SnapshotEpochs::Kept& kept : epochs_.kept()) all.push_back(&kept.changed);
   return all;
 }
 
 std::size_t Partition::footprint() const {
   return records_.footprint() + sessions_.footprint() + intents_.footprint() + transaction_records_.size() * 256 +
-         moments_.footprint();
+         epochs_.footprint();
 }
 
 void Partition::encode_tables(Encoder& out) const {
@@ -309,7 +309,7 @@ bool Partition::decode_tables(Decoder& in) {
 
 bool Partition::restore_record(const KeyView& key, Version version, ByteView value, bool in_file, std::size_t map) {
   if (key.name.size() > kRecordNameMax || value.size() > kRecordValueMax || version == 0) return false;
-  if (map > 0) return moments_.restore(map - 1, PackedRecord::make(key, version, value, in_file));
+  if (map > 0) return epochs_.restore(map - 1, PackedRecord::make(key, version, value, in_file));
   records_.put(PackedRecord::make(key, version, value, in_file));
   return true;
 }

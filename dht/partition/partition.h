@@ -8,9 +8,9 @@
 
 #include "dht/partition/command.h"
 #include "dht/partition/intents.h"
-#include "dht/partition/moments.h"
 #include "dht/partition/record_map.h"
 #include "dht/partition/sessions.h"
+#include "dht/partition/snapshot_epochs.h"
 #include "dht/partition/transaction_records.h"
 
 namespace vnetfs::dht {
@@ -44,35 +44,35 @@ class Partition {
   // Transactions whose home is this partition are not reported: their intents exist only while they are pending.
   ReadResult get(const Key& key) const;
   ScanResult scan(const Id& partition_key, const ByteVector& from, const ByteVector& end, ScanLimits limits) const;
-  // The records at a moment; nothing if it is not kept.
-  std::optional<MomentPage> scan_moment(MomentId moment, const Id& partition_key, const ByteVector& from,
-                                        const ByteVector& end, ScanLimits limits) const {
-    return moments_.scan(moment, records_, partition_key, from, end, limits);
+  // The records at an epoch; nothing if it is not kept.
+  std::optional<EpochPage> scan_epoch(SnapshotEpoch epoch, const Id& partition_key, const ByteVector& from,
+                                      const ByteVector& end, ScanLimits limits) const {
+    return epochs_.scan(epoch, records_, partition_key, from, end, limits);
   }
   TransactionState state_of(const TransactionId& transaction) const;
 
-  // Replaces the value by its location in a file, unless the record has changed and is not kept for a moment.
+  // Replaces the value by its location in a file, unless the record has changed and is not kept for an epoch.
   bool move_value(const KeyView& key, Version version, ByteView location);
-  // Removes some of the records that only forgotten moments needed. Returns whether there are more.
-  bool clean_up_moments(std::size_t records_max) { return moments_.clean_up(records_max); }
+  // Removes some of the records that only forgotten epochs needed. Returns whether there are more.
+  bool clean_up_epochs(std::size_t records_max) { return epochs_.clean_up(records_max); }
 
   PartitionNumber number() const { return number_; }
   const RecordMap& records() const { return records_; }
   const Intents& intents() const { return intents_; }
   const TransactionRecords& transaction_records() const { return transaction_records_; }
   const Sessions& sessions() const { return sessions_; }
-  const Moments& moments() const { return moments_; }
-  // The present records, then those that were changed after each moment.
+  const SnapshotEpochs& epochs() const { return epochs_; }
+  // The present records, then those that were changed after each epoch.
   std::vector<const RecordMap*> all_records() const;
   // Estimated memory use, mostly of records.
   std::size_t footprint() const;
 
   // Everything except the records.
   void encode_tables(Encoder& out) const;
-  // Restore a state from a snapshot or checkpoint: first the tables, then the moments, if there are any, then the
+  // Restore a state from a snapshot or checkpoint: first the tables, then the epochs, if there are any, then the
   // records. `map`: the position in all_records(). False if invalid.
   bool decode_tables(Decoder& in);
-  bool decode_moments(Decoder& in) { return moments_.decode(in); }
+  bool decode_epochs(Decoder& in) { return epochs_.decode(in); }
   bool restore_record(const KeyView& key, Version version, ByteView value, bool in_file, std::size_t map = 0);
 
  private:
@@ -85,8 +85,8 @@ class Partition {
   Applied decide(const Command& command);
   Applied resolve(const Command& command);
   Applied finish(const Command& command);
-  Applied pause(MomentId moment);
-  Applied keep(Version index, MomentId moment);
+  Applied pause(SnapshotEpoch epoch);
+  Applied keep(Version index, SnapshotEpoch epoch);
 
   // The outcome if the batch is blocked or a condition fails; none if it can be executed.
   std::optional<Applied> check_batch(const Batch& batch, const TransactionId& own);
@@ -100,7 +100,7 @@ class Partition {
   Sessions sessions_;
   Intents intents_;
   TransactionRecords transaction_records_;
-  Moments moments_;
+  SnapshotEpochs epochs_;
 };
 
 }  // namespace vnetfs::dht

@@ -31,28 +31,28 @@ void PartitionMachine::account() {
   machines_.memory_ += now - memory_;
   machines_.memory_gauge_.set(machines_.memory_);
   memory_ = now;
-  if (!state_.moments().used()) return;
-  const std::size_t kept = state_.moments().footprint();
+  if (!state_.epochs().used()) return;
+  const std::size_t kept = state_.epochs().footprint();
   machines_.kept_memory_ += kept - kept_memory_;
   machines_.kept_gauge_.set(machines_.kept_memory_);
   kept_memory_ = kept;
 }
 
-void PartitionMachine::follow_moments() {
-  const Moments& moments = state_.moments();
-  const bool paused = moments.paused_for() != 0 && moments.paused_for() != pause_reported_;
-  pause_reported_ = moments.paused_for();
+void PartitionMachine::follow_epochs() {
+  const SnapshotEpochs& epochs = state_.epochs();
+  const bool paused = epochs.paused_for() != 0 && epochs.paused_for() != pause_reported_;
+  pause_reported_ = epochs.paused_for();
   if (paused && machines_.on_pause_) machines_.on_pause_(state_.number(), pause_reported_);
-  if (cleaning_up_ || !moments.has_forgotten()) return;
+  if (cleaning_up_ || !epochs.has_forgotten()) return;
   cleaning_up_ = true;
-  tasks_.spawn(clean_up_moments());
+  tasks_.spawn(clean_up_epochs());
 }
 
-Task<void> PartitionMachine::clean_up_moments() {
+Task<void> PartitionMachine::clean_up_epochs() {
   bool more = true;
   while (more && !tasks_.cancelled()) {
     co_await yield(machines_.env_.loop());
-    more = state_.clean_up_moments(kCleanedUpAtOnce);
+    more = state_.clean_up_epochs(kCleanedUpAtOnce);
     account();
   }
   cleaning_up_ = false;
@@ -68,7 +68,7 @@ ByteVector PartitionMachine::apply(groups::Index index, ByteView command) {
   }
   Applied applied = state_.apply(index, std::move(*decoded));
   account();
-  if (state_.moments().used()) follow_moments();
+  if (state_.epochs().used()) follow_epochs();
   ApplyResult answer;
   answer.outcome = std::move(applied.outcome);
   if (applied.found) {
@@ -96,7 +96,7 @@ Task<void> PartitionMachine::checkpoint_failed() {
 }
 
 Task<Status> PartitionMachine::load(wal::CheckpointReader& from) {
-  if (from.label() != kStateFormat && from.label() != kStateFormatWithMoments) co_return Code::unsupported_version;
+  if (from.label() != kStateFormat && from.label() != kStateFormatWithEpochs) co_return Code::unsupported_version;
   CO_RETURN_IF_ERROR(co_await values_.load());
   StateReader reader(state_);
   while (true) {
@@ -106,7 +106,7 @@ Task<Status> PartitionMachine::load(wal::CheckpointReader& from) {
   }
   CO_RETURN_IF_ERROR(reader.finish());
   account();
-  follow_moments();
+  follow_epochs();
   co_return check_values();
 }
 
@@ -124,7 +124,7 @@ Status PartitionMachine::check_values() const {
 }
 
 Task<Status> PartitionMachine::add_piece(std::uint32_t format, ByteVector piece) {
-  if (format != kStateFormat && format != kStateFormatWithMoments) co_return Code::unsupported_version;
+  if (format != kStateFormat && format != kStateFormatWithEpochs) co_return Code::unsupported_version;
   if (!reader_) reader_ = std::make_unique<StateReader>(state_);
   CO_RETURN_IF_ERROR(reader_->feed(piece, kValueInMemoryMax));
   Status kept = co_await keep_large(reader_->take_large());
@@ -146,7 +146,7 @@ Task<Status> PartitionMachine::pieces_end() {
   if (!reader_) co_return Error(Code::damaged, "empty snapshot");
   Status whole = reader_->finish();
   reader_.reset();
-  if (whole.ok()) follow_moments();
+  if (whole.ok()) follow_epochs();
   co_return whole;
 }
 

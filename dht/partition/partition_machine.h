@@ -31,7 +31,7 @@ class PartitionMachine final : public groups::StateMachine {
   PartitionMachine(PartitionMachineFactory& machines, PartitionNumber number, std::string directory);
   ~PartitionMachine() override;
 
-  std::uint32_t format() const override { return state_.moments().used() ? kStateFormatWithMoments : kStateFormat; }
+  std::uint32_t format() const override { return state_.epochs().used() ? kStateFormatWithEpochs : kStateFormat; }
   ByteVector apply(groups::Index index, ByteView command) override;
   std::unique_ptr<groups::FrozenState> freeze() override;
   void checkpointed() override;
@@ -61,9 +61,9 @@ class PartitionMachine final : public groups::StateMachine {
   // Checks that all referenced value files exist.
   Status check_values() const;
   void account();
-  // Reports a pause, and removes records that only forgotten moments needed.
-  void follow_moments();
-  Task<void> clean_up_moments();
+  // Reports a pause, and removes records that only forgotten epochs needed.
+  void follow_epochs();
+  Task<void> clean_up_epochs();
 
   PartitionMachineFactory& machines_;
   Partition state_;
@@ -71,7 +71,7 @@ class PartitionMachine final : public groups::StateMachine {
   std::unique_ptr<StateReader> reader_;  // while a snapshot is being received
   std::vector<Moved> moved_;             // by the current or latest checkpoint
   std::size_t memory_ = 0, kept_memory_ = 0;
-  MomentId pause_reported_ = 0;
+  SnapshotEpoch pause_reported_ = 0;
   bool cleaning_up_ = false;
   std::size_t readers_ = 0;
   WaitPoint* no_readers_ = nullptr;  // stop() waits here
@@ -91,11 +91,11 @@ class PartitionMachineFactory final : public groups::StateMachineFactory {
 
   // If true, batches that add data are refused.
   bool full() const { return memory_ >= options_.memory_max; }
-  // The same: records that are kept for moments take up their share of the memory.
+  // The same: records that are kept for epochs take up their share of the memory.
   static constexpr std::size_t kKeptShare = 2;
   bool kept_full() const { return kept_memory_ >= options_.memory_max / kKeptShare; }
-  // Called when changes of a partition's records are paused for a moment, on every replica.
-  using OnPause = std::function<void(PartitionNumber, MomentId)>;
+  // Called when changes of a partition's records are paused for an epoch, on every replica.
+  using OnPause = std::function<void(PartitionNumber, SnapshotEpoch)>;
   void on_pause(OnPause observer) { on_pause_ = std::move(observer); }
   std::size_t memory() const { return memory_; }
   Env& env() { return env_; }

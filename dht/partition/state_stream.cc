@@ -7,7 +7,7 @@ namespace vnetfs::dht {
 
 namespace {
 
-enum class Item : std::uint8_t { tables = 1, record = 2, record_in_file = 3, end = 4, moments = 5, next_map = 6 };
+enum class Item : std::uint8_t { tables = 1, record = 2, record_in_file = 3, end = 4, epochs = 5, next_map = 6 };
 
 constexpr std::size_t kItemHead = sizeof(std::uint32_t) + sizeof(Item);
 constexpr std::size_t kTablesPart = 64 * kKiB;
@@ -34,11 +34,11 @@ void write_tables(const ByteVector& tables, ByteVector& out) {
   }
 }
 
-void write_moments(const Moments& moments, ByteVector& out) {
+void write_epochs(const SnapshotEpochs& epochs, ByteVector& out) {
   ByteVector content;
   Encoder encoder(content);
-  moments.encode(encoder);
-  begin_item(Item::moments, content.size(), out);
+  epochs.encode(encoder);
+  begin_item(Item::epochs, content.size(), out);
   Encoder(out).put_raw(content);
 }
 
@@ -105,7 +105,7 @@ Status StateReader::take_item(ByteView item, std::size_t in_memory_max) {
   }
   if (!tables_taken_) RETURN_IF_ERROR(take_tables());
   if (kind == Item::record || kind == Item::record_in_file) return take_record(item, in_memory_max);
-  if (kind == Item::moments) return take_moments(content);
+  if (kind == Item::epochs) return take_epochs(content);
   if (kind == Item::next_map) return take_next_map(content);
   if (kind != Item::end || content.size() != sizeof(std::uint64_t)) return broken("unknown item kind");
   if (load_le<std::uint64_t>(content.data()) != records_) return broken("record count does not match");
@@ -121,10 +121,10 @@ Status StateReader::take_tables() {
   return Status();
 }
 
-Status StateReader::take_moments(ByteView content) {
+Status StateReader::take_epochs(ByteView content) {
   Decoder decoder(content);
-  const bool first = records_ == 0 && !partition_.moments().used();
-  if (!first || !partition_.decode_moments(decoder) || !decoder.finished()) return broken("invalid moments");
+  const bool first = records_ == 0 && !partition_.epochs().used();
+  if (!first || !partition_.decode_epochs(decoder) || !decoder.finished()) return broken("invalid epochs");
   return Status();
 }
 
@@ -132,8 +132,8 @@ Status StateReader::take_next_map(ByteView content) {
   std::uint32_t map = 0;
   Decoder decoder(content);
   decoder.get(map);
-  if (!decoder.finished() || map != map_ + 1 || map > partition_.moments().kept().size())
-    return broken("records of an unknown moment");
+  if (!decoder.finished() || map != map_ + 1 || map > partition_.epochs().kept().size())
+    return broken("records of an unknown epoch");
   map_ = map;
   last_.reset();
   return Status();
@@ -163,7 +163,7 @@ Status StateReader::take_record(ByteView item, std::size_t in_memory_max) {
     large_.push_back(std::move(large));
     return Status();
   }
-  if (!partition_.restore_record(key, version, value, in_file, map_)) return broken("record of another moment");
+  if (!partition_.restore_record(key, version, value, in_file, map_)) return broken("record of another epoch");
   return Status();
 }
 

@@ -1,5 +1,5 @@
 // Serializes the state of a partition for checkpoints and snapshots: the tables, all records in order, those that are
-// kept for moments, and the record count. Format: docs/formats/partition-state.md.
+// kept for epochs, and the record count. Format: docs/formats/partition-state.md.
 #pragma once
 
 #include <cstdint>
@@ -9,11 +9,11 @@
 
 namespace vnetfs::dht {
 
-// The second format is used by partitions that have had a moment.
-inline constexpr std::uint32_t kStateFormat = 1, kStateFormatWithMoments = 2;
+// The second format is used by partitions that have had an epoch.
+inline constexpr std::uint32_t kStateFormat = 1, kStateFormatWithEpochs = 2;
 
 void write_tables(const ByteVector& tables, ByteVector& out);
-void write_moments(const Moments& moments, ByteVector& out);
+void write_epochs(const SnapshotEpochs& epochs, ByteVector& out);
 // The following records are those of Partition::all_records()[map].
 void write_next_map(std::size_t map, ByteVector& out);
 void write_record(const KeyView& key, Version version, ByteView value, bool in_file, ByteVector& out);
@@ -41,7 +41,7 @@ class StateReader {
   Status take_item(ByteView item, std::size_t in_memory_max);
   Status take_tables();
   Status take_record(ByteView item, std::size_t in_memory_max);
-  Status take_moments(ByteView content);
+  Status take_epochs(ByteView content);
   Status take_next_map(ByteView content);
 
   Partition& partition_;

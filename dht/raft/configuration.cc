@@ -59,7 +59,7 @@ Configuration Configuration::towards(const Configuration& target) const {
   return next;
 }
 
-Configuration Configuration::settled() const {
+Configuration Configuration::without_outgoing() const {
   Configuration next = *this;
   next.learners = joined(learners, demoted);
   next.outgoing.clear();

@@ -31,7 +31,7 @@ struct Configuration {
   // The joint configuration between this one and `target`.
   Configuration towards(const Configuration& target) const;
   // The configuration that follows this joint one.
-  Configuration settled() const;
+  Configuration without_outgoing() const;
 
   // Are the replicas for which `agrees` returns true a majority (of both halves)?
   bool majority(const std::function<bool(const Replica&)>& agrees) const;

@@ -55,7 +55,7 @@ Result<Index> Raft::propose_configuration(const Configuration& target) {
 
 void Raft::continue_change() {
   if (configurations_.back().first > commit_) return;
-  if (configuration().joint()) return append_own(EntryKind::configuration, encode(configuration().settled()));
+  if (configuration().joint()) return append_own(EntryKind::configuration, encode(configuration().without_outgoing()));
   if (configuration().is_voter(options_.self)) return;
   // This replica was removed, and the change is committed: the others continue without it.
   name_successor();

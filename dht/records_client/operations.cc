@@ -204,7 +204,7 @@ Task<Result<bool>> Operations::resolve_decided(PartitionNumber partition, std::v
   co_return decided;
 }
 
-Task<Status> Operations::settle(PartitionNumber partition, TransactionId transaction, Instant deadline) {
+Task<Status> Operations::force_outcome(PartitionNumber partition, TransactionId transaction, Instant deadline) {
   Command decide;
   decide.kind = CommandKind::decide;
   decide.transaction = transaction;

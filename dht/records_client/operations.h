@@ -76,13 +76,13 @@ class Operations {
   Task<Result<Outcome>> run(PartitionNumber partition, const Command& command, Attempts& attempts, Instant deadline);
 
   // Resolves transactions that block an operation in this partition. Decided ones are resolved at once; pending ones
-  // are aborted once they have been pending for `abort_after`. Waits for a moment if there is nothing to do yet.
+  // are aborted once they have been pending for `abort_after`. Waits for an epoch if there is nothing to do yet.
   Task<Status> resolve_blockers(PartitionNumber partition, std::vector<TransactionId> transactions, Backoff& backoff,
                                 Instant deadline);
   // The same for readers, which are affected only by decided transactions. True if there was one: read again.
   Task<Result<bool>> resolve_decided(PartitionNumber partition, std::vector<TransactionId> writers, Instant deadline);
   // Aborts the transaction unless it is already decided, and resolves it in this partition.
-  Task<Status> settle(PartitionNumber partition, TransactionId transaction, Instant deadline);
+  Task<Status> force_outcome(PartitionNumber partition, TransactionId transaction, Instant deadline);
   // Resolves the transaction in all participants, then finishes it at home.
   Task<Status> finish(TransactionId transaction, bool commit, std::vector<PartitionNumber> participants,
                       Instant deadline);

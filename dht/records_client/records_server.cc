@@ -19,8 +19,8 @@ Result<ScanResult> scan_state(const Partition& state, const net::ScanRecordsRequ
   ScanLimits limits;
   limits.records = request.records_max;
   limits.bytes = request.bytes_max;
-  if (!request.moment) return state.scan(request.partition_key, request.from, request.end, limits);
-  auto then = state.scan_moment(*request.moment, request.partition_key, request.from, request.end, limits);
+  if (!request.epoch) return state.scan(request.partition_key, request.from, request.end, limits);
+  auto then = state.scan_epoch(*request.epoch, request.partition_key, request.from, request.end, limits);
   if (!then) return Error(Code::expired, "the records of this snapshot have been deleted");
   ScanResult page;
   page.records = std::move(then->records);
@@ -178,7 +178,7 @@ Status RecordsServer::check_command(PartitionNumber partition, const Command& co
   // The partition would refuse these commands as well, but then they would be in the log.
   const bool changes = command.kind == CommandKind::batch || command.kind == CommandKind::prepare;
   const PartitionMachine* here = changes ? machine(partition) : nullptr;
-  if (here && here->state().moments().paused_for() != 0)
+  if (here && here->state().epochs().paused_for() != 0)
     return Error(Code::busy, "changes are paused for a snapshot").with_retry_after(kPausedRetryMs);
   return Status();
 }

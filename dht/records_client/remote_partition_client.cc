@@ -167,11 +167,11 @@ Task<Result<ScanAnswer>> RemotePartitionClient::scan(PartitionNumber partition, 
   co_return answer;
 }
 
-Task<Result<Page>> RemotePartitionClient::scan_moment(PartitionNumber partition, MomentId moment, Id partition_key,
-                                                      ByteVector from, ByteVector end, ScanLimits limits,
-                                                      Instant deadline) {
-  net::ScanRecordsRequest request{partition,      partition_key, std::move(from), std::move(end),
-                                  limits.records, limits.bytes,  moment};
+Task<Result<Page>> RemotePartitionClient::scan_epoch(PartitionNumber partition, SnapshotEpoch epoch, Id partition_key,
+                                                     ByteVector from, ByteVector end, ScanLimits limits,
+                                                     Instant deadline) {
+  net::ScanRecordsRequest request{partition,    partition_key, std::move(from), std::move(end), limits.records,
+                                  limits.bytes, epoch};
   CO_ASSIGN_OR_RETURN(auto response, co_await ask<net::ScanRecords>(partition, std::move(request), deadline));
   Page page;
   page.records = records_in(partition_key, std::move(response.records));

@@ -63,8 +63,8 @@ class RemotePartitionClient final : public PartitionClient {
   Task<Result<GetAnswer>> get(PartitionNumber partition, Key key, Instant deadline) override;
   Task<Result<ScanAnswer>> scan(PartitionNumber partition, Id partition_key, ByteVector from, ByteVector end,
                                 ScanLimits limits, Instant deadline) override;
-  Task<Result<Page>> scan_moment(PartitionNumber partition, MomentId moment, Id partition_key, ByteVector from,
-                                 ByteVector end, ScanLimits limits, Instant deadline) override;
+  Task<Result<Page>> scan_epoch(PartitionNumber partition, SnapshotEpoch epoch, Id partition_key, ByteVector from,
+                                ByteVector end, ScanLimits limits, Instant deadline) override;
   Task<Result<Outcome>> apply(PartitionNumber partition, const Command& command, Instant deadline) override;
   Task<Result<TransactionState>> state_of(TransactionId transaction, Instant deadline) override;
   // Asks other nodes where the partition is, until the table contains its location.

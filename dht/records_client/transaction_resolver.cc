@@ -63,8 +63,8 @@ Task<void> TransactionResolver::work() {
   while (!todo_.empty()) {
     Unfinished unfinished = todo_.front();
     todo_.pop_front();
-    Status settled = co_await resolve(unfinished);
-    if (settled.is(Code::cancelled)) co_return;
+    Status resolved = co_await resolve(unfinished);
+    if (resolved.is(Code::cancelled)) co_return;
   }
 }
 

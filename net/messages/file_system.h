@@ -40,7 +40,7 @@
   X(149, RenewSession, RenewSessionRequest, Empty, 8 * kKiB, 0, 0, frame, true, client, normal) \
   X(150, EndSession, EndSessionRequest, Empty, 1 * kKiB, 0, 0, frame, true, client, normal) \
   X(151, ListSessions, ListSessionsRequest, ListSessionsResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
-  X(171, KeepOpenFile, KeepOpenFileRequest, Empty, 16 * kKiB, 0, 0, frame, false, client, normal) \
+  X(171, PinOpenFile, PinOpenFileRequest, Empty, 16 * kKiB, 0, 0, frame, false, client, normal) \
   X(172, LockFile, LockFileRequest, LockFileResponse, 16 * kKiB, 0, 0, frame, false, client, normal) \
   X(173, UnlockFile, UnlockFileRequest, Empty, 1 * kKiB, 0, 0, frame, false, client, normal) \
   X(174, CancelAttempt, CancelAttemptRequest, Empty, 1 * kKiB, 0, 0, frame, true, client, normal)

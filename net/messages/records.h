@@ -61,8 +61,8 @@ struct ScanRecordsRequest {
   ByteVector from, end;
   std::uint32_t records_max = 0, bytes_max = 0;
   // Reads the records as they were then; `expired` if it was deleted. The page may be empty although more follows.
-  std::optional<std::uint64_t> moment;
-  VORTEX_FIELDS(partition, partition_key, from, end, records_max, bytes_max, moment)
+  std::optional<std::uint64_t> epoch;
+  VORTEX_FIELDS(partition, partition_key, from, end, records_max, bytes_max, epoch)
 };
 struct ScannedRecord {
   std::uint64_t version = 0;

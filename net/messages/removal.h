@@ -21,12 +21,12 @@ struct CheckRemovalResponse {
   std::vector<std::uint32_t> partitions;  // partitions that the receiver leads; all counts are about these
   std::uint32_t votes = 0;                // partitions in which the node has a vote
   std::uint32_t lost = 0;                 // of those, partitions that have no majority without it
-  std::uint32_t unsettled = 0;            // partitions in which a removed node is still a voter
+  std::uint32_t with_removed_voter = 0;   // partitions in which a removed node is still a voter
   std::uint64_t chunks = 0, bytes = 0;    // chunks of which the node holds a copy
   std::uint64_t last_copies = 0;          // of those, chunks without another available copy
   std::uint8_t replicas = 0;              // the highest number of copies that a directory or chunk requires
   std::uint64_t unreadable = 0;           // chunk records that cannot be read, and so may name the node
-  VORTEX_FIELDS(partitions, votes, lost, unsettled, chunks, bytes, last_copies, replicas, unreadable)
+  VORTEX_FIELDS(partitions, votes, lost, with_removed_voter, chunks, bytes, last_copies, replicas, unreadable)
 };
 
 // clang-format off

@@ -39,8 +39,8 @@ struct ReconcileCopiesRequest {
   VORTEX_FIELDS(gone, strays)
 };
 struct ReconcileCopiesResponse {
-  std::uint32_t settled = 0;
-  VORTEX_FIELDS(settled)
+  std::uint32_t reconciled = 0;
+  VORTEX_FIELDS(reconciled)
 };
 
 enum class ManagerCommand : std::uint8_t {

@@ -15,15 +15,15 @@ using node::OpenFiles;
 constexpr std::size_t kFilePieceMax = 8 * kMiB;
 
 Task<vnetfs::Result<std::size_t>> read_open(OpenFiles& files, OpenFiles::Use& use, std::uint64_t offset,
-                                            std::span<std::byte> room) {
+                                            std::span<std::byte> into) {
   CO_RETURN_IF_ERROR(co_await files.status(use.inode()));
   std::size_t filled = 0;
-  while (filled < room.size()) {
-    const std::size_t wanted = std::min(room.size() - filled, kFilePieceMax);
+  while (filled < into.size()) {
+    const std::size_t wanted = std::min(into.size() - filled, kFilePieceMax);
     CO_ASSIGN_OR_RETURN(const std::vector<Buffer> parts, co_await files.read(use, offset + filled, wanted));
     if (parts.empty()) break;
     for (const Buffer& part : parts) {
-      std::ranges::copy(std::as_bytes(part.view()), room.subspan(filled).begin());
+      std::ranges::copy(std::as_bytes(part.view()), into.subspan(filled).begin());
       filled += part.size();
     }
   }
@@ -117,8 +117,8 @@ Status File::close() {
 
 Result<FileInfo> File::stat() { return call<FileInfo>(stat_open); }
 
-Result<std::size_t> File::read_at(std::uint64_t offset, std::span<std::byte> room) {
-  return call<std::size_t>(read_open, offset, room);
+Result<std::size_t> File::read_at(std::uint64_t offset, std::span<std::byte> into) {
+  return call<std::size_t>(read_open, offset, into);
 }
 
 Status File::write_at(std::uint64_t offset, std::span<const std::byte> bytes) {

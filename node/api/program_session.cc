@@ -175,7 +175,7 @@ Task<Result<OpenFiles::Descriptor>> ProgramSession::try_open(std::vector<std::st
   }
   // Files in snapshots stay anyway.
   if (file->inode().snapshot) co_return file;
-  Status kept = co_await files().kept().keep(*file);
+  Status kept = co_await files().pins().pin(*file);
   if (kept.is(Code::not_found)) co_return Code::stale;
   if (!kept.ok()) co_return kept.error();
   co_return file;

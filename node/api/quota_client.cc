@@ -45,12 +45,12 @@ Task<vnetfs::Result<Space>> space_in(node::ClientParts& parts, std::string path)
     space.total += member.capacity;
     space.available += node::space_left(member);
   }
-  const node::QuotaHeadroom room = node::room_under(quotas);
-  if (room.limit.bytes != node::kUnlimited) {
-    space.available = std::min(space.available, room.left.bytes);
-    space.total = room.limit.bytes;
+  const node::QuotaHeadroom headroom = node::headroom_under(quotas);
+  if (headroom.limit.bytes != node::kUnlimited) {
+    space.available = std::min(space.available, headroom.left.bytes);
+    space.total = headroom.limit.bytes;
   }
-  if (room.limit.files != node::kUnlimited) space.files_available = room.left.files;
+  if (headroom.limit.files != node::kUnlimited) space.files_available = headroom.left.files;
   co_return space;
 }
 node::Engine::Make<Space> to_space(std::string path) {

@@ -37,7 +37,7 @@ Task<vnetfs::Result<bool>> store_written(ClientParts& parts, std::shared_ptr<nod
                                          std::string path, node::StoreSettings settings) {
   node::Storer storer(parts.env, parts.files, parts.holders);
   auto stored = co_await storer.store(std::move(path), *behind, node::store_options(parts, settings));
-  behind->settle(std::move(stored));
+  behind->set_outcome(std::move(stored));
   co_return true;
 }
 
@@ -77,9 +77,9 @@ Reader::~Reader() {
 
 const FileInfo& Reader::info() const { return state_->info; }
 
-Result<std::size_t> Reader::read(std::span<std::byte> room) {
+Result<std::size_t> Reader::read(std::span<std::byte> into) {
   State& state = *state_;
-  if (room.empty() || state.ended) return std::size_t(0);
+  if (into.empty() || state.ended) return std::size_t(0);
   if (state.next == state.ready.size()) {
     auto ahead = state.ahead;
     auto taken = state.engine->run<std::vector<node::StreamSegment>>([ahead](ClientParts&) { return ahead->take(); });
@@ -89,14 +89,14 @@ Result<std::size_t> Reader::read(std::span<std::byte> room) {
     state.ended = state.ready.empty();
   }
   std::size_t filled = 0;
-  while (filled < room.size() && state.next < state.ready.size()) {
+  while (filled < into.size() && state.next < state.ready.size()) {
     node::StreamSegment& segment = state.ready[state.next];
     std::uint64_t length = segment.hole > 0 ? segment.hole : segment.bytes.size();
-    auto part = static_cast<std::size_t>(std::min<std::uint64_t>(room.size() - filled, length - state.used));
+    auto part = static_cast<std::size_t>(std::min<std::uint64_t>(into.size() - filled, length - state.used));
     if (segment.hole > 0) {
-      std::memset(room.data() + filled, 0, part);
+      std::memset(into.data() + filled, 0, part);
     } else if (part > 0) {
-      std::memcpy(room.data() + filled, segment.bytes.data() + state.used, part);
+      std::memcpy(into.data() + filled, segment.bytes.data() + state.used, part);
     }
     filled += part;
     state.used += part;

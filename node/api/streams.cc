@@ -60,17 +60,17 @@ Task<Result<std::vector<StreamSegment>>> FetchAhead::take() {
   co_return taken;
 }
 
-Task<Result<Piece>> WriteBehind::read(MutableBytes room) {
+Task<Result<Piece>> WriteBehind::read(MutableBytes into) {
   while (queue_.empty() && !ended_ && !abandoned_) {
     bool woken = co_await changed_.wait();
     if (!woken) co_return Code::cancelled;
   }
   if (abandoned_) co_return Error(Code::cancelled, "the writer was destroyed before commit");
   Piece piece;
-  while (!queue_.empty() && piece.bytes < room.size()) {
+  while (!queue_.empty() && piece.bytes < into.size()) {
     const ByteVector& first = queue_.front();
-    std::size_t part = std::min(room.size() - piece.bytes, first.size() - at_);
-    std::copy_n(first.data() + at_, part, room.data() + piece.bytes);
+    std::size_t part = std::min(into.size() - piece.bytes, first.size() - at_);
+    std::copy_n(first.data() + at_, part, into.data() + piece.bytes);
     piece.bytes += part;
     at_ += part;
     decrease(bytes_, part);
@@ -110,7 +110,7 @@ void WriteBehind::abandon() {
   changed_.notify_all();
 }
 
-void WriteBehind::settle(Result<Inode> outcome) {
+void WriteBehind::set_outcome(Result<Inode> outcome) {
   outcome_.emplace(std::move(outcome));
   changed_.notify_all();
 }

@@ -46,14 +46,14 @@ class WriteBehind final : public ByteSource {
  public:
   explicit WriteBehind(Loop& loop) : changed_(loop) {}
 
-  Task<Result<Piece>> read(MutableBytes room) override;
+  Task<Result<Piece>> read(MutableBytes into) override;
   // Returns when there is room for more data, or with the store's error after it has failed.
   Task<Status> push(ByteVector bytes);
   // Marks the end of the data and waits for the store's result.
   Task<Result<Inode>> finish();
   // Makes the store fail.
   void abandon();
-  void settle(Result<Inode> outcome);
+  void set_outcome(Result<Inode> outcome);
 
  private:
   Event changed_;

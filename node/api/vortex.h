@@ -368,8 +368,8 @@ class File {
 
   // Size and time include buffered changes; the version does not.
   Result<FileInfo> stat();
-  // Returns the number of bytes, which is less than `room` has only at the end of the file.
-  Result<std::size_t> read_at(std::uint64_t offset, std::span<std::byte> room);
+  // Returns the number of bytes, which is less than `into` has only at the end of the file.
+  Result<std::size_t> read_at(std::uint64_t offset, std::span<std::byte> into);
   Status write_at(std::uint64_t offset, std::span<const std::byte> bytes);
   // Up to 8 MiB stay in one piece when other clients append, too.
   Status append(std::span<const std::byte> bytes);
@@ -409,8 +409,8 @@ class Reader {
   Reader& operator=(Reader&&) = delete;
   ~Reader();
   const FileInfo& info() const;
-  // Reads into the front of `room` and returns the number of bytes; 0 at the end of the file.
-  Result<std::size_t> read(std::span<std::byte> room);
+  // Reads into the front of `into` and returns the number of bytes; 0 at the end of the file.
+  Result<std::size_t> read(std::span<std::byte> into);
 
  private:
   friend class Client;

@@ -43,7 +43,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   FrameParser parser(some);
   ByteView rest = bytes;
   while (!rest.empty()) {
-    MutableBytes room = parser.room();
+    MutableBytes room = parser.free_space();
     std::size_t count = std::min({split, room.size(), rest.size()});
     std::copy_n(rest.begin(), count, room.begin());
     rest = rest.subspan(count);

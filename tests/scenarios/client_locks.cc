@@ -274,8 +274,8 @@ void client_locks(Run& run) {
   if (!run.expect(report.ok(), FailureKind::liveness, report.ok() ? "" : report.error().to_string())) return;
   const std::string finding = report->findings.empty() ? "" : report->findings.front();
   run.expect(report->sound(), FailureKind::safety, "the deep check reports: " + finding);
-  run.expect(report->unsettled == 0, FailureKind::liveness,
-             std::to_string(report->unsettled) + " open files or locks of dead clients are left");
+  run.expect(report->pending_cleanups == 0, FailureKind::liveness,
+             std::to_string(report->pending_cleanups) + " open files or locks of dead clients are left");
 }
 
 const Registration client_locks_registration("client-locks",

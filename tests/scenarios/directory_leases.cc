@@ -199,12 +199,12 @@ class Burst {
   std::optional<Duration> made_, missed_;
 };
 
-bool has_room(const BurstDirectory& directory) { return directory.operations.size() < kBurstHistoryFull; }
+bool has_space(const BurstDirectory& directory) { return directory.operations.size() < kBurstHistoryFull; }
 
 Task<Status> make_burst(Env& env, Burst& burst, const BurstDirectory& directory) {
   CO_RETURN_IF_ERROR(co_await burst.enter(env.random().chance(0.7)));
   if (env.random().chance(0.6)) CO_RETURN_IF_ERROR(co_await burst.create_other());
-  for (std::uint64_t left = 1 + env.random().below(6); left > 0 && has_room(directory); --left) {
+  for (std::uint64_t left = 1 + env.random().below(6); left > 0 && has_space(directory); --left) {
     CO_RETURN_IF_ERROR(co_await burst.step());
     CO_RETURN_IF_ERROR(co_await sleep_up_to(env, 100));
   }
@@ -212,7 +212,7 @@ Task<Status> make_burst(Env& env, Burst& burst, const BurstDirectory& directory)
 }
 
 Task<Status> run_burst(Env& env, SimulatedMount& mount, Bursts& bursts, Machine& machine) {
-  const auto directory = std::ranges::find_if(bursts.directories, has_room);
+  const auto directory = std::ranges::find_if(bursts.directories, has_space);
   if (directory == bursts.directories.end()) co_return Status();
   node::BufferedEntries& entries = mount.names().entries();
   node::ClientSession& session = mount.files().session();

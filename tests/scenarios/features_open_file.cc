@@ -55,7 +55,7 @@ Task<Status> FileProgram::open(std::string path, bool keep) {
   content_ = *opened_.contents.begin();
   kept_ = false;
   if (!keep) co_return Status();
-  const Status kept = co_await actor_.mount().files().kept().keep(*descriptor_);
+  const Status kept = co_await actor_.mount().files().pins().pin(*descriptor_);
   kept_ = kept.ok();
   CO_RETURN_IF_ERROR(checker_.note(describe("keeps"), kept));
   co_return Status();

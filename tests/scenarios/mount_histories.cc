@@ -115,7 +115,7 @@ class FileProgram {
 
   Task<Status> use_for_long() {
     CO_RETURN_IF_ERROR(co_await sleep_for(here_.env, node::OpenFilesOptions().lease_after));
-    for (std::uint64_t left = 1 + here_.env.random().below(6); left > 0 && has_room(); --left) {
+    for (std::uint64_t left = 1 + here_.env.random().below(6); left > 0 && has_space(); --left) {
       if (here_.env.random().chance(0.4)) {
         CO_RETURN_IF_ERROR(co_await read());
       } else {
@@ -162,7 +162,7 @@ class FileProgram {
  private:
   enum class Visible { when_stored, at_once, under_lock };
 
-  bool has_room() const { return file_.operations.size() < kHistoryFull; }
+  bool has_space() const { return file_.operations.size() < kHistoryFull; }
   std::uint64_t losses() { return (*open_)->losses + (*open_)->lease.losses; }
 
   // Operations count once the changes that they have made or seen are stored, unless something was lost before.

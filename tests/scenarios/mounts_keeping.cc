@@ -222,7 +222,7 @@ Task<void> look_at_open(Env& env, Keeper& keeper, Sharing* sharing, std::size_t 
   }
 }
 
-Task<void> keep_open(Env& env, Keeper& keeper, Sharing* sharing) {
+Task<void> pin_open(Env& env, Keeper& keeper, Sharing* sharing) {
   while (!sharing->stopping && sharing->stale.empty()) {
     co_await look_at_open(env, keeper, sharing, env.random().below(kShared));
     Status slept = co_await sleep_for(env, milliseconds(10));
@@ -269,7 +269,7 @@ Task<void> keep_and_change(Env& env, ClusterPlan plan, node::AccessKeyText root,
     TaskGroup tasks(env.loop());
     tasks.spawn(keep_changing(env, keeper, sharing, number));
     for (int i = 0; i < 3; ++i) tasks.spawn(keep_looking(env, keeper, sharing));
-    tasks.spawn(keep_open(env, keeper, sharing));
+    tasks.spawn(pin_open(env, keeper, sharing));
     co_await join_or_cancel(tasks);
   } else {
     sharing->not_started = usable.error().to_string();

@@ -114,20 +114,20 @@ void use_leases(RecordsSetup& shared, RecordsWorkload& workload, Dice& dice) {
   shared.leases.marker_idle = milliseconds(dice.between(100, 5000));
 }
 
-// When no record names a moment any more, all replicas remove what they kept for it.
-void forget_moments(Run& run, World& world, RecordsSetup& shared, RecordsWorkload& workload) {
-  run.expect(workload.moments > 3, FailureKind::liveness, "too few moments were kept");
-  run.measure("moments", workload.moments);
-  run.measure("moments failed", workload.moments_failed);
+// When no record names an epoch any more, all replicas remove what they kept for it.
+void forget_epochs(Run& run, World& world, RecordsSetup& shared, RecordsWorkload& workload) {
+  run.expect(workload.epochs > 3, FailureKind::liveness, "too few epochs were kept");
+  run.measure("epochs", workload.epochs);
+  run.measure("epochs failed", workload.epochs_failed);
   run.measure("longest write (ms)", static_cast<std::uint64_t>(to_ms(workload.longest_pair)));
   std::optional<Status> released;
   auto release = [](Env& env, RecordsSetup* all, RecordsWorkload* what, std::optional<Status>* into) -> Task<void> {
     RecordsUser user(env, *all, 98, *what);
     dht::Batch batch;
-    auto needed = co_await user.moments().needed(seconds(20));
+    auto needed = co_await user.epochs().needed(seconds(20));
     Status status = needed.ok() ? Status() : Status(needed.error());
     if (needed.ok())
-      for (dht::MomentId moment : *needed) dht::MomentKeeper::release(batch, moment, dht::Key());
+      for (dht::SnapshotEpoch epoch : *needed) dht::EpochCoordinator::release(batch, epoch, dht::Key());
     auto committed = co_await user.records().commit(std::move(batch), seconds(20));
     if (!committed.ok()) status = committed.error();
     co_await user.finish();
@@ -136,15 +136,15 @@ void forget_moments(Run& run, World& world, RecordsSetup& shared, RecordsWorkloa
   Machine& last = world.add_machine("releaser");
   last.start(program(release, &shared, &workload, &released));
   world.run_until([&released] { return released.has_value(); }, seconds(60));
-  run.expect(released && released->ok(), FailureKind::liveness, "the moments cannot be released");
+  run.expect(released && released->ok(), FailureKind::liveness, "the epochs cannot be released");
   auto forgotten = [&world, &shared] {
     std::size_t kept = 0;
     for (std::size_t number = 1; number <= shared.nodes; ++number)
-      kept += world.machine(number).as<RecordsNode>().moments_kept();
+      kept += world.machine(number).as<RecordsNode>().epochs_kept();
     return kept == 0;
   };
   if (!world.run_until(forgotten, seconds(90)))
-    run.expect(false, FailureKind::liveness, "released moments are still kept" + describe_replicas(world, shared));
+    run.expect(false, FailureKind::liveness, "released epochs are still kept" + describe_replicas(world, shared));
 }
 
 // Adds them to the machines that fail.
@@ -161,7 +161,7 @@ void start_users(World& world, RecordsSetup& shared, RecordsWorkload& workload, 
   }
 }
 
-void records_on(Run& run, bool moving, bool leases = false, bool moments = false) {
+void records_on(Run& run, bool moving, bool leases = false, bool epochs = false) {
   WorldOptions options;
   options.clock_ratio_max = 1.25;
   options.buggify_sites = 0.25;
@@ -179,7 +179,7 @@ void records_on(Run& run, bool moving, bool leases = false, bool moments = false
   if (leases) plan.pause_max = milliseconds(dice.between(60, 1000));
   RecordsWorkload workload(world, plan);
   if (leases) use_leases(shared, workload, dice);
-  shared.moments = moments;
+  shared.epochs = epochs;
   std::optional<Status> audited;
   KilledAtEnd killed(world);
   start_nodes(world, shared);
@@ -210,8 +210,8 @@ void records_on(Run& run, bool moving, bool leases = false, bool moments = false
   run.expect(workload.done > before + std::uint64_t(leases ? 3 : 10), FailureKind::liveness,
              "no progress after the faults have ended");
 
-  // A client that has died while it kept a moment delays the next one by 40 s.
-  if (moments) world.run_until([&workload] { return workload.moments > 3; }, seconds(60));
+  // A client that has died while it kept an epoch delays the next one by 40 s.
+  if (epochs) world.run_until([&workload] { return workload.epochs > 3; }, seconds(60));
 
   // The remaining client resolves the transactions that dead clients left.
   for (std::size_t number = 1; number <= 3; ++number) world.find_machine("user" + std::to_string(number))->kill();
@@ -224,7 +224,7 @@ void records_on(Run& run, bool moving, bool leases = false, bool moments = false
   run.measure("transfers", workload.transfers);
   run.measure("reads", workload.reads);
   if (moving) run.measure("disks lost", disks);
-  if (moments) forget_moments(run, world, shared, workload);
+  if (epochs) forget_epochs(run, world, shared, workload);
   if (!leases) return;
   run.expect(workload.cached_reads > 100, FailureKind::liveness, "too few reads were answered from caches");
   run.measure("cached reads", workload.cached_reads);
@@ -232,8 +232,8 @@ void records_on(Run& run, bool moving, bool leases = false, bool moments = false
 
 void records(Run& run) { records_on(run, false); }
 void records_moving(Run& run) { records_on(run, true); }
-void moments(Run& run) { records_on(run, false, false, true); }
-void moments_moving(Run& run) { records_on(run, true, false, true); }
+void epochs(Run& run) { records_on(run, false, false, true); }
+void epochs_moving(Run& run) { records_on(run, true, false, true); }
 void leases(Run& run) { records_on(run, false, true); }
 void leases_moving(Run& run) { records_on(run, true, true); }
 
@@ -243,10 +243,10 @@ const Registration records_registration("records",
 const Registration moving_registration("records-moving",
                                        "records are linearizable while partitions move and disks are lost",
                                        records_moving);
-const Registration moments_registration("moments", "each moment that is kept shows one state of all partitions",
-                                        moments);
-const Registration moving_moments_registration("moments-moving", "the same while partitions move and disks are lost",
-                                               moments_moving);
+const Registration epochs_registration("snapshot-epochs", "each epoch that is kept shows one state of all partitions",
+                                       epochs);
+const Registration moving_epochs_registration("snapshot-epochs-moving",
+                                              "the same while partitions move and disks are lost", epochs_moving);
 const Registration leases_registration("leases", "no client with a read lease sees outdated records", leases);
 const Registration moving_leases_registration("leases-moving", "the same while partitions move and disks are lost",
                                               leases_moving);

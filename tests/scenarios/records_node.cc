@@ -31,7 +31,7 @@ RecordsNode::RecordsNode(Env& env, RecordsSetup& shared, std::size_t number, std
       table_(shared.partitions),
       port_(env, end_.peers, table_, addresses_of(shared), all_nodes_of(shared)),
       client_(env, port_),
-      moments_(env, port_, client_, client_.operations()) {}
+      epochs_(env, port_, client_, client_.operations()) {}
 
 Task<Status> RecordsNode::open() {
   CO_RETURN_IF_ERROR(co_await open_host(machines_));
@@ -52,17 +52,17 @@ Task<Status> RecordsNode::open() {
 
 Task<void> RecordsNode::stop_services() {
   co_await transaction_resolver_->stop();
-  co_await moment_watch_->stop();
+  co_await epoch_watch_->stop();
   co_await leases_->stop();
   co_await lease_server_->stop();
   co_await client_.stop(milliseconds(100));
 }
 
-std::size_t RecordsNode::moments_kept() const {
+std::size_t RecordsNode::epochs_kept() const {
   std::size_t kept = 0;
   for (dht::groups::GroupId group : host_->groups())
     if (const auto* machine = static_cast<const dht::PartitionMachine*>(host_->machine(group)))
-      kept += machine->state().moments().kept().size();
+      kept += machine->state().epochs().kept().size();
   return kept;
 }
 
@@ -77,8 +77,8 @@ void RecordsNode::open_leases() {
   lease_server_->set_local(self, leases_.get());
   leases_->set_local(self, lease_server_.get());
   records_->set_admission(lease_server_.get());
-  moment_watch_ = std::make_unique<dht::MomentWatch>(env_, *host_, machines_, moments_);
-  moment_watch_->start();
+  epoch_watch_ = std::make_unique<dht::EpochWatch>(env_, *host_, machines_, epochs_);
+  epoch_watch_->start();
 }
 
 Task<void> RecordsNode::transfer_leaderships() {
@@ -144,16 +144,16 @@ RecordsUser::RecordsUser(Env& env, RecordsSetup& shared, std::size_t number, Rec
       port_(
           env, end_.peers, table_, [](const NodeId&) { return std::optional<Address>(); }, all_nodes_of(shared)),
       client_(env, port_),
-      moments_(env, port_, client_, client_.operations()),
+      epochs_(env, port_, client_, client_.operations()),
       ending_(env.loop()),
       tasks_(env.loop()) {}
 
 Task<void> RecordsUser::run() {
   for (int i = 0; i < 2; ++i) tasks_.spawn(workload_.client(env_, client_));
   tasks_.spawn(workload_.transfer_client(env_, client_));
-  if (shared_.moments) {
+  if (shared_.epochs) {
     tasks_.spawn(workload_.pairs_client(env_, client_));
-    tasks_.spawn(workload_.moments_client(env_, client_, port_, moments_));
+    tasks_.spawn(workload_.epochs_client(env_, client_, port_, epochs_));
   }
   co_await ending_.wait();
   co_await tasks_.stop();

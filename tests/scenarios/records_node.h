@@ -10,7 +10,7 @@
 #include "dht/groups/host.h"
 #include "dht/leases/lease_server.h"
 #include "dht/leases/read_leases.h"
-#include "dht/records_client/moment_watch.h"
+#include "dht/records_client/epoch_watch.h"
 #include "dht/records_client/records_client.h"
 #include "dht/records_client/records_server.h"
 #include "dht/records_client/remote_partition_client.h"
@@ -32,8 +32,8 @@ struct RecordsSetup : RaftCluster {
   // If set, every node keeps records under read leases, and reads them as a client of this workload.
   RecordsWorkload* cached = nullptr;
   dht::LeaseOptions leases;
-  // Clients keep moments.
-  bool moments = false;
+  // Clients keep epochs.
+  bool epochs = false;
   // Nodes transfer leaderships now and then.
   bool transfers = false;
   std::set<std::uint32_t> grown;  // partitions that have all their voters
@@ -51,11 +51,11 @@ class RecordsNode final : private RecordsMachines, public RaftMember {
   dht::ReadLeases* leases() { return leases_.get(); }
   dht::LeaseServer* lease_server() { return lease_server_.get(); }
   dht::Records& records() { return client_; }
-  dht::MomentKeeper& moments() { return moments_; }
+  dht::EpochCoordinator& epochs() { return epochs_; }
   dht::RecordsServer& server() { return *records_; }
   dht::PartitionMachineFactory& machines() { return machines_; }
-  // The number of moments for which the replicas on this node keep records.
-  std::size_t moments_kept() const;
+  // The number of epochs for which the replicas on this node keep records.
+  std::size_t epochs_kept() const;
 
  private:
   Task<Status> open() override;
@@ -71,8 +71,8 @@ class RecordsNode final : private RecordsMachines, public RaftMember {
   std::unique_ptr<dht::RecordsServer> records_;
   dht::RemotePartitionClient port_;
   dht::RecordsClient client_;
-  dht::MomentKeeper moments_;
-  std::unique_ptr<dht::MomentWatch> moment_watch_;
+  dht::EpochCoordinator epochs_;
+  std::unique_ptr<dht::EpochWatch> epoch_watch_;
   std::unique_ptr<dht::LeaseServer> lease_server_;
   std::unique_ptr<dht::ReadLeases> leases_;
   std::unique_ptr<dht::TransactionResolver> transaction_resolver_;
@@ -85,7 +85,7 @@ class RecordsUser final : public Program {
   Task<void> run() override;
   Task<void> stop() override;
   dht::RecordsClient& records() { return client_; }
-  dht::MomentKeeper& moments() { return moments_; }
+  dht::EpochCoordinator& epochs() { return epochs_; }
   // Used instead of run(): ends the operations started through records().
   Task<void> finish();
 
@@ -97,7 +97,7 @@ class RecordsUser final : public Program {
   dht::PartitionTable table_;
   dht::RemotePartitionClient port_;
   dht::RecordsClient client_;
-  dht::MomentKeeper moments_;
+  dht::EpochCoordinator epochs_;
   WaitPoint ending_;
   TaskGroup tasks_;
 };

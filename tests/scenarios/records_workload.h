@@ -7,7 +7,7 @@
 
 #include "dht/leases/read_leases.h"
 #include "dht/records.h"
-#include "dht/records_client/moment_keeper.h"
+#include "dht/records_client/epoch_coordinator.h"
 #include "tests/checkers/history.h"
 #include "tests/sim/world.h"
 
@@ -35,11 +35,11 @@ class RecordsWorkload {
   Task<void> caching_client(Env& env, dht::Records& records, dht::ReadLeases& leases);
   // Transfers money between accounts and checks the total.
   Task<void> transfer_client(Env& env, dht::Records& records);
-  // Writes each number to two records, one after the other. At every moment they were written in this order.
+  // Writes each number to two records, one after the other. At every epoch they were written in this order.
   Task<void> pairs_client(Env& env, dht::Records& records);
-  // Keeps moments, and checks what they contain: the total of all accounts, and the pairs.
-  Task<void> moments_client(Env& env, dht::Records& records, dht::PartitionClient& partitions,
-                            dht::MomentKeeper& keeper);
+  // Keeps epochs, and checks what they contain: the total of all accounts, and the pairs.
+  Task<void> epochs_client(Env& env, dht::Records& records, dht::PartitionClient& partitions,
+                           dht::EpochCoordinator& keeper);
   // Reads all accounts atomically, with a long timeout, and checks the total.
   Task<Status> audit(Env& env, dht::Records& records, Duration timeout);
   // Reads every key once, so that the history contains the final state.
@@ -53,7 +53,7 @@ class RecordsWorkload {
   void check();
 
   std::uint64_t done = 0, refused = 0, nothing = 0, unknown = 0, reads = 0, cached_reads = 0, transfers = 0, audits = 0;
-  std::uint64_t moments = 0, moments_failed = 0;
+  std::uint64_t epochs = 0, epochs_failed = 0;
   Duration longest_pair{0};  // the longest successful write of pairs_client() while there were no faults
   bool calm = false;
 
@@ -66,7 +66,7 @@ class RecordsWorkload {
     std::uint64_t begun = 0, done = 0;
   };
   dht::Key pair_key(std::size_t pair, std::size_t which) const;
-  Task<Status> check_moment(dht::Records& records, const std::vector<Pair>& before, const std::vector<Pair>& after);
+  Task<Status> check_epoch(dht::Records& records, const std::vector<Pair>& before, const std::vector<Pair>& after);
   Task<Status> check_bank(dht::Records& records);
   dht::Key any_key(Random& random) const { return key(random.below(plan_.places), random.below(plan_.names)); }
   ByteVector value(Random& random, std::uint64_t number);

@@ -324,13 +324,13 @@ const Registration scheduled_snapshots_registration("scheduled-snapshots",
 
 constexpr std::size_t kSharingDirectories = 40;
 
-// The directories keep different numbers, so some release a moment that others still need.
+// The directories keep different numbers, so some release an epoch that others still need.
 std::uint32_t kept_by(std::size_t directory) { return static_cast<std::uint32_t>(1 + directory % 4); }
 std::string sharing_path(std::size_t directory) { return "/" + std::to_string(directory); }
 
 Task<Status> schedule_many(TrashClient& client, World*, Dump*) {
   const node::Attributes attributes;
-  // From before the directories, so its moment is not fit for them.
+  // From before the directories, so its epoch is not fit for them.
   CO_RETURN_IF_ERROR(co_await client.names.create_snapshot("/", kManualSnapshot, seconds(30)));
   for (std::size_t directory = 0; directory < kSharingDirectories; ++directory) {
     const std::string path = sharing_path(directory);
@@ -389,17 +389,17 @@ void shared_snapshots(Run& run) {
   run.inject_faults(faults);
   world.run_for(seconds(30));
   run.stop_faults();
-  // Clocks that differ make a leader take a moment of its own, but no directory does.
+  // Clocks that differ make a leader take an epoch of its own, but no directory does.
   auto shared = [&] { return dump.read == kSharingDirectories && dump.trees <= kept_by(3) * dump.plan.nodes; };
   const bool reached = world.run_until(shared, seconds(400));
   run.expect(
       reached, FailureKind::liveness,
       std::to_string(dump.read) + " directories have their snapshots, of " + std::to_string(dump.trees) + " times");
-  run.measure("moments", dump.trees);
+  run.measure("epochs", dump.trees);
 }
 
 const Registration shared_snapshots_registration("shared-snapshots",
-                                                 "the scheduled snapshots of many directories share their moments",
+                                                 "the scheduled snapshots of many directories share their epochs",
                                                  shared_snapshots);
 
 // --- a schedule whose snapshots fill the memory ---

@@ -9,7 +9,7 @@
 #include <set>
 
 #include "dht/partition/key_space.h"
-#include "dht/records_client/moment_keeper.h"
+#include "dht/records_client/epoch_coordinator.h"
 #include "net/messages/read_records.h"
 #include "net/messages/recovery.h"
 #include "node/client/remote/remote_trash.h"
@@ -203,8 +203,8 @@ Task<Result<bool>> is_in_use(FullClient& at, ChunkId chunk) {
 }
 
 Task<Status> read_snapshot(FullClient& at, State& state) {
-  const Id moments = dht::MomentKeeper::pending_key().partition_key;
-  if (!state.lossless && state.recovered.contains(dht::partition_of(moments, kPartitions))) co_return Status();
+  const Id epochs = dht::EpochCoordinator::pending_key().partition_key;
+  if (!state.lossless && state.recovered.contains(dht::partition_of(epochs, kPartitions))) co_return Status();
   for (const auto& [path, chunk] : state.snapshot_files) {
     const std::string old = state.snapshot_of + "/.snapshots/before" + path.substr(state.snapshot_of.size());
     CO_ASSIGN_OR_RETURN(const bool in_use, co_await is_in_use(at, chunk));
@@ -368,7 +368,7 @@ bool only_wastes_space(const std::string& finding) {
 Task<Status> check_metadata(FullClient& at, State& state) {
   CO_ASSIGN_OR_RETURN(const node::AuditReport report, co_await deep_check(at.env, state.plan, state.key));
   for (const std::string& finding : report.findings) {
-    // The partitions forget the moment of the snapshot one after the other.
+    // The partitions forget the epoch of the snapshot one after the other.
     if (finding.ends_with("is not marked for deletion")) co_return Error(Code::busy, finding);
     if (state.lossless || !only_wastes_space(finding)) co_return Error(Code::damaged, finding);
   }

@@ -306,7 +306,8 @@ void write_leases(Run& run) {
   auto report = world.run(world.add_machine("auditor"), deep_check, plan, key);
   if (!run.expect(report.ok(), FailureKind::liveness, report.ok() ? "" : report.error().to_string())) return;
   run.expect(report->sound(), FailureKind::safety, report->findings.empty() ? "" : report->findings.front());
-  run.expect(report->unsettled == 0, FailureKind::liveness, "leases or open files of clients that are gone are left");
+  run.expect(report->pending_cleanups == 0, FailureKind::liveness,
+             "leases or open files of clients that are gone are left");
 }
 
 const Registration write_leases_registration("write-leases", "others see what mounts have buffered; late flushes fail",

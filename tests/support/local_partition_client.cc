@@ -57,11 +57,11 @@ Task<Result<ScanAnswer>> LocalPartitionClient::scan(PartitionNumber partition, I
   co_return answer;
 }
 
-Task<Result<Page>> LocalPartitionClient::scan_moment(PartitionNumber partition, MomentId moment, Id partition_key,
-                                                     ByteVector from, ByteVector end, ScanLimits limits, Instant) {
+Task<Result<Page>> LocalPartitionClient::scan_epoch(PartitionNumber partition, SnapshotEpoch epoch, Id partition_key,
+                                                    ByteVector from, ByteVector end, ScanLimits limits, Instant) {
   CO_RETURN_IF_ERROR(co_await travel());
-  auto seen = network_.partitions().partition(partition).scan_moment(moment, partition_key, from, end, limits);
-  if (!seen) co_return Error(Code::expired, "the records of this moment are not kept any more");
+  auto seen = network_.partitions().partition(partition).scan_epoch(epoch, partition_key, from, end, limits);
+  if (!seen) co_return Error(Code::expired, "the records of this epoch are not kept any more");
   Page page;
   for (const PackedRecordPtr& record : seen->records) page.records.push_back(read_packed(*record));
   page.next = std::move(seen->next);

@@ -10,8 +10,8 @@ ContentSource::ContentSource(Env& env, const Repository& repository, const Entry
   if (entry.small()) rest_ = Extent{key_of_small_file(entry.inode.etag).hash, 0, entry.inode.size};
 }
 
-Task<Result<node::Piece>> ContentSource::read(MutableBytes room) {
-  auto work = [this, room] { return read_now(room); };
+Task<Result<node::Piece>> ContentSource::read(MutableBytes into) {
+  auto work = [this, into] { return read_now(into); };
   co_return co_await env_.pool().run(work);
 }
 
@@ -44,22 +44,22 @@ Result<ByteView> ContentSource::bytes_of(const Extent& extent) {
   return content.subspan(extent.offset, extent.length);
 }
 
-Result<node::Piece> ContentSource::read_now(MutableBytes room) {
+Result<node::Piece> ContentSource::read_now(MutableBytes into) {
   node::Piece piece;
   if (offset_ == entry_.inode.size) return piece;
   if (rest_.length == 0) RETURN_IF_ERROR(next_extent());
   const std::uint64_t left = std::min(rest_.length, entry_.inode.size - offset_);
   if (entry_.small() || !rest_.chunk.is_zero()) {
     ASSIGN_OR_RETURN(const ByteView bytes, bytes_of(rest_));
-    piece.bytes = std::min<std::uint64_t>(room.size(), left);
-    std::copy_n(bytes.begin(), piece.bytes, room.begin());
+    piece.bytes = std::min<std::uint64_t>(into.size(), left);
+    std::copy_n(bytes.begin(), piece.bytes, into.begin());
     rest_.offset += static_cast<std::uint32_t>(piece.bytes);
   } else if (patches_.next(offset_) > offset_) {
     piece.hole = std::min(left, patches_.next(offset_) - offset_);
   } else {
-    piece.bytes = std::min<std::uint64_t>({room.size(), left, patches_.end_at(offset_) - offset_});
+    piece.bytes = std::min<std::uint64_t>({into.size(), left, patches_.end_at(offset_) - offset_});
   }
-  if (piece.bytes > 0) patches_.apply(offset_, room.first(piece.bytes));
+  if (piece.bytes > 0) patches_.apply(offset_, into.first(piece.bytes));
   offset_ += piece.bytes + piece.hole;
   rest_.length -= piece.bytes + piece.hole;
   return piece;

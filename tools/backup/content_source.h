@@ -16,13 +16,13 @@ class ContentSource final : public node::ByteSource {
   // The arguments must outlive it. The entry must be a valid one of a regular file.
   ContentSource(Env& env, const Repository& repository, const Entry& entry);
   // `damaged` if an object is missing or does not fit the entry.
-  Task<Result<node::Piece>> read(MutableBytes room) override;
+  Task<Result<node::Piece>> read(MutableBytes into) override;
 
  private:
   // The extents of a file that was changed in place alternate between a few chunks.
   static constexpr std::size_t kChunksKept = 4;
 
-  Result<node::Piece> read_now(MutableBytes room);
+  Result<node::Piece> read_now(MutableBytes into);
   Status next_extent();
   Result<ByteView> bytes_of(const Extent& extent);
 

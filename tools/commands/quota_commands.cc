@@ -120,12 +120,12 @@ cli::Command quota_command(std::string name, std::string arguments, std::string 
 Task<Result<bool>> show_space_under_quota(Remote& from, std::string path, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(const QuotaReports quotas, co_await read_quotas(from, std::move(path)));
   print_quotas(quotas, out);
-  const node::QuotaHeadroom room = node::room_under(quotas);
-  if (room.limit.bytes == kUnlimited) co_return false;
-  out.text(human_size(room.left.bytes) + " can be added\n");
-  out.put("bytes_capacity", room.limit.bytes);
-  out.put("bytes_stored", room.limit.bytes - room.left.bytes);
-  out.put("bytes_left", room.left.bytes);
+  const node::QuotaHeadroom headroom = node::headroom_under(quotas);
+  if (headroom.limit.bytes == kUnlimited) co_return false;
+  out.text(human_size(headroom.left.bytes) + " can be added\n");
+  out.put("bytes_capacity", headroom.limit.bytes);
+  out.put("bytes_stored", headroom.limit.bytes - headroom.left.bytes);
+  out.put("bytes_left", headroom.left.bytes);
   co_return true;
 }
 

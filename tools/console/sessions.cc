@@ -7,7 +7,7 @@
 namespace vnetfs::console {
 
 std::string Sessions::open(std::string key, Duration life) {
-  make_room();
+  make_space();
   Id secret;
   env_.random().fill(secret.bytes);
   std::string token = secret.hex();
@@ -15,7 +15,7 @@ std::string Sessions::open(std::string key, Duration life) {
   return token;
 }
 
-void Sessions::make_room() {
+void Sessions::make_space() {
   std::erase_if(sessions_, [now = env_.now()](const auto& each) { return each.second.expires <= now; });
   if (sessions_.size() < kSessionsMax) return;
   std::map<std::string_view, std::size_t> counts;

@@ -30,7 +30,7 @@ class Sessions {
     std::string key;
     Instant opened, expires;
   };
-  void make_room();
+  void make_space();
 
   Env& env_;
   // By the hash of the token, so that the time of a lookup tells nothing about tokens.

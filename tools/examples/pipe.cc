@@ -16,13 +16,13 @@ int fail(const vortex::Error& error) {
 int put(vortex::Client& client, const std::string& path) {
   auto writer = client.open_writer(path, {.if_absent = true});
   if (!writer) return fail(writer.error());
-  vortex::Bytes room(1 << 20);
+  vortex::Bytes into(1 << 20);
   while (true) {
-    ssize_t got = ::read(STDIN_FILENO, room.data(), room.size());
+    ssize_t got = ::read(STDIN_FILENO, into.data(), into.size());
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) return 1;  // nothing is stored without a commit
     if (got == 0) break;
-    if (auto written = writer->write(std::span(room).first(static_cast<std::size_t>(got))); !written)
+    if (auto written = writer->write(std::span(into).first(static_cast<std::size_t>(got))); !written)
       return fail(written.error());
   }
   auto version = writer->commit();  // makes the file visible
@@ -32,12 +32,12 @@ int put(vortex::Client& client, const std::string& path) {
 int get(vortex::Client& client, const std::string& path) {
   auto reader = client.open_reader(path);
   if (!reader) return fail(reader.error());
-  vortex::Bytes room(1 << 20);
+  vortex::Bytes into(1 << 20);
   while (true) {
-    auto got = reader->read(room);
+    auto got = reader->read(into);
     if (!got) return fail(got.error());
     if (*got == 0) return 0;
-    for (std::span<const std::byte> rest = std::span(room).first(*got); !rest.empty();) {
+    for (std::span<const std::byte> rest = std::span(into).first(*got); !rest.empty();) {
       ssize_t written = ::write(STDOUT_FILENO, rest.data(), rest.size());
       if (written < 0) return 1;
       rest = rest.subspan(static_cast<std::size_t>(written));

@@ -22,10 +22,10 @@ bool keeps_set_group(fuse_req_t request, std::uint32_t gid) {
 }
 
 Task<void> get_acl(FuseServer& server, fuse_req_t request, node::MountedInode& inode, std::string name,
-                   std::size_t room) {
+                   std::size_t size_max) {
   auto acl = co_await node::read_acl(server.files(), inode, std::move(name));
   if (!acl.ok()) co_return fail(request, acl.error());
-  if (*acl) co_return reply_bytes(request, **acl, room);
+  if (*acl) co_return reply_bytes(request, **acl, size_max);
   fuse_reply_err(request, ENODATA);
 }
 
@@ -38,10 +38,10 @@ Task<void> set_acl(FuseServer& server, fuse_req_t request, node::MountedInode& i
 
 }  // namespace
 
-bool start_get_acl(fuse_req_t request, fuse_ino_t number, const char* name, std::size_t room) {
+bool start_get_acl(fuse_req_t request, fuse_ino_t number, const char* name, std::size_t size_max) {
   if (!node::is_acl_name(name)) return false;
   FuseServer& server = server_of(request);
-  server.start(request, get_acl(server, request, server.inode(number), name, room));
+  server.start(request, get_acl(server, request, server.inode(number), name, size_max));
   return true;
 }
 

@@ -193,31 +193,32 @@ void on_setattr(fuse_req_t request, fuse_ino_t number, struct stat* wanted, int 
   server.start(request, set_attributes(server, request, server.inode(number), std::move(change)));
 }
 
-Task<void> get_xattr(FuseServer& server, fuse_req_t request, MountedInode& inode, std::string name, std::size_t room) {
+Task<void> get_xattr(FuseServer& server, fuse_req_t request, MountedInode& inode, std::string name,
+                     std::size_t size_max) {
   auto xattrs = co_await server.files().xattrs(inode);
   if (!xattrs.ok()) co_return fail(request, xattrs.error());
   for (const node::Xattr& xattr : *xattrs)
-    if (xattr.name == name) co_return reply_bytes(request, xattr.value, room);
+    if (xattr.name == name) co_return reply_bytes(request, xattr.value, size_max);
   fuse_reply_err(request, ENODATA);
 }
-void on_getxattr(fuse_req_t request, fuse_ino_t number, const char* name, std::size_t room) {
-  if (start_get_acl(request, number, name, room)) return;
+void on_getxattr(fuse_req_t request, fuse_ino_t number, const char* name, std::size_t size_max) {
+  if (start_get_acl(request, number, name, size_max)) return;
   FuseServer& server = server_of(request);
   if (number == FUSE_ROOT_ID && name == kLocationXattr)
-    return reply_bytes(request, as_bytes(server.options().location()), room);
-  server.start(request, get_xattr(server, request, server.inode(number), name, room));
+    return reply_bytes(request, as_bytes(server.options().location()), size_max);
+  server.start(request, get_xattr(server, request, server.inode(number), name, size_max));
 }
 
-Task<void> list_xattrs(FuseServer& server, fuse_req_t request, MountedInode& inode, std::size_t room) {
+Task<void> list_xattrs(FuseServer& server, fuse_req_t request, MountedInode& inode, std::size_t size_max) {
   auto xattrs = co_await server.files().xattrs(inode);
   if (!xattrs.ok()) co_return fail(request, xattrs.error());
   std::string names;
   for (const node::Xattr& xattr : *xattrs) names.append(xattr.name).push_back('\0');
-  reply_bytes(request, as_bytes(names), room);
+  reply_bytes(request, as_bytes(names), size_max);
 }
-void on_listxattr(fuse_req_t request, fuse_ino_t number, std::size_t room) {
+void on_listxattr(fuse_req_t request, fuse_ino_t number, std::size_t size_max) {
   FuseServer& server = server_of(request);
-  server.start(request, list_xattrs(server, request, server.inode(number), room));
+  server.start(request, list_xattrs(server, request, server.inode(number), size_max));
 }
 
 Task<void> change_xattr(FuseServer& server, fuse_req_t request, MountedInode& inode, node::AttributeChange change) {
@@ -403,8 +404,8 @@ void on_releasedir(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
 // Entries in the form that the kernel reads.
 class EntryBuffer {
  public:
-  EntryBuffer(FuseServer& server, fuse_req_t request, std::size_t room, bool details)
-      : server_(server), request_(request), details_(details), bytes_(room) {}
+  EntryBuffer(FuseServer& server, fuse_req_t request, std::size_t size_max, bool details)
+      : server_(server), request_(request), details_(details), bytes_(size_max) {}
 
   // Returns false if there is no room for another entry with this name.
   bool fits(const std::string& name) const {
@@ -434,9 +435,9 @@ class EntryBuffer {
  private:
   void add(const char* name, const fuse_entry_param& entry, off_t next) {
     char* at = bytes_.data() + used_;
-    const std::size_t room = bytes_.size() - used_;
-    used_ += details_ ? fuse_add_direntry_plus(request_, at, room, name, &entry, next)
-                      : fuse_add_direntry(request_, at, room, name, &entry.attr, next);
+    const std::size_t size_max = bytes_.size() - used_;
+    used_ += details_ ? fuse_add_direntry_plus(request_, at, size_max, name, &entry, next)
+                      : fuse_add_direntry(request_, at, size_max, name, &entry.attr, next);
   }
 
   FuseServer& server_;
@@ -446,9 +447,9 @@ class EntryBuffer {
   std::size_t used_ = 0;
 };
 
-Task<void> read_directory(FuseServer& server, fuse_req_t request, node::DirectoryStream& stream, std::size_t room,
+Task<void> read_directory(FuseServer& server, fuse_req_t request, node::DirectoryStream& stream, std::size_t size_max,
                           off_t offset, bool details) {
-  EntryBuffer out(server, request, room, details);
+  EntryBuffer out(server, request, size_max, details);
   const MountedInode& directory = stream.directory();
   if (offset == 0) out.add_dots(".", directory, ++offset);
   if (offset == 1) out.add_dots("..", directory.names != nullptr ? *directory.names->directory : directory, ++offset);
@@ -461,13 +462,13 @@ Task<void> read_directory(FuseServer& server, fuse_req_t request, node::Director
   }
   out.reply();
 }
-void on_readdir(fuse_req_t request, fuse_ino_t, std::size_t room, off_t offset, fuse_file_info* info) {
+void on_readdir(fuse_req_t request, fuse_ino_t, std::size_t size_max, off_t offset, fuse_file_info* info) {
   FuseServer& server = server_of(request);
-  server.start(request, read_directory(server, request, stream_of(*info), room, offset, false));
+  server.start(request, read_directory(server, request, stream_of(*info), size_max, offset, false));
 }
-void on_readdirplus(fuse_req_t request, fuse_ino_t, std::size_t room, off_t offset, fuse_file_info* info) {
+void on_readdirplus(fuse_req_t request, fuse_ino_t, std::size_t size_max, off_t offset, fuse_file_info* info) {
   FuseServer& server = server_of(request);
-  server.start(request, read_directory(server, request, stream_of(*info), room, offset, true));
+  server.start(request, read_directory(server, request, stream_of(*info), size_max, offset, true));
 }
 
 // The file system.
@@ -475,11 +476,11 @@ void on_readdirplus(fuse_req_t request, fuse_ino_t, std::size_t room, off_t offs
 Task<void> read_space(FuseServer& server, fuse_req_t request, MountedInode& inode) {
   auto space = co_await server.options().space();
   if (!space.ok()) co_return fail(request, space.error());
-  auto quotas = co_await server.files().quotas().room_at(inode);
+  auto quotas = co_await server.files().quotas().headroom_at(inode);
   // The program must not wait a second time for nodes that cannot be reached.
   if (quotas.is(Code::cancelled) || quotas.is(Code::timed_out) || quotas.is(Code::unreachable))
     co_return fail(request, quotas.error());
-  const node::QuotaHeadroom room = quotas.ok() ? *quotas : node::QuotaHeadroom();
+  const node::QuotaHeadroom headroom = quotas.ok() ? *quotas : node::QuotaHeadroom();
   // Programs compare it with the sizes of files.
   auto known = co_await server.files().copies_of(inode);
   const std::uint64_t copies = known.ok() ? *known : node::FilePolicy().replicas;
@@ -488,14 +489,14 @@ Task<void> read_space(FuseServer& server, fuse_req_t request, MountedInode& inod
   out.f_bsize = out.f_frsize = 4 * kKiB;
   out.f_blocks = space->capacity / copies / out.f_frsize;
   out.f_bfree = out.f_bavail = left / out.f_frsize;
-  if (room.limit.bytes != node::kUnlimited) {
-    out.f_blocks = room.limit.bytes / out.f_frsize;
-    out.f_bfree = room.left.bytes / out.f_frsize;
+  if (headroom.limit.bytes != node::kUnlimited) {
+    out.f_blocks = headroom.limit.bytes / out.f_frsize;
+    out.f_bfree = headroom.left.bytes / out.f_frsize;
     out.f_bavail = std::min(out.f_bavail, out.f_bfree);
   }
-  if (room.limit.files != node::kUnlimited) {
-    out.f_files = room.limit.files;
-    out.f_ffree = out.f_favail = room.left.files;
+  if (headroom.limit.files != node::kUnlimited) {
+    out.f_files = headroom.limit.files;
+    out.f_ffree = out.f_favail = headroom.left.files;
   }
   out.f_namemax = kNameMax;
   fuse_reply_statfs(request, &out);

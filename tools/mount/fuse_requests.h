@@ -35,10 +35,10 @@ inline node::OpenFiles::Use& use_of(const fuse_file_info& info) {
 }
 
 // Replies with the bytes, or with their number if the kernel has offered no room.
-inline void reply_bytes(fuse_req_t request, ByteView bytes, std::size_t room) {
-  if (room == 0) {
+inline void reply_bytes(fuse_req_t request, ByteView bytes, std::size_t size_max) {
+  if (size_max == 0) {
     fuse_reply_xattr(request, bytes.size());
-  } else if (bytes.size() > room) {
+  } else if (bytes.size() > size_max) {
     fuse_reply_err(request, ERANGE);
   } else {
     fuse_reply_buf(request, reinterpret_cast<const char*>(bytes.data()), bytes.size());
@@ -54,7 +54,7 @@ void add_space_operations(fuse_lowlevel_ops& operations);
 // Call it last: it takes the requests that concern the trash, and passes the others on.
 void add_trash_operations(fuse_lowlevel_ops& operations);
 // They return false if the name is not that of an access control list. An empty value removes the list.
-bool start_get_acl(fuse_req_t request, fuse_ino_t number, const char* name, std::size_t room);
+bool start_get_acl(fuse_req_t request, fuse_ino_t number, const char* name, std::size_t size_max);
 bool start_set_acl(fuse_req_t request, fuse_ino_t number, const char* name, std::string_view value);
 
 }  // namespace vnetfs::mount

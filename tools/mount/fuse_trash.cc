@@ -37,8 +37,8 @@ Task<void> look_up_item(fuse_req_t request, TrashView::Item directory, std::stri
 Task<void> look_up_view(fuse_req_t request, fuse_ino_t parent) {
   FuseServer& server = server_of(request);
   const std::string name(kTrashViewName);
-  const Status settled = co_await server.files().entries().flush_pending(server.inode(parent));
-  if (!settled.ok()) co_return fail(request, settled.error());
+  const Status flushed = co_await server.files().entries().flush_pending(server.inode(parent));
+  if (!flushed.ok()) co_return fail(request, flushed.error());
   auto stored = co_await server.files().look_up(server.inode(parent), name);
   if (stored.is(Code::not_found))
     co_return reply_item(request, co_await trash_of(request).top_of(server.inode(parent)));
@@ -83,8 +83,8 @@ Task<void> restore_item(fuse_req_t request, TrashView::Item directory, std::stri
   auto item = co_await trash.look_up(std::move(directory), std::move(name));
   if (!item.ok()) co_return fail(request, item.error());
   node::MountedInode& to = server_of(request).inode(to_parent);
-  const Status settled = co_await server_of(request).files().entries().flush_pending(to);
-  if (!settled.ok()) co_return fail(request, settled.error());
+  const Status flushed = co_await server_of(request).files().entries().flush_pending(to);
+  if (!flushed.ok()) co_return fail(request, flushed.error());
   reply_status(request, co_await trash.restore(std::move(*item), to, std::move(to_name)));
 }
 
@@ -127,10 +127,11 @@ void on_trash_releasedir(fuse_req_t request, fuse_ino_t number, fuse_file_info* 
 }
 
 template <bool details>
-void on_trash_readdir(fuse_req_t request, fuse_ino_t number, std::size_t room, off_t offset, fuse_file_info* info) {
+void on_trash_readdir(fuse_req_t request, fuse_ino_t number, std::size_t size_max, off_t offset, fuse_file_info* info) {
   const TrashItems* items = items_of(*info);
-  if (items == nullptr) return (details ? ordinary.readdirplus : ordinary.readdir)(request, number, room, offset, info);
-  std::vector<char> bytes(room);
+  if (items == nullptr)
+    return (details ? ordinary.readdirplus : ordinary.readdir)(request, number, size_max, offset, info);
+  std::vector<char> bytes(size_max);
   std::size_t used = 0;
   for (auto at = static_cast<std::size_t>(offset); at < items->size(); ++at) {
     const TrashView::Item& item = (*items)[at];
@@ -139,9 +140,9 @@ void on_trash_readdir(fuse_req_t request, fuse_ino_t number, std::size_t room, o
     entry.attr = stat_of(item.status);
     char* to = bytes.data() + used;
     const auto next = static_cast<off_t>(at + 1);
-    const std::size_t size = details ? fuse_add_direntry_plus(request, to, room - used, name, &entry, next)
-                                     : fuse_add_direntry(request, to, room - used, name, &entry.attr, next);
-    if (size > room - used) break;
+    const std::size_t size = details ? fuse_add_direntry_plus(request, to, size_max - used, name, &entry, next)
+                                     : fuse_add_direntry(request, to, size_max - used, name, &entry.attr, next);
+    if (size > size_max - used) break;
     used += size;
   }
   fuse_reply_buf(request, bytes.data(), used);
@@ -154,9 +155,9 @@ void refuse_in_trash(fuse_req_t request, fuse_ino_t number, Rest... rest) {
   fuse_reply_err(request, error);
 }
 
-void on_trash_listxattr(fuse_req_t request, fuse_ino_t number, std::size_t room) {
-  if (trash_item(request, number) == nullptr) return ordinary.listxattr(request, number, room);
-  reply_bytes(request, ByteView(), room);
+void on_trash_listxattr(fuse_req_t request, fuse_ino_t number, std::size_t size_max) {
+  if (trash_item(request, number) == nullptr) return ordinary.listxattr(request, number, size_max);
+  reply_bytes(request, ByteView(), size_max);
 }
 
 void on_trash_statfs(fuse_req_t request, fuse_ino_t number) {

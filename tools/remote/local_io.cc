@@ -89,10 +89,10 @@ DescriptorSource::DescriptorSource(Env& env, Descriptor descriptor) : env_(env),
   offset_ = here > 0 ? static_cast<std::uint64_t>(here) : 0;
 }
 
-Task<Result<node::Piece>> DescriptorSource::read(MutableBytes room) {
-  auto job = [this, room]() -> std::optional<Result<node::Piece>> {
+Task<Result<node::Piece>> DescriptorSource::read(MutableBytes into) {
+  auto job = [this, into]() -> std::optional<Result<node::Piece>> {
     if (!regular_ && !input_ready(descriptor_.number())) return std::nullopt;
-    return read_now(room);
+    return read_now(into);
   };
   while (true) {
     auto piece = co_await env_.pool().run(job);
@@ -101,7 +101,7 @@ Task<Result<node::Piece>> DescriptorSource::read(MutableBytes room) {
   }
 }
 
-Result<node::Piece> DescriptorSource::read_now(MutableBytes room) {
+Result<node::Piece> DescriptorSource::read_now(MutableBytes into) {
   node::Piece piece;
   if (sparse_ && offset_ < size_) {
     off_t data = ::lseek(descriptor_.number(), static_cast<off_t>(offset_), SEEK_DATA);
@@ -116,13 +116,13 @@ Result<node::Piece> DescriptorSource::read_now(MutableBytes room) {
     off_t hole = ::lseek(descriptor_.number(), static_cast<off_t>(offset_), SEEK_HOLE);
     if (hole > static_cast<off_t>(offset_)) {
       std::uint64_t until_hole = static_cast<std::uint64_t>(hole) - offset_;
-      room = room.first(static_cast<std::size_t>(std::min<std::uint64_t>(room.size(), until_hole)));
+      into = into.first(static_cast<std::size_t>(std::min<std::uint64_t>(into.size(), until_hole)));
     }
     ::lseek(descriptor_.number(), static_cast<off_t>(offset_), SEEK_SET);
   }
   ssize_t got;
   do {
-    got = ::read(descriptor_.number(), room.data(), room.size());
+    got = ::read(descriptor_.number(), into.data(), into.size());
   } while (got < 0 && errno == EINTR);
   if (got < 0) return local_error(errno, "read", descriptor_.name());
   piece.bytes = static_cast<std::size_t>(got);

@@ -43,12 +43,12 @@ Result<Descriptor> open_to_read(const std::string& path);
 class DescriptorSource final : public node::ByteSource {
  public:
   DescriptorSource(Env& env, Descriptor descriptor);
-  Task<Result<node::Piece>> read(MutableBytes room) override;
+  Task<Result<node::Piece>> read(MutableBytes into) override;
   // The size of a regular file when it was opened; 0 for others.
   std::uint64_t size() const { return size_; }
 
  private:
-  Result<node::Piece> read_now(MutableBytes room);
+  Result<node::Piece> read_now(MutableBytes into);
 
   Env& env_;
   Descriptor descriptor_;

@@ -62,8 +62,8 @@ void Progress::file(const std::string& name, std::uint64_t bytes) {
   draw();
 }
 
-Task<Result<node::Piece>> CountedSource::read(MutableBytes room) {
-  auto piece = co_await source_.read(room);
+Task<Result<node::Piece>> CountedSource::read(MutableBytes into) {
+  auto piece = co_await source_.read(into);
   if (!piece.ok() && !piece.is(Code::cancelled)) status_ = piece.error();
   if (piece.ok() && progress_) progress_->moved(piece->bytes + piece->hole);
   co_return piece;

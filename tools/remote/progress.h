@@ -44,7 +44,7 @@ class Progress {
 class CountedSource final : public node::ByteSource {
  public:
   CountedSource(node::ByteSource& source, Progress* progress) : source_(source), progress_(progress) {}
-  Task<Result<node::Piece>> read(MutableBytes room) override;
+  Task<Result<node::Piece>> read(MutableBytes into) override;
   const Status& status() const { return status_; }
 
  private:

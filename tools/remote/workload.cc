@@ -56,13 +56,13 @@ class PatternSource final : public node::ByteSource {
  public:
   PatternSource(const ByteVector& pattern, std::uint64_t size, std::uint64_t stamp)
       : pattern_(pattern), left_(size), stamp_(stamp) {}
-  Task<Result<node::Piece>> read(MutableBytes room) override {
+  Task<Result<node::Piece>> read(MutableBytes into) override {
     node::Piece piece;
     std::size_t at = static_cast<std::size_t>(read_ % pattern_.size());
-    piece.bytes = static_cast<std::size_t>(std::min<std::uint64_t>({room.size(), left_, pattern_.size() - at}));
-    std::copy_n(pattern_.data() + at, piece.bytes, room.data());
+    piece.bytes = static_cast<std::size_t>(std::min<std::uint64_t>({into.size(), left_, pattern_.size() - at}));
+    std::copy_n(pattern_.data() + at, piece.bytes, into.data());
     std::uint64_t mark = stamp_ ^ (read_ * 0x9e3779b97f4a7c15u);
-    std::memcpy(room.data(), &mark, std::min(piece.bytes, sizeof mark));
+    std::memcpy(into.data(), &mark, std::min(piece.bytes, sizeof mark));
     left_ -= piece.bytes;
     read_ += piece.bytes;
     co_return piece;

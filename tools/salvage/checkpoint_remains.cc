@@ -74,7 +74,7 @@ void add_later_runs(const std::vector<Run>& runs, CheckpointRemains& remains) {
     for (std::size_t at = 0; !chain && at < run.bytes.size(); ++at)
       chain = chain_at(ByteView(run.bytes).subspan(at), run.last);
     if (!chain || chain->records.empty()) continue;
-    // The keys begin anew: these are earlier records, which are kept for a moment.
+    // The keys begin anew: these are earlier records, which are kept for an epoch.
     if (last && compare(chain->records.front()->key(), *last) <= 0) break;
     remains.lost.push_back(KeyRange{last, chain->records.front()->key().copy()});
     for (const dht::PackedRecordPtr& record : chain->records)
@@ -109,7 +109,7 @@ Result<CheckpointRemains> read_checkpoint(const std::string& path, dht::Partitio
   for (std::uint64_t at = 0; at < blocks; ++at) {
     const Buffer bytes = read_range(path, at * wal::kCheckpointBlock, wal::kCheckpointBlock);
     const std::optional<wal::CheckpointBlock> block = wal::decode_checkpoint_block(bytes, at);
-    if (block && block->label != dht::kStateFormat && block->label != dht::kStateFormatWithMoments)
+    if (block && block->label != dht::kStateFormat && block->label != dht::kStateFormatWithEpochs)
       return Error(Code::unsupported_version, path + " was written by a newer version of this program");
     if (!block || (runs.empty() && !reader.feed(block->payload, kRecordValueMax).ok())) {
       damage.add(Damage{path, at * wal::kCheckpointBlock, "a block of the checkpoint is damaged"});
@@ -121,10 +121,10 @@ Result<CheckpointRemains> read_checkpoint(const std::string& path, dht::Partitio
   }
   if (reader.finish().ok()) return remains;
   if (runs.empty()) damage.add(Damage{path, blocks * wal::kCheckpointBlock, "the checkpoint is truncated"});
-  // The tables precede the present records, and these precede the records of moments.
+  // The tables precede the present records, and these precede the records of epochs.
   remains.has_tables = remains.state.records().size() > 0;
   if (!remains.has_tables) remains.state = dht::Partition(number);
-  for (const dht::Moments::Kept& kept : remains.state.moments().kept())
+  for (const dht::SnapshotEpochs::Kept& kept : remains.state.epochs().kept())
     if (kept.changed.size() > 0) return remains;
   add_later_runs(runs, remains);
   return remains;

@@ -62,16 +62,16 @@ Buffer combined(const ReadCopy& model, const std::vector<ReadCopy>& copies, std:
   Buffer stored = Buffer::allocate(size);
   for (std::uint32_t block = 0; block * kChunkCheckBlock < size; ++block) {
     const std::size_t offset = block * kChunkCheckBlock, length = std::min(kChunkCheckBlock, size - offset);
-    const MutableBytes room = stored.writable().subspan(offset, length);
+    const MutableBytes into = stored.writable().subspan(offset, length);
     const auto intact = std::ranges::find_if(copies, [&](const ReadCopy& copy) {
       return copy.stored.size() == size &&
              values::block_intact(model.checksums, block, copy.stored.view().subspan(offset, length));
     });
     if (intact != copies.end()) {
-      std::ranges::copy(intact->stored.view().subspan(offset, length), room.begin());
+      std::ranges::copy(intact->stored.view().subspan(offset, length), into.begin());
       continue;
     }
-    std::ranges::fill(room, std::uint8_t(0));
+    std::ranges::fill(into, std::uint8_t(0));
     const std::size_t from = std::max(offset, chunker::kHeaderSize);
     if (offset + length > from) missing.push_back(ByteRange{from - chunker::kHeaderSize, offset + length - from});
   }

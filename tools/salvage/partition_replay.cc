@@ -48,11 +48,11 @@ void PartitionReplay::take(Index index, std::optional<dht::Command> command) {
   if (!complete()) {
     std::erase_if(command->batch.conditions, [this](const dht::Condition& one) { return refers_to_missing(one); });
     // The end of a pause may be missing.
-    if (const dht::MomentId moment = state_.moments().paused_for();
-        moment != 0 && !dht::concerns_moment(command->kind)) {
+    if (const dht::SnapshotEpoch epoch = state_.epochs().paused_for();
+        epoch != 0 && !dht::concerns_epoch(command->kind)) {
       dht::Command resume;
       resume.kind = dht::CommandKind::resume;
-      resume.moment = moment;
+      resume.epoch = epoch;
       state_.apply(index, std::move(resume));
     }
   }

@@ -89,7 +89,7 @@ Task<Status> check_deep(Remote& from, const cli::Invocation&, cli::Output& out) 
   for (const std::string& finding : report.findings) out.text("defect: " + remote::printable(finding) + "\n");
   out.text(std::to_string(report.directories) + " directories, " + std::to_string(report.entries) + " entries, " +
            std::to_string(report.files) + " files, " + std::to_string(report.chunks) + " chunks, " +
-           std::to_string(report.references) + " references, " + std::to_string(report.unsettled) +
+           std::to_string(report.references) + " references, " + std::to_string(report.pending_cleanups) +
            " pending cleanups, " + std::to_string(report.defects) + " defects\n");
   out.put("directories", report.directories);
   out.put("entries", report.entries);
@@ -97,7 +97,7 @@ Task<Status> check_deep(Remote& from, const cli::Invocation&, cli::Output& out) 
   out.put("linked_files", report.linked_files);
   out.put("chunks", report.chunks);
   out.put("references", report.references);
-  out.put("pending_cleanups", report.unsettled);
+  out.put("pending_cleanups", report.pending_cleanups);
   out.put("snapshots", report.snapshots);
   out.put("trash", report.trash);
   out.put("defects", report.defects);

@@ -81,12 +81,12 @@ std::vector<std::shared_ptr<Segment>> Reclaimer::choose() const {
   // The copies need space until the old segments are deleted. A segment that does not fit is not begun, since a partial
   // copy would only use space that erasing needs.
   const std::uint64_t kept = options.reserve_bytes / 8 + core_.catalog.checkpoint_bytes();
-  const std::uint64_t room = core_.space.left() - std::min(core_.space.left(), kept);
+  const std::uint64_t free_space = core_.space.left() - std::min(core_.space.left(), kept);
   std::vector<std::shared_ptr<Segment>> group;
   std::uint64_t live = 0;
   for (auto& segment : worst) {
     if (group.size() >= kGroupMax) break;
-    if (segment->live_total() != 0 && live + segment->live_total() > room) continue;
+    if (segment->live_total() != 0 && live + segment->live_total() > free_space) continue;
     if (!group.empty() && live + segment->live_total() > options.segment_bytes) continue;
     live += segment->live_total();
     group.push_back(segment);

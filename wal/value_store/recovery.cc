@@ -14,7 +14,7 @@ constexpr std::size_t kRewriteBytes = kMiB;
 class Run {
  public:
   // Writes the collected bytes, unless the item is adjacent to them and fits.
-  Task<Status> make_room(File& file, const ScanItem& item) {
+  Task<Status> make_space(File& file, const ScanItem& item) {
     if (item.offset != begin_ + bytes_.size() || bytes_.size() + item.length > kRewriteBytes) {
       CO_RETURN_IF_ERROR(co_await write(file));
       begin_ = item.offset;
@@ -246,7 +246,7 @@ Task<Status> Recovery::rewrite_tail(std::shared_ptr<Segment> segment, std::share
     CO_ASSIGN_OR_RETURN(bool more, co_await scanner.next(item));
     if (!more) break;
     if (!item.record || item.truncated) continue;
-    CO_RETURN_IF_ERROR(co_await run.make_room(*file, item));
+    CO_RETURN_IF_ERROR(co_await run.make_space(*file, item));
     if (item.record->kind != RecordKind::value) {
       // With the single-bit error corrected.
       encode_record(*item.record, std::span<const std::uint64_t>(), segment->checksum_seed,

@@ -11,7 +11,7 @@ Task<Result<std::shared_ptr<File>>> SegmentFiles::open(std::shared_ptr<Segment> 
   // The segment was deleted meanwhile, so this file serves a single read and is not counted.
   if (!catalog_.exists(segment->number)) co_return std::shared_ptr<File>(std::move(opening).value());
   if (!segment->file) {  // unless a concurrent call has opened it
-    make_room();
+    make_space();
     segment->file = std::move(opening).value();
     ++open_;
   }
@@ -24,7 +24,7 @@ Task<Status> SegmentFiles::create(std::shared_ptr<Segment> segment) {
   options.exclusive = true;
   auto opening = co_await env_.disk().open(segment->path, options);
   if (!opening.ok()) co_return std::move(opening).error();
-  make_room();
+  make_space();
   segment->file = std::move(opening).value();
   ++open_;
   segment->used_at = ++ticks_;
@@ -37,7 +37,7 @@ void SegmentFiles::close(Segment& segment) {
   --open_;
 }
 
-void SegmentFiles::make_room() {
+void SegmentFiles::make_space() {
   while (open_ >= open_max_) {
     Segment* oldest = nullptr;
     for (auto& segment : catalog_.segments()) {

@@ -25,7 +25,7 @@ class SegmentFiles {
   void close(Segment& segment);
 
  private:
-  void make_room();
+  void make_space();
 
   Env& env_;
   Catalog& catalog_;

@@ -54,9 +54,9 @@ Task<Status> Mount::allocate(OpenFiles::Use& use, Allocation wanted) {
   }
   if (end <= use->size()) co_return Status();
   if (!wanted.keep_size) co_return co_await files_.store_size(use, end);
-  auto room = co_await quotas_.room_at(use.inode());
-  if (room.ok() && end - std::min(end, use->size()) > room->left.bytes)
-    co_return quota_exceeded("the directory", room->limit, true);
+  auto headroom = co_await quotas_.headroom_at(use.inode());
+  if (headroom.ok() && end - std::min(end, use->size()) > headroom->left.bytes)
+    co_return quota_exceeded("the directory", headroom->limit, true);
   co_return Status();
 }
 

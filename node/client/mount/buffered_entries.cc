@@ -78,7 +78,7 @@ bool BufferedEntries::is_stuck() const {
   return !entries_.empty() && env_.now() >= entries_.begin()->second->buffered->made + kEntryStuck;
 }
 
-bool BufferedEntries::has_room(const MountedInode& directory, const NewEntry& entry) const {
+bool BufferedEntries::has_space(const MountedInode& directory, const NewEntry& entry) const {
   if (entries_.size() >= kBufferedEntriesMax || bytes_ >= kBufferedBytesMax) return false;
   if (entry.type != FileType::directory) return true;
   return leased_.size() + ending_.size() < kLeasedDirectoriesMax &&
@@ -87,7 +87,7 @@ bool BufferedEntries::has_room(const MountedInode& directory, const NewEntry& en
 
 Task<Result<const Inode*>> BufferedEntries::add(MountedInode& directory, NewEntry entry) {
   CO_RETURN_IF_ERROR(co_await await_grant(directory));
-  while (is_leased(directory) && !is_stuck() && !has_room(directory, entry)) {
+  while (is_leased(directory) && !is_stuck() && !has_space(directory, entry)) {
     make_due(env_.now(), Instant());
     const bool woken = co_await changed_.wait();
     if (!woken) co_return Code::cancelled;

@@ -2,7 +2,8 @@
 // their directory, which other clients recall before they could miss them (docs/directory-leases.md).
 //
 // Only making entries, and changing those that are still buffered, happens here. Everything else is a request to the
-// cluster: after store() if it concerns such an entry, and after settle() if it concerns the names of such a directory.
+// cluster: after store() if it concerns such an entry, and after flush_pending() if it concerns the names of such a
+// directory.
 #pragma once
 
 #include "base/event.h"
@@ -78,7 +79,7 @@ class BufferedEntries {
   bool is_leased(const MountedInode& directory) const;
   // The cluster does not store entries in time, so no more are buffered.
   bool is_stuck() const;
-  bool has_room(const MountedInode& directory, const NewEntry& entry) const;
+  bool has_space(const MountedInode& directory, const NewEntry& entry) const;
   MountedInode& insert(MountedInode& directory, NewEntry entry);
   void note_change(MountedInode& directory, FileTime now);
 

@@ -67,12 +67,12 @@ bool is_one_range(const WriteBuffer& changes) {
   return pieces.begin()->first + changes.bytes() == changes.end();
 }
 
-Task<Result<Piece>> WrittenRange::read(MutableBytes room) {
+Task<Result<Piece>> WrittenRange::read(MutableBytes into) {
   // The file was removed meanwhile, and its changes were discarded.
   if (changes_.empty()) co_return Error(Code::stale, "the file was moved or removed");
   Piece piece;
-  piece.bytes = std::min<std::uint64_t>(room.size(), changes_.end() - next_);
-  changes_.apply(next_, room.first(piece.bytes));
+  piece.bytes = std::min<std::uint64_t>(into.size(), changes_.end() - next_);
+  changes_.apply(next_, into.first(piece.bytes));
   next_ += piece.bytes;
   co_return piece;
 }

@@ -20,7 +20,7 @@ class WrittenRange final : public ByteSource {
  public:
   explicit WrittenRange(const WriteBuffer& changes) : changes_(changes), next_(offset()) {}
   std::uint64_t offset() const { return changes_.pieces().begin()->first; }
-  Task<Result<Piece>> read(MutableBytes room) override;
+  Task<Result<Piece>> read(MutableBytes into) override;
 
  private:
   const WriteBuffer& changes_;

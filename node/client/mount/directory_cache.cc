@@ -193,16 +193,16 @@ Task<Result<net::CacheDirectoryResponse>> DirectoryCache::ask(std::string path, 
 }
 
 void DirectoryCache::keep(DirectoryPtr directory) {
-  Kept& cached = cached_[directory->id];
+  Cached& cached = cached_[directory->id];
   if (cached.directory) decrease(bytes_, cached.directory->bytes);
   bytes_ += directory->bytes;
   cached.used = env_.now();
   cached.directory = std::move(directory);
-  make_room();
+  make_space();
 }
 
 // What was used a moment ago stays: if it is recalled, the kernel must be told.
-void DirectoryCache::make_room() {
+void DirectoryCache::make_space() {
   const Instant now = env_.now();
   std::vector<std::pair<Instant, Id>> unused;
   for (const auto& [id, cached] : cached_)

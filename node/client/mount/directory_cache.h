@@ -70,7 +70,7 @@ class DirectoryCache {
   std::size_t size() const { return cached_.size(); }
 
  private:
-  struct Kept {
+  struct Cached {
     DirectoryPtr directory;
     Instant used;
   };
@@ -80,7 +80,7 @@ class DirectoryCache {
   Task<Result<net::CacheDirectoryResponse>> ask(std::string path, std::string after);
   void keep(DirectoryPtr directory);
   // Removes directories that were not used lately: those that are too old, and others if there are too many.
-  void make_room();
+  void make_space();
   void clear();
 
   // Learns from a node which directories change, as long as some are in use.
@@ -92,7 +92,7 @@ class DirectoryCache {
   MountClient& client_;
   Session& members_;
   KernelCache& kernel_;
-  std::unordered_map<Id, Kept> cached_;
+  std::unordered_map<Id, Cached> cached_;
   std::size_t bytes_ = 0;
   std::map<Id, bool> reading_;  // directories that are being read; true: recalled since that began
   Semaphore read_slots_;        // for reading

@@ -82,7 +82,7 @@ Task<Result<net::LockOutcome>> FileLocker::lock(FileUse& use, AdvisoryLock wante
   // A program that gives up its exclusive lock for a shared one lets others read.
   if (!wanted.exclusive && wrote) CO_RETURN_IF_ERROR(co_await files_.write_back().store(use.inode()));
   // The handle for changes under the lock must stay valid when the file is renamed.
-  if (wanted.exclusive) CO_RETURN_IF_ERROR(co_await files_.kept().keep(use));
+  if (wanted.exclusive) CO_RETURN_IF_ERROR(co_await files_.pins().pin(use));
   if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await files_.refresh(use.inode()));
   std::string handle = use->handle;
   CO_ASSIGN_OR_RETURN(LockAnswer answer, co_await session_.lock(use.inode().id, std::move(handle), wanted, ticket));
@@ -94,7 +94,7 @@ Task<Result<net::LockOutcome>> FileLocker::lock(FileUse& use, AdvisoryLock wante
     co_return locks_lost();
   }
   const bool first = owner.locks.held.empty();
-  owner.session = files_.kept().sessions_lost();
+  owner.session = files_.pins().sessions_lost();
   note_granted(owner, wanted, std::move(answer.handle));
   // The previous owner of the lock may have changed the file.
   Status current = co_await files_.refresh_pages(use.inode());
@@ -189,7 +189,7 @@ Task<Result<std::optional<AdvisoryLock>>> FileLocker::test_lock(FileUse& use, Ad
 }
 
 bool FileLocker::lost_locks(const LockOwner& owner) const {
-  return !owner.locks.held.empty() && owner.session != files_.kept().sessions_lost();
+  return !owner.locks.held.empty() && owner.session != files_.pins().sessions_lost();
 }
 
 bool FileLocker::lost_locks(const OpenFile& file) const {

@@ -291,7 +291,7 @@ Task<Result<Mount::Entry>> Mount::link(MountedInode& inode, MountedInode& direct
 void Mount::name_changed(MountedInode& inode, MountedInode& directory, const std::string& name) {
   table_.add(directory, name, inode);
   // The handle named the file by the old name.
-  if (inode.file && !inode.file->kept) {
+  if (inode.file && !inode.file->pinned) {
     inode.file->handle.clear();
     inode.file->reader.reset();  // it has the old handle
   }
@@ -320,24 +320,24 @@ Task<Status> Mount::request_remove(MountedInode& directory, std::string name, Re
 Task<Status> Mount::remove(MountedInode& directory, std::string name, RemoveWhat what) {
   CO_RETURN_IF_ERROR(check_writable(directory));
   directory.creations = 0;
-  const Status settled = co_await flush_pending(directory, name);
+  const Status flushed = co_await flush_pending(directory, name);
   MountedInode* inode = table_.find(directory, name);
   // Removing a stored file makes room for the buffered ones. The request waits until the lease is revoked.
-  const bool makes_room =
-      !settled.ok() && lacks_space(settled.error()) && inode != nullptr && !inode->buffered && !inode->directory();
-  if (!makes_room) CO_RETURN_IF_ERROR(settled);
+  const bool frees_space =
+      !flushed.ok() && lacks_space(flushed.error()) && inode != nullptr && !inode->buffered && !inode->directory();
+  if (!frees_space) CO_RETURN_IF_ERROR(flushed);
   changes(directory);
   // While the request is answered, others may notice that the name is gone.
   const InodePin stays(table_, inode != nullptr ? *inode : root());
   Held held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(inode));
   CO_ASSIGN_OR_RETURN(std::unique_ptr<FileStatus> last, co_await status_after_removal(client_, inode));
-  CO_ASSIGN_OR_RETURN(bool kept, co_await files_.kept().keep_removed(inode));
+  CO_ASSIGN_OR_RETURN(bool kept, co_await files_.pins().keep_removed(inode));
   if (kept) kept = co_await still_named(client_, *inode, directory, name);
   if (inode != nullptr) changed_.forget(inode->id);
   CO_RETURN_IF_ERROR(co_await request_remove(directory, name, what, kept));
   if (table_.find(directory, name) == inode) table_.remove(directory, name);
-  if (inode != nullptr) co_await files_.kept().name_gone(*inode, kept);
+  if (inode != nullptr) co_await files_.pins().name_gone(*inode, kept);
   if (last) inode->removed = std::move(last);
   co_return Status();
 }
@@ -410,7 +410,7 @@ Task<Status> Mount::rename(MountedInode& directory, std::string name, MountedIno
   std::unique_ptr<FileStatus> last;
   if (mode == RenameMode::replace) {
     CO_ASSIGN_OR_RETURN(last, co_await status_after_removal(client_, other));
-    CO_ASSIGN_OR_RETURN(kept, co_await files_.kept().keep_removed(other));
+    CO_ASSIGN_OR_RETURN(kept, co_await files_.pins().keep_removed(other));
     if (kept) kept = co_await still_named(client_, *other, to_directory, to_name);
   }
   Status renamed = co_await request_rename(directory, name, to_directory, to_name, mode, kept);
@@ -424,7 +424,7 @@ Task<Status> Mount::rename(MountedInode& directory, std::string name, MountedIno
   if (table_.find(to_directory, to_name) == other) table_.remove(to_directory, to_name);
   if (from != nullptr) name_changed(*from, to_directory, to_name);
   if (exchange && other != nullptr) name_changed(*other, directory, name);
-  if (!exchange && other != nullptr) co_await files_.kept().name_gone(*other, kept);
+  if (!exchange && other != nullptr) co_await files_.pins().name_gone(*other, kept);
   if (last) other->removed = std::move(last);
   co_return Status();
 }

@@ -8,7 +8,7 @@
 namespace vnetfs::node {
 
 namespace {
-bool is_kept(const MountedInode& inode) { return inode.file && inode.file->kept && !inode.file->handle.empty(); }
+bool is_pinned(const MountedInode& inode) { return inode.file && inode.file->pinned && !inode.file->handle.empty(); }
 bool is_leased(const MountedInode* inode) { return inode && inode->file && !inode->file->lease.handle.empty(); }
 }  // namespace
 
@@ -74,7 +74,7 @@ Task<Result<LookedUp>> MountClient::look_up(MountedInode& directory, std::string
     Request<Id> request = [this](std::string path) { return identify(std::move(path)); };
     CO_ASSIGN_OR_RETURN(const Id file, co_await in(directory, name, std::move(request)));
     MountedInode* inode = table_.find(file);
-    if (is_leased(inode) && is_kept(*inode)) co_return co_await ask_open(*inode, content);
+    if (is_leased(inode) && is_pinned(*inode)) co_return co_await ask_open(*inode, content);
   }
   auto found = co_await in(directory, name, asking(directory, content));
   if (found.ok()) found->inode.id = mounted_id(directory, name, found->inode.id);
@@ -91,7 +91,7 @@ Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
     inode.handle.clear();
     co_return co_await at(inode, asking(inode, content));
   }
-  if (is_kept(inode)) {
+  if (is_pinned(inode)) {
     auto found = co_await ask_open(inode, content);
     if (!found.is(Code::expired)) co_return found;
   }
@@ -129,7 +129,7 @@ Task<Result<std::string>> MountClient::path_of(MountedInode& inode) {
     if (inode.handle.empty() || env_.now() >= inode.handle_until) CO_RETURN_IF_ERROR(co_await refresh_handle(inode));
     co_return inode.handle;
   }
-  if (is_kept(inode)) co_return inode.file->handle;
+  if (is_pinned(inode)) co_return inode.file->handle;
   co_return co_await name_of(inode);
 }
 

@@ -90,8 +90,8 @@ struct OpenFile {
 
   bool created = false;  // by this mount, and not stored since
   // The cluster keeps the file for this mount's session: its handle is valid whatever happens to its names.
-  bool kept = false;
-  bool may_be_kept = false;  // the cluster was asked to: the file must be released
+  bool pinned = false;
+  bool may_be_pinned = false;  // the cluster was asked to: the file must be released
   std::size_t uses = 0, descriptors = 0;
   std::list<MountedInode*>::iterator place;  // among the open files, if there are descriptors
   Instant opened{};                          // since when there are descriptors

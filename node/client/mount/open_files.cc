@@ -33,11 +33,11 @@ OpenFiles::OpenFiles(Env& env, InodeTable& table, MountClient& client, Directory
       write_back_(*this, env, client, entries, holders, options_, group_),
       locks_(*this, env, client, session, group_),
       leases_(*this, env, session, leases, options_, group_),
-      kept_(*this, env, client, session, leases, options_, group_),
+      pins_(*this, env, client, session, leases, options_, group_),
       watched_(*this, env, options_, group_) {
-  session_.on_lost([this] { kept_.session_lost(); });
+  session_.on_lost([this] { pins_.session_lost(); });
   group_.spawn(write_back_.store_old_changes());
-  group_.spawn(kept_.keep_open_files());
+  group_.spawn(pins_.keep_open_files());
 }
 
 FileUse::FileUse(OpenFiles& files, MountedInode& inode, By by) : files_(files), inode_(inode), by_(by) {
@@ -75,7 +75,7 @@ Task<Status> OpenFiles::stop() {
 void OpenFiles::drop_if_unused(MountedInode& inode) {
   const OpenFile& file = *inode.file;
   if (file.uses > 0 || !file.write_back.idle() || file.unsaved()) return;
-  if (file.may_be_kept) kept_.release_later(inode.id);
+  if (file.may_be_pinned) pins_.release_later(inode.id);
   note_closed(inode);
   inode.file.reset();
   table_.unpin(inode);
@@ -83,7 +83,7 @@ void OpenFiles::drop_if_unused(MountedInode& inode) {
 
 void OpenFiles::note_closed(MountedInode& inode) {
   OpenFile& file = *inode.file;
-  if (!file.known() || !file.readable() || file.may_be_kept || inode.names == nullptr) return;
+  if (!file.known() || !file.readable() || file.may_be_pinned || inode.names == nullptr) return;
   if (inode.buffered) return;
   LookedUp known;
   known.inode = std::move(file.inode);
@@ -276,19 +276,19 @@ Task<Result<std::vector<Buffer>>> OpenFiles::read(FileUse& use, std::uint64_t of
     if (have == wanted && !file.fresh.touches(offset, wanted) && !file.sending.touches(offset, wanted))
       co_return stored;
     Buffer merged = Buffer::allocate(wanted);
-    MutableBytes room = merged.writable();
-    auto end = room.begin();
+    MutableBytes into = merged.writable();
+    auto end = into.begin();
     for (const Buffer& part : *stored) end = std::copy_n(part.data(), part.size(), end);
-    std::fill(end, room.end(), std::uint8_t(0));
-    file.sending.apply(offset, room);
-    file.fresh.apply(offset, room);
+    std::fill(end, into.end(), std::uint8_t(0));
+    file.sending.apply(offset, into);
+    file.fresh.apply(offset, into);
     std::vector<Buffer> out;
     out.push_back(std::move(merged));
     co_return out;
   }
 }
 
-void OpenFiles::buffer(FileUse& use, WritePosition place, ByteView bytes, Permit room) {
+void OpenFiles::buffer(FileUse& use, WritePosition place, ByteView bytes, Permit reservation) {
   OpenFile& file = *use;
   const std::uint64_t end = file.size();
   file.watch.has_pages = true;
@@ -297,31 +297,31 @@ void OpenFiles::buffer(FileUse& use, WritePosition place, ByteView bytes, Permit
   if (place.append && place.offset != end) group_.spawn(drop_pages(use.inode()));
   const std::size_t had = file.fresh.bytes();
   file.fresh.write(place.append ? end : place.offset, bytes);
-  if (file.fresh.bytes() > had) file.fresh_reservation.push_back(std::move(room));
+  if (file.fresh.bytes() > had) file.fresh_reservation.push_back(std::move(reservation));
   write_back_.note_change(use.inode());
   if (file.fresh.bytes() >= options_.store_from) write_back_.begin_storing(use.inode());
 }
 
 bool OpenFiles::try_write(FileUse& use, WritePosition place, ByteView bytes) {
   if (use->write_back.failing() || use->fresh.pieces().size() >= kPiecesMax || !leases_.may_buffer(*use)) return false;
-  std::optional<Permit> room = write_memory_.try_acquire(bytes.size());
-  if (room) buffer(use, place, bytes, std::move(*room));
-  return room.has_value();
+  std::optional<Permit> reservation = write_memory_.try_acquire(bytes.size());
+  if (reservation) buffer(use, place, bytes, std::move(*reservation));
+  return reservation.has_value();
 }
 
 Task<Status> OpenFiles::write(FileUse& use, WritePosition place, ByteVector bytes) {
   // An error such as a full cluster is reported early, and not when all buffers are full.
   if (use->write_back.failing() || use->fresh.pieces().size() >= kPiecesMax)
     CO_RETURN_IF_ERROR(co_await write_back_.store(use.inode()));
-  std::optional<Permit> room = write_memory_.try_acquire(bytes.size());
-  if (!room) {
+  std::optional<Permit> reservation = write_memory_.try_acquire(bytes.size());
+  if (!reservation) {
     write_back_.store_changed(env_.now());
     auto freed = co_await with_timeout<Permit>(env_, client_.timeout(), write_memory_.acquire(bytes.size()));
     if (freed.is(Code::timed_out) && use->write_back.failing()) co_return use->write_back.failure();
     if (!freed.ok()) co_return freed.error();
-    room.emplace(std::move(*freed));
+    reservation.emplace(std::move(*freed));
   }
-  buffer(use, place, bytes, std::move(*room));
+  buffer(use, place, bytes, std::move(*reservation));
   co_return co_await leases_.publish(use.inode());
 }
 

@@ -13,12 +13,12 @@
 #include "node/client/mount/closed_files.h"
 #include "node/client/mount/directory_cache.h"
 #include "node/client/mount/file_use.h"
-#include "node/client/mount/kept_files.h"
 #include "node/client/mount/kernel_cache.h"
 #include "node/client/mount/locks.h"
 #include "node/client/mount/mount_client.h"
 #include "node/client/mount/open_file.h"
 #include "node/client/mount/open_files_options.h"
+#include "node/client/mount/pinned_files.h"
 #include "node/client/mount/small_file_reader.h"
 #include "node/client/mount/watched_files.h"
 #include "node/client/mount/write_back.h"
@@ -93,7 +93,7 @@ class OpenFiles {
   WriteBack& write_back() { return write_back_; }
   FileLocker& locks() { return locks_; }
   FileLeases& leases() { return leases_; }
-  KeptFiles& kept() { return kept_; }
+  PinnedFiles& pins() { return pins_; }
   WatchedFiles& watched() { return watched_; }
 
   // For these parts:
@@ -119,7 +119,7 @@ class OpenFiles {
   void note_closed(MountedInode& inode);
   // `asked`: when the request began.
   bool learn(MountedInode& inode, LookedUp found, Instant asked);
-  void buffer(Use& use, WritePosition place, ByteView bytes, Permit room);
+  void buffer(Use& use, WritePosition place, ByteView bytes, Permit reservation);
   void drop_if_unused(MountedInode& inode);
 
   // Afterwards the cluster has the content of the file, and its handle is known.
@@ -145,7 +145,7 @@ class OpenFiles {
   WriteBack write_back_;
   FileLocker locks_;
   FileLeases leases_;
-  KeptFiles kept_;
+  PinnedFiles pins_;
   WatchedFiles watched_;
 };
 

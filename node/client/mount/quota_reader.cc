@@ -3,10 +3,10 @@
 namespace vnetfs::node {
 
 namespace {
-constexpr Duration kRoomValid = seconds(1);
+constexpr Duration kHeadroomValid = seconds(1);
 }  // namespace
 
-Task<Result<QuotaHeadroom>> QuotaReader::room_at(MountedInode& inode) {
+Task<Result<QuotaHeadroom>> QuotaReader::headroom_at(MountedInode& inode) {
   MountedInode* directory = &inode;
   if (!inode.directory()) directory = inode.names != nullptr ? inode.names->directory : &table_.root();
   if (directory->id == directory_ && env_.now() < until_) co_return write_memory_;
@@ -17,8 +17,8 @@ Task<Result<QuotaHeadroom>> QuotaReader::room_at(MountedInode& inode) {
   };
   CO_ASSIGN_OR_RETURN(const Reports quotas, co_await client_.at<Reports>(*directory, std::move(request)));
   directory_ = directory->id;
-  write_memory_ = room_under(quotas);
-  until_ = env_.now() + kRoomValid;
+  write_memory_ = headroom_under(quotas);
+  until_ = env_.now() + kHeadroomValid;
   co_return write_memory_;
 }
 

@@ -12,7 +12,7 @@ class QuotaReader {
   QuotaReader(Env& env, InodeTable& table, MountClient& client) : env_(env), table_(table), client_(client) {}
 
   // The room in a directory, or in that of a file. The last answer is kept for a second.
-  Task<Result<QuotaHeadroom>> room_at(MountedInode& inode);
+  Task<Result<QuotaHeadroom>> headroom_at(MountedInode& inode);
 
  private:
   Env& env_;

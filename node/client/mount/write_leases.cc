@@ -69,7 +69,7 @@ Task<void> FileLeases::acquire_lease(MountedInode& inode) {
 Task<Status> FileLeases::request_lease(FileUse& use) {
   MountedInode& inode = use.inode();
   if (use->write_back.failing()) co_return use->write_back.failure();
-  CO_RETURN_IF_ERROR(co_await files_.kept().keep(use));
+  CO_RETURN_IF_ERROR(co_await files_.pins().pin(use));
   std::string handle = use->handle;
   CO_ASSIGN_OR_RETURN(net::AcquireWriteLeaseResponse granted, co_await leases_.acquire(inode.id, std::move(handle)));
   use->lease.handle = std::move(granted.handle);

@@ -144,7 +144,7 @@ Task<Status> ClientSession::remove_open(std::string path, FileOperation operatio
   Change change;
   env_.random().fill(change.operation.emplace());
   change.timeout = timeout;
-  CO_ASSIGN_OR_RETURN(change.kept_for, co_await session(timeout));
+  CO_ASSIGN_OR_RETURN(change.pinned_by, co_await session(timeout));
   co_return co_await files_.apply_for_status(std::move(path), std::move(operation), std::move(change));
 }
 
@@ -156,25 +156,25 @@ Task<Status> ClientSession::rename_onto_open(std::string path, std::string to, D
   return remove_open(std::move(path), op::Rename{std::move(to)}, timeout);
 }
 
-Task<Status> ClientSession::keep(net::KeepOpenFileRequest request, Duration timeout) {
+Task<Status> ClientSession::keep(net::PinOpenFileRequest request, Duration timeout) {
   const bool releases = request.handle.empty();
   if (releases && !secret_) co_return Status();
   CO_ASSIGN_OR_RETURN(request.session, co_await session(timeout));
   const Id file = request.file;
-  auto done = co_await attempts_.call<net::KeepOpenFile>(files_, file, std::move(request), timeout);
+  auto done = co_await attempts_.call<net::PinOpenFile>(files_, file, std::move(request), timeout);
   if (!done.ok()) co_return done.error();
   co_return Status();
 }
 
-Task<Status> ClientSession::keep_open(Id file, std::string handle, Duration timeout) {
-  net::KeepOpenFileRequest request;
+Task<Status> ClientSession::pin_open(Id file, std::string handle, Duration timeout) {
+  net::PinOpenFileRequest request;
   request.file = file;
   request.handle = std::move(handle);
   return keep(std::move(request), timeout);
 }
 
 Task<Status> ClientSession::release_open(Id file, Duration timeout) {
-  net::KeepOpenFileRequest request;
+  net::PinOpenFileRequest request;
   request.file = file;
   return keep(std::move(request), timeout);
 }

@@ -48,7 +48,7 @@ class ClientSession {
   // Renames `path` to `to`, which is the name of a file that this client has open.
   Task<Status> rename_onto_open(std::string path, std::string to, Duration timeout);
   // Keeps an open file, whichever client removes its last name.
-  Task<Status> keep_open(Id file, std::string handle, Duration timeout);
+  Task<Status> pin_open(Id file, std::string handle, Duration timeout);
   Task<Status> release_open(Id file, Duration timeout);
 
   // -- locks --
@@ -79,7 +79,7 @@ class ClientSession {
   Task<void> keep_renewed();
   void lose();
   Task<Status> remove_open(std::string path, FileOperation operation, Duration timeout);
-  Task<Status> keep(net::KeepOpenFileRequest request, Duration timeout);
+  Task<Status> keep(net::PinOpenFileRequest request, Duration timeout);
   Task<Result<LockAnswer>> ask(NodeSelector& member, Id file, net::LockFileRequest request, Duration timeout);
   Task<Status> ask(NodeSelector& member, net::UnlockFileRequest request, Duration timeout);
   Task<void> end_waiting(Ticket ticket, net::UnlockFileRequest withdrawal);

@@ -36,18 +36,18 @@ Task<Result<std::vector<net::QuotaReport>>> list_quotas(RemoteMetadataClient& fi
   co_return all;
 }
 
-QuotaHeadroom room_under(const std::vector<net::QuotaReport>& quotas) {
-  QuotaHeadroom room;
+QuotaHeadroom headroom_under(const std::vector<net::QuotaReport>& quotas) {
+  QuotaHeadroom headroom;
   for (const net::QuotaReport& quota : quotas) {
     if (!quota.counted) continue;
     const TreeUsage limit{quota.bytes_max, quota.files_max}, left = limit - TreeUsage{quota.bytes, quota.files};
     for (const auto kind : {&TreeUsage::bytes, &TreeUsage::files}) {
-      if (limit.*kind == kUnlimited || left.*kind >= room.left.*kind) continue;
-      room.limit.*kind = limit.*kind;
-      room.left.*kind = left.*kind;
+      if (limit.*kind == kUnlimited || left.*kind >= headroom.left.*kind) continue;
+      headroom.limit.*kind = limit.*kind;
+      headroom.left.*kind = left.*kind;
     }
   }
-  return room;
+  return headroom;
 }
 
 }  // namespace vnetfs::node

@@ -26,6 +26,6 @@ struct QuotaHeadroom {
   TreeUsage limit{kUnlimited, kUnlimited}, left{kUnlimited, kUnlimited};
 };
 // Ignores quotas whose usage is not shown.
-QuotaHeadroom room_under(const std::vector<net::QuotaReport>& quotas);
+QuotaHeadroom headroom_under(const std::vector<net::QuotaReport>& quotas);
 
 }  // namespace vnetfs::node

@@ -67,8 +67,8 @@ Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions option
       extents.assign(found->extents.begin(), found->extents.end());
       found_to = found->covered_to;
     }
-    bool room = slots.empty() || (in_flight < options.window_bytes && slots.size() < kSlotsMax);
-    if (!extents.empty() && room) {
+    bool free_space = slots.empty() || (in_flight < options.window_bytes && slots.size() < kSlotsMax);
+    if (!extents.empty() && free_space) {
       auto slot = std::make_unique<Slot>(env_.loop());
       slot->placed = extents.front();
       extents.pop_front();

@@ -11,12 +11,12 @@ class RangesSource final : public ByteSource {
  public:
   explicit RangesSource(std::vector<FileEdit::Range> ranges) : ranges_(std::move(ranges)) {}
 
-  Task<Result<Piece>> read(MutableBytes room) override {
+  Task<Result<Piece>> read(MutableBytes into) override {
     Piece piece;
-    while (next_ < ranges_.size() && piece.bytes < room.size()) {
+    while (next_ < ranges_.size() && piece.bytes < into.size()) {
       const ByteView rest = ranges_[next_].bytes.view().subspan(used_);
-      const std::size_t count = std::min(rest.size(), room.size() - piece.bytes);
-      std::copy_n(rest.begin(), count, room.begin() + static_cast<std::ptrdiff_t>(piece.bytes));
+      const std::size_t count = std::min(rest.size(), into.size() - piece.bytes);
+      std::copy_n(rest.begin(), count, into.begin() + static_cast<std::ptrdiff_t>(piece.bytes));
       piece.bytes += count;
       used_ += count;
       if (count < rest.size()) break;

@@ -80,9 +80,9 @@ Task<Result<Buffer>> FileReader::read_part(chunker::FileExtent placed, std::uint
   co_return whole.slice(from, count);
 }
 
-Task<Status> FileReader::fill(chunker::FileExtent placed, std::uint64_t from, MutableBytes room) {
-  CO_ASSIGN_OR_RETURN(const Buffer bytes, co_await read_part(placed, from, room.size()));
-  std::copy_n(bytes.data(), room.size(), room.begin());
+Task<Status> FileReader::fill(chunker::FileExtent placed, std::uint64_t from, MutableBytes into) {
+  CO_ASSIGN_OR_RETURN(const Buffer bytes, co_await read_part(placed, from, into.size()));
+  std::copy_n(bytes.data(), into.size(), into.begin());
   co_return Status();
 }
 
@@ -106,10 +106,10 @@ Task<Result<Buffer>> FileReader::read(std::uint64_t offset, std::uint64_t length
   if (whole && patches_->next(offset) >= end)
     co_return co_await read_part(parts.front().stored, parts.front().from, count);
   Buffer out = Buffer::allocate(count);
-  MutableBytes room = out.writable();
+  MutableBytes into = out.writable();
   BoundedTasks tasks(env_.loop(), kReadsAtOnce);
   for (const FilePart& part : parts) {
-    MutableBytes space = room.subspan(part.offset - offset, part.length);
+    MutableBytes space = into.subspan(part.offset - offset, part.length);
     if (part.is_hole()) {
       std::ranges::fill(space, std::uint8_t(0));
       continue;
@@ -117,7 +117,7 @@ Task<Result<Buffer>> FileReader::read(std::uint64_t offset, std::uint64_t length
     co_await tasks.start(fill(part.stored, part.from, space));
   }
   CO_RETURN_IF_ERROR(co_await tasks.join());
-  patches_->apply(offset, room);
+  patches_->apply(offset, into);
   co_return out;
 }
 

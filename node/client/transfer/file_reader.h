@@ -40,7 +40,7 @@ class FileReader {
   Task<Result<Buffer>> read_part(chunker::FileExtent placed, std::uint64_t from, std::uint64_t count);
   // The plain bytes of an extent whose chunk cannot be read in parts.
   Task<Result<Buffer>> unpacked(chunker::FileExtent placed);
-  Task<Status> fill(chunker::FileExtent placed, std::uint64_t from, MutableBytes room);
+  Task<Status> fill(chunker::FileExtent placed, std::uint64_t from, MutableBytes into);
 
   Env& env_;
   const OpenedFile file_;

@@ -25,7 +25,7 @@ Task<Result<OpenedFile>> open_range(MetadataClient& files, SourceRange range, Du
 
 }  // namespace
 
-Task<Result<Piece>> JoinedRanges::read(MutableBytes room) {
+Task<Result<Piece>> JoinedRanges::read(MutableBytes into) {
   Piece piece;
   while (buffer_.empty()) {
     if (at_ == end_) {
@@ -41,8 +41,8 @@ Task<Result<Piece>> JoinedRanges::read(MutableBytes room) {
     if (buffer_.empty()) co_return changed_meanwhile();
     at_ += buffer_.size();
   }
-  piece.bytes = std::min(room.size(), buffer_.size());
-  std::copy_n(buffer_.data(), piece.bytes, room.begin());
+  piece.bytes = std::min(into.size(), buffer_.size());
+  std::copy_n(buffer_.data(), piece.bytes, into.begin());
   buffer_ = buffer_.slice(piece.bytes, buffer_.size() - piece.bytes);
   co_return piece;
 }

@@ -17,7 +17,7 @@ class JoinedRanges final : public ByteSource {
   JoinedRanges(Env& env, MetadataClient& files, ChunkHolders& holders, std::vector<SourceRange> ranges,
                Duration timeout)
       : env_(env), files_(files), holders_(holders), ranges_(std::move(ranges)), timeout_(timeout) {}
-  Task<Result<Piece>> read(MutableBytes room) override;
+  Task<Result<Piece>> read(MutableBytes into) override;
 
  private:
   Env& env_;

@@ -11,10 +11,10 @@ constexpr std::size_t kFirstRead = 4 * kKiB;
 static_assert(kFirstRead <= kInlineMax);
 }  // namespace
 
-Task<Result<Piece>> MemorySource::read(MutableBytes room) {
+Task<Result<Piece>> MemorySource::read(MutableBytes into) {
   Piece piece;
-  piece.bytes = std::min(room.size(), rest_.size());
-  std::copy_n(rest_.begin(), piece.bytes, room.begin());
+  piece.bytes = std::min(into.size(), rest_.size());
+  std::copy_n(rest_.begin(), piece.bytes, into.begin());
   rest_ = rest_.subspan(piece.bytes);
   co_return piece;
 }

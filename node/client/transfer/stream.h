@@ -17,8 +17,8 @@ struct Piece {
 class ByteSource {
  public:
   virtual ~ByteSource() = default;
-  // Fills the front of `room`, which must outlive the call.
-  virtual Task<Result<Piece>> read(MutableBytes room) = 0;
+  // Fills the front of `into`, which must outlive the call.
+  virtual Task<Result<Piece>> read(MutableBytes into) = 0;
 };
 
 // The first bytes of a stream, which may be all of it.
@@ -41,7 +41,7 @@ class ByteSink {
 class MemorySource final : public ByteSource {
  public:
   explicit MemorySource(ByteView bytes) : rest_(bytes) {}
-  Task<Result<Piece>> read(MutableBytes room) override;
+  Task<Result<Piece>> read(MutableBytes into) override;
 
  private:
   ByteView rest_;

@@ -74,11 +74,11 @@ Task<Status> UploadRun::add(chunker::StoredChunk chunk) {
   if (!status_.ok()) co_return status_;
   if (known_.find(chunk.id)) co_return Status();
   const std::size_t held = std::max(chunk.memory, chunk.stored.size());
-  std::optional<Permit> room = window_.try_acquire(held);
-  if (!room) {
+  std::optional<Permit> reservation = window_.try_acquire(held);
+  if (!reservation) {
     // The current batch frees its part of the window only after it is closed.
     CO_RETURN_IF_ERROR(co_await close_batch());
-    CO_ASSIGN_OR_RETURN(room, co_await window_.acquire(held));
+    CO_ASSIGN_OR_RETURN(reservation, co_await window_.acquire(held));
   }
   if (!status_.ok()) co_return status_;
   known_.put(chunk.id, true);
@@ -89,7 +89,7 @@ Task<Status> UploadRun::add(chunker::StoredChunk chunk) {
   PendingChunk& sent = *pending;
   if (batch_->pending_chunks.empty()) batch_->begun = env_.now();
   batch_->held += held;
-  batch_->permits.push_back(std::move(*room));
+  batch_->permits.push_back(std::move(*reservation));
   batch_->pending_chunks.push_back(std::move(pending));
   batch_->staging.spawn(stage(*batch_, sent));
   if (batch_->held >= options_.window_bytes / 2) CO_RETURN_IF_ERROR(co_await close_batch());
@@ -108,10 +108,10 @@ Task<Status> UploadRun::close_batch() {
 Task<void> UploadRun::record_batch(std::unique_ptr<Batch> batch) {
   co_await join_or_cancel(batch->staging);
   const std::size_t copies_min = send_options(upload_, options_.send).copies_min;
-  Status settled = status_;
-  if (settled.ok()) settled = co_await sender_.make_durable(batch->pending_chunks);
-  kill_point(env_, kill_points::kClientSettled);
-  for (std::size_t at = 0; settled.ok() && at < batch->pending_chunks.size(); at += kCopiesPerRequest) {
+  Status recorded = status_;
+  if (recorded.ok()) recorded = co_await sender_.make_durable(batch->pending_chunks);
+  kill_point(env_, kill_points::kClientSynced);
+  for (std::size_t at = 0; recorded.ok() && at < batch->pending_chunks.size(); at += kCopiesPerRequest) {
     std::vector<StoredCopies> copies;
     for (std::size_t i = at; i < std::min(at + kCopiesPerRequest, batch->pending_chunks.size()); ++i) {
       PendingChunk& pending = *batch->pending_chunks[i];
@@ -124,10 +124,10 @@ Task<void> UploadRun::record_batch(std::unique_ptr<Batch> batch) {
       stored.receipts = std::move(pending.durable);
       copies.push_back(std::move(stored));
     }
-    settled = co_await files_.add_copies(upload_.upload, std::move(copies), options_.record_timeout);
+    recorded = co_await files_.add_copies(upload_.upload, std::move(copies), options_.record_timeout);
     kill_point(env_, kill_points::kClientRecorded);
   }
-  if (!settled.ok()) fail(settled.error());
+  if (!recorded.ok()) fail(recorded.error());
   closed_batches_.erase(batch.get());
   changed_.notify_all();
 }
@@ -170,8 +170,8 @@ Task<Result<chunker::Manifest>> UploadRun::add_all(StreamPrefix prefix, ByteSour
 Task<Status> UploadRun::feed(chunker::Pipeline& pipeline, ByteVector first, ByteSource& source, std::uint64_t& hole) {
   CO_RETURN_IF_ERROR(co_await pipeline.write(first));
   while (hole == 0) {
-    MutableBytes room = pipeline.space();
-    CO_ASSIGN_OR_RETURN(Piece piece, co_await source.read(room));
+    MutableBytes into = pipeline.space();
+    CO_ASSIGN_OR_RETURN(Piece piece, co_await source.read(into));
     hole = piece.hole;
     if (piece.bytes == 0) break;
     CO_RETURN_IF_ERROR(co_await pipeline.commit(piece.bytes));

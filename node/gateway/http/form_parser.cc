@@ -75,9 +75,10 @@ Result<FormParser::Step> FormParser::parse(ByteView input) {
   const std::string_view text = as_text(input);
   Step step;
   if (!has_fields()) {
-    const std::size_t room = kFormFieldsMax - used_;
-    ASSIGN_OR_RETURN(step.used, parse_field(text.substr(0, room)));
-    if (step.used == 0 && text.size() >= room) return Error(Code::too_large, "the fields of the form are too long");
+    const std::size_t free_space = kFormFieldsMax - used_;
+    ASSIGN_OR_RETURN(step.used, parse_field(text.substr(0, free_space)));
+    if (step.used == 0 && text.size() >= free_space)
+      return Error(Code::too_large, "the fields of the form are too long");
     used_ += step.used;
   } else if (!ended()) {
     const std::size_t end = text.find(delimiter_);

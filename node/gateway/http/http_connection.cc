@@ -69,10 +69,10 @@ void HttpConnection::check_limit() {
   stream_->close();
 }
 
-Task<Result<std::size_t>> HttpConnection::read_some(MutableBytes room, Pace& pace) {
+Task<Result<std::size_t>> HttpConnection::read_some(MutableBytes into, Pace& pace) {
   const Instant begun = env_.now();
   limit(pace.timeout);
-  auto count = co_await stream_->read_some(room);
+  auto count = co_await stream_->read_some(into);
   lift_limit();
   if (count.ok()) pace.record(*count, env_.now() - begun);
   co_return count;
@@ -148,21 +148,21 @@ bool HttpConnection::body_ended() const {
   return parser_->ended() && chunk_.empty();
 }
 
-Task<Result<std::size_t>> HttpConnection::read_body(MutableBytes room) {
-  if (room.empty() || body_ended()) co_return std::size_t(0);
+Task<Result<std::size_t>> HttpConnection::read_body(MutableBytes into) {
+  if (into.empty() || body_ended()) co_return std::size_t(0);
   if (!continued_) {
     continued_ = true;
     const std::array<ByteView, 1> pieces = {as_bytes(kContinue)};
     CO_RETURN_IF_ERROR(co_await write_pieces(pieces));
   }
-  if (!request_.length) co_return co_await read_chunks(room);
-  std::size_t count = static_cast<std::size_t>(std::min<std::uint64_t>(room.size(), body_left_));
+  if (!request_.length) co_return co_await read_chunks(into);
+  std::size_t count = static_cast<std::size_t>(std::min<std::uint64_t>(into.size(), body_left_));
   if (begin_ < end_) {
     count = std::min(count, end_ - begin_);
-    std::copy_n(unparsed().begin(), count, room.begin());
+    std::copy_n(unparsed().begin(), count, into.begin());
     begin_ += count;
   } else {
-    auto received = co_await read_some(room.first(count), reading_);
+    auto received = co_await read_some(into.first(count), reading_);
     if (received.is(Code::end_of_stream)) co_return Error(Code::closed, "the client closed the connection");
     if (!received.ok()) co_return received;
     count = *received;
@@ -171,7 +171,7 @@ Task<Result<std::size_t>> HttpConnection::read_body(MutableBytes room) {
   co_return count;
 }
 
-Task<Result<std::size_t>> HttpConnection::read_chunks(MutableBytes room) {
+Task<Result<std::size_t>> HttpConnection::read_chunks(MutableBytes into) {
   while (chunk_.empty()) {
     if (parser_->ended()) co_return std::size_t(0);
     CO_ASSIGN_OR_RETURN(HttpParser::Step step, parser_->parse(unparsed()));
@@ -179,8 +179,8 @@ Task<Result<std::size_t>> HttpConnection::read_chunks(MutableBytes room) {
     chunk_ = step.data;
     if (step.used == 0 && !parser_->ended()) CO_RETURN_IF_ERROR(co_await fill(reading_));
   }
-  const std::size_t count = std::min(room.size(), chunk_.size());
-  std::copy_n(chunk_.begin(), count, room.begin());
+  const std::size_t count = std::min(into.size(), chunk_.size());
+  std::copy_n(chunk_.begin(), count, into.begin());
   chunk_ = chunk_.subspan(count);
   co_return count;
 }

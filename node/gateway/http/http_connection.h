@@ -42,7 +42,7 @@ class HttpConnection {
   // The id of that key, unless it is an administrator's, or the connection is closed.
   const std::string& limited_key() const { return limited_key_; }
   // The next bytes of the body; 0 at its end.
-  Task<Result<std::size_t>> read_body(MutableBytes room);
+  Task<Result<std::size_t>> read_body(MutableBytes into);
 
   // Sends a complete response. To a HEAD request only its header is sent.
   Task<Status> respond(HttpResponse response, std::string body);
@@ -70,12 +70,12 @@ class HttpConnection {
     Pace();
     void record(std::uint64_t transferred, Duration waited);
   };
-  Task<Result<std::size_t>> read_some(MutableBytes room, Pace& pace);
+  Task<Result<std::size_t>> read_some(MutableBytes into, Pace& pace);
   Task<Status> write_pieces(std::span<const ByteView> pieces);
   Task<Status> write_part(ByteView bytes);
   // Reads more bytes behind the unparsed ones.
   Task<Status> fill(Pace& pace);
-  Task<Result<std::size_t>> read_chunks(MutableBytes room);
+  Task<Result<std::size_t>> read_chunks(MutableBytes into);
   bool body_ended() const;
   bool body_is_near_its_end() const;
   std::string header_text(const HttpResponse& response, std::optional<std::uint64_t> length);

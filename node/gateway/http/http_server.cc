@@ -66,7 +66,7 @@ Task<void> HttpServer::accept() {
     auto stream = co_await listener_->accept();
     if (stream.is(Code::closed) || stream.is(Code::cancelled)) co_return;
     if (stream.ok()) {
-      if (!make_room_for((*stream)->peer().host)) continue;
+      if (!make_space_for((*stream)->peer().host)) continue;
       auto permit = co_await places_.acquire(1);
       if (!permit.ok()) co_return;
       serving_.spawn(serve(std::move(*stream), std::move(*permit)));
@@ -78,7 +78,7 @@ Task<void> HttpServer::accept() {
   }
 }
 
-bool HttpServer::make_room_for(const std::string& peer) {
+bool HttpServer::make_space_for(const std::string& peer) {
   std::vector<HttpConnection*> of_peer;
   for (HttpConnection* connection : connections_)
     if (connection->stream().peer().host == peer) of_peer.push_back(connection);

@@ -33,7 +33,7 @@ class HttpServer {
  private:
   Task<void> accept();
   // Closes a connection if there is no place. False if the peer has too many.
-  bool make_room_for(const std::string& peer);
+  bool make_space_for(const std::string& peer);
   Task<void> serve(std::unique_ptr<Connection> stream, Permit permit);
   Task<void> serve_requests(HttpConnection& connection);
   void record(const HttpConnection& connection, Instant begun);

@@ -70,7 +70,7 @@ Task<Result<net::AccessKey>> KeyClients::find(std::string id, std::string peer) 
   co_return key;
 }
 
-Status KeyClients::make_room() {
+Status KeyClients::make_space() {
   if (clients_.size() < kClientsMax) return Status();
   auto oldest = clients_.end();
   for (auto each = clients_.begin(); each != clients_.end(); ++each) {
@@ -89,8 +89,8 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::client(std::string id, net:
   if (clients_.find(id) == clients_.end()) {
     const auto known = known_.find(id);
     const bool administrator = known != known_.end() && is_administrator(known->second.key);
-    Status room = make_room();
-    if (!room.ok() && !administrator) co_return room.error();
+    Status free_space = make_space();
+    if (!free_space.ok() && !administrator) co_return free_space.error();
     node::SessionOptions options = common_;
     options.key.secret = secret;
     clients_[id] = std::make_shared<KeyClient>(env_, std::move(options));

@@ -55,7 +55,7 @@ class KeyClients {
   };
   // Counts a lookup. False if there were too many.
   bool may_guess(const std::string& peer);
-  Status make_room();
+  Status make_space();
   Task<void> disconnect(std::shared_ptr<KeyClient> client);
 
   Env& env_;

@@ -2,10 +2,10 @@
 
 namespace vnetfs::gateway {
 
-Task<Result<node::Piece>> HashedSource::read(MutableBytes room) {
-  CO_ASSIGN_OR_RETURN(const node::Piece piece, co_await source_.read(room));
-  if (piece.bytes > 0) md5_->update(room.first(piece.bytes));
-  if (piece.bytes > 0 && checksum_) checksum_->update(room.first(piece.bytes));
+Task<Result<node::Piece>> HashedSource::read(MutableBytes into) {
+  CO_ASSIGN_OR_RETURN(const node::Piece piece, co_await source_.read(into));
+  if (piece.bytes > 0) md5_->update(into.first(piece.bytes));
+  if (piece.bytes > 0 && checksum_) checksum_->update(into.first(piece.bytes));
   if (piece.bytes == 0 && !expected_.value.empty() && labels().checksum != expected_)
     co_return Error(Code::damaged, "the checksum that was sent does not match the content");
   co_return piece;

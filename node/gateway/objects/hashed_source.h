@@ -18,7 +18,7 @@ class HashedSource final : public node::ByteSource {
         expected_(std::move(checksum)),
         md5_(make_md5()),
         checksum_(make_checksum("x-amz-checksum-" + expected_.algorithm)) {}
-  Task<Result<node::Piece>> read(MutableBytes room) override;
+  Task<Result<node::Piece>> read(MutableBytes into) override;
   // At the end of the source.
   const ContentLabels& labels();
 

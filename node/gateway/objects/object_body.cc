@@ -63,10 +63,10 @@ Task<bool> ObjectBody::is_empty() {
   co_return !ahead_;
 }
 
-Task<Result<node::Piece>> ObjectBody::read(MutableBytes room) {
+Task<Result<node::Piece>> ObjectBody::read(MutableBytes into) {
   node::Piece piece;
   if (ahead_) {
-    CO_ASSIGN_OR_RETURN(room.front(), *ahead_);
+    CO_ASSIGN_OR_RETURN(into.front(), *ahead_);
     ahead_.reset();
     piece.bytes = 1;
     co_return piece;
@@ -74,16 +74,16 @@ Task<Result<node::Piece>> ObjectBody::read(MutableBytes room) {
   if (refused_) co_return Error(Code::invalid_argument, refused_->message);
   if (ended_) co_return piece;
   if (chunks_) {
-    CO_ASSIGN_OR_RETURN(piece.bytes, co_await read_decoded(room));
+    CO_ASSIGN_OR_RETURN(piece.bytes, co_await read_decoded(into));
   } else {
-    CO_ASSIGN_OR_RETURN(piece.bytes, co_await connection_.read_body(room));
+    CO_ASSIGN_OR_RETURN(piece.bytes, co_await connection_.read_body(into));
   }
   if (piece.bytes == 0) {
     ended_ = true;
     CO_RETURN_IF_ERROR(check_end());
     co_return piece;
   }
-  const ByteView bytes = room.first(piece.bytes);
+  const ByteView bytes = into.first(piece.bytes);
   length_ += bytes.size();
   md5_digest_->update(bytes);
   if (sha256_) sha256_->update(bytes);
@@ -91,7 +91,7 @@ Task<Result<node::Piece>> ObjectBody::read(MutableBytes room) {
   co_return piece;
 }
 
-Task<Result<std::size_t>> ObjectBody::read_decoded(MutableBytes room) {
+Task<Result<std::size_t>> ObjectBody::read_decoded(MutableBytes into) {
   while (decoded_.empty()) {
     if (chunks_->ended()) co_return co_await read_end();
     auto step = chunks_->decode(ByteView(buffer_).subspan(begin_, end_ - begin_));
@@ -108,8 +108,8 @@ Task<Result<std::size_t>> ObjectBody::read_decoded(MutableBytes room) {
     if (count == 0) co_return refuse(s3::kIncompleteBody).error();
     end_ += count;
   }
-  const std::size_t count = std::min(room.size(), decoded_.size());
-  std::copy_n(decoded_.begin(), count, room.begin());
+  const std::size_t count = std::min(into.size(), decoded_.size());
+  std::copy_n(decoded_.begin(), count, into.begin());
   decoded_ = decoded_.subspan(count);
   co_return count;
 }

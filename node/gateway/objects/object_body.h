@@ -20,7 +20,7 @@ class ObjectBody final : public node::ByteSource {
   // `signatures`: for bodies with signed chunks; the others do not need it.
   ObjectBody(HttpConnection& connection, const ChunkSignatures& signatures);
 
-  Task<Result<node::Piece>> read(MutableBytes room) override;
+  Task<Result<node::Piece>> read(MutableBytes into) override;
   // The headers with checksums describe something else than this body.
   void ignore_checksums() { checksum_.reset(); }
   // Reads the whole body. `too_large` if it has more than `max` bytes.
@@ -35,7 +35,7 @@ class ObjectBody final : public node::ByteSource {
   const ContentLabels& labels() const { return labels_; }
 
  private:
-  Task<Result<std::size_t>> read_decoded(MutableBytes room);
+  Task<Result<std::size_t>> read_decoded(MutableBytes into);
   Task<Result<std::size_t>> read_end();
   void expect_checksum(const HttpRequest& request);
   Status check_end();

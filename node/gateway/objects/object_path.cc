@@ -15,7 +15,7 @@ namespace {
 constexpr std::size_t kBucketNameMin = 3, kBucketNameMax = 63;
 
 // The longest name of a version, with its slash.
-constexpr std::size_t kVersionNameRoom = 40;
+constexpr std::size_t kVersionNameReserve = 40;
 
 std::string path_in(const std::string& directory, std::string_view reserved, std::string_view rest) {
   return directory + std::string(reserved) + "/" + escaped_path(rest);
@@ -75,7 +75,7 @@ Result<KeyPaths> paths_of(const std::string& bucket, const std::string& key) {
   if (rest.empty()) paths.directory = directory.substr(0, directory.size() - 1);
   paths.escaped = path_in(directory, kEscapedDirectory, rest);
   paths.versions = path_in(directory, kVersionsDirectory, rest);
-  if (paths.versions.size() + kVersionNameRoom > kPathMax) return Error(Code::too_large, "the key is too long");
+  if (paths.versions.size() + kVersionNameReserve > kPathMax) return Error(Code::too_large, "the key is too long");
   return paths;
 }
 

@@ -152,7 +152,7 @@ Task<Result<Deletion>> ObjectVersions::add_marker(Versioning versioning, ObjectC
     label.marker = true;
     CO_RETURN_IF_ERROR(co_await noncurrent_.add_marker(label));
     if (label.null) CO_RETURN_IF_ERROR(co_await noncurrent_.remove_nulls_before(label));
-    CO_RETURN_IF_ERROR(co_await settle(label.sequence, true));
+    CO_RETURN_IF_ERROR(co_await expose_latest(label.sequence, true));
     Deletion deletion;
     deletion.version = label.id();
     deletion.marker = true;
@@ -199,12 +199,12 @@ Task<Result<Deletion>> ObjectVersions::remove_version(std::string id, ObjectCond
     deletion.marker = deletion.marker || is_delete_marker(file->inode);
     sequence = sequence_of(*file);
   }
-  CO_RETURN_IF_ERROR(co_await settle(sequence, false));
+  CO_RETURN_IF_ERROR(co_await expose_latest(sequence, false));
   co_await noncurrent_.remove_if_empty();
   co_return deletion;
 }
 
-Task<Status> ObjectVersions::settle(std::uint64_t removed, bool caused) {
+Task<Status> ObjectVersions::expose_latest(std::uint64_t removed, bool caused) {
   for (unsigned tries = 0;; ++tries) {
     CO_ASSIGN_OR_RETURN(const ObjectPlace place, co_await locate_object(client_, paths_, SymbolicLinks::refuse));
     if (place.file && !caused) co_return Status();

@@ -51,7 +51,7 @@ class ObjectVersions {
   Task<Status> replace_by_earlier(const ObjectFile& current);
   // Makes the latest version current if it is earlier than `removed`, and hides a file that is earlier than a delete
   // marker if this operation has `caused` that.
-  Task<Status> settle(std::uint64_t removed, bool caused);
+  Task<Status> expose_latest(std::uint64_t removed, bool caused);
 
   node::ClientParts& client_;
   const KeyPaths paths_;

@@ -21,10 +21,10 @@ class CopiedContent final : public node::ByteSource {
       : loop_(client.env.loop()),
         ranges_(client.env, client.files, client.holders, std::vector(1, std::move(range)), client.timeout),
         response_(response) {}
-  Task<Result<node::Piece>> read(MutableBytes room) override {
+  Task<Result<node::Piece>> read(MutableBytes into) override {
     co_await yield(loop_);
     if (response_.client_gone()) co_return Error(Code::closed, "the client closed the connection");
-    co_return co_await ranges_.read(room.first(std::min(room.size(), kCopiedAtOnce)));
+    co_return co_await ranges_.read(into.first(std::min(into.size(), kCopiedAtOnce)));
   }
 
  private:

@@ -68,11 +68,11 @@ Task<Status> UploadForm::read_fields() {
   co_return Status();
 }
 
-Task<Result<node::Piece>> UploadForm::read(MutableBytes room) {
+Task<Result<node::Piece>> UploadForm::read(MutableBytes into) {
   while (content_.empty() && !parser_.ended()) CO_RETURN_IF_ERROR(co_await advance());
   node::Piece piece;
-  piece.bytes = std::min(room.size(), content_.size());
-  std::copy_n(content_.begin(), piece.bytes, room.begin());
+  piece.bytes = std::min(into.size(), content_.size());
+  std::copy_n(content_.begin(), piece.bytes, into.begin());
   content_ = content_.subspan(piece.bytes);
   size_ += piece.bytes;
   if (size_ > sizes_.most) refused_ = &s3::kEntityTooLarge;

@@ -26,7 +26,7 @@ class UploadForm final : public node::ByteSource {
 
   // Stores the object if the policy permits it. `at` gets its key from the form.
   Task<Reply> store(S3Request& at);
-  Task<Result<node::Piece>> read(MutableBytes room) override;
+  Task<Result<node::Piece>> read(MutableBytes into) override;
 
  private:
   // Uses some bytes, or reads more.

@@ -14,7 +14,7 @@ constexpr Duration kCompareTimeout = seconds(30);
 constexpr Duration kInventoryReportTimeout = seconds(60);
 constexpr std::size_t kCopiesPerReport = 4096;
 // Copies for which a node was busy are retried before the next inventory.
-constexpr int kSettleRounds = 4;
+constexpr int kReconcileRounds = 4;
 constexpr Duration kReportRetryDelay = milliseconds(500);
 
 net::CopyId copy_name(const HeldCopy& copy) {
@@ -69,8 +69,8 @@ Task<Status> InventoryClient::report_copies(NodeId leader, std::vector<HeldCopy>
     for (std::size_t i = at; i < std::min(strays.size(), at + kCopiesPerReport); ++i)
       request.strays.push_back(copy_name(strays[i]));
     if (leader == self_) {
-      auto settled = co_await own_.process(self_, std::move(request));
-      if (!settled.ok()) last = settled.error();
+      auto reconciled = co_await own_.process(self_, std::move(request));
+      if (!reconciled.ok()) last = reconciled.error();
     } else {
       auto told = co_await peers_.call<net::ReconcileCopies>(view_.target(leader), std::move(request),
                                                              net::CallOptions(kInventoryReportTimeout));
@@ -155,19 +155,19 @@ Task<Result<net::ReconcileCopiesResponse>> InventoryServer::process(NodeId holde
   const Instant until = env_.now() + kInventoryReportTimeout;
   net::ReconcileCopiesResponse response;
   Status last;
-  for (int round = 0; round < kSettleRounds && !open.empty(); ++round) {
+  for (int round = 0; round < kReconcileRounds && !open.empty(); ++round) {
     if (round > 0) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kReportRetryDelay));
     std::vector<ReportedCopy> again;
     for (const ReportedCopy& told : open) {
       if (env_.now() >= until)
         co_return Error(Code::busy, "out of time; the next inventory reports the remaining copies");
-      Status settled = co_await process_one(holder, told);
-      if (settled.ok()) {
-        ++response.settled;
-      } else if (settled.is(Code::busy) || settled.is(Code::outcome_unknown)) {
+      Status reconciled = co_await process_one(holder, told);
+      if (reconciled.ok()) {
+        ++response.reconciled;
+      } else if (reconciled.is(Code::busy) || reconciled.is(Code::outcome_unknown)) {
         again.push_back(told);
       } else {
-        last = std::move(settled);
+        last = std::move(reconciled);
         if (last.is(Code::cancelled)) co_return Code::cancelled;
       }
     }

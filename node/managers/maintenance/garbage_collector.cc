@@ -11,7 +11,7 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::size_t kSettledAtOnce = 32;
+constexpr std::size_t kStepsAtOnce = 32;
 constexpr Duration kStepTimeout = seconds(20);
 // Time for each kind of work in one partition, before other partitions get their turn. The next scan finds the rest.
 constexpr Duration kTurn = seconds(10);
@@ -33,14 +33,14 @@ Task<void> keep_status(Task<Status> task, Status& status) { status = co_await st
 
 std::uint64_t what(const Id& partition_key, const Id& id) { return xxh3(partition_key.bytes) + 31 * xxh3(id.bytes); }
 
-Task<Result<bool>> has_snapshot_at(dht::Records& records, Id directory, dht::MomentId moment) {
+Task<Result<bool>> has_snapshot_at(dht::Records& records, Id directory, dht::SnapshotEpoch epoch) {
   const dht::ScanLimits limits;
   for (ByteVector from = begin_of(RecordKind::snapshot); !from.empty();) {
     CO_ASSIGN_OR_RETURN(dht::Page page, co_await records.scan(directory, std::move(from), end_of(RecordKind::snapshot),
                                                               limits, kStepTimeout));
     for (const dht::Record& record : page.records) {
       CO_ASSIGN_OR_RETURN(const SnapshotRecord snapshot, decode_record<SnapshotRecord>(record.value));
-      if (snapshot.moment == moment) co_return true;
+      if (snapshot.epoch == epoch) co_return true;
     }
     from = std::move(page.next);
   }
@@ -97,7 +97,7 @@ Task<void> GarbageCollector::try_one(Task<Status> task, What what, Place place) 
 // Processes many items concurrently. Waits for them, except for long work.
 template <class T, class Make, class Name>
 Task<Status> GarbageCollector::run_all(std::vector<T> items, Make make, Name name) {
-  auto window = std::make_shared<Semaphore>(env_.loop(), kSettledAtOnce);
+  auto window = std::make_shared<Semaphore>(env_.loop(), kStepsAtOnce);
   const Instant until = env_.now() + kTurn;
   for (T& item : items) {
     const What what = name(item);
@@ -108,7 +108,7 @@ Task<Status> GarbageCollector::run_all(std::vector<T> items, Make make, Name nam
     if (env_.now() >= until) break;
     group_.spawn(try_one(make(std::move(item)), what, std::move(place)));
   }
-  auto ended = co_await window->acquire(kSettledAtOnce);
+  auto ended = co_await window->acquire(kStepsAtOnce);
   if (!ended.ok()) co_return ended.error();
   co_return Status();
 }
@@ -152,20 +152,20 @@ Task<Status> GarbageCollector::collect(Garbage garbage) {
 }
 
 Task<Status> GarbageCollector::resolve_upload(StaleUpload upload) {
-  Status settled = co_await chunks_.resolve_upload(upload.name, upload.version, upload.settled, nodes_, kStepTimeout);
-  if (settled.ok()) ++stats_.uploads;
-  co_return settled;
+  Status done = co_await chunks_.resolve_upload(upload.name, upload.version, upload.overdue, nodes_, kStepTimeout);
+  if (done.ok()) ++stats_.uploads;
+  co_return done;
 }
 
 Task<Status> GarbageCollector::process_release(dht::Key release) {
-  Status settled = co_await chunks_.process_release(std::move(release), nodes_, kStepTimeout);
-  if (settled.ok()) ++stats_.releases;
-  co_return settled;
+  Status done = co_await chunks_.process_release(std::move(release), nodes_, kStepTimeout);
+  if (done.ok()) ++stats_.releases;
+  co_return done;
 }
 
 Task<Status> GarbageCollector::resolve_references(UploadKey upload, std::vector<ChunkId> chunks) {
-  if (const std::optional<dht::MomentId> moment = moment_of_upload(upload)) {
-    CO_ASSIGN_OR_RETURN(const bool needed, co_await has_snapshot_at(records_, upload.partition_key, *moment));
+  if (const std::optional<dht::SnapshotEpoch> epoch = epoch_of_upload(upload)) {
+    CO_ASSIGN_OR_RETURN(const bool needed, co_await has_snapshot_at(records_, upload.partition_key, *epoch));
     if (needed) co_return Status();
   }
   // References of an open upload stay.

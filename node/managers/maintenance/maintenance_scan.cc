@@ -165,9 +165,9 @@ Task<void> MaintenanceScanner::collect_garbage() {
     collected_last_ = *next;
     auto found = garbage_.extract(*next);
     collecting_.insert(*next);
-    Status settled = co_await garbage_collector_.collect(std::move(found.mapped()));
+    Status done = co_await garbage_collector_.collect(std::move(found.mapped()));
     collecting_.erase(*next);
-    if (settled.is(Code::cancelled)) co_return;
+    if (done.is(Code::cancelled)) co_return;
     Status slept = co_await sleep_for(env_, kWalkPause);
     if (!slept.ok()) co_return;
   }

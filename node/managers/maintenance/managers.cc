@@ -9,8 +9,8 @@ namespace vnetfs::node {
 
 namespace {
 constexpr Duration kFindTimeout = seconds(2);
-constexpr Duration kOrdersEvery = seconds(3);
-constexpr Duration kOrdersTimeout = seconds(10);
+constexpr Duration kSettingsEvery = seconds(3);
+constexpr Duration kSettingsTimeout = seconds(10);
 constexpr Duration kWatchDiskEvery = seconds(2);
 constexpr Duration kWatchLeadersEvery = seconds(2);
 // All members scan their records to answer.
@@ -103,7 +103,7 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
     repair_.needs(partition, std::move(needs));
   });
   repair_.on_event = [this](std::string kind, std::string text) { events_.add(std::move(kind), std::move(text)); };
-  repair_.on_settled = [this](dht::PartitionNumber partition) { scanner_.prioritize(partition); };
+  repair_.on_repaired = [this](dht::PartitionNumber partition) { scanner_.prioritize(partition); };
   inventory_server_.on_gone = [this](const NodeId& node, const ChunkId& chunk) {
     events_.add("missing", "node " + node.short_hex() + " has lost its copy of chunk " + chunk.short_hex());
     scanner_.prioritize(dht::partition_of(chunk, leaders_.partitions()));
@@ -234,14 +234,14 @@ Task<void> Managers::watch_disk() {
 // Applies the managers' settings, which one record has for the whole cluster.
 Task<void> Managers::follow_settings() {
   while (true) {
-    auto orders = co_await read_settings(metadata_.records(), kOrdersTimeout);
-    if (orders.ok()) {
-      RepairSettings now = settings_at(*orders, env_.clock().wall_now().time_since_epoch().count());
+    auto wanted = co_await read_settings(metadata_.records(), kSettingsTimeout);
+    if (wanted.ok()) {
+      RepairSettings now = settings_at(*wanted, env_.clock().wall_now().time_since_epoch().count());
       bool news = !(now == repair_.settings());
       if (news) repair_.apply(now);
-      copier_.set_rate(static_cast<double>(orders->rate_bytes));
+      copier_.set_rate(static_cast<double>(wanted->rate_bytes));
     }
-    Status slept = co_await sleep_for(env_, kOrdersEvery);
+    Status slept = co_await sleep_for(env_, kSettingsEvery);
     if (!slept.ok()) co_return;
   }
 }

@@ -64,13 +64,13 @@ net::MaintenanceReport Managers::report() const {
   ReplicationCounts totals = scanner_.counts(complete);
   report.counts = to_message(totals);
   report.under_peak = std::max(under_peak_, totals.under);
-  const RepairSettings& orders = repair_.settings();
-  report.repair = report_of(repair_.repair(), orders.repair_paused);
+  const RepairSettings& wanted = repair_.settings();
+  report.repair = report_of(repair_.repair(), wanted.repair_paused);
   report.repair.waits = delay_reason(repair_.blocked_reason(), report.repair.left > 0);
   std::string behind = repair_.blocked_reason();
-  if (behind.empty() && orders.rebalance_paused) behind = "paused";
+  if (behind.empty() && wanted.rebalance_paused) behind = "paused";
   if (behind.empty() && report.repair.left > 0) behind = "waiting for repair";
-  report.rebalance = report_of(repair_.rebalance(), orders.rebalance_paused);
+  report.rebalance = report_of(repair_.rebalance(), wanted.rebalance_paused);
   report.rebalance.waits = delay_reason(behind, report.rebalance.left > 0);
   const ScrubState& scrubbed = scrub_.state();
   report.scrub.active = scrubbed.active;

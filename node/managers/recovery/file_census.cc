@@ -52,18 +52,18 @@ Task<Status> FileCensus::run(std::uint64_t& repaired) {
 }
 
 Task<Status> FileCensus::release_lost_holds() {
-  CO_ASSIGN_OR_RETURN(const std::vector<dht::MomentHold> holds,
-                      co_await metadata_.moments().holds(SIZE_MAX, kCensusTimeout));
-  for (const dht::MomentHold& hold : holds) {
+  CO_ASSIGN_OR_RETURN(const std::vector<dht::EpochHold> holds,
+                      co_await metadata_.epochs().holds(SIZE_MAX, kCensusTimeout));
+  for (const dht::EpochHold& hold : holds) {
     CO_ASSIGN_OR_RETURN(const auto record, co_await metadata_.records().get(hold.owner, kCensusTimeout));
     if (record) {
       const auto snapshot = decode_record<SnapshotRecord>(record->value);
-      if (!snapshot.ok() || snapshot->moment == hold.moment) continue;
+      if (!snapshot.ok() || snapshot->epoch == hold.epoch) continue;
     }
     BatchPlan plan;
     plan.require_version(hold.owner, record ? record->version : 0);
     dht::Batch batch = plan.take();
-    dht::MomentKeeper::release(batch, hold.moment, hold.owner);
+    dht::EpochCoordinator::release(batch, hold.epoch, hold.owner);
     CO_RETURN_IF_ERROR(co_await metadata_.records().commit(std::move(batch), kCensusTimeout));
   }
   co_return Status();

@@ -3,7 +3,7 @@
 // - An inode in two places, after a move or a link. Removing either would release the chunks of both. So all but one
 //   become files of their own, without references: a pass of the check must follow, which restores these.
 // - An inode with more names than its count of links. It would be removed while it has a name.
-// - The hold of a moment without its snapshot. It could not be released, and would keep all deleted data.
+// - The hold of an epoch without its snapshot. It could not be released, and would keep all deleted data.
 #pragma once
 
 #include <functional>

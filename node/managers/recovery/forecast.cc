@@ -6,7 +6,7 @@
 #include "dht/cluster/decision_store.h"
 #include "dht/partition/key_space.h"
 #include "dht/raft/configuration.h"
-#include "dht/records_client/moment_keeper.h"
+#include "dht/records_client/epoch_coordinator.h"
 #include "node/model/access/access_registry.h"
 #include "node/model/schema/inode.h"
 
@@ -63,7 +63,7 @@ std::vector<std::string> cluster_records_in(std::uint32_t partition, std::uint32
   const std::pair<Id, const char*> all[] = {{kRootDirectory, "root directory"},
                                             {AccessRegistry::keys_partition_key(), "access keys"},
                                             {dht::DecisionStore::partition_key(), "membership"},
-                                            {dht::MomentKeeper::pending_key().partition_key, "list of snapshots"}};
+                                            {dht::EpochCoordinator::pending_key().partition_key, "list of snapshots"}};
   std::vector<std::string> here;
   for (const auto& [partition_key, what] : all)
     if (dht::partition_of(partition_key, partitions) == partition) here.emplace_back(what);

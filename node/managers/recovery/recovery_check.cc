@@ -229,7 +229,7 @@ Task<Status> RecoveryCheck::restore_record(dht::Record record, bool orphans, net
     const auto snapshot = decode_record<SnapshotRecord>(record.value);
     if (!snapshot.ok()) co_return Status();
     SnapshotRestorer files(env_, metadata_, references_, membership_.settings().partitions, record.key.partition_key,
-                           snapshot->moment);
+                           snapshot->epoch);
     co_return co_await files.run(counts);
   } else if (name_in(record.key, RecordKind::fork)) {
     const auto fork = decode_record<PartFork>(record.value);

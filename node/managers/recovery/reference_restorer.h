@@ -19,7 +19,7 @@ class ReferenceRestorer {
 
   struct Snapshot {
     UploadKey upload;           // that its references name (node/model/schema/snapshot_reference.h)
-    std::vector<bool> lacking;  // by partition: it does not have the moment
+    std::vector<bool> lacking;  // by partition: it does not have the epoch
   };
   // The same for a file of a snapshot.
   Task<Status> restore(const Snapshot& snapshot, const Inode& inode, net::RestoredRecords& counts);

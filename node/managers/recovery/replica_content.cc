@@ -11,9 +11,9 @@ void copy_partition(const dht::Partition& from, dht::Partition& to) {
   ByteVector tables;
   Encoder encoder(tables);
   from.encode_tables(encoder);
-  if (from.moments().used()) from.moments().encode(encoder);
+  if (from.epochs().used()) from.epochs().encode(encoder);
   Decoder decoder(tables);
-  CHECK(to.decode_tables(decoder) && (!from.moments().used() || to.decode_moments(decoder)));
+  CHECK(to.decode_tables(decoder) && (!from.epochs().used() || to.decode_epochs(decoder)));
   const std::vector<const dht::RecordMap*> maps = from.all_records();
   for (std::size_t map = 0; map < maps.size(); ++map) {
     auto copy = [&to, map](const dht::PackedRecord& record) {

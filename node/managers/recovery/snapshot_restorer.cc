@@ -11,9 +11,9 @@ constexpr Duration kSnapshotReadTimeout = seconds(10);
 }  // namespace
 
 SnapshotRestorer::SnapshotRestorer(Env& env, Metadata& metadata, ReferenceRestorer& references,
-                                   std::uint32_t partitions, const Id& directory, dht::MomentId moment)
-    : metadata_(metadata), references_(references), then_(env, metadata.partitions(), moment) {
-  snapshot_.upload = snapshot_upload(directory, moment);
+                                   std::uint32_t partitions, const Id& directory, dht::SnapshotEpoch epoch)
+    : metadata_(metadata), references_(references), then_(env, metadata.partitions(), epoch) {
+  snapshot_.upload = snapshot_upload(directory, epoch);
   snapshot_.lacking.resize(partitions);
   parts_.push_back(PartToRead{directory, Part()});
 }

@@ -1,11 +1,11 @@
-// Keeps the chunks of a snapshot whose moment some partitions have lost. The other partitions still show its files,
+// Keeps the chunks of a snapshot whose epoch some partitions have lost. The other partitions still show its files,
 // but those that have lost it would let their chunks be erased.
 #pragma once
 
 #include <set>
 #include <vector>
 
-#include "dht/records_client/moment_records.h"
+#include "dht/records_client/epoch_records.h"
 #include "node/managers/recovery/reference_restorer.h"
 #include "node/server/metadata/metadata.h"
 
@@ -15,9 +15,9 @@ class SnapshotRestorer {
  public:
   // The references must outlive it.
   SnapshotRestorer(Env& env, Metadata& metadata, ReferenceRestorer& references, std::uint32_t partitions,
-                   const Id& directory, dht::MomentId moment);
+                   const Id& directory, dht::SnapshotEpoch epoch);
 
-  // Goes through all files that can still be read, unless all partitions have the moment.
+  // Goes through all files that can still be read, unless all partitions have the epoch.
   Task<Status> run(net::RestoredRecords& counts);
 
  private:
@@ -31,7 +31,7 @@ class SnapshotRestorer {
 
   Metadata& metadata_;
   ReferenceRestorer& references_;
-  dht::MomentRecords then_;
+  dht::EpochRecords then_;
   ReferenceRestorer::Snapshot snapshot_;
   std::vector<PartToRead> parts_;
 };

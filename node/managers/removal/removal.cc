@@ -145,9 +145,9 @@ Task<Status> NodeRemoval::may_evict(dht::Member node, const dht::ClusterDecision
     if (!missing.empty() && needed) co_return Error(Code::busy, missing + "; elsewhere, " + to_move + also);
     if (!missing.empty())
       co_return Error(Code::busy, missing + (lost.empty() ? "; nothing else depends on the node" : also));
-    if (found.unsettled > 0)
-      co_return Error(Code::busy, "a removed node is still a voter in " + counted(found.unsettled, "partition") +
-                                      ", which is being replaced");
+    if (found.with_removed_voter > 0)
+      co_return Error(Code::busy, "a removed node is still a voter in " +
+                                      counted(found.with_removed_voter, "partition") + ", which is being replaced");
     if (responds && node.state != MembershipState::draining)
       co_return refused(node, "is running and not draining" + also);
     if (needed) co_return Error(Code::busy, to_move);

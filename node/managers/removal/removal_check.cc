@@ -37,7 +37,7 @@ void add(net::CheckRemovalResponse& sum, const net::CheckRemovalResponse& one) {
   sum.partitions.insert(sum.partitions.end(), one.partitions.begin(), one.partitions.end());
   sum.votes += one.votes;
   sum.lost += one.lost;
-  sum.unsettled += one.unsettled;
+  sum.with_removed_voter += one.with_removed_voter;
   sum.chunks += one.chunks;
   sum.bytes += one.bytes;
   sum.last_copies += one.last_copies;
@@ -69,20 +69,21 @@ void RemovalCheck::count_votes(dht::PartitionNumber partition, const NodeId& nod
     return replica.node != node && dht::is_member(directory.membership_state(replica.node)) &&
            directory.health(replica.node) != dht::Health::dead && std::ranges::count(lost, replica) == 0;
   };
-  bool votes = false, unsettled = false, majority = true;
+  bool votes = false, with_removed_voter = false, majority = true;
   // The next leader may undo an uncommitted configuration, so the committed one counts as well.
   for (const dht::raft::Configuration* each : {&view->decided, &view->configuration}) {
     for (const auto* half : {&each->voters, &each->outgoing})
       for (const dht::raft::Replica& replica : *half) {
         votes = votes || replica.node == node;
-        unsettled = unsettled || (replica.node != node && !dht::is_member(directory.membership_state(replica.node)));
+        with_removed_voter =
+            with_removed_voter || (replica.node != node && !dht::is_member(directory.membership_state(replica.node)));
       }
     majority = majority && each->majority(usable);
   }
   found.votes += votes ? 1 : 0;
   found.lost += votes && !majority ? 1 : 0;
   // A dead node without a vote cannot cost the majority, and may be the very replacement that the partition waits for.
-  found.unsettled += unsettled && (votes || directory.health(node) != dht::Health::dead) ? 1 : 0;
+  found.with_removed_voter += with_removed_voter && (votes || directory.health(node) != dht::Health::dead) ? 1 : 0;
 }
 
 Task<Status> RemovalCheck::check_partition(dht::PartitionNumber partition, NodeId node, net::CheckRemovalResponse& all,

@@ -124,7 +124,7 @@ void RepairManager::done(const Item& item, const RepairOutcome& outcome) {
     ++count.done;
     count.bytes_done += outcome.moved;
   }
-  if (outcome.to_the_end && known.empty() && on_settled) on_settled(item.partition);
+  if (outcome.to_the_end && known.empty() && on_repaired) on_repaired(item.partition);
 }
 
 // A more urgent attempt may have changed what the chunk needs.

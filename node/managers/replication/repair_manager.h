@@ -73,7 +73,7 @@ class RepairManager {
   // Called for events that administrators should know about.
   std::function<void(std::string kind, std::string text)> on_event;
   // Called when all tasks of a partition are done, so that it can be scanned again.
-  std::function<void(dht::PartitionNumber)> on_settled;
+  std::function<void(dht::PartitionNumber)> on_repaired;
 
  private:
   struct Item {

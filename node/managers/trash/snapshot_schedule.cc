@@ -11,17 +11,17 @@ namespace vnetfs::node {
 
 namespace {
 
-// The first snapshot of a rule is taken at once, usually with a moment of its own. With this number of moments in the
+// The first snapshot of a rule is taken at once, usually with an epoch of its own. With this number of epochs in the
 // cluster, it waits for the next interval instead, where all directories share one.
-constexpr std::size_t kEarlyMomentsMax = 64;
-static_assert(kScheduledMomentsMax + kEarlyMomentsMax < dht::kMomentsMax);
+constexpr std::size_t kEarlyEpochsMax = 64;
+static_assert(kScheduledEpochsMax + kEarlyEpochsMax < dht::kEpochsMax);
 constexpr Duration kScheduleEvery = seconds(2), kScheduleTimeout = seconds(20);
 // An attempt may pause all changes, so the time between failing ones doubles, up to this number of times.
 constexpr unsigned kScheduleDoublingsMax = 7;
 // A snapshot of a later interval was taken by a leader whose clock is ahead, and this one waits for that time. Beyond
 // this difference the other clock was wrong, which must not stop the schedule.
 constexpr Duration kClocksDifferMax = std::chrono::hours(1);
-// A moment is shared for this time. A directory whose leader was down for longer gets a more recent one.
+// An epoch is shared for this time. A directory whose leader was down for longer gets a more recent one.
 constexpr Duration kSharedWithin = std::chrono::minutes(5);
 // Each retry follows a snapshot that another node has taken or deleted.
 constexpr int kShareTries = 4;
@@ -118,7 +118,7 @@ Task<Status> SnapshotSchedule::follow(Scheduled& scheduled) {
 }
 
 Task<Result<SnapshotRecord>> SnapshotSchedule::take(const Scheduled& scheduled, SnapshotRule rule, FileTime now,
-                                                    dht::MomentId previous) {
+                                                    dht::SnapshotEpoch previous) {
   Change change;
   change.timeout = kScheduleTimeout;
   Snapshots::Location place;
@@ -127,18 +127,18 @@ Task<Result<SnapshotRecord>> SnapshotSchedule::take(const Scheduled& scheduled, 
   const dht::Key policy = policies_.retention_key(scheduled.directory);
   Result<SnapshotRecord> created = Code::stale;
   for (int tries = 0; tries < kShareTries && created.is(Code::stale); ++tries) {
-    CO_ASSIGN_OR_RETURN(const dht::MomentHold latest, co_await snapshots_.latest(kScheduleTimeout));
-    bool fit = latest.moment > previous && latest.taken >= interval_begin(rule, now) &&
+    CO_ASSIGN_OR_RETURN(const dht::EpochHold latest, co_await snapshots_.latest(kScheduleTimeout));
+    bool fit = latest.epoch > previous && latest.taken >= interval_begin(rule, now) &&
                std::abs(latest.taken - now) < kSharedWithin.count();
     // The snapshot must contain what was stored before the schedule was set.
     if (fit) {
       CO_ASSIGN_OR_RETURN(fit,
-                          co_await snapshots_.existed_at(latest.moment, policy, scheduled.version, kScheduleTimeout));
+                          co_await snapshots_.existed_at(latest.epoch, policy, scheduled.version, kScheduleTimeout));
     }
     if (fit) {
       created = co_await snapshots_.share(place, latest);
     } else {
-      created = co_await snapshots_.create(place, change, latest.moment);
+      created = co_await snapshots_.create(place, change, latest.epoch);
       if (created.ok() && created->unconfirmed)
         events_.add("snapshot", place.name + ": " + std::string(kUnconfirmedSnapshot));
     }
@@ -146,7 +146,7 @@ Task<Result<SnapshotRecord>> SnapshotSchedule::take(const Scheduled& scheduled, 
   co_return created;
 }
 
-// An old snapshot is deleted only when enough later ones exist. Their order is that of the moments, not of clocks.
+// An old snapshot is deleted only when enough later ones exist. Their order is that of the epochs, not of clocks.
 Task<Result<bool>> SnapshotSchedule::follow_rule(const Scheduled& scheduled, SnapshotRule rule, FileTime now) {
   const Id directory = scheduled.directory;
   Change change;
@@ -159,7 +159,7 @@ Task<Result<bool>> SnapshotSchedule::follow_rule(const Scheduled& scheduled, Sna
   std::erase_if(taken, [&prefix](const Snapshots::Named& each) {
     return each.snapshot.operation.has_value() || !each.name.starts_with(prefix);
   });
-  std::ranges::sort(taken, {}, [](const Snapshots::Named& each) { return each.snapshot.moment; });
+  std::ranges::sort(taken, {}, [](const Snapshots::Named& each) { return each.snapshot.epoch; });
   for (std::size_t i = 0; i + rule.kept < taken.size(); ++i) {
     place.name = taken[i].name;
     Status removed = co_await snapshots_.remove(place, change);
@@ -170,10 +170,10 @@ Task<Result<bool>> SnapshotSchedule::follow_rule(const Scheduled& scheduled, Sna
   auto covers = [&](const Snapshots::Named& each) { return each.name >= place.name && each.name <= ahead; };
   if (std::ranges::any_of(taken, covers)) co_return true;
   if (taken.empty() && interval_begin(rule, scheduled.found) == interval_begin(rule, now)) {
-    CO_ASSIGN_OR_RETURN(const auto moments, co_await snapshots_.moments(kScheduleTimeout));
-    if (moments.size() >= kEarlyMomentsMax) co_return true;
+    CO_ASSIGN_OR_RETURN(const auto epochs, co_await snapshots_.epochs(kScheduleTimeout));
+    if (epochs.size() >= kEarlyEpochsMax) co_return true;
   }
-  const dht::MomentId previous = taken.empty() ? 0 : taken.back().snapshot.moment;
+  const dht::SnapshotEpoch previous = taken.empty() ? 0 : taken.back().snapshot.epoch;
   auto created = co_await take(scheduled, rule, now, previous);
   // Only deleting a snapshot ends that. Those go that later ones would have replaced by now, and no others: a program
   // that ruins all files must not make the schedule delete the snapshots from before.
@@ -190,7 +190,7 @@ Task<Result<bool>> SnapshotSchedule::follow_rule(const Scheduled& scheduled, Sna
   }
   if (!created.ok() && !created.is(Code::exists)) co_return created.error();
   if (!created.ok() || taken.size() < rule.kept) co_return false;
-  // At once, so that the schedules together need only one more moment than they keep.
+  // At once, so that the schedules together need only one more epoch than they keep.
   place.name = taken[taken.size() - rule.kept].name;
   Status removed = co_await snapshots_.remove(place, change);
   if (!removed.ok() && !removed.is(Code::not_found)) co_return removed.error();

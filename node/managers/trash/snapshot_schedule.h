@@ -1,7 +1,7 @@
 // Takes and deletes snapshots as the retention policies ask, for the directories in the partitions that this node
 // leads. The name of a snapshot follows from its interval and the time, and a name is created only once, so it does not
 // matter if two nodes work on one directory, or if one fails at any step. Snapshots that are due together share one
-// moment, so the pauses and the number of moments do not grow with the number of directories.
+// epoch, so the pauses and the number of epochs do not grow with the number of directories.
 #pragma once
 
 #include <map>
@@ -44,9 +44,9 @@ class SnapshotSchedule {
   Task<Status> follow(Scheduled& scheduled);
   // Returns whether there was nothing to do.
   Task<Result<bool>> follow_rule(const Scheduled& scheduled, SnapshotRule rule, FileTime now);
-  // With the latest moment of the cluster if that is after `previous` and fit for the interval, otherwise a new one.
+  // With the latest epoch of the cluster if that is after `previous` and fit for the interval, otherwise a new one.
   Task<Result<SnapshotRecord>> take(const Scheduled& scheduled, SnapshotRule rule, FileTime now,
-                                    dht::MomentId previous);
+                                    dht::SnapshotEpoch previous);
 
   Env& env_;
   const LedRecords& records_;

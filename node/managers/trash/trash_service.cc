@@ -154,12 +154,11 @@ Task<Status> TrashService::check_schedules(Id directory, RetentionPolicy policy,
       from = std::move(page.next);
     }
   }
-  std::uint64_t moments = 0;
-  for (const auto& interval : most_kept) moments += interval.second;
-  if (moments <= kScheduledMomentsMax) co_return Status();
-  co_return Error(Code::bad_config, "snapshots: the schedules of all directories would keep " +
-                                        std::to_string(moments) + " points in time, and the limit is " +
-                                        std::to_string(kScheduledMomentsMax) +
+  std::uint64_t epochs = 0;
+  for (const auto& interval : most_kept) epochs += interval.second;
+  if (epochs <= kScheduledEpochsMax) co_return Status();
+  co_return Error(Code::bad_config, "snapshots: the schedules of all directories would keep " + std::to_string(epochs) +
+                                        " points in time, and the limit is " + std::to_string(kScheduledEpochsMax) +
                                         "; keep fewer, or use an interval that other directories use");
 }
 

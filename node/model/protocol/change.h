@@ -44,12 +44,12 @@ struct Change {
   bool only_this_name = false;
   // A client session that has the removed or replaced file open: if this was its last name, the file stays until the
   // session releases it. The client sends the secret of the session, from which the node derives its id.
-  std::optional<Id> kept_for;
-  // Of keep_open(): it fails if its client has cancelled this attempt (node/model/schema/attempt.h).
+  std::optional<Id> pinned_by;
+  // Of pin_open(): it fails if its client has cancelled this attempt (node/model/schema/attempt.h).
   std::optional<Id> attempt;
   Change() {}
   // The timeout is that of the request, and the other fields are set by the node.
-  VORTEX_FIELDS(only_if, operation, is_retry, only_this_name, kept_for, kExtensions)
+  VORTEX_FIELDS(only_if, operation, is_retry, only_this_name, pinned_by, kExtensions)
 };
 // Records of operations are removed after this time, measured by the leader of their partition.
 inline constexpr Duration kOperationsKept = std::chrono::minutes(15);

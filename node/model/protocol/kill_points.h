@@ -30,7 +30,7 @@ inline constexpr std::string_view kChunkRead = "member: chunk read";
 // In clients.
 inline constexpr std::string_view kClientBegins = "client: upload opened";
 inline constexpr std::string_view kClientStaged = "client: chunk staged";
-inline constexpr std::string_view kClientSettled = "client: chunks durable";
+inline constexpr std::string_view kClientSynced = "client: chunks durable";
 inline constexpr std::string_view kClientRecorded = "client: copies recorded";
 inline constexpr std::string_view kClientUploaded = "client: about to commit";
 inline constexpr std::string_view kClientCommitted = "client: committed";
@@ -38,9 +38,9 @@ inline constexpr std::string_view kClientOpened = "client: file opened";
 inline constexpr std::string_view kClientRead = "client: chunk read";
 
 inline constexpr std::array kAll = {
-    kSmallStored,  kUploadOpened,  kChunkTouched,   kChunkStaged,    kSyncing,         kSynced,       kAddingCopies,
-    kCopiesAdded,  kCommitting,    kCommitted,      kConfirming,     kFileOpened,      kChunkRead,    kClientBegins,
-    kClientStaged, kClientSettled, kClientRecorded, kClientUploaded, kClientCommitted, kClientOpened, kClientRead};
+    kSmallStored,  kUploadOpened, kChunkTouched,   kChunkStaged,    kSyncing,         kSynced,       kAddingCopies,
+    kCopiesAdded,  kCommitting,   kCommitted,      kConfirming,     kFileOpened,      kChunkRead,    kClientBegins,
+    kClientStaged, kClientSynced, kClientRecorded, kClientUploaded, kClientCommitted, kClientOpened, kClientRead};
 }  // namespace kill_points
 
 inline void kill_point(Env& env, std::string_view name) {

@@ -47,7 +47,7 @@ struct ListSessionsResponse {
 // number that the client uses only once, so that it can cancel the request (node/server/sessions/README.md).
 
 // Keeps a file for the session, whichever client removes its last name; or releases it.
-struct KeepOpenFileRequest {
+struct PinOpenFileRequest {
   Id session;
   std::string handle;  // of the file to be kept; empty to release `file`
   Id file;             // inode id

@@ -15,14 +15,14 @@ namespace vnetfs::node {
 inline constexpr std::string_view kSnapshotsName = ".snapshots";
 
 // In the partition of the directory. As long as it exists, the directory cannot be removed, and the cluster keeps all
-// records of the moment.
+// records of the epoch.
 struct SnapshotRecord {
   static constexpr std::uint8_t kFormat = 1;
-  dht::MomentId moment = 0;
+  dht::SnapshotEpoch epoch = 0;
   FileTime created = 0;
   std::optional<OperationId> operation;  // that created it
   bool unconfirmed = false;              // see `kUnconfirmedSnapshot`
-  VORTEX_FIELDS(moment, created, operation, kExtensions, unconfirmed)
+  VORTEX_FIELDS(epoch, created, operation, kExtensions, unconfirmed)
 };
 
 inline constexpr std::string_view kUnconfirmedSnapshot =

@@ -87,8 +87,8 @@ std::uint64_t RetentionPolicy::snapshots_kept() const {
 Status validate(const RetentionPolicy& policy) {
   if (seconds(policy.trash_s.value_or(0)) > kTrashTimeMax)
     return Error(Code::bad_config, "trash must be at most " + format_duration(kTrashTimeMax));
-  if (policy.snapshots_kept() > kScheduledMomentsMax)
-    return Error(Code::bad_config, "snapshots: at most " + std::to_string(kScheduledMomentsMax) + " can be kept");
+  if (policy.snapshots_kept() > kScheduledEpochsMax)
+    return Error(Code::bad_config, "snapshots: at most " + std::to_string(kScheduledEpochsMax) + " can be kept");
   for (const SnapshotRule& rule : policy.snapshots) {
     if (rule.kept == 0) return Error(Code::bad_config, "snapshots: at least 1 must be kept for each interval");
     if (seconds(rule.every_s) < kSnapshotIntervalMin || seconds(rule.every_s) > kSnapshotIntervalMax)

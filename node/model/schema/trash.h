@@ -75,9 +75,9 @@ struct RetentionPolicy {
 
 inline constexpr Duration kTrashTimeMax = std::chrono::hours(24 * 365);
 inline constexpr Duration kSnapshotIntervalMin = seconds(10), kSnapshotIntervalMax = std::chrono::hours(24 * 365);
-// For all schedules of a cluster together; those with the same interval share their moments. The other moments are for
+// For all schedules of a cluster together; those with the same interval share their epochs. The other epochs are for
 // snapshots that are taken by hand, the first ones of new schedules, and the new one before the oldest is deleted.
-inline constexpr std::uint64_t kScheduledMomentsMax = 400;
+inline constexpr std::uint64_t kScheduledEpochsMax = 400;
 
 // Fails with `bad_config`, naming the setting and its valid values.
 Status validate(const RetentionPolicy& policy);

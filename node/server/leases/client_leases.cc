@@ -58,14 +58,14 @@ void ClientLeases::serve(net::Dispatcher& dispatcher) {
     co_return co_await self->watch(std::move(caller), std::move(request));
   };
   dispatcher.on<net::WatchLeases>(on_watch, this);
-  auto on_keep = [](ClientLeases* self, std::shared_ptr<ResponseMemory> memory, net::RequestContext context,
-                    net::CacheDirectoryRequest request) -> Task<Result<net::CacheDirectoryResponse>> {
+  auto on_cache = [](ClientLeases* self, std::shared_ptr<ResponseMemory> memory, net::RequestContext context,
+                     net::CacheDirectoryRequest request) -> Task<Result<net::CacheDirectoryResponse>> {
     Caller caller = self->files_.caller_of(context);
     CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory->reserve_listing(caller.key, kEntriesAtOnce));
     const Duration timeout = time_left(self->env_, context);
     co_return co_await self->keep(std::move(caller), std::move(request), timeout);
   };
-  dispatcher.on<net::CacheDirectory>(on_keep, this, std::make_shared<ResponseMemory>(env_.loop()));
+  dispatcher.on<net::CacheDirectory>(on_cache, this, std::make_shared<ResponseMemory>(env_.loop()));
 }
 
 void ClientLeases::stop() {
@@ -229,7 +229,7 @@ Task<Result<net::CacheDirectoryResponse>> ClientLeases::keep(Caller caller, net:
   if (!client) co_return response;
   Namespace& names = files_.names();
   CO_ASSIGN_OR_RETURN(const Id directory, co_await names.file_id(caller, request.path, Permission::read, timeout));
-  if (!client->directories.contains(directory) && !has_room(*client)) co_return response;
+  if (!client->directories.contains(directory) && !has_space(*client)) co_return response;
   if (leases_.held(directory) == 0) {
     // This ends a write lease, whose return would recall the read lease.
     CO_RETURN_IF_ERROR(co_await names.tree().list(directory, std::string(), 1, timeout));
@@ -247,7 +247,7 @@ Task<Result<net::CacheDirectoryResponse>> ClientLeases::keep(Caller caller, net:
   CO_ASSIGN_OR_RETURN(DetailedListing listing,
                       co_await names.list_details(std::move(caller), std::move(request.path), std::move(request.after),
                                                   kEntriesAtOnce, timeout));
-  if (!may_keep(*client, directory, lease)) co_return response;
+  if (!may_cache(*client, directory, lease)) co_return response;
   found.granted = true;
   for (ListedInode& listed : listing.entries) listed.inode = without_content(std::move(listed.inode));
   fit_to_response(listing);
@@ -255,7 +255,7 @@ Task<Result<net::CacheDirectoryResponse>> ClientLeases::keep(Caller caller, net:
   co_return found;
 }
 
-bool ClientLeases::has_room(const Client& client) const {
+bool ClientLeases::has_space(const Client& client) const {
   auto delays = delays_.find(client.key);
   if (delays != delays_.end() && env_.now() < delays->second.refused_until) return false;
   if (client.directories.size() >= kDirectoriesMax || client.recalls.size() >= kDirectoriesMax) return false;
@@ -267,7 +267,7 @@ bool ClientLeases::has_room(const Client& client) const {
   return fits(kAllDirectoriesMax, all, of_key);
 }
 
-bool ClientLeases::may_keep(Client& client, const Id& directory, std::uint64_t lease) {
+bool ClientLeases::may_cache(Client& client, const Id& directory, std::uint64_t lease) {
   // Other parts of a large directory have other partition keys.
   if (stopping_ || files_.names().tree().parts().is_split(directory)) return false;
   auto known = client.directories.find(directory);
@@ -280,8 +280,8 @@ bool ClientLeases::may_keep(Client& client, const Id& directory, std::uint64_t l
   const bool held = lease != 0 && leases_.held(directory) == lease;
   if (!held || leases_.held_until(directory) < client.relies_until) return false;
   // A directory that the client has read again stays.
-  if (known == client.directories.end() && !has_room(client)) return false;
-  Kept& cached = client.directories[directory];
+  if (known == client.directories.end() && !has_space(client)) return false;
+  Cached& cached = client.directories[directory];
   cached.lease = lease;
   cached.until = env_.now() + kDirectoryCacheTtl * 3 / 2;
   return true;

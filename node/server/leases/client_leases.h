@@ -34,7 +34,7 @@ class ClientLeases {
   Task<Status> recall(std::vector<Id> directories);
 
  private:
-  struct Kept {
+  struct Cached {
     std::uint64_t lease = 0;  // of this node, without interruption since before the directory was read
     Instant until;            // the client has read it again, or forgotten it
   };
@@ -47,7 +47,7 @@ class ClientLeases {
   struct Client {
     explicit Client(Loop& loop) : changed(loop) {}
     std::string key;  // id of its access key
-    std::map<Id, Kept> directories;
+    std::map<Id, Cached> directories;
     std::deque<Recall> recalls;                       // not confirmed yet
     std::uint64_t last = 0, told = 0, confirmed = 0;  // numbers of recalls
     Instant relies_until;                             // on anything, unless it gets another response
@@ -77,8 +77,8 @@ class ClientLeases {
   // Extends the time for which the client may rely on its directories. Recalls those whose leases do not last.
   void extend(Client& client);
   // Whether the limits allow another directory.
-  bool has_room(const Client& client) const;
-  bool may_keep(Client& client, const Id& directory, std::uint64_t lease);
+  bool has_space(const Client& client) const;
+  bool may_cache(Client& client, const Id& directory, std::uint64_t lease);
   // False if the task was cancelled.
   Task<bool> wait(ClientPtr client, Instant until);
 

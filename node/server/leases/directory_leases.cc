@@ -55,12 +55,13 @@ Task<bool> has_leases_left(dht::Records& records, std::deque<net::LeasedFile>& l
 
 }  // namespace
 
-Task<Result<net::NewEntryDefaults>> WriteLeaseService::terms_for(const Caller& caller, Id directory, Duration timeout) {
-  if (!has_room_()) co_return not_leased("space is scarce");
+Task<Result<net::NewEntryDefaults>> WriteLeaseService::defaults_for(const Caller& caller, Id directory,
+                                                                    Duration timeout) {
+  if (!has_space_()) co_return not_leased("space is scarce");
   if (QuotaGuard* quotas = files_->names().tree().quotas()) {
     Growth nothing = Growth::of(directory, 0, 0);
-    auto room = co_await quotas->reserve(std::move(nothing), timeout);
-    if (!room.ok() || *room) co_return not_leased("a quota applies");
+    auto reservation = co_await quotas->reserve(std::move(nothing), timeout);
+    if (!reservation.ok() || *reservation) co_return not_leased("a quota applies");
   }
   net::NewEntryDefaults defaults;
   CO_ASSIGN_OR_RETURN(defaults.inline_max, co_await files_->inline_limits().max(directory, std::string(), timeout));
@@ -79,7 +80,7 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
                       co_await names.find_directory(caller, std::move(request.directory), Permission::write, timeout));
   if (!caller.may(Permission::read, found.path)) co_return caller.denied("read", found.path);
   net::LeaseDirectoryResponse response;
-  CO_ASSIGN_OR_RETURN(response.defaults, co_await terms_for(caller, found.id, timeout));
+  CO_ASSIGN_OR_RETURN(response.defaults, co_await defaults_for(caller, found.id, timeout));
   net::LeasedFile leased;
   leased.file = found.id;
   leased.hold = request.hold;
@@ -129,7 +130,7 @@ Task<Result<AddedEntries>> WriteLeaseService::add_entries(Caller caller, std::st
   LeasedDirectory directory(names.tree(), at.directory.id, lease, left());
   CO_ASSIGN_OR_RETURN(const LeasedDirectory::Added added, co_await directory.add(addition));
   AddedEntries response;
-  response.go_on = added.held && !added.limited && has_room_();
+  response.go_on = added.held && !added.limited && has_space_();
   // The metadata may have too few replicas for contents by now.
   if (std::ranges::any_of(addition.entries, [](const NewEntry& entry) {
         return entry.type == FileType::regular && !entry.content.empty();

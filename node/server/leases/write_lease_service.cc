@@ -21,11 +21,11 @@ Error too_many_leases(const char* which) {
 }  // namespace
 
 WriteLeaseService::WriteLeaseService(Env& env, dht::Records& records, dht::Membership& membership,
-                                     std::function<bool()> has_room)
+                                     std::function<bool()> has_space)
     : env_(env),
       records_(records),
       membership_(membership),
-      has_room_(std::move(has_room)),
+      has_space_(std::move(has_space)),
       sessions_(env, records),
       granted_(env.metrics().counter("vortex_write_leases_granted_total", "Write leases that this node has granted")),
       buffered_(env.metrics().counter("vortex_buffered_entries_total",

@@ -19,8 +19,8 @@ namespace vnetfs::node {
 
 class WriteLeaseService {
  public:
-  // The arguments must outlive it. `has_room`: false when new files may be refused soon.
-  WriteLeaseService(Env& env, dht::Records& records, dht::Membership& membership, std::function<bool()> has_room);
+  // The arguments must outlive it. `has_space`: false when new files may be refused soon.
+  WriteLeaseService(Env& env, dht::Records& records, dht::Membership& membership, std::function<bool()> has_space);
   // `files` must outlive the handlers, and its tree must use guard().
   void serve(net::Dispatcher& dispatcher, FileService& files);
   Task<void> stop() { return recalls_.stop(); }
@@ -62,7 +62,7 @@ class WriteLeaseService {
   // The same for a session, which must not have ended.
   Task<Result<ClientPtr>> admit(Id session, std::string key, net::LeasedFile lease, Duration timeout);
   WriteLease lease_of(const Caller& caller, const Id& secret, const Id& hold) const;
-  Task<Result<net::NewEntryDefaults>> terms_for(const Caller& caller, Id directory, Duration timeout);
+  Task<Result<net::NewEntryDefaults>> defaults_for(const Caller& caller, Id directory, Duration timeout);
   // Sets `storing` if a client has not finished in time.
   Task<void> recall_own_directories(bool pause, bool& storing);
   // Returns the version of the file.
@@ -73,7 +73,7 @@ class WriteLeaseService {
   Env& env_;
   dht::Records& records_;
   dht::Membership& membership_;
-  const std::function<bool()> has_room_;
+  const std::function<bool()> has_space_;
   SessionRegistry sessions_;
   FileService* files_ = nullptr;
   std::map<Id, ClientPtr> clients_;  // by session id

@@ -49,7 +49,7 @@ Metadata::Metadata(Env& env, dht::Membership& membership, std::size_t memory_max
           env, membership.peers(), table_, [this](const NodeId& id) { return address_of(id); },
           [this] { return random_members(); }),
       client_(env, port_),
-      moments_(env, port_, client_, client_.operations()) {
+      epochs_(env, port_, client_, client_.operations()) {
   port_.set_lookup(&nearest_);
 }
 
@@ -133,7 +133,7 @@ void Metadata::start() {
   membership_.failure_detector().set_piggyback(&host_->terms());
   membership_.failure_detector().on_lease_in_doubt([this](const NodeId& node) { host_->terms().recheck(node); });
   transaction_resolver_ = std::make_unique<dht::TransactionResolver>(env_, *host_, client_.operations());
-  moment_watch_ = std::make_unique<dht::MomentWatch>(env_, *host_, machines_, moments_);
+  epoch_watch_ = std::make_unique<dht::EpochWatch>(env_, *host_, machines_, epochs_);
   announcer_ = std::make_unique<dht::Announcer>(
       env_, membership_.peers(), table_,
       [this](std::vector<dht::PartitionNumber> partitions) { return audience(std::move(partitions)); });
@@ -145,7 +145,7 @@ void Metadata::start() {
 }
 
 void Metadata::begin_groups() {
-  moment_watch_->start();
+  epoch_watch_->start();
   host_->start(this);
   for (dht::groups::GroupId group : host_->groups()) note_members(group);
   tell_partners();
@@ -205,7 +205,7 @@ Task<void> Metadata::retire(Duration timeout) {
   membership_.when_taking_part(nullptr);
   if (manager_) co_await manager_->stop();
   if (transaction_resolver_) co_await transaction_resolver_->stop();
-  if (moment_watch_) co_await moment_watch_->stop();
+  if (epoch_watch_) co_await epoch_watch_->stop();
   server_->on_announcement(nullptr);
   if (announcer_) co_await announcer_->stop();
   co_await leases_->stop();

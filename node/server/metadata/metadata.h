@@ -13,8 +13,8 @@
 #include "dht/leases/read_leases.h"
 #include "dht/partition/partition_machine.h"
 #include "dht/records_client/announcer.h"
-#include "dht/records_client/moment_keeper.h"
-#include "dht/records_client/moment_watch.h"
+#include "dht/records_client/epoch_coordinator.h"
+#include "dht/records_client/epoch_watch.h"
 #include "dht/records_client/records_client.h"
 #include "dht/records_client/records_server.h"
 #include "dht/records_client/remote_partition_client.h"
@@ -52,7 +52,7 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
 
   dht::Records& records() { return client_; }
   dht::PartitionClient& partitions() { return port_; }
-  dht::MomentKeeper& moments() { return moments_; }
+  dht::EpochCoordinator& epochs() { return epochs_; }
   dht::groups::Host& host() { return *host_; }
   dht::PartitionTable& table() { return table_; }
   dht::RecordsServer& server() { return *server_; }
@@ -115,8 +115,8 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
   NearestNodes nearest_;
   dht::RemotePartitionClient port_;
   dht::RecordsClient client_;
-  dht::MomentKeeper moments_;
-  std::unique_ptr<dht::MomentWatch> moment_watch_;
+  dht::EpochCoordinator epochs_;
+  std::unique_ptr<dht::EpochWatch> epoch_watch_;
   std::unique_ptr<dht::TransactionResolver> transaction_resolver_;
   std::unique_ptr<Neighbours> neighbours_;
   std::unique_ptr<dht::groups::GroupManager> manager_;

@@ -107,7 +107,7 @@ void Audit::take(const dht::Record& record) {
   } else if (name_in(record.key, RecordKind::release)) {
     Release release;
     if (!read(record, release)) return;
-    ++report_.unsettled;
+    ++report_.pending_cleanups;
     releasing_.insert(release.uploads.begin(), release.uploads.end());
   } else if (auto session = session_in(record.key.name)) {
     sessions_.insert(*session);
@@ -281,9 +281,9 @@ void Audit::check_references() {
     if (!chunks_.contains(key.first))
       report_.defect("a reference to the chunk " + key.first.short_hex() + ", which has no chunk record");
     if (stands_for(uploads_in_use_, key.second)) continue;
-    bool settled = reference.confirmed && !stands_for(releasing_, key.second);
-    if (settled) report_.defect("a reference to the chunk " + key.first.short_hex() + " by a removed file");
-    if (!settled) ++report_.unsettled;
+    bool leaked = reference.confirmed && !stands_for(releasing_, key.second);
+    if (leaked) report_.defect("a reference to the chunk " + key.first.short_hex() + " by a removed file");
+    if (!leaked) ++report_.pending_cleanups;
   }
   for (const auto& [chunk, record] : chunks_) {
     ++report_.chunks;
@@ -294,25 +294,25 @@ void Audit::check_references() {
     }
     report_.defect("the chunk " + chunk.short_hex() + " has no references, and is not marked for deletion");
   }
-  report_.unsettled += uploads_.size();
+  report_.pending_cleanups += uploads_.size();
 }
 
 void Audit::check_sessions() {
   auto ended = [this](const Id& session) { return !sessions_.contains(session); };
   for (const auto& [id, sessions] : open_files_) {
     if (!files_.contains(id)) report_.defect("clients have the file " + id.short_hex() + " open, which does not exist");
-    if (std::ranges::any_of(sessions, ended)) ++report_.unsettled;
+    if (std::ranges::any_of(sessions, ended)) ++report_.pending_cleanups;
   }
   std::set<std::pair<Id, Id>> held;
   for (const auto& [id, locks] : locks_) {
     for (const AdvisoryLock& lock : locks.held) held.emplace(id, lock.hold);
     const bool left = std::ranges::any_of(locks.held, ended, &AdvisoryLock::session) ||
                       std::ranges::any_of(locks.waiting, ended, [](const auto& each) { return each.lock.session; });
-    if (left) ++report_.unsettled;
+    if (left) ++report_.pending_cleanups;
   }
   for (const auto& [id, lease] : write_leases_) {
     held.emplace(id, lease.hold);
-    if (ended(lease.session)) ++report_.unsettled;
+    if (ended(lease.session)) ++report_.pending_cleanups;
   }
   if (held != lock_holds_) report_.defect("the recorded holds differ from the locks and write leases");
 }

@@ -31,7 +31,7 @@ struct AuditReport {
   std::uint64_t directories = 0, parts = 0, entries = 0, files = 0, linked_files = 0, chunks = 0, references = 0;
   // Unfinished work, which is not a defect: uploads that are open or not confirmed, releases, and their references;
   // open files and locks of client sessions that have ended.
-  std::uint64_t unsettled = 0;
+  std::uint64_t pending_cleanups = 0;
   std::uint64_t snapshots = 0;
   std::uint64_t snapshot_chunks = 0;  // only snapshots can need them
   std::uint64_t trash = 0;            // removed names that are kept

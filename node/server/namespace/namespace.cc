@@ -89,8 +89,8 @@ std::string Namespace::handle_below(const Caller& caller, const Resolved& parent
   return handles_.issue(std::move(handle), caller.handle_key());
 }
 
-Task<Status> Namespace::keep_open(Caller caller, std::string handle, Id session, Duration timeout,
-                                  std::optional<Id> attempt) {
+Task<Status> Namespace::pin_open(Caller caller, std::string handle, Id session, Duration timeout,
+                                 std::optional<Id> attempt) {
   CO_ASSIGN_OR_RETURN(Resolved at,
                       co_await resolve(caller, std::move(handle), Permission::read, FollowSymlinks::yes, timeout));
   if (at.root()) co_return Code::is_directory;
@@ -99,7 +99,7 @@ Task<Status> Namespace::keep_open(Caller caller, std::string handle, Id session,
   change.only_if.inode = at.file;
   change.attempt = attempt;
   const bool read_only = !caller.may(Permission::write, at.path);
-  co_return co_await tree_.keep_open(at.directory, at.name, session, std::move(change), read_only);
+  co_return co_await tree_.pin_open(at.directory, at.name, session, std::move(change), read_only);
 }
 
 Status Namespace::check_found(const Resolved& at, const Inode& inode) {

@@ -90,8 +90,8 @@ class Namespace {
   // A handle for the directory with this name and id, in the directory of the handle that `parent` was resolved from.
   std::string handle_below(const Caller& caller, const Resolved& parent, const std::string& name, const Id& id) const;
   // Keeps a file for a client session that has it open: it stays when its last name is removed.
-  Task<Status> keep_open(Caller caller, std::string handle, Id session, Duration timeout,
-                         std::optional<Id> attempt = std::nullopt);
+  Task<Status> pin_open(Caller caller, std::string handle, Id session, Duration timeout,
+                        std::optional<Id> attempt = std::nullopt);
   Task<Result<std::string>> readlink(Caller caller, std::string path, Duration timeout);
   Task<Result<SmallFile>> read_small(Caller caller, std::string path, Duration timeout);
   Task<Result<Listing>> list(Caller caller, std::string path, std::string after, std::size_t max, Duration timeout);

@@ -13,8 +13,8 @@ namespace vnetfs::node {
 
 namespace {
 
-Task<Attempt> try_keep_open(TreeTransaction& tx, const FoundDirectory& directory, std::string name,
-                            const Change& change, const Id& session, bool read_only) {
+Task<Attempt> try_pin_open(TreeTransaction& tx, const FoundDirectory& directory, std::string name, const Change& change,
+                           const Id& session, bool read_only) {
   CO_ASSIGN_OR_RETURN(Slot slot, co_await tx.find_file_to_change(directory, name, change.only_if.inode));
   if (!slot.exists()) co_return Code::not_found;
   if (slot.entry.kind == EntryKind::directory) co_return Code::is_directory;
@@ -108,9 +108,9 @@ Task<Status> Namespace::check_in_reach(const Caller& caller, Resolved& file, Dur
   co_return Error(Code::not_found, "the file was moved, removed or replaced");
 }
 
-Task<Status> Tree::keep_open(FoundDirectory directory, std::string name, Id session, Change change, bool read_only) {
+Task<Status> Tree::pin_open(FoundDirectory directory, std::string name, Id session, Change change, bool read_only) {
   const AttemptFunction attempt = [&](TreeTransaction& tx) {
-    return try_keep_open(tx, directory, name, change, session, read_only);
+    return try_pin_open(tx, directory, name, change, session, read_only);
   };
   CO_RETURN_IF_ERROR(co_await run_with_retries(*this, directory.id, name, change, attempt));
   co_return Status();

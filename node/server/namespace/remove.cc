@@ -17,7 +17,7 @@ Task<Attempt> try_remove(TreeTransaction& tx, const FoundDirectory& directory, s
     co_return is_rmdir ? Code::not_directory : Code::is_directory;
   NamespacePlan plan;
   plan.in_part(slot.location);
-  Status planned = co_await plan_removal(tx, plan, slot, change.only_if, change.kept_for, trash);
+  Status planned = co_await plan_removal(tx, plan, slot, change.only_if, change.pinned_by, trash);
   if (planned.is(Code::stale)) co_return std::nullopt;
   CO_RETURN_IF_ERROR(std::move(planned));
   FileTime now = tx.now();
@@ -42,7 +42,7 @@ Task<Attempt> try_remove(TreeTransaction& tx, const FoundDirectory& directory, s
 }  // namespace
 
 Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, const Precondition& only_if,
-                          const std::optional<Id>& kept_for, const Tree::Trash& trash) {
+                          const std::optional<Id>& pinned_by, const Tree::Trash& trash) {
   TrashChanges trashing(tx, plan);
   FileTime now = tx.now();
   plan.require_version(slot.location.key(), slot.version);
@@ -60,8 +60,8 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, c
   const bool linked = slot.entry.kind == EntryKind::linked;
   if (linked) plan.require_version(loaded.key, loaded.version);
   bool stays = linked && inode.links > 1;
-  if (kept_for || (linked && !stays)) {
-    CO_ASSIGN_OR_RETURN(bool open, co_await plan_open(tx, plan, inode.id, linked, kept_for));
+  if (pinned_by || (linked && !stays)) {
+    CO_ASSIGN_OR_RETURN(bool open, co_await plan_open(tx, plan, inode.id, linked, pinned_by));
     stays = stays || open;
   }
   const bool own_record = linked || stays;

@@ -7,7 +7,7 @@ namespace vnetfs::node {
 namespace {
 
 constexpr Duration kNamedWithin = seconds(10), kForgottenWithin = seconds(30);
-static_assert(kNamedWithin < dht::MomentKeeper::kConfirmedWithin);
+static_assert(kNamedWithin < dht::EpochCoordinator::kConfirmedWithin);
 
 // The first conditions of a batch that creates a snapshot.
 constexpr std::size_t kDirectoryExists = 0, kNameIsFree = 1;
@@ -61,20 +61,21 @@ Task<Result<std::optional<SnapshotRecord>>> Snapshots::created_before(const Loca
   co_return Error(Code::exists, "the directory has a snapshot named " + place.name + " already");
 }
 
-Task<Result<SnapshotRecord>> Snapshots::create(Location place, Change change, std::optional<dht::MomentId> latest) {
+Task<Result<SnapshotRecord>> Snapshots::create(Location place, Change change,
+                                               std::optional<dht::SnapshotEpoch> latest) {
   auto created = std::make_shared<PendingResult<SnapshotRecord>>(env_.loop());
   tasks_.spawn(create_for(std::move(place), std::move(change), latest, created));
   co_return co_await created->wait();
 }
 
-Task<void> Snapshots::create_for(Location place, Change change, std::optional<dht::MomentId> latest,
+Task<void> Snapshots::create_for(Location place, Change change, std::optional<dht::SnapshotEpoch> latest,
                                  std::shared_ptr<PendingResult<SnapshotRecord>> waiting) {
   auto created = co_await keep_and_name(std::move(place), std::move(change), latest);
   waiting->set(std::move(created));
 }
 
 Task<Result<SnapshotRecord>> Snapshots::keep_and_name(Location place, Change change,
-                                                      std::optional<dht::MomentId> latest) {
+                                                      std::optional<dht::SnapshotEpoch> latest) {
   CO_RETURN_IF_ERROR(check_name(place.name));
   CO_ASSIGN_OR_RETURN(std::optional<SnapshotRecord> earlier, co_await created_before(place, change));
   if (earlier) co_return std::move(*earlier);
@@ -83,17 +84,17 @@ Task<Result<SnapshotRecord>> Snapshots::keep_and_name(Location place, Change cha
   BatchPlan plan;
   require_free(plan, place);
   std::vector<dht::Condition> conditions = plan.take().conditions;
-  if (latest) conditions.push_back(dht::MomentKeeper::is_latest(*latest));
-  auto moment = co_await moments_.keep(std::move(conditions), change.timeout);
-  if (moment.is(Code::precondition_failed)) {
+  if (latest) conditions.push_back(dht::EpochCoordinator::is_latest(*latest));
+  auto epoch = co_await epochs_.keep(std::move(conditions), change.timeout);
+  if (epoch.is(Code::precondition_failed)) {
     CO_ASSIGN_OR_RETURN(earlier, co_await created_before(place, change));
     if (earlier) co_return std::move(*earlier);
     if (latest) co_return Error(Code::stale, "another snapshot was taken meanwhile");
     co_return directory_removed();
   }
-  if (!moment.ok()) co_return moment.error();
+  if (!epoch.ok()) co_return epoch.error();
   SnapshotRecord snapshot;
-  snapshot.moment = *moment;
+  snapshot.epoch = *epoch;
   snapshot.created = env_.clock().wall_now().time_since_epoch().count();
   snapshot.operation = change.operation;
   snapshot.unconfirmed = !confirmed;
@@ -101,17 +102,17 @@ Task<Result<SnapshotRecord>> Snapshots::keep_and_name(Location place, Change cha
   co_return named;
 }
 
-// The snapshot exists from this commit on. If that fails, the moment is given up.
+// The snapshot exists from this commit on. If that fails, the epoch is given up.
 Task<Result<SnapshotRecord>> Snapshots::name(const Location& place, SnapshotRecord snapshot) {
   dht::Batch batch = naming_batch(place, snapshot);
-  dht::MomentHold hold;
-  hold.moment = snapshot.moment;
+  dht::EpochHold hold;
+  hold.epoch = snapshot.epoch;
   hold.owner = snapshot_key(place.directory.id, place.name);
   hold.taken = snapshot.created;
-  dht::MomentKeeper::confirm(batch, hold);
+  dht::EpochCoordinator::confirm(batch, hold);
   auto committed = co_await names_.tree().records().commit(std::move(batch), kNamedWithin);
   if (committed.ok() && committed->done) co_return snapshot;
-  CO_ASSIGN_OR_RETURN(bool given_up, co_await moments_.give_up(snapshot.moment));
+  CO_ASSIGN_OR_RETURN(bool given_up, co_await epochs_.give_up(snapshot.epoch));
   // The commit has taken effect although no response arrived.
   if (!given_up) co_return snapshot;
   if (!committed.ok()) co_return committed.error();
@@ -120,17 +121,17 @@ Task<Result<SnapshotRecord>> Snapshots::name(const Location& place, SnapshotReco
   co_return Error(Code::busy, "creating the snapshot took too long");
 }
 
-Task<Result<SnapshotRecord>> Snapshots::share(Location place, dht::MomentHold existing) {
+Task<Result<SnapshotRecord>> Snapshots::share(Location place, dht::EpochHold existing) {
   CO_ASSIGN_OR_RETURN(const auto owner, co_await names_.tree().records().get(existing.owner, kNamedWithin));
   SnapshotRecord snapshot;
-  snapshot.moment = existing.moment;
+  snapshot.epoch = existing.epoch;
   snapshot.created = existing.taken;
   if (owner) {
     CO_ASSIGN_OR_RETURN(const SnapshotRecord first, decode_record<SnapshotRecord>(owner->value));
     snapshot.unconfirmed = first.unconfirmed;
   }
   dht::Batch batch = naming_batch(place, snapshot);
-  dht::MomentKeeper::share(batch, existing, snapshot_key(place.directory.id, place.name));
+  dht::EpochCoordinator::share(batch, existing, snapshot_key(place.directory.id, place.name));
   CO_ASSIGN_OR_RETURN(const dht::Commit commit,
                       co_await names_.tree().records().commit(std::move(batch), kNamedWithin));
   if (commit.done) co_return snapshot;
@@ -139,13 +140,14 @@ Task<Result<SnapshotRecord>> Snapshots::share(Location place, dht::MomentHold ex
   co_return Error(Code::stale, "another snapshot was deleted meanwhile");
 }
 
-Task<Result<dht::MomentHold>> Snapshots::latest(Duration timeout) {
-  CO_ASSIGN_OR_RETURN(std::vector<dht::MomentHold> holds, co_await moments_.holds(1, timeout));
-  co_return holds.empty() ? dht::MomentHold() : std::move(holds.front());
+Task<Result<dht::EpochHold>> Snapshots::latest(Duration timeout) {
+  CO_ASSIGN_OR_RETURN(std::vector<dht::EpochHold> holds, co_await epochs_.holds(1, timeout));
+  co_return holds.empty() ? dht::EpochHold() : std::move(holds.front());
 }
 
-Task<Result<bool>> Snapshots::existed_at(dht::MomentId moment, dht::Key key, dht::Version version, Duration timeout) {
-  dht::MomentRecords then(env_, partitions_, moment);
+Task<Result<bool>> Snapshots::existed_at(dht::SnapshotEpoch epoch, dht::Key key, dht::Version version,
+                                         Duration timeout) {
+  dht::EpochRecords then(env_, partitions_, epoch);
   auto record = co_await then.get(std::move(key), timeout);
   if (record.is(Code::expired)) co_return false;
   if (!record.ok()) co_return record.error();
@@ -175,11 +177,11 @@ Task<Status> Snapshots::remove(Location place, Change change) {
     plan.write(std::move(key), encode_record(operation));
   }
   dht::Batch batch = plan.take();
-  dht::MomentKeeper::release(batch, snapshot.moment, there->key);
+  dht::EpochCoordinator::release(batch, snapshot.epoch, there->key);
   auto removed = co_await names_.tree().records().commit(std::move(batch), change.timeout);
   if (!removed.ok()) co_return removed.error();
   if (!removed->done) co_return co_await removed_before(place, std::move(change));
-  tasks_.spawn(moments_.forget_if_released(snapshot.moment, kForgottenWithin));
+  tasks_.spawn(epochs_.forget_if_released(snapshot.epoch, kForgottenWithin));
   co_return Status();
 }
 
@@ -203,7 +205,7 @@ Task<Result<std::unique_ptr<SnapshotView>>> Snapshots::open(Location place, Dura
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> there, co_await read(place, timeout));
   if (!there) co_return missing(place);
   CO_ASSIGN_OR_RETURN(SnapshotRecord snapshot, decode_record<SnapshotRecord>(there->value));
-  co_return std::make_unique<SnapshotView>(env_, partitions_, snapshot.moment, std::move(place.directory));
+  co_return std::make_unique<SnapshotView>(env_, partitions_, snapshot.epoch, std::move(place.directory));
 }
 
 }  // namespace vnetfs::node

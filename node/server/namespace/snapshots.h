@@ -10,22 +10,22 @@
 
 #include "base/pending_result.h"
 #include "base/task_group.h"
-#include "dht/records_client/moment_keeper.h"
-#include "dht/records_client/moment_records.h"
+#include "dht/records_client/epoch_coordinator.h"
+#include "dht/records_client/epoch_records.h"
 #include "node/model/schema/snapshot.h"
 #include "node/server/namespace/namespace.h"
 
 namespace vnetfs::node {
 
-// A directory as it was at a moment. Its names are read like present ones, with the permissions of the present path.
+// A directory as it was at an epoch. Its names are read like present ones, with the permissions of the present path.
 class SnapshotView {
  public:
-  SnapshotView(Env& env, dht::PartitionClient& partitions, dht::MomentId moment, Namespace::Base directory)
-      : records_(env, partitions, moment), tree_(env, records_), names_(tree_, std::move(directory)) {}
+  SnapshotView(Env& env, dht::PartitionClient& partitions, dht::SnapshotEpoch epoch, Namespace::Base directory)
+      : records_(env, partitions, epoch), tree_(env, records_), names_(tree_, std::move(directory)) {}
   Namespace& names() { return names_; }
 
  private:
-  dht::MomentRecords records_;
+  dht::EpochRecords records_;
   Tree tree_;
   Namespace names_;
 };
@@ -33,8 +33,8 @@ class SnapshotView {
 class Snapshots {
  public:
   // All references must outlive this object. `names`: the present ones.
-  Snapshots(Env& env, Namespace& names, dht::PartitionClient& partitions, dht::MomentKeeper& moments)
-      : env_(env), names_(names), partitions_(partitions), moments_(moments), tasks_(env.loop()) {}
+  Snapshots(Env& env, Namespace& names, dht::PartitionClient& partitions, dht::EpochCoordinator& epochs)
+      : env_(env), names_(names), partitions_(partitions), epochs_(epochs), tasks_(env.loop()) {}
   Task<void> stop() { return tasks_.stop(); }
   // Awaited before a snapshot is taken: has clients store the files that they have closed, and returns whether all
   // have confirmed that. May be empty.
@@ -49,16 +49,16 @@ class Snapshots {
   // Nothing for the path of an ordinary file, also if it was stored under this name before it was reserved.
   Task<Result<std::optional<Location>>> find(Caller caller, std::string path, Permission right, Duration timeout);
 
-  // Continues when the caller is cancelled, so that no moment is left half kept. With `latest`, it fails with `stale`,
-  // before changes are paused, if a snapshot has a later moment than that.
-  Task<Result<SnapshotRecord>> create(Location place, Change change, std::optional<dht::MomentId> latest);
-  // Creates a snapshot with the moment of another one, which pauses nothing. `stale` if that has been deleted.
-  Task<Result<SnapshotRecord>> share(Location place, dht::MomentHold existing);
-  // A hold of the latest moment; its moment is 0 if there are no snapshots.
-  Task<Result<dht::MomentHold>> latest(Duration timeout);
-  Task<Result<std::set<dht::MomentId>>> moments(Duration timeout) { return moments_.needed(timeout); }
-  // Whether the record had this version at the moment.
-  Task<Result<bool>> existed_at(dht::MomentId moment, dht::Key key, dht::Version version, Duration timeout);
+  // Continues when the caller is cancelled, so that no epoch is left half kept. With `latest`, it fails with `stale`,
+  // before changes are paused, if a snapshot has a later epoch than that.
+  Task<Result<SnapshotRecord>> create(Location place, Change change, std::optional<dht::SnapshotEpoch> latest);
+  // Creates a snapshot with the epoch of another one, which pauses nothing. `stale` if that has been deleted.
+  Task<Result<SnapshotRecord>> share(Location place, dht::EpochHold existing);
+  // A hold of the latest epoch; its epoch is 0 if there are no snapshots.
+  Task<Result<dht::EpochHold>> latest(Duration timeout);
+  Task<Result<std::set<dht::SnapshotEpoch>>> epochs(Duration timeout) { return epochs_.needed(timeout); }
+  // Whether the record had this version at the epoch.
+  Task<Result<bool>> existed_at(dht::SnapshotEpoch epoch, dht::Key key, dht::Version version, Duration timeout);
   Task<Status> remove(Location place, Change change);
   struct Named {
     std::string name;
@@ -73,15 +73,15 @@ class Snapshots {
   // The snapshot with this name if the same operation has created it, nothing if there is none, otherwise `exists`.
   Task<Result<std::optional<SnapshotRecord>>> created_before(const Location& place, const Change& change);
   Task<Status> removed_before(const Location& place, Change change);
-  Task<void> create_for(Location place, Change change, std::optional<dht::MomentId> latest,
+  Task<void> create_for(Location place, Change change, std::optional<dht::SnapshotEpoch> latest,
                         std::shared_ptr<PendingResult<SnapshotRecord>> waiting);
-  Task<Result<SnapshotRecord>> keep_and_name(Location place, Change change, std::optional<dht::MomentId> latest);
+  Task<Result<SnapshotRecord>> keep_and_name(Location place, Change change, std::optional<dht::SnapshotEpoch> latest);
   Task<Result<SnapshotRecord>> name(const Location& place, SnapshotRecord snapshot);
 
   Env& env_;
   Namespace& names_;
   dht::PartitionClient& partitions_;
-  dht::MomentKeeper& moments_;
+  dht::EpochCoordinator& epochs_;
   TaskGroup tasks_;
 };
 

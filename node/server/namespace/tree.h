@@ -94,7 +94,7 @@ class Tree {
   // Keeps the file for a client session that has it open: it stays when its last name is removed. This gives it an
   // inode record of its own. `read_only`: the client may not change the file. Such clients leave half of the list of
   // sessions to the others, which need a place in it to lock or remove the file.
-  Task<Status> keep_open(FoundDirectory directory, std::string name, Id session, Change change, bool read_only = false);
+  Task<Status> pin_open(FoundDirectory directory, std::string name, Id session, Change change, bool read_only = false);
   // Ends that for these sessions. Removes the file if it has no names and is not open any more.
   Task<Status> release_open(Id file, std::vector<Id> these, Duration timeout, std::optional<Id> attempt = std::nullopt);
 

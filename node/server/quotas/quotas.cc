@@ -95,12 +95,12 @@ Task<Result<std::unique_ptr<QuotaGuard::Reservation>>> Quotas::reserve(Growth gr
   const Instant deadline = env_.now() + timeout;
   CO_ASSIGN_OR_RETURN(const Concerned cached, co_await concerned_by(growth, Ancestry::Read::cached, deadline));
   if (cached.to.empty() && cached.from.empty()) co_return std::unique_ptr<Reservation>();
-  auto room = co_await find_room(growth, cached, deadline);
-  if (room.ok() || !is_quota_exceeded(room.error())) co_return room;
+  auto headroom = co_await find_headroom(growth, cached, deadline);
+  if (headroom.ok() || !is_quota_exceeded(headroom.error())) co_return headroom;
   // The directory may have been moved.
   CO_ASSIGN_OR_RETURN(const Concerned now, co_await concerned_by(growth, Ancestry::Read::now, deadline));
-  if (now == cached) co_return room;
-  co_return co_await find_room(growth, now, deadline);
+  if (now == cached) co_return headroom;
+  co_return co_await find_headroom(growth, now, deadline);
 }
 
 Task<Result<TreeUsage>> Quotas::usage_of(NamedUsage named, Instant deadline) {
@@ -139,8 +139,9 @@ Task<Result<std::vector<Quotas::Demand>>> Quotas::demands_of(const Growth& growt
   co_return demands;
 }
 
-Task<Result<std::unique_ptr<QuotaGuard::Reservation>>> Quotas::find_room(const Growth& growth, const Concerned& quotas,
-                                                                         Instant deadline) {
+Task<Result<std::unique_ptr<QuotaGuard::Reservation>>> Quotas::find_headroom(const Growth& growth,
+                                                                             const Concerned& quotas,
+                                                                             Instant deadline) {
   CO_ASSIGN_OR_RETURN(std::vector<Demand> demands, co_await demands_of(growth, quotas, deadline));
   while (true) {
     std::shared_ptr<Account> undecided;

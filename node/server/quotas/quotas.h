@@ -50,7 +50,8 @@ class Quotas final : public QuotaGuard {
   Task<Result<Concerned>> concerned_by(const Growth& growth, Ancestry::Read read, Instant deadline);
   Task<Result<std::vector<Demand>>> demands_of(const Growth& growth, const Concerned& quotas, Instant deadline);
   Task<Result<TreeUsage>> usage_of(NamedUsage named, Instant deadline);
-  Task<Result<std::unique_ptr<Reservation>>> find_room(const Growth& growth, const Concerned& quotas, Instant deadline);
+  Task<Result<std::unique_ptr<Reservation>>> find_headroom(const Growth& growth, const Concerned& quotas,
+                                                           Instant deadline);
   Task<Error> refusal(const Demand& demand, Instant deadline);
 
   std::shared_ptr<Account> account_of(const Id& directory);

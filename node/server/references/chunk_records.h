@@ -65,8 +65,8 @@ class ChunkRecords {
   // Confirms or removes a pending reference, depending on its upload. The reference of an open upload stays.
   Task<Status> resolve_reference(ChunkId chunk, Id upload, Duration timeout);
   // Aborts an open upload whose record still has this version, removes an aborted one, completes a committed one.
-  // `settled`: remove a committed upload even if not all of its references can be found.
-  Task<Status> resolve_upload(UploadKey upload, dht::Version version, bool settled, chunker::NodeSource& nodes,
+  // `overdue`: remove a committed upload even if not all of its references can be found.
+  Task<Status> resolve_upload(UploadKey upload, dht::Version version, bool overdue, chunker::NodeSource& nodes,
                               Duration timeout);
   // Marks a chunk without references for deletion.
   Task<Status> mark_unreferenced(ChunkId chunk, Duration timeout);
@@ -112,7 +112,7 @@ class ChunkRecords {
   Task<Status> change(ChunkId chunk, Change change, Duration timeout);
   Task<Result<bool>> commit(BatchPlan plan, Duration timeout);
   Task<Status> refer(ChunkId chunk, UploadKey upload, StoredCopies stored, std::size_t copies_min, Duration timeout);
-  Task<Status> confirm(UploadKey upload, chunker::NodeSource& nodes, bool settled, Duration timeout);
+  Task<Status> confirm(UploadKey upload, chunker::NodeSource& nodes, bool overdue, Duration timeout);
   Task<Status> confirm_reference(ChunkId chunk, UploadKey upload, Id inode, Duration timeout);
   Task<Status> drop_references(ChunkId chunk, std::vector<Id> uploads, Duration timeout);
   FileTime wall_now() const;

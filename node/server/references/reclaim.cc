@@ -33,7 +33,7 @@ Task<Status> ChunkRecords::confirm_reference(ChunkId chunk, UploadKey upload, Id
   co_return Code::busy;
 }
 
-Task<Status> ChunkRecords::confirm(UploadKey name, chunker::NodeSource& nodes, bool settled, Duration timeout) {
+Task<Status> ChunkRecords::confirm(UploadKey name, chunker::NodeSource& nodes, bool overdue, Duration timeout) {
   dht::Key key = key_of(name.partition_key, RecordKind::upload, name.id.bytes);
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
   if (!record) co_return Status();
@@ -47,8 +47,8 @@ Task<Status> ChunkRecords::confirm(UploadKey name, chunker::NodeSource& nodes, b
     });
     CO_RETURN_IF_ERROR(co_await walk.run(*upload.manifest));
     // A later edit may have removed a manifest node while chunks below it are still in use. Keep the upload record:
-    // references that are found later are confirmed by it, and `settled` says that enough time has passed since.
-    if (walk.missing() > 0 && !(settled && upload.scattered)) {
+    // references that are found later are confirmed by it, and `overdue` says that enough time has passed since.
+    if (walk.missing() > 0 && !(overdue && upload.scattered)) {
       if (upload.scattered) co_return Status();
       upload.scattered = true;
       BatchPlan marked;
@@ -96,14 +96,14 @@ Task<Status> ChunkRecords::resolve_reference(ChunkId chunk, Id upload_id, Durati
   co_return co_await mark_unreferenced(chunk, timeout);
 }
 
-Task<Status> ChunkRecords::resolve_upload(UploadKey name, dht::Version version, bool settled,
+Task<Status> ChunkRecords::resolve_upload(UploadKey name, dht::Version version, bool overdue,
                                           chunker::NodeSource& nodes, Duration timeout) {
   dht::Key key = key_of(name.partition_key, RecordKind::upload, name.id.bytes);
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
   if (!record) co_return Status();
   CO_ASSIGN_OR_RETURN(Upload upload, decode_record<Upload>(record->value));
   if (upload.state == UploadState::committed)
-    co_return co_await confirm(name, nodes, settled && record->version == version, timeout);
+    co_return co_await confirm(name, nodes, overdue && record->version == version, timeout);
   if (upload.state == UploadState::open && record->version != version) co_return Status();
   BatchPlan plan;
   plan.require_version(key, record->version);

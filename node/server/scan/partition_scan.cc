@@ -141,9 +141,9 @@ class PartitionScanner {
   // Whether a snapshot has a reference to the chunk that does not exist any more.
   bool in_snapshot(const ChunkId& chunk) const {
     const dht::Partition* state = records_.state(partition_);
-    if (!state || state->moments().kept().empty()) return false;
+    if (!state || state->epochs().kept().empty()) return false;
     const ByteVector from = begin_of(RecordKind::reference);
-    return state->moments().find_used(dht::KeyView(chunk, from), end_of(RecordKind::reference)) != nullptr;
+    return state->epochs().find_used(dht::KeyView(chunk, from), end_of(RecordKind::reference)) != nullptr;
   }
 
   void count_tolerance(const std::vector<NodeId>& holders) {
@@ -218,7 +218,7 @@ class PartitionScanner {
     stale.name.partition_key = key.partition_key;
     stale.name.id = *id;
     stale.version = record.version();
-    stale.settled = unchanged_for(record.version(), scan_options_.unconfirmed_kept);
+    stale.overdue = unchanged_for(record.version(), scan_options_.unconfirmed_kept);
     Duration age = scan_options_.upload_silence;
     if (!record.in_file()) {
       auto upload = decode_record<Upload>(record.value());

@@ -47,7 +47,7 @@ struct PendingReference {
 struct StaleUpload {
   UploadKey name;
   dht::Version version = 0;  // an open upload is aborted if it still has this version
-  bool settled = false;      // remove it even if some of its references cannot be found
+  bool overdue = false;      // remove it even if some of its references cannot be found
 };
 struct ReclaimableChunk {
   ChunkId chunk;

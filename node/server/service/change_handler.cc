@@ -245,10 +245,10 @@ Task<Result<net::ChangeFilesResponse>> change_files(FileService& service, net::R
   if (request.changes.size() > net::kBatchChangesMax) co_return Code::too_large;
   const Duration timeout = time_left(service.env(), context);
   for (FileChange& change : request.changes) {
-    if (!change.options.kept_for) continue;
+    if (!change.options.pinned_by) continue;
     if (!std::holds_alternative<op::Remove>(change.operation) && !std::holds_alternative<op::Rename>(change.operation))
       co_return Error(Code::invalid_argument, "only removing and renaming can leave a file to a session");
-    change.options.kept_for = session_id(caller.key, *change.options.kept_for);
+    change.options.pinned_by = session_id(caller.key, *change.options.pinned_by);
   }
   net::ChangeFilesResponse response;
   response.results.resize(request.changes.size());

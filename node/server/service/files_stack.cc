@@ -19,7 +19,7 @@ std::function<std::vector<Id>()> member_keys(dht::Membership& membership, Id (*d
 
 FilesStack::FilesStack(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, dht::Records& records,
                        ChunkStore& chunks, TreeOptions tree, DurableAt durable_at, dht::PartitionClient& partitions,
-                       dht::MomentKeeper& moments)
+                       dht::EpochCoordinator& epochs)
     : membership_(membership),
       sealer_(member_keys(membership, ReceiptSealer::key_of)),
       tokens_(env.clock(), member_keys(membership, ChunkTokenSealer::key_of)),
@@ -30,7 +30,7 @@ FilesStack::FilesStack(Env& env, net::Dispatcher& dispatcher, dht::Membership& m
       holders_(membership.id(), chunks, chunk_service_, others_),
       tree_(env, records, std::move(tree)),
       names_(tree_, FileHandles(env.clock())),
-      snapshots_(env, names_, partitions, moments),
+      snapshots_(env, names_, partitions, epochs),
       locator_(chunk_records_),
       reader_(env, locator_, holders_),
       service_(env, names_, chunk_records_, reader_, sealer_, service_options(std::move(durable_at))) {

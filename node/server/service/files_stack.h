@@ -21,7 +21,7 @@ class FilesStack {
   // The arguments must outlive it. Registers its message handlers, so the dispatcher must not be in use yet.
   FilesStack(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, dht::Records& records,
              ChunkStore& chunks, TreeOptions tree, DurableAt durable_at, dht::PartitionClient& partitions,
-             dht::MomentKeeper& moments);
+             dht::EpochCoordinator& epochs);
   Task<void> stop();
 
   Tree& tree() { return tree_; }

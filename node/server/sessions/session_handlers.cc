@@ -65,12 +65,12 @@ Task<Status> must_exist(SessionService& service, Id session, Duration timeout) {
   co_return Error(Code::expired, "the client session has ended, because it was not renewed in time");
 }
 
-Task<Status> serve(SessionService& service, Caller caller, net::KeepOpenFileRequest request, Duration timeout) {
+Task<Status> serve(SessionService& service, Caller caller, net::PinOpenFileRequest request, Duration timeout) {
   const Id session = session_id(caller.key, request.session);
   const Id attempt = attempt_id(session, request.attempt);
   if (request.handle.empty()) co_return co_await service.release_open(request.file, session, timeout, attempt);
   CO_RETURN_IF_ERROR(co_await must_exist(service, session, timeout));
-  co_return co_await service.keep_open(std::move(caller), session, std::move(request.handle), timeout, attempt);
+  co_return co_await service.pin_open(std::move(caller), session, std::move(request.handle), timeout, attempt);
 }
 
 Task<Result<net::LockFileResponse>> serve(SessionService& service, Caller caller, net::LockFileRequest request,
@@ -116,9 +116,9 @@ Task<Status> serve(SessionService& service, Caller caller, net::CancelAttemptReq
 }  // namespace
 
 void SessionService::serve(net::Dispatcher& dispatcher) {
-  serve_callers<net::RenewSession, net::EndSession, net::ListSessions, net::KeepOpenFile, net::LockFile,
-                net::UnlockFile, net::CancelAttempt>(
-      dispatcher, files(), [this](auto... arguments) { return node::serve(*this, std::move(arguments)...); });
+  serve_callers<net::RenewSession, net::EndSession, net::ListSessions, net::PinOpenFile, net::LockFile, net::UnlockFile,
+                net::CancelAttempt>(dispatcher, files(),
+                                    [this](auto... arguments) { return node::serve(*this, std::move(arguments)...); });
 }
 
 }  // namespace vnetfs::node

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "dht/records_client/moment_keeper.h"
+#include "dht/records_client/epoch_coordinator.h"
 #include "node/model/protocol/lock_rules.h"
 #include "node/model/schema/attempt.h"
 #include "node/model/schema/batch_plan.h"
@@ -14,7 +14,7 @@ namespace vnetfs::node {
 namespace {
 constexpr Duration kCleanUpTimeout = seconds(20);
 
-// The partitions notice by themselves that the moment is not needed any more.
+// The partitions notice by themselves that the epoch is not needed any more.
 Task<Status> delete_temporary_snapshot(dht::Records& records, dht::Key key) {
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records.get(key, kCleanUpTimeout));
   if (!record) co_return Status();
@@ -23,7 +23,7 @@ Task<Status> delete_temporary_snapshot(dht::Records& records, dht::Key key) {
   plan.require_version(key, record->version);
   plan.erase(key);
   dht::Batch batch = plan.take();
-  dht::MomentKeeper::release(batch, snapshot.moment, key);
+  dht::EpochCoordinator::release(batch, snapshot.epoch, key);
   CO_RETURN_IF_ERROR(co_await records.commit(std::move(batch), kCleanUpTimeout));
   co_return Status();
 }
@@ -54,16 +54,15 @@ SessionService::SessionService(FileService& files, dht::Records& records, std::s
         return times_cancelled(records, file, attempt, timeout);
       }) {}
 
-Task<Status> SessionService::keep_open(Caller caller, Id session, std::string handle, Duration timeout,
-                                       std::optional<Id> attempt) {
+Task<Status> SessionService::pin_open(Caller caller, Id session, std::string handle, Duration timeout,
+                                      std::optional<Id> attempt) {
   // A path could lead to another file the second time.
   std::string_view rest = handle;
   if (!FileHandles::begins(rest) || FileHandles::size_of(rest) != rest.size())
     co_return Error(Code::invalid_argument, "a file is kept open by its handle");
   CO_ASSIGN_OR_RETURN(const Id file, co_await files_.names().file_id(caller, handle, Permission::read, timeout));
   CO_RETURN_IF_ERROR(co_await open_files_.raise(file, session, 1, timeout));
-  CO_RETURN_IF_ERROR(
-      co_await files_.names().keep_open(std::move(caller), std::move(handle), session, timeout, attempt));
+  CO_RETURN_IF_ERROR(co_await files_.names().pin_open(std::move(caller), std::move(handle), session, timeout, attempt));
   open_files_.set(file, session, 1);
   co_return Status();
 }

@@ -18,8 +18,8 @@ class SessionService {
   void serve(net::Dispatcher& dispatcher);
 
   // The file stays for the session, whichever client removes it, until it is released.
-  Task<Status> keep_open(Caller caller, Id session, std::string handle, Duration timeout,
-                         std::optional<Id> attempt = std::nullopt);
+  Task<Status> pin_open(Caller caller, Id session, std::string handle, Duration timeout,
+                        std::optional<Id> attempt = std::nullopt);
   Task<Status> release_open(Id file, Id session, Duration timeout, std::optional<Id> attempt);
   struct LockRequest {
     Id session;  // its id

@@ -13,7 +13,7 @@ constexpr std::size_t kShare = 199;
 // Clients count as active for this time after a request.
 constexpr Duration kAtWork = seconds(1);
 // Latencies are back to normal this long after the last copy.
-constexpr Duration kSettled = seconds(2);
+constexpr Duration kQuietAfter = seconds(2);
 // When copies leave no such gap, they pause for `kPause`: every `kPauseOften` while the rate is low or latencies are
 // unknown, otherwise every `kPauseEvery`.
 constexpr Duration kPause = seconds(3), kPauseEvery = std::chrono::minutes(10), kPauseOften = seconds(30);
@@ -46,7 +46,7 @@ std::optional<Duration> LatencyWindow::slowest(Instant now) {
 void CopyRateController::served(Instant now, RequestKind kind, Duration took) {
   served_ = now;
   Times& times = times_[static_cast<std::size_t>(kind)];
-  const bool quiet = copies_ == 0 && (!ended_ || now - took - *ended_ >= kSettled);
+  const bool quiet = copies_ == 0 && (!ended_ || now - took - *ended_ >= kQuietAfter);
   (quiet ? times.usual : times.beside).add(now, took);
   if (quiet) learned_ = now;
   if (now - adjusted_ >= kAdjustEvery) adjust_rate(now);

@@ -30,20 +30,20 @@ void CopyThrottle::served(RequestKind kind, Instant begun) {
   clients_.requests.record(now - begun);
 }
 
-std::optional<double> CopyThrottle::settle() {
+std::optional<double> CopyThrottle::update_debt() {
   const Instant now = env_.now();
   const std::optional<double> rate = controller_.rate(now);
-  owed_ = rate ? std::max(0.0, owed_ - *rate * to_seconds(now - settled_)) : 0;
-  settled_ = now;
+  owed_ = rate ? std::max(0.0, owed_ - *rate * to_seconds(now - debt_at_)) : 0;
+  debt_at_ = now;
   return rate;
 }
 
 void CopyThrottle::charge(std::size_t bytes) {
-  if (settle() && owed_ < kChargedMax) owed_ = std::min(owed_ + static_cast<double>(bytes), kChargedMax);
+  if (update_debt() && owed_ < kChargedMax) owed_ = std::min(owed_ + static_cast<double>(bytes), kChargedMax);
 }
 
 std::optional<Duration> CopyThrottle::wait() {
-  const std::optional<double> rate = settle();
+  const std::optional<double> rate = update_debt();
   if (!rate) return std::nullopt;
   if (controller_.pauses(env_.now())) return kHeldMax;
   if (owed_ < 1) return std::nullopt;

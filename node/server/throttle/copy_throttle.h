@@ -73,7 +73,7 @@ class CopyThrottle {
  private:
   void served(RequestKind kind, Instant begun);
   // Updates `owed_` and returns the current rate; nothing when there is no limit.
-  std::optional<double> settle();
+  std::optional<double> update_debt();
   // How long the next copy has to wait; nothing when it may begin.
   std::optional<Duration> wait();
   void report_rate(double rate);
@@ -82,7 +82,7 @@ class CopyThrottle {
   CopyRateController controller_;
   Semaphore mutex_;           // held by the one copy that is waiting for the rate
   double owed_ = 0;           // bytes copied ahead of the current rate
-  Instant settled_{};         // when `owed_` was updated
+  Instant debt_at_{};         // when `owed_` was updated
   double reported_rate_ = 0;  // the rate that delayed a copy lately; 0: none was delayed
   TimerId forget_ = kNoTimer;
   ClientMetrics clients_;

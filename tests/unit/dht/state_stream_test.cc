@@ -290,7 +290,7 @@ TEST_CASE("a checkpoint restores records, large values, sessions and transaction
   EXPECT(world.run(world.add_machine(), checkpoint_and_load).ok());
 }
 
-TEST_CASE("a snapshot is a consistent state of one moment, while commands continue") {
+TEST_CASE("a snapshot is a consistent state of one epoch, while commands continue") {
   sim::World world(2);
   EXPECT(world.run(world.add_machine(), snapshot).ok());
 }

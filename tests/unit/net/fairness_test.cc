@@ -228,7 +228,7 @@ TEST_CASE("responses without a payload also count towards the node's limit") {
   // Use up the remaining space.
   CallerConnection& line = nodes.connect(Role::client);
   line.pipe.to_client->capacity = 0;
-  while (nodes.node.load.answer_room(line.node_end->party()) > 50'000) {
+  while (nodes.node.load.answer_space(line.node_end->party()) > 50'000) {
     EchoResponse response;
     response.data.resize(40'000);
     line.node_end->answer(Echo::kInfo, 1, Encodable(response), Buffer());

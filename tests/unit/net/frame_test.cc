@@ -50,7 +50,7 @@ Result<std::vector<std::pair<ByteVector, ByteVector>>> parse_all(ByteView bytes,
   FrameParser parser(accepting);
   std::vector<std::pair<ByteVector, ByteVector>> frames;
   while (!bytes.empty()) {
-    MutableBytes room = parser.room();
+    MutableBytes room = parser.free_space();
     std::size_t size = std::min({split, room.size(), bytes.size()});
     std::copy_n(bytes.begin(), size, room.begin());
     bytes = bytes.subspan(size);
@@ -217,7 +217,7 @@ TEST_CASE("a refused payload allocates nothing, and an idle connection little me
   FrameHeader header = request_header(EchoBulk::kInfo.number);
   header.payload_length = static_cast<std::uint32_t>(kPayloadMax);
   store_header(header, bytes.data());
-  std::memcpy(parser.room().data(), bytes.data(), bytes.size());
+  std::memcpy(parser.free_space().data(), bytes.data(), bytes.size());
   parser.received(bytes.size());
   auto frame = parser.next();
   REQUIRE(frame.ok());
@@ -244,7 +244,7 @@ ByteVector frame_of(std::uint16_t method, std::size_t body, std::uint64_t id) {
 std::size_t feed(FrameParser& parser, ByteView bytes, std::vector<std::uint64_t>& ids) {
   std::size_t most = 0;
   while (!bytes.empty()) {
-    MutableBytes room = parser.room();
+    MutableBytes room = parser.free_space();
     std::size_t size = std::min(room.size(), bytes.size());
     std::copy_n(bytes.begin(), size, room.begin());
     bytes = bytes.subspan(size);
@@ -314,7 +314,7 @@ TEST_CASE("freeing memory in the middle of a frame does not change it") {
   for (int round = 0; round < 3; ++round) {
     for (std::size_t at = 0; at < bytes.size();) {
       parser.shrink();
-      MutableBytes room = parser.room();
+      MutableBytes room = parser.free_space();
       std::size_t size = std::min({room.size(), bytes.size() - at, std::size_t(37)});
       std::copy_n(bytes.begin() + static_cast<std::ptrdiff_t>(at), size, room.begin());
       at += size;
@@ -341,7 +341,7 @@ TEST_CASE("the buffer grows under load and shrinks again") {
   ByteVector bytes = bytes_of(send_queue);
   ByteView rest = bytes;
   while (!rest.empty()) {
-    MutableBytes room = parser.room();
+    MutableBytes room = parser.free_space();
     std::size_t size = std::min(room.size(), rest.size());
     std::copy_n(rest.begin(), size, room.begin());
     rest = rest.subspan(size);
@@ -352,7 +352,7 @@ TEST_CASE("the buffer grows under load and shrinks again") {
   EXPECT_EQ(parser.memory(), kReceiveBuffer);
   parser.shrink();
   EXPECT_EQ(parser.memory(), kReceiveBuffer);  // the buffer that was handed out must stay valid
-  parser.room();
+  parser.free_space();
   EXPECT_EQ(parser.memory(), kReceiveBufferMin);
 }
 

@@ -33,13 +33,13 @@ TEST_CASE("a peer that does not read its responses is refused first, and then no
   Load load;
   Load::Party& party = load.enter(false, "", false);
   UnreadResponses unread(load, party);
-  EXPECT_EQ(unread.room(), std::min(kUnreadResponsesMax, load.answer_room(party)));
+  EXPECT_EQ(unread.free_space(), std::min(kUnreadResponsesMax, load.answer_space(party)));
   unread.add(kUnreadResponsesBusy + 1);
   EXPECT(unread.busy());
   EXPECT(!unread.must_stop_reading());
   unread.add(kUnreadResponsesStop - kUnreadResponsesBusy);
   EXPECT(unread.must_stop_reading());
-  EXPECT_EQ(unread.room(), kSmallResponse);
+  EXPECT_EQ(unread.free_space(), kSmallResponse);
   unread.clear();
   EXPECT(!unread.busy());
   EXPECT_EQ(load.all().answer_bytes, 0);

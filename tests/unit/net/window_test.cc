@@ -70,7 +70,7 @@ struct FullWindow {
     pipe.to_server->capacity = 0;
     client.emplace(world, net_context, std::move(pipe.client), Role::member);
     for (;; payload /= 2) {
-      while ((*client)->has_room(payload)) start(payload, seconds(25));
+      while ((*client)->has_space(payload)) start(payload, seconds(25));
       if (payload == 0) break;
     }
   }
@@ -135,8 +135,8 @@ TEST_CASE("space freed by one large call is used by many small ones") {
 
 TEST_CASE("heartbeats do not wait until other calls have ended") {
   FullWindow full(0);
-  EXPECT(!(*full.client)->has_room(0, Priority::normal));
-  EXPECT((*full.client)->has_room(0, Priority::control));
+  EXPECT(!(*full.client)->has_space(0, Priority::normal));
+  EXPECT((*full.client)->has_space(0, Priority::control));
   full.call(1, seconds(20));
-  EXPECT((*full.client)->has_room(0, Priority::control));
+  EXPECT((*full.client)->has_space(0, Priority::control));
 }

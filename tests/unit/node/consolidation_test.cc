@@ -105,7 +105,7 @@ TEST_CASE("a file with many chunks can be changed any number of times by short r
   EXPECT(*rig.fetch("/f") == model);
   AuditReport report = rig.audit();
   EXPECT_EQ(report.defects, 0);
-  EXPECT_EQ(report.unsettled, 0);
+  EXPECT_EQ(report.pending_cleanups, 0);
   REQUIRE(rig.unlink("/f").ok());
   rig.settle();
   rig.collect_garbage();

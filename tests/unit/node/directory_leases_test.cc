@@ -319,7 +319,7 @@ Task<Status> list_behind_snapshots(Env&, FakeKernel& kernel) {
 }
 
 // The directory is moved under a quota that is used up.
-Task<Status> wait_for_room(Env& env, BufferingKernel& one, FakeKernel& two) {
+Task<Status> wait_for_space(Env& env, BufferingKernel& one, FakeKernel& two) {
   Mount& mount = one.mount;
   CO_ASSIGN_OR_RETURN(MountedInode * limited, co_await one.make(mount.root(), "limited", FileType::directory));
   CO_RETURN_IF_ERROR(co_await one.make(*limited, "filler", FileType::regular));
@@ -443,7 +443,7 @@ TEST_CASE("a member checks the entries that a client has buffered") { MountRig()
 TEST_CASE("a short page of a directory with many snapshots has an entry") { MountRig().run(list_behind_snapshots); }
 
 TEST_CASE("buffered entries that a quota refuses are stored when there is room") {
-  MountRig().run(with_buffering<wait_for_room>);
+  MountRig().run(with_buffering<wait_for_space>);
 }
 
 TEST_CASE("a batch of entries that is repeated after a long outage brings back no removed file") {

@@ -149,7 +149,7 @@ TEST_CASE("concurrent writers of different ranges all succeed") {
   rig.collect_garbage();
   EXPECT(*rig.fetch("/f") == model);
   AuditReport report = rig.audit();
-  EXPECT_EQ(report.unsettled, 0);
+  EXPECT_EQ(report.pending_cleanups, 0);
   EXPECT_EQ(report.chunks, rig.chunks_of("/f").size());
 }
 
@@ -183,7 +183,7 @@ TEST_CASE("appends of several clients are all kept, each exactly once, even if t
     }
     EXPECT_EQ(text.size(), size);
     rig.collect_garbage();
-    EXPECT_EQ(rig.audit().unsettled, 0);
+    EXPECT_EQ(rig.audit().pending_cleanups, 0);
   }
 }
 
@@ -301,7 +301,7 @@ TEST_CASE("resizing, punching holes and writing ranges give the same content as 
     rig.settle();
     rig.collect_garbage();
     EXPECT(*rig.fetch("/f") == model);
-    EXPECT_EQ(rig.audit().unsettled, 0);
+    EXPECT_EQ(rig.audit().pending_cleanups, 0);
     REQUIRE(rig.unlink("/f").ok());
     rig.settle();
     rig.collect_garbage();

@@ -219,12 +219,12 @@ FileRig::FileRig(std::size_t nodes, FilePolicy policy, std::uint64_t seed)
       holders(machine.env(), sealer, nodes),
       tree(machine.env(), records),
       names(tree, FileHandles(machine.env().clock())),
-      // Without delays, moments are kept at once: nothing else happens during a pause.
+      // Without delays, epochs are kept at once: nothing else happens during a pause.
       network(partitions, [](Duration, UniqueFunction<void()> action) { action(); }),
       partition_client(machine.env(), network, immediate()),
       operations(machine.env(), partition_client, dht::RecordsClientOptions()),
-      moments(machine.env(), partition_client, records, operations),
-      snapshots(machine.env(), names, partition_client, moments),
+      epochs(machine.env(), partition_client, records, operations),
+      snapshots(machine.env(), names, partition_client, epochs),
       chunk_records(machine.env(), records),
       files(service, Caller::root()),
       reader(machine.env(), files, holders),

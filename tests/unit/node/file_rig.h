@@ -175,7 +175,7 @@ struct FileRig {
   dht::LocalNetwork network;
   dht::LocalPartitionClient partition_client;
   dht::Operations operations;
-  dht::MomentKeeper moments;
+  dht::EpochCoordinator epochs;
   Snapshots snapshots;
   ChunkRecords chunk_records;
   LocalMetadataClient files;

@@ -73,7 +73,7 @@ TEST_CASE("files of all sizes are fetched completely and in ranges") {
     }
   }
   rig.settle();
-  EXPECT_EQ(rig.audit().unsettled, 0);
+  EXPECT_EQ(rig.audit().pending_cleanups, 0);
 }
 
 TEST_CASE("compressed files and files with content-defined chunks keep their content") {
@@ -224,7 +224,7 @@ TEST_CASE("the space of removed, replaced and failed files is released") {
   AuditReport report = rig.audit();
   EXPECT_EQ(report.chunks, 0);
   EXPECT_EQ(report.references, 0);
-  EXPECT_EQ(report.unsettled, 0);
+  EXPECT_EQ(report.pending_cleanups, 0);
 }
 
 TEST_CASE("writing into a file changes only the affected part and releases unused chunks") {
@@ -246,7 +246,7 @@ TEST_CASE("writing into a file changes only the affected part and releases unuse
   rig.settle();
   rig.collect_garbage();
   EXPECT(*rig.fetch("/f") == model);
-  EXPECT_EQ(rig.audit().unsettled, 0);
+  EXPECT_EQ(rig.audit().pending_cleanups, 0);
   REQUIRE(rig.unlink("/f").ok());
   rig.settle();
   rig.collect_garbage();

@@ -113,25 +113,25 @@ Task<Status> unlock_late(LateClient& late) {
 // The caller gives up, so that the next call has to cancel the attempt.
 Task<Status> keep_late(LateClient& late) {
   late.lose_next_attempt();
-  const Status lost = co_await late.session.keep_open(late.file, late.handle, seconds(1));
+  const Status lost = co_await late.session.pin_open(late.file, late.handle, seconds(1));
   EXPECT(lost.is(Code::outcome_unknown));
   CO_RETURN_IF_ERROR(co_await late.session.release_open(late.file, kLatePatience));
-  net::KeepOpenFileRequest request;
+  net::PinOpenFileRequest request;
   request.handle = late.handle;
-  CO_RETURN_IF_ERROR(co_await late.deliver<net::KeepOpenFile>(std::move(request), 1));
+  CO_RETURN_IF_ERROR(co_await late.deliver<net::PinOpenFile>(std::move(request), 1));
   CO_ASSIGN_OR_RETURN(const bool kept, co_await late.is_kept());
   EXPECT(!kept);
   co_return Status();
 }
 
 Task<Status> release_late(LateClient& late) {
-  CO_RETURN_IF_ERROR(co_await late.session.keep_open(late.file, late.handle, kLatePatience));
+  CO_RETURN_IF_ERROR(co_await late.session.pin_open(late.file, late.handle, kLatePatience));
   late.lose_next_attempt();
   CO_RETURN_IF_ERROR(co_await late.session.release_open(late.file, kLatePatience));
-  CO_RETURN_IF_ERROR(co_await late.session.keep_open(late.file, late.handle, kLatePatience));
-  net::KeepOpenFileRequest request;
+  CO_RETURN_IF_ERROR(co_await late.session.pin_open(late.file, late.handle, kLatePatience));
+  net::PinOpenFileRequest request;
   request.file = late.file;
-  CO_RETURN_IF_ERROR(co_await late.deliver<net::KeepOpenFile>(std::move(request), 2));
+  CO_RETURN_IF_ERROR(co_await late.deliver<net::PinOpenFile>(std::move(request), 2));
   CO_ASSIGN_OR_RETURN(const bool kept, co_await late.is_kept());
   EXPECT(kept);
   co_return Status();

@@ -16,12 +16,12 @@ Task<void> use_file(SessionRig& rig, Id file, sim::Dice dice, int count) {
     change.timeout = seconds(5);
     change.only_if.inode = file;
     if (dice.one_in(2)) rig.machine.env().random().fill(change.operation.emplace());
-    if (dice.one_in(2)) change.kept_for = session;
+    if (dice.one_in(2)) change.pinned_by = session;
     std::vector<Id> these(1, session);
     Status done;
     switch (dice.between(0, 4)) {
       case 0:
-        done = co_await rig.tree.keep_open(kRootDirectory, name, session, change);
+        done = co_await rig.tree.pin_open(kRootDirectory, name, session, change);
         break;
       case 1:
         done = co_await rig.tree.unlink(kRootDirectory, name, change);
@@ -36,7 +36,7 @@ Task<void> use_file(SessionRig& rig, Id file, sim::Dice dice, int count) {
       }
       default: {
         const NewContent content = NewContent::of(random_bytes(20, 1));
-        change.kept_for.reset();
+        change.pinned_by.reset();
         auto put = co_await rig.tree.put(kRootDirectory, name, content, Attributes(), change);
         if (!put.ok()) done = put.error();
       }
@@ -101,7 +101,7 @@ TEST_CASE("a file that is replaced by a rename while it is open keeps its conten
   REQUIRE(rig.put("/g", "new").ok());
   const std::string handle = rig.look_up("/f");
   Change open;
-  open.kept_for = session;
+  open.pinned_by = session;
   REQUIRE(rig.run([&](Env&) { return rig.names.rename(rig.root, "/g", "/f", RenameOptions(), open); }).ok());
   EXPECT_EQ(*rig.text("/f"), "new");
   EXPECT_EQ(*rig.text(handle), "old");
@@ -119,7 +119,7 @@ TEST_CASE("a file that a client keeps open survives its removal by others, its d
   REQUIRE(rig.store("/d/f", random_bytes(9'000, 1)).ok());
   const std::string handle = rig.look_up("/d/f");
   for (const Id& session : {first, second, first})
-    REQUIRE(rig.run([&](Env&) { return rig.names.keep_open(rig.root, handle, session, seconds(1)); }).ok());
+    REQUIRE(rig.run([&](Env&) { return rig.names.pin_open(rig.root, handle, session, seconds(1)); }).ok());
   REQUIRE(rig.rename("/d/f", "/d/g").ok());
   EXPECT_EQ(rig.stat(handle)->links, 1);
   REQUIRE(rig.unlink("/d/g").ok());
@@ -161,13 +161,13 @@ TEST_CASE("the garbage collector removes what a client had open that is gone, an
     REQUIRE(rig.store(path, random_bytes(9'000, handles.size())).ok());
     handles.push_back(rig.look_up(path));
   }
-  REQUIRE(rig.run([&](Env&) { return rig.names.keep_open(rig.root, handles[1], stays, seconds(1)); }).ok());
+  REQUIRE(rig.run([&](Env&) { return rig.names.pin_open(rig.root, handles[1], stays, seconds(1)); }).ok());
   REQUIRE(rig.unlink_open("/a", gone).ok());
   REQUIRE(rig.unlink_open("/b", gone).ok());
   rig.look(Duration(0), true);
   EXPECT(rig.stat(handles[0]).ok());
   rig.end_session(gone);
-  EXPECT_EQ(rig.audit().unsettled, 2);
+  EXPECT_EQ(rig.audit().pending_cleanups, 2);
   rig.look(Duration(0), true);
   EXPECT(rig.stat(handles[0]).is(Code::not_found));
   EXPECT(*rig.fetch(handles[1]) == random_bytes(9'000, 1));

@@ -217,7 +217,7 @@ TEST_CASE("a failed copy is retried without another scan, and the end of the wor
   all.rig.holders.node(1).dead = true;
   all.rig.placement.other_health[MemoryHolders::id(1)] = HolderState::lost;
   std::size_t settled = 0;
-  all.repair.on_settled = [&settled](dht::PartitionNumber) { ++settled; };
+  all.repair.on_repaired = [&settled](dht::PartitionNumber) { ++settled; };
   EXPECT_GT(all.look().under, 0);
   all.port.failures = 5;
   all.repair.needs(0, all.rig.needs);

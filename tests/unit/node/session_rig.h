@@ -47,7 +47,7 @@ struct SessionRig : FileRig {
   // Removes a name of a file that the session has open.
   Status unlink_open(const std::string& path, const Id& session) {
     Change open;
-    open.kept_for = session;
+    open.pinned_by = session;
     return run([&](Env&) { return names.unlink(root, path, open); });
   }
   Status release(const Id& file, const Id& session) {
@@ -69,7 +69,7 @@ struct SessionRig : FileRig {
     AuditReport report = audit();
     EXPECT_EQ(report.files, 0);
     EXPECT_EQ(report.chunks, 0);
-    EXPECT_EQ(report.unsettled, 0);
+    EXPECT_EQ(report.pending_cleanups, 0);
   }
 
   SessionService sessions;

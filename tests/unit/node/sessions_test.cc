@@ -147,7 +147,7 @@ TEST_CASE("clients that may only read a file cannot keep others from opening and
   const std::string handle = rig.look_up("/f");
   auto keep = [&](const Caller& caller, std::uint8_t session, const char* key) {
     const Id id = session_id(key, SessionRig::id_of(session));
-    return rig.run([&](Env&) { return rig.names.keep_open(caller, handle, id, seconds(1)); });
+    return rig.run([&](Env&) { return rig.names.pin_open(caller, handle, id, seconds(1)); });
   };
   Caller reader;
   reader.rights = rights_of("r:/");
@@ -199,7 +199,7 @@ TEST_CASE("an access key has a limited number of locks and open files, and gets 
     order.session = session_id(key, SessionRig::id_of(static_cast<std::uint8_t>(file)));
     order.handle = handles[file];
     auto locked = rig.run([&](Env&) { return limited.lock(rig.root, order, seconds(1)); });
-    Status kept = rig.run([&](Env&) { return limited.keep_open(rig.root, order.session, order.handle, seconds(1)); });
+    Status kept = rig.run([&](Env&) { return limited.pin_open(rig.root, order.session, order.handle, seconds(1)); });
     EXPECT_EQ(locked.ok(), kept.ok());
     EXPECT_EQ(locked.is(Code::too_large), kept.is(Code::too_large));
     return kept;
@@ -230,7 +230,7 @@ TEST_CASE("a file that was moved out of reach is accessible only while a session
   for (const Id& id : {session, of_other, later})
     REQUIRE(rig.run([&](Env&) { return rig.sessions.registry().renew(id, SessionRecord(), seconds(1)); }).ok());
   auto keep = [&](const Id& id) {
-    return rig.run([&](Env&) { return rig.sessions.keep_open(reader, id, handle, seconds(1)); });
+    return rig.run([&](Env&) { return rig.sessions.pin_open(reader, id, handle, seconds(1)); });
   };
   auto read = [&] { return rig.run([&](Env&) { return rig.names.read_small(reader, handle, seconds(1)); }); };
   REQUIRE(keep(session).ok());
@@ -461,9 +461,9 @@ TEST_CASE("the garbage collector releases the locks of clients that are gone") {
   REQUIRE(rig.lock(handle, gone, false)->granted());
   REQUIRE(rig.lock(handle, stays, false)->granted());
   rig.end_session(gone);
-  EXPECT_EQ(rig.audit().unsettled, 1);
+  EXPECT_EQ(rig.audit().pending_cleanups, 1);
   rig.look(Duration(0), true);
-  EXPECT_EQ(rig.audit().unsettled, 0);
+  EXPECT_EQ(rig.audit().pending_cleanups, 0);
   EXPECT(rig.lock(handle, SessionRig::id_of(3))->blocked_by->session == stays);
   rig.end_session(stays);
   REQUIRE(rig.unlink("/f").ok());

@@ -283,7 +283,7 @@ TEST_CASE("changes are paused only now and then, and not for a name that exists"
   const Instant before = rig.machine.env().now();
   REQUIRE(rig.take("/.snapshots/two").ok());
   EXPECT(rig.machine.env().now() - before >= seconds(2));
-  // Each partition is paused once, and keeps the moment.
+  // Each partition is paused once, and keeps the epoch.
   const std::uint64_t commands = rig.partition_client.commands();
   EXPECT(rig.world.run(rig.machine, take_at_once, &rig).ok());
   EXPECT_EQ(rig.partition_client.commands() - commands, 2 * rig.partitions.count());

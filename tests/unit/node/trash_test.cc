@@ -156,7 +156,7 @@ TEST_CASE("restoring, purging and closing a file in the trash at the same time k
     TrashRig rig(seed);
     const Id file = rig.put("/a", "one")->id;
     Change open;
-    open.kept_for = kRootDirectory;
+    open.pinned_by = kRootDirectory;
     REQUIRE((rig.link("/a", "/b").ok() && rig.unlink("/b").ok()));
     REQUIRE(rig.run([&](Env&) { return rig.names.unlink(rig.root, "/a", open); }).ok());
     dht::LocalRecordsOptions slow;
@@ -365,7 +365,7 @@ TEST_CASE("a key learns and restores nothing from the trash outside its rights")
   run_with_trash(sim::ClusterPlan(), respects_rights);
 }
 
-TEST_CASE("schedules that are set one after the other do not use up the moments") {
+TEST_CASE("schedules that are set one after the other do not use up the epochs") {
   run_with_trash(sim::ClusterPlan(), schedule_one_by_one);
 }
 

@@ -114,7 +114,7 @@ TEST_CASE("garbage collection at any moment between upload and commit: either it
     } else {
       EXPECT(rig.fetch("/f").is(Code::not_found));
     }
-    EXPECT_EQ(rig.audit().unsettled, 0);
+    EXPECT_EQ(rig.audit().pending_cleanups, 0);
   }
 }
 
@@ -135,7 +135,7 @@ TEST_CASE("a rename between commit and confirmation loses no reference") {
   rig.collect_garbage();
   EXPECT(*rig.fetch("/d/g") == content);
   AuditReport report = rig.audit();
-  EXPECT_EQ(report.unsettled, 0);
+  EXPECT_EQ(report.pending_cleanups, 0);
   EXPECT_EQ(report.chunks, rig.chunks_of("/d/g").size());
 }
 
@@ -332,7 +332,7 @@ TEST_CASE("two stores of the same bytes and one removal leave the other file com
   rig.settle();
   rig.collect_garbage();
   EXPECT(*rig.fetch("/f") == content);
-  EXPECT_EQ(rig.audit().unsettled, 0);
+  EXPECT_EQ(rig.audit().pending_cleanups, 0);
 }
 
 TEST_CASE("copies that were never compared with the id are not shared with another access key") {

@@ -187,7 +187,7 @@ void look_at_what_is_left(UploadStress& stress) {
   for (const ChunkId& chunk : used) EXPECT_GE(rig.holders.copies_of(chunk), 2);
   AuditReport report = rig.audit();
   EXPECT_EQ(report.defects, 0);
-  EXPECT_EQ(report.unsettled, 0);
+  EXPECT_EQ(report.pending_cleanups, 0);
   EXPECT_EQ(report.chunks, used.size());
 }
 

@@ -57,7 +57,7 @@ struct DeafHolder {
       : kernel(with), leases(env, kernel.session, kernel.client.files, [](const Id&) {}) {}
   // Returns the handle for changes.
   Task<Result<std::string>> acquire(OpenFiles::Descriptor file) {
-    CO_RETURN_IF_ERROR(co_await kernel.mount.files().kept().keep(*file));
+    CO_RETURN_IF_ERROR(co_await kernel.mount.files().pins().pin(*file));
     std::string handle = (*file)->handle;
     CO_ASSIGN_OR_RETURN(auto granted, co_await leases.acquire(file->inode().id, std::move(handle)));
     co_return std::move(granted.handle);

@@ -19,7 +19,7 @@ Record record_of(const std::string& text) {
 }
 
 // Appends a snapshot's base record and truncates everything before it.
-Task<Status> make_room(wal::Log& log) {
+Task<Status> make_space(wal::Log& log) {
   std::string text = "base";
   Record base = record_of(text);
   CO_ASSIGN_OR_RETURN(BatchPosition at, co_await log.append_from_reserve(std::span<const Record>(&base, 1)));
@@ -43,7 +43,7 @@ Task<Result<int>> fill_disk(Rig& rig, Env& env, wal::Log& log) {
       if (!appended.ok() && !refused) co_return appended.error();
     }
     if (!refused || !log.out_of_segments()) co_return Error(Code::internal, "not refused");
-    CO_RETURN_IF_ERROR(co_await make_room(log));
+    CO_RETURN_IF_ERROR(co_await make_space(log));
     // An earlier attempt to create a segment may still fail and refuse the records that wait for it.
     Status after = Code::no_space;
     for (int i = 0; i < 3 && after.is(Code::no_space); ++i) {
@@ -75,7 +75,7 @@ Task<Result<int>> fill_log(Env& env, wal::Log& log) {
     if (!slept.ok()) status = slept;
     // The log is full, and eight appends wait.
     if (count == before || !log.congested()) status = Error(Code::internal, "not full");
-    if (status.ok()) status = co_await make_room(log);
+    if (status.ok()) status = co_await make_space(log);
   }
   co_await group.stop();
   if (!status.ok()) co_return status.error();
@@ -169,7 +169,7 @@ Task<Result<std::uint64_t>> fill_until_refused(Env& env, wal::Log& log) {
   }
   if (!refused) co_return Error(Code::internal, "the log has used up the disk");
   CO_ASSIGN_OR_RETURN(DiskSpace space, co_await env.disk().space("wal"));
-  CO_RETURN_IF_ERROR(co_await make_room(log));
+  CO_RETURN_IF_ERROR(co_await make_space(log));
   Status after = Code::no_space;
   for (int i = 0; i < 3 && after.is(Code::no_space); ++i) {
     auto appended = co_await append_text(log, 1, "after");

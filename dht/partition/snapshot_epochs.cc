@@ -1,4 +1,4 @@
-#include "dht/partition/moments.h"
+#include "dht/partition/snapshot_epochs.h"
 
 #include <algorithm>
 #include <map>
@@ -9,9 +9,9 @@ namespace vnetfs::dht {
 
 namespace {
 
-// Records that a page looks at, even if it may return fewer: some of them may be newer than the moment.
+// Records that a page looks at, even if it may return fewer: some of them may be newer than the epoch.
 constexpr std::size_t kLookedAtMin = 64;
-constexpr std::size_t kMomentBytes = 256;  // in memory, without records
+constexpr std::size_t kEpochBytes = 256;  // in memory, without records
 
 struct ByKey {
   bool operator()(const KeyView& a, const KeyView& b) const { return compare(a, b) < 0; }
@@ -24,53 +24,53 @@ bool is_before(const KeyView& key, const Id& partition_key, const ByteVector& en
 
 }  // namespace
 
-const Moments::Kept* Moments::find(MomentId moment) const {
-  auto same = [moment](const Kept& kept) { return kept.id == moment && !kept.forgotten; };
+const SnapshotEpochs::Kept* SnapshotEpochs::find(SnapshotEpoch epoch) const {
+  auto same = [epoch](const Kept& kept) { return kept.id == epoch && !kept.forgotten; };
   const auto at = std::find_if(kept_.begin(), kept_.end(), same);
   return at == kept_.end() ? nullptr : &*at;
 }
 
-bool Moments::pause(MomentId moment) {
-  if (moment > latest_) latest_ = paused_for_ = moment;
-  return paused_for_ == moment || find(moment) != nullptr;
+bool SnapshotEpochs::pause(SnapshotEpoch epoch) {
+  if (epoch > latest_) latest_ = paused_for_ = epoch;
+  return paused_for_ == epoch || find(epoch) != nullptr;
 }
 
-void Moments::resume(MomentId moment) {
-  if (paused_for_ == moment) paused_for_ = 0;
+void SnapshotEpochs::resume(SnapshotEpoch epoch) {
+  if (paused_for_ == epoch) paused_for_ = 0;
 }
 
-bool Moments::keep(MomentId moment, Version index) {
-  if (find(moment)) return true;
-  if (moment == 0 || paused_for_ != moment) return false;
+bool SnapshotEpochs::keep(SnapshotEpoch epoch, Version index) {
+  if (find(epoch)) return true;
+  if (epoch == 0 || paused_for_ != epoch) return false;
   paused_for_ = 0;
   Kept& kept = kept_.emplace_back();
-  kept.id = moment;
+  kept.id = epoch;
   kept.position = index;
   return true;
 }
 
-void Moments::forget(MomentId moment) {
-  resume(moment);
-  latest_ = std::max(latest_, moment);
+void SnapshotEpochs::forget(SnapshotEpoch epoch) {
+  resume(epoch);
+  latest_ = std::max(latest_, epoch);
   for (Kept& kept : kept_)
-    if (kept.id == moment) kept.forgotten = true;
+    if (kept.id == epoch) kept.forgotten = true;
 }
 
-void Moments::before_change(const PackedRecord& record) {
+void SnapshotEpochs::before_change(const PackedRecord& record) {
   auto needed = [](const Kept& kept) { return !kept.forgotten; };
   const auto latest = std::find_if(kept_.rbegin(), kept_.rend(), needed);
-  // Earlier moments find it here, too.
+  // Earlier epochs find it here, too.
   if (latest != kept_.rend() && record.version() <= latest->position) latest->changed.put(PackedRecordPtr(&record));
 }
 
-std::optional<MomentPage> Moments::scan(MomentId moment, const RecordMap& present, const Id& partition_key,
-                                        const ByteVector& from, const ByteVector& end, ScanLimits limits) const {
-  const Kept* const first = find(moment);
+std::optional<EpochPage> SnapshotEpochs::scan(SnapshotEpoch epoch, const RecordMap& present, const Id& partition_key,
+                                              const ByteVector& from, const ByteVector& end, ScanLimits limits) const {
+  const Kept* const first = find(epoch);
   if (!first) return std::nullopt;
   const std::size_t records_max = std::clamp<std::size_t>(limits.records, 1, kPageRecordsMax);
   const std::size_t bytes_max = std::min<std::size_t>(limits.bytes, kPageBytesMax);
   const std::size_t looked_at_max = std::max(records_max, kLookedAtMin);
-  // What a key had at the moment is in the first map that contains it. Each map is read up to a limit, and the page
+  // What a key had at the epoch is in the first map that contains it. Each map is read up to a limit, and the page
   // covers the names that all of them cover.
   std::map<KeyView, const PackedRecord*, ByKey> found;
   ByteVector covered_to = end;
@@ -92,7 +92,7 @@ std::optional<MomentPage> Moments::scan(MomentId moment, const RecordMap& presen
   for (const Kept* kept = first; kept != kept_.data() + kept_.size(); ++kept) examine(kept->changed);
   examine(present);
 
-  MomentPage page;
+  EpochPage page;
   std::size_t bytes = 0;
   for (const auto& [key, record] : found) {
     if (!is_before(key, partition_key, covered_to)) break;
@@ -108,9 +108,9 @@ std::optional<MomentPage> Moments::scan(MomentId moment, const RecordMap& presen
   return page;
 }
 
-const PackedRecord* Moments::find_used(const KeyView& from, const ByteVector& end) const {
+const PackedRecord* SnapshotEpochs::find_used(const KeyView& from, const ByteVector& end) const {
   const PackedRecord* used = nullptr;
-  Version position = 0;  // of the latest moment so far that is needed
+  Version position = 0;  // of the latest epoch so far that is needed
   for (const Kept& kept : kept_) {
     if (!kept.forgotten) position = kept.position;
     auto examine = [&](const PackedRecord& record) {
@@ -124,17 +124,17 @@ const PackedRecord* Moments::find_used(const KeyView& from, const ByteVector& en
   return nullptr;
 }
 
-bool Moments::full() const {
-  // Not the number of all: replicas remove forgotten moments at different times.
+bool SnapshotEpochs::full() const {
+  // Not the number of all: replicas remove forgotten epochs at different times.
   const auto needed = std::count_if(kept_.begin(), kept_.end(), [](const Kept& kept) { return !kept.forgotten; });
-  return static_cast<std::size_t>(needed) >= kMomentsInPartitionMax;
+  return static_cast<std::size_t>(needed) >= kEpochsInPartitionMax;
 }
 
-bool Moments::has_forgotten() const {
+bool SnapshotEpochs::has_forgotten() const {
   return std::any_of(kept_.begin(), kept_.end(), [](const Kept& kept) { return kept.forgotten; });
 }
 
-bool Moments::clean_up(std::size_t records_max) {
+bool SnapshotEpochs::clean_up(std::size_t records_max) {
   const auto at = std::find_if(kept_.begin(), kept_.end(), [](const Kept& kept) { return kept.forgotten; });
   if (at == kept_.end()) return false;
   std::vector<PackedRecordPtr> records;
@@ -145,7 +145,7 @@ bool Moments::clean_up(std::size_t records_max) {
   at->changed.visit(Key(), take);
   for (PackedRecordPtr& record : records) {
     at->changed.erase(record->key());
-    // The moment before may need it.
+    // The epoch before may need it.
     if (at != kept_.begin() && record->version() <= std::prev(at)->position)
       std::prev(at)->changed.put(std::move(record));
   }
@@ -153,7 +153,7 @@ bool Moments::clean_up(std::size_t records_max) {
   return has_forgotten();
 }
 
-bool Moments::move_value(const KeyView& key, Version version, ByteView location) {
+bool SnapshotEpochs::move_value(const KeyView& key, Version version, ByteView location) {
   for (Kept& kept : kept_) {
     const PackedRecord* record = kept.changed.find(key);
     if (!record || record->version() != version) continue;
@@ -163,18 +163,18 @@ bool Moments::move_value(const KeyView& key, Version version, ByteView location)
   return false;
 }
 
-std::size_t Moments::footprint() const {
+std::size_t SnapshotEpochs::footprint() const {
   std::size_t bytes = 0;
-  for (const Kept& kept : kept_) bytes += kMomentBytes + kept.changed.footprint();
+  for (const Kept& kept : kept_) bytes += kEpochBytes + kept.changed.footprint();
   return bytes;
 }
 
-void Moments::encode(Encoder& out) const {
+void SnapshotEpochs::encode(Encoder& out) const {
   out(latest_, paused_for_, static_cast<std::uint32_t>(kept_.size()));
   for (const Kept& kept : kept_) out(kept.id, kept.position, kept.forgotten);
 }
 
-bool Moments::decode(Decoder& in) {
+bool SnapshotEpochs::decode(Decoder& in) {
   std::uint32_t count = 0;
   in(latest_, paused_for_, count);
   for (std::uint32_t i = 0; i < count && in.ok(); ++i) {
@@ -187,7 +187,7 @@ bool Moments::decode(Decoder& in) {
   return in.ok() && latest_ != 0 && paused_for_ <= latest_;
 }
 
-bool Moments::restore(std::size_t number, PackedRecordPtr record) {
+bool SnapshotEpochs::restore(std::size_t number, PackedRecordPtr record) {
   if (number >= kept_.size() || record->version() > kept_[number].position) return false;
   kept_[number].changed.put(std::move(record));
   return true;

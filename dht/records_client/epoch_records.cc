@@ -1,8 +1,8 @@
-#include "dht/records_client/moment_records.h"
+#include "dht/records_client/epoch_records.h"
 
 namespace vnetfs::dht {
 
-Task<Result<std::optional<Record>>> MomentRecords::get(Key key, Duration timeout) {
+Task<Result<std::optional<Record>>> EpochRecords::get(Key key, Duration timeout) {
   ScanLimits one;
   one.records = 1;
   // The least greater name.
@@ -14,14 +14,14 @@ Task<Result<std::optional<Record>>> MomentRecords::get(Key key, Duration timeout
   co_return record;
 }
 
-Task<Result<Page>> MomentRecords::scan(Id partition_key, ByteVector from, ByteVector end, ScanLimits limits,
-                                       Duration timeout) {
+Task<Result<Page>> EpochRecords::scan(Id partition_key, ByteVector from, ByteVector end, ScanLimits limits,
+                                      Duration timeout) {
   const Instant deadline = env_.now() + timeout;
   if (client_.partitions() == 0) CO_RETURN_IF_ERROR(co_await client_.find_partitions(deadline));
   const PartitionNumber partition = partition_of(partition_key, client_.partitions());
   Backoff backoff(env_, deadline, options_.backoff_min, options_.backoff_max);
   while (true) {
-    auto page = co_await client_.scan_moment(partition, moment_, partition_key, from, end, limits, deadline);
+    auto page = co_await client_.scan_epoch(partition, epoch_, partition_key, from, end, limits, deadline);
     if (page.ok()) {
       if (!page->records.empty() || page->next.empty()) co_return page;
       from = std::move(page->next);
@@ -33,7 +33,7 @@ Task<Result<Page>> MomentRecords::scan(Id partition_key, ByteVector from, ByteVe
   }
 }
 
-Task<Result<Commit>> MomentRecords::commit(Batch, Duration) {
+Task<Result<Commit>> EpochRecords::commit(Batch, Duration) {
   co_return Error(Code::unsupported, "snapshots cannot be changed");
 }
 

@@ -1,5 +1,5 @@
-// What the leaders of partitions do about moments that others keep: they end pauses that take too long, and forget
-// moments that are not needed any more.
+// What the leaders of partitions do about epochs that others keep: they end pauses that take too long, and forget
+// epochs that are not needed any more.
 #pragma once
 
 #include <utility>
@@ -9,16 +9,16 @@
 #include "base/task_group.h"
 #include "dht/groups/host.h"
 #include "dht/partition/partition_machine.h"
-#include "dht/records_client/moment_keeper.h"
+#include "dht/records_client/epoch_coordinator.h"
 
 namespace vnetfs::dht {
 
-inline constexpr Duration kMomentsPeriod = seconds(5);
+inline constexpr Duration kEpochsPeriod = seconds(5);
 
-class MomentWatch {
+class EpochWatch {
  public:
   // All references must outlive this object.
-  MomentWatch(Env& env, groups::Host& host, PartitionMachineFactory& machines, MomentKeeper& keeper)
+  EpochWatch(Env& env, groups::Host& host, PartitionMachineFactory& machines, EpochCoordinator& keeper)
       : env_(env), host_(host), machines_(machines), keeper_(keeper), tasks_(env.loop()) {}
 
   // To be called before the host applies commands.
@@ -26,21 +26,21 @@ class MomentWatch {
   Task<void> stop();
 
  private:
-  const Moments* moments(PartitionNumber partition) const;
+  const SnapshotEpochs* epochs(PartitionNumber partition) const;
   bool leads(PartitionNumber partition) const;
-  Task<void> end_pause(PartitionNumber partition, MomentId moment);
+  Task<void> end_pause(PartitionNumber partition, SnapshotEpoch epoch);
   // Ends the current pauses of these partitions after the usual time.
   void end_pauses(const std::vector<PartitionNumber>& partitions);
   Task<void> run();
-  std::vector<std::pair<PartitionNumber, MomentId>> kept_here() const;
+  std::vector<std::pair<PartitionNumber, SnapshotEpoch>> kept_here() const;
   // Whether this node leads the partition that has the record `pending` now.
   bool leads_pending() const;
-  Task<Status> propose(PartitionNumber partition, CommandKind kind, MomentId moment);
+  Task<Status> propose(PartitionNumber partition, CommandKind kind, SnapshotEpoch epoch);
 
   Env& env_;
   groups::Host& host_;
   PartitionMachineFactory& machines_;
-  MomentKeeper& keeper_;
+  EpochCoordinator& keeper_;
   TaskGroup tasks_;
 };
 

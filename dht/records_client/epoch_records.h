@@ -1,4 +1,4 @@
-// All records as they were at a moment that is kept. They cannot be changed.
+// All records as they were at an epoch that is kept. They cannot be changed.
 #pragma once
 
 #include "dht/records.h"
@@ -6,12 +6,12 @@
 
 namespace vnetfs::dht {
 
-class MomentRecords final : public Records {
+class EpochRecords final : public Records {
  public:
   // `client` must outlive this object.
-  MomentRecords(Env& env, PartitionClient& client, MomentId moment) : env_(env), client_(client), moment_(moment) {}
+  EpochRecords(Env& env, PartitionClient& client, SnapshotEpoch epoch) : env_(env), client_(client), epoch_(epoch) {}
 
-  // Reads fail with `expired` when the moment was forgotten.
+  // Reads fail with `expired` when the epoch was forgotten.
   Task<Result<std::optional<Record>>> get(Key key, Duration timeout) override;
   Task<Result<Page>> scan(Id partition_key, ByteVector from, ByteVector end, ScanLimits limits,
                           Duration timeout) override;
@@ -20,7 +20,7 @@ class MomentRecords final : public Records {
  private:
   Env& env_;
   PartitionClient& client_;
-  const MomentId moment_;
+  const SnapshotEpoch epoch_;
   const RecordsClientOptions options_;
 };
 

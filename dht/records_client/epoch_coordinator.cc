@@ -1,4 +1,4 @@
-#include "dht/records_client/moment_keeper.h"
+#include "dht/records_client/epoch_coordinator.h"
 
 #include <algorithm>
 #include <limits>
@@ -13,11 +13,11 @@ namespace {
 constexpr std::size_t kPartitionsAtOnce = 1024;
 constexpr int kKeepTries = 3;
 constexpr Duration kRegistryTimeout = seconds(5), kForgetTimeout = seconds(2), kRegistryPollPeriod = milliseconds(50);
-// The keeper of a moment that is neither confirmed nor given up after this time has failed.
-constexpr Duration kKeeperFailed = 2 * MomentKeeper::kConfirmedWithin;
+// The keeper of an epoch that is neither confirmed nor given up after this time has failed.
+constexpr Duration kKeeperFailed = 2 * EpochCoordinator::kConfirmedWithin;
 
 constexpr std::string_view kPendingName = "pending", kHoldName = "hold";
-// Small, since the other holds of a shared moment are skipped.
+// Small, since the other holds of a shared epoch are skipped.
 constexpr std::uint32_t kHoldsInPage = 32;
 
 const Id& registry() {
@@ -25,27 +25,27 @@ const Id& registry() {
   return partition_key;
 }
 
-// The holds of a moment have names from this one to first_hold(moment - 1), so that later moments come first.
-ByteVector first_hold(MomentId moment) {
+// The holds of an epoch have names from this one to first_hold(epoch - 1), so that later epochs come first.
+ByteVector first_hold(SnapshotEpoch epoch) {
   ByteVector name = to_vector(as_bytes(kHoldName));
-  for (int shift = 56; shift >= 0; shift -= 8) name.push_back(static_cast<std::uint8_t>(~moment >> shift));
+  for (int shift = 56; shift >= 0; shift -= 8) name.push_back(static_cast<std::uint8_t>(~epoch >> shift));
   return name;
 }
-ByteVector holds_begin() { return first_hold(std::numeric_limits<MomentId>::max()); }
+ByteVector holds_begin() { return first_hold(std::numeric_limits<SnapshotEpoch>::max()); }
 ByteVector holds_end() { return first_hold(0); }
 
-Key hold_key(MomentId moment, const Key& owner) {
+Key hold_key(SnapshotEpoch epoch, const Key& owner) {
   Key key;
   key.partition_key = registry();
-  key.name = first_hold(moment);
+  key.name = first_hold(epoch);
   const Id hash = sha256(encode(owner));
   key.name.insert(key.name.end(), hash.bytes.begin(), hash.bytes.end());
   return key;
 }
 
-void write_hold(Batch& batch, const MomentHold& hold) {
+void write_hold(Batch& batch, const EpochHold& hold) {
   Write& write = batch.writes.emplace_back();
-  write.key = hold_key(hold.moment, hold.owner);
+  write.key = hold_key(hold.epoch, hold.owner);
   write.value = encode(hold);
 }
 
@@ -55,75 +55,77 @@ Task<Result<Page>> scan_holds(Records& records, ByteVector from, ByteVector end,
   return records.scan(registry(), std::move(from), std::move(end), limits, timeout);
 }
 
-Task<Result<bool>> is_held(Records& records, MomentId moment, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(Page page, co_await scan_holds(records, first_hold(moment), first_hold(moment - 1), 1, timeout));
+Task<Result<bool>> is_held(Records& records, SnapshotEpoch epoch, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Page page, co_await scan_holds(records, first_hold(epoch), first_hold(epoch - 1), 1, timeout));
   co_return !page.records.empty();
 }
 
-Condition is_pending(MomentId moment) {
+Condition is_pending(SnapshotEpoch epoch) {
   Condition condition;
-  condition.key = MomentKeeper::pending_key();
-  condition.version = moment;
+  condition.key = EpochCoordinator::pending_key();
+  condition.version = epoch;
   return condition;
 }
 
 void erase(Batch& batch, Key key) { batch.writes.emplace_back().key = std::move(key); }
 
-// From then on, no other batch can confirm the moment.
-void conclude(Batch& batch, MomentId moment) {
-  batch.conditions.push_back(is_pending(moment));
+// From then on, no other batch can confirm the epoch.
+void conclude(Batch& batch, SnapshotEpoch epoch) {
+  batch.conditions.push_back(is_pending(epoch));
   Write& concluded = batch.writes.emplace_back();
-  concluded.key = MomentKeeper::pending_key();
+  concluded.key = EpochCoordinator::pending_key();
   concluded.value.emplace();
 }
 
-Command command_for(CommandKind kind, MomentId moment) {
+Command command_for(CommandKind kind, SnapshotEpoch epoch) {
   Command command;
   command.kind = kind;
-  command.moment = moment;
+  command.epoch = epoch;
   return command;
 }
 
 }  // namespace
 
-Key MomentKeeper::pending_key() {
+Key EpochCoordinator::pending_key() {
   Key key;
   key.partition_key = registry();
   key.name = to_vector(as_bytes(kPendingName));
   return key;
 }
 
-void MomentKeeper::confirm(Batch& batch, const MomentHold& hold) {
-  conclude(batch, hold.moment);
+void EpochCoordinator::confirm(Batch& batch, const EpochHold& hold) {
+  conclude(batch, hold.epoch);
   write_hold(batch, hold);
 }
 
-void MomentKeeper::share(Batch& batch, const MomentHold& existing, Key owner) {
+void EpochCoordinator::share(Batch& batch, const EpochHold& existing, Key owner) {
   Condition& held = batch.conditions.emplace_back();
-  held.key = hold_key(existing.moment, existing.owner);
+  held.key = hold_key(existing.epoch, existing.owner);
   held.must = Must::exist;
-  MomentHold hold = existing;
+  EpochHold hold = existing;
   hold.owner = std::move(owner);
   write_hold(batch, hold);
 }
 
-void MomentKeeper::release(Batch& batch, MomentId moment, const Key& owner) { erase(batch, hold_key(moment, owner)); }
+void EpochCoordinator::release(Batch& batch, SnapshotEpoch epoch, const Key& owner) {
+  erase(batch, hold_key(epoch, owner));
+}
 
-Condition MomentKeeper::is_latest(MomentId moment) {
+Condition EpochCoordinator::is_latest(SnapshotEpoch epoch) {
   Condition none_later;
   none_later.key.partition_key = registry();
   none_later.key.name = holds_begin();
   none_later.must = Must::range_empty;
-  none_later.end = first_hold(moment);
+  none_later.end = first_hold(epoch);
   return none_later;
 }
 
-Task<Result<std::vector<MomentHold>>> MomentKeeper::holds(std::size_t count, Duration timeout) {
-  std::vector<MomentHold> found;
+Task<Result<std::vector<EpochHold>>> EpochCoordinator::holds(std::size_t count, Duration timeout) {
+  std::vector<EpochHold> found;
   for (ByteVector from = holds_begin(); !from.empty() && found.size() < count;) {
     CO_ASSIGN_OR_RETURN(Page page, co_await scan_holds(records_, from, holds_end(), count - found.size(), timeout));
     for (const Record& record : page.records) {
-      CO_ASSIGN_OR_RETURN(MomentHold hold, decode<MomentHold>(record.value));
+      CO_ASSIGN_OR_RETURN(EpochHold hold, decode<EpochHold>(record.value));
       found.push_back(std::move(hold));
     }
     from = std::move(page.next);
@@ -131,16 +133,16 @@ Task<Result<std::vector<MomentHold>>> MomentKeeper::holds(std::size_t count, Dur
   co_return found;
 }
 
-Task<Result<MomentId>> MomentKeeper::begin(const std::vector<Condition>& conditions, Instant deadline) {
+Task<Result<SnapshotEpoch>> EpochCoordinator::begin(const std::vector<Condition>& conditions, Instant deadline) {
   ByteVector mine(Id::kSize);
   env_.random().fill(mine);
   while (true) {
     CO_RETURN_IF_ERROR(co_await read_pending(deadline - env_.now()));
     if (pending_ == 0) {
-      CO_ASSIGN_OR_RETURN(std::set<MomentId> there, co_await needed(deadline - env_.now()));
-      if (there.size() >= kMomentsMax)
+      CO_ASSIGN_OR_RETURN(std::set<SnapshotEpoch> there, co_await needed(deadline - env_.now()));
+      if (there.size() >= kEpochsMax)
         co_return Error(Code::failed,
-                        "there are snapshots of " + std::to_string(kMomentsMax) +
+                        "there are snapshots of " + std::to_string(kEpochsMax) +
                             " points in time already, which is the most that a cluster keeps; delete some");
       Batch batch;
       batch.conditions = conditions;
@@ -160,19 +162,19 @@ Task<Result<MomentId>> MomentKeeper::begin(const std::vector<Condition>& conditi
   }
 }
 
-// Returns false if a batch has confirmed the moment.
-Task<Result<bool>> MomentKeeper::end(MomentId moment, Duration timeout) {
+// Returns false if a batch has confirmed the epoch.
+Task<Result<bool>> EpochCoordinator::end(SnapshotEpoch epoch, Duration timeout) {
   Batch batch;
-  conclude(batch, moment);
+  conclude(batch, epoch);
   auto ended = co_await records_.commit(std::move(batch), timeout);
   if (!ended.ok()) co_return ended.error();
   if (ended->done) co_return true;
-  CO_ASSIGN_OR_RETURN(const bool confirmed, co_await is_held(records_, moment, timeout));
+  CO_ASSIGN_OR_RETURN(const bool confirmed, co_await is_held(records_, epoch, timeout));
   co_return !confirmed;
 }
 
-Task<Status> MomentKeeper::remove_pending(Duration timeout) {
-  const MomentId removed = pending_;
+Task<Status> EpochCoordinator::remove_pending(Duration timeout) {
+  const SnapshotEpoch removed = pending_;
   Batch batch;
   batch.conditions.push_back(is_pending(removed));
   erase(batch, pending_key());
@@ -182,59 +184,58 @@ Task<Status> MomentKeeper::remove_pending(Duration timeout) {
   co_return Status();
 }
 
-Task<Result<MomentId>> MomentKeeper::read_pending(Duration timeout) {
+Task<Result<SnapshotEpoch>> EpochCoordinator::read_pending(Duration timeout) {
   CO_ASSIGN_OR_RETURN(const std::optional<Record> record, co_await records_.get(pending_key(), timeout));
-  const MomentId pending = record ? record->version : 0;
+  const SnapshotEpoch pending = record ? record->version : 0;
   const bool concluded = record && record->value.empty();
   if (pending != pending_) {
     pending_ = pending;
     pending_since_ = env_.now();
   }
-  const Duration stays = concluded ? kMomentsApart : kKeeperFailed;
+  const Duration stays = concluded ? kEpochsApart : kKeeperFailed;
   if (pending != 0 && env_.now() - pending_since_ >= stays) CO_RETURN_IF_ERROR(co_await remove_pending(timeout));
   co_return concluded ? 0 : pending;
 }
 
-Task<Result<std::set<MomentId>>> MomentKeeper::needed(Duration timeout) {
-  std::set<MomentId> moments;
-  // First, since a moment gets its first hold when it ceases to be pending.
-  CO_ASSIGN_OR_RETURN(const MomentId pending, co_await read_pending(timeout));
-  if (pending != 0) moments.insert(pending);
-  // Each page begins with all holds of a moment. Between two pages, one hold may be released and another one added.
+Task<Result<std::set<SnapshotEpoch>>> EpochCoordinator::needed(Duration timeout) {
+  std::set<SnapshotEpoch> epochs;
+  // First, since an epoch gets its first hold when it ceases to be pending.
+  CO_ASSIGN_OR_RETURN(const SnapshotEpoch pending, co_await read_pending(timeout));
+  if (pending != 0) epochs.insert(pending);
+  // Each page begins with all holds of an epoch. Between two pages, one hold may be released and another one added.
   for (ByteVector from = holds_begin(); from < holds_end();) {
     CO_ASSIGN_OR_RETURN(Page page, co_await scan_holds(records_, from, holds_end(), kHoldsInPage, timeout));
     for (const Record& record : page.records) {
-      CO_ASSIGN_OR_RETURN(const MomentHold hold, decode<MomentHold>(record.value));
-      moments.insert(hold.moment);
-      from = first_hold(hold.moment - 1);
+      CO_ASSIGN_OR_RETURN(const EpochHold hold, decode<EpochHold>(record.value));
+      epochs.insert(hold.epoch);
+      from = first_hold(hold.epoch - 1);
     }
     if (page.next.empty()) break;
   }
-  co_return moments;
+  co_return epochs;
 }
 
-Task<void> MomentKeeper::work(Round& round, TaskGroup& group, Step step, MomentId moment, Instant deadline) {
+Task<void> EpochCoordinator::work(Round& round, TaskGroup& group, Step step, SnapshotEpoch epoch, Instant deadline) {
   while (round.status.ok() && round.next < client_.partitions()) {
     const PartitionNumber partition = round.next++;
-    Status done = co_await (this->*step)(partition, moment, deadline);
+    Status done = co_await (this->*step)(partition, epoch, deadline);
     if (done.ok() || !round.status.ok()) continue;
     round.status = std::move(done);
     group.cancel();
   }
 }
 
-Task<Status> MomentKeeper::in_all_partitions(Step step, MomentId moment, Instant deadline) {
+Task<Status> EpochCoordinator::in_all_partitions(Step step, SnapshotEpoch epoch, Instant deadline) {
   Round round;
   TaskGroup group(env_.loop());
   const std::size_t workers = std::min<std::size_t>(client_.partitions(), kPartitionsAtOnce);
-  for (std::size_t i = 0; i < workers && round.status.ok(); ++i)
-    group.spawn(work(round, group, step, moment, deadline));
+  for (std::size_t i = 0; i < workers && round.status.ok(); ++i) group.spawn(work(round, group, step, epoch, deadline));
   co_await join_or_cancel(group);
   co_return std::move(round.status);
 }
 
 // Finds the leader of the partition, so that a partition without one does not cost the clients a pause.
-Task<Status> MomentKeeper::reach(PartitionNumber partition, MomentId, Instant deadline) {
+Task<Status> EpochCoordinator::reach(PartitionNumber partition, SnapshotEpoch, Instant deadline) {
   TransactionId none;
   none.home = partition;
   Backoff backoff = operations_.backoff(deadline);
@@ -248,8 +249,8 @@ Task<Status> MomentKeeper::reach(PartitionNumber partition, MomentId, Instant de
   }
 }
 
-Task<Status> MomentKeeper::pause(PartitionNumber partition, MomentId moment, Instant deadline) {
-  const Command command = command_for(CommandKind::pause, moment);
+Task<Status> EpochCoordinator::pause(PartitionNumber partition, SnapshotEpoch epoch, Instant deadline) {
+  const Command command = command_for(CommandKind::pause, epoch);
   while (true) {
     Operations::Attempts attempts;
     CO_ASSIGN_OR_RETURN(Outcome outcome, co_await operations_.run(partition, command, attempts, deadline));
@@ -257,64 +258,64 @@ Task<Status> MomentKeeper::pause(PartitionNumber partition, MomentId moment, Ins
     if (outcome.kind != OutcomeKind::blocked)
       co_return Error(Code::busy, "partition " + std::to_string(partition) + " has ended the pause");
     for (const TransactionId& transaction : outcome.transactions)
-      CO_RETURN_IF_ERROR(co_await operations_.settle(partition, transaction, deadline));
+      CO_RETURN_IF_ERROR(co_await operations_.force_outcome(partition, transaction, deadline));
   }
 }
 
-Task<Status> MomentKeeper::keep_in(PartitionNumber partition, MomentId moment, Instant deadline) {
-  const Command command = command_for(CommandKind::keep, moment);
+Task<Status> EpochCoordinator::keep_in(PartitionNumber partition, SnapshotEpoch epoch, Instant deadline) {
+  const Command command = command_for(CommandKind::keep, epoch);
   Operations::Attempts attempts;
   CO_ASSIGN_OR_RETURN(Outcome outcome, co_await operations_.run(partition, command, attempts, deadline));
   if (outcome.kind == OutcomeKind::done) co_return Status();
   co_return Error(Code::busy, "partition " + std::to_string(partition) + " has ended the pause");
 }
 
-// Errors are ignored: the leader of the partition finds out that the moment is not needed.
-Task<Status> MomentKeeper::forget_in(PartitionNumber partition, MomentId moment, Instant deadline) {
-  const Command command = command_for(CommandKind::forget, moment);
+// Errors are ignored: the leader of the partition finds out that the epoch is not needed.
+Task<Status> EpochCoordinator::forget_in(PartitionNumber partition, SnapshotEpoch epoch, Instant deadline) {
+  const Command command = command_for(CommandKind::forget, epoch);
   Operations::Attempts attempts;
   auto forgotten = co_await operations_.run(partition, command, attempts, deadline);
   if (forgotten.is(Code::cancelled)) co_return Code::cancelled;
   co_return Status();
 }
 
-Task<Result<MomentId>> MomentKeeper::keep(std::vector<Condition> conditions, Duration timeout) {
+Task<Result<SnapshotEpoch>> EpochCoordinator::keep(std::vector<Condition> conditions, Duration timeout) {
   const Instant deadline = env_.now() + timeout;
   if (client_.partitions() == 0) CO_RETURN_IF_ERROR(co_await client_.find_partitions(deadline));
   Status kept;
   for (int tries = 0; tries < kKeepTries && env_.now() < deadline; ++tries) {
-    CO_RETURN_IF_ERROR(co_await in_all_partitions(&MomentKeeper::reach, 0, deadline));
-    CO_ASSIGN_OR_RETURN(MomentId moment, co_await begin(conditions, deadline));
+    CO_RETURN_IF_ERROR(co_await in_all_partitions(&EpochCoordinator::reach, 0, deadline));
+    CO_ASSIGN_OR_RETURN(SnapshotEpoch epoch, co_await begin(conditions, deadline));
     const Instant paused_until = env_.now() + kPauseMax;
-    // When all partitions are paused, nothing changes anywhere until the first one has kept the moment. Each of them
+    // When all partitions are paused, nothing changes anywhere until the first one has kept the epoch. Each of them
     // keeps it only if its own pause has not been interrupted.
-    kept = co_await in_all_partitions(&MomentKeeper::pause, moment, paused_until);
-    if (kept.ok()) kept = co_await in_all_partitions(&MomentKeeper::keep_in, moment, paused_until);
-    if (kept.ok()) co_return moment;
+    kept = co_await in_all_partitions(&EpochCoordinator::pause, epoch, paused_until);
+    if (kept.ok()) kept = co_await in_all_partitions(&EpochCoordinator::keep_in, epoch, paused_until);
+    if (kept.ok()) co_return epoch;
     if (kept.is(Code::cancelled)) co_return Code::cancelled;
     // No batch can confirm it yet, so changes may go on immediately.
-    co_await forget(moment, kForgetTimeout);
-    (void)(co_await end(moment, kRegistryTimeout)).ok();
+    co_await forget(epoch, kForgetTimeout);
+    (void)(co_await end(epoch, kRegistryTimeout)).ok();
     if (!may_retry(kept.error().code())) co_return kept.error();
   }
   if (kept.ok()) co_return Code::timed_out;
-  // Also if the outcome of a command is unknown, it is certain that the moment will not be used.
+  // Also if the outcome of a command is unknown, it is certain that the epoch will not be used.
   co_return Error(Code::busy, "cannot pause all changes for a moment: " + kept.error().to_string());
 }
 
-Task<Result<bool>> MomentKeeper::give_up(MomentId moment) {
-  CO_ASSIGN_OR_RETURN(bool ended, co_await end(moment, kRegistryTimeout));
-  if (ended) co_await forget(moment, kForgetTimeout);
+Task<Result<bool>> EpochCoordinator::give_up(SnapshotEpoch epoch) {
+  CO_ASSIGN_OR_RETURN(bool ended, co_await end(epoch, kRegistryTimeout));
+  if (ended) co_await forget(epoch, kForgetTimeout);
   co_return ended;
 }
 
-Task<void> MomentKeeper::forget_if_released(MomentId moment, Duration timeout) {
-  auto held = co_await is_held(records_, moment, timeout);
-  if (held.ok() && !*held) co_await forget(moment, timeout);
+Task<void> EpochCoordinator::forget_if_released(SnapshotEpoch epoch, Duration timeout) {
+  auto held = co_await is_held(records_, epoch, timeout);
+  if (held.ok() && !*held) co_await forget(epoch, timeout);
 }
 
-Task<void> MomentKeeper::forget(MomentId moment, Duration timeout) {
-  (void)(co_await in_all_partitions(&MomentKeeper::forget_in, moment, env_.now() + timeout)).ok();
+Task<void> EpochCoordinator::forget(SnapshotEpoch epoch, Duration timeout) {
+  (void)(co_await in_all_partitions(&EpochCoordinator::forget_in, epoch, env_.now() + timeout)).ok();
 }
 
 }  // namespace vnetfs::dht

@@ -1,5 +1,5 @@
-// Pauses and moments on nodes in the simulated world.
-#include "dht/records_client/moment_watch.h"
+// Pauses and epochs on nodes in the simulated world.
+#include "dht/records_client/epoch_watch.h"
 
 #include "tests/scenarios/records_node.h"
 #include "tests/unit/test.h"
@@ -12,7 +12,7 @@ namespace {
 Task<Status> propose_pause(Env& env, groups::Host& host) {
   Command command;
   command.kind = CommandKind::pause;
-  command.moment = 1'000'000;
+  command.epoch = 1'000'000;
   auto paused = co_await host.propose(0, encode_command(command), env.now() + seconds(2));
   if (!paused.ok()) co_return paused.error();
   co_return Status();
@@ -24,11 +24,11 @@ Task<Result<net::ApplyCommandResponse>> apply_batch(Env& env, RecordsServer& ser
   co_return co_await server.serve(std::move(request), env.now() + seconds(2));
 }
 
-// What a node leaves that fails after it has begun to keep a moment.
+// What a node leaves that fails after it has begun to keep an epoch.
 Task<Status> leave_pending(Env&, Records& records) {
   Batch batch;
   Write& write = batch.writes.emplace_back();
-  write.key = MomentKeeper::pending_key();
+  write.key = EpochCoordinator::pending_key();
   write.value = ByteVector(Id::kSize, 1);
   auto written = co_await records.commit(std::move(batch), seconds(5));
   if (!written.ok()) co_return written.error();
@@ -58,7 +58,7 @@ struct WatchRig {
   const Partition& state(std::size_t number) {
     return static_cast<const PartitionMachine*>(node(number).host()->machine(0))->state();
   }
-  bool paused(std::size_t number) { return state(number).moments().paused_for() != 0; }
+  bool paused(std::size_t number) { return state(number).epochs().paused_for() != 0; }
   Status pause() { return world.run(world.machine(leader), propose_pause, *node(leader).host()); }
 
   sim::RecordsSetup shared;
@@ -85,13 +85,13 @@ TEST_CASE("a pause ends even if its beginning was not noticed") {
   for (std::size_t number = 1; number <= 3; ++number) rig.node(number).machines().on_pause(nullptr);
   REQUIRE(rig.pause().ok());
   EXPECT(rig.paused(rig.leader));
-  EXPECT(rig.world.run_until([&] { return !rig.paused(rig.leader); }, 3 * kMomentsPeriod));
+  EXPECT(rig.world.run_until([&] { return !rig.paused(rig.leader); }, 3 * kEpochsPeriod));
 }
 
-TEST_CASE("a moment whose keeper has failed is given up, also if no other moment is kept") {
+TEST_CASE("an epoch whose keeper has failed is given up, also if no other epoch is kept") {
   WatchRig rig;
   REQUIRE(rig.world.run(rig.world.machine(1), leave_pending, rig.node(1).records()).ok());
-  auto pending = [&rig] { return rig.state(rig.leader).records().find(MomentKeeper::pending_key()) != nullptr; };
+  auto pending = [&rig] { return rig.state(rig.leader).records().find(EpochCoordinator::pending_key()) != nullptr; };
   EXPECT(pending());
   EXPECT(rig.world.run_until([&] { return !pending(); }, seconds(60)));
 }

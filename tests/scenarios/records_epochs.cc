@@ -1,16 +1,16 @@
-// Clients of the records that keep moments and check that each of them shows one state of all partitions.
+// Clients of the records that keep epochs and check that each of them shows one state of all partitions.
 #include <algorithm>
 
 #include "base/endian.h"
-#include "dht/records_client/moment_records.h"
+#include "dht/records_client/epoch_records.h"
 #include "tests/scenarios/records_workload.h"
 
 namespace vnetfs::sim {
 
 namespace {
 
-constexpr std::size_t kPairsChecked = 8, kMomentsOpen = 3;
-constexpr Duration kMomentTimeout = seconds(10), kMomentReadTimeout = seconds(20);
+constexpr std::size_t kPairsChecked = 8, kEpochsOpen = 3;
+constexpr Duration kEpochTimeout = seconds(10), kEpochReadTimeout = seconds(20);
 
 dht::Write number_to(dht::Key key, std::uint64_t number) {
   dht::Write write;
@@ -61,7 +61,7 @@ Task<Status> RecordsWorkload::check_bank(dht::Records& records) {
   std::uint64_t sum = 0;
   std::size_t found = 0;
   for (std::size_t i = 0; i < plan_.accounts; ++i) {
-    CO_ASSIGN_OR_RETURN(auto record, co_await records.get(account(i), kMomentReadTimeout));
+    CO_ASSIGN_OR_RETURN(auto record, co_await records.get(account(i), kEpochReadTimeout));
     sum += number_in(record);
     found += record.has_value();
   }
@@ -71,12 +71,12 @@ Task<Status> RecordsWorkload::check_bank(dht::Records& records) {
   co_return Status();
 }
 
-Task<Status> RecordsWorkload::check_moment(dht::Records& records, const std::vector<Pair>& before,
-                                           const std::vector<Pair>& after) {
+Task<Status> RecordsWorkload::check_epoch(dht::Records& records, const std::vector<Pair>& before,
+                                          const std::vector<Pair>& after) {
   CO_RETURN_IF_ERROR(co_await check_bank(records));
   for (std::size_t pair = after.size() - std::min(after.size(), kPairsChecked); pair < after.size(); ++pair) {
-    CO_ASSIGN_OR_RETURN(auto first, co_await records.get(pair_key(pair, 0), kMomentReadTimeout));
-    CO_ASSIGN_OR_RETURN(auto second, co_await records.get(pair_key(pair, 1), kMomentReadTimeout));
+    CO_ASSIGN_OR_RETURN(auto first, co_await records.get(pair_key(pair, 0), kEpochReadTimeout));
+    CO_ASSIGN_OR_RETURN(auto second, co_await records.get(pair_key(pair, 1), kEpochReadTimeout));
     const std::uint64_t least = pair < before.size() ? before[pair].done : 0;
     const std::uint64_t a = number_in(first), b = number_in(second);
     const bool in_order = b >= least && a >= b && a <= b + 1 && a <= after[pair].begun;
@@ -89,10 +89,10 @@ Task<Status> RecordsWorkload::check_moment(dht::Records& records, const std::vec
   co_return Status();
 }
 
-Task<void> RecordsWorkload::moments_client(Env& env, dht::Records& records, dht::PartitionClient& partitions,
-                                           dht::MomentKeeper& keeper) {
+Task<void> RecordsWorkload::epochs_client(Env& env, dht::Records& records, dht::PartitionClient& partitions,
+                                          dht::EpochCoordinator& keeper) {
   struct Open {
-    dht::MomentId id;
+    dht::SnapshotEpoch id;
     std::vector<Pair> before, after;
   };
   std::vector<Open> open;
@@ -102,43 +102,43 @@ Task<void> RecordsWorkload::moments_client(Env& env, dht::Records& records, dht:
     if (!status.ok()) co_return;
     const std::vector<Pair> before = pairs_;
     std::vector<dht::Condition> none;
-    auto moment = co_await keeper.keep(std::move(none), kMomentTimeout);
-    if (moment.ok()) {
+    auto epoch = co_await keeper.keep(std::move(none), kEpochTimeout);
+    if (epoch.ok()) {
       Open& kept = open.emplace_back();
-      kept.id = *moment;
+      kept.id = *epoch;
       kept.before = before;
       kept.after = pairs_;
       dht::Batch batch;
-      dht::MomentHold hold;
-      hold.moment = *moment;
-      dht::MomentKeeper::confirm(batch, hold);
-      auto confirmed = co_await records.commit(std::move(batch), kMomentTimeout);
+      dht::EpochHold hold;
+      hold.epoch = *epoch;
+      dht::EpochCoordinator::confirm(batch, hold);
+      auto confirmed = co_await records.commit(std::move(batch), kEpochTimeout);
       const bool known = confirmed.ok() && confirmed->done;
       if (confirmed.is(Code::cancelled)) co_return;
       if (!known) {
-        auto given_up = co_await keeper.give_up(*moment);
+        auto given_up = co_await keeper.give_up(*epoch);
         if (!given_up.ok() || *given_up) open.pop_back();
       }
     } else {
-      status = moment.error();
-      ++moments_failed;
+      status = epoch.error();
+      ++epochs_failed;
     }
-    // Moments stay as they were while everything changes.
+    // Epochs stay as they were while everything changes.
     for (Open& kept : open) {
-      dht::MomentRecords then(env, partitions, kept.id);
-      Status checked = co_await check_moment(then, kept.before, kept.after);
+      dht::EpochRecords then(env, partitions, kept.id);
+      Status checked = co_await check_epoch(then, kept.before, kept.after);
       if (checked.is(Code::cancelled)) co_return;
       if (checked.is(Code::expired))
-        world_.violation(FailureKind::safety, "a confirmed moment was forgotten: " + std::to_string(kept.id));
-      moments += checked.ok();
+        world_.violation(FailureKind::safety, "a confirmed epoch was forgotten: " + std::to_string(kept.id));
+      epochs += checked.ok();
     }
-    if (open.size() < kMomentsOpen) continue;
+    if (open.size() < kEpochsOpen) continue;
     const std::size_t which = env.random().below(open.size());
-    const dht::MomentId old = open[which].id;
+    const dht::SnapshotEpoch old = open[which].id;
     open.erase(open.begin() + static_cast<std::ptrdiff_t>(which));
     dht::Batch batch;
-    dht::MomentKeeper::release(batch, old, dht::Key());
-    auto released = co_await records.commit(std::move(batch), kMomentTimeout);
+    dht::EpochCoordinator::release(batch, old, dht::Key());
+    auto released = co_await records.commit(std::move(batch), kEpochTimeout);
     if (released.is(Code::cancelled)) co_return;
     if (released.ok()) co_await keeper.forget_if_released(old, seconds(1));
   }

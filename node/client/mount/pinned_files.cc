@@ -1,7 +1,7 @@
 #include <algorithm>
 
-#include "node/client/mount/kept_files.h"
 #include "node/client/mount/open_files.h"
+#include "node/client/mount/pinned_files.h"
 
 namespace vnetfs::node {
 
@@ -11,40 +11,40 @@ constexpr Duration kReleaseAgain = seconds(1);
 }  // namespace
 
 // Only files that are open for some time: for the others, it would cost more than opening and reading them.
-Task<void> KeptFiles::keep_open_files() {
+Task<void> PinnedFiles::keep_open_files() {
   while (true) {
     Status slept = co_await sleep_for(env_, options_.keep_after / kKeepChecksPerPeriod);
     if (!slept.ok()) co_return;
     const Instant before = env_.now() - options_.keep_after;
     auto due = [this, before](const MountedInode* inode) {
       const OpenFile& file = *inode->file;
-      return !inode->snapshot && !file.kept && file.looked <= before && !releasing_.contains(inode->id);
+      return !inode->snapshot && !file.pinned && file.looked <= before && !releasing_.contains(inode->id);
     };
     for (auto next = std::ranges::find_if(files_.with_descriptors(), due); next != files_.with_descriptors().end();
          next = std::ranges::find_if(files_.with_descriptors(), due))
-      (void)(co_await keep_open(**next)).ok();
+      (void)(co_await pin_open(**next)).ok();
   }
 }
 
-Task<Status> KeptFiles::keep_open(MountedInode& inode) {
+Task<Status> PinnedFiles::pin_open(MountedInode& inode) {
   FileUse use(files_, inode);
   use->looked = env_.now();  // if this fails, it is repeated later
   CO_RETURN_IF_ERROR(co_await wait_for_release(inode.id));
   if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await files_.refresh(inode, DropPages::later));
   std::string handle = use->handle;
   const std::uint64_t session = sessions_lost_;
-  use->may_be_kept = true;
-  CO_RETURN_IF_ERROR(co_await session_.keep_open(inode.id, std::move(handle), client_.timeout()));
-  if (session == sessions_lost_) use->kept = true;
+  use->may_be_pinned = true;
+  CO_RETURN_IF_ERROR(co_await session_.pin_open(inode.id, std::move(handle), client_.timeout()));
+  if (session == sessions_lost_) use->pinned = true;
   co_return Status();
 }
 
-Task<Status> KeptFiles::keep(FileUse& use) {
-  while (!use->kept) CO_RETURN_IF_ERROR(co_await keep_open(use.inode()));
+Task<Status> PinnedFiles::pin(FileUse& use) {
+  while (!use->pinned) CO_RETURN_IF_ERROR(co_await pin_open(use.inode()));
   co_return Status();
 }
 
-Task<Status> KeptFiles::wait_for_release(Id file) {
+Task<Status> PinnedFiles::wait_for_release(Id file) {
   while (releasing_.contains(file)) {
     bool woken = co_await released_.wait();
     if (!woken) co_return Code::cancelled;
@@ -52,7 +52,7 @@ Task<Status> KeptFiles::wait_for_release(Id file) {
   co_return Status();
 }
 
-Task<Result<bool>> KeptFiles::keep_removed(MountedInode* inode) {
+Task<Result<bool>> PinnedFiles::keep_removed(MountedInode* inode) {
   if (inode == nullptr || !inode->file) co_return false;
   if (inode->file->descriptors == 0 && !inode->file->unsaved()) co_return false;
   CO_RETURN_IF_ERROR(co_await wait_for_release(inode->id));
@@ -60,31 +60,31 @@ Task<Result<bool>> KeptFiles::keep_removed(MountedInode* inode) {
   if (inode->file->handle.empty()) found = co_await files_.refresh(*inode);
   if (found.is(Code::stale)) co_return false;  // another client has removed it
   CO_RETURN_IF_ERROR(std::move(found));
-  inode->file->may_be_kept = true;
+  inode->file->may_be_pinned = true;
   co_return true;
 }
 
-Task<void> KeptFiles::name_gone(MountedInode& inode, bool kept) {
+Task<void> PinnedFiles::name_gone(MountedInode& inode, bool pinned) {
   if (!inode.file) co_return;
   FileUse use(files_, inode);
   const bool last = use->inode.links <= 1;
-  use->kept = use->kept || kept;
+  use->pinned = use->pinned || pinned;
   // The handle may have named the file by this name.
-  if (!use->kept) {
+  if (!use->pinned) {
     use->handle.clear();
     use->reader.reset();  // it has the old handle
   }
   // Another client may have renamed the file, so that the name belonged to another one.
   Status found = co_await files_.refresh(inode, DropPages::later);
-  if (!found.ok() && last && use->kept) use->inode.links = 0;
+  if (!found.ok() && last && use->pinned) use->inode.links = 0;
 }
 
-void KeptFiles::release_later(const Id& file) {
-  if (!group_.cancelled() && releasing_.insert(file).second) group_.spawn(release_kept(file));
+void PinnedFiles::release_later(const Id& file) {
+  if (!group_.cancelled() && releasing_.insert(file).second) group_.spawn(release_pinned(file));
 }
 
 // If no node can be reached for long, the session ends, and the file is released with it.
-Task<void> KeptFiles::release_kept(Id file) {
+Task<void> PinnedFiles::release_pinned(Id file) {
   while (true) {
     Status released = co_await session_.release_open(file, client_.timeout());
     if (released.ok() || !may_succeed(released.error())) break;
@@ -95,9 +95,9 @@ Task<void> KeptFiles::release_kept(Id file) {
   released_.notify_all();
 }
 
-void KeptFiles::session_lost() {
+void PinnedFiles::session_lost() {
   ++sessions_lost_;
-  for (MountedInode* inode : files_.with_descriptors()) inode->file->kept = false;
+  for (MountedInode* inode : files_.with_descriptors()) inode->file->pinned = false;
   leases_.recall_all();
 }
 

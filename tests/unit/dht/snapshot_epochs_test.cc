@@ -1,4 +1,4 @@
-#include "dht/partition/moments.h"
+#include "dht/partition/snapshot_epochs.h"
 
 #include <map>
 
@@ -17,26 +17,26 @@ using namespace vnetfs::dht;
 
 namespace {
 
-struct MomentsRig : PartitionRig {
-  dht::Outcome moment(CommandKind kind, MomentId moment) {
+struct EpochsRig : PartitionRig {
+  dht::Outcome epoch(CommandKind kind, SnapshotEpoch epoch) {
     Command command;
     command.kind = kind;
-    command.moment = moment;
+    command.epoch = epoch;
     return apply(command).outcome;
   }
-  void keep(MomentId id) {
-    REQUIRE(moment(CommandKind::pause, id).kind == OutcomeKind::done);
-    REQUIRE(moment(CommandKind::keep, id).kind == OutcomeKind::done);
+  void keep(SnapshotEpoch id) {
+    REQUIRE(epoch(CommandKind::pause, id).kind == OutcomeKind::done);
+    REQUIRE(epoch(CommandKind::keep, id).kind == OutcomeKind::done);
   }
   using Content = std::map<std::string, std::string>;
-  // What the pages of this size contain; nothing if the moment is not kept.
-  std::optional<Content> at(MomentId id, std::uint32_t page_size = 1000) const {
+  // What the pages of this size contain; nothing if the epoch is not kept.
+  std::optional<Content> at(SnapshotEpoch id, std::uint32_t page_size = 1000) const {
     Content content;
     ScanLimits limits;
     limits.records = page_size;
     ByteVector from, end;
     while (true) {
-      auto page = partition.scan_moment(id, key("").partition_key, from, end, limits);
+      auto page = partition.scan_epoch(id, key("").partition_key, from, end, limits);
       if (!page) return std::nullopt;
       for (const PackedRecordPtr& record : page->records)
         content[std::string(as_text(record->key().name))] = std::string(as_text(record->value()));
@@ -62,7 +62,7 @@ ByteVector state_of(const Partition& partition) {
   Encoder encoder(tables);
   partition.encode_tables(encoder);
   write_tables(tables, state);
-  if (partition.moments().used()) write_moments(partition.moments(), state);
+  if (partition.epochs().used()) write_epochs(partition.epochs(), state);
   std::uint64_t records = 0;
   const std::vector<const RecordMap*> maps = partition.all_records();
   for (std::size_t map = 0; map < maps.size(); ++map) {
@@ -86,29 +86,29 @@ Condition unused_range(std::string_view from, std::string_view end) {
 
 }  // namespace
 
-TEST_CASE("a moment shows replaced, deleted and unchanged records, and no later ones") {
-  MomentsRig rig;
+TEST_CASE("an epoch shows replaced, deleted and unchanged records, and no later ones") {
+  EpochsRig rig;
   rig.batch({}, {put("a", "1"), put("b", "1"), put("c", "1")});
   rig.keep(5);
   rig.batch({}, {put("a", "2"), without("b"), put("d", "2")});
   rig.batch({}, {put("a", "3"), put("b", "3"), without("d")});
-  const MomentsRig::Content then = {{"a", "1"}, {"b", "1"}, {"c", "1"}};
+  const EpochsRig::Content then = {{"a", "1"}, {"b", "1"}, {"c", "1"}};
   EXPECT(rig.at(5) == then);
   EXPECT(rig.at(5, 1) == then);
   EXPECT(!rig.at(4));
-  EXPECT(rig.moment(CommandKind::forget, 5).kind == OutcomeKind::done);
+  EXPECT(rig.epoch(CommandKind::forget, 5).kind == OutcomeKind::done);
   EXPECT(!rig.at(5));
 }
 
-// All moments have their content after any sequence of changes, while others are forgotten, records are removed in the
+// All epochs have their content after any sequence of changes, while others are forgotten, records are removed in the
 // background, and the state is saved and loaded.
-TEST_CASE("every moment that is kept stays as it was") {
+TEST_CASE("every epoch that is kept stays as it was") {
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {
     CAPTURE(seed);
     sim::Dice dice(seed);
-    MomentsRig rig;
-    std::map<MomentId, MomentsRig::Content> model;
-    MomentId last = 0;
+    EpochsRig rig;
+    std::map<SnapshotEpoch, EpochsRig::Content> model;
+    SnapshotEpoch last = 0;
     for (int step = 0; step < 400; ++step) {
       const std::string name = std::string(1, static_cast<char>('a' + dice.below(12)));
       const std::uint64_t kind = dice.below(20);
@@ -122,10 +122,10 @@ TEST_CASE("every moment that is kept stays as it was") {
         rig.keep(last);
       } else if (kind == 16 && !model.empty()) {
         auto old = std::next(model.begin(), static_cast<std::ptrdiff_t>(dice.below(model.size())));
-        rig.moment(CommandKind::forget, old->first);
+        rig.epoch(CommandKind::forget, old->first);
         model.erase(old);
       } else if (kind == 17) {
-        rig.partition.clean_up_moments(1 + dice.below(5));
+        rig.partition.clean_up_epochs(1 + dice.below(5));
       } else if (kind == 18) {
         Partition loaded(3);
         StateReader reader(loaded);
@@ -136,61 +136,61 @@ TEST_CASE("every moment that is kept stays as it was") {
       if (step % 7 != 0) continue;
       for (const auto& [id, content] : model)
         REQUIRE(rig.at(id, static_cast<std::uint32_t>(1 + dice.below(20))) == content);
-      // A name is in use if it exists now or at a moment.
+      // A name is in use if it exists now or at an epoch.
       bool used = rig.now().contains(name);
       for (const auto& [id, content] : model) used = used || content.contains(name);
       const std::string next(1, static_cast<char>(name[0] + 1));
       EXPECT_EQ(rig.batch({unused_range(name, next)}, {}).kind == OutcomeKind::done, !used);
     }
-    for (const auto& [id, content] : model) rig.moment(CommandKind::forget, id);
-    while (rig.partition.clean_up_moments(10)) {
+    for (const auto& [id, content] : model) rig.epoch(CommandKind::forget, id);
+    while (rig.partition.clean_up_epochs(10)) {
     }
-    EXPECT(rig.partition.moments().kept().empty());
-    EXPECT_EQ(rig.partition.moments().footprint(), 0);
+    EXPECT(rig.partition.epochs().kept().empty());
+    EXPECT_EQ(rig.partition.epochs().footprint(), 0);
   }
 }
 
-TEST_CASE("nothing changes during a pause, and a moment is kept only at the end of an uninterrupted one") {
-  MomentsRig rig;
+TEST_CASE("nothing changes during a pause, and an epoch is kept only at the end of an uninterrupted one") {
+  EpochsRig rig;
   const TransactionId pending = rig.transaction();
   REQUIRE(rig.prepare(pending, {}, {put("t", "1")}).kind == OutcomeKind::done);
-  dht::Outcome blocked = rig.moment(CommandKind::pause, 7);
+  dht::Outcome blocked = rig.epoch(CommandKind::pause, 7);
   REQUIRE(blocked.kind == OutcomeKind::blocked);
   EXPECT(blocked.transactions == std::vector<TransactionId>{pending});
-  EXPECT(rig.moment(CommandKind::keep, 7).kind == OutcomeKind::without_effect);
+  EXPECT(rig.epoch(CommandKind::keep, 7).kind == OutcomeKind::without_effect);
   EXPECT(rig.batch({}, {put("a", "1")}).kind == OutcomeKind::busy);
   EXPECT(rig.prepare(rig.transaction(), {}, {put("u", "1")}).kind == OutcomeKind::busy);
   rig.decide(pending, true);
-  EXPECT(rig.moment(CommandKind::pause, 7).kind == OutcomeKind::done);
+  EXPECT(rig.epoch(CommandKind::pause, 7).kind == OutcomeKind::done);
 
-  // The leader ends the pause: the moment cannot be kept any more, also if the commands are repeated.
-  rig.moment(CommandKind::resume, 7);
+  // The leader ends the pause: the epoch cannot be kept any more, also if the commands are repeated.
+  rig.epoch(CommandKind::resume, 7);
   EXPECT(rig.batch({}, {put("a", "2")}).kind == OutcomeKind::done);
-  EXPECT(rig.moment(CommandKind::pause, 7).kind == OutcomeKind::without_effect);
-  EXPECT(rig.moment(CommandKind::keep, 7).kind == OutcomeKind::without_effect);
+  EXPECT(rig.epoch(CommandKind::pause, 7).kind == OutcomeKind::without_effect);
+  EXPECT(rig.epoch(CommandKind::keep, 7).kind == OutcomeKind::without_effect);
   EXPECT(!rig.at(7));
 
-  // Commands of a moment that was given up may arrive late.
-  rig.moment(CommandKind::forget, 9);
-  EXPECT(rig.moment(CommandKind::pause, 9).kind == OutcomeKind::without_effect);
+  // Commands of an epoch that was given up may arrive late.
+  rig.epoch(CommandKind::forget, 9);
+  EXPECT(rig.epoch(CommandKind::pause, 9).kind == OutcomeKind::without_effect);
   EXPECT(rig.batch({}, {put("a", "3")}).kind == OutcomeKind::done);
   rig.keep(10);
-  EXPECT(rig.moment(CommandKind::pause, 10).kind == OutcomeKind::done);
-  EXPECT(rig.moment(CommandKind::keep, 10).kind == OutcomeKind::done);
+  EXPECT(rig.epoch(CommandKind::pause, 10).kind == OutcomeKind::done);
+  EXPECT(rig.epoch(CommandKind::keep, 10).kind == OutcomeKind::done);
   EXPECT(rig.batch({}, {put("a", "4")}).kind == OutcomeKind::done);
-  const MomentsRig::Content then = {{"a", "3"}, {"t", "1"}};
+  const EpochsRig::Content then = {{"a", "3"}, {"t", "1"}};
   EXPECT(rig.at(10) == then);
 }
 
-TEST_CASE("partitions without moments have the same state and the same commands as before") {
-  MomentsRig rig;
+TEST_CASE("partitions without epochs have the same state and the same commands as before") {
+  EpochsRig rig;
   rig.batch({}, {put("a", "1")});
   const std::size_t before = state_of(rig.partition).size();
-  EXPECT_EQ(rig.partition.moments().footprint(), 0);
+  EXPECT_EQ(rig.partition.epochs().footprint(), 0);
   EXPECT_EQ(encode_command(rig.batch_command({}, {})).size(), encode_command(Command()).size());
   rig.keep(1);
-  rig.moment(CommandKind::forget, 1);
-  rig.partition.clean_up_moments(1);
+  rig.epoch(CommandKind::forget, 1);
+  rig.partition.clean_up_epochs(1);
   EXPECT_EQ(state_of(rig.partition).size(), before + 5 + 8 + 8 + 4);
 }
 
@@ -209,9 +209,9 @@ Task<Status> save(Env& env, PartitionMachine& machine) {
   co_return Status();
 }
 
-Task<Status> expect_values(PartitionMachine& machine, MomentId moment, std::size_t size) {
+Task<Status> expect_values(PartitionMachine& machine, SnapshotEpoch epoch, std::size_t size) {
   ByteVector from, end;
-  auto page = machine.state().scan_moment(moment, key("").partition_key, from, end, ScanLimits());
+  auto page = machine.state().scan_epoch(epoch, key("").partition_key, from, end, ScanLimits());
   REQUIRE(page);
   REQUIRE_EQ(page->records.size(), 10);
   for (const PackedRecordPtr& record : page->records) {
@@ -221,12 +221,12 @@ Task<Status> expect_values(PartitionMachine& machine, MomentId moment, std::size
   co_return Status();
 }
 
-// The next start, and another replica, have the same moments.
+// The next start, and another replica, have the same epochs.
 Task<Status> load_elsewhere(Env& env, PartitionMachineFactory& machines, PartitionMachine& machine) {
   CO_RETURN_IF_ERROR(co_await env.disk().make_directories("other"));
   auto next = machines.make(3, "values"), other = machines.make(3, "other");
   CO_ASSIGN_OR_RETURN(auto reader, co_await wal::CheckpointReader::open(env, "ck/three"));
-  EXPECT_EQ(reader->label(), kStateFormatWithMoments);
+  EXPECT_EQ(reader->label(), kStateFormatWithEpochs);
   CO_RETURN_IF_ERROR(co_await next->load(*reader));
   std::unique_ptr<groups::FrozenState> frozen = machine.freeze();
   while (true) {
@@ -236,9 +236,9 @@ Task<Status> load_elsewhere(Env& env, PartitionMachineFactory& machines, Partiti
   }
   CO_RETURN_IF_ERROR(co_await other->pieces_end());
   frozen.reset();
-  for (MomentId moment = 1; moment <= 6; ++moment) {
-    CO_RETURN_IF_ERROR(co_await expect_values(static_cast<PartitionMachine&>(*next), moment, 3000 + moment));
-    CO_RETURN_IF_ERROR(co_await expect_values(static_cast<PartitionMachine&>(*other), moment, 3000 + moment));
+  for (SnapshotEpoch epoch = 1; epoch <= 6; ++epoch) {
+    CO_RETURN_IF_ERROR(co_await expect_values(static_cast<PartitionMachine&>(*next), epoch, 3000 + epoch));
+    CO_RETURN_IF_ERROR(co_await expect_values(static_cast<PartitionMachine&>(*other), epoch, 3000 + epoch));
   }
   co_await next->stop();
   co_await other->stop();
@@ -267,33 +267,33 @@ Task<Status> keep_large_values(Env& env) {
     for (int i = 0; i < 10; ++i) command.batch.writes.push_back(put("k" + std::to_string(i), std::string(size, 'v')));
     EXPECT(apply(command) == OutcomeKind::done);
   };
-  auto keep = [&apply](MomentId moment) {
+  auto keep = [&apply](SnapshotEpoch epoch) {
     Command command;
-    command.moment = moment;
+    command.epoch = epoch;
     for (CommandKind kind : {CommandKind::pause, CommandKind::keep}) {
       command.kind = kind;
       EXPECT(apply(command) == OutcomeKind::done);
     }
   };
-  for (MomentId moment = 1; moment <= 6; ++moment) {
-    write_all(3000 + moment);
-    if (moment % 2 == 0) CO_RETURN_IF_ERROR(co_await save(env, machine));
-    keep(moment);
+  for (SnapshotEpoch epoch = 1; epoch <= 6; ++epoch) {
+    write_all(3000 + epoch);
+    if (epoch % 2 == 0) CO_RETURN_IF_ERROR(co_await save(env, machine));
+    keep(epoch);
     write_all(kLarge);
-    if (moment % 3 == 0) CO_RETURN_IF_ERROR(co_await save(env, machine));
+    if (epoch % 3 == 0) CO_RETURN_IF_ERROR(co_await save(env, machine));
     CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
-    for (MomentId earlier = 1; earlier <= moment; ++earlier)
+    for (SnapshotEpoch earlier = 1; earlier <= epoch; ++earlier)
       CO_RETURN_IF_ERROR(co_await expect_values(machine, earlier, 3000 + earlier));
   }
   CO_RETURN_IF_ERROR(co_await save(env, machine));
 
   CO_RETURN_IF_ERROR(co_await load_elsewhere(env, machines, machine));
-  // Forgotten moments release their memory and their values.
+  // Forgotten epochs release their memory and their values.
   Command forget;
   forget.kind = CommandKind::forget;
-  for (forget.moment = 1; forget.moment <= 6; ++forget.moment) apply(forget);
+  for (forget.epoch = 1; forget.epoch <= 6; ++forget.epoch) apply(forget);
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
-  EXPECT(machine.state().moments().kept().empty());
+  EXPECT(machine.state().epochs().kept().empty());
   // The first checkpoint finds files that are hardly in use, the second one moves the rest of their values.
   for (int i = 0; i < 3; ++i) {
     CO_RETURN_IF_ERROR(co_await save(env, machine));
@@ -306,7 +306,7 @@ Task<Status> keep_large_values(Env& env) {
 
 }  // namespace
 
-TEST_CASE("large values that moments need are saved, sent to other replicas, and finally removed") {
+TEST_CASE("large values that epochs need are saved, sent to other replicas, and finally removed") {
   sim::World world(1);
   EXPECT(world.run(world.add_machine(), keep_large_values).ok());
 }

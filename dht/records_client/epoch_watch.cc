@@ -1,4 +1,4 @@
-#include "dht/records_client/moment_watch.h"
+#include "dht/records_client/epoch_watch.h"
 
 #include <algorithm>
 
@@ -8,68 +8,68 @@ namespace {
 constexpr Duration kProposeTimeout = seconds(2), kPauseLookAgain = milliseconds(50);
 }  // namespace
 
-void MomentWatch::start() {
+void EpochWatch::start() {
   machines_.on_pause(
-      [this](PartitionNumber partition, MomentId moment) { tasks_.spawn(end_pause(partition, moment)); });
+      [this](PartitionNumber partition, SnapshotEpoch epoch) { tasks_.spawn(end_pause(partition, epoch)); });
   end_pauses(host_.groups());
   tasks_.spawn(run());
 }
 
-Task<void> MomentWatch::stop() {
+Task<void> EpochWatch::stop() {
   machines_.on_pause(nullptr);
   co_await tasks_.stop();
 }
 
-const Moments* MomentWatch::moments(PartitionNumber partition) const {
+const SnapshotEpochs* EpochWatch::epochs(PartitionNumber partition) const {
   const auto* machine = static_cast<const PartitionMachine*>(host_.machine(partition));
-  return machine ? &machine->state().moments() : nullptr;
+  return machine ? &machine->state().epochs() : nullptr;
 }
 
-bool MomentWatch::leads(PartitionNumber partition) const { return host_.leading(partition).has_value(); }
+bool EpochWatch::leads(PartitionNumber partition) const { return host_.leading(partition).has_value(); }
 
-Task<Status> MomentWatch::propose(PartitionNumber partition, CommandKind kind, MomentId moment) {
+Task<Status> EpochWatch::propose(PartitionNumber partition, CommandKind kind, SnapshotEpoch epoch) {
   Command command;
   command.kind = kind;
-  command.moment = moment;
+  command.epoch = epoch;
   auto done = co_await host_.propose(partition, encode_command(command), env_.now() + kProposeTimeout);
   if (!done.ok()) co_return done.error();
   co_return Status();
 }
 
 // Every replica waits, since any of them may lead the partition by then.
-Task<void> MomentWatch::end_pause(PartitionNumber partition, MomentId moment) {
+Task<void> EpochWatch::end_pause(PartitionNumber partition, SnapshotEpoch epoch) {
   Status slept = co_await sleep_for(env_, kPauseMax);
   while (slept.ok()) {
-    const Moments* here = moments(partition);
-    if (!here || here->paused_for() != moment) co_return;
+    const SnapshotEpochs* here = epochs(partition);
+    if (!here || here->paused_for() != epoch) co_return;
     if (leads(partition)) {
-      Status resumed = co_await propose(partition, CommandKind::resume, moment);
+      Status resumed = co_await propose(partition, CommandKind::resume, epoch);
       if (resumed.is(Code::cancelled)) co_return;
     }
     slept = co_await sleep_for(env_, kPauseLookAgain);
   }
 }
 
-void MomentWatch::end_pauses(const std::vector<PartitionNumber>& partitions) {
+void EpochWatch::end_pauses(const std::vector<PartitionNumber>& partitions) {
   for (PartitionNumber partition : partitions) {
-    const Moments* here = moments(partition);
+    const SnapshotEpochs* here = epochs(partition);
     if (here && here->paused_for() != 0) tasks_.spawn(end_pause(partition, here->paused_for()));
   }
 }
 
-std::vector<std::pair<PartitionNumber, MomentId>> MomentWatch::kept_here() const {
-  std::vector<std::pair<PartitionNumber, MomentId>> kept_here;
+std::vector<std::pair<PartitionNumber, SnapshotEpoch>> EpochWatch::kept_here() const {
+  std::vector<std::pair<PartitionNumber, SnapshotEpoch>> kept_here;
   for (PartitionNumber partition : host_.led()) {
-    const Moments* here = moments(partition);
+    const SnapshotEpochs* here = epochs(partition);
     if (!here) continue;
-    for (const Moments::Kept& kept : here->kept())
+    for (const SnapshotEpochs::Kept& kept : here->kept())
       if (!kept.forgotten) kept_here.emplace_back(partition, kept.id);
   }
   return kept_here;
 }
 
-bool MomentWatch::leads_pending() const {
-  const Key key = MomentKeeper::pending_key();
+bool EpochWatch::leads_pending() const {
+  const Key key = EpochCoordinator::pending_key();
   auto has = [this, &key](PartitionNumber partition) {
     const auto* machine = static_cast<const PartitionMachine*>(host_.machine(partition));
     return machine && machine->state().records().find(key) != nullptr;
@@ -77,21 +77,21 @@ bool MomentWatch::leads_pending() const {
   return std::ranges::any_of(host_.led(), has);
 }
 
-Task<void> MomentWatch::run() {
+Task<void> EpochWatch::run() {
   while (true) {
-    Status slept = co_await sleep_for(env_, kMomentsPeriod);
+    Status slept = co_await sleep_for(env_, kEpochsPeriod);
     if (!slept.ok()) co_return;
     // A pause that began in a snapshot from another replica was reported before that state was in use.
     end_pauses(host_.led());
-    // Before the records are read: each moment has a record before any partition keeps it.
+    // Before the records are read: each epoch has a record before any partition keeps it.
     const auto kept = kept_here();
     if (kept.empty() && !leads_pending()) continue;
-    auto needed = co_await keeper_.needed(kMomentsPeriod);
+    auto needed = co_await keeper_.needed(kEpochsPeriod);
     if (needed.is(Code::cancelled)) co_return;
     if (!needed.ok()) continue;
-    for (const auto& [partition, moment] : kept) {
-      if (needed->contains(moment) || !leads(partition)) continue;
-      Status forgotten = co_await propose(partition, CommandKind::forget, moment);
+    for (const auto& [partition, epoch] : kept) {
+      if (needed->contains(epoch) || !leads(partition)) continue;
+      Status forgotten = co_await propose(partition, CommandKind::forget, epoch);
       if (forgotten.is(Code::cancelled)) co_return;
     }
   }

@@ -12,10 +12,10 @@
 namespace vnetfs::node {
 
 // A part of OpenFiles, in whose task group it works.
-class KeptFiles {
+class PinnedFiles {
  public:
-  KeptFiles(OpenFiles& files, Env& env, MountClient& client, ClientSession& session, HeldLeases& leases,
-            const OpenFilesOptions& options, TaskGroup& group)
+  PinnedFiles(OpenFiles& files, Env& env, MountClient& client, ClientSession& session, HeldLeases& leases,
+              const OpenFilesOptions& options, TaskGroup& group)
       : files_(files),
         env_(env),
         client_(client),
@@ -25,21 +25,21 @@ class KeptFiles {
         group_(group) {}
 
   // From now on, the file stays accessible whatever happens to its names.
-  Task<Status> keep(FileUse& use);
+  Task<Status> pin(FileUse& use);
   // True if the file must outlive its last name, because it is open or has changes. Its handle is known then.
   Task<Result<bool>> keep_removed(MountedInode* inode);
-  // After a file that is held has lost a name. `kept`: by a request that keeps it.
-  Task<void> name_gone(MountedInode& inode, bool kept);
+  // After a file that is held has lost a name. `pinned`: by a request that keeps it.
+  Task<void> name_gone(MountedInode& inode, bool pinned);
   Task<void> keep_open_files();
   void release_later(const Id& file);
   void session_lost();
   std::uint64_t sessions_lost() const { return sessions_lost_; }
 
  private:
-  Task<Status> keep_open(MountedInode& inode);
+  Task<Status> pin_open(MountedInode& inode);
   // A file must not be released after it was kept again.
   Task<Status> wait_for_release(Id file);
-  Task<void> release_kept(Id file);
+  Task<void> release_pinned(Id file);
 
   OpenFiles& files_;
   Env& env_;
