@@ -10,7 +10,7 @@
 namespace vnetfs::dht {
 
 namespace {
-constexpr std::size_t kHelpers = 3;
+constexpr std::size_t kHelpers = 3, kConfirmingHelpers = 7;
 // Trying dead members again detects that a network partition has healed.
 constexpr Duration kRetryDead = seconds(5);
 constexpr Duration kProbeTimeoutMax = seconds(5);
@@ -38,6 +38,9 @@ void FailureDetector::check_member(Link& link, Instant now) {
       if (link.withheld) return;
       suspicions_.add();
       report_health(link.id, Health::suspect);
+      // The first helpers may all be behind the same fault, and then a refutation may not come back in time either.
+      for (const Member& helper : sample_alive(directory_, options_.self, kConfirmingHelpers, env_.random()))
+        tasks_.spawn(request_probe(helper.id, link.id, link.round, times_of(link).probe));
       return;
     case MemberMonitor::Action::declare_dead:
       declare_dead(link, now);
