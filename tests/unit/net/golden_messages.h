@@ -8,16 +8,11 @@ namespace vnetfs::net {
 inline constexpr const char* kGoldenMessages =
 #include "tests/unit/net/golden_messages/admin.inc"
 #include "tests/unit/net/golden_messages/basic.inc"
-#include "tests/unit/net/golden_messages/chunk.inc"
 #include "tests/unit/net/golden_messages/file_records.inc"
 #include "tests/unit/net/golden_messages/file_system.inc"
-#include "tests/unit/net/golden_messages/history.inc"
 #include "tests/unit/net/golden_messages/kademlia.inc"
-#include "tests/unit/net/golden_messages/key_secrets.inc"
 #include "tests/unit/net/golden_messages/leases.inc"
 #include "tests/unit/net/golden_messages/members.inc"
-#include "tests/unit/net/golden_messages/metrics.inc"
-#include "tests/unit/net/golden_messages/moments.inc"
 #include "tests/unit/net/golden_messages/mount_reports.inc"
 #include "tests/unit/net/golden_messages/names.inc"
 #include "tests/unit/net/golden_messages/old_disks.inc"
@@ -29,8 +24,7 @@ inline constexpr const char* kGoldenMessages =
 #include "tests/unit/net/golden_messages/recovery.inc"
 #include "tests/unit/net/golden_messages/removal.inc"
 #include "tests/unit/net/golden_messages/repair.inc"
-#include "tests/unit/net/golden_messages/replication.inc"
-#include "tests/unit/net/golden_messages/space.inc"
+#include "tests/unit/net/golden_messages/status.inc"
     ;
 // clang-format on
 

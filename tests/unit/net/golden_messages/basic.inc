@@ -5,7 +5,4 @@ R"(
 3 EchoBulk
   request [02030405]
   response [02030405]
-4 Describe
-  request []
-  response [02030405020000000607050000007465787438090a06000000746578743131]
 )"

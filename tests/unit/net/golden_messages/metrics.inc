@@ -1,5 +1,0 @@
-R"(
-187 ReportMetrics
-  request []
-  response [050000007465787432]
-)"
