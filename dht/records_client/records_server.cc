@@ -30,9 +30,10 @@ Result<ScanResult> scan_state(const Partition& state, const net::ScanRecordsRequ
 
 }  // namespace
 
-RecordsServer::RecordsServer(Env& env, groups::Host& host, PartitionMachineFactory& machines, PartitionTable& table,
-                             AddressOf address_of)
+RecordsServer::RecordsServer(Env& env, NodeId self, groups::Host& host, PartitionMachineFactory& machines,
+                             PartitionTable& table, AddressOf address_of)
     : env_(env),
+      self_(self),
       host_(host),
       machines_(machines),
       table_(table),
@@ -79,7 +80,10 @@ net::PartitionLocation RecordsServer::redirect(PartitionNumber partition) {
   redirects_.add();
   net::PartitionLocation nowhere;
   nowhere.partition = partition;
-  return location_of(partition).value_or(std::move(nowhere));
+  net::PartitionLocation location = location_of(partition).value_or(std::move(nowhere));
+  // The table may be from when this node was a member. A client that believed it would never look elsewhere.
+  if (!machine(partition)) std::erase_if(location.members, [this](const auto& member) { return member.id == self_; });
+  return location;
 }
 
 Task<Result<net::GetRecordResponse>> RecordsServer::serve(net::GetRecordRequest request, Instant deadline) {

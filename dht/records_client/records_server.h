@@ -18,7 +18,7 @@ class RecordsServer final : public RecordsService {
  public:
   // All references must outlive this object. `table` is the node's own table; the locations known to its groups are
   // added to it.
-  RecordsServer(Env& env, groups::Host& host, PartitionMachineFactory& machines, PartitionTable& table,
+  RecordsServer(Env& env, NodeId self, groups::Host& host, PartitionMachineFactory& machines, PartitionTable& table,
                 AddressOf address_of);
 
   // Registers the messages; the dispatcher must not be in use yet.
@@ -56,6 +56,7 @@ class RecordsServer final : public RecordsService {
   Task<Result<Outcome>> outcome_of(PartitionNumber partition, ApplyResult answer);
 
   Env& env_;
+  const NodeId self_;
   groups::Host& host_;
   PartitionMachineFactory& machines_;
   PartitionTable& table_;

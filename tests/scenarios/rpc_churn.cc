@@ -111,7 +111,7 @@ class ChurnClient final : public Program {
                         co_await with_timeout<std::unique_ptr<Connection>>(env_, kConnectWithin, std::move(dialling)));
     bool hasty = env_.random().below(10) == 0;
     Duration patience = hasty ? microseconds(env_.random().below(2000)) : kConnectWithin;
-    auto greeting = node_.handshaker.as_client(std::move(connection), server.id, net::Purpose::control);
+    auto greeting = node_.handshaker->as_client(std::move(connection), server.id, net::Purpose::control);
     CO_ASSIGN_OR_RETURN(auto authenticated,
                         co_await with_timeout<net::AuthenticatedConnection>(env_, patience, std::move(greeting)));
     net::Channel channel(node_.net_context, std::move(authenticated));

@@ -84,8 +84,8 @@ Task<Result<std::unique_ptr<Metadata>>> Metadata::open(Env& env, net::Dispatcher
   CO_ASSIGN_OR_RETURN(metadata->host_, co_await dht::groups::Host::open(env, options, metadata->machines_,
                                                                         membership.failure_detector().liveness(),
                                                                         dispatcher, membership.peers(), address_of));
-  metadata->server_ =
-      std::make_unique<dht::RecordsServer>(env, *metadata->host_, metadata->machines_, metadata->table_, address_of);
+  metadata->server_ = std::make_unique<dht::RecordsServer>(env, membership.id(), *metadata->host_, metadata->machines_,
+                                                           metadata->table_, address_of);
   metadata->server_->serve_records(dispatcher);
   metadata->paths_ =
       std::make_unique<PathReader>(dispatcher, *metadata->host_, membership.peers(), metadata->table_, address_of);
