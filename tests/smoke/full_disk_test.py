@@ -7,6 +7,7 @@ Exits with 77 if file systems cannot be mounted, which requires root.
 """
 
 import errno
+import itertools
 import os
 import shutil
 import subprocess
@@ -95,7 +96,30 @@ def run(cluster):
         must(cluster.run("cat", path) == content, f"{path} is not what was stored")
 
 
-def main(programs):
+def fill_with_small_files(cluster):
+    """They are stored with the metadata, so no chunk shows that the disks are full."""
+    cluster.wait_healthy()
+    tree = cluster.file("small")
+    os.makedirs(tree)
+    for number in range(100):
+        with open(f"{tree}/{number}", "wb") as file:
+            file.write(os.urandom(60_000))
+    trees = itertools.count()
+
+    def looks_full():
+        # A checkpoint may free a part of the log after a store was refused.
+        try:
+            while True:
+                cluster.run("store", "-r", tree, f"/{next(trees)}")
+        except CommandFailed as failed:
+            must(failed.status == NO_SPACE, f"storing small files: {failed}")
+        space = cluster.json("df")
+        return space["bytes_left"] < space["bytes_capacity"] / 10 and "full" in str(cluster.json("status")["warnings"])
+
+    until("df or status do not show that small files fill the disks", looks_full)
+
+
+def on_small_disks(programs, test):
     # A node that has not noticed the full disks yet would put files into the trash, and keep them once there is space.
     flags = ("--partitions", "16", "--reclaim-grace", "5s", "--trash", "0")
     cluster = Cluster(programs, NODES, transport="plain", flags=flags)
@@ -104,9 +128,14 @@ def main(programs):
             print("full disks: skipped, file systems cannot be mounted")
             sys.exit(77)
         with cluster:
-            run(cluster)
+            test(cluster)
     finally:
         unmount_disks(cluster)
+
+
+def main(programs):
+    on_small_disks(programs, run)
+    on_small_disks(programs, fill_with_small_files)
     print("full disks: ok")
 
 

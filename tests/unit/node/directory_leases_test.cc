@@ -350,6 +350,33 @@ Task<Status> wait_for_space(Env& env, BufferingKernel& one, FakeKernel& two) {
   co_return Status();
 }
 
+Task<Status> wait_for_memory(Env& env, BufferingKernel& one, FakeKernel& two) {
+  Mount& mount = one.mount;
+  RemoteNamespace& names = two.client.names;
+  CO_ASSIGN_OR_RETURN(MountedInode * own, co_await one.make(mount.root(), "own", FileType::directory));
+  const Attributes usual;
+  CO_RETURN_IF_ERROR(co_await names.make_directory("/other", false, usual, kPatience));
+  CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*own, "new", "closed"));
+  int fillers = 0;
+  for (const ByteVector filler(500, 'x');; ++fillers) {
+    auto stored = co_await two.client.files.store_small("/other/" + std::to_string(fillers), filler, usual,
+                                                        names.change(kPatience));
+    if (stored.is(Code::metadata_full)) break;
+    CO_RETURN_IF_ERROR(stored);
+  }
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * kPatience));
+  EXPECT(file->buffered != nullptr);
+  const Status refused = co_await mount.sync(*own);
+  EXPECT(refused.is(Code::metadata_full));
+  while (fillers > 0)
+    CO_RETURN_IF_ERROR(co_await names.remove("/other/" + std::to_string(--fillers), RemoveWhat::file, kPatience));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, kPatience));
+  const std::string text = co_await content_at(two, "/own/new");
+  EXPECT_EQ(text, "closed");
+  EXPECT_EQ(mount.entries().losses(), 0u);
+  co_return Status();
+}
+
 Task<Status> repeat_batch_late(Env& env, FakeKernel& kernel) {
   std::vector<NewEntry> entries(1);
   entries[0].name = "removed";
@@ -441,6 +468,12 @@ TEST_CASE("entries of a revoked lease are stored if their names are free, and re
 TEST_CASE("a member checks the entries that a client has buffered") { MountRig().run(send_hostile_entries); }
 
 TEST_CASE("a short page of a directory with many snapshots has an entry") { MountRig().run(list_behind_snapshots); }
+
+TEST_CASE("buffered entries that a full partition refuses are stored when there is memory") {
+  sim::ClusterPlan plan;
+  plan.metadata_memory = 256 * kKiB;
+  MountRig(1, plan).run(with_buffering<wait_for_memory>);
+}
 
 TEST_CASE("buffered entries that a quota refuses are stored when there is room") {
   MountRig().run(with_buffering<wait_for_space>);

@@ -129,7 +129,8 @@ requires std::is_invocable_v<Body, Env&, MountedCluster> Task<Status> run_mounte
 }
 
 struct MountRig {
-  explicit MountRig(std::uint64_t seed = 1) : world(seed) {
+  explicit MountRig(std::uint64_t seed = 1, sim::ClusterPlan plan = sim::ClusterPlan()) : world(seed) {
+    cluster.plan = std::move(plan);
     cluster.world = &world;
     cluster.seed = seed;
     cluster.key = sim::start_cluster(world, cluster.plan);
