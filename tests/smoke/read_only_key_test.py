@@ -21,8 +21,8 @@ from native_client import EXPIRED, NOT_FOUND, OK, PERMISSION_DENIED, Fields, Nat
 from s3_client import S3
 
 FIND_PARTITIONS, CHANGE_FILES, OPEN_UPLOAD, RENEW_UPLOAD, ADD_COPIES, ABORT_UPLOAD = 116, 130, 138, 139, 140, 143
-RENEW_SESSION, LOCK_FILE, LOOK_UP_FILE, REFER_TO_CHUNKS, REPORT_METRICS, GET_QUOTAS = 149, 172, 163, 164, 187, 231
-END_SESSION, KEEP_OPEN_FILE, READ_CHUNK = 150, 171, 161
+RENEW_SESSION, LOCK_FILE, LOOK_UP_FILE, REFER_TO_CHUNKS, REPORT_STATUS, GET_QUOTAS = 149, 172, 163, 164, 177, 231
+END_SESSION, PIN_OPEN_FILE, READ_CHUNK = 150, 171, 161
 ATTRIBUTES = struct.pack("<I44x", 0o644)
 # Paths outside /pub, each beside one that does not exist.
 TWINS = [("/secret", "/sekret"), ("/secret/f", "/secret/g"), ("/secret/f/x", "/secret/g/x"), ("/pubx", "/puby"),
@@ -49,7 +49,7 @@ OPERATIONS = {"store": b"\0" + sized("new") + ATTRIBUTES + b"\0",
 
 def changes(operation, *paths):
     """Without conditions and extensions."""
-    return struct.pack("<I", len(paths)) + b"".join(sized(path) + operation + bytes(15) for path in paths)
+    return struct.pack("<I", len(paths)) + b"".join(sized(path) + operation + bytes(16) for path in paths)
 
 
 def open_upload(path):
@@ -105,7 +105,7 @@ def burst_of_requests(monitor):
     """The node does other work in between. It counts the frames of a connection whenever their turn ends."""
 
     def longest_turn():
-        answers = monitor.call_all(REPORT_METRICS, [b""] * 300)
+        answers = monitor.call_all(REPORT_STATUS, [struct.pack("<I?I", 128, False, 0)] * 300)  # the metrics
         turns = collections.Counter(re.search(rb"\nvortex_net_frames_received_total (\d+)", answer.body)[1] for answer in answers)
         return max(turns.values())
 
@@ -159,7 +159,7 @@ def kept_file(cluster, client):
     def kept_once():
         session = os.urandom(32)
         client.call(RENEW_SESSION, session + bytes(8) + 3 * sized("") + bytes(16))
-        kept = client.call(KEEP_OPEN_FILE, session + sized(handle) + bytes(32 + 8)).code == OK
+        kept = client.call(PIN_OPEN_FILE, session + sized(handle) + bytes(32 + 8)).code == OK
         return client.call(END_SESSION, session).code == OK and kept
 
     until("the file is not kept open", kept_once)
@@ -173,7 +173,7 @@ def overwritten_bytes(cluster, client, key):
     cluster.run("store", "--offset", str(len(before)), "-", "/secret/report", stdin=b"*" * len(secret))
     cluster.run("mv", "/secret/report", "/pub/report")
     tokens = opened(client, "/pub/report")[1]
-    answers = client.call_all(READ_CHUNK, [chunk + struct.pack("<QQ", 0, 1 << 20) + token for chunk, token in tokens])
+    answers = client.call_all(READ_CHUNK, [chunk + struct.pack("<QQ?", 0, 1 << 20, True) + token + b"\0" for chunk, token in tokens])
     expect(answers and not any(secret in answer.payload for answer in answers), "overwritten bytes are not readable")
     with open(cluster.file("reader.key"), "w", encoding="ascii") as file:
         file.write(key)

@@ -86,7 +86,7 @@ TEST_CASE("every code has a table row, and unknown codes of newer peers become i
     EXPECT(code_info(static_cast<Code>(number)).exit_status <= 10);
   }
   EXPECT(code_from_number(0) == Code::internal);
-  EXPECT(code_from_number(36) == Code::internal);
+  EXPECT(code_from_number(1000) == Code::internal);
   EXPECT(code_from_number(65535) == Code::internal);
   EXPECT_EQ(code_info(Code::no_space).exit_status, 10);
 }

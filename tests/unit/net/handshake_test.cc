@@ -263,7 +263,7 @@ TEST_CASE("after the old secret has expired, a known member is told to fetch the
   rig.node.credentials.forget_replaced();
   EXPECT_EQ(say(rig.run_handshake().caller), "unauthenticated: refused: wrong cluster secret");
   rig.node.credentials.set_member_status(rig.caller.identity.id(), MemberStatus::member);
-  EXPECT_EQ(say(rig.run_handshake().caller), "stale: refused: the cluster secret has been replaced");
+  EXPECT_EQ(say(rig.run_handshake().caller), "secret_replaced: refused: the cluster secret has been replaced");
 
   rig.transport(Transport::plain);
   rig.caller.presented.credential_kind = CredentialKind::identity;
