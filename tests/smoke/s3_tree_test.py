@@ -5,10 +5,12 @@ usage: s3_tree_test.py PROGRAMS   (the folder with vortex and vortex-node)
 """
 
 import os
+import subprocess
 import sys
 
 from cluster import Cluster
 from http_test import connect, expect, expect_refusal, expect_status, list_keys
+from mounts import mounted
 from s3_client import S3
 from s3_test import password, put, set_versioning, upload_in_parts, versions
 
@@ -158,6 +160,25 @@ def version_becomes_chunked(cluster, s3):
     expect((old.body, old.headers["etag"]) == (b"small", etag), "a small object stays the same as a version in chunks")
 
 
+def copies_of_versions(cluster, s3):
+    put(s3, "/copied")
+    set_versioning(s3, "copied", "Enabled")
+    first = put(s3, "/copied/o", b"one", **{"x-amz-meta-n": "1"})
+    put(s3, "/copied/o", b"two")
+    if os.geteuid() == 0 and os.access("/dev/fuse", os.R_OK | os.W_OK):
+        here = cluster.file("mount")
+        with mounted(cluster, here):
+            subprocess.run(["cp", "-a", "--reflink=never", here + "/copied", here + "/twin"], check=True)
+        expect(versions(s3, "twin") == versions(s3, "copied"), "cp -a keeps the versions")
+        expect(s3.ask("GET", "/twin/o", {"versionId": first}).headers.get("x-amz-meta-n") == "1", "and their metadata")
+    cluster.run("rm", "/copied/o")
+    cluster.run("cp", f"/copied/.vortex-versions/=o/{first}", "/copied/o")
+    cluster.run("store", "--offset", "3", "-", "/copied/o", stdin=b" more")
+    expect(s3.ask("GET", "/copied/o", {"versionId": first}).body == b"one", "a changed copy does not hide its version")
+    expect_status(s3.ask("DELETE", "/copied/o", {"versionId": first}), 204, "remove that version")
+    expect(s3.ask("GET", "/copied/o").body == b"one more", "the changed copy stays")
+
+
 def main(programs):
     with Cluster(programs, 3, flags=("--partitions", "16")) as cluster:
         cluster.wait_healthy()
@@ -172,6 +193,7 @@ def main(programs):
         move_onto_snapshots(cluster, s3)
         hard_links(cluster, s3)
         versions_and_other_clients(cluster, s3)
+        copies_of_versions(cluster, s3)
         version_becomes_chunked(cluster, s3)
 
 

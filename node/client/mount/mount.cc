@@ -1,6 +1,7 @@
 #include "node/client/mount/mount.h"
 
 #include "node/client/mount/snapshot_inodes.h"
+#include "node/model/schema/content_attributes.h"
 #include "node/model/schema/object_names.h"
 
 namespace vnetfs::node {
@@ -478,6 +479,9 @@ Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange
     CO_RETURN_IF_ERROR(co_await files_.leases().publish(inode));
     co_return co_await status(inode);
   }
+  // They describe the bytes that were written before, as by `cp -a`. Storing those later would remove them.
+  if (std::ranges::any_of(change.xattrs, describes_content))
+    CO_RETURN_IF_ERROR(co_await files_.write_back().store(inode));
   MountClient::Request<Inode> request = [&](std::string path) {
     return client_.names().set(std::move(path), false, change, options_.timeout);
   };

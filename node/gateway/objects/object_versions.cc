@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "node/gateway/objects/implied_directories.h"
-#include "node/model/schema/content_attributes.h"
 #include "node/model/schema/quota.h"
 
 namespace vnetfs::gateway {
@@ -20,6 +19,12 @@ std::uint64_t sequence_now(Env& env) {
 std::uint64_t sequence_of(const ObjectFile& file) {
   const auto label = label_of(file.inode);
   return label ? label->sequence : UINT64_MAX;
+}
+
+// A version that was copied back with its attributes, as from a snapshot, keeps its id when a mount changes it.
+bool is_changed_copy(const ObjectFile& current, const ObjectFile& noncurrent) {
+  const std::string id = version_id_of(current.inode);
+  return id != kNullVersion && id == version_id_of(noncurrent.inode) && current.inode.etag != noncurrent.inode.etag;
 }
 
 // While versioning is suspended, the null version is not kept.
@@ -46,7 +51,12 @@ Task<Result<std::optional<ObjectFile>>> ObjectVersions::find(std::string id) {
     // A symbolic link or a special file that has taken the name is no version, and hides none.
     if (located.is(Code::invalid_path)) located = ObjectPlace();
     CO_ASSIGN_OR_RETURN(ObjectPlace place, std::move(located));
-    if (place.file && version_id_of(place.file->inode) == id) co_return std::move(place.file);
+    if (place.file && version_id_of(place.file->inode) == id) {
+      if (id == kNullVersion) co_return std::move(place.file);
+      CO_ASSIGN_OR_RETURN(auto original, co_await noncurrent_.find(id, std::string()));
+      if (original && is_changed_copy(*place.file, original->file)) co_return std::move(original->file);
+      co_return std::move(place.file);
+    }
     const std::uint64_t now = place.file ? place.file->inode.version : 0;
     if (before == now) co_return std::nullopt;
     before = now;
@@ -72,11 +82,6 @@ Task<Result<std::uint64_t>> ObjectVersions::keep_current(const std::optional<Obj
   // The file was stored or changed by other means. It stays the null version only if it cannot replace another one.
   node::AttributeChange change;
   change.xattrs.push_back(new_label(greatest + 1, !latest).attribute());
-  // Beside the description of another content, which a program has copied, the label would not count.
-  const std::vector<node::Xattr> valid = node::valid_xattrs(current->inode);
-  for (const node::Xattr& xattr : current->inode.attributes.xattrs)
-    if (node::describes_content(xattr) && std::ranges::count(valid, xattr) == 0)
-      change.xattrs_gone.push_back(xattr.name);
   CO_RETURN_IF_ERROR(co_await set_unchanged(client_, *current, std::move(change)));
   co_return Code::precondition_failed;
 }
@@ -189,7 +194,14 @@ Task<Result<Deletion>> ObjectVersions::remove_version(std::string id, ObjectCond
     CO_RETURN_IF_ERROR(conditions.check(file->inode));
     Status removed;
     if (parent_of(file->path) == paths_.versions) {
-      removed = co_await remove_unchanged(client_, *file);
+      auto place = co_await locate_object(client_, paths_, SymbolicLinks::refuse);
+      if (!place.ok() && !place.is(Code::invalid_path)) co_return place.error();
+      if (place.ok() && place->file && is_changed_copy(*place->file, *file)) {
+        // This gives it an id of its own, or it would be removed next.
+        const auto labelled = co_await keep_current(place->file, Versioning::enabled);
+        if (!labelled.ok()) removed = labelled.error();
+      }
+      if (removed.ok()) removed = co_await remove_unchanged(client_, *file);
     } else {
       removed = co_await replace_by_earlier(*file);
     }

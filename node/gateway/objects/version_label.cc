@@ -3,7 +3,6 @@
 #include <charconv>
 
 #include "node/gateway/objects/object_metadata.h"
-#include "node/model/schema/content_attributes.h"
 
 namespace vnetfs::gateway {
 
@@ -41,7 +40,7 @@ std::optional<VersionLabel> parse_version_label(std::string_view text) {
 }
 
 std::optional<VersionLabel> label_of(const node::Inode& file) {
-  return parse_version_label(text_in(node::valid_xattrs(file), kVersionAttribute));
+  return parse_version_label(text_in(file.attributes.xattrs, kVersionAttribute));
 }
 
 std::string version_id_of(const node::Inode& file) {

@@ -7,7 +7,6 @@
 
 #include <algorithm>
 
-#include "node/model/schema/object_names.h"
 #include "node/model/schema/xattrs.h"
 
 namespace vnetfs::node {
@@ -23,11 +22,8 @@ inline bool describes_content(const Xattr& xattr) {
          xattr.name == "user.s3.content-encoding" || xattr.name.starts_with("user.s3.x-amz-meta-");
 }
 
-// The version id goes too, or the new content would hide the version that has this id.
 inline void forget_description(std::vector<Xattr>& xattrs) {
-  std::erase_if(xattrs, [](const Xattr& xattr) {
-    return (describes_content(xattr) && xattr.name != kEtagAttribute) || xattr.name == kVersionAttribute;
-  });
+  std::erase_if(xattrs, [](const Xattr& xattr) { return describes_content(xattr) && xattr.name != kEtagAttribute; });
   const auto etag = std::ranges::find(xattrs, kEtagAttribute, &Xattr::name);
   if (etag != xattrs.end()) etag->value.clear();
 }
