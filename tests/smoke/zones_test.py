@@ -57,6 +57,7 @@ def lose_zone(cluster):
     store_and_fetch(cluster, "/meanwhile", contents)
     until("doctor does not warn of the next failure", lambda: "would not survive the failure" in findings(cluster))
     expect(tolerates(cluster, 0), "nothing else may fail")
+    until("partitions does not show the dead replicas", lambda: b"3 (1 down)" in cluster.run("partitions"))
     for node in FIRST_ZONE:
         cluster.run("dev", "start", node)
     cluster.wait_healthy()

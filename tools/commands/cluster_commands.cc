@@ -51,7 +51,9 @@ Task<Status> partitions(Remote& from, const cli::Invocation&, cli::Output& out) 
     list.push_back(partition_json(each));
     std::vector<std::string> cells = {std::to_string(each.id), each.leader.short_hex(), std::to_string(each.term)};
     cells.push_back(std::to_string(std::ranges::count_if(each.members, &net::PartitionReplica::voter)));
-    cells.push_back(std::to_string(each.members.size()));
+    auto is_down = [&from](const net::PartitionReplica& replica) { return from.session.dead(replica.node); };
+    const auto down = std::ranges::count_if(each.members, is_down);
+    cells.push_back(std::to_string(each.members.size()) + (down > 0 ? " (" + std::to_string(down) + " down)" : ""));
     for (std::uint64_t number : {each.applied, each.lag, each.records}) cells.push_back(std::to_string(number));
     cells.push_back(human_size(each.bytes));
     table.row(std::move(cells));
@@ -181,6 +183,9 @@ Task<Status> check_health(Remote& from, bool& connected, Instant deadline) {
   if (!connected) CO_RETURN_IF_ERROR(co_await from.connect(std::max<Duration>(deadline - from.env.now(), kConnectMin)));
   connected = true;
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
+  if (state.totals_hidden)
+    co_return Error(Code::permission_denied,
+                    "only access keys that may read everything (r:/) are told whether chunks are missing");
   if (!state.healthy()) co_return Error(Code::timed_out, state.problem());
   co_return Status();
 }
@@ -234,6 +239,12 @@ Task<Status> df(Remote& from, const cli::Invocation& invocation, cli::Output& ou
   out.put("bytes_metadata", state.bytes_metadata);
   out.put("bytes_left", state.bytes_left);
   out.put("bytes_reclaimable", state.bytes_reclaimable);
+  if (state.nodes.size() < state.nodes_total)
+    out.text("not included: " + counted(state.nodes_total - state.nodes.size(), "node that does", "nodes that do") +
+             " not respond\n");
+  if (state.without_leader > 0)
+    out.text("not included: the trash in " + counted(state.without_leader, "partition", "partitions") +
+             " without a leader\n");
   co_return co_await show_trash_totals(from, out);
 }
 

@@ -151,7 +151,9 @@ class Doctor {
     const auto little = static_cast<std::uint64_t>(static_cast<double>(report->capacity) * (1 - kDiskNearlyFull));
     if (report->disk_available < std::max(little, least_space(*report)))
       return find(Severity::warning,
-                  name_of(member) + " has " + human_size(report->disk_available) + " left on its disk", kMakeSpace);
+                  name_of(member) + " has " + human_size(report->disk_available) +
+                      " left on its disk, beside the reserve for deleting data",
+                  kMakeSpace);
     // Other files may use the space that --capacity reserves for chunks.
     std::uint64_t promised = report->capacity - std::min(report->capacity, report->used);
     if (capacity_given_.contains(member.id) && report->disk_available < promised / 2)

@@ -40,6 +40,8 @@ std::vector<NodeView> node_views(const ClusterState& state) {
     view.state = dht::to_string(member.state);
     view.capacity = member.capacity;
     view.used = report.used;
+    for (const net::DiskReport& disk : state.disks)
+      if (disk.node == member.id) view.used += disk.metadata.bytes;
     view.leads = report.leads;
     view.uptime_s = report.uptime_s;
     view.version = report.version;

@@ -108,11 +108,10 @@ void summarize(ClusterState& state) {
     if (member.health == net::Health::dead) dead.insert(member.id);
   }
   const net::ClusterSettings& settings = state.members.settings;
-  // A partition with a leader has applied at least the entry with which that began.
-  const auto& partitions = state.partitions;
-  auto applied = [](const net::PartitionReport& partition) { return partition.applied > 0; };
-  state.totals_hidden = !partitions.empty() && std::ranges::none_of(partitions, applied);
-  std::size_t led = partitions.size();
+  // Every node has a limit for its memory.
+  auto is_hidden = [](const net::DiskReport& disk) { return disk.metadata.memory_max == 0; };
+  state.totals_hidden = std::ranges::any_of(state.disks, is_hidden);
+  std::size_t led = state.partitions.size();
   state.without_leader = settings.partitions > led ? settings.partitions - led : 0;
   if (state.without_leader > 0) state.metadata_tolerates = net::FailureTolerance{0, 0};
   // A group has an odd number of voters, on different nodes.

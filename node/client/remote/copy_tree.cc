@@ -115,7 +115,7 @@ Task<Status> TreeCopy::copy_directory(std::string from, std::string to, Inode in
   const bool fresh = made.ok();
   if (made.is(Code::exists)) made = co_await names_.stat(to, !top_, options_.timeout);
   if (made.ok() && made->type != FileType::directory) made = Error(Code::exists, "it is not a directory");
-  if (!made.ok()) co_return failed(to, made.error());
+  if (!made.ok()) co_return failed(from + " to " + to, made.error());
   if (!top_) top_ = made->id;
   if (!in_snapshot_ && (inode.id == *top_ || inode.id == made->id)) co_return failed(from + " to " + to, into_itself());
   if (options_.archive && fresh && inode.policy && inode.policy != made->policy) {

@@ -298,6 +298,7 @@ std::optional<net::Target> Session::take_refuser(const ChunkId& chunk) { return 
 Task<Status> Session::send(const net::Exchange& exchange, Duration timeout) {
   constexpr Duration kNextNodeAfter = milliseconds(10);
   const Instant deadline = env_.now() + timeout;
+  Status isolation;  // says more than the errors of nodes that are down
   for (std::size_t tries = 1;; ++tries) {
     net::Target to = gateway_;
     Status reply = co_await peers_.send(to, exchange, net::CallOptions(deadline - env_.now()));
@@ -309,7 +310,8 @@ Task<Status> Session::send(const net::Exchange& exchange, Duration timeout) {
     const bool elsewhere = reply.is(Code::unreachable) || (exchange.method.idempotent && reply.is(Code::closed));
     const bool tried_all = tries > members_.members.size() || gateway_.address == to.address;
     const bool again = later || (elsewhere && !tried_all);
-    if (!again || env_.now() + pause >= deadline) co_return reply;
+    if (later && reply.is(Code::too_few_nodes)) isolation = reply;
+    if (!again || env_.now() + pause >= deadline) co_return elsewhere && !isolation.ok() ? isolation : reply;
     // After `unreachable`, a delay means that this node is not tried at the moment; the next one can be asked soon.
     const Duration wait = later ? pause : std::min(pause, kNextNodeAfter);
     if (wait > Duration(0)) CO_RETURN_IF_ERROR(co_await sleep_for(env_, wait));

@@ -96,6 +96,11 @@ net::ReplicationReport Managers::replication_report() const {
   own.unreadable = counts.unreadable;
   for (dht::PartitionNumber partition : records_.led())
     own.metadata.lower_to(tolerance_of_group(metadata_.host(), partition, placement_));
+  // Without a majority, no node would report on the partition.
+  for (dht::groups::GroupId group : metadata_.host().groups())
+    if (const auto view = metadata_.host().view(group);
+        view && !view->leader && !view->damaged && placement_.silent() > 0)
+      own.metadata.lower_to(tolerance_of_group(metadata_.host(), group, placement_));
   return own;
 }
 

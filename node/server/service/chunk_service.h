@@ -56,7 +56,7 @@ class ChunkService {
   void step(std::string_view name) { kill_point(env_, name); }
   Env& env() { return env_; }
 
-  // PutChunk, TouchChunk, SyncChunks, GetChunk, EraseChunk and ReadChunk.
+  // PutChunk, TouchChunk, SyncChunks, EraseChunk and ReadChunk.
   void serve(net::Dispatcher& dispatcher);
 
  private:
