@@ -91,7 +91,7 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
   TaskGroup group(env_.loop());
   std::vector<NodeId> owners = holders_.owners(pending.chunk, options_.copies + options_.substitutes);
   std::size_t next = 0;
-  // Nodes that seem dead are only the last resort for the minimum of copies: a machine without power does not even
+  // Nodes that seem dead are only the last resort: a machine without power does not even
   // refuse a connection, and would delay every store.
   const auto is_alive = [this](const NodeId& node) { return !holders_.dead(node); };
   const auto alive =
@@ -100,8 +100,10 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
   const std::size_t wanted = copies - std::min(copies, pending.durable.size());
   auto enough = [&] { return pending.staged.size() + pending.durable.size() >= options_.copies_min; };
   auto last_resort = [&] {
+    // If a live node has failed, the other copies may all be in one zone.
+    if (enough()) return race.running == 0;
     const bool failed = race.running == 0 && (race.repeated || !race.last.is(Code::busy));
-    return !enough() && (alive < options_.copies_min || race.wave > 0 || failed);
+    return alive < options_.copies_min || race.wave > 0 || failed;
   };
   auto launch = [&](std::size_t count) {
     for (; next < owners.size() && count > 0; ++next) {
