@@ -42,7 +42,8 @@ Task<Status> MemberChanges::add_learner(GroupId id, NodeId node, Instant deadlin
   net::CreateReplicaRequest request;
   request.group = id;
   request.group_epoch = group->base().group_epoch;
-  request.index = group->raft().configuration_index();
+  // The configuration holds up to here. An earlier replica on the node may have a later one that was never committed.
+  request.index = std::max(group->raft().configuration_index(), group->raft().commit());
   request.configuration = encode(configuration);
   raft::Term term = group->raft().term();
   group.reset();
