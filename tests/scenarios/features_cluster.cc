@@ -45,18 +45,23 @@ Task<Status> list_keys(FullClient& admin, std::vector<std::string>* ids) {
   co_return Status();
 }
 
-Task<Status> set_state(FullClient& admin, std::string host, net::MembershipState state) {
+// A node that is starting may not list itself, so its id is remembered.
+Task<Status> set_state(FullClient& admin, std::string host, NodeId& id, net::MembershipState state) {
   const std::vector<net::Member>& members = admin.session.members().members;
-  const auto member = std::ranges::find_if(members, [&host](const auto& one) { return one.address.host == host; });
-  if (member == members.end() || member->state == net::MembershipState::evicted) co_return Status();
+  for (const net::Member& member : members)
+    if (member.address.host == host) id = member.id;
+  if (id.is_zero()) co_return Error(Code::busy, "it is not listed");
   net::SetMembershipStateRequest request;
-  request.id = member->id;
+  request.id = id;
   request.state = state;
   CO_RETURN_IF_ERROR(co_await admin.session.ask<net::SetMembershipState>(request, kAdminRequestTimeout));
   co_return Status();
 }
 
 Status check_zones(FullClient& admin, const std::string& what, const std::vector<NodeId>& nodes) {
+  for (const NodeId& node : nodes)
+    if (std::ranges::count(admin.session.members().members, node, &net::Member::id) == 0)
+      return violation(what + " still counts on an evicted node");
   std::map<std::string, std::size_t> in_zone;
   for (const net::Member& member : admin.session.members().members)
     in_zone[member.zone] += static_cast<std::size_t>(std::ranges::count(nodes, member.id));
@@ -147,8 +152,9 @@ bool ZonedCluster::evict_node() {
   if (spare.empty()) return true;
   Machine& machine = world_.machine(spare[dice_.below(spare.size())]);
   plan_.contacts.erase(machine.number());
+  NodeId id;
   for (net::MembershipState state : {net::MembershipState::draining, net::MembershipState::evicted}) {
-    auto decide = [&machine, state](FullClient& admin) { return set_state(admin, machine.name(), state); };
+    auto decide = [&machine, &id, state](FullClient& admin) { return set_state(admin, machine.name(), id, state); };
     if (!administer("evicting " + machine.name(), decide)) return false;
   }
   machine.kill();
