@@ -10,7 +10,8 @@ option(VORTEX_COVERAGE "count how often each line runs; needs clang" OFF)
 option(VORTEX_FUZZ "build the fuzz targets and nothing else; needs clang" OFF)
 option(VORTEX_PCH "precompile cmake/precompiled.h" OFF)
 
-add_compile_options(-Wall -Wextra -Wshadow -Wconversion)
+# A designated initializer names only the fields that differ from their defaults.
+add_compile_options(-Wall -Wextra -Wshadow -Wconversion -Wno-missing-field-initializers)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   add_compile_options(-Wno-sign-conversion)
 elseif(VORTEX_WERROR)
