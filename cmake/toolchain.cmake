@@ -8,6 +8,7 @@ set(VORTEX_SANITIZE "" CACHE STRING "value of -fsanitize, for example address,un
 option(VORTEX_CHECK_POINTERS "with -fsanitize=undefined: also check every pointer for null, alignment and overflow" ON)
 option(VORTEX_COVERAGE "count how often each line runs; needs clang" OFF)
 option(VORTEX_FUZZ "build the fuzz targets and nothing else; needs clang" OFF)
+option(VORTEX_QUICK_BUILD "optimize most of a release build less, so that it compiles faster" OFF)
 option(VORTEX_PCH "precompile cmake/precompiled.h" OFF)
 
 # A designated initializer names only the fields that differ from their defaults.
@@ -104,18 +105,18 @@ function(vortex_use_jemalloc target)
   endif()
 endfunction()
 
-# vortex_compile_O1(TARGET): for code that takes no noticeable run time, so that it compiles faster.
+# vortex_compile_O1(TARGET): in a quick build, for code that takes no noticeable run time.
 function(vortex_compile_O1 target)
-  target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
+  target_compile_options(${target} PRIVATE $<$<BOOL:${VORTEX_QUICK_BUILD}>:-O1>)
 endfunction()
 
-# vortex_compile_O1_inline(TARGET): for code that mostly calls other code. Small functions are inlined; the rest of -O2
-# takes a third of the compile time and is left out. With these flags g++ reports some optional values as uninitialized;
-# the other presets keep that warning.
+# vortex_compile_O1_inline(TARGET): in a quick build, for code that mostly calls other code. Small functions are inlined;
+# the rest of -O2 takes a third of the compile time and is left out. With these flags g++ reports some optional values as
+# uninitialized; the other presets keep that warning.
 function(vortex_compile_O1_inline target)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-    target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1 -finline-small-functions -findirect-inlining
-                                             -finline-functions -Wno-maybe-uninitialized>)
+    target_compile_options(${target} PRIVATE $<$<BOOL:${VORTEX_QUICK_BUILD}>:-O1 -finline-small-functions
+                                             -findirect-inlining -finline-functions -Wno-maybe-uninitialized>)
   endif()
 endfunction()
 
