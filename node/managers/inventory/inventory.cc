@@ -34,9 +34,10 @@ Id last_id() {
 
 }  // namespace
 
-Task<Result<InventoryDifference>> compare_inventory(Env& env, const LedRecords& records, std::uint32_t partitions,
-                                                    NodeId holder, InventoryPiece piece) {
-  InventoryDifference difference;
+Task<Result<net::CompareInventoryResponse>> compare_inventory(Env& env, const LedRecords& records,
+                                                              std::uint32_t partitions, NodeId holder,
+                                                              net::CompareInventoryRequest piece) {
+  net::CompareInventoryResponse difference;
   // A node that has just started does not know the number of partitions, and leads none.
   if (partitions == 0) co_return difference;
   std::sort(piece.held.begin(), piece.held.end());
@@ -44,7 +45,7 @@ Task<Result<InventoryDifference>> compare_inventory(Env& env, const LedRecords& 
   for (const ChunkId& chunk : piece.held) held[dht::partition_of(chunk, partitions)].push_back(chunk);
   for (dht::PartitionNumber partition : piece.partitions) {
     const std::vector<ChunkId>& here = held[partition];
-    std::vector<HeldCopy> expected;
+    std::vector<net::CopyId> expected;
     std::set<ChunkId> known;
     auto take = [&](const dht::PackedRecord& record) {
       const dht::KeyView key = record.key();
@@ -60,14 +61,11 @@ Task<Result<InventoryDifference>> compare_inventory(Env& env, const LedRecords& 
       const Holder* copy = holder_of(*chunk, holder);
       if (!copy) return true;
       known.insert(key.partition_key);
-      HeldCopy missing;
-      missing.chunk = key.partition_key;
-      missing.copy = copy->copy;
-      if (!std::ranges::binary_search(here, key.partition_key)) expected.push_back(missing);
+      if (!std::ranges::binary_search(here, key.partition_key))
+        expected.push_back({key.partition_key, copy->copy.epoch, copy->copy.sequence});
       return true;
     };
-    dht::Key first;
-    first.partition_key = piece.from;
+    dht::Key first{.partition_key = piece.from};
     Status walked = co_await walk_records(env, records, partition, std::move(first), take);
     if (walked.is(Code::not_leader)) continue;
     if (!walked.ok()) co_return std::move(walked).error();
@@ -191,41 +189,38 @@ Task<Status> Inventory::report_partitions(Id from, Id to, const std::vector<Chun
                                           std::set<dht::PartitionNumber>& open) {
   Status last;
   const std::uint32_t count = port_.partitions();
-  std::map<NodeId, InventoryPiece> pieces;
-  std::vector<InventoryPiece*> by_partition(count, nullptr);
+  std::map<NodeId, net::CompareInventoryRequest> pieces;
+  std::vector<net::CompareInventoryRequest*> by_partition(count, nullptr);
   for (dht::PartitionNumber partition : open) {
     auto leader = port_.leader(partition);
     if (!leader) continue;
-    InventoryPiece& piece = pieces[*leader];
+    net::CompareInventoryRequest& piece = pieces[*leader];
     piece.partitions.push_back(partition);
     by_partition[partition] = &piece;
   }
   for (const ChunkId& chunk : held)
-    if (InventoryPiece* piece = by_partition[dht::partition_of(chunk, count)]) piece->held.push_back(chunk);
+    if (net::CompareInventoryRequest* piece = by_partition[dht::partition_of(chunk, count)])
+      piece->held.push_back(chunk);
   for (auto& [leader, piece] : pieces) {
     piece.from = from;
     piece.to = to;
     auto difference = co_await port_.compare(leader, std::move(piece));
     if (!difference.ok()) continue;
     for (dht::PartitionNumber partition : difference->compared) open.erase(partition);
-    Status told = co_await recheck(leader, std::move(*difference));
-    if (!told.ok()) last = std::move(told);
+    Status reported = co_await recheck(leader, std::move(*difference));
+    if (!reported.ok()) last = std::move(reported);
   }
   co_return last;
 }
 
 // Copies may have been added or erased since the list was made: report the current state of the disk.
-Task<Status> Inventory::recheck(NodeId leader, InventoryDifference difference) {
-  std::vector<HeldCopy> gone, strays;
-  for (const HeldCopy& copy : difference.missing)
+Task<Status> Inventory::recheck(NodeId leader, net::CompareInventoryResponse difference) {
+  std::vector<net::CopyId> gone, strays;
+  for (const net::CopyId& copy : difference.missing)
     if (!store_.has(copy.chunk)) gone.push_back(copy);
   for (const ChunkId& chunk : difference.unexpected) {
     auto copy = co_await orphan_past_grace(chunk);
-    if (!copy) continue;
-    HeldCopy stray;
-    stray.chunk = chunk;
-    stray.copy = *copy;
-    strays.push_back(stray);
+    if (copy) strays.push_back({chunk, copy->epoch, copy->sequence});
   }
   if (gone.empty() && strays.empty()) co_return Status();
   stats_.gone += gone.size();
@@ -236,20 +231,11 @@ Task<Status> Inventory::recheck(NodeId leader, InventoryDifference difference) {
 Task<std::optional<CopyNumber>> Inventory::orphan_past_grace(ChunkId chunk) {
   auto info = co_await store_.stat(chunk);
   if (!info.ok()) co_return std::nullopt;
-  auto known = orphans_.find(chunk);
-  if (known == orphans_.end()) {
-    if (orphans_.size() >= kOrphansMax) co_return std::nullopt;
-    known = orphans_.emplace(chunk, OrphanedCopy()).first;
-    known->second.copy = info->number;
-    known->second.since = env_.now();
-  }
-  OrphanedCopy& stray = known->second;
+  if (orphans_.size() >= kOrphansMax && !orphans_.contains(chunk)) co_return std::nullopt;
+  OrphanedCopy& stray = orphans_[chunk];
+  // The grace period begins again if the chunk has been stored again.
+  if (stray.copy != info->number) stray = {.copy = info->number, .since = env_.now()};
   stray.pass = stats_.passes;
-  if (stray.copy != info->number) {
-    // The chunk has been stored again.
-    stray.copy = info->number;
-    stray.since = env_.now();
-  }
   if (env_.now() - stray.since < orphan_grace()) co_return std::nullopt;
   co_return stray.copy;
 }
@@ -270,8 +256,8 @@ Task<void> Inventory::report_lost() {
       std::set<dht::PartitionNumber> open;
       open.insert(dht::partition_of(chunk, port_.partitions()));
       std::vector<ChunkId> none;
-      Status told = co_await report_partitions(chunk, chunk, none, open);
-      if (told.ok() && open.empty()) continue;
+      Status reported = co_await report_partitions(chunk, chunk, none, open);
+      if (reported.ok() && open.empty()) continue;
       lost_.insert(chunk);
       if (!open.empty()) (void)(co_await port_.find_leader(*open.begin())).ok();
     }

@@ -9,32 +9,18 @@
 #include "base/event.h"
 #include "base/task_group.h"
 #include "dht/partition/key_space.h"
+#include "net/messages/repair.h"
 #include "node/server/disks/chunk_store.h"
 #include "node/server/references/chunk_records.h"
 #include "node/server/scan/led_records.h"
 
 namespace vnetfs::node {
 
-// One piece of an inventory: all chunks of some partitions with ids in [from, to].
-struct InventoryPiece {
-  std::vector<dht::PartitionNumber> partitions;
-  Id from, to;
-  std::vector<ChunkId> held;  // sorted
-};
-struct HeldCopy {
-  ChunkId chunk;
-  CopyNumber copy;
-};
-struct InventoryDifference {
-  std::vector<dht::PartitionNumber> compared;  // the other partitions are led by other nodes
-  std::vector<HeldCopy> missing;               // recorded, but not on the node's disk
-  std::vector<ChunkId> unexpected;             // on the node's disk, but not recorded
-};
-
 // The leader's part: compares what `holder` has with the records of the partitions led here. `partitions` is the number
 // of partitions of the cluster.
-Task<Result<InventoryDifference>> compare_inventory(Env& env, const LedRecords& records, std::uint32_t partitions,
-                                                    NodeId holder, InventoryPiece piece);
+Task<Result<net::CompareInventoryResponse>> compare_inventory(Env& env, const LedRecords& records,
+                                                              std::uint32_t partitions, NodeId holder,
+                                                              net::CompareInventoryRequest piece);
 
 // Access to the leaders of the records. Implemented over the network, and by tests.
 class InventoryPort {
@@ -45,9 +31,9 @@ class InventoryPort {
   virtual std::optional<NodeId> leader(dht::PartitionNumber partition) = 0;
   // Asks other nodes for the leader.
   virtual Task<Status> find_leader(dht::PartitionNumber partition) = 0;
-  virtual Task<Result<InventoryDifference>> compare(NodeId leader, InventoryPiece piece) = 0;
+  virtual Task<Result<net::CompareInventoryResponse>> compare(NodeId leader, net::CompareInventoryRequest piece) = 0;
   // Reports copies that the node does not have, and copies that have not been recorded for a long time.
-  virtual Task<Status> report_copies(NodeId leader, std::vector<HeldCopy> gone, std::vector<HeldCopy> strays) = 0;
+  virtual Task<Status> report_copies(NodeId leader, std::vector<net::CopyId> gone, std::vector<net::CopyId> strays) = 0;
 };
 
 struct InventoryOptions {
@@ -107,7 +93,7 @@ class Inventory {
   // The same for the partitions in `open`. Partitions that a leader has compared are removed from it.
   Task<Status> report_partitions(Id from, Id to, const std::vector<ChunkId>& held,
                                  std::set<dht::PartitionNumber>& open);
-  Task<Status> recheck(NodeId leader, InventoryDifference difference);
+  Task<Status> recheck(NodeId leader, net::CompareInventoryResponse difference);
   Task<std::optional<CopyNumber>> orphan_past_grace(ChunkId chunk);
 
   Env& env_;

@@ -17,64 +17,31 @@ constexpr std::size_t kCopiesPerReport = 4096;
 constexpr int kReconcileRounds = 4;
 constexpr Duration kReportRetryDelay = milliseconds(500);
 
-net::CopyId copy_name(const HeldCopy& copy) {
-  net::CopyId name;
-  name.chunk = copy.chunk;
-  name.epoch = copy.copy.epoch;
-  name.sequence = copy.copy.sequence;
-  return name;
-}
-
-Result<HeldCopy> held_copy(const net::CopyId& name) {
-  if (name.epoch > CopyNumber::kEpochMax || name.sequence > CopyNumber::kSequenceMax)
-    return Error(Code::invalid_argument, "invalid copy number");
-  HeldCopy copy;
-  copy.chunk = name.chunk;
-  copy.copy = CopyNumber(name.epoch, name.sequence);
-  return copy;
-}
-
 }  // namespace
 
-Task<Result<InventoryDifference>> InventoryClient::compare(NodeId leader, InventoryPiece piece) {
-  net::CompareInventoryRequest request;
-  request.partitions = std::move(piece.partitions);
-  request.from = piece.from;
-  request.to = piece.to;
-  request.held = std::move(piece.held);
-  net::CompareInventoryResponse response;
-  if (leader == self_) {
-    CO_ASSIGN_OR_RETURN(response, co_await own_.compare(self_, std::move(request)));
-  } else {
-    CO_ASSIGN_OR_RETURN(auto reply, co_await peers_.call<net::CompareInventory>(
-                                        view_.target(leader), std::move(request), net::CallOptions(kCompareTimeout)));
-    response = std::move(reply.response);
-  }
-  InventoryDifference difference;
-  difference.compared = std::move(response.compared);
-  difference.unexpected = std::move(response.unexpected);
-  for (const net::CopyId& name : response.missing) {
-    CO_ASSIGN_OR_RETURN(HeldCopy copy, held_copy(name));
-    difference.missing.push_back(copy);
-  }
-  co_return difference;
+Task<Result<net::CompareInventoryResponse>> InventoryClient::compare(NodeId leader,
+                                                                     net::CompareInventoryRequest piece) {
+  if (leader == self_) co_return co_await own_.compare(self_, std::move(piece));
+  CO_ASSIGN_OR_RETURN(auto reply, co_await peers_.call<net::CompareInventory>(view_.target(leader), std::move(piece),
+                                                                              net::CallOptions(kCompareTimeout)));
+  co_return std::move(reply.response);
 }
 
-Task<Status> InventoryClient::report_copies(NodeId leader, std::vector<HeldCopy> gone, std::vector<HeldCopy> strays) {
+Task<Status> InventoryClient::report_copies(NodeId leader, std::vector<net::CopyId> gone,
+                                            std::vector<net::CopyId> strays) {
   Status last;
   for (std::size_t at = 0; at < std::max(gone.size(), strays.size()); at += kCopiesPerReport) {
     net::ReconcileCopiesRequest request;
-    for (std::size_t i = at; i < std::min(gone.size(), at + kCopiesPerReport); ++i)
-      request.gone.push_back(copy_name(gone[i]));
+    for (std::size_t i = at; i < std::min(gone.size(), at + kCopiesPerReport); ++i) request.gone.push_back(gone[i]);
     for (std::size_t i = at; i < std::min(strays.size(), at + kCopiesPerReport); ++i)
-      request.strays.push_back(copy_name(strays[i]));
+      request.strays.push_back(strays[i]);
     if (leader == self_) {
       auto reconciled = co_await own_.process(self_, std::move(request));
       if (!reconciled.ok()) last = reconciled.error();
     } else {
-      auto told = co_await peers_.call<net::ReconcileCopies>(view_.target(leader), std::move(request),
-                                                             net::CallOptions(kInventoryReportTimeout));
-      if (!told.ok()) last = told.error();
+      auto reported = co_await peers_.call<net::ReconcileCopies>(view_.target(leader), std::move(request),
+                                                                 net::CallOptions(kInventoryReportTimeout));
+      if (!reported.ok()) last = reported.error();
     }
     if (last.is(Code::cancelled) || last.is(Code::unreachable) || last.is(Code::timed_out))
       break;  // the leader has failed
@@ -88,22 +55,10 @@ InventoryServer::InventoryServer(Env& env, const LedRecords& led, ChunkRecords& 
 
 Task<Result<net::CompareInventoryResponse>> InventoryServer::compare(NodeId holder,
                                                                      net::CompareInventoryRequest request) {
-  InventoryPiece piece;
-  piece.partitions = std::move(request.partitions);
-  piece.from = request.from;
-  piece.to = request.to;
-  piece.held = std::move(request.held);
-  const std::uint32_t partitions = leaders_.partitions();
-  CO_ASSIGN_OR_RETURN(InventoryDifference difference,
-                      co_await compare_inventory(env_, led_, partitions, holder, std::move(piece)));
-  net::CompareInventoryResponse response;
-  response.compared = std::move(difference.compared);
-  for (const HeldCopy& copy : difference.missing) response.missing.push_back(copy_name(copy));
-  response.unexpected = std::move(difference.unexpected);
-  co_return response;
+  return compare_inventory(env_, led_, leaders_.partitions(), holder, std::move(request));
 }
 
-Task<Status> InventoryServer::process_orphan(NodeId holder, HeldCopy copy) {
+Task<Status> InventoryServer::process_orphan(NodeId holder, ReportedCopy copy) {
   CO_ASSIGN_OR_RETURN(ChunkRecords::Versioned known, co_await chunks_.read(copy.chunk, kRecordTimeout));
   if (known.record && known.record->unreferenced_since == 0) {
     ReplicationAssessment need = assess_replication(copy.chunk, *known.record, placement_);
@@ -127,21 +82,23 @@ Task<Status> InventoryServer::process_orphan(NodeId holder, HeldCopy copy) {
     if (proven < need.wanted) co_return Status();
   }
   if (keeps_orphans && keeps_orphans()) co_return Status();
-  co_return co_await chunks_.drop_orphan(copy.chunk, std::move(known), holder, copy.copy, kRecordTimeout);
+  co_return co_await chunks_.drop_orphan(copy.chunk, std::move(known), holder, copy.number, kRecordTimeout);
 }
 
-Task<Status> InventoryServer::process_one(NodeId holder, ReportedCopy told) {
-  if (!told.gone) co_return co_await process_orphan(holder, told.copy);
-  CO_RETURN_IF_ERROR(co_await chunks_.remove_copy(told.copy.chunk, holder, told.copy.copy, kRecordTimeout));
-  if (on_gone) on_gone(holder, told.copy.chunk);
+Task<Status> InventoryServer::process_one(NodeId holder, ReportedCopy reported) {
+  if (!reported.gone) co_return co_await process_orphan(holder, reported);
+  CO_RETURN_IF_ERROR(co_await chunks_.remove_copy(reported.chunk, holder, reported.number, kRecordTimeout));
+  if (on_gone) on_gone(holder, reported.chunk);
   co_return Status();
 }
 
 Status InventoryServer::take(std::vector<ReportedCopy>& open, const std::vector<net::CopyId>& names, bool gone) {
   const std::size_t first = names.empty() ? 0 : env_.random().below(names.size());
   for (std::size_t i = 0; i < names.size(); ++i) {
-    ASSIGN_OR_RETURN(HeldCopy copy, held_copy(names[(first + i) % names.size()]));
-    open.push_back({copy, gone});
+    const net::CopyId& name = names[(first + i) % names.size()];
+    const CopyNumber number(name.epoch, name.sequence);
+    if (!number.valid()) return Error(Code::invalid_argument, "invalid copy number");
+    open.push_back({name.chunk, number, gone});
   }
   return Status();
 }
@@ -158,14 +115,14 @@ Task<Result<net::ReconcileCopiesResponse>> InventoryServer::process(NodeId holde
   for (int round = 0; round < kReconcileRounds && !open.empty(); ++round) {
     if (round > 0) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kReportRetryDelay));
     std::vector<ReportedCopy> again;
-    for (const ReportedCopy& told : open) {
+    for (const ReportedCopy& reported : open) {
       if (env_.now() >= until)
         co_return Error(Code::busy, "out of time; the next inventory reports the remaining copies");
-      Status reconciled = co_await process_one(holder, told);
+      Status reconciled = co_await process_one(holder, reported);
       if (reconciled.ok()) {
         ++response.reconciled;
       } else if (reconciled.is(Code::busy) || reconciled.is(Code::outcome_unknown)) {
-        again.push_back(told);
+        again.push_back(reported);
       } else {
         last = std::move(reconciled);
         if (last.is(Code::cancelled)) co_return Code::cancelled;

@@ -36,13 +36,14 @@ class InventoryServer {
 
  private:
   struct ReportedCopy {
-    HeldCopy copy;
+    ChunkId chunk;
+    CopyNumber number;
     bool gone = false;  // otherwise orphaned
   };
   // Appends the copies to `open`, starting at a random one.
   Status take(std::vector<ReportedCopy>& open, const std::vector<net::CopyId>& names, bool gone);
-  Task<Status> process_one(NodeId holder, ReportedCopy told);
-  Task<Status> process_orphan(NodeId holder, HeldCopy copy);
+  Task<Status> process_one(NodeId holder, ReportedCopy reported);
+  Task<Status> process_orphan(NodeId holder, ReportedCopy copy);
 
   Env& env_;
   const LedRecords& led_;
@@ -61,8 +62,8 @@ class InventoryClient final : public InventoryPort {
   std::uint32_t partitions() override { return leaders_.partitions(); }
   std::optional<NodeId> leader(dht::PartitionNumber partition) override { return leaders_.leader(partition); }
   Task<Status> find_leader(dht::PartitionNumber partition) override { return leaders_.find_leader(partition); }
-  Task<Result<InventoryDifference>> compare(NodeId leader, InventoryPiece piece) override;
-  Task<Status> report_copies(NodeId leader, std::vector<HeldCopy> gone, std::vector<HeldCopy> strays) override;
+  Task<Result<net::CompareInventoryResponse>> compare(NodeId leader, net::CompareInventoryRequest piece) override;
+  Task<Status> report_copies(NodeId leader, std::vector<net::CopyId> gone, std::vector<net::CopyId> strays) override;
 
  private:
   const NodeId self_;

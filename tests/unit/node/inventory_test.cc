@@ -23,20 +23,21 @@ class MemoryInventoryPort final : public InventoryPort {
     knows_no_leader = false;
     co_return Status();
   }
-  Task<Result<InventoryDifference>> compare(NodeId, InventoryPiece piece) override {
+  Task<Result<net::CompareInventoryResponse>> compare(NodeId, net::CompareInventoryRequest piece) override {
     ++pieces;
     return compare_inventory(rig_.machine.env(), rig_.led, partitions(), kHolder, std::move(piece));
   }
-  Task<Status> report_copies(NodeId, std::vector<HeldCopy> lost, std::vector<HeldCopy> stray) override {
-    for (const HeldCopy& copy : lost) {
+  Task<Status> report_copies(NodeId, std::vector<net::CopyId> lost, std::vector<net::CopyId> stray) override {
+    for (const net::CopyId& copy : lost) {
       gone.push_back(copy.chunk);
-      CO_RETURN_IF_ERROR(co_await rig_.chunk_records.remove_copy(copy.chunk, kHolder, copy.copy, seconds(1)));
+      CO_RETURN_IF_ERROR(co_await rig_.chunk_records.remove_copy(copy.chunk, kHolder,
+                                                                 CopyNumber(copy.epoch, copy.sequence), seconds(1)));
     }
-    for (const HeldCopy& copy : stray) {
+    for (const net::CopyId& copy : stray) {
       strays.push_back(copy.chunk);
       CO_ASSIGN_OR_RETURN(ChunkRecords::Versioned known, co_await rig_.chunk_records.read(copy.chunk, seconds(1)));
-      CO_RETURN_IF_ERROR(
-          co_await rig_.chunk_records.drop_orphan(copy.chunk, std::move(known), kHolder, copy.copy, seconds(1)));
+      CO_RETURN_IF_ERROR(co_await rig_.chunk_records.drop_orphan(copy.chunk, std::move(known), kHolder,
+                                                                 CopyNumber(copy.epoch, copy.sequence), seconds(1)));
     }
     co_return Status();
   }
@@ -247,7 +248,7 @@ TEST_CASE("a damaged copy is reported immediately") {
 
 TEST_CASE("a node that does not know the number of partitions yet compares nothing") {
   FileRig rig;
-  InventoryPiece piece;
+  net::CompareInventoryRequest piece;
   piece.held.push_back(ChunkId());
   auto compared = rig.run([&](Env& env) { return compare_inventory(env, rig.led, 0, kHolder, piece); });
   REQUIRE(compared.ok());

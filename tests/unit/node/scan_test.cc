@@ -56,8 +56,8 @@ class OneChunk final : public LedRecords {
     ScanCursor cursor;
     return *rig_.run([&](Env& env) { return scan_partition(env, *this, 0, placement_, {}, cursor); });
   }
-  InventoryDifference compare(std::size_t holder, std::vector<ChunkId> on_disk) {
-    InventoryPiece piece;
+  net::CompareInventoryResponse compare(std::size_t holder, std::vector<ChunkId> on_disk) {
+    net::CompareInventoryRequest piece;
     piece.partitions = {0};
     piece.from = piece.to = chunk;
     piece.held = std::move(on_disk);
