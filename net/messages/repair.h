@@ -28,7 +28,8 @@ struct CompareInventoryResponse {
   std::vector<std::uint32_t> compared;  // partitions that the responding node leads; others were not compared
   std::vector<CopyId> missing;          // copies that the records list and the sender does not have
   std::vector<ChunkId> unexpected;      // chunks that the sender has and no record lists
-  VORTEX_FIELDS(compared, missing, unexpected)
+  std::vector<ChunkId> needed;          // the same, but files use them, and no other copy is recorded
+  VORTEX_FIELDS(compared, missing, unexpected, needed)
 };
 // Corrects the chunk records after the sender has checked its disk again: copies up to these numbers that it does not
 // have, and orphaned copies that it has had for long. Sent to the leaders of the partitions; if the leader has changed,

@@ -46,7 +46,7 @@ Task<Result<net::CompareInventoryResponse>> compare_inventory(Env& env, const Le
   for (dht::PartitionNumber partition : piece.partitions) {
     const std::vector<ChunkId>& here = held[partition];
     std::vector<net::CopyId> expected;
-    std::set<ChunkId> known;
+    std::set<ChunkId> known, needed;
     auto take = [&](const dht::PackedRecord& record) {
       const dht::KeyView key = record.key();
       if (key.partition_key > piece.to) return false;
@@ -58,6 +58,7 @@ Task<Result<net::CompareInventoryResponse>> compare_inventory(Env& env, const Le
       // Copies that are being erased are neither missing nor orphaned.
       bool dropping = std::ranges::any_of(chunk->drops, [&](const Drop& drop) { return drop.node == holder; });
       if (dropping) known.insert(key.partition_key);
+      if (chunk->holders.empty() && chunk->unreferenced_since == 0) needed.insert(key.partition_key);
       const Holder* copy = holder_of(*chunk, holder);
       if (!copy) return true;
       known.insert(key.partition_key);
@@ -72,7 +73,7 @@ Task<Result<net::CompareInventoryResponse>> compare_inventory(Env& env, const Le
     difference.compared.push_back(partition);
     std::ranges::move(expected, std::back_inserter(difference.missing));
     for (const ChunkId& chunk : here)
-      if (!known.contains(chunk)) difference.unexpected.push_back(chunk);
+      if (!known.contains(chunk)) (needed.contains(chunk) ? difference.needed : difference.unexpected).push_back(chunk);
   }
   co_return difference;
 }
@@ -221,6 +222,11 @@ Task<Status> Inventory::recheck(NodeId leader, net::CompareInventoryResponse dif
   for (const ChunkId& chunk : difference.unexpected) {
     auto copy = co_await orphan_past_grace(chunk);
     if (copy) strays.push_back({chunk, copy->epoch, copy->sequence});
+  }
+  // The grace period protects a copy from being erased. These are recorded instead, and readers wait for that.
+  for (const ChunkId& chunk : difference.needed) {
+    const auto info = co_await store_.stat(chunk);
+    if (info.ok()) strays.push_back({chunk, info->number.epoch, info->number.sequence});
   }
   if (gone.empty() && strays.empty()) co_return Status();
   stats_.gone += gone.size();

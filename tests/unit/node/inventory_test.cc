@@ -181,6 +181,19 @@ TEST_CASE("copies are confirmed on request, but only after those that are missin
   EXPECT_EQ(all.inventory.stats().passes, 2);
 }
 
+TEST_CASE("a copy of a chunk that counts as lost is reported without a grace period") {
+  InventoryRig all;
+  all.put(1, false);
+  all.put(2, false);
+  all.say_held(1);
+  auto forget = [&](Env&) {
+    return all.rig.chunk_records.remove_copy(all.chunk(1), kHolder, CopyNumber(1, 1), seconds(1));
+  };
+  REQUIRE(all.rig.run(forget).ok());
+  all.pass();
+  EXPECT(all.port.strays == std::vector{all.chunk(1)});
+}
+
 TEST_CASE("an unrecorded copy is erased after some time, but not if its chunk is stored again") {
   InventoryRig all;
   all.put(1, true);
