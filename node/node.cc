@@ -190,6 +190,7 @@ Task<Status> Node::Parts::open() {
   auto note = [this](std::string text) { managers->events().add("recovery", std::move(text)); };
   recovery = std::make_unique<Recovery>(env, dispatcher, *membership, *metadata, *registry, *files,
                                         managers->placement(), managers->copies(), note);
+  recovery->on_checked = [this] { managers->inventory().schedule(); };
   administration = std::make_unique<Administration>(env, *membership, *metadata, registry->access());
   administration->serve(dispatcher);
   serve_status();

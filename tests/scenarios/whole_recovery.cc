@@ -130,6 +130,20 @@ Task<Status> fill(FullClient& at, State& state) {
   co_return co_await store_round(at, state, "early", false);
 }
 
+// The check after the recovery finds no copy of some of these. check_metadata() requires one when the nodes are back.
+Task<Status> store_single_copies(FullClient& at, State&) {
+  node::AttributeChange single;
+  single.policy = {.replicas = 1, .replicas_min = 1, .inline_max = 0};
+  const node::Attributes attributes;
+  CO_RETURN_IF_ERROR(co_await at.names.make_directory("/single", true, attributes, kRequest));
+  CO_RETURN_IF_ERROR(co_await at.names.set("/single", true, single, kRequest));
+  for (std::uint32_t i = 0; i < 2 * kPartitions; ++i) {
+    const std::string path = "/single/" + std::to_string(i);
+    CO_RETURN_IF_ERROR(co_await store_file(at, path, path));
+  }
+  co_return Status();
+}
+
 std::string chunks_directory(std::size_t number) { return "/d" + std::to_string(number % kDirectories) + "/chunks"; }
 
 void expect_later(State& state, const std::string& directory, const std::string& name, StoredFile file) {
@@ -454,6 +468,7 @@ class Story {
     if (!dice_.one_in(3)) lagging = state_.failed.extract(any_of(state_.failed)).value();
     if (dice_.one_in(2)) lagging.reset();
     predict_partitions();
+    if (fate != Fate::destroyed && !step("storing single copies", store_single_copies)) return false;
     if (!step("storing files that are moved", store_movable)) return false;
     world_.run_for(seconds(1));
     if (lagging) {

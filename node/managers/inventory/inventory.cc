@@ -103,12 +103,13 @@ Task<void> Inventory::run() {
   Status waited = co_await rest_until(env_.now() + options_.first);
   while (waited.ok()) {
     const Instant begun = env_.now();
+    if (scheduled_ <= begun) scheduled_ = Instant::max();
     (void)(co_await pass()).ok();
     const Instant ended = env_.now();
     requested_ = false;
     auto next = [&] {
       const Duration rest = std::max<Duration>(period() / 2, ended - begun);
-      return std::max<Instant>(begun + period(), ended + rest);
+      return std::min(scheduled_, std::max<Instant>(begun + period(), ended + rest));
     };
     while (waited.ok() && env_.now() < next() && !requested_)
       waited = co_await rest_until(std::min<Instant>(next(), env_.now() + kPeriodChecked));

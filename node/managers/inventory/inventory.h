@@ -67,6 +67,8 @@ class Inventory {
   void expected(const ChunkId& chunk) { orphans_.erase(chunk); }
   // The copy of this chunk was damaged and has been removed: reports it soon.
   void lost(const ChunkId& chunk);
+  // The records may have lost copies of this node: has an inventory begin as soon as after a start.
+  void schedule() { scheduled_ = env_.now() + options_.first; }
   // Runs one inventory now. Fails only with `cancelled`.
   Task<Status> pass();
   // Returns when an inventory since the node's start has found all recorded copies on the disk, and has inventories
@@ -107,6 +109,7 @@ class Inventory {
   Event lost_more_;
   bool confirmed_ = false;
   bool requested_ = false;  // the next inventory is to begin at once
+  Instant scheduled_ = Instant::max();
   Event request_;
   TaskGroup tasks_;
 };

@@ -14,8 +14,9 @@ Recovery::Recovery(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
       references_(env, membership, metadata.records(), files.reader(), placement, copies),
       check_(env, membership, metadata, references_, note) {
   // This node must not send requests to old leaders that do not know of the recovery yet.
-  groups_.on_learned = [&table = metadata.table()](const net::Recovery& recovery) {
+  groups_.on_learned = [this, &table = metadata.table()](const net::Recovery& recovery) {
     table.require_epoch(recovery.partition, recovery.epoch);
+    if (on_checked && recovery.stage == net::RecoveryStage::checked) on_checked();
   };
   for (const auto& [partition, recovery] : groups_.known().all()) groups_.on_learned(recovery);
   serve(dispatcher);

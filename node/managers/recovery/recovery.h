@@ -14,6 +14,9 @@ class Recovery {
            AccessRegistryAdapter& keys, FilesStack& files, Placement& placement, RepairPort& copies,
            const NoteRecovery& note);
 
+  // Called when this node learns that the records were checked after a recovery. May be empty.
+  std::function<void()> on_checked;
+
   // Call it when the node takes part in its cluster. Partitions can be recovered before that.
   void start();
   // Stops in two steps, like the metadata: retire() ends the work on records, and stop() what leaders need to serve.
