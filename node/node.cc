@@ -55,7 +55,7 @@ constexpr const char* kFirstToken = "join.token";
 // The access keys of the connections to a server, except for the node's recovery key, which has no record.
 class ServerKeys final : public ConnectedKeys {
  public:
-  ServerKeys(net::Server& server, const AccessRegistryAdapter& registry) : server_(server), book_(registry) {}
+  ServerKeys(net::Server& server, const AccessRegistryAdapter& registry) : server_(server), registry_(registry) {}
   std::set<std::string> all() const override { return recorded(server_.keys()); }
   std::set<std::string> unconfirmed() const override { return recorded(server_.unconfirmed_keys()); }
   void confirm(const std::string& key, std::shared_ptr<const net::AccessRights> rights) override {
@@ -67,12 +67,12 @@ class ServerKeys final : public ConnectedKeys {
 
  private:
   std::set<std::string> recorded(std::set<std::string> keys) const {
-    keys.erase(book_.recovery_key_id());
+    keys.erase(registry_.recovery_key_id());
     return keys;
   }
 
   net::Server& server_;
-  const AccessRegistryAdapter& book_;
+  const AccessRegistryAdapter& registry_;
 };
 
 }  // namespace
@@ -138,17 +138,17 @@ Task<Status> Node::Parts::open() {
   data_disk = std::make_unique<DiskMonitor>(env, options.data, "chunks/STORE");
   CO_RETURN_IF_ERROR(co_await data_disk->open());
   net::serve_basics(dispatcher);
-  dht::MembershipOptions about;
-  about.directory = options.data;
-  about.listen = options.listen;
-  about.advertise = options.advertise;
-  about.transport = options.transport;
-  about.zone = options.zone;
-  CO_ASSIGN_OR_RETURN(about.capacity, co_await capacity());
-  about.rereplicate_after = options.rereplicate_after;
-  CO_ASSIGN_OR_RETURN(about.seeds, contacts_of(options));
-  about.accept_old_data = options.accept_old_data;
-  CO_ASSIGN_OR_RETURN(membership, co_await dht::Membership::open(env, dispatcher, about));
+  dht::MembershipOptions member_options;
+  member_options.directory = options.data;
+  member_options.listen = options.listen;
+  member_options.advertise = options.advertise;
+  member_options.transport = options.transport;
+  member_options.zone = options.zone;
+  CO_ASSIGN_OR_RETURN(member_options.capacity, co_await capacity());
+  member_options.rereplicate_after = options.rereplicate_after;
+  CO_ASSIGN_OR_RETURN(member_options.seeds, contacts_of(options));
+  member_options.accept_old_data = options.accept_old_data;
+  CO_ASSIGN_OR_RETURN(membership, co_await dht::Membership::open(env, dispatcher, member_options));
   CO_RETURN_IF_ERROR(co_await open_chunks());
   CO_RETURN_IF_ERROR(co_await open_metadata());
   auto read_locally = [this](const dht::Key& key) { return metadata->read_locally(key); };
@@ -169,21 +169,21 @@ Task<Status> Node::Parts::open() {
   quota_service = std::make_unique<QuotaService>(*quotas, files->service(), *membership);
   quota_service->serve(dispatcher);
   serve_sessions();
-  ManagersOptions about_managers;
-  about_managers.directory = options.data;
-  about_managers.disks.data = data_disk.get();
-  about_managers.disks.metadata = meta_disk ? meta_disk.get() : data_disk.get();
-  about_managers.disks.capacity = options.capacity;
+  ManagersOptions manager_options;
+  manager_options.directory = options.data;
+  manager_options.disks.data = data_disk.get();
+  manager_options.disks.metadata = meta_disk ? meta_disk.get() : data_disk.get();
+  manager_options.disks.capacity = options.capacity;
   // A short grace period for deleted files also shortens the one for unfinished uploads.
   const Duration grace = options.reclaim_grace;
-  MaintenanceScanOptions& maintenance = about_managers.maintenance;
+  MaintenanceScanOptions& maintenance = manager_options.maintenance;
   maintenance.reclaim_grace = grace;
   maintenance.upload_silence = std::clamp<Duration>(grace, kUnfinishedMin, maintenance.upload_silence);
-  InventoryOptions& inventory = about_managers.inventory;
+  InventoryOptions& inventory = manager_options.inventory;
   inventory.orphan_grace = std::max(grace, kUnfinishedMin);
   inventory.period = std::clamp<Duration>(grace, kInventoryPeriodMin, inventory.period);
   managers =
-      std::make_unique<Managers>(env, dispatcher, *membership, *metadata, *chunks, *files, *sessions, about_managers);
+      std::make_unique<Managers>(env, dispatcher, *membership, *metadata, *chunks, *files, *sessions, manager_options);
   retention =
       std::make_unique<Retention>(env, dispatcher, *membership, *metadata, *files, *managers, options.metadata_memory);
   metadata->on_old_disk = [this](const std::string& replicas) { managers->restored(replicas); };

@@ -13,8 +13,8 @@
 #include "node/gateway/objects/object_writer.h"
 #include "node/gateway/objects/store_conditions.h"
 #include "node/gateway/webdav/webdav.h"
+#include "node/model/access/access_key.h"
 #include "node/model/access/rights.h"
-#include "node/model/access/s3_secret.h"
 #include "node/model/schema/path.h"
 
 namespace vnetfs::gateway {

@@ -5,7 +5,7 @@
 #include "node/gateway/http/uri.h"
 #include "node/gateway/s3/public_policy.h"
 #include "node/gateway/s3/signature.h"
-#include "node/model/access/s3_secret.h"
+#include "node/model/access/access_key.h"
 
 namespace vnetfs::sim::features {
 

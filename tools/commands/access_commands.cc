@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
-#include "node/model/access/s3_secret.h"
+#include "node/model/access/access_key.h"
 #include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"

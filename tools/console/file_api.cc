@@ -10,7 +10,7 @@
 #include "node/gateway/objects/download.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/s3/signature.h"
-#include "node/model/access/s3_secret.h"
+#include "node/model/access/access_key.h"
 #include "node/model/schema/file_description.h"
 #include "node/model/schema/path.h"
 #include "tools/remote/file_text.h"

@@ -14,7 +14,6 @@
 
 #include "base/network.h"
 #include "node/model/access/access_key.h"
-#include "node/model/access/s3_secret.h"
 
 namespace vnetfs::dev {
 

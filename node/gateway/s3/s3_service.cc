@@ -6,8 +6,8 @@
 #include "node/gateway/s3/signature.h"
 #include "node/gateway/s3/signature_v2.h"
 #include "node/gateway/s3/upload_form.h"
+#include "node/model/access/access_key.h"
 #include "node/model/access/rights.h"
-#include "node/model/access/s3_secret.h"
 
 namespace vnetfs::gateway {
 

@@ -14,6 +14,12 @@ std::string AccessKeyText::id_of(const net::Secret& secret) {
   return to_hex(ByteView(id.bytes).first(16));
 }
 
+std::string s3_secret_of(const net::Secret& secret) {
+  constexpr std::size_t kBytes = 20;  // as long as the secrets of AWS: some clients have a limit
+  const Id derived = hmac_sha256(secret.view(), as_bytes("vortex s3"));
+  return to_hex(ByteView(derived.bytes).first(kBytes));
+}
+
 net::PresentedCredential AccessKeyText::present() const {
   net::PresentedCredential presented;
   presented.credential_kind = net::CredentialKind::access_key;

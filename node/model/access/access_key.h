@@ -26,4 +26,7 @@ struct AccessKeyText {
   VORTEX_FIELDS(cluster, secret)
 };
 
+// S3 clients use the id of an access key, and this secret, which is derived from the key but does not reveal it.
+std::string s3_secret_of(const net::Secret& secret);
+
 }  // namespace vnetfs::node

@@ -35,10 +35,7 @@ struct TokenRecord {
 };
 
 dht::Key key_named(std::string_view partition_key, const std::string& id) {
-  dht::Key key;
-  key.partition_key = sha256(as_bytes(partition_key));
-  key.name = to_vector(as_bytes(id));
-  return key;
+  return {sha256(as_bytes(partition_key)), to_vector(as_bytes(id))};
 }
 dht::Key access_key_key(const std::string& id) { return key_named("vortex access keys", id); }
 dht::Key join_token_key(const std::string& id) { return key_named("vortex join tokens", id); }
@@ -58,11 +55,6 @@ Result<T> read_value(ByteView bytes) {
   return value;
 }
 
-template <class T>
-Result<T> read_record(const dht::Record& record) {
-  return read_value<T>(record.value);
-}
-
 net::AccessKey key_in(KeyRecord record) {
   net::AccessKey key;
   key.secret = record.secret;
@@ -71,31 +63,18 @@ net::AccessKey key_in(KeyRecord record) {
 }
 
 JoinTokenInfo info_of(const std::string& id, const TokenRecord& record) {
-  JoinTokenInfo info;
-  info.id = id;
-  info.created_ns = record.created_ns;
-  info.expires_ns = record.expires_ns;
-  info.uses_left = record.uses_left;
-  info.redeemed_by = record.redeemed_by;
-  return info;
+  return {id, record.created_ns, record.expires_ns, record.uses_left, record.redeemed_by};
 }
 
 bool administers(const AccessKeyInfo& key) { return Rights(key.rules).administer(); }
 
-dht::Condition must_exist(dht::Key key) {
-  dht::Condition there;
-  there.key = std::move(key);
-  there.must = dht::Must::exist;
-  return there;
-}
+dht::Condition must_exist(dht::Key key) { return {std::move(key), dht::Must::exist}; }
 
-dht::Batch removal_of(dht::Key key) {
-  dht::Batch batch;
-  batch.conditions.push_back(must_exist(key));
-  dht::Write write;
-  write.key = std::move(key);
-  batch.writes.push_back(std::move(write));
-  return batch;
+dht::Batch removal_of(const dht::Key& key) { return {.conditions = {must_exist(key)}, .writes = {{.key = key}}}; }
+
+// Version 0: the record must not exist.
+dht::Batch replacement_of(const dht::Key& key, dht::Version version, ByteVector value) {
+  return {.conditions = {{.key = key, .version = version}}, .writes = {{key, std::move(value)}}};
 }
 
 Status check_rules(const std::vector<AccessRule>& rules, const std::string& label) {
@@ -108,10 +87,10 @@ Status check_rules(const std::vector<AccessRule>& rules, const std::string& labe
   return Status();
 }
 
-Status check_terms(const TokenLimits& limits) {
+Status check_limits(const dht::TokenLimits& limits) {
   if (limits.uses < 1 || limits.uses > kTokenUsesMax)
     return Error(Code::invalid_argument, "the number of uses must be from 1 to " + std::to_string(kTokenUsesMax));
-  if (limits.life <= Duration(0) || limits.life > kTokenLifeMax)
+  if (limits.lifetime <= Duration(0) || limits.lifetime > kTokenLifeMax)
     return Error(Code::invalid_argument, "the lifetime of a token must be positive and at most one year");
   return Status();
 }
@@ -141,14 +120,7 @@ Task<Result<std::vector<dht::Record>>> AccessRegistry::all(Id partition_key, Dur
 }
 
 Task<Status> AccessRegistry::add(dht::Key key, ByteVector value, Duration timeout) {
-  dht::Batch batch;
-  dht::Condition fresh;
-  fresh.key = key;
-  batch.conditions.push_back(std::move(fresh));
-  dht::Write write;
-  write.key = std::move(key);
-  write.value = std::move(value);
-  batch.writes.push_back(std::move(write));
+  dht::Batch batch = replacement_of(key, 0, std::move(value));
   CO_ASSIGN_OR_RETURN(dht::Commit commit, co_await records_.commit(std::move(batch), timeout));
   if (!commit.done) co_return Code::exists;
   co_return Status();
@@ -157,12 +129,11 @@ Task<Status> AccessRegistry::add(dht::Key key, ByteVector value, Duration timeou
 Task<Result<net::Secret>> AccessRegistry::create_key(std::vector<AccessRule> rules, std::string label,
                                                      Duration timeout) {
   CO_RETURN_IF_ERROR(check_rules(rules, label));
-  KeyRecord record;
-  record.secret = net::Secret::random(env_.random());
-  record.handle_secret = env_.random().id();
-  record.label = std::move(label);
-  record.rules = std::move(rules);
-  record.created_ns = wall_now();
+  const KeyRecord record{.secret = net::Secret::random(env_.random()),
+                         .label = std::move(label),
+                         .rules = std::move(rules),
+                         .created_ns = wall_now(),
+                         .handle_secret = env_.random().id()};
   CO_RETURN_IF_ERROR(co_await add(access_key_key(AccessKeyText::id_of(record.secret)), encode(record), timeout));
   co_return record.secret;
 }
@@ -171,12 +142,9 @@ Task<Result<std::vector<AccessKeyInfo>>> AccessRegistry::keys(Duration timeout) 
   CO_ASSIGN_OR_RETURN(std::vector<dht::Record> records, co_await all(access_key_key("").partition_key, timeout));
   std::vector<AccessKeyInfo> keys;
   for (const dht::Record& each : records) {
-    CO_ASSIGN_OR_RETURN(KeyRecord record, read_record<KeyRecord>(each));
-    AccessKeyInfo& info = keys.emplace_back();
-    info.id = as_text(each.key.name);
-    info.label = std::move(record.label);
-    info.rules = std::move(record.rules);
-    info.created_ns = record.created_ns;
+    CO_ASSIGN_OR_RETURN(KeyRecord record, read_value<KeyRecord>(each.value));
+    keys.push_back(
+        {std::string(as_text(each.key.name)), std::move(record.label), std::move(record.rules), record.created_ns});
   }
   co_return keys;
 }
@@ -206,7 +174,7 @@ Task<Status> AccessRegistry::revoke_key(std::string id, Duration timeout) {
 Task<Result<net::AccessKey>> AccessRegistry::find_key(std::string id, Duration timeout) {
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(access_key_key(id), timeout));
   if (!found) co_return Code::not_found;
-  CO_ASSIGN_OR_RETURN(KeyRecord record, read_record<KeyRecord>(*found));
+  CO_ASSIGN_OR_RETURN(KeyRecord record, read_value<KeyRecord>(found->value));
   co_return key_in(std::move(record));
 }
 
@@ -214,7 +182,7 @@ Task<Result<std::map<std::string, net::AccessKey>>> AccessRegistry::all_keys(std
   CO_ASSIGN_OR_RETURN(std::vector<dht::Record> records, co_await all(access_key_key("").partition_key, timeout, max));
   std::map<std::string, net::AccessKey> keys;
   for (const dht::Record& each : records) {
-    auto record = read_record<KeyRecord>(each);
+    auto record = read_value<KeyRecord>(each.value);
     if (record.ok() && keys.size() < max) keys[std::string(as_text(each.key.name))] = key_in(std::move(*record));
   }
   co_return keys;
@@ -231,27 +199,17 @@ Result<net::AccessKey> AccessRegistry::find_key_locally(const std::string& id, c
 
 dht::Write AccessRegistry::restoring(const net::AccessKey& key) const {
   const auto& rights = dynamic_cast<const Rights&>(*key.rights);
-  KeyRecord record;
-  record.secret = key.secret;
-  record.handle_secret = rights.handle_secret();
-  record.label = rights.label();
-  record.rules = rights.rules();
-  record.created_ns = wall_now();
-  dht::Write write;
-  write.key = access_key_key(AccessKeyText::id_of(key.secret));
-  write.value = encode(record);
-  return write;
+  const KeyRecord record{kRecordFormat, key.secret, rights.label(), rights.rules(), wall_now(), rights.handle_secret()};
+  return {access_key_key(AccessKeyText::id_of(key.secret)), encode(record)};
 }
 
 Id AccessRegistry::keys_partition_key() { return access_key_key("").partition_key; }
 
-Task<Result<JoinTokenInfo>> AccessRegistry::add_token(net::Secret secret, TokenLimits limits, Duration timeout) {
-  CO_RETURN_IF_ERROR(check_terms(limits));
-  TokenRecord record;
-  record.secret = secret;
-  record.created_ns = wall_now();
-  record.expires_ns = record.created_ns + limits.life.count();
-  record.uses_left = limits.uses;
+Task<Result<JoinTokenInfo>> AccessRegistry::add_token(net::Secret secret, dht::TokenLimits limits, Duration timeout) {
+  CO_RETURN_IF_ERROR(check_limits(limits));
+  TokenRecord record{.secret = secret, .created_ns = wall_now(), .uses_left = limits.uses};
+  record.expires_ns = record.created_ns + limits.lifetime.count();
+
   std::string id = net::JoinToken::id_of(secret);
   CO_RETURN_IF_ERROR(co_await add(join_token_key(id), encode(record), timeout));
   co_return info_of(id, record);
@@ -261,7 +219,7 @@ Task<Result<std::vector<JoinTokenInfo>>> AccessRegistry::tokens(Duration timeout
   CO_ASSIGN_OR_RETURN(std::vector<dht::Record> records, co_await all(join_token_key("").partition_key, timeout));
   std::vector<JoinTokenInfo> tokens;
   for (const dht::Record& each : records) {
-    CO_ASSIGN_OR_RETURN(TokenRecord record, read_record<TokenRecord>(each));
+    CO_ASSIGN_OR_RETURN(TokenRecord record, read_value<TokenRecord>(each.value));
     tokens.push_back(info_of(std::string(as_text(each.key.name)), record));
   }
   co_return tokens;
@@ -277,7 +235,7 @@ Task<Status> AccessRegistry::revoke_token(std::string id, Duration timeout) {
 Task<Result<net::Secret>> AccessRegistry::find_token(std::string id, Duration timeout) {
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(join_token_key(id), timeout));
   if (!found) co_return Code::not_found;
-  CO_ASSIGN_OR_RETURN(TokenRecord record, read_record<TokenRecord>(*found));
+  CO_ASSIGN_OR_RETURN(TokenRecord record, read_value<TokenRecord>(found->value));
   co_return record.secret;
 }
 
@@ -287,7 +245,7 @@ Task<Status> AccessRegistry::redeem(std::string id, NodeId joiner, Duration time
   for (int i = 0; i < kRedeemTries && env_.now() < deadline; ++i) {
     CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(key, deadline - env_.now()));
     if (!found) co_return Code::expired;
-    CO_ASSIGN_OR_RETURN(TokenRecord record, read_record<TokenRecord>(*found));
+    CO_ASSIGN_OR_RETURN(TokenRecord record, read_value<TokenRecord>(found->value));
     // The joining node may repeat the request because it has not received our answer, even after the token expired.
     if (std::ranges::find(record.redeemed_by, joiner) != record.redeemed_by.end()) co_return Status();
     if (record.uses_left == 0)
@@ -296,15 +254,7 @@ Task<Status> AccessRegistry::redeem(std::string id, NodeId joiner, Duration time
       co_return Error(Code::expired, "the join token has expired; 'vortex token create' creates another one");
     --record.uses_left;
     record.redeemed_by.push_back(joiner);
-    dht::Batch batch;
-    dht::Condition unchanged;
-    unchanged.key = key;
-    unchanged.version = found->version;
-    batch.conditions.push_back(std::move(unchanged));
-    dht::Write write;
-    write.key = key;
-    write.value = encode(record);
-    batch.writes.push_back(std::move(write));
+    dht::Batch batch = replacement_of(key, found->version, encode(record));
     auto commit = co_await records_.commit(std::move(batch), deadline - env_.now());
     // An unknown outcome is resolved by reading the record again.
     if (commit.ok() && commit->done) co_return Status();

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/env.h"
+#include "dht/cluster/credential_store.h"
 #include "dht/records.h"
 #include "net/credentials.h"
 #include "net/join_token.h"
@@ -32,13 +33,6 @@ struct JoinTokenInfo {
   std::int64_t created_ns = 0, expires_ns = 0;  // wall time
   std::uint32_t uses_left = 0;
   std::vector<NodeId> redeemed_by;
-};
-
-struct TokenLimits {
-  std::uint32_t uses = 1;
-  Duration life = std::chrono::hours(24);
-
-  TokenLimits() {}
 };
 
 // Every method is linearizable. A revoked key cannot open new connections; RevokedKeyMonitor closes the existing ones.
@@ -66,7 +60,7 @@ class AccessRegistry {
   static Id keys_partition_key();
 
   // `exists` when there is a token with this secret.
-  Task<Result<JoinTokenInfo>> add_token(net::Secret secret, TokenLimits limits, Duration timeout);
+  Task<Result<JoinTokenInfo>> add_token(net::Secret secret, dht::TokenLimits limits, Duration timeout);
   Task<Result<std::vector<JoinTokenInfo>>> tokens(Duration timeout);
   Task<Status> revoke_token(std::string id, Duration timeout);
   Task<Result<net::Secret>> find_token(std::string id, Duration timeout);

@@ -22,10 +22,7 @@ dht::TokenView view_of(const JoinTokenInfo& info) {
 
 Task<Result<dht::TokenView>> AccessRegistryAdapter::add_token(net::Secret secret, dht::TokenLimits limits,
                                                               Duration timeout) {
-  TokenLimits ours;
-  ours.uses = limits.uses;
-  ours.life = limits.lifetime;
-  CO_ASSIGN_OR_RETURN(JoinTokenInfo info, co_await registry_.add_token(secret, ours, timeout));
+  CO_ASSIGN_OR_RETURN(JoinTokenInfo info, co_await registry_.add_token(secret, limits, timeout));
   co_return view_of(info);
 }
 

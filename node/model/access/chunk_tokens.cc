@@ -11,7 +11,7 @@ namespace vnetfs::node {
 
 namespace {
 
-// A seal begins with the size (3 bytes) and the scope (1) of its terms. The rest is a MAC.
+// A seal begins with the size (3 bytes) and the scope (1) of its grant. The rest is a MAC.
 constexpr unsigned kScopeShift = 24;
 static_assert(kChunkSizeMax < 1 << kScopeShift);
 
@@ -99,11 +99,8 @@ net::ChunkTokens ChunkTokenSealer::sign(std::uint8_t level, std::int64_t expires
   if (keys.empty()) return tokens;
   tokens.level = level;
   tokens.expires = expires;
-  for (const Grant& granted : grants) {
-    net::ChunkTokens::Sealed& sealed = tokens.chunks.emplace_back();
-    sealed.chunk = granted.id;
-    sealed.seal = seal_of(granted.id, granted.grant, level, expires, access_key, keys.front());
-  }
+  for (const auto& [id, grant] : grants)
+    tokens.chunks.push_back({id, seal_of(id, grant, level, expires, access_key, keys.front())});
   return tokens;
 }
 

@@ -62,7 +62,7 @@ class ChunkTokenSealer {
   // Tokens for what a manifest node names, which are valid as long as that of the node.
   net::ChunkTokens extend(const net::ChunkToken& node, const std::vector<chunker::Record>& records,
                           const std::string& access_key) const;
-  // The terms of the token must be checked, too.
+  // The grant of the token must be checked, too.
   bool valid(const ChunkId& chunk, const net::ChunkToken& token, const std::string& access_key) const;
   bool valid_for_layout(ByteView encoded, const net::ChunkToken& token, const std::string& access_key) const;
 
@@ -83,7 +83,7 @@ class ChunkTokenSealer {
 
 // The error for a chunk that its token does not open.
 Error only_part_readable();
-// Compares the size in the terms with the header at the beginning of a copy.
+// Compares the size in the grant with the header at the beginning of a copy.
 Status check_plain_size(const ChunkGrant& grant, ByteView stored);
 
 // Members and administrators read chunks and their records without tokens: they have access to all metadata.

@@ -30,11 +30,7 @@ Error wrong_rule(std::string_view text, const std::string& why) {
 
 }  // namespace
 
-Rights Rights::everything() {
-  AccessRule rule;
-  rule.permissions = kPermissionsAll;
-  return Rights({rule});
-}
+Rights Rights::everything() { return Rights({AccessRule{.permissions = kPermissionsAll}}); }
 
 bool Rights::allow(Permission permission, std::string_view path) const {
   auto permits = [&](const AccessRule& rule) { return has(rule, permission) && covers(rule.prefix, path); };

@@ -8,8 +8,7 @@ namespace {
 
 template <class T>
 auto position_of(std::vector<T>& list, const NodeId& node) {
-  auto before = [](const T& item, const NodeId& id) { return item.node < id; };
-  return std::lower_bound(list.begin(), list.end(), node, before);
+  return std::ranges::lower_bound(list, node, {}, &T::node);
 }
 template <class T>
 T* find_in(std::vector<T>& list, const NodeId& node) {
@@ -17,7 +16,19 @@ T* find_in(std::vector<T>& list, const NodeId& node) {
   return position != list.end() && position->node == node ? &*position : nullptr;
 }
 
-bool add_holder(ChunkRecord& record, const Receipt& receipt) {
+// Adds a drop of the node's copies up to this number, or extends the one that exists. False if that covers them
+// already.
+bool extend_drop(ChunkRecord& record, const NodeId& node, const CopyNumber& up_to) {
+  Drop* drop = find_in(record.drops, node);
+  if (drop && up_to <= drop->up_to) return false;
+  if (!drop) drop = &*record.drops.emplace(position_of(record.drops, node));
+  *drop = {node, up_to};
+  return true;
+}
+
+}  // namespace
+
+bool add_copy(ChunkRecord& record, const Receipt& receipt) {
   const Drop* drop = find_in(record.drops, receipt.node);
   if (drop && receipt.copy <= drop->up_to) return false;
   if (Holder* known = find_in(record.holders, receipt.node)) {
@@ -25,14 +36,9 @@ bool add_holder(ChunkRecord& record, const Receipt& receipt) {
     return true;
   }
   if (record.holders.size() >= kHoldersMax) return false;
-  Holder holder;
-  holder.node = receipt.node;
-  holder.copy = receipt.copy;
-  record.holders.insert(position_of(record.holders, receipt.node), holder);
+  record.holders.insert(position_of(record.holders, receipt.node), Holder{receipt.node, receipt.copy});
   return true;
 }
-
-}  // namespace
 
 std::uint16_t form_of(const chunker::ChunkHeader& header) {
   std::uint16_t form = 0;
@@ -49,8 +55,7 @@ Result<ChunkRecord> with_copies(std::optional<ChunkRecord> before, const StoredC
     record.drops = std::move(before->drops);
     before.reset();
   }
-  auto unproven = [](const Receipt& receipt) { return !receipt.checked; };
-  const bool proven = std::ranges::none_of(stored.receipts, unproven);
+  const bool proven = std::ranges::all_of(stored.receipts, &Receipt::checked);
   if (before) {
     record = std::move(*before);
     // Only the access key that stored the chunk may add unverified copies.
@@ -68,7 +73,7 @@ Result<ChunkRecord> with_copies(std::optional<ChunkRecord> before, const StoredC
   record.unreferenced_since = 0;
   std::vector<NodeId> counted;
   for (const Receipt& receipt : stored.receipts) {
-    if (!receipt.durable || receipt.chunk != stored.chunk || !add_holder(record, receipt)) continue;
+    if (!receipt.durable || receipt.chunk != stored.chunk || !add_copy(record, receipt)) continue;
     if (std::find(counted.begin(), counted.end(), receipt.node) == counted.end()) counted.push_back(receipt.node);
   }
   if (counted.size() < copies_min)
@@ -76,8 +81,6 @@ Result<ChunkRecord> with_copies(std::optional<ChunkRecord> before, const StoredC
                                           std::to_string(counted.size()));
   return record;
 }
-
-bool add_copy(ChunkRecord& record, const Receipt& receipt) { return add_holder(record, receipt); }
 
 bool remove_copy(ChunkRecord& record, const NodeId& node, const CopyNumber& up_to) {
   Holder* holder = find_in(record.holders, node);
@@ -93,32 +96,13 @@ bool forget_node(ChunkRecord& record, const NodeId& node) {
 
 bool begin_orphan_drop(ChunkRecord& record, const NodeId& node, const CopyNumber& up_to) {
   if (find_in(record.holders, node)) return false;
-  if (Drop* drop = find_in(record.drops, node)) {
-    if (up_to <= drop->up_to) return false;
-    drop->up_to = up_to;
-    drop->erased = false;
-    return true;
-  }
-  if (record.drops.size() >= kHoldersMax) return false;
-  Drop made;
-  made.node = node;
-  made.up_to = up_to;
-  record.drops.insert(position_of(record.drops, node), made);
-  return true;
+  return (record.drops.size() < kHoldersMax || find_in(record.drops, node)) && extend_drop(record, node, up_to);
 }
 
 bool begin_drop(ChunkRecord& record, const NodeId& node) {
   Holder* holder = find_in(record.holders, node);
   if (!holder) return false;
-  if (Drop* drop = find_in(record.drops, node)) {
-    drop->erased = drop->erased && holder->copy <= drop->up_to;
-    drop->up_to = std::max(drop->up_to, holder->copy);
-  } else {
-    Drop made;
-    made.node = node;
-    made.up_to = holder->copy;
-    record.drops.insert(position_of(record.drops, node), made);
-  }
+  extend_drop(record, node, holder->copy);
   record.holders.erase(position_of(record.holders, node));
   return true;
 }

@@ -29,23 +29,9 @@ std::string mode_text(const Inode& inode) {
 }
 
 std::string_view type_text(FileType type) {
-  switch (type) {
-    case FileType::regular:
-      return "file";
-    case FileType::directory:
-      return "directory";
-    case FileType::symlink:
-      return "symlink";
-    case FileType::fifo:
-      return "fifo";
-    case FileType::socket:
-      return "socket";
-    case FileType::character_device:
-      return "character device";
-    case FileType::block_device:
-      return "block device";
-  }
-  return "";
+  static constexpr std::array kNames = {"file",   "directory",        "symlink",     "fifo",
+                                        "socket", "character device", "block device"};
+  return kNames.at(static_cast<std::size_t>(type));
 }
 
 nlohmann::json file_json(const std::string& path, const Inode& inode) {

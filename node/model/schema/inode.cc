@@ -4,17 +4,11 @@
 
 namespace vnetfs::node {
 
-namespace {
-
-Id root_directory() {
+const Id kRootDirectory = [] {
   Id id;
   id.bytes.back() = 1;
   return id;
-}
-
-}  // namespace
-
-const Id kRootDirectory = root_directory();
+}();
 
 std::size_t estimated_size(const Inode& inode) {
   constexpr std::size_t kFixedBytes = 200, kXattrBytes = 8;

@@ -57,19 +57,26 @@ Task<Status> ManifestWalk::run(chunker::Manifest manifest) {
 
 namespace {
 
-Task<Status> collect_nodes(chunker::NodeSource& nodes, std::uint8_t level, std::vector<chunker::Record> records,
-                           std::uint64_t offset, bool last, std::set<ChunkId>& out) {
+// Calls `visit` for the manifest nodes and chunks that are named on the level `lowest` and above. It returns whether to
+// look into a node. Unlike a ManifestWalk, this needs no task for each chunk: it follows every change of a file.
+Task<Status> for_each_id(chunker::NodeSource& nodes, std::uint8_t level, std::vector<chunker::Record> records,
+                         std::uint64_t offset, bool last, std::uint8_t lowest,
+                         const std::function<bool(const ChunkId&)>& visit) {
+  if (level < lowest) co_return Status();
   for (const chunker::Record& record : records) {
-    if (level == 0) break;
-    bool last_below = last && &record == &records.back();
-    CO_ASSIGN_OR_RETURN(chunker::NodeReference reference, chunker::decode_reference(record));
-    const std::uint64_t begin = offset;
-    offset += reference.length;
-    if (!out.insert(reference.node).second || level == 1) continue;
-    CO_ASSIGN_OR_RETURN(ByteVector bytes, co_await nodes.load(reference.node));
-    auto below = static_cast<std::uint8_t>(level - 1);
+    if (level == 0) {
+      CO_ASSIGN_OR_RETURN(const chunker::Extent extent, chunker::decode_extent(record));
+      visit(extent.chunk);
+      continue;
+    }
+    const bool last_below = last && &record == &records.back();
+    CO_ASSIGN_OR_RETURN(const chunker::NodeReference reference, chunker::decode_reference(record));
+    const std::uint64_t begin = std::exchange(offset, offset + reference.length);
+    if (!visit(reference.node) || level == lowest) continue;
+    CO_ASSIGN_OR_RETURN(const ByteVector bytes, co_await nodes.load(reference.node));
+    const auto below = static_cast<std::uint8_t>(level - 1);
     CO_ASSIGN_OR_RETURN(auto children, chunker::decode_node(bytes, below, reference, begin, last_below));
-    CO_RETURN_IF_ERROR(co_await collect_nodes(nodes, below, std::move(children), begin, last_below, out));
+    CO_RETURN_IF_ERROR(co_await for_each_id(nodes, below, std::move(children), begin, last_below, lowest, visit));
   }
   co_return Status();
 }
@@ -79,32 +86,12 @@ Task<Status> insert_chunk(std::set<ChunkId>* into, ChunkId chunk) {
   co_return Status();
 }
 
-// Like a ManifestWalk, but without a task for each chunk: this follows every change of a file.
-Task<Status> erase_used(chunker::NodeSource& nodes, std::uint8_t level, std::vector<chunker::Record> records,
-                        std::uint64_t offset, bool last, std::set<ChunkId>& chunks) {
-  for (const chunker::Record& record : records) {
-    if (level == 0) {
-      CO_ASSIGN_OR_RETURN(const chunker::Extent extent, chunker::decode_extent(record));
-      chunks.erase(extent.chunk);
-      continue;
-    }
-    const bool last_below = last && &record == &records.back();
-    CO_ASSIGN_OR_RETURN(const chunker::NodeReference reference, chunker::decode_reference(record));
-    chunks.erase(reference.node);
-    CO_ASSIGN_OR_RETURN(const ByteVector bytes, co_await nodes.load(reference.node));
-    const auto below = static_cast<std::uint8_t>(level - 1);
-    CO_ASSIGN_OR_RETURN(auto children, chunker::decode_node(bytes, below, reference, offset, last_below));
-    CO_RETURN_IF_ERROR(co_await erase_used(nodes, below, std::move(children), offset, last_below, chunks));
-    offset += reference.length;
-  }
-  co_return Status();
-}
-
 }  // namespace
 
 Task<Result<std::set<ChunkId>>> nodes_of(chunker::NodeSource& nodes, chunker::Manifest manifest) {
   std::set<ChunkId> found;
-  CO_RETURN_IF_ERROR(co_await collect_nodes(nodes, manifest.level, std::move(manifest.records), 0, true, found));
+  const std::function<bool(const ChunkId&)> add = [&found](const ChunkId& node) { return found.insert(node).second; };
+  CO_RETURN_IF_ERROR(co_await for_each_id(nodes, manifest.level, std::move(manifest.records), 0, true, 1, add));
   co_return found;
 }
 
@@ -121,7 +108,11 @@ Task<Result<std::set<ChunkId>>> chunks_only_in(Env& env, chunker::NodeSource& no
   if (only.empty()) co_return only;
   // The same chunk may be used at another place in `kept`.
   CO_RETURN_IF_ERROR(chunker::validate(kept));
-  Status erased = co_await erase_used(nodes, kept.level, std::move(kept.records), 0, true, only);
+  const std::function<bool(const ChunkId&)> erase = [&only](const ChunkId& used) {
+    only.erase(used);
+    return true;
+  };
+  Status erased = co_await for_each_id(nodes, kept.level, std::move(kept.records), 0, true, 0, erase);
   if (erased.is(Code::not_found)) co_return Code::stale;
   CO_RETURN_IF_ERROR(std::move(erased));
   co_return only;

@@ -54,10 +54,7 @@ Result<Path> Path::parse(std::string_view text) {
   ASSIGN_OR_RETURN(std::vector<std::string> names, split(text));
   if (std::find(names.begin(), names.end(), "..") != names.end())
     return Error(Code::invalid_path, "a path must not contain \"..\"");
-  Path path;
-  path.names = std::move(names);
-  path.directory = ends_as_directory(text);
-  return path;
+  return Path{.names = std::move(names), .directory = ends_as_directory(text)};
 }
 
 std::string Path::to_string() const {
@@ -74,11 +71,7 @@ bool Path::covers(const Path& other) const {
 Result<LinkTarget> LinkTarget::parse(std::string_view text) {
   RETURN_IF_ERROR(check_whole(text));
   ASSIGN_OR_RETURN(std::vector<std::string> names, split(text));
-  LinkTarget target;
-  target.names = std::move(names);
-  target.absolute = text.starts_with('/');
-  target.directory = ends_as_directory(text);
-  return target;
+  return LinkTarget{.names = std::move(names), .absolute = text.starts_with('/'), .directory = ends_as_directory(text)};
 }
 
 }  // namespace vnetfs::node

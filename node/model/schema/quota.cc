@@ -9,16 +9,9 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::uint8_t kQuotaKind = 0x70, kQuotasChangedKind = 0x71;
+constexpr RecordKind kQuotaKind{0x70}, kQuotasChangedKind{0x71};
 // Clients of all versions recognize the error by these words.
 constexpr std::string_view kQuotaExceeded = "quota exceeded: ";
-
-dht::Key key_among_quotas(std::uint8_t kind) {
-  dht::Key key;
-  key.partition_key = kRootDirectory;
-  key.name.push_back(kind);
-  return key;
-}
 
 }  // namespace
 
@@ -35,20 +28,16 @@ bool exceeds(const TreeUsage& used, const TreeUsage& added, const TreeUsage& lim
   return !added.empty() && (after.bytes > limit.bytes || (added.files > 0 && after.files > limit.files));
 }
 
-dht::Key quota_key(const Id& directory) {
-  dht::Key key = key_among_quotas(kQuotaKind);
-  for (const std::uint8_t byte : directory.bytes) key.name.push_back(byte);
-  return key;
-}
+dht::Key quota_key(const Id& directory) { return key_of(kRootDirectory, kQuotaKind, directory.bytes); }
 
 std::optional<Id> directory_of_quota(const dht::Key& key) {
-  if (key.name.size() != 1 + Id::kSize || key.name.front() != kQuotaKind) return std::nullopt;
+  if (key.name.size() != 1 + Id::kSize || !name_in(key.name, kQuotaKind)) return std::nullopt;
   Id directory;
   std::copy_n(key.name.begin() + 1, Id::kSize, directory.bytes.begin());
   return directory;
 }
 
-dht::Key quotas_changed_key() { return key_among_quotas(kQuotasChangedKind); }
+dht::Key quotas_changed_key() { return key_of(kRootDirectory, kQuotasChangedKind); }
 
 Error quota_exceeded(const std::string& path, const TreeUsage& limit, bool bytes) {
   const std::string amount =

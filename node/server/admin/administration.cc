@@ -3,7 +3,6 @@
 #include "net/channel.h"
 #include "net/typed_handlers.h"
 #include "node/model/access/access_key.h"
-#include "node/model/access/s3_secret.h"
 
 namespace vnetfs::node {
 

@@ -157,7 +157,7 @@ TEST_CASE("the last key that can administer the cluster cannot be revoked, even 
 
 TEST_CASE("a join token admits a limited number of nodes, and later only those again") {
   auto body = [](Env& env, AccessRegistry& book) -> Task<Status> {
-    TokenLimits terms;
+    dht::TokenLimits terms;
     terms.uses = 2;
     net::Secret secret = net::Secret::random(env.random());
     CO_ASSIGN_OR_RETURN(JoinTokenInfo token, co_await book.add_token(secret, terms, kPatience));
@@ -181,9 +181,9 @@ TEST_CASE("a join token admits a limited number of nodes, and later only those a
 
 TEST_CASE("a join token expires, but still admits the nodes that used it before") {
   auto body = [](Env& env, AccessRegistry& book) -> Task<Status> {
-    TokenLimits terms;
+    dht::TokenLimits terms;
     terms.uses = 5;
-    terms.life = std::chrono::minutes(10);
+    terms.lifetime = std::chrono::minutes(10);
     net::Secret secret = net::Secret::random(env.random());
     CO_ASSIGN_OR_RETURN(JoinTokenInfo token, co_await book.add_token(secret, terms, kPatience));
     std::string id = token.id;
@@ -206,7 +206,7 @@ TEST_CASE("only one of several concurrent attempts gets the last use of a join t
     };
     for (int round = 0; round < 20; ++round) {
       net::Secret secret = net::Secret::random(env.random());
-      CO_ASSIGN_OR_RETURN(JoinTokenInfo token, co_await book.add_token(secret, TokenLimits(), kPatience));
+      CO_ASSIGN_OR_RETURN(JoinTokenInfo token, co_await book.add_token(secret, dht::TokenLimits(), kPatience));
       std::string id = token.id;
       int let_in = 0;
       TaskGroup rivals(env.loop());
