@@ -426,10 +426,7 @@ void Node::Parts::serve_status() {
   status->provide(net::status::kTrash, [this](auto& report) { report.trash = retention->trash_totals(); });
   HistoryService::Sources sources;
   sources.node = [this] { return reporter->report(); };
-  sources.chunks_under = [this] {
-    bool complete = false;
-    return managers->scanner().counts(complete).under;
-  };
+  sources.chunks_under = [this] { return managers->scanner().counts().under; };
   history = std::make_unique<HistoryService>(env, *status, std::move(sources));
 }
 

@@ -14,9 +14,9 @@ namespace {
 constexpr std::size_t kStepsAtOnce = 32;
 constexpr Duration kStepTimeout = seconds(20);
 // Time for each kind of work in one partition, before other partitions get their turn. The next scan finds the rest.
-constexpr Duration kTurn = seconds(10);
-// Work that takes longer than a turn continues beside all other work, if it is among so many. Otherwise it is cancelled
-// and begins anew later.
+constexpr Duration kTimeSlice = seconds(10);
+// Work that takes longer than a slice continues beside all other work, if it is among so many. Otherwise it is
+// cancelled and begins anew later.
 constexpr std::size_t kLongWorkMax = 16;
 // Work that took longer than `kLong` and failed is retried after this multiple of its time, at most after `kWaitMax`,
 // so that it does not delay other work.
@@ -28,10 +28,10 @@ constexpr std::size_t kOperationsPerBatch = 256;
 // Steps for one chunk: record the drops, erase the copies of each holder, remove the record.
 constexpr std::size_t kDropStepsMax = 2 * kHoldersMax + 2;
 
-std::uint64_t what(const dht::Key& key) { return xxh3(key.partition_key.bytes) ^ xxh3(key.name); }
+std::uint64_t work_id(const dht::Key& key) { return xxh3(key.partition_key.bytes) ^ xxh3(key.name); }
 Task<void> keep_status(Task<Status> task, Status& status) { status = co_await std::move(task); }
 
-std::uint64_t what(const Id& partition_key, const Id& id) { return xxh3(partition_key.bytes) + 31 * xxh3(id.bytes); }
+std::uint64_t work_id(const Id& partition_key, const Id& id) { return xxh3(partition_key.bytes) + 31 * xxh3(id.bytes); }
 
 Task<Result<bool>> has_snapshot_at(dht::Records& records, Id directory, dht::SnapshotEpoch epoch) {
   const dht::ScanLimits limits;
@@ -50,7 +50,7 @@ Task<Result<bool>> has_snapshot_at(dht::Records& records, Id directory, dht::Sna
 }  // namespace
 
 GarbageCollector::GarbageCollector(Env& env, dht::Records& records, ChunkRecords& chunks, chunker::NodeSource& nodes,
-                                   Placement& placement, Erase erase)
+                                   Placement& placement, ChunkRecords::Erase erase)
     : env_(env),
       records_(records),
       chunks_(chunks),
@@ -60,9 +60,9 @@ GarbageCollector::GarbageCollector(Env& env, dht::Records& records, ChunkRecords
       long_work_(env.loop(), kLongWorkMax),
       group_(env.loop()) {}
 
-bool GarbageCollector::may_try(What what) {
-  if (at_work_.contains(what)) return false;
-  auto waiting = not_before_.find(what);
+bool GarbageCollector::may_try(WorkId id) {
+  if (running_.contains(id)) return false;
+  auto waiting = not_before_.find(id);
   if (waiting == not_before_.end()) return true;
   if (env_.now() < waiting->second) return false;
   not_before_.erase(waiting);
@@ -70,61 +70,60 @@ bool GarbageCollector::may_try(What what) {
 }
 
 // What fails is found again by the next scan.
-Task<void> GarbageCollector::try_one(Task<Status> task, What what, Place place) {
+Task<void> GarbageCollector::try_one(Task<Status> task, WorkId id, Slot slot) {
   const Instant begun = env_.now();
   TaskGroup work(env_.loop());
   Status done;
   std::optional<Permit> long_work;
-  auto turn_over = [this, &work, &long_work, &place] {
+  auto slice_over = [this, &work, &long_work, &slot] {
     long_work = long_work_.try_acquire(1);
     if (!long_work) work.cancel();
-    place.permit.release();
+    slot.permit.release();
   };
-  const TimerId timer = env_.clock().call_at(begun + kTurn, UniqueFunction<void()>(turn_over));
-  at_work_.insert(what);
+  const TimerId timer = env_.clock().call_at(begun + kTimeSlice, UniqueFunction<void()>(slice_over));
+  running_.insert(id);
   work.spawn(keep_status(std::move(task), done));
   co_await join_or_cancel(work);
-  at_work_.erase(what);
+  running_.erase(id);
   env_.clock().cancel(timer);
   const Duration took = env_.now() - begun;
   if (done.ok() || group_.cancelled() || took < kLong) co_return;
   if (not_before_.size() >= kWaitingMax)
     std::erase_if(not_before_, [this](const auto& waiting) { return waiting.second <= env_.now(); });
-  if (not_before_.size() < kWaitingMax)
-    not_before_[what] = env_.now() + std::min<Duration>(took * kWaitShare, kWaitMax);
+  if (not_before_.size() < kWaitingMax) not_before_[id] = env_.now() + std::min<Duration>(took * kWaitShare, kWaitMax);
 }
 
 // Processes many items concurrently. Waits for them, except for long work.
 template <class T, class Make, class Name>
 Task<Status> GarbageCollector::run_all(std::vector<T> items, Make make, Name name) {
   auto window = std::make_shared<Semaphore>(env_.loop(), kStepsAtOnce);
-  const Instant until = env_.now() + kTurn;
+  const Instant until = env_.now() + kTimeSlice;
   for (T& item : items) {
-    const What what = name(item);
-    if (!may_try(what)) continue;
-    Place place;
-    place.window = window;
-    CO_ASSIGN_OR_RETURN(place.permit, co_await window->acquire(1));
+    const WorkId id = name(item);
+    if (!may_try(id)) continue;
+    Slot slot{.window = window};
+    CO_ASSIGN_OR_RETURN(slot.permit, co_await window->acquire(1));
     if (env_.now() >= until) break;
-    group_.spawn(try_one(make(std::move(item)), what, std::move(place)));
+    group_.spawn(try_one(make(std::move(item)), id, std::move(slot)));
   }
-  auto ended = co_await window->acquire(kStepsAtOnce);
-  if (!ended.ok()) co_return ended.error();
+  CO_RETURN_IF_ERROR(co_await window->acquire(kStepsAtOnce));
   co_return Status();
 }
 
 Task<Status> GarbageCollector::collect(Garbage garbage) {
   if (clean_up_) {
-    auto of_property = [](const SessionProperty& property) { return what(property.key); };
+    auto of_property = [](const SessionProperty& property) { return work_id(property.key); };
     CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.session_properties), clean_up_, of_property));
   }
   if (suspended && suspended()) co_return Status();
   // In the order of dependencies: uploads decide about references, and removed references leave unreferenced chunks.
-  auto upload = [this](StaleUpload stale) { return resolve_upload(stale); };
-  auto of_upload = [](const StaleUpload& stale) { return what(stale.name.partition_key, stale.name.id); };
+  auto upload = [this](StaleUpload stale) {
+    return chunks_.resolve_upload(stale.name, stale.version, stale.overdue, nodes_, kStepTimeout);
+  };
+  auto of_upload = [](const StaleUpload& stale) { return work_id(stale.name.partition_key, stale.name.id); };
   CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.uploads), upload, of_upload));
-  auto release = [this](dht::Key key) { return process_release(std::move(key)); };
-  auto of_release = [](const dht::Key& key) { return what(key); };
+  auto release = [this](dht::Key key) { return chunks_.process_release(std::move(key), nodes_, kStepTimeout); };
+  auto of_release = [](const dht::Key& key) { return work_id(key); };
   CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.releases), release, of_release));
 
   using Pending = std::pair<UploadKey, std::vector<ChunkId>>;
@@ -137,30 +136,18 @@ Task<Status> GarbageCollector::collect(Garbage garbage) {
   std::vector<Pending> uploads;
   for (auto& [id, entry] : by_upload) uploads.push_back(std::move(entry));
   auto pending = [this](Pending of) { return resolve_references(of.first, std::move(of.second)); };
-  auto of_pending = [](const Pending& of) { return what(of.second.front(), of.first.id); };
+  auto of_pending = [](const Pending& of) { return work_id(of.second.front(), of.first.id); };
   CO_RETURN_IF_ERROR(co_await run_all(std::move(uploads), pending, of_pending));
 
   auto of_chunk = [](const ChunkId& chunk) { return xxh3(chunk.bytes); };
-  auto unreferenced = [this](ChunkId chunk) { return mark_unreferenced(chunk); };
+  auto unreferenced = [this](ChunkId chunk) { return chunks_.mark_unreferenced(chunk, kStepTimeout); };
   CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.unreferenced), unreferenced, of_chunk));
-  auto overreplicated = [this](ChunkId chunk) { return lower(chunk); };
+  auto overreplicated = [this](ChunkId chunk) { return chunks_.lower_replicas(chunk, kStepTimeout); };
   CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.overreplicated), overreplicated, of_chunk));
   auto reclaimable = [this](ReclaimableChunk chunk) { return end_chunk(chunk); };
   auto of_reclaimable = [](const ReclaimableChunk& chunk) { return xxh3(chunk.chunk.bytes); };
   CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.reclaimable), reclaimable, of_reclaimable));
   co_return co_await forget_operations(std::move(garbage.operations));
-}
-
-Task<Status> GarbageCollector::resolve_upload(StaleUpload upload) {
-  Status done = co_await chunks_.resolve_upload(upload.name, upload.version, upload.overdue, nodes_, kStepTimeout);
-  if (done.ok()) ++stats_.uploads;
-  co_return done;
-}
-
-Task<Status> GarbageCollector::process_release(dht::Key release) {
-  Status done = co_await chunks_.process_release(std::move(release), nodes_, kStepTimeout);
-  if (done.ok()) ++stats_.releases;
-  co_return done;
 }
 
 Task<Status> GarbageCollector::resolve_references(UploadKey upload, std::vector<ChunkId> chunks) {
@@ -172,20 +159,10 @@ Task<Status> GarbageCollector::resolve_references(UploadKey upload, std::vector<
   auto open = co_await chunks_.open_upload_record(upload, kStepTimeout);
   if (open.ok()) co_return Status();
   if (!open.is(Code::expired)) co_return open.error();
-  for (const ChunkId& chunk : chunks) {
+  for (const ChunkId& chunk : chunks)
     CO_RETURN_IF_ERROR(co_await chunks_.resolve_reference(chunk, upload.id, kStepTimeout));
-    ++stats_.references;
-  }
   co_return Status();
 }
-
-Task<Status> GarbageCollector::mark_unreferenced(ChunkId chunk) {
-  Status done = co_await chunks_.mark_unreferenced(chunk, kStepTimeout);
-  if (done.ok()) ++stats_.condemned;
-  co_return done;
-}
-
-Task<Status> GarbageCollector::lower(ChunkId chunk) { return chunks_.lower_replicas(chunk, kStepTimeout); }
 
 // Copies on nodes that have left the cluster need not be erased. A dead node may return: try again later.
 Task<Status> GarbageCollector::erase(NodeId node, ChunkId chunk, CopyNumber up_to) {
@@ -193,9 +170,7 @@ Task<Status> GarbageCollector::erase(NodeId node, ChunkId chunk, CopyNumber up_t
   if (health >= HolderState::left) co_return Status();
   if (health != HolderState::available)
     co_return Error(Code::unreachable, "node " + node.short_hex() + " is not available");
-  Status erased = co_await erase_(node, chunk, up_to);
-  if (erased.ok()) ++stats_.erased_copies;
-  co_return erased;
+  co_return co_await erase_(node, chunk, up_to);
 }
 
 Task<Status> GarbageCollector::end_chunk(ReclaimableChunk reclaimable) {
@@ -204,7 +179,6 @@ Task<Status> GarbageCollector::end_chunk(ReclaimableChunk reclaimable) {
     CO_ASSIGN_OR_RETURN(DropProgress progress,
                         co_await chunks_.drop_step(reclaimable.chunk, reclaimable.unreferenced_since, erase_copy,
                                                    kStepTimeout, reclaimable.early));
-    if (progress == DropProgress::gone) ++stats_.forgotten_chunks;
     if (progress != DropProgress::more) break;
   }
   co_return Status();
@@ -221,8 +195,7 @@ Task<Status> GarbageCollector::forget_operations(std::vector<VersionedKey> opera
       plan.require_version(operations[at].key, operations[at].version);
       plan.erase(operations[at].key);
     }
-    auto erased = co_await records_.commit(plan.take(), kStepTimeout);
-    if (erased.ok() && erased->done) stats_.operations += count;
+    (void)(co_await records_.commit(plan.take(), kStepTimeout)).ok();
   }
   co_return Status();
 }

@@ -15,18 +15,11 @@
 
 namespace vnetfs::node {
 
-struct GarbageCollectorStats {
-  std::uint64_t uploads = 0, releases = 0, references = 0, condemned = 0, erased_copies = 0, forgotten_chunks = 0,
-                operations = 0;
-};
-
 class GarbageCollector {
  public:
-  // Erases copies on a node.
-  using Erase = std::function<Task<Status>(NodeId, ChunkId, CopyNumber)>;
   // The arguments must outlive it. `nodes` reads manifest nodes.
   GarbageCollector(Env& env, dht::Records& records, ChunkRecords& chunks, chunker::NodeSource& nodes,
-                   Placement& placement, Erase erase);
+                   Placement& placement, ChunkRecords::Erase erase);
 
   // Releases open files and locks of client sessions that have ended.
   using CleanUp = std::function<Task<Status>(SessionProperty)>;
@@ -39,24 +32,19 @@ class GarbageCollector {
   Task<Status> collect(Garbage garbage);
   // Ends all work. Call it before destruction.
   Task<void> stop() { return group_.stop(); }
-  const GarbageCollectorStats& stats() const { return stats_; }
 
  private:
-  using What = std::uint64_t;  // hash that identifies a piece of work
+  using WorkId = std::uint64_t;  // hash that identifies a piece of work
   template <class T, class Make, class Name>
   Task<Status> run_all(std::vector<T> items, Make make, Name name);
-  // One of the concurrent tasks of a turn, which may outlive the turn.
-  struct Place {
+  // One of the concurrent tasks of a slice, which may outlive the slice.
+  struct Slot {
     std::shared_ptr<Semaphore> window;
     Permit permit;
   };
-  Task<void> try_one(Task<Status> task, What what, Place place);
-  bool may_try(What what);
-  Task<Status> resolve_upload(StaleUpload upload);
-  Task<Status> process_release(dht::Key release);
+  Task<void> try_one(Task<Status> task, WorkId id, Slot slot);
+  bool may_try(WorkId id);
   Task<Status> resolve_references(UploadKey upload, std::vector<ChunkId> chunks);
-  Task<Status> mark_unreferenced(ChunkId chunk);
-  Task<Status> lower(ChunkId chunk);
   Task<Status> end_chunk(ReclaimableChunk reclaimable);
   Task<Status> forget_operations(std::vector<VersionedKey> operations);
   Task<Status> erase(NodeId node, ChunkId chunk, CopyNumber up_to);
@@ -66,11 +54,10 @@ class GarbageCollector {
   ChunkRecords& chunks_;
   chunker::NodeSource& nodes_;
   Placement& placement_;
-  const Erase erase_;
+  const ChunkRecords::Erase erase_;
   CleanUp clean_up_;
-  std::map<What, Instant> not_before_;  // backoff for work that took long and failed
-  GarbageCollectorStats stats_;
-  std::set<What> at_work_;
+  std::map<WorkId, Instant> not_before_;  // backoff for work that took long and failed
+  std::set<WorkId> running_;
   Semaphore long_work_;
   TaskGroup group_;
 };

@@ -21,18 +21,6 @@ class ReplicaRecords final : public HostRecords {
 
 }  // namespace
 
-net::ChunkCounts to_message(const ReplicationCounts& counts) {
-  net::ChunkCounts message;
-  message.chunks = counts.chunks;
-  message.condemned = counts.condemned;
-  message.lost = counts.lost;
-  message.endangered = counts.endangered;
-  message.under = counts.under;
-  message.misplaced = counts.misplaced;
-  message.bytes = counts.bytes;
-  return message;
-}
-
 void LeaderlessPartitions::observe() {
   const Instant now = env_.now();
   std::map<dht::groups::GroupId, Instant> led_at;
@@ -74,7 +62,7 @@ Task<std::vector<net::LeaderlessPartition>> LeaderlessPartitions::report(Duratio
     if (scanned.is(Code::cancelled)) break;
     if (!scanned.ok()) continue;
     partition.counted = true;
-    partition.counts = to_message(scanned->counts);
+    partition.counts = scanned->counts;
   }
   co_return found;
 }

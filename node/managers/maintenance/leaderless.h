@@ -31,6 +31,4 @@ class LeaderlessPartitions {
   std::map<dht::groups::GroupId, Instant> led_at_;  // when the partition last had a leader
 };
 
-net::ChunkCounts to_message(const ReplicationCounts& counts);
-
 }  // namespace vnetfs::node

@@ -9,7 +9,7 @@ namespace {
 // After scans, regular scans pause for this multiple of the time that they took, and urgent ones for the same time.
 constexpr int kIdleShare = 4;
 // The longest pause. If the process was suspended during a scan, its duration says nothing about the cost of scans.
-constexpr Duration kRestMax = std::chrono::minutes(1);
+constexpr Duration kIdleMax = std::chrono::minutes(1);
 // How often to look for partitions that are due, and the least time between two scans of the same partition.
 constexpr Duration kTick = milliseconds(100);
 constexpr Duration kAgesEvery = seconds(1);
@@ -32,8 +32,6 @@ void MaintenanceScanner::start() {
   tasks_.spawn(run());
   for (std::size_t i = 0; i < kCollectedAtOnce; ++i) tasks_.spawn(collect_garbage());
 }
-
-Task<void> MaintenanceScanner::stop() { return tasks_.stop(); }
 
 void MaintenanceScanner::prioritize(dht::PartitionNumber partition) {
   auto watched = watched_.find(partition);
@@ -78,12 +76,12 @@ std::vector<dht::PartitionNumber> MaintenanceScanner::due(bool urgent) const {
   const Instant now = env_.now();
   std::vector<std::pair<Instant, dht::PartitionNumber>> found;
   for (const auto& [partition, watched] : watched_) {
-    const Instant looked = watched.looked.value_or(now - options_.period);
+    const Instant scanned_at = watched.scanned_at.value_or(now - options_.period);
     bool pressing = watched.prioritize || !current(watched);
     Duration apart = pressing ? kTick : options_.period;
-    if ((urgent && !pressing) || (watched.looked && now - looked < apart)) continue;
+    if ((urgent && !pressing) || (watched.scanned_at && now - scanned_at < apart)) continue;
     // Urgent partitions first; within each kind, those that have waited longest.
-    found.emplace_back(pressing ? looked - options_.period : looked, partition);
+    found.emplace_back(pressing ? scanned_at - options_.period : scanned_at, partition);
   }
   std::sort(found.begin(), found.end());
   std::vector<dht::PartitionNumber> partitions;
@@ -95,7 +93,7 @@ Task<Status> MaintenanceScanner::scan_one(dht::PartitionNumber partition, dht::V
   auto watched = watched_.find(partition);
   if (watched == watched_.end()) co_return Status();
   const std::uint64_t placement_changes_at = placement_.changes();
-  watched->second.looked = env_.now();
+  watched->second.scanned_at = env_.now();
   watched->second.prioritize = false;
   // The scan uses entries of these maps, which are removed only between scans.
   auto found =
@@ -121,8 +119,8 @@ Task<Status> MaintenanceScanner::scan(std::vector<dht::PartitionNumber> partitio
     if (env_.now() - begun >= kTick) break;
   }
   const Duration cost = env_.now() - begun;
-  all_idle_until_ = env_.now() + std::min<Duration>(cost, kRestMax);
-  idle_until_ = env_.now() + std::min<Duration>(cost * kIdleShare, kRestMax);
+  all_idle_until_ = env_.now() + std::min<Duration>(cost, kIdleMax);
+  idle_until_ = env_.now() + std::min<Duration>(cost * kIdleShare, kIdleMax);
   found_.notify_all();
   if (on_scan_) on_scan_(records_.led());
   co_return Status();
@@ -133,12 +131,12 @@ Task<void> MaintenanceScanner::run() {
   while (waited.ok()) {
     follow_leaderships();
     record_versions();
-    std::vector<dht::PartitionNumber> turns;
-    if (env_.now() >= all_idle_until_) turns = due(env_.now() < idle_until_);
-    if (turns.empty()) {
+    std::vector<dht::PartitionNumber> partitions;
+    if (env_.now() >= all_idle_until_) partitions = due(env_.now() < idle_until_);
+    if (partitions.empty()) {
       waited = co_await sleep_for(env_, kTick);
     } else {
-      waited = co_await scan(std::move(turns));
+      waited = co_await scan(std::move(partitions));
     }
   }
 }
@@ -193,17 +191,15 @@ Task<void> MaintenanceScanner::catch_up(Duration within) {
 Duration MaintenanceScanner::age() const {
   Duration oldest(0);
   for (const auto& [partition, watched] : watched_)
-    if (watched.looked) oldest = std::max<Duration>(oldest, env_.now() - *watched.looked);
+    if (watched.scanned_at) oldest = std::max<Duration>(oldest, env_.now() - *watched.scanned_at);
   return oldest;
 }
 
-ReplicationCounts MaintenanceScanner::counts(bool& complete) const {
+ReplicationCounts MaintenanceScanner::counts() const {
   ReplicationCounts sum;
-  complete = true;
   for (dht::PartitionNumber partition : records_.led()) {
     auto watched = watched_.find(partition);
     if (watched != watched_.end() && watched->second.counts) sum.add(*watched->second.counts);
-    complete = complete && watched != watched_.end() && current(watched->second);
   }
   return sum;
 }

@@ -33,7 +33,7 @@ class MaintenanceScanner {
   MaintenanceScanner(Env& env, const LedRecords& records, Placement& placement, GarbageCollector& garbage_collector,
                      MaintenanceScanOptions options);
   void start();
-  Task<void> stop();
+  Task<void> stop() { return tasks_.stop(); }
   // Scans the partition soon, if this node leads it.
   void prioritize(dht::PartitionNumber partition);
   // Scans the partitions that have changed since their last scan. Returns when that is done, or after this time.
@@ -47,8 +47,8 @@ class MaintenanceScanner {
   // Called after scans, with all partitions that this node leads.
   using OnScan = std::function<void(const std::vector<dht::PartitionNumber>&)>;
   void on_scan(OnScan observer) { on_scan_ = std::move(observer); }
-  // Totals of all partitions that this node leads. `complete`: each was scanned since the members last changed.
-  ReplicationCounts counts(bool& complete) const;
+  // Totals of all partitions that this node leads.
+  ReplicationCounts counts() const;
   struct Progress {
     std::size_t led = 0;
     std::size_t current = 0;  // scanned since the members last changed
@@ -61,7 +61,7 @@ class MaintenanceScanner {
     std::optional<ReplicationCounts> counts;  // of the last scan; none before the first one as leader
     std::uint64_t placement_changes_at = 0;   // Placement::changes() at the last scan
     dht::Version version = 0;                 // the latest one in the partition at the last scan
-    std::optional<Instant> looked;
+    std::optional<Instant> scanned_at;
     bool prioritize = false;
     ScanCursor cursor;  // where the next scan continues
   };

@@ -12,6 +12,9 @@ constexpr Duration kFindTimeout = seconds(2);
 constexpr Duration kSettingsEvery = seconds(3);
 constexpr Duration kSettingsTimeout = seconds(10);
 constexpr Duration kWatchDiskEvery = seconds(2);
+// A disk with this many read errors within this time is considered to be failing.
+constexpr std::size_t kDiskErrorsMax = 3;
+constexpr Duration kDiskErrorsWithin = std::chrono::hours(24);
 constexpr Duration kWatchLeadersEvery = seconds(2);
 // All members scan their records to answer.
 constexpr Duration kDecideTimeout = seconds(120);
@@ -50,8 +53,7 @@ std::optional<NodeId> MetadataLeaders::leader(dht::PartitionNumber partition) {
 // Reading any record of a partition finds its leader.
 Task<Status> MetadataLeaders::find_leader(dht::PartitionNumber partition) {
   dht::Key key = key_in(partition, partitions());
-  auto found = co_await metadata_.records().get(std::move(key), kFindTimeout);
-  if (!found.ok()) co_return found.error();
+  CO_RETURN_IF_ERROR(co_await metadata_.records().get(std::move(key), kFindTimeout));
   co_return Status();
 }
 
@@ -72,9 +74,8 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
       copier_(env, chunks, files.chunk_service(), files.holders()),
       repair_client_(membership.id(), copier_, membership.peers(), view_, files.holders(), files.sealer()),
       repair_(env, files.chunk_records(), placement_, repair_client_),
-      garbage_collector_(
-          env, metadata.records(), files.chunk_records(), files.reader(), placement_,
-          [this](NodeId node, ChunkId chunk, CopyNumber up_to) { return repair_client_.erase(node, chunk, up_to); }),
+      garbage_collector_(env, metadata.records(), files.chunk_records(), files.reader(), placement_,
+                         std::bind_front(&RepairClient::erase, &repair_client_)),
       scanner_(env, records_, placement_, garbage_collector_, scan_options(options.maintenance, free_space_)),
       session_watch_(
           env, records_, [&metadata] { return metadata.table().partitions(); }, sessions.registry()),
@@ -84,7 +85,7 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
       inventory_(env, chunks, inventory_client_, inventory_options(options.inventory, free_space_, membership.id())),
       removal_check_(env, membership, metadata.host(), records_, placement_, files.service(), inventory_),
       removal_(env, membership, metadata.records(), removal_check_),
-      scrub_(env, chunks, options.directory + "/scrub", options.scrub),
+      scrub_(env, chunks, options.directory + "/scrub"),
       capacity_given_(options.disks.capacity > 0),
       leaderless_(env, metadata.host(), placement_),
       tasks_(env.loop()) {
@@ -96,19 +97,16 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
   inventory_server_.keeps_orphans = unchecked;
   scanner_.on_scan([this](const std::vector<dht::PartitionNumber>& led) {
     repair_.keep_only(led);
-    bool complete = false;
-    under_peak_ = std::max(under_peak_, scanner_.counts(complete).under);
+    under_peak_ = std::max(under_peak_, scanner_.counts().under);
   });
-  scanner_.on_needs([this](dht::PartitionNumber partition, std::vector<RepairTask> needs) {
-    repair_.needs(partition, std::move(needs));
-  });
+  scanner_.on_needs(std::bind_front(&RepairManager::needs, &repair_));
   repair_.on_event = [this](std::string kind, std::string text) { events_.add(std::move(kind), std::move(text)); };
   repair_.on_repaired = [this](dht::PartitionNumber partition) { scanner_.prioritize(partition); };
   inventory_server_.on_gone = [this](const NodeId& node, const ChunkId& chunk) {
     events_.add("missing", "node " + node.short_hex() + " has lost its copy of chunk " + chunk.short_hex());
     scanner_.prioritize(dht::partition_of(chunk, leaders_.partitions()));
   };
-  scrub_.on_pass = [this](const ScrubState& state) {
+  scrub_.on_pass = [this](const net::ScrubWork& state) {
     if (state.damaged > 0)
       events_.add("scrub",
                   std::to_string(state.values) + " chunks read, " + std::to_string(state.damaged) + " damaged");
@@ -116,10 +114,7 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
   files_.chunk_service().drains = [&membership] {
     return membership.directory().membership_state(membership.id()) == dht::MembershipState::draining;
   };
-  disk_reporter_.condemned_bytes = [this] {
-    bool complete = false;
-    return scanner_.counts(complete).bytes_condemned;
-  };
+  disk_reporter_.condemned_bytes = [this] { return scanner_.counts().bytes_condemned; };
   disk_reporter_.metadata_usage = [&metadata] { return metadata.usage(); };
   serve(dispatcher);
 }
@@ -168,7 +163,8 @@ void Managers::restored(const std::string& replicas) {
 }
 
 void Managers::damaged(const wal::values::Damage& damage) {
-  if (wal::values::unreadable(damage)) disk_.note(env_.now());
+  if (wal::values::unreadable(damage)) disk_errors_.push_back(env_.now());
+  if (disk_errors_.size() > kDiskErrorsMax) disk_errors_.pop_front();
   if (!damage.id) return;
   // An interrupted write is no damage. If the copy was recorded nevertheless, the leader of its record reports it
   // missing.
@@ -207,7 +203,8 @@ Task<void> Managers::watch_disk() {
     if (!slept.ok()) co_return;
     const dht::MemberDirectory& members = membership_.directory();
     const bool active = dht::takes_data(members.membership_state(membership_.id()));
-    const bool failing_now = disk_.failing(env_.now());
+    const bool failing_now =
+        disk_errors_.size() == kDiskErrorsMax && env_.now() - disk_errors_.front() < kDiskErrorsWithin;
     if (active && !failing_now) disk_warning_.clear();
     if (!active || !failing_now) continue;
     const std::string failing = "the disk of node " + membership_.id().short_hex() + " reports errors";
@@ -225,7 +222,7 @@ Task<void> Managers::watch_disk() {
       continue;
     }
     disk_warning_ = failing + ": the node is draining; remove it when it is empty, and replace the disk";
-    disk_.forget();
+    disk_errors_.clear();
     events_.add("disk", disk_warning_);
     env_.log().warn("disk", disk_warning_);
   }
@@ -236,9 +233,9 @@ Task<void> Managers::follow_settings() {
   while (true) {
     auto wanted = co_await read_settings(metadata_.records(), kSettingsTimeout);
     if (wanted.ok()) {
-      RepairSettings now = settings_at(*wanted, env_.clock().wall_now().time_since_epoch().count());
-      bool news = !(now == repair_.settings());
-      if (news) repair_.apply(now);
+      const bool anyway = wanted->anyway_until > env_.clock().wall_now().time_since_epoch().count();
+      const RepairSettings now{wanted->repair_paused, wanted->rebalance_paused, anyway};
+      if (now != repair_.settings()) repair_.apply(now);
       copier_.set_rate(static_cast<double>(wanted->rate_bytes));
     }
     Status slept = co_await sleep_for(env_, kSettingsEvery);

@@ -2,11 +2,10 @@
 // inventories, scrubbing, and the removal of nodes. Also serves reports and commands for them.
 #pragma once
 
-#include <memory>
+#include <deque>
 
 #include "node/managers/inventory/inventory_client.h"
 #include "node/managers/maintenance/disk_reporter.h"
-#include "node/managers/maintenance/disk_watch.h"
 #include "node/managers/maintenance/events.h"
 #include "node/managers/maintenance/leaderless.h"
 #include "node/managers/maintenance/maintenance_scan.h"
@@ -28,7 +27,6 @@ struct ManagersOptions {
   NodeDisks disks;
   MaintenanceScanOptions maintenance;
   InventoryOptions inventory;
-  ScrubSettings scrub;
 };
 
 class MetadataLeaders final : public PartitionLeaders {
@@ -59,9 +57,6 @@ class Managers {
   void damaged(const wal::values::Damage& damage);
 
   MaintenanceScanner& scanner() { return scanner_; }
-  RepairManager& repair() { return repair_; }
-  GarbageCollector& garbage_collector() { return garbage_collector_; }
-  Inventory& inventory() { return inventory_; }
   const FreeSpace& free_space() const { return free_space_; }
   Placement& placement() { return placement_; }
   RepairPort& copies() { return repair_client_; }
@@ -107,7 +102,7 @@ class Managers {
   RemovalCheck removal_check_;
   NodeRemoval removal_;
   ScrubLoop scrub_;
-  DiskWatch disk_;
+  std::deque<Instant> disk_errors_;  // the times of the latest read errors to which the node has not reacted
   std::string disk_warning_;
   const bool capacity_given_;
   LeaderlessPartitions leaderless_;

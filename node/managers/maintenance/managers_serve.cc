@@ -14,18 +14,6 @@ namespace {
 constexpr Duration kCountWithin = milliseconds(700);
 static_assert(2 * kCountWithin < kMembersAnswerWithin);
 
-net::WorkReport report_of(const RepairProgress& work, bool paused) {
-  net::WorkReport report;
-  report.active = work.active;
-  report.paused = paused;
-  report.done = work.done;
-  report.left = work.left;
-  report.bytes_done = work.bytes_done;
-  report.bytes_left = work.bytes_left;
-  report.rate_bytes = static_cast<std::uint64_t>(work.rate);
-  return report;
-}
-
 // During a change of the configuration, both the old and the new voters need a majority.
 net::FailureTolerance tolerance_of_group(dht::groups::Host& host, dht::groups::GroupId group,
                                          const Placement& placement) {
@@ -55,39 +43,25 @@ std::string Managers::delay_reason(const std::string& waits, bool busy) const {
 }
 
 net::MaintenanceReport Managers::report() const {
-  net::MaintenanceReport report;
-  report.node = membership_.id();
+  net::MaintenanceReport report{.node = membership_.id(), .scrub = scrub_.state()};
   MaintenanceScanner::Progress seen = scanner_.progress();
   report.partitions_led = static_cast<std::uint32_t>(seen.led);
   report.partitions_seen = static_cast<std::uint32_t>(seen.current);
-  bool complete = false;
-  ReplicationCounts totals = scanner_.counts(complete);
-  report.counts = to_message(totals);
-  report.under_peak = std::max(under_peak_, totals.under);
-  const RepairSettings& wanted = repair_.settings();
-  report.repair = report_of(repair_.repair(), wanted.repair_paused);
+  report.counts = scanner_.counts();
+  report.under_peak = std::max(under_peak_, report.counts.under);
+  report.repair = repair_.repair();
   report.repair.waits = delay_reason(repair_.blocked_reason(), report.repair.left > 0);
   std::string behind = repair_.blocked_reason();
-  if (behind.empty() && wanted.rebalance_paused) behind = "paused";
+  if (behind.empty() && repair_.settings().rebalance_paused) behind = "paused";
   if (behind.empty() && report.repair.left > 0) behind = "waiting for repair";
-  report.rebalance = report_of(repair_.rebalance(), wanted.rebalance_paused);
+  report.rebalance = repair_.rebalance();
   report.rebalance.waits = delay_reason(behind, report.rebalance.left > 0);
-  const ScrubState& scrubbed = scrub_.state();
-  report.scrub.active = scrubbed.active;
-  report.scrub.passes = scrubbed.passes;
-  report.scrub.bytes = scrubbed.bytes;
-  report.scrub.values = scrubbed.values;
-  report.scrub.damaged = scrubbed.damaged;
-  report.scrub.finished_ns = scrubbed.finished_ns;
   return report;
 }
 
 net::ReplicationReport Managers::replication_report() const {
-  net::ReplicationReport own;
-  own.node = membership_.id();
-  own.capacity_given = capacity_given_;
-  bool complete = false;
-  const ReplicationCounts counts = scanner_.counts(complete);
+  net::ReplicationReport own{.node = membership_.id(), .capacity_given = capacity_given_};
+  const ReplicationCounts counts = scanner_.counts();
   own.below_policy = counts.below_policy;
   own.copies_wanted = static_cast<std::uint32_t>(counts.copies_wanted);
   own.counted_ms = static_cast<std::uint64_t>(to_ms(scanner_.age()));
@@ -120,8 +94,7 @@ void Managers::report_to(StatusService& status) {
 }
 
 Task<Result<net::ControlManagersResponse>> Managers::control(net::ControlManagersRequest request, Instant deadline) {
-  net::ControlManagersResponse response;
-  response.nodes = 1;
+  net::ControlManagersResponse response{.nodes = 1};
   if (request.what == net::ManagerCommand::start_scrub) {
     scrub_.ask();
   } else if (request.what == net::ManagerCommand::reset_peaks) {
@@ -133,8 +106,7 @@ Task<Result<net::ControlManagersResponse>> Managers::control(net::ControlManager
     co_return response;
   }
   if (!request.everywhere) co_return response;
-  net::ControlManagersRequest each;
-  each.what = request.what;
+  net::ControlManagersRequest each{.what = request.what};
   auto take = [&response](net::ControlManagersResponse) { ++response.nodes; };
   co_await ask_members<net::ControlManagers>(env_, membership_, each, deadline, take);
   co_return response;

@@ -19,6 +19,10 @@ constexpr Duration kLately = seconds(3);
 constexpr Duration kHeldBack = milliseconds(1);
 // After a copy has failed for lack of space, others are refused for this time.
 constexpr Duration kFullFor = seconds(30);
+// A copy that would wait longer than this at the current rate is refused as `busy`.
+constexpr Duration kQueueWaitMax = seconds(30);
+// How long to try the sources of a copy. A source that is serving clients may respond late.
+constexpr Duration kSourceTimeout = seconds(60);
 // Busy sources are asked again after this time.
 constexpr Duration kSourceRetryDelay = milliseconds(200);
 // The assumed speed of the disk when no rate limit applies.
@@ -39,15 +43,14 @@ Task<Result<net::VerifyChunkResponse>> verify_copy(Copier* copier, net::RequestC
 
 }  // namespace
 
-Copier::Copier(Env& env, ChunkStore& store, ChunkService& service, ChunkHolders& holders, CopierOptions options)
+Copier::Copier(Env& env, ChunkStore& store, ChunkService& service, ChunkHolders& holders)
     : env_(env),
       store_(store),
       service_(service),
       holders_(holders),
-      options_(options),
-      urgent_(env.loop(), options),
-      others_(env.loop(), options),
-      turn_(env.loop(), 1),
+      urgent_(env.loop()),
+      others_(env.loop()),
+      admission_(env.loop(), 1),
       rate_(env, TokenBucket::kUnlimited, burst_of(0)) {}
 
 void Copier::set_rate(double bytes_per_second) {
@@ -70,18 +73,14 @@ Task<Result<Copier::VerifiedCopy>> Copier::check(ChunkId chunk, net::Fingerprint
   CopyThrottle::BackgroundCopy reading(service_.throttle());
   CO_ASSIGN_OR_RETURN(Chunk held, co_await store_.get(chunk));
   service_.throttle().charge(held.length);
-  VerifiedCopy sound;
-  sound.number = held.number;
-  CO_ASSIGN_OR_RETURN(sound.fingerprint, co_await check_bytes(chunk, held.length, held.form, held.bytes, known));
-  co_return sound;
+  VerifiedCopy verified{.number = held.number};
+  CO_ASSIGN_OR_RETURN(verified.fingerprint, co_await check_bytes(chunk, held.length, held.form, held.bytes, known));
+  co_return verified;
 }
 
 Task<Result<net::Fingerprint>> Copier::check_bytes(ChunkId chunk, std::uint32_t length, std::uint16_t form_bits,
                                                    Buffer stored, net::Fingerprint known) {
-  chunker::StoredForm form;
-  form.size = length;
-  form.compressed = (form_bits & kFormCompressed) != 0;
-  form.sealed = (form_bits & kFormSealed) != 0;
+  const chunker::StoredForm form{length, (form_bits & kFormCompressed) != 0, (form_bits & kFormSealed) != 0};
   // A new random key, which the sender of the bytes cannot have known.
   net::Fingerprint fresh;
   env_.random().fill(fresh.key);
@@ -101,43 +100,33 @@ Task<Result<net::Fingerprint>> Copier::check_bytes(ChunkId chunk, std::uint32_t 
 // Verifies an existing copy, which may be old, before it gets a new number and a receipt.
 Task<Result<Receipt>> Copier::take_over(ChunkId chunk, net::Fingerprint& fingerprint) {
   CO_ASSIGN_OR_RETURN(wal::values::ValueInfo before, co_await store_.stat(chunk));
-  auto sound = co_await check(chunk, net::Fingerprint());
-  if (sound.is(Code::damaged)) {
-    // Erase the wrong bytes, so that correct ones can be stored. A copy stored meanwhile has a higher number and is
-    // kept.
-    auto erased = co_await store_.erase(chunk, before.number);
-    if (!erased.ok()) co_return erased.error();
-  }
-  if (!sound.ok()) co_return sound.error();
-  fingerprint = sound->fingerprint;
+  auto verified = co_await check(chunk, net::Fingerprint());
+  // Erase wrong bytes, so that correct ones can be stored. A copy stored meanwhile has a higher number and is kept.
+  if (verified.is(Code::damaged)) CO_RETURN_IF_ERROR(co_await store_.erase(chunk, before.number));
+  if (!verified.ok()) co_return verified.error();
+  fingerprint = verified->fingerprint;
   CO_ASSIGN_OR_RETURN(Receipt staged, co_await service_.touch(chunk));
-  ++stats_.taken_over;
   co_return co_await durable(std::move(staged));
 }
 
 std::size_t Copier::queue_max(bool urgent) const {
   double rate = rate_.rate() == TokenBucket::kUnlimited ? kDiskRate : rate_.rate();
   if (!urgent) rate = std::min(rate, service_.throttle().rate().value_or(rate));
-  return static_cast<std::size_t>(rate * to_seconds(options_.queue_wait_max));
-}
-
-Task<Status> Copier::keep_rate(std::size_t size) {
-  const Instant asked = env_.now();
-  CO_RETURN_IF_ERROR(co_await rate_.take(static_cast<double>(size)));
-  if (rate_.rate() != TokenBucket::kUnlimited && env_.now() - asked > kHeldBack) held_back_ = env_.now();
-  co_return Status();
+  return static_cast<std::size_t>(rate * to_seconds(kQueueWaitMax));
 }
 
 Task<Result<Permit>> Copier::enter(std::size_t size, bool urgent) {
   lane(urgent).queue.set_limit(queue_max(urgent));
   const std::optional<Permit> queued = lane(urgent).queue.try_acquire(std::max(size, kQueuedBytesMin));
   if (!queued) co_return Error(Code::busy, "too many copies to this node are in progress");
-  Permit turn;
+  Permit admission;
   if (!urgent) {
-    CO_ASSIGN_OR_RETURN(turn, co_await turn_.acquire(1));
+    CO_ASSIGN_OR_RETURN(admission, co_await admission_.acquire(1));
     CO_RETURN_IF_ERROR(co_await service_.throttle().admit(size));
   }
-  CO_RETURN_IF_ERROR(co_await keep_rate(size));
+  const Instant asked = env_.now();
+  CO_RETURN_IF_ERROR(co_await rate_.take(static_cast<double>(size)));
+  if (rate_.rate() != TokenBucket::kUnlimited && env_.now() - asked > kHeldBack) held_back_ = env_.now();
   co_return co_await lane(urgent).memory.acquire(std::max<std::size_t>(size, 1));
 }
 
@@ -155,7 +144,7 @@ Task<Result<HeldBytes>> Copier::fetch_from(NodeId source, ChunkId chunk, bool ur
 
 Task<Result<HeldBytes>> Copier::fetch(ChunkId chunk, std::vector<NodeId> sources, bool urgent,
                                       net::CopyResult& copied) {
-  const Instant deadline = env_.now() + options_.source_timeout;
+  const Instant deadline = env_.now() + kSourceTimeout;
   Error last(Code::too_few_nodes, "no source was named");
   while (!sources.empty() && env_.now() < deadline) {
     std::vector<NodeId> busy;
@@ -166,16 +155,12 @@ Task<Result<HeldBytes>> Copier::fetch(ChunkId chunk, std::vector<NodeId> sources
       if (held.is(Code::cancelled)) co_return Code::cancelled;
       if (held.ok()) {
         copied.moved = held->bytes.size();
-        copied.source.emplace();
-        copied.source->node = source;
-        copied.source->copy = held->number;
+        copied.source = Holder{source, held->number};
         co_return held;
       }
       last = held.error();
       if (held.is(Code::busy)) busy.push_back(source);
-      if (!held.is(Code::not_found) && !held.is(Code::damaged)) continue;
-      ++stats_.bad_sources;
-      copied.lacks.push_back(source);
+      if (held.is(Code::not_found) || held.is(Code::damaged)) copied.lacks.push_back(source);
     }
     sources = std::move(busy);
     if (!sources.empty()) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kSourceRetryDelay));
@@ -213,19 +198,15 @@ Task<Result<net::CopyResult>> Copier::copy(ChunkId chunk, std::uint32_t size, st
   if (full_ && env_.now() - *full_ < kFullFor) co_return Error(Code::no_space, "the node had no space recently");
   CO_ASSIGN_OR_RETURN(HeldBytes held, co_await fetch(chunk, std::move(sources), urgent, copied));
   CO_ASSIGN_OR_RETURN(copied.receipt, co_await keep(chunk, std::move(held), urgent, std::move(memory)));
-  ++stats_.copies;
-  stats_.bytes += copied.moved;
   copied_bytes(env_.metrics()).add(copied.moved);
   co_return copied;
 }
 
 Task<Result<bool>> Copier::prove(ChunkId chunk, CopyNumber at_least, net::Fingerprint known) {
-  auto sound = co_await check(chunk, known);
+  auto verified = co_await check(chunk, known);
   // Other errors say nothing about the copy.
-  if (!sound.ok() && !sound.is(Code::not_found) && !sound.is(Code::damaged)) co_return sound.error();
-  const bool proven = sound.ok() && sound->number >= at_least;
-  ++(proven ? stats_.proven : stats_.disproven);
-  co_return proven;
+  if (!verified.ok() && !verified.is(Code::not_found) && !verified.is(Code::damaged)) co_return verified.error();
+  co_return verified.ok() && verified->number >= at_least;
 }
 
 void Copier::serve(net::Dispatcher& dispatcher) {

@@ -15,28 +15,10 @@
 
 namespace vnetfs::node {
 
-struct CopierOptions {
-  // Limits for endangered chunks, and the same again for all others. Copies that are written but not durable yet have a
-  // limit of their own, so that network and processors stay busy while the disk syncs.
-  std::size_t bytes_in_flight = 32 * kMiB;
-  std::size_t bytes_not_durable = 64 * kMiB;
-  // A copy that would wait longer than this at the current rate is refused as `busy`.
-  Duration queue_wait_max = seconds(30);
-  // How long to try the sources of a copy. A source that is serving clients may respond late.
-  Duration source_timeout = seconds(60);
-
-  CopierOptions() {}
-};
-
-struct CopierStats {
-  std::uint64_t copies = 0, taken_over = 0, bytes = 0, bad_sources = 0, proven = 0, disproven = 0;
-};
-
 class Copier {
  public:
   // The arguments must outlive it.
-  Copier(Env& env, ChunkStore& store, ChunkService& service, ChunkHolders& holders,
-         CopierOptions options = CopierOptions());
+  Copier(Env& env, ChunkStore& store, ChunkService& service, ChunkHolders& holders);
   // Handles CopyChunk and VerifyChunk.
   void serve(net::Dispatcher& dispatcher);
 
@@ -51,14 +33,14 @@ class Copier {
   void set_rate(double bytes_per_second);
   // Why copies to this node are slowed down. Empty if they are not.
   std::string limit_reason() const;
-  const CopierStats& stats() const { return stats_; }
 
  private:
+  // Limits for endangered chunks, and the same again for all others. Copies that are written but not durable yet have a
+  // limit of their own, so that network and processors stay busy while the disk syncs.
+  static constexpr std::size_t kBytesInFlight = 32 * kMiB, kBytesNotDurable = 64 * kMiB;
   struct Lane {
-    Lane(Loop& loop, const CopierOptions& options)
-        : queue(loop, options.bytes_in_flight),
-          memory(loop, options.bytes_in_flight),
-          not_durable(loop, options.bytes_not_durable) {}
+    explicit Lane(Loop& loop)
+        : queue(loop, kBytesInFlight), memory(loop, kBytesInFlight), not_durable(loop, kBytesNotDurable) {}
     Semaphore queue;   // bytes of waiting copies
     Semaphore memory;  // bytes of copies in memory
     Semaphore not_durable;
@@ -66,7 +48,6 @@ class Copier {
   Lane& lane(bool urgent) { return urgent ? urgent_ : others_; }
   std::size_t queue_max(bool urgent) const;
   Task<Result<Permit>> enter(std::size_t size, bool urgent);
-  Task<Status> keep_rate(std::size_t size);
   struct VerifiedCopy {
     CopyNumber number;
     net::Fingerprint fingerprint;
@@ -87,15 +68,13 @@ class Copier {
   ChunkStore& store_;
   ChunkService& service_;
   ChunkHolders& holders_;
-  const CopierOptions options_;
   Lane urgent_, others_;
   // Held by the only normal copy that waits for clients and for the rate, so that endangered chunks and reads by other
   // nodes do not queue behind all normal copies.
-  Semaphore turn_;
+  Semaphore admission_;
   TokenBucket rate_;
   std::optional<Instant> full_;       // when a copy last failed for lack of space
   std::optional<Instant> held_back_;  // when the rate last delayed a copy
-  CopierStats stats_;
 };
 
 }  // namespace vnetfs::node

@@ -22,6 +22,5 @@ Task<Result<ManagerSettings>> read_settings(dht::Records& records, Duration time
 // Applies a command to the settings.
 Task<Status> change_settings(Env& env, dht::Records& records, net::ManagerCommand what, std::uint64_t rate_bytes,
                              Duration timeout);
-RepairSettings settings_at(const ManagerSettings& orders, FileTime now);
 
 }  // namespace vnetfs::node

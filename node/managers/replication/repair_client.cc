@@ -14,11 +14,7 @@ constexpr Duration kEraseTimeout = seconds(10);
 Task<Result<net::CopyResult>> RepairClient::copy(NodeId target, ChunkId chunk, std::uint32_t size,
                                                  std::vector<NodeId> sources, bool urgent) {
   if (target == self_) co_return co_await own_.copy(chunk, size, std::move(sources), urgent);
-  net::CopyChunkRequest request;
-  request.chunk = chunk;
-  request.size = size;
-  request.sources = std::move(sources);
-  request.urgent = urgent;
+  net::CopyChunkRequest request{chunk, size, std::move(sources), urgent};
   CO_ASSIGN_OR_RETURN(auto reply, co_await peers_.call<net::CopyChunk>(view_.target(target), std::move(request),
                                                                        net::CallOptions(kCopyTimeout)));
   const net::CopyResult& made = reply.response;

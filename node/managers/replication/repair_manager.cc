@@ -14,12 +14,12 @@ constexpr Duration kResetCountsAfter = std::chrono::minutes(1);
 constexpr Duration kAfterFailure = milliseconds(50), kAfterBusy = seconds(1);
 constexpr double kRateMemory = 0.7;
 // If a node did not respond, the chunk is retried after this multiple of the duration of the attempt, at most
-// `kFailedRestMax`. So chunks that cannot be repaired leave most of the time to others.
+// `kFailedDelayMax`. So chunks that cannot be repaired leave most of the time to others.
 constexpr int kFailedShare = 3;
-constexpr Duration kFailedRestMax = std::chrono::minutes(1);
+constexpr Duration kFailedDelayMax = std::chrono::minutes(1);
 // If a copy was refused, the delay doubles each time, within these limits: the refusal may be due to busy clients, not
 // to the chunk.
-constexpr Duration kQuickRestMin = milliseconds(500), kQuickRestMax = seconds(5);
+constexpr Duration kQuickDelayMin = milliseconds(500), kQuickDelayMax = seconds(5);
 constexpr std::size_t kFailedMax = 64 * 1024;
 // If more than a third of the members, and more than one, died recently, a network fault is the likely cause.
 constexpr std::size_t kDeadShare = 3;
@@ -47,8 +47,6 @@ void RepairManager::start() {
   for (std::size_t i = 0; i < options_.tasks_at_once; ++i) tasks_.spawn(work());
   tasks_.spawn(measure());
 }
-
-Task<void> RepairManager::stop() { return tasks_.stop(); }
 
 void RepairManager::no_longer_left(const RepairTask& need) {
   Counters& count = counters(need.urgency);
@@ -83,10 +81,10 @@ void RepairManager::keep_only(const std::vector<dht::PartitionNumber>& led) {
 }
 
 void RepairManager::offer(dht::PartitionNumber partition, const RepairTask& need) {
-  if (!at_work(need) && !backs_off(need)) queue_.insert(Item{need, partition});
+  if (!in_progress(need) && !backs_off(need)) queue_.insert(Item{need, partition});
 }
 
-bool RepairManager::at_work(const RepairTask& need) const {
+bool RepairManager::in_progress(const RepairTask& need) const {
   auto most_urgent = busy_.lower_bound(std::pair(need.chunk, Urgency::endangered));
   if (most_urgent == busy_.end() || most_urgent->first != need.chunk) return false;
   return need.urgency != Urgency::endangered || most_urgent->second == Urgency::endangered;
@@ -99,13 +97,13 @@ bool RepairManager::backs_off(const RepairTask& need) const {
 
 void RepairManager::failed(const Item& item, const Error& why, Duration took) {
   if (backoffs_.size() >= kFailedMax && !backoffs_.contains(item.need.chunk)) return;
-  Backoff& rest = backoffs_[item.need.chunk];
-  rest.partition = item.partition;
-  rest.urgency = std::min(rest.urgency, item.need.urgency);
-  rest.length = std::clamp<Duration>(rest.length * 2, kQuickRestMin, kQuickRestMax);
+  Backoff& retry = backoffs_[item.need.chunk];
+  retry.partition = item.partition;
+  retry.urgency = std::min(retry.urgency, item.need.urgency);
+  retry.length = std::clamp<Duration>(retry.length * 2, kQuickDelayMin, kQuickDelayMax);
   const bool silent = why.is(Code::timed_out) || why.is(Code::unreachable);
-  const Duration share = silent ? std::min<Duration>(took * kFailedShare, kFailedRestMax) : Duration(0);
-  rest.until = env_.now() + std::max(share, rest.length);
+  const Duration share = silent ? std::min<Duration>(took * kFailedShare, kFailedDelayMax) : Duration(0);
+  retry.until = env_.now() + std::max(share, retry.length);
 }
 
 void RepairManager::done(const Item& item, const RepairOutcome& outcome) {
@@ -136,19 +134,19 @@ void RepairManager::offer_again(const Item& item) {
 
 void RepairManager::retry_after_backoff() {
   std::erase_if(backoffs_, [this](const auto& backoff) {
-    const auto& [chunk, rest] = backoff;
-    if (env_.now() < rest.until) return false;
-    const std::map<ChunkId, RepairTask>& known = by_partition_[rest.partition];
+    const auto& [chunk, retry] = backoff;
+    if (env_.now() < retry.until) return false;
+    const std::map<ChunkId, RepairTask>& known = by_partition_[retry.partition];
     auto need = known.find(chunk);
     if (need == known.end()) return true;
-    offer(rest.partition, need->second);
+    offer(retry.partition, need->second);
     return false;
   });
   changed_.notify_all();
 }
 
-void RepairManager::apply(RepairSettings orders) {
-  settings_ = orders;
+void RepairManager::apply(RepairSettings settings) {
+  settings_ = settings;
   changed_.notify_all();
 }
 
@@ -172,10 +170,9 @@ std::optional<RepairManager::Item> RepairManager::next() {
   // Keep some tasks for endangered chunks, which do not wait for clients.
   const std::size_t others = options_.tasks_at_once - options_.tasks_at_once / kUrgentShare;
   if (first.need.urgency != Urgency::endangered && repair_.running + rebalance_.running >= others) return std::nullopt;
-  if (first.need.urgency == Urgency::misplaced) {
-    // Misplaced chunks wait until no copies are missing.
-    if (settings_.rebalance_paused || repair_.running > 0) return std::nullopt;
-  }
+  // Misplaced chunks wait until no copies are missing.
+  const bool rebalances = !settings_.rebalance_paused && repair_.running == 0;
+  if (first.need.urgency == Urgency::misplaced && !rebalances) return std::nullopt;
   return first;
 }
 
@@ -302,7 +299,8 @@ Task<Result<std::uint64_t>> RepairManager::make_copy(NodeId target, ChunkId chun
   CHECK_MSG(std::ranges::find(need.good, target) == need.good.end(), "the target has a copy already");
   const std::vector<NodeId> owners = placement_.owners(chunk, need.wanted);
   std::vector<NodeId> sources = std::move(need.good);
-  std::rotate(sources.begin(), sources.begin() + static_cast<std::ptrdiff_t>(turn_++ % sources.size()), sources.end());
+  std::rotate(sources.begin(), sources.begin() + static_cast<std::ptrdiff_t>(next_source_++ % sources.size()),
+              sources.end());
   // Prefer sources that keep their copies: a copy that was just read need not be verified before surplus copies are
   // dropped.
   auto stays = [&owners](const NodeId& node) { return std::ranges::find(owners, node) != owners.end(); };
@@ -316,9 +314,7 @@ Task<Result<std::uint64_t>> RepairManager::make_copy(NodeId target, ChunkId chun
   const Instant now = env_.now();
   seen.fingerprint = made->fingerprint;
   if (made->source) seen.copies.emplace_back(*made->source, now);
-  Holder& fresh = seen.copies.emplace_back(Holder(), now).first;
-  fresh.node = target;
-  fresh.copy = made->receipt.copy;
+  seen.copies.emplace_back(Holder{target, made->receipt.copy}, now);
   CO_RETURN_IF_ERROR(co_await records_.add_copy(std::move(made->receipt), options_.record_timeout));
   co_return made->moved;
 }
@@ -329,9 +325,7 @@ Task<Status> RepairManager::drop_surplus(ChunkId chunk, ChunkRecords::Versioned 
   CHECK_MSG(!need.under(), "copies would be dropped while some are missing");
   std::size_t proven = 0;
   for (const Holder& holder : known.record->holders) {
-    bool stays = std::ranges::find(need.good, holder.node) != need.good.end() &&
-                 std::ranges::find(need.drop, holder.node) == need.drop.end();
-    if (!stays) continue;
+    if (std::ranges::count(need.good, holder.node) == 0 || std::ranges::count(need.drop, holder.node) > 0) continue;
     const Instant since = env_.now() - kVerificationValidFor;
     auto is_it = [&holder, since](const auto& copy) {
       return copy.first.node == holder.node && copy.first.copy >= holder.copy && copy.second > since;
@@ -353,26 +347,9 @@ Task<Status> RepairManager::drop_surplus(ChunkId chunk, ChunkRecords::Versioned 
   CO_ASSIGN_OR_RETURN(
       bool begun, co_await records_.begin_drops(chunk, known.version, std::move(need.drop), options_.record_timeout));
   if (!begun) co_return Status();
-  RepairPort* port = &port_;
-  ChunkRecords::Erase erase = [port](NodeId node, ChunkId of, CopyNumber up_to) {
-    return port->erase(node, of, up_to);
-  };
-  auto done = co_await records_.drop_step(chunk, 0, std::move(erase), options_.record_timeout);
-  if (!done.ok()) co_return done.error();
+  ChunkRecords::Erase erase = std::bind_front(&RepairPort::erase, &port_);
+  CO_RETURN_IF_ERROR(co_await records_.drop_step(chunk, 0, std::move(erase), options_.record_timeout));
   co_return Status();
 }
-
-RepairProgress RepairManager::work_of(const Counters& counters) {
-  RepairProgress work;
-  work.active = counters.active;
-  work.done = counters.done;
-  work.left = counters.left;
-  work.bytes_done = counters.bytes_done;
-  work.bytes_left = counters.bytes_left;
-  work.rate = counters.rate;
-  return work;
-}
-RepairProgress RepairManager::repair() const { return work_of(repair_); }
-RepairProgress RepairManager::rebalance() const { return work_of(rebalance_); }
 
 }  // namespace vnetfs::node

@@ -42,29 +42,23 @@ struct RepairSettings {
   bool operator==(const RepairSettings&) const = default;
 };
 
-struct RepairProgress {
-  bool active = false;
-  std::uint64_t done = 0, left = 0, bytes_done = 0, bytes_left = 0;
-  double rate = 0;  // recent bytes per second
-};
-
 class RepairManager {
  public:
   // The arguments must outlive it.
   RepairManager(Env& env, ChunkRecords& records, Placement& placement, RepairPort& port,
                 RepairOptions options = RepairOptions());
   void start();
-  Task<void> stop();
+  Task<void> stop() { return tasks_.stop(); }
 
   // Replaces the tasks of this partition.
   void needs(dht::PartitionNumber partition, std::vector<RepairTask> needs);
   // Discards the tasks of partitions that this node no longer leads. `led` is sorted.
   void keep_only(const std::vector<dht::PartitionNumber>& led);
-  void apply(RepairSettings orders);
+  void apply(RepairSettings settings);
   const RepairSettings& settings() const { return settings_; }
 
-  RepairProgress repair() const;
-  RepairProgress rebalance() const;
+  net::WorkReport repair() const { return repair_.report(settings_.repair_paused); }
+  net::WorkReport rebalance() const { return rebalance_.report(settings_.rebalance_paused); }
   // Why pending tasks are not processed. Empty if nothing prevents it.
   std::string blocked_reason() const;
   // Whether so many members died recently that a network fault is more likely than their loss.
@@ -94,8 +88,12 @@ class RepairManager {
     std::uint64_t running = 0;
     bool active = false;
     Instant idle_since{};
-    double rate = 0;
+    double rate = 0;  // recent bytes per second
     std::uint64_t bytes_counted = 0;
+
+    net::WorkReport report(bool paused) const {
+      return {active, paused, done, left, bytes_done, bytes_left, static_cast<std::uint64_t>(rate)};
+    }
   };
   // The result of processing one chunk.
   struct RepairOutcome {
@@ -110,7 +108,7 @@ class RepairManager {
   void forget(dht::PartitionNumber partition);
   // Queues the task, unless its chunk is in progress or backs off with the same or a higher urgency.
   void offer(dht::PartitionNumber partition, const RepairTask& need);
-  bool at_work(const RepairTask& need) const;
+  bool in_progress(const RepairTask& need) const;
   bool backs_off(const RepairTask& need) const;
   void failed(const Item& item, const Error& why, Duration took);
   void done(const Item& item, const RepairOutcome& outcome);
@@ -131,7 +129,6 @@ class RepairManager {
   Task<Result<std::uint64_t>> make_copy(NodeId target, ChunkId chunk, std::uint32_t size, ReplicationAssessment need,
                                         Seen& seen);
   Task<Status> drop_surplus(ChunkId chunk, ChunkRecords::Versioned known, ReplicationAssessment need, Seen seen);
-  static RepairProgress work_of(const Counters& counters);
 
   Env& env_;
   ChunkRecords& records_;
@@ -147,7 +144,7 @@ class RepairManager {
   std::map<ChunkId, Backoff> backoffs_;  // chunks that failed and are retried later
   Counters repair_, rebalance_;
   Event changed_;
-  std::uint64_t turn_ = 0;  // distributes reads over the sources
+  std::uint64_t next_source_ = 0;  // distributes reads over the sources
   bool reported_too_many_ = false;
   TaskGroup tasks_;
 };

@@ -55,7 +55,6 @@ void DiskMonitor::start() {
   tasks_.spawn(watch());
   tasks_.spawn(watch_responses());
 }
-Task<void> DiskMonitor::stop() { return tasks_.stop(); }
 
 Task<void> DiskMonitor::adjust_reserve() {
   if (has_reserve_ && space_.available < margins_.reserve / 2) {

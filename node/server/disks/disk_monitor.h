@@ -31,7 +31,7 @@ class DiskMonitor {
   // full.
   Task<Status> open();
   void start();
-  Task<void> stop();
+  Task<void> stop() { return tasks_.stop(); }
 
   const DiskMargins& margins() const { return margins_; }
   DiskSpace space() const { return space_; }

@@ -7,18 +7,18 @@ namespace vnetfs::node {
 namespace {
 
 constexpr std::size_t kPositionFileMax = 64;
+constexpr Duration kScrubPeriod = std::chrono::hours(24 * 14), kSavePositionEvery = seconds(60);
+// The lowest rate, so that a pass over little data does not take weeks.
+constexpr double kScrubRateMin = 256.0 * kKiB;
+// The rate of a pass that an administrator has requested.
+constexpr double kScrubRateRequested = 64.0 * kMiB;
 
 }  // namespace
 
-ScrubLoop::ScrubLoop(Env& env, ChunkStore& store, std::string file, ScrubSettings settings)
-    : env_(env), store_(store), file_(std::move(file)), settings_(settings), changed_(env.loop()), tasks_(env.loop()) {}
-
 void ScrubLoop::start() {
   tasks_.spawn(run());
-  tasks_.spawn(remember());
+  tasks_.spawn(save_regularly());
 }
-
-Task<void> ScrubLoop::stop() { return tasks_.stop(); }
 
 void ScrubLoop::ask() {
   if (asked_pass_) return;
@@ -26,7 +26,7 @@ void ScrubLoop::ask() {
   changed_.notify_all();
 }
 
-Task<wal::values::ScrubPosition> ScrubLoop::remembered() {
+Task<wal::values::ScrubPosition> ScrubLoop::load_position() {
   auto bytes = co_await read_file(env_.disk(), file_, kPositionFileMax);
   if (!bytes.ok()) co_return wal::values::ScrubPosition();
   auto position = decode<wal::values::ScrubPosition>(*bytes);
@@ -34,17 +34,17 @@ Task<wal::values::ScrubPosition> ScrubLoop::remembered() {
   co_return position.ok() ? *position : wal::values::ScrubPosition();
 }
 
-Task<Status> ScrubLoop::write_down() {
+Task<Status> ScrubLoop::save_position() {
   moved_ = false;
   ByteVector bytes = encode(position_);
   co_return co_await replace_file(env_.disk(), file_, std::move(bytes));
 }
 
-Task<void> ScrubLoop::remember() {
+Task<void> ScrubLoop::save_regularly() {
   while (true) {
-    Status slept = co_await sleep_for(env_, settings_.remember_every);
+    Status slept = co_await sleep_for(env_, kSavePositionEvery);
     if (!slept.ok()) co_return;
-    if (moved_) (void)(co_await write_down()).ok();
+    if (moved_) (void)(co_await save_position()).ok();
   }
 }
 
@@ -52,8 +52,8 @@ Task<Status> ScrubLoop::pass(wal::values::ScrubPosition from, bool asked) {
   wal::values::ScrubOptions options;
   options.from = from;
   double live = static_cast<double>(store_.stats().stored_bytes);
-  options.bytes_per_second = std::max(settings_.rate_min, live / to_seconds(settings_.period));
-  if (asked) options.bytes_per_second = settings_.rate_asked;
+  options.bytes_per_second = std::max(kScrubRateMin, live / to_seconds(kScrubPeriod));
+  if (asked) options.bytes_per_second = kScrubRateRequested;
   options.on_position = [this](wal::values::ScrubPosition position) {
     position_ = position;
     moved_ = true;
@@ -70,11 +70,11 @@ Task<Status> ScrubLoop::pass(wal::values::ScrubPosition from, bool asked) {
   state_.finished_ns = env_.clock().wall_now().time_since_epoch().count();
   position_ = wal::values::ScrubPosition();
   if (on_pass) on_pass(state_);
-  co_return co_await write_down();
+  co_return co_await save_position();
 }
 
 Task<void> ScrubLoop::run() {
-  wal::values::ScrubPosition from = co_await remembered();
+  wal::values::ScrubPosition from = co_await load_position();
   while (true) {
     const bool asked = std::exchange(asked_, false);
     asked_pass_ = asked;
@@ -95,7 +95,7 @@ Task<void> ScrubLoop::run() {
     asked_pass_ = false;
     if (!going) co_return;
     from = wal::values::ScrubPosition();
-    const Instant next = begun + settings_.period;
+    const Instant next = begun + kScrubPeriod;
     while (going && !asked_ && env_.now() < next) {
       auto wake = [this] { changed_.notify_all(); };
       TimerId timer = env_.clock().call_at(next, UniqueFunction<void()>(wake));

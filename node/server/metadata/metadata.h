@@ -73,7 +73,6 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
   Result<std::optional<ByteVector>> read_locally(const dht::Key& key) const;
   // The number of partitions, if new directories may be placed into the partition of this key; 0 if it is crowded.
   std::uint32_t partitions_near(const Id& partition_key);
-  const dht::groups::GroupManager* manager() const { return manager_.get(); }
 
  private:
   Metadata(Env& env, dht::Membership& membership, std::size_t memory_max);

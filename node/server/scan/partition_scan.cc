@@ -196,7 +196,6 @@ class PartitionScanner {
     totals.misplaced += need.misplaced ? 1 : 0;
     totals.below_policy += !need.under() && need.good.size() < record_.replicas ? 1 : 0;
     totals.copies_wanted = std::max<std::size_t>(totals.copies_wanted, record_.replicas);
-    totals.bytes_missing += need.add.size() * record_.stored_size;
     count_tolerance(need.good);
     if (need.idle()) return;
     RepairTask task;
@@ -283,7 +282,6 @@ void ReplicationCounts::add(const ReplicationCounts& other) {
   below_policy += other.below_policy;
   copies_wanted = std::max(copies_wanted, other.copies_wanted);
   bytes += other.bytes;
-  bytes_missing += other.bytes_missing;
   bytes_condemned += other.bytes_condemned;
   unreadable += other.unreadable;
   tolerance.lower_to(other.tolerance);

@@ -78,12 +78,10 @@ struct Garbage {
   std::vector<SessionProperty> session_properties;
 };
 
-struct ReplicationCounts {
-  std::uint64_t chunks = 0, condemned = 0, lost = 0, endangered = 0, under = 0, misplaced = 0;
+// `bytes` is the sum of the stored sizes, each chunk once.
+struct ReplicationCounts : net::ChunkCounts {
   std::uint64_t below_policy = 0;     // not under-replicated, but only because there are fewer nodes than copies wanted
   std::size_t copies_wanted = 0;      // the highest number of copies that a chunk should have
-  std::uint64_t bytes = 0;            // stored sizes, each chunk once
-  std::uint64_t bytes_missing = 0;    // to be copied now
   std::uint64_t bytes_condemned = 0;  // all copies of chunks without references
   std::uint64_t unreadable = 0;       // chunk records and references
   net::FailureTolerance tolerance;

@@ -439,7 +439,7 @@ TEST_CASE("completed work is summarized and logged once after a period without w
     all.rig.placement.takes_none.insert(MemoryHolders::id(number));
     all.heal();
     all.rig.world.run_for(seconds(2));
-    const RepairProgress work = all.repair.rebalance();
+    const net::WorkReport work = all.repair.rebalance();
     EXPECT(!work.active);
     EXPECT_GT(work.done, before);
     REQUIRE_EQ(told.size(), number);
