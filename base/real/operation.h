@@ -18,7 +18,12 @@ class Operation {
   auto start() {
     CHECK(!running_);
     running_ = true;
-    return asio::bind_cancellation_slot(signal_.slot(), Handler(this));
+    return asio::bind_cancellation_slot(signal_.slot(), [this](const asio::error_code& error, std::size_t bytes = 0) {
+      running_ = false;
+      error_ = error;
+      bytes_ = bytes;
+      wait_point_.wake_now();  // the run queue calls this handler directly
+    });
   }
   // Returns operation_aborted if the task or the operation was cancelled, or the socket was closed.
   Task<asio::error_code> wait() {
@@ -37,19 +42,6 @@ class Operation {
   bool running() const { return running_; }
 
  private:
-  struct Handler {
-    explicit Handler(Operation* o) : operation(o) {}
-    void operator()(const asio::error_code& error) const { operation->finished(error, 0); }
-    void operator()(const asio::error_code& error, std::size_t bytes) const { operation->finished(error, bytes); }
-    Operation* operation;
-  };
-  void finished(const asio::error_code& error, std::size_t bytes) {
-    running_ = false;
-    error_ = error;
-    bytes_ = bytes;
-    wait_point_.wake_now();  // the run queue calls this handler directly
-  }
-
   asio::cancellation_signal signal_;
   WaitPoint wait_point_;
   bool running_ = false;

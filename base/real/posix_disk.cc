@@ -2,24 +2,47 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/uio.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
+#include <cstdint>
 #include <cstdio>
 #include <cstring>
+#include <string>
 
-#include "base/real/posix_file.h"
 #include "base/real/system_error.h"
+#include "base/yield.h"
 
 namespace vnetfs {
 
 namespace {
 constexpr std::size_t kInlineCallsPerTurn = 256;
 constexpr std::size_t kInlineBytesPerTurn = 4 << 20;
+
+// Larger operations would block the loop for too long. Switching to a thread costs about as much as copying this many
+// bytes.
+constexpr std::size_t kInlineBytesMax = 256 << 10;
+constexpr std::size_t kPiecesPerCall = 256;
+// For larger writes the page cache allocates large blocks, for which the host of a virtual machine may have to find
+// memory first: up to ten times slower than copying.
+constexpr std::size_t kCachedBytesPerCall = 256 << 10;
+constexpr std::size_t kZerosPerCall = 1 << 20;
+
+iovec vector_of(ByteView bytes) { return {const_cast<std::uint8_t*>(bytes.data()), bytes.size()}; }
+
+std::size_t total(std::span<const ByteView> pieces) {
+  std::size_t sum = 0;
+  for (ByteView piece : pieces) sum += piece.size();
+  return sum;
+}
 
 class PosixLock final : public FileLock {
  public:
@@ -30,73 +53,209 @@ class PosixLock final : public FileLock {
   const int descriptor_;
 };
 
-Status make_directories_now(const std::string& path) {
-  for (std::size_t end = 1; end <= path.size(); ++end) {
-    if (end < path.size() && path[end] != '/') continue;
-    std::string part = path.substr(0, end);
-    if (::mkdir(part.c_str(), 0700) == 0) continue;
-    // An existing parent may be read-only; mkdir then fails with EROFS or EACCES.
-    int number = errno;
-    struct stat status;
-    if (::stat(part.c_str(), &status) != 0) return file_error(number, "create directory", part);
-    if (!S_ISDIR(status.st_mode)) return file_error(ENOTDIR, "create directory", part);
-  }
-  return Status();
-}
-
-Status sync_directory_now(const std::string& path) {
-  int descriptor = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (descriptor < 0) return file_error(errno, "open directory", path);
-  int failed = ::fsync(descriptor), number = errno;
-  ::close(descriptor);
-  // Some file systems do not support this and return EINVAL.
-  if (failed != 0 && number != EINVAL) return file_error(number, "sync directory", path);
-  return Status();
-}
-
-Result<std::vector<DirectoryEntry>> list_now(const std::string& path) {
-  std::unique_ptr<DIR, int (*)(DIR*)> directory(::opendir(path.c_str()), &::closedir);
-  if (!directory) return file_error(errno, "list", path);
-  std::vector<DirectoryEntry> entries;
-  while (true) {
-    errno = 0;
-    const dirent* found = ::readdir(directory.get());
-    if (found == nullptr && errno != 0) return file_error(errno, "list", path);
-    if (found == nullptr) break;
-    DirectoryEntry entry;
-    entry.name = found->d_name;
-    if (entry.name == "." || entry.name == "..") continue;
-    struct stat status;
-    if (::fstatat(::dirfd(directory.get()), found->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0)
-      continue;  // removed in the meantime
-    entry.directory = S_ISDIR(status.st_mode);
-    entry.size = entry.directory ? 0 : static_cast<std::uint64_t>(status.st_size);
-    entries.push_back(std::move(entry));
-  }
-  std::ranges::sort(entries, {}, &DirectoryEntry::name);
-  return entries;
-}
-
-Result<DiskSpace> space_now(const std::string& path) {
-  struct statvfs status;
-  if (::statvfs(path.c_str(), &status) != 0) return file_error(errno, "get the free space of", path);
-  DiskSpace space;
-  space.total = std::uint64_t(status.f_blocks) * status.f_frsize;
-  space.available = std::uint64_t(status.f_bavail) * status.f_frsize;
-  return space;
-}
-
-// flock() belongs to the open file, so a second lock by this process fails too.
-Result<int> lock_now(const std::string& path) {
-  int descriptor = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-  if (descriptor < 0) return file_error(errno, "open", path);
-  if (::flock(descriptor, LOCK_EX | LOCK_NB) == 0) return descriptor;
-  int number = errno;
-  ::close(descriptor);
-  if (number == EWOULDBLOCK) return Error(Code::in_use, path + " is in use by another process");
-  return file_error(number, "lock", path);
-}
 }  // namespace
+
+class PosixFile final : public File {
+ public:
+  struct Opened {
+    int descriptor = -1;
+    bool direct = false;     // O_DIRECT is in effect
+    bool in_memory = false;  // tmpfs or ramfs: no operation waits for a device
+  };
+
+  // Blocks.
+  static Result<Opened> open_now(const std::string& path, const OpenOptions& options) {
+    int flags = O_CLOEXEC | (options.read_only ? O_RDONLY : O_RDWR);
+    if (options.create) flags |= O_CREAT | (options.exclusive ? O_EXCL : 0);
+    if (options.truncate && !options.read_only) flags |= O_TRUNC;
+    Opened opened;
+    opened.direct = options.direct;
+    opened.descriptor = ::open(path.c_str(), flags | (options.direct ? O_DIRECT : 0), 0600);
+    if (opened.descriptor < 0 && errno == EINVAL && options.direct) {
+      opened.direct = false;
+      opened.descriptor = ::open(path.c_str(), flags & ~O_EXCL, 0600);  // the first attempt may have created it
+    }
+    if (opened.descriptor < 0) return file_error(errno, "open", path);
+    struct stat status;
+    if (::fstat(opened.descriptor, &status) == 0 && S_ISDIR(status.st_mode)) {
+      ::close(opened.descriptor);
+      return file_error(EISDIR, "open", path);
+    }
+    struct statfs system;
+    opened.in_memory =
+        ::fstatfs(opened.descriptor, &system) == 0 && (system.f_type == TMPFS_MAGIC || system.f_type == RAMFS_MAGIC);
+    return opened;
+  }
+
+  PosixFile(PosixDisk& disk, std::string path, Opened opened)
+      : disk_(disk), path_(std::move(path)), descriptor_(opened.descriptor), opened_(opened) {}
+
+  // Closing the last descriptor of a removed file frees its space, which takes a while.
+  ~PosixFile() override {
+    struct Close final : Workers::Job {
+      explicit Close(int d) : descriptor(d) {}
+      void work() override { ::close(descriptor); }
+      void done() override { delete this; }
+      int descriptor;
+    };
+    disk_.workers_.submit(*new Close(descriptor_));
+  }
+
+  Task<Result<std::size_t>> read_at(std::uint64_t offset, MutableBytes into) override {
+    if (into.size() <= kInlineBytesMax) {
+      if (disk_.must_yield(into.size())) co_await yield(disk_.loop_);
+      auto cached = read_cached(offset, into);
+      if (!cached.is(Code::busy)) co_return cached;
+    }
+    auto call = [this, offset, into] { return read_now(offset, into); };
+    co_return co_await disk_.workers_.run(call);
+  }
+
+  Result<std::size_t> read_cached(std::uint64_t offset, MutableBytes into) override {
+    if (opened_.in_memory) return read_now(offset, into);
+    if (opened_.direct || !cache_can_be_asked_) return Code::busy;
+    std::size_t done = 0;
+    while (done < into.size()) {
+      iovec vector = vector_of(into.subspan(done));
+      ssize_t got = ::preadv2(descriptor_, &vector, 1, static_cast<off_t>(offset + done), RWF_NOWAIT);
+      if (got < 0 && errno == EINTR) continue;
+      if (got < 0 && errno == EAGAIN) return Code::busy;
+      if (got < 0 && errno == EOPNOTSUPP) {
+        cache_can_be_asked_ = false;
+        return Code::busy;
+      }
+      if (got < 0) return failure("read");
+      if (got == 0) break;
+      done += static_cast<std::size_t>(got);
+    }
+    return done;
+  }
+
+  Task<Status> write_at(std::uint64_t offset, std::span<const ByteView> pieces) override {
+    std::size_t bytes = total(pieces);
+    if (opened_.in_memory && bytes <= kInlineBytesMax) {
+      if (disk_.must_yield(bytes)) co_await yield(disk_.loop_);
+      co_return write_now(offset, pieces);
+    }
+    auto call = [this, offset, pieces] { return write_now(offset, pieces); };
+    co_return co_await disk_.workers_.run(call);
+  }
+
+  Task<Status> sync() override {
+    if (opened_.in_memory) co_return Status();
+    auto call = [this] { return sync_now(); };
+    co_return co_await disk_.workers_.run(call);
+  }
+
+  Task<Status> write_durable(std::uint64_t offset, std::span<const ByteView> pieces) override {
+    if (opened_.in_memory) co_return co_await write_at(offset, pieces);
+    auto call = [this, offset, pieces]() -> Status {
+      RETURN_IF_ERROR(write_now(offset, pieces));
+      Status synced = sync_now();
+      // The space was reserved for this write and is missing at the sync, so other data may be lost too.
+      if (synced.is(Code::no_space)) return Error(Code::io_error, std::string(synced.error().message()));
+      return synced;
+    };
+    co_return co_await disk_.workers_.run(call);
+  }
+
+  Task<Status> allocate(std::uint64_t offset, std::uint64_t length) override {
+    return disk_.workers_.run([this, offset, length]() -> Status {
+      auto from = static_cast<off_t>(offset), bytes = static_cast<off_t>(length);
+      while (::fallocate(descriptor_, 0, from, bytes) != 0) {
+        if (errno == EINTR) continue;
+        if (errno != EOPNOTSUPP) return failure("allocate");
+        int number = ::posix_fallocate(descriptor_, from, bytes);
+        if (number != 0) return file_error(number, "allocate", path_);
+        break;
+      }
+      return Status();
+    });
+  }
+
+  Task<Status> punch_hole(std::uint64_t offset, std::uint64_t length) override {
+    return disk_.workers_.run([this, offset, length]() -> Status {
+      constexpr int kMode = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+      while (::fallocate(descriptor_, kMode, static_cast<off_t>(offset), static_cast<off_t>(length)) != 0) {
+        if (errno == EINTR) continue;
+        if (errno != EOPNOTSUPP) return failure("punch a hole in");
+        // The file system does not support this. Zeros read the same.
+        ASSIGN_OR_RETURN(std::uint64_t size, size_now());
+        std::uint64_t end = std::min(size, offset + length);
+        Buffer zeros = Buffer::allocate(kZerosPerCall);
+        std::ranges::fill(zeros.writable(), std::uint8_t(0));
+        for (std::uint64_t at = offset; at < end; at += kZerosPerCall) {
+          const ByteView piece = zeros.view().first(std::min<std::uint64_t>(kZerosPerCall, end - at));
+          RETURN_IF_ERROR(write_now(at, std::span(&piece, 1)));
+        }
+        break;
+      }
+      return Status();
+    });
+  }
+
+  Task<Status> truncate(std::uint64_t size) override {
+    return disk_.workers_.run([this, size] {
+      return ::ftruncate(descriptor_, static_cast<off_t>(size)) == 0 ? Status() : failure("truncate");
+    });
+  }
+
+  // The attributes of an open file are in memory.
+  Task<Result<std::uint64_t>> size() override { co_return size_now(); }
+
+ private:
+  // Functions whose names end with `_now` block.
+  Result<std::size_t> read_now(std::uint64_t offset, MutableBytes into) const {
+    std::size_t done = 0;
+    while (done < into.size()) {
+      ssize_t got = ::pread(descriptor_, into.data() + done, into.size() - done, static_cast<off_t>(offset + done));
+      if (got < 0 && errno == EINTR) continue;
+      if (got < 0) return failure("read");
+      if (got == 0) break;
+      done += static_cast<std::size_t>(got);
+    }
+    return done;
+  }
+
+  Status write_now(std::uint64_t offset, std::span<const ByteView> pieces) const {
+    std::array<iovec, kPiecesPerCall> vectors;
+    const std::size_t bytes_per_call = opened_.direct ? SIZE_MAX : kCachedBytesPerCall;
+    std::size_t piece = 0, skip = 0;  // where the next call begins
+    while (piece < pieces.size()) {
+      std::size_t count = 0, bytes_left = bytes_per_call;
+      while (bytes_left > 0 && count < kPiecesPerCall && piece + count < pieces.size()) {
+        ByteView next = pieces[piece + count].subspan(count == 0 ? skip : 0);
+        next = next.first(std::min(next.size(), bytes_left));
+        bytes_left -= next.size();
+        vectors[count++] = vector_of(next);
+      }
+      ssize_t wrote = ::pwritev(descriptor_, vectors.data(), static_cast<int>(count), static_cast<off_t>(offset));
+      if (wrote < 0 && errno == EINTR) continue;
+      if (wrote < 0) return failure("write");
+      auto bytes = static_cast<std::size_t>(wrote);
+      offset += bytes;
+      skip += bytes;
+      while (piece < pieces.size() && skip >= pieces[piece].size()) skip -= pieces[piece++].size();
+    }
+    return Status();
+  }
+
+  Status sync_now() const { return ::fdatasync(descriptor_) == 0 ? Status() : failure("sync"); }
+
+  Result<std::uint64_t> size_now() const {
+    struct stat status;
+    if (::fstat(descriptor_, &status) != 0) return failure("get the size of");
+    return static_cast<std::uint64_t>(status.st_size);
+  }
+
+  Error failure(const char* action) const { return file_error(errno, action, path_); }
+
+  PosixDisk& disk_;
+  const std::string path_;
+  const int descriptor_;
+  const Opened opened_;
+  bool cache_can_be_asked_ = true;  // the file system supports RWF_NOWAIT
+};
 
 bool PosixDisk::must_yield(std::size_t bytes) {
   ++inline_calls_;
@@ -110,51 +269,92 @@ bool PosixDisk::must_yield(std::size_t bytes) {
 Task<Result<std::unique_ptr<File>>> PosixDisk::open(std::string path, OpenOptions options) {
   auto call = [&path, &options] { return PosixFile::open_now(path, options); };
   CO_ASSIGN_OR_RETURN(PosixFile::Opened opened, co_await workers_.run(call));
-  std::unique_ptr<File> file = std::make_unique<PosixFile>(*this, std::move(path), opened);
-  co_return Result<std::unique_ptr<File>>(std::move(file));
+  co_return std::make_unique<PosixFile>(*this, std::move(path), opened);
 }
 
 Task<Status> PosixDisk::rename(std::string from, std::string to) {
-  auto call = [&from, &to]() -> Status {
+  return workers_.run([from, to]() -> Status {
     if (::rename(from.c_str(), to.c_str()) != 0) return file_error(errno, "rename", from + " to " + to);
     return Status();
-  };
-  co_return co_await workers_.run(call);
+  });
 }
 
 Task<Status> PosixDisk::remove(std::string path) {
-  auto call = [&path]() -> Status {
-    if (std::remove(path.c_str()) != 0) return file_error(errno, "remove", path);
-    return Status();
-  };
-  co_return co_await workers_.run(call);
+  return workers_.run([path] { return std::remove(path.c_str()) == 0 ? Status() : file_error(errno, "remove", path); });
 }
 
 Task<Status> PosixDisk::make_directories(std::string path) {
-  auto call = [&path] { return make_directories_now(path); };
-  co_return co_await workers_.run(call);
+  return workers_.run([path]() -> Status {
+    for (std::size_t end = 1; end <= path.size(); ++end) {
+      if (end < path.size() && path[end] != '/') continue;
+      std::string part = path.substr(0, end);
+      if (::mkdir(part.c_str(), 0700) == 0) continue;
+      // An existing parent may be read-only; mkdir then fails with EROFS or EACCES.
+      int number = errno;
+      struct stat status;
+      if (::stat(part.c_str(), &status) != 0) return file_error(number, "create directory", part);
+      if (!S_ISDIR(status.st_mode)) return file_error(ENOTDIR, "create directory", part);
+    }
+    return Status();
+  });
 }
 
 Task<Status> PosixDisk::sync_directory(std::string path) {
-  auto call = [&path] { return sync_directory_now(path); };
-  co_return co_await workers_.run(call);
+  return workers_.run([path]() -> Status {
+    int descriptor = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (descriptor < 0) return file_error(errno, "open directory", path);
+    int failed = ::fsync(descriptor), number = errno;
+    ::close(descriptor);
+    // Some file systems do not support this and return EINVAL.
+    if (failed != 0 && number != EINVAL) return file_error(number, "sync directory", path);
+    return Status();
+  });
 }
 
 Task<Result<std::vector<DirectoryEntry>>> PosixDisk::list(std::string path) {
-  auto call = [&path] { return list_now(path); };
-  co_return co_await workers_.run(call);
+  return workers_.run([path]() -> Result<std::vector<DirectoryEntry>> {
+    std::unique_ptr<DIR, int (*)(DIR*)> directory(::opendir(path.c_str()), &::closedir);
+    if (!directory) return file_error(errno, "list", path);
+    std::vector<DirectoryEntry> entries;
+    while (true) {
+      errno = 0;
+      const dirent* found = ::readdir(directory.get());
+      if (found == nullptr && errno != 0) return file_error(errno, "list", path);
+      if (found == nullptr) break;
+      DirectoryEntry entry{.name = found->d_name};
+      if (entry.name == "." || entry.name == "..") continue;
+      struct stat status;
+      if (::fstatat(::dirfd(directory.get()), found->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0)
+        continue;  // removed in the meantime
+      entry.directory = S_ISDIR(status.st_mode);
+      entry.size = entry.directory ? 0 : static_cast<std::uint64_t>(status.st_size);
+      entries.push_back(std::move(entry));
+    }
+    std::ranges::sort(entries, {}, &DirectoryEntry::name);
+    return entries;
+  });
 }
 
 Task<Result<DiskSpace>> PosixDisk::space(std::string path) {
-  auto call = [&path] { return space_now(path); };
-  co_return co_await workers_.run(call);
+  return workers_.run([path]() -> Result<DiskSpace> {
+    struct statvfs status;
+    if (::statvfs(path.c_str(), &status) != 0) return file_error(errno, "get the free space of", path);
+    const std::uint64_t block = status.f_frsize;
+    return DiskSpace{.total = status.f_blocks * block, .available = status.f_bavail * block};
+  });
 }
 
+// flock() belongs to the open file, so a second lock by this process fails too.
 Task<Result<std::unique_ptr<FileLock>>> PosixDisk::lock(std::string path) {
-  auto call = [&path] { return lock_now(path); };
-  CO_ASSIGN_OR_RETURN(int descriptor, co_await workers_.run(call));
-  std::unique_ptr<FileLock> lock = std::make_unique<PosixLock>(descriptor);
-  co_return Result<std::unique_ptr<FileLock>>(std::move(lock));
+  return workers_.run([path]() -> Result<std::unique_ptr<FileLock>> {
+    int descriptor = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (descriptor < 0) return file_error(errno, "open", path);
+    if (::flock(descriptor, LOCK_EX | LOCK_NB) == 0) return std::make_unique<PosixLock>(descriptor);
+    int number = errno;
+    ::close(descriptor);
+    if (number == EWOULDBLOCK) return Error(Code::in_use, path + " is in use by another process");
+    return file_error(number, "lock", path);
+  });
 }
 
 }  // namespace vnetfs

@@ -20,44 +20,44 @@ std::size_t pool_threads(const RealOptions& options) {
   if (options.pool_threads > 0) return options.pool_threads;
   return std::max<std::size_t>(std::thread::hardware_concurrency(), 1);
 }
+class RealEnv final : public Env {
+ public:
+  RealEnv(asio::io_context& context, const RealOptions& options)
+      : loop_(context),
+        log_(clock_, options.log_sink != nullptr ? *options.log_sink : stderr_sink_, options.log_level),
+        disk_(loop_, options.disk_threads),
+        pool_(loop_, pool_threads(options)) {}
+  ~RealEnv() override { log_.flush_suppressed(); }
+
+  Loop& loop() override { return loop_; }
+  Clock& clock() override { return clock_; }
+  Network& network() override { return network_; }
+  Disk& disk() override { return disk_; }
+  Random& random() override { return random_; }
+  Pool& pool() override { return pool_; }
+  Log& log() override { return log_; }
+  Metrics& metrics() override { return metrics_; }
+  bool buggify(const char*) override { return false; }
+  void fail_stop(std::string_view reason) override {
+    log_.error("process", "fatal error, exiting", Field("reason", reason));
+    ::_exit(kFailStopStatus);
+  }
+
+ private:
+  Loop loop_;
+  RealClock clock_{loop_};
+  DescriptorLogSink stderr_sink_{STDERR_FILENO, LogFormat::text};
+  Log log_;
+  Metrics metrics_;
+  OsRandom random_;
+  TcpNetwork network_{loop_, clock_};
+  PosixDisk disk_;
+  ThreadPool pool_;
+};
 }  // namespace
 
-struct RealEnv::Parts {
-  Parts(asio::io_context& context, const RealOptions& options)
-      : loop(context),
-        clock(loop),
-        stderr_sink(STDERR_FILENO, LogFormat::text),
-        log(clock, options.log_sink != nullptr ? *options.log_sink : stderr_sink, options.log_level),
-        network(loop, clock),
-        disk(loop, options.disk_threads),
-        pool(loop, pool_threads(options)) {}
-
-  Loop loop;
-  RealClock clock;
-  DescriptorLogSink stderr_sink;
-  Log log;
-  Metrics metrics;
-  OsRandom random;
-  TcpNetwork network;
-  PosixDisk disk;
-  ThreadPool pool;
-};
-
-RealEnv::RealEnv(asio::io_context& context, RealOptions options) : parts_(std::make_unique<Parts>(context, options)) {}
-RealEnv::~RealEnv() { parts_->log.flush_suppressed(); }
-
-Loop& RealEnv::loop() { return parts_->loop; }
-Clock& RealEnv::clock() { return parts_->clock; }
-Network& RealEnv::network() { return parts_->network; }
-Disk& RealEnv::disk() { return parts_->disk; }
-Random& RealEnv::random() { return parts_->random; }
-Pool& RealEnv::pool() { return parts_->pool; }
-Log& RealEnv::log() { return parts_->log; }
-Metrics& RealEnv::metrics() { return parts_->metrics; }
-
-void RealEnv::fail_stop(std::string_view reason) {
-  parts_->log.error("process", "fatal error, exiting", Field("reason", reason));
-  ::_exit(kFailStopStatus);
+std::unique_ptr<Env> make_real_env(asio::io_context& context, const RealOptions& options) {
+  return std::make_unique<RealEnv>(context, options);
 }
 
 }  // namespace vnetfs

@@ -22,25 +22,6 @@ struct RealOptions {
   RealOptions() {}
 };
 
-class RealEnv final : public Env {
- public:
-  RealEnv(asio::io_context& context, RealOptions options);
-  ~RealEnv() override;
-
-  Loop& loop() override;
-  Clock& clock() override;
-  Network& network() override;
-  Disk& disk() override;
-  Random& random() override;
-  Pool& pool() override;
-  Log& log() override;
-  Metrics& metrics() override;
-  bool buggify(const char*) override { return false; }
-  void fail_stop(std::string_view reason) override;
-
- private:
-  struct Parts;
-  std::unique_ptr<Parts> parts_;
-};
+std::unique_ptr<Env> make_real_env(asio::io_context& context, const RealOptions& options);
 
 }  // namespace vnetfs

@@ -23,17 +23,17 @@ bool is_numeric(const std::string& host) {
   return ::inet_pton(AF_INET, host.c_str(), &v4) == 1 || host.find(':') != std::string::npos;
 }
 
-Result<std::vector<Endpoint>> resolve_now(const Address& address) {
+Result<std::vector<Address>> resolve_now(const Address& address) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* list = nullptr;
   int failure = ::getaddrinfo(address.host.c_str(), nullptr, &hints, &list);
   if (failure != 0) return Error(Code::unreachable, "cannot resolve " + address.host + ": " + ::gai_strerror(failure));
-  std::vector<Endpoint> found;
+  std::vector<Address> found;
   for (addrinfo* it = list; it != nullptr && found.size() < kAddressesMax; it = it->ai_next) {
     char text[NI_MAXHOST];
     if (::getnameinfo(it->ai_addr, it->ai_addrlen, text, sizeof(text), nullptr, 0, NI_NUMERICHOST) == 0)
-      found.emplace_back(text, address.port);
+      found.push_back({text, address.port});
   }
   ::freeaddrinfo(list);
   if (found.empty()) return Error(Code::unreachable, "cannot resolve " + address.host + ": no address");
@@ -43,7 +43,7 @@ Result<std::vector<Endpoint>> resolve_now(const Address& address) {
 // A lookup, shared by its thread and the waiting task; either may end first.
 struct Resolver::Lookup {
   Address address;
-  Result<std::vector<Endpoint>> result = Code::internal;
+  Result<std::vector<Address>> result = Code::internal;
   WaitPoint* waiter = nullptr;  // used by the loop thread only
 };
 
@@ -66,8 +66,8 @@ void Resolver::finished() {
   ended_.notify_one();
 }
 
-Task<Result<std::vector<Endpoint>>> Resolver::resolve(Address address) {
-  if (is_numeric(address.host)) co_return std::vector<Endpoint>(1, Endpoint(address.host, address.port));
+Task<Result<std::vector<Address>>> Resolver::resolve(Address address) {
+  if (is_numeric(address.host)) co_return std::vector<Address>(1, address);
   while (running_ >= kLookupsMax) {
     bool woken = co_await ended_.wait();
     if (!woken) co_return Code::cancelled;

@@ -13,18 +13,9 @@
 
 namespace vnetfs {
 
-// A numeric address with its port.
-struct Endpoint {
-  std::string address;
-  std::uint16_t port = 0;
-
-  Endpoint() {}
-  Endpoint(std::string numeric, std::uint16_t p) : address(std::move(numeric)), port(p) {}
-};
-
 bool is_numeric(const std::string& host);
 // Blocks.
-Result<std::vector<Endpoint>> resolve_now(const Address& address);
+Result<std::vector<Address>> resolve_now(const Address& address);
 
 class Resolver {
  public:
@@ -33,8 +24,8 @@ class Resolver {
   Resolver(const Resolver&) = delete;
   Resolver& operator=(const Resolver&) = delete;
 
-  // Returns at least one address, in the order in which to try them. A numeric address is returned immediately.
-  Task<Result<std::vector<Endpoint>>> resolve(Address address);
+  // Returns at least one numeric address, in the order in which to try them. A numeric host needs no wait.
+  Task<Result<std::vector<Address>>> resolve(Address address);
 
  private:
   struct Lookup;

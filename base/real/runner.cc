@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include <optional>
 #include <utility>
 
 #include "base/block_allocator.h"
@@ -32,52 +33,32 @@ Task<void> watch_signals(Signals& signals, TaskGroup& root, Log& log) {
     root.cancel();
   }
 }
+
+Task<void> run_root(asio::io_context& context, Task<int> root, std::optional<int>& status) {
+  status = co_await std::move(root);
+  context.stop();
+}
 }  // namespace
 
-// The root task and the tasks that run beside it.
-class Runner::Root {
- public:
-  Root(asio::io_context& context, Loop& loop) : context_(context), group_(loop), watchers_(loop) {}
-  TaskGroup& group() { return group_; }
-
-  int run(Task<int> root) {
-    group_.spawn(body(std::move(root)));
-    while (!ended_) context_.run();
-    context_.restart();
-    while (group_.size() > 0) context_.run_one();
-    watchers_.cancel();
-    while (watchers_.size() > 0) context_.run_one();
-    return status_;
-  }
-  void watch(Task<void> watcher) { watchers_.spawn(std::move(watcher)); }
-
- private:
-  Task<void> body(Task<int> root) {
-    status_ = co_await std::move(root);
-    ended_ = true;
-    context_.stop();
-  }
-
-  asio::io_context& context_;
-  int status_ = 1;
-  bool ended_ = false;
-  TaskGroup group_, watchers_;
-};
-
-Runner::Runner(RealOptions options) : env_(context_, options) {}
-
-int Runner::run_without_signals(Task<int> root) {
-  Root it(context_, env_.loop());
-  it.watch(keep_memory_small(env_));
-  return it.run(std::move(root));
-}
+Runner::Runner(RealOptions options) : env_(make_real_env(context_, options)) {}
 
 int Runner::run(Task<int> root) {
-  Signals signals(env_.loop(), {SIGINT, SIGTERM});
-  Root it(context_, env_.loop());
-  it.watch(watch_signals(signals, it.group(), env_.log()));
-  it.watch(keep_memory_small(env_));
-  return it.run(std::move(root));
+  Signals signals(env_->loop(), {SIGINT, SIGTERM});
+  return run_with(std::move(root), &signals);
+}
+
+int Runner::run_with(Task<int> root, Signals* signals) {
+  std::optional<int> status;
+  TaskGroup group(env_->loop()), watchers(env_->loop());
+  if (signals) watchers.spawn(watch_signals(*signals, group, env_->log()));
+  watchers.spawn(keep_memory_small(*env_));
+  group.spawn(run_root(context_, std::move(root), status));
+  while (!status) context_.run();
+  context_.restart();
+  while (group.size() > 0) context_.run_one();
+  watchers.cancel();
+  while (watchers.size() > 0) context_.run_one();
+  return *status;
 }
 
 }  // namespace vnetfs

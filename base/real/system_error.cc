@@ -1,64 +1,31 @@
 #include "base/real/system_error.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <system_error>
 
 namespace vnetfs {
 
 Code code_of_errno(int number) {
-  switch (number) {
-    case ENOSPC:
-    case EDQUOT:
-      return Code::no_space;
-    case ENOENT:
-      return Code::not_found;
-    case EEXIST:
-      return Code::exists;
-    case ENOTEMPTY:
-      return Code::not_empty;
-    case EISDIR:
-      return Code::is_directory;
-    case ENOTDIR:
-      return Code::not_directory;
-    case EACCES:
-    case EPERM:
-    case EROFS:
-      return Code::permission_denied;
-    case ENAMETOOLONG:
-    case ELOOP:
-      return Code::invalid_path;
-    case EFBIG:
-      return Code::too_large;
-    case EINVAL:
-      return Code::invalid_argument;
-    case EOPNOTSUPP:
-      return Code::unsupported;
-    case EMFILE:
-    case ENFILE:
-    case ENOBUFS:
-    case ENOMEM:
-      return Code::busy;
-    case EADDRINUSE:
-      return Code::in_use;
-    case ECONNREFUSED:
-    case EHOSTUNREACH:
-    case EHOSTDOWN:
-    case ENETUNREACH:
-    case ENETDOWN:
-    case EADDRNOTAVAIL:
-    case ETIMEDOUT:
-      return Code::unreachable;
-    case ECONNRESET:
-    case ECONNABORTED:
-    case EPIPE:
-    case ENOTCONN:
-    case EBADF:
-      return Code::closed;
-    case ECANCELED:
-      return Code::cancelled;
-    default:
-      return Code::io_error;
-  }
+  auto is = [number](std::initializer_list<int> numbers) { return std::ranges::count(numbers, number) > 0; };
+  if (is({ENOSPC, EDQUOT})) return Code::no_space;
+  if (is({ENOENT})) return Code::not_found;
+  if (is({EEXIST})) return Code::exists;
+  if (is({ENOTEMPTY})) return Code::not_empty;
+  if (is({EISDIR})) return Code::is_directory;
+  if (is({ENOTDIR})) return Code::not_directory;
+  if (is({EACCES, EPERM, EROFS})) return Code::permission_denied;
+  if (is({ENAMETOOLONG, ELOOP})) return Code::invalid_path;
+  if (is({EFBIG})) return Code::too_large;
+  if (is({EINVAL})) return Code::invalid_argument;
+  if (is({EOPNOTSUPP})) return Code::unsupported;
+  if (is({EMFILE, ENFILE, ENOBUFS, ENOMEM})) return Code::busy;
+  if (is({EADDRINUSE})) return Code::in_use;
+  if (is({ECONNREFUSED, EHOSTUNREACH, EHOSTDOWN, ENETUNREACH, ENETDOWN, EADDRNOTAVAIL, ETIMEDOUT}))
+    return Code::unreachable;
+  if (is({ECONNRESET, ECONNABORTED, EPIPE, ENOTCONN, EBADF})) return Code::closed;
+  if (is({ECANCELED})) return Code::cancelled;
+  return Code::io_error;
 }
 
 Code code_of_file_errno(int number) {

@@ -1,26 +1,189 @@
 #include "base/real/tcp.h"
 
+#include <sys/socket.h>
+#include <sys/uio.h>
+
+#include <algorithm>
+#include <array>
+#include <asio/buffer.hpp>
 #include <asio/ip/tcp.hpp>
-#include <asio/ip/v6_only.hpp>
+#include <cerrno>
 #include <utility>
 
+#include "base/network.h"
 #include "base/real/operation.h"
 #include "base/real/system_error.h"
-#include "base/real/tcp_connection.h"
 
 namespace vnetfs {
 
 namespace {
 using asio::ip::tcp;
+// The executor type is fixed, because the type-erased default is slower.
+using TcpExecutor = asio::io_context::executor_type;
+using TcpSocket = asio::basic_stream_socket<asio::ip::tcp, TcpExecutor>;
+using TcpAcceptor = asio::basic_socket_acceptor<asio::ip::tcp, TcpExecutor>;
 
 constexpr Duration kAttemptMax = seconds(2);
 
-Result<tcp::endpoint> to_asio(const Endpoint& endpoint) {
+Result<tcp::endpoint> to_asio(const Address& endpoint) {
   asio::error_code error;
-  asio::ip::address address = asio::ip::make_address(endpoint.address, error);
-  if (error) return Error(Code::invalid_argument, "\"" + endpoint.address + "\" is not an address");
+  asio::ip::address address = asio::ip::make_address(endpoint.host, error);
+  if (error) return Error(Code::invalid_argument, "\"" + endpoint.host + "\" is not an address");
   return tcp::endpoint(address, endpoint.port);
 }
+
+constexpr std::size_t kPiecesPerWrite = 64;
+// After this many bytes a stream goes through the run queue, so that a busy stream does not delay others.
+constexpr std::size_t kStreamBytesPerTurn = 1 << 20;
+
+// The rest of the pieces.
+struct Rest {
+  std::span<const ByteView> pieces;
+  std::size_t offset = 0;  // into the first
+
+  void advance(std::size_t bytes) {
+    while (!pieces.empty() && bytes >= pieces[0].size() - offset) {
+      bytes -= pieces[0].size() - offset;
+      offset = 0;
+      pieces = pieces.subspan(1);
+    }
+    offset += bytes;
+  }
+};
+
+// Bytes sent, or a negative errno.
+ssize_t send_some(int socket, const Rest& rest) {
+  std::array<iovec, kPiecesPerWrite> vectors;
+  std::size_t count = std::min(rest.pieces.size(), kPiecesPerWrite);
+  for (std::size_t i = 0; i < count; ++i) {
+    ByteView piece = rest.pieces[i].subspan(i == 0 ? rest.offset : 0);
+    vectors[i].iov_base = const_cast<std::uint8_t*>(piece.data());
+    vectors[i].iov_len = piece.size();
+  }
+  msghdr message{};
+  message.msg_iov = vectors.data();
+  message.msg_iovlen = count;
+  while (true) {
+    ssize_t sent = ::sendmsg(socket, &message, MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (sent >= 0) return sent;
+    if (errno != EINTR) return -errno;
+  }
+}
+
+bool would_block(int number) { return number == EAGAIN || number == EWOULDBLOCK; }
+
+Address address_of(const asio::ip::tcp::endpoint& endpoint) {
+  asio::ip::address address = endpoint.address();
+  // A dual-stack listener shows IPv4 peers as ::ffff:a.b.c.d.
+  if (address.is_v6() && address.to_v6().is_v4_mapped())
+    address = asio::ip::make_address_v4(asio::ip::v4_mapped, address.to_v6());
+  return {address.to_string(), endpoint.port()};
+}
+
+// `closed` for everything that ends a stream, with the system's message.
+Error stream_error(int number, std::string_view action, const Address& peer) {
+  Error failure = system_error(number, action, peer.to_string());
+  return failure.is(Code::unreachable) || failure.is(Code::io_error)
+             ? Error(Code::closed, std::string(failure.message()))
+             : failure;
+}
+
+// Reads and writes are tried immediately and use the reactor only if they would block.
+class TcpConnection final : public Connection {
+ public:
+  TcpConnection(Loop& loop, TcpSocket socket) : socket_(std::move(socket)), reading_(loop), writing_(loop) {
+    asio::error_code ignored;
+    socket_.set_option(asio::ip::tcp::no_delay(true), ignored);
+    socket_.set_option(asio::socket_base::keep_alive(true), ignored);
+    peer_ = address_of(socket_.remote_endpoint(ignored));
+    local_ = address_of(socket_.local_endpoint(ignored));
+  }
+
+  Task<Result<std::size_t>> read_some(MutableBytes into) override {
+    CHECK(!into.empty());
+    auto state = co_await asio::this_coro::cancellation_state;
+    if (state.cancelled() != asio::cancellation_type::none) co_return Code::cancelled;
+    if (closed_) co_return Code::closed;
+    CHECK(!reading_.running());
+    if (read_filled_buffer_ && read_in_turn_ < kStreamBytesPerTurn) {
+      ssize_t got = ::recv(socket_.native_handle(), into.data(), into.size(), MSG_DONTWAIT);
+      if (got == 0) co_return Code::end_of_stream;
+      if (got > 0) {
+        auto bytes = static_cast<std::size_t>(got);
+        read_in_turn_ += bytes;
+        read_filled_buffer_ = bytes == into.size();
+        co_return bytes;
+      }
+      int number = errno;
+      if (!would_block(number) && number != EINTR) co_return stream_error(number, "read from", peer_);
+    }
+    read_in_turn_ = 0;
+    socket_.async_read_some(asio::buffer(into.data(), into.size()), reading_.start());
+    auto error = co_await reading_.wait();
+    read_filled_buffer_ = reading_.bytes() == into.size();
+    if (!error) co_return reading_.bytes();
+    if (closed_) co_return Code::closed;
+    if (error == asio::error::eof) co_return Code::end_of_stream;
+    if (error == asio::error::operation_aborted) co_return Code::cancelled;
+    co_return stream_error(error.value(), "read from", peer_);
+  }
+
+  Task<Status> write(std::span<const ByteView> pieces) override {
+    auto state = co_await asio::this_coro::cancellation_state;
+    if (state.cancelled() != asio::cancellation_type::none) co_return Code::cancelled;
+    CHECK(!writing_.running());
+    Rest rest{pieces};
+    rest.advance(0);  // skips empty pieces
+    while (!rest.pieces.empty()) {
+      if (closed_) co_return Code::closed;
+      if (written_in_turn_ < kStreamBytesPerTurn) {
+        ssize_t sent = send_some(socket_.native_handle(), rest);
+        if (sent >= 0) {
+          auto bytes = static_cast<std::size_t>(sent);
+          written_in_turn_ += bytes;
+          rest.advance(bytes);
+          continue;
+        }
+        int number = static_cast<int>(-sent);
+        if (!would_block(number)) co_return stream_error(number, "write to", peer_);
+      }
+      written_in_turn_ = 0;
+      socket_.async_wait(asio::socket_base::wait_write, writing_.start());
+      auto error = co_await writing_.wait();
+      if (closed_) co_return Code::closed;
+      if (error == asio::error::operation_aborted) co_return Code::cancelled;
+      if (error) co_return stream_error(error.value(), "write to", peer_);
+    }
+    co_return Status();
+  }
+
+  bool writes_now() const override { return true; }
+
+  std::size_t write_now(std::span<const ByteView> pieces) override {
+    CHECK(!writing_.running());
+    if (closed_) return 0;
+    Rest rest{pieces};
+    ssize_t sent = send_some(socket_.native_handle(), rest);
+    return sent < 0 ? 0 : static_cast<std::size_t>(sent);
+  }
+
+  void close() override {
+    closed_ = true;
+    asio::error_code ignored;
+    socket_.close(ignored);  // pending operations end with operation_aborted
+  }
+
+  Address peer() const override { return peer_; }
+  Address local() const override { return local_; }
+
+ private:
+  TcpSocket socket_;
+  Address peer_, local_;
+  bool closed_ = false;
+  bool read_filled_buffer_ = true;                      // the last read filled its buffer
+  std::size_t read_in_turn_ = 0, written_in_turn_ = 0;  // bytes since the last wait
+  Operation reading_, writing_;
+};
 
 class TcpListener final : public Listener {
  public:
@@ -38,11 +201,8 @@ class TcpListener final : public Listener {
       acceptor_.async_accept(socket_, accepting_.start());
       auto error = co_await accepting_.wait();
       TcpSocket socket = std::exchange(socket_, TcpSocket(loop_.context()));
-      if (!error) {
-        // The peer may have disconnected already; the first read reports it.
-        std::unique_ptr<Connection> connection = std::make_unique<TcpConnection>(loop_, std::move(socket));
-        co_return Result<std::unique_ptr<Connection>>(std::move(connection));
-      }
+      // The peer may have disconnected already; the first read reports it.
+      if (!error) co_return std::make_unique<TcpConnection>(loop_, std::move(socket));
       if (closed_) co_return Code::closed;
       if (error == asio::error::operation_aborted) co_return Code::cancelled;
       if (error == asio::error::connection_aborted) continue;  // the peer disconnected before it was accepted
@@ -67,7 +227,7 @@ class TcpListener final : public Listener {
 }  // namespace
 
 Task<Result<std::unique_ptr<Connection>>> TcpNetwork::connect(Address to) {
-  CO_ASSIGN_OR_RETURN(std::vector<Endpoint> endpoints, co_await resolver_.resolve(to));
+  CO_ASSIGN_OR_RETURN(std::vector<Address> endpoints, co_await resolver_.resolve(to));
   for (std::size_t i = 0; i < endpoints.size(); ++i) {
     bool last = i + 1 == endpoints.size();
     auto connection = co_await connect_one(to, endpoints[i], last);
@@ -76,7 +236,7 @@ Task<Result<std::unique_ptr<Connection>>> TcpNetwork::connect(Address to) {
   co_return Code::internal;
 }
 
-Task<Result<std::unique_ptr<Connection>>> TcpNetwork::connect_one(Address to, Endpoint endpoint, bool last) {
+Task<Result<std::unique_ptr<Connection>>> TcpNetwork::connect_one(Address to, Address endpoint, bool last) {
   auto state = co_await asio::this_coro::cancellation_state;
   if (state.cancelled() != asio::cancellation_type::none) co_return Code::cancelled;
   CO_ASSIGN_OR_RETURN(tcp::endpoint target, to_asio(endpoint));
@@ -107,23 +267,22 @@ Task<Result<std::unique_ptr<Connection>>> TcpNetwork::connect_one(Address to, En
     if (failure.is(Code::closed)) co_return Error(Code::unreachable, std::string(failure.message()));
     co_return failure;
   }
-  std::unique_ptr<Connection> connection = std::make_unique<TcpConnection>(loop_, std::move(socket));
-  co_return Result<std::unique_ptr<Connection>>(std::move(connection));
+  co_return std::make_unique<TcpConnection>(loop_, std::move(socket));
 }
 
 Result<std::unique_ptr<Listener>> TcpNetwork::listen(const Address& at) {
-  Endpoint endpoint("0.0.0.0", at.port);
+  Address endpoint{"0.0.0.0", at.port};
   if (is_numeric(at.host)) {
-    endpoint.address = at.host;
+    endpoint.host = at.host;
   } else if (!at.host.empty() && at.host != "*") {
-    ASSIGN_OR_RETURN(std::vector<Endpoint> found, resolve_now(at));
+    ASSIGN_OR_RETURN(std::vector<Address> found, resolve_now(at));
     endpoint = found.front();
   }
   ASSIGN_OR_RETURN(tcp::endpoint local, to_asio(endpoint));
   // Debian maps the name of the machine to 127.0.1.1, whereas other machines resolve it to its real address.
   if (local.address().is_loopback() && !is_numeric(at.host) && at.host.find("localhost") == std::string::npos)
     return Error(Code::bad_config, "cannot listen on " + at.to_string() + ": on this machine " + at.host +
-                                       " resolves to the loopback address " + endpoint.address +
+                                       " resolves to the loopback address " + endpoint.host +
                                        ", which other machines cannot reach. Listen on 0.0.0.0 or on a numeric "
                                        "address (--advertise may be a name), or correct /etc/hosts");
   TcpAcceptor acceptor(loop_.context());
@@ -133,8 +292,7 @@ Result<std::unique_ptr<Listener>> TcpNetwork::listen(const Address& at) {
   if (!error) acceptor.bind(local, error);
   if (!error) acceptor.listen(asio::socket_base::max_listen_connections, error);
   if (error) return system_error(error.value(), "listen on", at.to_string());
-  std::unique_ptr<Listener> listener = std::make_unique<TcpListener>(loop_, std::move(acceptor));
-  return listener;
+  return std::make_unique<TcpListener>(loop_, std::move(acceptor));
 }
 
 }  // namespace vnetfs

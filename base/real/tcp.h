@@ -20,7 +20,7 @@ class TcpNetwork final : public Network {
   Result<std::unique_ptr<Listener>> listen(const Address& at) override;
 
  private:
-  Task<Result<std::unique_ptr<Connection>>> connect_one(Address to, Endpoint endpoint, bool last);
+  Task<Result<std::unique_ptr<Connection>>> connect_one(Address to, Address endpoint, bool last);
 
   Loop& loop_;
   Clock& clock_;
