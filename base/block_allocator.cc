@@ -111,10 +111,7 @@ std::uint8_t* allocate_block(std::size_t size) {
 }
 
 void free_block(std::uint8_t* block, std::size_t size) {
-  if (cached(size)) {
-    SizeClass given(size);
-    if (cache().keep(given.index, block)) return;
-  }
+  if (cached(size) && cache().keep(SizeClass(size).index, block)) return;
   ::operator delete(block, kAlignment);
 }
 

@@ -37,10 +37,7 @@ class BoundedQueue {
       bool woken = co_await emptied_.wait();
       if (!woken) co_return Code::cancelled;
     }
-    if (closed_) co_return Code::closed;
-    items_.push_back(std::move(item));
-    filled_.notify_one();
-    co_return Status();
+    co_return try_push(std::move(item)) ? Status() : Code::closed;
   }
   // Waits for an item. `closed` if the queue is closed and empty.
   Task<Result<T>> pop() {
@@ -49,10 +46,7 @@ class BoundedQueue {
       bool woken = co_await filled_.wait();
       if (!woken) co_return Code::cancelled;
     }
-    T item(std::move(items_.front()));
-    items_.pop_front();
-    emptied_.notify_one();
-    co_return Result<T>(std::move(item));
+    co_return Result<T>(*try_pop());
   }
 
   // Rejects new items. Queued items can still be taken.

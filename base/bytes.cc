@@ -1,5 +1,7 @@
 #include "base/bytes.h"
 
+#include <charconv>
+
 #include "base/block_allocator.h"
 #include "base/check.h"
 
@@ -27,32 +29,20 @@ std::string to_hex(ByteView bytes) {
   return text;
 }
 
-namespace {
-int hex_digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-}  // namespace
-
 bool from_hex(std::string_view text, MutableBytes out) {
   if (text.size() != out.size() * 2) return false;
   for (std::size_t i = 0; i < out.size(); ++i) {
-    int high = hex_digit(text[2 * i]), low = hex_digit(text[2 * i + 1]);
-    if (high < 0 || low < 0) return false;
-    out[i] = static_cast<std::uint8_t>(high << 4 | low);
+    const char* digits = text.data() + 2 * i;
+    if (std::from_chars(digits, digits + 2, out[i], 16).ptr != digits + 2) return false;
   }
   return true;
 }
-
-void Buffer::Free::operator()(std::uint8_t* block) const { free_block(block, size); }
 
 Buffer Buffer::allocate(std::size_t size) {
   Buffer buffer;
   if (size == 0) return buffer;
   std::uint8_t* block = allocate_block(size);
-  buffer.block_ = std::shared_ptr<std::uint8_t>(block, Free(size));
+  buffer.block_ = std::shared_ptr<std::uint8_t>(block, [size](std::uint8_t* unused) { free_block(unused, size); });
   buffer.data_ = block;
   buffer.size_ = size;
   return buffer;

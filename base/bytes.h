@@ -49,11 +49,6 @@ class Buffer {
   Buffer slice(std::size_t offset, std::size_t length) const;
 
  private:
-  struct Free {
-    explicit Free(std::size_t bytes) : size(bytes) {}
-    std::size_t size;
-    void operator()(std::uint8_t* block) const;
-  };
   std::shared_ptr<std::uint8_t> block_;
   std::uint8_t* data_ = nullptr;
   std::size_t size_ = 0;

@@ -7,26 +7,12 @@
 #include "base/bytes.h"
 #include "base/id.h"
 
+struct evp_md_ctx_st;
+
 namespace vnetfs {
 
 std::uint64_t xxh3(ByteView bytes);
 std::uint64_t xxh3(ByteView bytes, std::uint64_t seed);
-
-// Incremental XXH3.
-class Xxh3 {
- public:
-  Xxh3();
-  ~Xxh3();
-  Xxh3(Xxh3&&) noexcept;
-  Xxh3& operator=(Xxh3&&) noexcept;
-  void update(ByteView bytes);
-  std::uint64_t digest() const;
-  void reset();
-
- private:
-  struct State;
-  std::unique_ptr<State> state_;
-};
 
 Id sha256(ByteView bytes);
 // HMAC-SHA-256.
@@ -36,15 +22,13 @@ Id hmac_sha256(ByteView key, ByteView message);
 class Sha256 {
  public:
   Sha256();
-  ~Sha256();
-  Sha256(Sha256&&) noexcept;
-  Sha256& operator=(Sha256&&) noexcept;
   void update(ByteView bytes);
   Id finish();
 
  private:
-  struct State;
-  std::unique_ptr<State> state_;
+  void start();
+
+  std::unique_ptr<evp_md_ctx_st, void (*)(evp_md_ctx_st*)> context_;
 };
 
 }  // namespace vnetfs

@@ -53,11 +53,7 @@ Log::Site& Log::site(LogLevel level, std::string_view area, std::string_view mes
     message = "too many different messages";
   }
   auto [entry, inserted] = sites_.try_emplace(key);
-  if (inserted) {
-    entry->second.area = area;
-    entry->second.message = message;
-    entry->second.window_start = now;
-  }
+  if (inserted) entry->second = {.area = std::string(area), .message = std::string(message), .window_start = now};
   entry->second.level = level;
   return entry->second;
 }

@@ -1,6 +1,7 @@
 // Structured logging. Safe to call from any thread.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <mutex>
@@ -125,12 +126,8 @@ class Log {
   template <class... Fields>
   void log(LogLevel level, std::string_view area, std::string_view message, Fields&&... fields) {
     if (!enabled(level)) return;
-    if constexpr (sizeof...(Fields) == 0) {
-      write(level, area, message, std::span<const Field>());
-    } else {
-      const Field list[] = {Field(std::forward<Fields>(fields))...};
-      write(level, area, message, list);
-    }
+    const std::array<Field, sizeof...(Fields)> list{Field(std::forward<Fields>(fields))...};
+    write(level, area, message, list);
   }
   Site& site(LogLevel level, std::string_view area, std::string_view message, Instant now);
   void write_suppressed(Site& site);

@@ -23,13 +23,13 @@ std::uint64_t Histogram::lowest(std::size_t row, std::size_t sub) {
   return row == 0 ? sub : (kSubBuckets + sub) << (row - 1);
 }
 
-std::atomic<std::uint64_t>& Histogram::bucket(std::size_t row, std::size_t sub) {
+void Histogram::add(std::size_t row, std::size_t sub, std::uint64_t count) {
   Row* have = rows_[row].load(std::memory_order_acquire);
   if (have == nullptr) {
     auto made = std::make_unique<Row>();
     if (rows_[row].compare_exchange_strong(have, made.get(), std::memory_order_acq_rel)) have = made.release();
   }
-  return (*have)[sub];
+  (*have)[sub].fetch_add(count, std::memory_order_relaxed);
 }
 
 void Histogram::widen(std::uint64_t low, std::uint64_t high) {
@@ -96,55 +96,29 @@ std::uint64_t Histogram::count_up_to(std::uint64_t bound) const {
   return seen;
 }
 
-Metrics::Series& Metrics::find(std::string_view name, std::string_view help, MetricKind kind, Labels labels) {
-  auto [family, made] = families_.try_emplace(std::string(name));
-  Family& it = family->second;
-  if (made) {
-    it.help = help;
-    it.kind = kind;
-  }
-  CHECK_MSG(it.kind == kind, std::string(name) + " is registered as two kinds of metrics");
-  std::sort(labels.begin(), labels.end());
-  auto found = it.series.find(labels);
-  if (found != it.series.end()) return found->second;
-  if (it.series.size() >= kMetricSeriesMax) {
-    labels.clear();
-    labels.emplace_back("overflow", "true");
-  }
-  return it.series[std::move(labels)];
+template <class Metric>
+Metric& Metrics::find(std::string_view name, std::string_view help, Labels labels) {
+  using Series = std::map<Labels, Metric>;
+  std::lock_guard lock(mutex_);
+  auto [family, added] = families_.try_emplace(std::string(name));
+  if (added) family->second = Family{std::string(help), Series()};
+  Series* series = std::get_if<Series>(&family->second.series);
+  CHECK_MSG(series, std::string(name) + " is registered as two kinds of metrics");
+  std::ranges::sort(labels);
+  if (series->size() >= kMetricSeriesMax && !series->contains(labels)) labels.assign(1, {"overflow", "true"});
+  return (*series)[std::move(labels)];
 }
 
 Counter& Metrics::counter(std::string_view name, std::string_view help, Labels labels) {
-  std::lock_guard lock(mutex_);
-  auto& metric = find(name, help, MetricKind::counter, std::move(labels)).counter;
-  if (!metric) metric = std::make_unique<Counter>();
-  return *metric;
+  return find<Counter>(name, help, std::move(labels));
 }
 
 Gauge& Metrics::gauge(std::string_view name, std::string_view help, Labels labels) {
-  std::lock_guard lock(mutex_);
-  auto& metric = find(name, help, MetricKind::gauge, std::move(labels)).gauge;
-  if (!metric) metric = std::make_unique<Gauge>();
-  return *metric;
+  return find<Gauge>(name, help, std::move(labels));
 }
 
 Histogram& Metrics::histogram(std::string_view name, std::string_view help, Labels labels) {
-  std::lock_guard lock(mutex_);
-  auto& metric = find(name, help, MetricKind::histogram, std::move(labels)).histogram;
-  if (!metric) metric = std::make_unique<Histogram>();
-  return *metric;
-}
-
-void Metrics::visit(MetricVisitor& visitor) const {
-  std::lock_guard lock(mutex_);
-  for (const auto& [name, family] : families_) {
-    visitor.family(name, family.help, family.kind);
-    for (const auto& [labels, series] : family.series) {
-      if (series.counter) visitor.series(labels, *series.counter);
-      if (series.gauge) visitor.series(labels, *series.gauge);
-      if (series.histogram) visitor.series(labels, *series.histogram);
-    }
-  }
+  return find<Histogram>(name, help, std::move(labels));
 }
 
 std::uint64_t Metrics::total(std::string_view counter_name) const {
@@ -152,8 +126,8 @@ std::uint64_t Metrics::total(std::string_view counter_name) const {
   auto family = families_.find(counter_name);
   if (family == families_.end()) return 0;
   std::uint64_t sum = 0;
-  for (const auto& [labels, series] : family->second.series)
-    if (series.counter) sum += series.counter->value();
+  if (auto* series = std::get_if<std::map<Labels, Counter>>(&family->second.series))
+    for (const auto& [labels, metric] : *series) sum += metric.value();
   return sum;
 }
 

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <type_traits>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "base/time.h"
@@ -75,10 +76,7 @@ class Histogram {
   static std::size_t row_of(std::uint64_t value);
   static std::uint64_t lowest(std::size_t row, std::size_t sub);
   static std::uint64_t width(std::size_t row) { return row == 0 ? 1 : std::uint64_t(1) << (row - 1); }
-  std::atomic<std::uint64_t>& bucket(std::size_t row, std::size_t sub);
-  void add(std::size_t row, std::size_t sub, std::uint64_t count) {
-    bucket(row, sub).fetch_add(count, std::memory_order_relaxed);
-  }
+  void add(std::size_t row, std::size_t sub, std::uint64_t count);
   void widen(std::uint64_t low, std::uint64_t high);
 
   std::array<std::atomic<Row*>, kRows> rows_{};  // allocated on first use
@@ -86,46 +84,27 @@ class Histogram {
 };
 
 using Labels = std::vector<std::pair<std::string, std::string>>;
-enum class MetricKind : std::uint8_t { counter, gauge, histogram };
-
-// Called for each metric, in order of names, and then for each of its series, in order of labels.
-class MetricVisitor {
- public:
-  virtual ~MetricVisitor() = default;
-  virtual void family(const std::string& name, const std::string& help, MetricKind kind) = 0;
-  virtual void series(const Labels& labels, const Counter& counter) = 0;
-  virtual void series(const Labels& labels, const Gauge& gauge) = 0;
-  virtual void series(const Labels& labels, const Histogram& histogram) = 0;
-};
 
 // The registry. The same name and labels return the same object, which lives as long as the registry. A name has one
 // kind. Beyond kMetricSeriesMax series a metric counts the rest under the label overflow="true".
 class Metrics {
  public:
-  Metrics() = default;
-  Metrics(const Metrics&) = delete;
-  Metrics& operator=(const Metrics&) = delete;
-
   Counter& counter(std::string_view name, std::string_view help, Labels labels = Labels());
   Gauge& gauge(std::string_view name, std::string_view help, Labels labels = Labels());
   Histogram& histogram(std::string_view name, std::string_view help, Labels labels = Labels());
 
-  void visit(MetricVisitor& visitor) const;
   // The sum of a counter over all series; 0 if it is not registered.
   std::uint64_t total(std::string_view counter_name) const;
 
  private:
-  struct Series {
-    std::unique_ptr<Counter> counter;
-    std::unique_ptr<Gauge> gauge;
-    std::unique_ptr<Histogram> histogram;
-  };
+  friend std::string prometheus_text(const Metrics& metrics);
+
   struct Family {
     std::string help;
-    MetricKind kind = MetricKind::counter;
-    std::map<Labels, Series> series;
+    std::variant<std::map<Labels, Counter>, std::map<Labels, Gauge>, std::map<Labels, Histogram>> series;
   };
-  Series& find(std::string_view name, std::string_view help, MetricKind kind, Labels labels);
+  template <class Metric>
+  Metric& find(std::string_view name, std::string_view help, Labels labels);
 
   mutable std::mutex mutex_;
   std::map<std::string, Family, std::less<>> families_;

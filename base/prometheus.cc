@@ -38,74 +38,57 @@ std::string escaped(std::string_view text, bool quoted) {
   return out;
 }
 
-const char* type_name(MetricKind kind) {
-  switch (kind) {
-    case MetricKind::counter:
-      return "counter";
-    case MetricKind::gauge:
-      return "gauge";
-    case MetricKind::histogram:
-      return "histogram";
-  }
-  return "untyped";
+void append_sample(std::string& text, const std::string& name, const Labels& labels, const std::string& value) {
+  text += name;
+  char before = '{';
+  for (const auto& [label, content] : labels)
+    text += std::exchange(before, ',') + label + "=\"" + escaped(content, true) + "\"";
+  if (!labels.empty()) text += '}';
+  text += " " + value + "\n";
 }
 
-class TextWriter final : public MetricVisitor {
- public:
-  void family(const std::string& name, const std::string& help, MetricKind kind) override {
-    name_ = name;
-    text_ += "# HELP " + name + " " + escaped(help, false) + "\n";
-    text_ += "# TYPE " + name + " " + type_name(kind) + "\n";
-  }
-  void series(const Labels& labels, const Counter& counter) override {
-    sample("", labels, std::to_string(counter.value()));
-  }
-  void series(const Labels& labels, const Gauge& gauge) override { sample("", labels, decimal(gauge.value())); }
-  void series(const Labels& labels, const Histogram& histogram) override {
-    const bool durations = name_.ends_with("_seconds");
-    const double unit = durations ? 1e9 : 1;
-    std::span<const std::uint64_t> bounds = kCountBounds;
-    if (durations) bounds = kDurationBounds;
+void append_family(std::string& text, const std::string& name, const std::map<Labels, Counter>& series) {
+  text += "# TYPE " + name + " counter\n";
+  for (const auto& [labels, counter] : series) append_sample(text, name, labels, std::to_string(counter.value()));
+}
+
+void append_family(std::string& text, const std::string& name, const std::map<Labels, Gauge>& series) {
+  text += "# TYPE " + name + " gauge\n";
+  for (const auto& [labels, gauge] : series) append_sample(text, name, labels, decimal(gauge.value()));
+}
+
+void append_family(std::string& text, const std::string& name, const std::map<Labels, Histogram>& series) {
+  text += "# TYPE " + name + " histogram\n";
+  const bool durations = name.ends_with("_seconds");
+  const double unit = durations ? 1e9 : 1;
+  std::span<const std::uint64_t> bounds = kCountBounds;
+  if (durations) bounds = kDurationBounds;
+  for (const auto& [labels, histogram] : series) {
     Labels bucket = labels;
     bucket.emplace_back("le", "");
     for (std::uint64_t bound : bounds) {
       bucket.back().second = decimal(static_cast<double>(bound) / unit);
-      sample("_bucket", bucket, std::to_string(histogram.count_up_to(bound)));
+      append_sample(text, name + "_bucket", bucket, std::to_string(histogram.count_up_to(bound)));
     }
     // Histogram::count() may not include yet what a bucket above does, if a value is being recorded.
     const std::string count = std::to_string(histogram.count_up_to(std::numeric_limits<std::uint64_t>::max()));
     bucket.back().second = "+Inf";
-    sample("_bucket", bucket, count);
-    sample("_sum", labels, decimal(static_cast<double>(histogram.sum()) / unit));
-    sample("_count", labels, count);
+    append_sample(text, name + "_bucket", bucket, count);
+    append_sample(text, name + "_sum", labels, decimal(static_cast<double>(histogram.sum()) / unit));
+    append_sample(text, name + "_count", labels, count);
   }
-
-  std::string take() { return std::move(text_); }
-
- private:
-  void sample(std::string_view suffix, const Labels& labels, const std::string& value) {
-    text_ += name_;
-    text_ += suffix;
-    char before = '{';
-    for (const auto& [label, content] : labels) {
-      text_ += before;
-      text_ += label + "=\"" + escaped(content, true) + "\"";
-      before = ',';
-    }
-    if (!labels.empty()) text_ += '}';
-    text_ += " " + value + "\n";
-  }
-
-  std::string name_;  // of the current metric
-  std::string text_;
-};
+}
 
 }  // namespace
 
 std::string prometheus_text(const Metrics& metrics) {
-  TextWriter writer;
-  metrics.visit(writer);
-  return writer.take();
+  std::lock_guard lock(metrics.mutex_);
+  std::string text;
+  for (const auto& family : metrics.families_) {
+    text += "# HELP " + family.first + " " + escaped(family.second.help, false) + "\n";
+    std::visit([&](const auto& series) { append_family(text, family.first, series); }, family.second.series);
+  }
+  return text;
 }
 
 }  // namespace vnetfs

@@ -19,6 +19,17 @@ std::string range_text(const std::string& value, const std::string& least, const
   return value + " is out of range: use a value from " + least + " to " + most;
 }
 
+template <class T>
+Settings::Check quantity_parser(T& value, T least, T most, Result<T> (*parse)(std::string_view),
+                                std::string (*format)(T)) {
+  return [=, &value](const std::string& given) -> Status {
+    ASSIGN_OR_RETURN(T parsed, parse(given));
+    if (parsed < least || parsed > most) return Error(Code::bad_config, range_text(given, format(least), format(most)));
+    value = parsed;
+    return Status();
+  };
+}
+
 // The parser's message without its error number.
 std::string json_complaint(const std::string& what) {
   std::size_t end = what.find("] ");
@@ -32,13 +43,12 @@ void Settings::add(Setting setting) {
 }
 
 void Settings::text(std::string name, std::string& value, std::string help, Check check) {
-  Setting setting{std::move(name), "TEXT", value, std::move(help), Kind::text, Check(), Origin::initial};
-  setting.parse = [&value, check = std::move(check)](const std::string& given) mutable -> Status {
+  auto parse = [&value, check = std::move(check)](const std::string& given) mutable -> Status {
     if (check) RETURN_IF_ERROR(check(given));
     value = given;
     return Status();
   };
-  add(std::move(setting));
+  add({std::move(name), "TEXT", value, std::move(help), Kind::text, std::move(parse)});
 }
 
 void Settings::path(std::string name, std::string& value, std::string value_name, std::string help) {
@@ -47,20 +57,17 @@ void Settings::path(std::string name, std::string& value, std::string value_name
 }
 
 void Settings::flag(std::string name, bool& value, std::string help) {
-  Setting setting{std::move(name), "", value ? "true" : "", std::move(help), Kind::flag, Check(), Origin::initial};
-  setting.parse = [&value](const std::string& given) -> Status {
+  auto parse = [&value](const std::string& given) -> Status {
     if (given != "true" && given != "false") return Error(Code::bad_config, "\"" + given + "\" is not true or false");
     value = given == "true";
     return Status();
   };
-  add(std::move(setting));
+  add({std::move(name), "", value ? "true" : "", std::move(help), Kind::flag, std::move(parse)});
 }
 
 void Settings::add_number(std::string name, std::int64_t initial, std::int64_t least, std::int64_t most,
                           std::string help, UniqueFunction<void(std::int64_t)> store) {
-  Setting setting{std::move(name), "NUMBER", std::to_string(initial), std::move(help),
-                  Kind::number,    Check(),  Origin::initial};
-  setting.parse = [least, most, store = std::move(store)](const std::string& given) mutable -> Status {
+  auto parse = [least, most, store = std::move(store)](const std::string& given) mutable -> Status {
     std::int64_t number = 0;
     auto [end, failure] = std::from_chars(given.data(), given.data() + given.size(), number);
     if (failure != std::errc() || end != given.data() + given.size())
@@ -70,52 +77,33 @@ void Settings::add_number(std::string name, std::int64_t initial, std::int64_t l
     store(number);
     return Status();
   };
-  add(std::move(setting));
+  add({std::move(name), "NUMBER", std::to_string(initial), std::move(help), Kind::number, std::move(parse)});
 }
 
 void Settings::duration(std::string name, Duration& value, Duration least, Duration most, std::string help) {
-  Setting setting{std::move(name), "DURATION", format_duration(value), std::move(help),
-                  Kind::quantity,  Check(),    Origin::initial};
-  setting.parse = [&value, least, most](const std::string& given) -> Status {
-    ASSIGN_OR_RETURN(Duration parsed, parse_duration(given));
-    if (parsed < least || parsed > most)
-      return Error(Code::bad_config, range_text(given, format_duration(least), format_duration(most)));
-    value = parsed;
-    return Status();
-  };
-  add(std::move(setting));
+  add({std::move(name), "DURATION", format_duration(value), std::move(help), Kind::quantity,
+       quantity_parser(value, least, most, parse_duration, format_duration)});
 }
 
 void Settings::size(std::string name, std::uint64_t& value, std::uint64_t least, std::uint64_t most, std::string help) {
-  Setting setting{std::move(name), "SIZE",  format_size(value), std::move(help),
-                  Kind::quantity,  Check(), Origin::initial};
-  setting.parse = [&value, least, most](const std::string& given) -> Status {
-    ASSIGN_OR_RETURN(std::uint64_t parsed, parse_size(given));
-    if (parsed < least || parsed > most)
-      return Error(Code::bad_config, range_text(given, format_size(least), format_size(most)));
-    value = parsed;
-    return Status();
-  };
-  add(std::move(setting));
+  add({std::move(name), "SIZE", format_size(value), std::move(help), Kind::quantity,
+       quantity_parser(value, least, most, parse_size, format_size)});
 }
 
 void Settings::address(std::string name, Address& value, std::string help) {
   std::string initial = value.host.empty() ? "" : value.to_string();
-  Setting setting{std::move(name), "HOST:PORT", std::move(initial), std::move(help),
-                  Kind::text,      Check(),     Origin::initial};
-  setting.parse = [&value](const std::string& given) -> Status {
+  auto parse = [&value](const std::string& given) -> Status {
     ASSIGN_OR_RETURN(value, Address::parse(given));
     return Status();
   };
-  add(std::move(setting));
+  add({std::move(name), "HOST:PORT", std::move(initial), std::move(help), Kind::text, std::move(parse)});
 }
 
 void Settings::add_choice(std::string name, std::vector<std::string> words, std::size_t initial, std::string help,
                           UniqueFunction<void(std::size_t)> store) {
   std::string listed;
   for (const std::string& word : words) listed.append(listed.empty() ? "" : "|").append(word);
-  Setting setting{std::move(name), listed, words[initial], std::move(help), Kind::text, Check(), Origin::initial};
-  setting.parse = [words, listed, store = std::move(store)](const std::string& given) mutable -> Status {
+  auto parse = [words, listed, store = std::move(store)](const std::string& given) mutable -> Status {
     auto found = std::ranges::find(words, given);
     if (found != words.end()) {
       store(static_cast<std::size_t>(found - words.begin()));
@@ -125,7 +113,7 @@ void Settings::add_choice(std::string name, std::vector<std::string> words, std:
     std::string hint = meant ? " (did you mean \"" + *meant + "\"?)" : "";
     return Error(Code::bad_config, "\"" + given + "\" is not one of " + listed + hint);
   };
-  add(std::move(setting));
+  add({std::move(name), listed, words[initial], std::move(help), Kind::text, std::move(parse)});
 }
 
 Settings::Setting* Settings::find(std::string_view name) {

@@ -60,18 +60,14 @@ TEST_CASE("hashing in pieces equals hashing the whole, and finish() resets the h
   ByteVector bytes(100'000);
   for (std::size_t i = 0; i < bytes.size(); ++i) bytes[i] = static_cast<std::uint8_t>(i * 31 >> 3);
   Sha256 sha;
-  Xxh3 xxh;
   for (int round = 0; round < 2; ++round) {
     std::size_t step = 1;
     for (ByteView rest(bytes); !rest.empty(); ++step) {
       ByteView piece = rest.first(std::min(rest.size(), step * step));
       sha.update(piece);
-      xxh.update(piece);
       rest = rest.subspan(piece.size());
     }
     EXPECT(sha.finish() == sha256(bytes));
-    EXPECT_EQ(xxh.digest(), xxh3(bytes));
-    xxh.reset();
   }
 }
 

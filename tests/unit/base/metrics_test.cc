@@ -1,5 +1,3 @@
-#include "base/metrics.h"
-
 #include <algorithm>
 #include <cmath>
 #include <random>
@@ -7,6 +5,8 @@
 #include <vector>
 
 #include "base/limits.h"
+#include "base/metrics.h"
+#include "base/prometheus.h"
 #include "tests/unit/test.h"
 
 using namespace vnetfs;
@@ -90,20 +90,9 @@ TEST_CASE("a name with its labels is one series, listed in a stable order") {
   metrics.counter("b_total", "second", {{"kind", "read"}, {"peer", "x"}}).add(3);
   metrics.counter("b_total", "second", {{"peer", "a"}}).add(1);
   metrics.gauge("a", "first").set(0.5);
-  struct Listing final : MetricVisitor {
-    std::string text;
-    void family(const std::string& name, const std::string& help, MetricKind) override {
-      text += name + "(" + help + ") ";
-    }
-    void series(const Labels& labels, const Counter& counter) override {
-      for (const auto& [label, value] : labels) text += label + "=" + value + " ";
-      text += std::to_string(counter.value()) + " ";
-    }
-    void series(const Labels&, const Gauge& gauge) override { text += std::to_string(gauge.value()) + " "; }
-    void series(const Labels&, const Histogram&) override {}
-  } listing;
-  metrics.visit(listing);
-  EXPECT_EQ(listing.text, "a(first) 0.500000 b_total(second) kind=read peer=x 5 peer=a 1 ");
+  EXPECT_EQ(prometheus_text(metrics),
+            "# HELP a first\n# TYPE a gauge\na 0.5\n# HELP b_total second\n# TYPE b_total counter\n"
+            "b_total{kind=\"read\",peer=\"x\"} 5\nb_total{peer=\"a\"} 1\n");
   EXPECT_EQ(metrics.total("b_total"), 6);
   EXPECT_EQ(metrics.total("nothing"), 0);
 }
@@ -111,14 +100,6 @@ TEST_CASE("a name with its labels is one series, listed in a stable order") {
 TEST_CASE("an unbounded number of labels does not use up the memory") {
   Metrics metrics;
   for (int i = 0; i < 5000; ++i) metrics.counter("calls_total", "calls", {{"peer", std::to_string(i)}}).add();
-  struct Count final : MetricVisitor {
-    std::size_t series_seen = 0;
-    void family(const std::string&, const std::string&, MetricKind) override {}
-    void series(const Labels&, const Counter&) override { ++series_seen; }
-    void series(const Labels&, const Gauge&) override {}
-    void series(const Labels&, const Histogram&) override {}
-  } count;
-  metrics.visit(count);
-  EXPECT_EQ(count.series_seen, kMetricSeriesMax + 1);
+  EXPECT_EQ(std::size_t(std::ranges::count(prometheus_text(metrics), '{')), kMetricSeriesMax + 1);
   EXPECT_EQ(metrics.total("calls_total"), 5000);
 }
