@@ -107,10 +107,8 @@ void show_problems(const Problems& problems, const std::string& field, cli::Outp
 // The summary of the next backup, without its totals.
 Result<Summary> next_summary(Remote& at, const Repository& repository, const std::string& path) {
   ASSIGN_OR_RETURN(const std::vector<std::uint32_t> numbers, repository.numbers());
-  Summary summary;
+  Summary summary{.cluster = at.session.members().cluster, .path = path};
   summary.number = numbers.empty() ? 1 : numbers.back() + 1;
-  summary.path = path;
-  summary.cluster = at.session.members().cluster;
   if (summary.number == 0) return Error(Code::too_large, repository.directory() + " has no numbers for backups left");
   for (auto number = numbers.rbegin(); number != numbers.rend(); ++number) {
     auto latest = repository.summary(*number);
@@ -355,9 +353,7 @@ Run without_cluster(Task<Status> (*body)(Env&, const cli::Invocation&, cli::Outp
 
 cli::Command backup_command(std::string name, std::string arguments, std::string summary, Run run,
                             std::vector<cli::Flag> flags, std::string details) {
-  cli::Command command;
-  command.name = std::move(name);
-  command.group = "Disaster";
+  cli::Command command{.name = std::move(name), .group = "Disaster"};
   command.arguments_min = command.arguments_max = arguments.find(' ') == std::string::npos ? 1 : 2;
   command.arguments = std::move(arguments);
   command.summary = std::move(summary);

@@ -139,8 +139,7 @@ Task<Result<Extent>> FileSaver::copy_extent(node::ChunkReader& reader, node::Fil
   const bool known = co_await objects_.has(key);
   if (!known) CO_RETURN_IF_ERROR(co_await objects_.add(key, bytes));
   CO_RETURN_IF_ERROR(co_await count_read(bytes.size()));
-  const Extent saved{id, 0, part.length};
-  co_return saved;
+  co_return Extent{id, 0, part.length};
 }
 
 Task<Status> FileSaver::add_extent(Extent extent, Entry& entry) {

@@ -155,9 +155,7 @@ Task<Status> TreeRestorer::prepare_target(const Entry& entry) {
 Task<Status> TreeRestorer::add(std::string path, Entry entry) {
   const bool skipped = !open_.empty() && open_.back().failed;
   if (entry.inode.type == node::FileType::directory) {
-    Directory directory;
-    directory.path = std::move(path);
-    directory.attributes = entry.inode.attributes;
+    Directory directory{.path = std::move(path), .attributes = entry.inode.attributes};
     Status made;
     if (!skipped) made = co_await make_directory(directory, entry.inode);
     if (!made.ok()) CO_RETURN_IF_ERROR(files_.failed(directory.path, made.error()));
@@ -166,9 +164,7 @@ Task<Status> TreeRestorer::add(std::string path, Entry entry) {
     co_return Status();
   }
   if (skipped) co_return Status();
-  FileToRestore file;
-  file.path = std::move(path);
-  file.entry = std::move(entry);
+  FileToRestore file{.path = std::move(path), .entry = std::move(entry)};
   file.may_exist = open_.empty() || open_.back().existed;
   const node::Inode& inode = file.entry.inode;
   if (inode.links > 1) {

@@ -61,8 +61,7 @@ Task<Result<node::Inode>> TemporarySnapshot::create() {
 Task<void> TemporarySnapshot::remove() {
   if (created_) (void)(co_await at_.names.delete_snapshot(directory_, name_, kRemovedWithin)).ok();
   if (renewal_.renewals == 0) co_return;
-  net::EndSessionRequest request;
-  request.session = renewal_.session;
+  net::EndSessionRequest request{.session = renewal_.session};
   (void)(co_await at_.files.call<net::EndSession>(std::move(request), true, kRenewedWithin)).ok();
 }
 

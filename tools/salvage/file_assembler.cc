@@ -67,8 +67,7 @@ Task<ChunkContent> FileAssembler::read(ChunkId chunk) {
 
 Task<Result<Outcome>> FileAssembler::write_file(const node::Inode& inode, Result<ByteVector> record,
                                                 const remote::Descriptor* to) {
-  Outcome outcome;
-  outcome.size = inode.size;
+  Outcome outcome{.size = inode.size};
   if (inode.small()) {
     if (!record.ok()) co_return Outcome{State::lost, inode.size, std::string(record.error().message())};
     if (to != nullptr) CO_RETURN_IF_ERROR(remote::write_all_at(*to, 0, *record));

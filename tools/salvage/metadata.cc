@@ -189,8 +189,8 @@ Result<CheckpointRemains> Metadata::read(dht::PartitionNumber number, std::uint3
   const dht::RecordMap records = remains.state.records();
   records.visit(dht::Key(), [&](const dht::PackedRecord& record) {
     if (!record.in_file()) return true;
-    const ValueOnDisk place{decode<dht::ValueLocation>(record.value()).value(), number, checkpoint};
-    return remains.state.restore_record(record.key(), record.version(), encode(place), true);
+    const ValueOnDisk on_disk{decode<dht::ValueLocation>(record.value()).value(), number, checkpoint};
+    return remains.state.restore_record(record.key(), record.version(), encode(on_disk), true);
   });
   return remains;
 }
@@ -209,10 +209,9 @@ void Metadata::keep(const dht::Partition& state) {
     if (!describes_files(record.key(), record.value(), record.in_file())) return true;
     // The version of a record is the index of the entry with its value.
     if (record.value().size() > dht::kValueInMemoryMax && find_entry(origin.log, record.version()) != nullptr) {
-      ValueOnDisk place;
-      place.location.size = static_cast<std::uint32_t>(record.size());
-      place.partition = state.number();
-      records_.put(dht::PackedRecord::make(record.key(), record.version(), encode(place), true));
+      ValueOnDisk on_disk{.partition = state.number()};
+      on_disk.location.size = static_cast<std::uint32_t>(record.size());
+      records_.put(dht::PackedRecord::make(record.key(), record.version(), encode(on_disk), true));
     } else {
       records_.put(dht::PackedRecordPtr(&record));
     }
@@ -254,19 +253,17 @@ std::optional<ByteVector> Metadata::value_in(const Checkpoint& checkpoint, const
 
 const dht::RecordMap& Metadata::spare(dht::PartitionNumber number, std::uint32_t checkpoint) {
   const std::string path = origins_.at(number).checkpoints[checkpoint].path();
-  for (const auto& [known, records] : spares_)
-    if (known == path) return records;
-  if (spares_.size() == kSparesKept) spares_.pop_back();
+  if (const dht::RecordMap* known = spares_.find(path)) return *known;
   auto remains = read(number, checkpoint);
-  return spares_.emplace_front(path, remains.ok() ? remains->state.records() : dht::RecordMap()).second;
+  return spares_.put(path, remains.ok() ? remains->state.records() : dht::RecordMap());
 }
 
 Result<ByteVector> Metadata::value(const dht::PackedRecord& record) {
   if (!record.in_file()) return to_vector(record.value());
-  const ValueOnDisk place = decode<ValueOnDisk>(record.value()).value();
-  const Origin& origin = origins_.at(place.partition);
-  if (place.checkpoint != ValueOnDisk::kInLog)
-    if (auto value = value_in(origin.checkpoints[place.checkpoint], place.location)) return std::move(*value);
+  const ValueOnDisk on_disk = decode<ValueOnDisk>(record.value()).value();
+  const Origin& origin = origins_.at(on_disk.partition);
+  if (on_disk.checkpoint != ValueOnDisk::kInLog)
+    if (auto value = value_in(origin.checkpoints[on_disk.checkpoint], on_disk.location)) return std::move(*value);
   if (const LoggedEntry* entry = find_entry(origin.log, record.version())) {
     auto command = command_of(*entry);
     for (std::size_t i = 0; command.ok() && i < command->batch.writes.size(); ++i) {
@@ -275,7 +272,7 @@ Result<ByteVector> Metadata::value(const dht::PackedRecord& record) {
     }
   }
   for (std::uint32_t i = 0; i < origin.checkpoints.size(); ++i) {
-    const dht::PackedRecord* other = i == place.checkpoint ? nullptr : spare(place.partition, i).find(record.key());
+    const dht::PackedRecord* other = i == on_disk.checkpoint ? nullptr : spare(on_disk.partition, i).find(record.key());
     if (other == nullptr || other->version() != record.version()) continue;
     if (!other->in_file()) return to_vector(other->value());
     if (auto value = value_in(origin.checkpoints[i], decode<ValueOnDisk>(other->value())->location))

@@ -1,11 +1,11 @@
 // The records of the file system, rebuilt from the newest state of each partition that the disks have together.
 #pragma once
 
-#include <list>
 #include <map>
 #include <string>
 #include <vector>
 
+#include "base/lru_cache.h"
 #include "dht/partition/value_files.h"
 #include "tools/salvage/partition_replay.h"
 
@@ -70,7 +70,7 @@ class Metadata {
   dht::RecordMap records_;
   std::vector<std::pair<dht::TransactionId, dht::Intents::Prepared>> intents_;
   std::map<dht::TransactionId, dht::TransactionState> decisions_;
-  std::list<std::pair<std::string, dht::RecordMap>> spares_;  // by path; the newest first
+  LruCache<std::string, dht::RecordMap> spares_{kSparesKept};  // by path
   std::uint32_t partition_count_ = 0;
   std::vector<dht::PartitionNumber> missing_, incomplete_;
   std::map<dht::PartitionNumber, std::uint32_t> recovered_;

@@ -49,19 +49,13 @@ void PartitionReplay::take(Index index, std::optional<dht::Command> command) {
     std::erase_if(command->batch.conditions, [this](const dht::Condition& one) { return refers_to_missing(one); });
     // The end of a pause may be missing.
     if (const dht::SnapshotEpoch epoch = state_.epochs().paused_for();
-        epoch != 0 && !dht::concerns_epoch(command->kind)) {
-      dht::Command resume;
-      resume.kind = dht::CommandKind::resume;
-      resume.epoch = epoch;
-      state_.apply(index, std::move(resume));
-    }
+        epoch != 0 && !dht::concerns_epoch(command->kind))
+      state_.apply(index, dht::Command{.kind = dht::CommandKind::resume, .epoch = epoch});
   }
   const std::uint64_t session = command->operation.session;
   if (!tables_known_ && session != 0) {
     // The id of a session is the index at which it was opened.
-    dht::Command open;
-    open.kind = dht::CommandKind::open_session;
-    if (!state_.sessions().known(session)) state_.apply(session, std::move(open));
+    if (!state_.sessions().known(session)) state_.apply(session, dht::Command{.kind = dht::CommandKind::open_session});
     // Each command moves the window of the session's operations by a limited amount.
     for (unsigned step = 0; step < kWindowStepsMax; ++step)
       if (state_.apply(index, *command).outcome.kind != dht::OutcomeKind::busy) break;

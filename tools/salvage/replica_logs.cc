@@ -120,9 +120,7 @@ class LogReader {
     const auto kind = static_cast<RecordKind>(piece.header.kind);
     const std::uint8_t* bytes = piece.payload.data();
     if (kind == RecordKind::entry && piece.payload.size() >= kEntryHeadBytes) {
-      LoggedEntry entry;
-      entry.term = load_le<dht::raft::Term>(bytes);
-      entry.index = load_le<Index>(bytes + 8);
+      LoggedEntry entry{.index = load_le<Index>(bytes + 8), .term = load_le<dht::raft::Term>(bytes)};
       entry.file = static_cast<std::uint32_t>(logs_.files.size() - 1);
       entry.offset = static_cast<std::uint32_t>(piece.lsn.offset() + wal::kRecordHeaderBytes + kEntryHeadBytes);
       if (bytes[16] == static_cast<std::uint8_t>(dht::raft::EntryKind::command))

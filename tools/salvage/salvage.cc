@@ -196,9 +196,7 @@ Task<Status> Salvager::add_trash() {
 }
 
 Task<Status> Salvager::add_file(node::Entry entry, Id partition_key, std::string path) {
-  File file;
-  file.path = std::move(path);
-  file.partition_key = entry.inode ? partition_key : entry.id;
+  File file{.path = std::move(path), .partition_key = entry.inode ? partition_key : entry.id};
   if (entry.inode) {
     file.inode = std::move(*entry.inode);
     co_return co_await add(std::move(file));
@@ -225,9 +223,7 @@ Task<Status> Salvager::add_unnamed_records() {
       return true;
     });
     for (const dht::PackedRecord* record : unused) {
-      File file;
-      file.named = false;
-      file.partition_key = record->key().partition_key;
+      File file{.partition_key = record->key().partition_key, .named = false};
       if (kind == RecordKind::header) {
         auto inode = read_record<node::Inode>(metadata_, record);
         if (!inode.ok() || inode->id != file.partition_key || inode->type != node::FileType::regular) continue;
@@ -256,10 +252,7 @@ Task<Status> Salvager::add_unnamed_chunks() {
       ++report_.chunks_in_files;
       continue;
     }
-    File file;
-    file.named = false;
-    file.chunk = chunk;
-    file.path = "lost+found/chunks/" + chunk.hex();
+    File file{.path = "lost+found/chunks/" + chunk.hex(), .chunk = chunk, .named = false};
     CO_RETURN_IF_ERROR(make_lost_and_found("chunks"));
     CO_RETURN_IF_ERROR(co_await add(std::move(file)));
   }

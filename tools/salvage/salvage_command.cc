@@ -164,11 +164,7 @@ Task<Status> run_salvage(Env& env, const cli::Invocation& invocation, cli::Outpu
 }  // namespace
 
 cli::Command salvage_command() {
-  cli::Command command;
-  command.name = "salvage";
-  command.group = "Disaster";
-  command.arguments = "--from DIR...";
-  command.arguments_min = 1;
+  cli::Command command{.name = "salvage", .group = "Disaster", .arguments = "--from DIR...", .arguments_min = 1};
   command.arguments_max = cli::Command::kAny;
   command.summary = "extract files from the disks of a dead cluster";
   command.flags = {{"--from", "", "precedes the data directories, and those that were given as --meta-dir"},

@@ -59,36 +59,27 @@ Task<void> DiskReporter::announce() {
     const std::uint32_t free = free_permille();
     free_space_.note(membership_.id(), free);
     if (free >= kScarcePermille) continue;
-    net::AnnounceSpaceRequest request;
-    request.disk_permille = free;
+    net::AnnounceSpaceRequest request{.disk_permille = free};
     auto take = [](net::Empty) {};
     co_await ask_members<net::AnnounceSpace>(env_, membership_, request, env_.now() + kAnnounceTimeout, take);
   }
 }
 
 Task<void> DiskReporter::announce_failure(std::string why) {
-  net::AnnounceSpaceRequest request;
-  request.disk_failure = std::move(why);
+  net::AnnounceSpaceRequest request{.disk_failure = std::move(why)};
   auto take = [](net::Empty) {};
   co_await ask_members<net::AnnounceSpace>(env_, membership_, request, env_.now() + kAnnounceTimeout, take);
 }
 
 net::DiskReport DiskReporter::report() const {
-  net::DiskReport report;
-  report.node = membership_.id();
+  net::DiskReport report{.node = membership_.id(), .bytes_dead = dead_bytes(), .problems = problems_};
   report.available = std::min(disks_.data->available(), disks_.metadata->available());
   report.nearly_full = disks_.data->nearly_full() || disks_.metadata->nearly_full();
   report.full = disks_.data->full() || disks_.metadata->full();
-  report.bytes_dead = dead_bytes();
   if (condemned_bytes) report.bytes_condemned = condemned_bytes();
   if (metadata_usage) report.metadata = metadata_usage();
-  report.problems = problems_;
-  for (const auto& [node, why] : failures_) {
-    if (membership_.directory().health(node) == dht::Health::alive) continue;
-    net::DiskFailure& failure = report.failures.emplace_back();
-    failure.node = node;
-    failure.why = why;
-  }
+  for (const auto& [node, why] : failures_)
+    if (membership_.directory().health(node) != dht::Health::alive) report.failures.push_back({node, why});
   return report;
 }
 

@@ -10,11 +10,7 @@ void EventLog::add(std::string kind, std::string text) {
   if (text.size() > kEventTextMax) text.resize(kEventTextMax);
   env_.log().info("events", text, Field("kind", kind));
   if (events_.size() >= kEventsKept) events_.pop_front();
-  net::EventReport& event = events_.emplace_back();
-  event.time_ns = env_.clock().wall_now().time_since_epoch().count();
-  event.node = self_;
-  event.kind = std::move(kind);
-  event.text = std::move(text);
+  events_.push_back({env_.clock().wall_now().time_since_epoch().count(), self_, std::move(kind), std::move(text)});
 }
 
 std::vector<net::EventReport> EventLog::latest(std::size_t max) const {

@@ -43,10 +43,7 @@ Task<std::vector<net::LeaderlessPartition>> LeaderlessPartitions::report(Duratio
   for (dht::groups::GroupId group : host_.groups()) {
     auto view = host_.view(group);
     if (!view || view->damaged || view->leader) continue;
-    net::LeaderlessPartition& partition = found.emplace_back();
-    partition.id = group;
-    partition.term = view->term;
-    partition.applied = view->applied;
+    auto& partition = found.emplace_back(net::LeaderlessPartition{group, view->term, view->applied});
     auto led = led_at_.find(group);
     const Instant since = led == led_at_.end() ? begun_ : led->second;
     partition.age_s = static_cast<std::uint64_t>(to_seconds(env_.now() - since));

@@ -106,11 +106,9 @@ Result<RecoveryCoordinator::Recoveries> RecoveryCoordinator::plan(const Survey& 
       return Error(Code::precondition_failed, "partition " + std::to_string(partition) + " has a majority");
     if (!forecast) continue;
     RETURN_IF_ERROR(check_loss(*forecast, one));
-    net::Recovery& recovery = planned.emplace_back();
-    recovery.partition = partition;
+    net::Recovery& recovery = planned.emplace_back(net::Recovery{.partition = partition, .key = key});
     recovery.epoch = dht::groups::next_epoch(epoch, static_cast<std::uint16_t>(env_.random().next()));
     recovery.time_ns = env_.clock().wall_now().time_since_epoch().count();
-    recovery.key = key;
     set_source(recovery, *forecast);
   }
   if (!planned.empty()) RETURN_IF_ERROR(check_absent(survey));
@@ -168,8 +166,7 @@ Task<Status> RecoveryCoordinator::record(std::vector<net::Recovery> recoveries) 
 
 Task<Status> RecoveryCoordinator::record_on(NodeId node, Recoveries recoveries) {
   if (node == membership_.id()) co_return co_await record(std::move(recoveries));
-  net::RecordRecoveriesRequest request;
-  request.recoveries = std::move(recoveries);
+  net::RecordRecoveriesRequest request{std::move(recoveries)};
   auto recorded = co_await call_member<net::RecordRecoveries>(env_, membership_, node, request, kRecordWithin);
   if (!recorded.ok()) co_return std::move(recorded).error().with_context("node " + node.short_hex());
   co_return Status();
@@ -190,8 +187,8 @@ Task<Status> RecoveryCoordinator::rebuild(net::PartitionForecast forecast, net::
     request.commands = restore_keys(recovery.epoch);
   request.recovery = std::move(recovery);
   if (forecast.node == membership_.id()) co_return co_await groups_.rebuild(std::move(request));
-  auto rebuilt = co_await call_member<net::RebuildPartition>(env_, membership_, forecast.node, request, kRebuildWithin);
-  if (!rebuilt.ok()) co_return std::move(rebuilt).error();
+  CO_RETURN_IF_ERROR(
+      co_await call_member<net::RebuildPartition>(env_, membership_, forecast.node, request, kRebuildWithin));
   co_return Status();
 }
 

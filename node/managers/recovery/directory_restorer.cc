@@ -52,12 +52,8 @@ Task<Result<bool>> DirectoryRestorer::plan_part(BatchPlan& plan, Id directory, P
   const Id partition_key = partition_key_of(directory, part);
   plan.require_absent(key_of(partition_key, RecordKind::part));
   plan.require_absent(key_of(partition_key, RecordKind::fork));
-  PartHeader header;
-  PartFork fork;
-  header.directory = fork.directory = directory;
-  header.part = fork.part = part;
-  if (split) plan.write(key_of(partition_key, RecordKind::fork), encode_record(fork));
-  if (!split) plan.write(key_of(partition_key, RecordKind::part), encode_record(header));
+  if (split) plan.write(key_of(partition_key, RecordKind::fork), encode_record(PartFork{directory, part}));
+  if (!split) plan.write(key_of(partition_key, RecordKind::part), encode_record(PartHeader{directory, part}));
   co_return true;
 }
 
@@ -79,8 +75,7 @@ Task<Status> DirectoryRestorer::create_directory(BatchPlan plan, Id id, Id paren
   plan.require_absent(key_of(id, RecordKind::header));
   plan.write(key_of(id, RecordKind::header), encode_record(header));
   const Part whole;
-  auto planned = co_await plan_part(plan, id, whole);
-  if (!planned.ok()) co_return planned.error();
+  CO_RETURN_IF_ERROR(co_await plan_part(plan, id, whole));
   co_return co_await commit(std::move(plan), counts_.directories, "created a lost directory again", std::move(name));
 }
 

@@ -71,8 +71,7 @@ Task<Status> FileCensus::release_lost_holds() {
 
 Task<Status> FileCensus::list_all(Take take) {
   for (std::uint32_t partition = 0; partition < partitions_; ++partition) {
-    net::ListFileRecordsRequest request;
-    request.partition = partition;
+    net::ListFileRecordsRequest request{.partition = partition};
     for (bool more = true; more;) {
       CO_ASSIGN_OR_RETURN(net::ListFileRecordsResponse page, co_await list_(request));
       for (net::FileRecordKey& listed : page.files) take(listed);

@@ -18,19 +18,15 @@ bool may_be_listed(ByteView name) {
 void add_file_record(dht::Record record, net::ListFileRecordsResponse& response) {
   std::optional<FileRecord> found = FileRecord::of(std::move(record));
   if (!found) return;
-  net::FileRecordKey& listed = response.files.emplace_back();
-  listed.file = found->file;
-  listed.has_inode = found->inode.has_value();
-  if (found->is_inode_record()) listed.links = found->inode->links;
-  listed.partition_key = found->record.key.partition_key;
-  listed.name = std::move(found->record.key.name);
+  const std::uint32_t links = found->is_inode_record() ? found->inode->links : 0;
+  dht::Key& key = found->record.key;
+  response.files.push_back({found->file, found->inode.has_value(), links, key.partition_key, std::move(key.name)});
 }
 
 }  // namespace
 
 std::optional<FileRecord> FileRecord::of(dht::Record record) {
-  FileRecord found;
-  found.record = std::move(record);
+  FileRecord found{.record = std::move(record)};
   ByteView value = found.record.value;
   if (found.is_inode_record()) {
     auto inode = decode_record<Inode>(value);
@@ -58,8 +54,7 @@ Task<Result<net::ListFileRecordsResponse>> list_file_records(Env& env, Metadata&
   std::vector<dht::Key> on_disk;
   VisitRecord gather = [&response, &on_disk](const dht::PackedRecord& packed) {
     if (!may_be_listed(packed.key().name)) return true;
-    dht::Record record;
-    record.key = packed.key().copy();
+    dht::Record record{.key = packed.key().copy()};
     response.more = response.files.size() + on_disk.size() >= kFileRecordsInResponse;
     if (response.more) {
       response.next_partition_key = record.key.partition_key;
@@ -74,9 +69,7 @@ Task<Result<net::ListFileRecordsResponse>> list_file_records(Env& env, Metadata&
   };
   const HostRecords led(metadata.host());
   if (led.state(request.partition) == nullptr) co_return Code::not_leader;
-  dht::Key from;
-  from.partition_key = request.partition_key;
-  from.name = std::move(request.name);
+  dht::Key from{request.partition_key, std::move(request.name)};
   CO_RETURN_IF_ERROR(co_await walk_records(env, led, request.partition, std::move(from), gather));
   for (dht::Key& key : on_disk) {
     CO_ASSIGN_OR_RETURN(auto record, co_await metadata.records().get(std::move(key), kFileRecordTimeout));

@@ -40,9 +40,7 @@ bool can_lead(const net::SurveyedReplica& candidate, const Surveyed& replicas) {
     const net::SurveyedReplica* there = find_intact(replicas, voter);
     return there && log_end(*there) <= log_end(candidate);
   };
-  dht::raft::Replica self;
-  self.node = candidate.node;
-  self.generation = candidate.generation;
+  const dht::raft::Replica self{candidate.node, candidate.generation};
   return !candidate.damaged && members.is_voter(self) && members.majority(votes);
 }
 
@@ -100,8 +98,7 @@ std::vector<net::SurveyedReplica> Survey::replicas_of(std::uint32_t partition) c
 
 std::optional<net::PartitionForecast> forecast_of(const Survey& survey, std::uint32_t partition,
                                                   std::uint32_t partitions) {
-  net::PartitionForecast forecast;
-  forecast.partition = partition;
+  net::PartitionForecast forecast{.partition = partition};
   Surveyed& replicas = forecast.replicas = survey.replicas_of(partition);
   const std::uint32_t epoch = survey.latest_epoch(partition);
   for (const net::SurveyedReplica& replica : replicas)

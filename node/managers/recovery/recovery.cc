@@ -19,7 +19,23 @@ Recovery::Recovery(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
     if (on_checked && recovery.stage == net::RecoveryStage::checked) on_checked();
   };
   for (const auto& [partition, recovery] : groups_.known().all()) groups_.on_learned(recovery);
-  serve(dispatcher);
+
+  dispatcher.on<net::ListRecoveries>([this](net::RequestContext&, net::ListRecoveriesRequest& request) {
+    return Result<net::ListRecoveriesResponse>(watch_.list(request));
+  });
+  dispatcher.on<net::SurveyReplicas>(
+      [this](net::RequestContext, auto request) { return surveyor_.answer(std::move(request)); });
+  dispatcher.on<net::RecordRecoveries>(
+      [this](net::RequestContext, auto request) { return coordinator_.record(std::move(request.recoveries)); });
+  dispatcher.on<net::RebuildPartition>(
+      [this](net::RequestContext, auto request) { return groups_.rebuild(std::move(request)); });
+  dispatcher.on<net::RestoreRecords, net::ListFileRecords>(
+      [this](net::RequestContext, auto request) { return check_.answer(std::move(request)); });
+  dispatcher.on<net::ReportRecovery>(
+      [this](net::RequestContext, auto request) { return coordinator_.report(request.first); });
+  dispatcher.on<net::RecoverPartitions>([this](net::RequestContext context, auto request) {
+    return coordinator_.recover(std::move(request.partitions), context.peer->credential);
+  });
 }
 
 void Recovery::start() {
@@ -30,27 +46,6 @@ void Recovery::start() {
 Task<void> Recovery::retire() {
   co_await coordinator_.stop();
   co_await check_.stop();
-}
-
-void Recovery::serve(net::Dispatcher& dispatcher) {
-  dispatcher.on<net::ListRecoveries>([this](net::RequestContext&, net::ListRecoveriesRequest& request) {
-    return Result<net::ListRecoveriesResponse>(watch_.list(request));
-  });
-  dispatcher.on<net::SurveyReplicas>(
-      [this](net::RequestContext, net::SurveyReplicasRequest request) { return surveyor_.answer(std::move(request)); });
-  dispatcher.on<net::RecordRecoveries>([this](net::RequestContext, net::RecordRecoveriesRequest request) {
-    return coordinator_.record(std::move(request.recoveries));
-  });
-  dispatcher.on<net::RebuildPartition>([this](net::RequestContext, net::RebuildPartitionRequest request) {
-    return groups_.rebuild(std::move(request));
-  });
-  dispatcher.on<net::RestoreRecords, net::ListFileRecords>(
-      [this](net::RequestContext, auto request) { return check_.answer(std::move(request)); });
-  dispatcher.on<net::ReportRecovery>(
-      [this](net::RequestContext, auto request) { return coordinator_.report(request.first); });
-  dispatcher.on<net::RecoverPartitions>([this](net::RequestContext context, auto request) {
-    return coordinator_.recover(std::move(request.partitions), context.peer->credential);
-  });
 }
 
 }  // namespace vnetfs::node

@@ -24,8 +24,6 @@ class Recovery {
   Task<void> stop() { return watch_.stop(); }
 
  private:
-  void serve(net::Dispatcher& dispatcher);
-
   dht::groups::GroupRecovery& groups_;
   RecoveryWatch watch_;
   Surveyor surveyor_;

@@ -100,10 +100,7 @@ FilePolicy RecoveryCheck::default_policy() const {
 }
 
 Task<Status> RecoveryCheck::restore_cluster_records(net::RestoredRecords& counts) {
-  dht::KnownDecisions known;
-  known.members = membership_.directory().all();
-  known.settings = membership_.settings();
-  known.keys = membership_.keys();
+  dht::KnownDecisions known{membership_.directory().all(), membership_.settings(), membership_.keys()};
   CO_RETURN_IF_ERROR(co_await dht::restore_decisions(env_, metadata_.records(), std::move(known), kCheckTimeout));
   DirectoryRestorer directories(env_, metadata_.records(), default_policy(), counts);
   co_return co_await directories.restore_root();
@@ -126,9 +123,8 @@ Task<Status> RecoveryCheck::check() {
     const ByteVector before = encode(counts);
     const std::uint64_t files_before = files;
     CO_RETURN_IF_ERROR(co_await census.run(files));
-    net::RestoreRecordsRequest request;
     // By then, lost directories that still have a name exist again.
-    request.orphans = pass > 1;
+    net::RestoreRecordsRequest request{.orphans = pass > 1};
     for (; request.partition < membership_.settings().partitions; ++request.partition)
       CO_RETURN_IF_ERROR(co_await restore_partition(request, digest, counts));
     if (pass >= kPassesMin && encode(counts) == before && files == files_before) break;
@@ -165,10 +161,8 @@ Task<Result<typename Method::Response>> RecoveryCheck::ask_until_done(typename M
 template <class Method>
 Task<Result<typename Method::Response>> RecoveryCheck::ask_leader(typename Method::Request request) {
   // Any read finds the leader.
-  dht::TransactionId none;
-  none.home = request.partition;
-  auto reached = co_await metadata_.partitions().state_of(none, env_.now() + kCheckTimeout);
-  if (!reached.ok()) co_return reached.error();
+  dht::TransactionId none{.home = request.partition};
+  CO_RETURN_IF_ERROR(co_await metadata_.partitions().state_of(none, env_.now() + kCheckTimeout));
   const std::optional<net::PartitionLocation> location = metadata_.server().location_of(request.partition);
   if (!location || !location->leader) co_return Code::not_leader;
   if (location->leader == membership_.id()) co_return co_await answer(std::move(request));
@@ -192,9 +186,7 @@ Task<Result<net::RestoreRecordsResponse>> RecoveryCheck::answer(net::RestoreReco
     return !response.more;
   };
   const HostRecords led(metadata_.host());
-  dht::Key from;
-  from.partition_key = request.partition_key;
-  from.name = std::move(request.name);
+  dht::Key from{request.partition_key, std::move(request.name)};
   CO_RETURN_IF_ERROR(co_await walk_records(env_, led, request.partition, std::move(from), gather));
   Status status;
   TaskGroup work(env_.loop());

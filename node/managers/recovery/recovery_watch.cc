@@ -26,7 +26,7 @@ RecoveryWatch::RecoveryWatch(Env& env, dht::Membership& membership, dht::groups:
 
 net::ListRecoveriesResponse RecoveryWatch::list(const net::ListRecoveriesRequest& request) const {
   net::ListRecoveriesResponse response;
-  response.current = connected_ && env_.now() < std::min(looked_, contact_) + kOutOfContactFor;
+  response.current = connected_ && env_.now() < std::min(polled_, contact_) + kOutOfContactFor;
   if (request.digest == groups_.known().digest()) return response;
   const auto& all = groups_.known().all();
   for (auto at = all.lower_bound(request.first); at != all.end() && response.next == 0; ++at) {
@@ -41,19 +41,19 @@ net::ListRecoveriesResponse RecoveryWatch::list(const net::ListRecoveriesRequest
 
 Task<void> RecoveryWatch::run() {
   while (true) {
-    look();
+    poll();
     Status slept = co_await sleep_for(env_, kWatchPeriod);
     if (!slept.ok()) co_return;
   }
 }
 
 void RecoveryWatch::check_clock() {
-  if (env_.now() >= looked_ + kOutOfContactFor) {
+  if (env_.now() >= polled_ + kOutOfContactFor) {
     awake_ = connected_ = false;
     ++absences_;
     round_.reset();
   }
-  looked_ = env_.now();
+  polled_ = env_.now();
 }
 
 std::set<NodeId> RecoveryWatch::heard_members() {
@@ -69,7 +69,7 @@ std::set<NodeId> RecoveryWatch::heard_members() {
   return heard;
 }
 
-void RecoveryWatch::look() {
+void RecoveryWatch::poll() {
   check_clock();
   const Instant now = env_.now();
   if (connected_ && now >= contact_ + kOutOfContactFor) {
@@ -161,8 +161,8 @@ Task<void> RecoveryWatch::save() {
 
 // A replica that is the only voter of its group does not depend on contact with other nodes.
 void RecoveryWatch::publish() {
-  const Instant with_others = std::min(looked_, contact_) + kOutOfContactFor;
-  groups_.serve_until(connected_ ? with_others : Instant::min(), awake_ ? looked_ + kOutOfContactFor : Instant::min());
+  const Instant with_others = std::min(polled_, contact_) + kOutOfContactFor;
+  groups_.serve_until(connected_ ? with_others : Instant::min(), awake_ ? polled_ + kOutOfContactFor : Instant::min());
 }
 
 }  // namespace vnetfs::node

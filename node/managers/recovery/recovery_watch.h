@@ -40,7 +40,7 @@ class RecoveryWatch {
   void check_clock();
   // The members whose heartbeats arrive.
   std::set<NodeId> heard_members();
-  void look();
+  void poll();
   void begin_round();
   void end_round();
   void ask(const NodeId& member);
@@ -55,7 +55,7 @@ class RecoveryWatch {
   dht::groups::GroupRecovery& groups_;
   bool awake_ = false;      // a round has ended since the start or the last suspension
   bool connected_ = false;  // the same, with a response, and other members were heard ever since
-  Instant looked_{}, contact_{}, compared_{};
+  Instant polled_{}, contact_{}, compared_{};
   std::uint64_t absences_ = 0;  // responses to requests from before an absence prove nothing
   std::optional<Round> round_;
   std::set<NodeId> heard_;  // those that were asked since they are heard

@@ -54,9 +54,7 @@ bool is_confirmed(const dht::Record& reference) {
 
 Task<Status> ReferenceRestorer::restore(const dht::Record& record, const Inode& inode, net::RestoredRecords& counts) {
   if (!inode.manifest || inode.uploads.empty()) co_return Status();
-  auto visit = [this, &record, &inode, &counts](ChunkId chunk) {
-    return restore_chunk(&record, &inode, chunk, &counts);
-  };
+  auto visit = [&](ChunkId chunk) { return restore_chunk(&record, &inode, chunk, &counts); };
   co_return co_await walk(inode, visit);
 }
 
@@ -119,11 +117,8 @@ Task<Status> ReferenceRestorer::find_copy(ChunkId chunk, ChunkRecord& record) {
 Task<Status> ReferenceRestorer::restore_chunk(const dht::Record* file, const Inode* inode, ChunkId chunk,
                                               net::RestoredRecords* counts) {
   CO_ASSIGN_OR_RETURN(auto found, co_await find_reference(*inode, chunk));
-  Reference wanted;
-  wanted.upload.partition_key = file->key.partition_key;
-  wanted.upload.id = inode->uploads.back();
-  wanted.confirmed = true;
-  wanted.inode = inode->id;
+  const Reference wanted{
+      .upload = {file->key.partition_key, inode->uploads.back()}, .confirmed = true, .inode = inode->id};
   BatchPlan plan;
   plan.require_version(file->key, file->version);
   co_return co_await refer(std::move(plan), chunk, std::move(found), wanted, counts);
@@ -132,8 +127,7 @@ Task<Status> ReferenceRestorer::restore_chunk(const dht::Record* file, const Ino
 Task<Status> ReferenceRestorer::keep_chunk(const Snapshot* snapshot, ChunkId chunk, net::RestoredRecords* counts) {
   if (!snapshot->lacking[dht::partition_of(chunk, static_cast<std::uint32_t>(snapshot->lacking.size()))])
     co_return Status();
-  Reference wanted;
-  wanted.upload = snapshot->upload;
+  const Reference wanted{.upload = snapshot->upload};
   // The record changes while repair adds copies. Beginning the whole snapshot anew for that might never end.
   Status kept = Code::stale;
   for (int tries = 0; tries < kKeepChunkTries && kept.is(Code::stale); ++tries) {

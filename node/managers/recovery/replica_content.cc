@@ -38,14 +38,12 @@ void count_record(const dht::PackedRecord& record, net::ReplicaContent& content)
 }
 
 net::ReplicaContent count_partition(const dht::Partition& state) {
-  net::ReplicaContent content;
-  content.records = state.records().size();
+  net::ReplicaContent content{.records = state.records().size(), .transactions = state.intents().size()};
   auto count = [&content](const dht::PackedRecord& record) {
     count_record(record, content);
     return true;
   };
   state.records().visit(dht::Key(), count);
-  content.transactions = state.intents().size();
   return content;
 }
 

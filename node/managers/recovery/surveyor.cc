@@ -64,13 +64,8 @@ Task<void> Surveyor::ask(dht::Member member, net::SurveyReplicasRequest request,
     if (alive || response.ok())
       response = co_await call_member<net::SurveyReplicas>(env_, membership_, member.id, request, kSurveyWithin);
   }
-  if (!response.ok() || !response->waits_for.empty()) {
-    net::AbsentNode& absent = survey.absent.emplace_back();
-    absent.node = member.id;
-    absent.address = member.address;
-    absent.responds = response.ok();
-    if (response.ok()) absent.why = response->waits_for;
-  }
+  if (!response.ok() || !response->waits_for.empty())
+    survey.absent.push_back({member.id, member.address, response.ok(), response.ok() ? response->waits_for : ""});
   if (response.ok()) survey.responses[member.id] = std::move(*response);
 }
 
@@ -93,8 +88,7 @@ Task<void> Surveyor::examine(net::AbsentNode& absent, const Survey& survey) {
 
 Task<Result<Survey>> Surveyor::survey(std::vector<std::uint32_t> partitions) {
   Survey survey;
-  net::SurveyReplicasRequest request;
-  request.partitions = std::move(partitions);
+  net::SurveyReplicasRequest request{.partitions = std::move(partitions)};
   TaskGroup asking(env_.loop());
   for (const dht::Member& member : current_members(membership_)) asking.spawn(ask(member, request, survey));
   co_await join_or_cancel(asking);

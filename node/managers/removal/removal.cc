@@ -112,8 +112,7 @@ Task<Status> NodeRemoval::may_drain(dht::Member node, const dht::ClusterDecision
   const std::size_t others = remaining(node.id, all);
   if (others == 0) co_return refused(node, "is the last one that stores data, so its data cannot be moved");
   if (force) co_return Status();
-  net::CheckRemovalRequest request;
-  request.node = node;
+  net::CheckRemovalRequest request{.node = node};
   Answers answers = co_await ask_all(std::move(request), deadline);
   if (answers.uncovered > 0) co_return Error(Code::busy, answers.missing());
   const std::size_t wanted = std::max<std::size_t>(membership_.settings().replicas, answers.sum.replicas);
@@ -129,9 +128,7 @@ Task<Status> NodeRemoval::may_evict(dht::Member node, const dht::ClusterDecision
     co_return Error(Code::busy,
                     "the cluster secret is still being replaced, since another node was evicted or a key was revoked");
   const bool responds = dht::is_member(node.state) && membership_.directory().health(node.id) != dht::Health::dead;
-  net::CheckRemovalRequest request;
-  request.node = node;
-  request.key_epoch = all.keys.front().epoch;
+  net::CheckRemovalRequest request{.node = node, .key_epoch = all.keys.front().epoch};
   bool all_refuse = false;  // every member refuses to record copies on the node
   while (true) {
     Answers answers = co_await ask_all(request, deadline);

@@ -92,10 +92,8 @@ Task<Status> RemovalCheck::check_partition(dht::PartitionNumber partition, NodeI
   net::CheckRemovalResponse found;
   found.partitions.push_back(partition);
   count_votes(partition, node, found);
-  net::CheckRemovalResponse* counts = &found;
-  const Placement* placement = &placement_;
-  VisitRecord visit = [counts, placement, node](const dht::PackedRecord& record) {
-    count_copies(record, node, *placement, *counts);
+  VisitRecord visit = [&](const dht::PackedRecord& record) {
+    count_copies(record, node, placement_, found);
     return true;
   };
   dht::Key first;
@@ -132,9 +130,8 @@ Task<Result<net::CheckRemovalResponse>> RemovalCheck::check(net::CheckRemovalReq
 }
 
 void RemovalCheck::serve(net::Dispatcher& dispatcher) {
-  dispatcher.on<net::CheckRemoval>([this](net::RequestContext context, net::CheckRemovalRequest request) {
-    return check(std::move(request), context.deadline);
-  });
+  dispatcher.on<net::CheckRemoval>(
+      [this](net::RequestContext context, auto request) { return check(std::move(request), context.deadline); });
 }
 
 }  // namespace vnetfs::node

@@ -22,8 +22,7 @@ Task<Result<dht::Page>> read_policies(Tree& tree, net::PolicyPosition& at, Durat
   const dht::Key first = quotas ? quota_key(Id()) : key_of(tree.trash().bins()[at.range], RecordKind::retention);
   const ByteVector end = quotas ? quotas_changed_key().name : end_of(RecordKind::retention);
   ByteVector from = std::clamp(at.name, first.name, end);
-  dht::ScanLimits limits;
-  limits.records = kPoliciesAtOnce;
+  const dht::ScanLimits limits{.records = kPoliciesAtOnce};
   CO_ASSIGN_OR_RETURN(dht::Page page,
                       co_await tree.records().scan(first.partition_key, std::move(from), end, limits, timeout));
   at.name = page.next;
@@ -55,10 +54,8 @@ Task<Result<net::ListPoliciesResponse>> list_policies(FileService& files, Respon
     CO_ASSIGN_OR_RETURN(dht::Page page, co_await read_policies(tree, at, time_left(env, context)));
     for (dht::Record& record : page.records) {
       if (record.key.name.size() != 1 + Id::kSize) continue;
-      net::ListedPolicy listed;
+      net::ListedPolicy listed{.quota = quota, .record = std::move(record.value)};
       std::copy(record.key.name.begin() + 1, record.key.name.end(), listed.directory.bytes.begin());
-      listed.quota = quota;
-      listed.record = std::move(record.value);
       CO_ASSIGN_OR_RETURN(const bool shown,
                           co_await may_read_directory(caller, ancestry, listed.directory, time_left(env, context)));
       if (shown) response.policies.push_back(std::move(listed));

@@ -121,9 +121,9 @@ Task<Result<SnapshotRecord>> SnapshotSchedule::take(const Scheduled& scheduled, 
                                                     dht::SnapshotEpoch previous) {
   Change change;
   change.timeout = kScheduleTimeout;
-  Snapshots::Location place;
-  place.directory.id = scheduled.directory;
-  place.name = scheduled_snapshot_name(rule, now);
+  Snapshots::Location location;
+  location.directory.id = scheduled.directory;
+  location.name = scheduled_snapshot_name(rule, now);
   const dht::Key policy = policies_.retention_key(scheduled.directory);
   Result<SnapshotRecord> created = Code::stale;
   for (int tries = 0; tries < kShareTries && created.is(Code::stale); ++tries) {
@@ -136,11 +136,11 @@ Task<Result<SnapshotRecord>> SnapshotSchedule::take(const Scheduled& scheduled, 
                           co_await snapshots_.existed_at(latest.epoch, policy, scheduled.version, kScheduleTimeout));
     }
     if (fit) {
-      created = co_await snapshots_.share(place, latest);
+      created = co_await snapshots_.share(location, latest);
     } else {
-      created = co_await snapshots_.create(place, change, latest.epoch);
+      created = co_await snapshots_.create(location, change, latest.epoch);
       if (created.ok() && created->unconfirmed)
-        events_.add("snapshot", place.name + ": " + std::string(kUnconfirmedSnapshot));
+        events_.add("snapshot", location.name + ": " + std::string(kUnconfirmedSnapshot));
     }
   }
   co_return created;
@@ -151,8 +151,8 @@ Task<Result<bool>> SnapshotSchedule::follow_rule(const Scheduled& scheduled, Sna
   const Id directory = scheduled.directory;
   Change change;
   change.timeout = kScheduleTimeout;
-  Snapshots::Location place;
-  place.directory.id = directory;
+  Snapshots::Location location;
+  location.directory.id = directory;
   CO_ASSIGN_OR_RETURN(std::vector<Snapshots::Named> taken, co_await snapshots_.list(directory, kScheduleTimeout));
   const std::string prefix = scheduled_prefix(rule);
   // What a client has created has the id of its operation, and stays whatever its name is.
@@ -161,13 +161,13 @@ Task<Result<bool>> SnapshotSchedule::follow_rule(const Scheduled& scheduled, Sna
   });
   std::ranges::sort(taken, {}, [](const Snapshots::Named& each) { return each.snapshot.epoch; });
   for (std::size_t i = 0; i + rule.kept < taken.size(); ++i) {
-    place.name = taken[i].name;
-    Status removed = co_await snapshots_.remove(place, change);
+    location.name = taken[i].name;
+    Status removed = co_await snapshots_.remove(location, change);
     if (!removed.ok() && !removed.is(Code::not_found)) co_return removed.error();
   }
-  place.name = scheduled_snapshot_name(rule, now);
+  location.name = scheduled_snapshot_name(rule, now);
   const std::string ahead = scheduled_snapshot_name(rule, now + kClocksDifferMax.count());
-  auto covers = [&](const Snapshots::Named& each) { return each.name >= place.name && each.name <= ahead; };
+  auto covers = [&](const Snapshots::Named& each) { return each.name >= location.name && each.name <= ahead; };
   if (std::ranges::any_of(taken, covers)) co_return true;
   if (taken.empty() && interval_begin(rule, scheduled.found) == interval_begin(rule, now)) {
     CO_ASSIGN_OR_RETURN(const auto epochs, co_await snapshots_.epochs(kScheduleTimeout));
@@ -181,18 +181,18 @@ Task<Result<bool>> SnapshotSchedule::follow_rule(const Scheduled& scheduled, Sna
     const Duration kept = seconds(rule.every_s) * rule.kept;
     const std::string replaced = scheduled_snapshot_name(rule, std::max<FileTime>(now - kept.count(), 0));
     if (taken.empty() || taken.front().name > replaced) co_return created.error();
-    place.name = taken.front().name;
-    Status removed = co_await snapshots_.remove(place, change);
+    location.name = taken.front().name;
+    Status removed = co_await snapshots_.remove(location, change);
     if (removed.ok())
-      events_.add("snapshot", "deleted " + place.name + " without a new one: snapshots fill the memory");
+      events_.add("snapshot", "deleted " + location.name + " without a new one: snapshots fill the memory");
     if (!removed.ok() && !removed.is(Code::not_found)) co_return removed.error();
     co_return false;
   }
   if (!created.ok() && !created.is(Code::exists)) co_return created.error();
   if (!created.ok() || taken.size() < rule.kept) co_return false;
   // At once, so that the schedules together need only one more epoch than they keep.
-  place.name = taken[taken.size() - rule.kept].name;
-  Status removed = co_await snapshots_.remove(place, change);
+  location.name = taken[taken.size() - rule.kept].name;
+  Status removed = co_await snapshots_.remove(location, change);
   if (!removed.ok() && !removed.is(Code::not_found)) co_return removed.error();
   co_return false;
 }

@@ -54,8 +54,7 @@ void TrashExpiry::start() {
 
 Task<void> TrashExpiry::watch_space() {
   for (unsigned turn = 0;; ++turn) {
-    net::AnnounceSpaceRequest request;
-    request.memory_permille = free_memory_();
+    net::AnnounceSpaceRequest request{.memory_permille = free_memory_()};
     const bool was_scarce = memory_.permille(membership_.id()) < kScarcePermille;
     memory_.note(membership_.id(), *request.memory_permille);
     const std::uint32_t kept = trash_kept_permille(std::min(disks_.least(), memory_.least()));
@@ -145,10 +144,7 @@ Task<Status> TrashExpiry::purge(dht::PartitionNumber partition, std::vector<dht:
       const dht::PackedRecord* packed = state->records().find(dht::KeyView(due[at]));
       if (packed != nullptr && packed->in_file()) elsewhere.push_back(due[at]);
       if (packed == nullptr || packed->in_file()) continue;
-      dht::Record& record = records.emplace_back();
-      record.key = std::move(due[at]);
-      record.version = packed->version();
-      record.value = to_vector(packed->value());
+      records.push_back({std::move(due[at]), packed->version(), to_vector(packed->value())});
     }
     co_await tasks.start(purge_piece(tree_, std::move(records), std::move(elsewhere)));
   }
@@ -156,8 +152,7 @@ Task<Status> TrashExpiry::purge(dht::PartitionNumber partition, std::vector<dht:
 }
 
 net::TrashTotals TrashExpiry::totals() const {
-  net::TrashTotals all;
-  all.kept_permille = kept_permille_;
+  net::TrashTotals all{.kept_permille = kept_permille_};
   for (const auto& [partition, bin] : bins_) {
     if (records_.state(partition) == nullptr) continue;
     all.items += bin.items;

@@ -19,16 +19,13 @@ std::optional<net::TrashItem> item_of(std::uint32_t partition, const dht::Record
   if (!label || !trashed.ok()) return std::nullopt;
   auto entry = decode_entry(trashed->entry);
   if (!entry.ok()) return std::nullopt;
-  net::TrashItem item;
-  item.key.partition = partition;
-  item.key.name = record.key.name;
-  item.path = std::move(trashed->path);
-  item.type = static_cast<std::uint8_t>(entry->type);
-  item.size = label->size;
-  item.removed = label->removed;
-  item.expires = label->removed + Duration(seconds(label->retention_s)).count();
-  item.id = label->id;
-  return item;
+  return net::TrashItem{.key = {partition, record.key.name},
+                        .path = std::move(trashed->path),
+                        .type = static_cast<std::uint8_t>(entry->type),
+                        .size = label->size,
+                        .removed = label->removed,
+                        .expires = label->removed + Duration(seconds(label->retention_s)).count(),
+                        .id = label->id};
 }
 
 bool is_at(const Path& wanted, bool below, const std::string& text) {
@@ -63,9 +60,8 @@ Task<Result<TrashService::Found>> TrashService::find(Path path, bool below, Tras
     ByteVector from = after.name;
     from.push_back(0);
     from = std::clamp(from, range.begin, range.end);
-    dht::ScanLimits limits;
-    limits.records = kTrashItemsAtOnce - static_cast<std::uint32_t>(found.records.size());
-    limits.bytes = kTrashBytesAtOnce;
+    const dht::ScanLimits limits{kTrashItemsAtOnce - static_cast<std::uint32_t>(found.records.size()),
+                                 kTrashBytesAtOnce};
     const Id bin = policies_.bins()[after.partition];
     CO_ASSIGN_OR_RETURN(dht::Page page,
                         co_await tree_.records().scan(bin, std::move(from), range.end, limits, timeout * 3 / 4));
@@ -99,8 +95,7 @@ Task<Result<net::EmptyTrashResponse>> TrashService::answer(Caller caller, net::E
   if (!caller.may(Permission::write, path)) co_return caller.denied("write", path);
   const Instant until = env_.now() + timeout / 2;
   CO_ASSIGN_OR_RETURN(Found found, co_await find(std::move(path), true, std::move(request.after), timeout / 2));
-  net::EmptyTrashResponse response;
-  response.next = std::move(found.listed.next);
+  net::EmptyTrashResponse response{.next = std::move(found.listed.next)};
   // Partition by partition, so that batches are no transactions, and in pieces, so that the response is in time.
   constexpr std::size_t kPiece = 64;
   const std::vector<net::TrashItem>& items = found.listed.items;
@@ -119,9 +114,8 @@ Task<Result<net::EmptyTrashResponse>> TrashService::answer(Caller caller, net::E
 }
 
 Task<Result<net::RetentionResponse>> TrashService::describe(Id directory, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(RetentionPolicy policy, co_await policies_.read(directory, timeout));
   net::RetentionResponse response;
-  response.policy = policy;
+  CO_ASSIGN_OR_RETURN(response.policy, co_await policies_.read(directory, timeout));
   CO_ASSIGN_OR_RETURN(response.trash_s, co_await policies_.retention_in(directory, timeout));
   co_return response;
 }
@@ -162,16 +156,15 @@ Task<Status> TrashService::check_schedules(Id directory, RetentionPolicy policy,
                                         "; keep fewer, or use an interval that other directories use");
 }
 
-Task<Result<bool>> TrashService::try_set(Id directory, const net::SetRetentionRequest& request, Duration timeout) {
-  RetentionPolicy wanted = request.policy;
+Task<Status> TrashService::set_policy(Id directory, const net::SetRetentionRequest& request, Duration timeout) {
   const dht::Key key = policies_.retention_key(directory);
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tree_.records().get(key, timeout));
   RetentionPolicy policy;
   if (record) {
     CO_ASSIGN_OR_RETURN(policy, decode_record<RetentionPolicy>(record->value));
   }
-  if (request.trash) policy.trash_s = wanted.trash_s;
-  if (request.snapshots) policy.snapshots = std::move(wanted.snapshots);
+  if (request.trash) policy.trash_s = request.policy.trash_s;
+  if (request.snapshots) policy.snapshots = request.policy.snapshots;
   CO_RETURN_IF_ERROR(validate(policy));
   if (request.snapshots) CO_RETURN_IF_ERROR(co_await check_schedules(directory, policy, timeout));
   BatchPlan plan;
@@ -184,7 +177,8 @@ Task<Result<bool>> TrashService::try_set(Id directory, const net::SetRetentionRe
   }
   CO_ASSIGN_OR_RETURN(dht::Commit commit, co_await tree_.records().commit(plan.take(), timeout));
   if (!commit.done && commit.failed == exists) co_return Error(Code::not_found, "the directory has been removed");
-  co_return commit.done;
+  if (!commit.done) co_return Error(Code::busy, "the policy was changed by another client meanwhile");
+  co_return Status();
 }
 
 Task<Result<net::RetentionResponse>> TrashService::answer(Caller caller, net::SetRetentionRequest request,
@@ -197,8 +191,7 @@ Task<Result<net::RetentionResponse>> TrashService::answer(Caller caller, net::Se
           "scheduling snapshots needs an administration key (rwa:/), because they concern the whole cluster");
   CO_ASSIGN_OR_RETURN(Namespace::Base directory,
                       co_await files_.names().find_directory(caller, request.path, Permission::write, timeout));
-  CO_ASSIGN_OR_RETURN(bool set, co_await try_set(directory.id, request, timeout));
-  if (!set) co_return Error(Code::busy, "the policy was changed by another client meanwhile");
+  CO_RETURN_IF_ERROR(co_await set_policy(directory.id, request, timeout));
   if (request.trash) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kPolicyKnownAfter));
   co_return co_await describe(directory.id, timeout);
 }

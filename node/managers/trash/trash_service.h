@@ -30,8 +30,8 @@ class TrashService {
   Task<Result<net::RetentionResponse>> describe(Id directory, Duration timeout);
   // Fails if the cluster cannot keep the snapshots of this policy beside those of the other directories.
   Task<Status> check_schedules(Id directory, RetentionPolicy policy, Duration timeout);
-  // Returns false if the policy was changed by another request meanwhile.
-  Task<Result<bool>> try_set(Id directory, const net::SetRetentionRequest& request, Duration timeout);
+  // `busy` if the policy was changed by another request meanwhile.
+  Task<Status> set_policy(Id directory, const net::SetRetentionRequest& request, Duration timeout);
 
   Env& env_;
   FileService& files_;

@@ -13,23 +13,16 @@ Task<Result<net::CreateTokenResponse>> Administration::answer(net::CreateTokenRe
     co_return Error(Code::invalid_argument, "a token can be valid for at most one year");
   limits.lifetime = seconds(request.life_s);
   CO_ASSIGN_OR_RETURN(net::JoinToken token, co_await membership_.create_token(limits, timeout));
-  net::CreateTokenResponse response;
-  response.token = token.to_text();
-  response.id = token.id();
-  response.expires_ns = (env_.clock().wall_now() + limits.lifetime).time_since_epoch().count();
-  co_return response;
+  const WallTime expires = env_.clock().wall_now() + limits.lifetime;
+  co_return net::CreateTokenResponse{token.to_text(), token.id(), expires.time_since_epoch().count()};
 }
 
 Task<Result<net::ListTokensResponse>> Administration::answer(net::ListTokensRequest, Duration timeout) {
   CO_ASSIGN_OR_RETURN(std::vector<JoinTokenInfo> tokens, co_await registry_.tokens(timeout));
   net::ListTokensResponse response;
   for (const JoinTokenInfo& info : tokens) {
-    net::TokenReport& report = response.tokens.emplace_back();
-    report.id = info.id;
-    report.created_ns = info.created_ns;
-    report.expires_ns = info.expires_ns;
-    report.uses_left = info.uses_left;
-    report.redeemed = static_cast<std::uint32_t>(info.redeemed_by.size());
+    const auto redeemed = static_cast<std::uint32_t>(info.redeemed_by.size());
+    response.tokens.push_back({info.id, info.created_ns, info.expires_ns, info.uses_left, redeemed});
   }
   co_return response;
 }
@@ -43,10 +36,7 @@ Task<Result<net::CreateKeyResponse>> Administration::answer(net::CreateKeyReques
   AccessKeyText key;
   key.cluster = membership_.cluster();
   CO_ASSIGN_OR_RETURN(key.secret, co_await registry_.create_key(std::move(rules), request.label, timeout));
-  net::CreateKeyResponse response;
-  response.key = key.to_text();
-  response.id = key.id();
-  co_return response;
+  co_return net::CreateKeyResponse{key.to_text(), key.id()};
 }
 
 Task<Result<net::ListKeysResponse>> Administration::answer(net::ListKeysRequest request, Duration timeout) {
@@ -58,11 +48,8 @@ Task<Result<net::ListKeysResponse>> Administration::answer(net::ListKeysRequest 
   }
   for (const AccessKeyInfo& info : keys) {
     if (request.only && info.id != *request.only) continue;
-    net::KeyReport& report = response.keys.emplace_back();
-    report.id = info.id;
-    report.label = info.label;
+    net::KeyReport& report = response.keys.emplace_back(net::KeyReport{info.id, info.label, {}, info.created_ns});
     for (const AccessRule& rule : info.rules) report.rules.push_back(to_string(rule));
-    report.created_ns = info.created_ns;
   }
   co_return response;
 }

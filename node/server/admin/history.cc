@@ -31,10 +31,7 @@ void History::record(net::HistorySample measured) {
 }
 
 net::HistoryReport History::report() const {
-  net::HistoryReport response;
-  response.step_s = step_s_;
-  response.samples.assign(samples_.begin(), samples_.end());
-  return response;
+  return {.step_s = step_s_, .samples = {samples_.begin(), samples_.end()}};
 }
 
 void add_history(net::HistoryReport& sum, const net::HistoryReport& other) {

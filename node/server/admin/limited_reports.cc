@@ -22,12 +22,6 @@ constexpr std::array<std::string_view, 11> kNodeMetrics = {"vortex_dht_",
                                                            "vortex_raft_groups_misplaced",
                                                            "vortex_value_store_damaged"};
 
-void limit(net::WorkReport& work) {
-  const bool paused = work.paused;
-  work = net::WorkReport();
-  work.paused = paused;
-}
-
 }  // namespace
 
 void limit(net::StatusReport& report) {
@@ -40,8 +34,8 @@ void limit(net::StatusReport& report) {
   for (net::MaintenanceReport& node : report.maintenance) {
     node.counts = net::ChunkCounts();
     node.under_peak = 0;
-    limit(node.repair);
-    limit(node.rebalance);
+    node.repair = net::WorkReport{.paused = node.repair.paused};
+    node.rebalance = net::WorkReport{.paused = node.rebalance.paused};
     node.scrub.values = node.scrub.bytes = node.scrub.damaged = 0;
   }
   for (net::ReplicationReport& node : report.replication) {

@@ -30,9 +30,7 @@ NodeReporter::NodeReporter(Env& env, dht::Membership& membership, Metadata& meta
 }
 
 net::ListMembersResponse NodeReporter::members() const {
-  net::ListMembersResponse response;
-  response.cluster = membership_.cluster();
-  response.settings = membership_.settings();
+  net::ListMembersResponse response{.cluster = membership_.cluster(), .settings = membership_.settings()};
   const dht::MemberDirectory& directory = membership_.directory();
   directory.for_each([&](const dht::Member& member) {
     if (!dht::is_member(member.state)) return;
@@ -43,9 +41,7 @@ net::ListMembersResponse NodeReporter::members() const {
 }
 
 net::NodeReport NodeReporter::report() const {
-  net::NodeReport report;
-  report.id = membership_.id();
-  report.version = version_;
+  net::NodeReport report{.id = membership_.id(), .version = version_};
   report.uptime_s = static_cast<std::uint64_t>(to_seconds(env_.now() - started_));
   if (auto self = membership_.directory().find(membership_.id())) report.capacity = self->capacity;
   wal::values::ValueStoreStats stats = chunks_.stats();
@@ -69,17 +65,12 @@ void NodeReporter::report_partitions(net::StatusReport& response) const {
   for (dht::groups::GroupId group : host.groups()) {
     auto view = host.view(group);
     if (!view || view->role != dht::raft::Role::leader) continue;
-    net::PartitionReport& report = response.partitions.emplace_back();
-    report.id = group;
-    report.leader = membership_.id();
-    report.term = view->term;
+    auto& report = response.partitions.emplace_back(net::PartitionReport{group, membership_.id(), view->term});
     report.applied = view->applied;
     report.bytes = view->state_bytes;
     const std::vector<dht::raft::Replica> lost = host.lost_members(group);
     for (const dht::raft::Replica& replica : view->configuration.members()) {
-      net::PartitionReplica& member = report.members.emplace_back();
-      member.node = replica.node;
-      member.voter = votes(view->decided, replica) && std::ranges::count(lost, replica) == 0;
+      report.members.push_back({replica.node, votes(view->decided, replica) && std::ranges::count(lost, replica) == 0});
       report.lag = std::max(report.lag, host.lag_of(group, replica).value_or(0));
     }
     const auto* machine = static_cast<const dht::PartitionMachine*>(host.machine(group));
@@ -88,8 +79,7 @@ void NodeReporter::report_partitions(net::StatusReport& response) const {
 }
 
 void NodeReporter::report_old_disks(net::StatusReport& response) const {
-  net::DamagedReplicas damaged;
-  damaged.node = membership_.id();
+  net::DamagedReplicas damaged{.node = membership_.id()};
   for (dht::groups::GroupId group : metadata_.host().groups()) {
     auto view = metadata_.host().view(group);
     if (!view || !view->damaged) continue;

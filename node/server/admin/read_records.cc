@@ -32,9 +32,7 @@ bool gather(Gathered& into, const dht::PackedRecord& record) {
   }
   if (AccessRegistry::keeps(key.partition_key) || dht::DecisionStore::is_secret(key)) return true;
   into.bytes += record.size() + key.name.size() + sizeof(Id);
-  net::ReadRecord& read = response.records.emplace_back();
-  read.partition_key = key.partition_key;
-  read.name = std::move(key.name);
+  net::ReadRecord& read = response.records.emplace_back(net::ReadRecord{key.partition_key, std::move(key.name)});
   if (record.in_file()) {
     into.elsewhere.push_back(response.records.size() - 1);
   } else {
@@ -64,16 +62,12 @@ Task<Result<net::ReadRecordsResponse>> Administration::answer(net::ReadRecordsRe
   HostRecords led(metadata_.host());
   if (request.name.empty()) CO_RETURN_IF_ERROR(co_await await_transactions(env_, led, request.partition, deadline));
   Gathered gathered;
-  dht::Key from;
-  from.partition_key = request.partition_key;
-  from.name = std::move(request.name);
+  dht::Key from{request.partition_key, std::move(request.name)};
   auto visit = [&gathered](const dht::PackedRecord& record) { return gather(gathered, record); };
   CO_RETURN_IF_ERROR(co_await walk_records(env_, led, request.partition, std::move(from), visit));
   for (std::size_t index : gathered.elsewhere) {
     net::ReadRecord& read = gathered.response.records[index];
-    dht::Key key;
-    key.partition_key = read.partition_key;
-    key.name = read.name;
+    dht::Key key{read.partition_key, read.name};
     CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record,
                         co_await metadata_.records().get(std::move(key), deadline - env_.now()));
     // Records that were removed meanwhile are left out below.

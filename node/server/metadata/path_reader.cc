@@ -68,9 +68,7 @@ Task<std::vector<PathStep>> PathReader::read_path(Id directory, std::vector<std:
   std::vector<PathStep> steps;
   if (table_.partitions() == 0) co_return steps;
   const dht::PartitionNumber partition = dht::partition_of(directory, table_.partitions());
-  net::ReadPathRequest request;
-  request.directory = directory;
-  request.names = std::move(names);
+  net::ReadPathRequest request{directory, std::move(names)};
   net::ReadPathResponse response;
   if (leads(partition)) {
     response = read(request);
@@ -83,9 +81,7 @@ Task<std::vector<PathStep>> PathReader::read_path(Id directory, std::vector<std:
     response = std::move(reply->response);
   }
   for (net::PathStep& read : response.steps) {
-    PathStep step;
-    step.version = read.version;
-    step.part_version = read.part_version;
+    PathStep step{.version = read.version, .part_version = read.part_version};
     if (read.version != 0) {
       auto entry = decode_entry(read.entry);
       if (!entry.ok()) break;

@@ -33,10 +33,7 @@ class FreeSpace {
   explicit FreeSpace(const Clock& clock) : clock_(clock) {}
   void note(const NodeId& node, std::uint32_t free_permille) {
     nodes_.erase(node);
-    if (free_permille >= kScarcePermille) return;
-    Announced& announced = nodes_[node];
-    announced.permille = free_permille;
-    announced.until = clock_.now() + kValid;
+    if (free_permille < kScarcePermille) nodes_[node] = Announced{free_permille, clock_.now() + kValid};
   }
   // The grace period of a deleted chunk: that of the holder with the least free space.
   Duration grace(const std::vector<Holder>& holders, Duration full) const {

@@ -11,8 +11,6 @@ Task<Result<ByteVector>> LedRecords::value(dht::PartitionNumber, dht::PackedReco
   co_return Code::unsupported;
 }
 
-std::vector<dht::PartitionNumber> HostRecords::led() const { return host_.led(); }
-
 const dht::Partition* HostRecords::state(dht::PartitionNumber partition) const {
   auto view = host_.view(partition);
   if (!view || view->role != dht::raft::Role::leader) return nullptr;

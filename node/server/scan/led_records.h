@@ -30,7 +30,7 @@ class LedRecords {
 class HostRecords : public LedRecords {
  public:
   explicit HostRecords(dht::groups::Host& host) : host_(host) {}
-  std::vector<dht::PartitionNumber> led() const override;
+  std::vector<dht::PartitionNumber> led() const override { return host_.led(); }
   const dht::Partition* state(dht::PartitionNumber partition) const override;
   const dht::Partition* followed(dht::PartitionNumber partition) const override;
   Task<Result<ByteVector>> value(dht::PartitionNumber partition, dht::PackedRecordPtr record) const override;

@@ -38,12 +38,8 @@ std::optional<Id> id_behind(ByteView name) {
 class PartitionScanner {
  public:
   PartitionScanner(const LedRecords& records, dht::PartitionNumber partition, Placement& placement,
-                   const PartitionScanOptions& scan_options, const ScanCursor& cursor)
-      : records_(records),
-        partition_(partition),
-        placement_(placement),
-        scan_options_(scan_options),
-        from_(cursor.from) {}
+                   const PartitionScanOptions& options, const ScanCursor& cursor)
+      : records_(records), partition_(partition), placement_(placement), options_(options), from_(cursor.from) {}
 
   void take(const dht::PackedRecord& record) {
     const dht::KeyView key = record.key();
@@ -52,30 +48,22 @@ class PartitionScanner {
     // Large values of uploads and releases are not in memory; the garbage collector reads these.
     switch (static_cast<RecordKind>(key.name.front())) {
       case RecordKind::header:
-        header(record);
-        break;
+        return header(record);
       case RecordKind::operation:
-        operation(record);
-        break;
+        return operation(record);
       case RecordKind::open_file:
       case RecordKind::locks:
-        session_property(record);
-        break;
+        return session_property(record);
       case RecordKind::snapshot:
-        temporary_snapshot(key);
-        break;
+        return temporary_snapshot(key);
       case RecordKind::upload:
-        upload(record);
-        break;
+        return upload(record);
       case RecordKind::release:
-        release(record);
-        break;
+        return release(record);
       case RecordKind::reference:
-        reference(record);
-        break;
+        return reference(record);
       default:
         if (name_in(key.name, kWriteLeaseKind)) session_property(record);
-        break;
     }
   }
   ScanResult finish(ScanCursor& cursor) {
@@ -100,7 +88,7 @@ class PartitionScanner {
   }
 
   bool unchanged_for(dht::Version version, Duration age) const {
-    return scan_options_.history && version <= scan_options_.history->unchanged_for(age, scan_options_.now);
+    return options_.history && version <= options_.history->unchanged_for(age, options_.now);
   }
 
   void header(const dht::PackedRecord& record) {
@@ -132,10 +120,7 @@ class PartitionScanner {
       found_.counts.unreadable += readable ? 0 : 1;
     }
     if (!readable || reference->confirmed) return;
-    PendingReference pending;
-    pending.chunk = key.partition_key;
-    pending.upload = reference->upload;
-    note(Kind::reference, key, found_.garbage.references, std::move(pending));
+    note(Kind::reference, key, found_.garbage.references, PendingReference{key.partition_key, reference->upload});
   }
 
   // Whether a snapshot has a reference to the chunk that does not exist any more.
@@ -169,16 +154,12 @@ class PartitionScanner {
     // A chunk without holders or drops can be removed immediately. After drops, a receipt for an erased copy may still
     // arrive.
     const bool bare = record_.unreferenced_since != 0 && record_.holders.empty();
-    bool due = reclaimable && ((bare && record_.drops.empty()) || unchanged_for(version_, scan_options_.reclaim_grace));
-    const bool early =
-        reclaimable && !due && !bare && scan_options_.free_space &&
-        unchanged_for(version_, scan_options_.free_space->grace(record_.holders, scan_options_.reclaim_grace));
+    bool due = reclaimable && ((bare && record_.drops.empty()) || unchanged_for(version_, options_.reclaim_grace));
+    const bool early = reclaimable && !due && !bare && options_.free_space &&
+                       unchanged_for(version_, options_.free_space->grace(record_.holders, options_.reclaim_grace));
     due = due || early;
     if (due || (bare ? to_erase(record_) : !record_.drops.empty())) {
-      ReclaimableChunk chunk;
-      chunk.chunk = chunk_;
-      if (due) chunk.unreferenced_since = record_.unreferenced_since;
-      chunk.early = early;
+      const ReclaimableChunk chunk{chunk_, due ? record_.unreferenced_since : 0, early};
       note(Kind::reclaimable, key, found_.garbage.reclaimable, chunk);
     }
     if (references_ == 0 && !kept) {
@@ -198,14 +179,12 @@ class PartitionScanner {
     totals.copies_wanted = std::max<std::size_t>(totals.copies_wanted, record_.replicas);
     count_tolerance(need.good);
     if (need.idle()) return;
-    RepairTask task;
+    RepairTask task{.chunk = chunk_, .size = need.add.size() * record_.stored_size};
     Kind kind = Kind::misplaced;
     if (need.under() && !need.add.empty()) kind = Kind::missing;
     if (need.endangered && !need.add.empty()) kind = Kind::endangered;
     if (kind == Kind::missing) task.urgency = Urgency::missing;
     if (kind == Kind::endangered) task.urgency = Urgency::endangered;
-    task.chunk = chunk_;
-    task.size = need.add.size() * record_.stored_size;
     note(kind, key, found_.needs, task);
   }
 
@@ -213,32 +192,26 @@ class PartitionScanner {
     const dht::KeyView key = record.key();
     auto id = id_behind(key.name.subspan(1));
     if (!id) return;
-    StaleUpload stale;
-    stale.name.partition_key = key.partition_key;
-    stale.name.id = *id;
-    stale.version = record.version();
-    stale.overdue = unchanged_for(record.version(), scan_options_.unconfirmed_kept);
-    Duration age = scan_options_.upload_silence;
+    StaleUpload stale{.name = {key.partition_key, *id}, .version = record.version()};
+    stale.overdue = unchanged_for(record.version(), options_.unconfirmed_kept);
+    Duration age = options_.upload_silence;
     if (!record.in_file()) {
       auto upload = decode_record<Upload>(record.value());
       if (!upload.ok()) return;
-      if (upload->state != UploadState::open) age = scan_options_.follow_up;
+      if (upload->state != UploadState::open) age = options_.follow_up;
     }
     if (unchanged_for(record.version(), age)) note(Kind::upload, key, found_.garbage.uploads, stale);
   }
 
   void release(const dht::PackedRecord& record) {
-    if (!unchanged_for(record.version(), scan_options_.follow_up)) return;
+    if (!unchanged_for(record.version(), options_.follow_up)) return;
     note(Kind::release, record.key(), found_.garbage.releases, record.key().copy());
   }
 
   void operation(const dht::PackedRecord& record) {
-    const Duration kept = is_last_batch(record.key().name) ? kLastBatchKept : scan_options_.operations_kept;
+    const Duration kept = is_last_batch(record.key().name) ? kLastBatchKept : options_.operations_kept;
     if (!unchanged_for(record.version(), kept)) return;
-    VersionedKey old;
-    old.key = record.key().copy();
-    old.version = record.version();
-    note(Kind::operation, record.key(), found_.garbage.operations, std::move(old));
+    note(Kind::operation, record.key(), found_.garbage.operations, VersionedKey{record.key().copy(), record.version()});
   }
 
   void session_property(const dht::PackedRecord& record) {
@@ -257,7 +230,7 @@ class PartitionScanner {
   const LedRecords& records_;
   const dht::PartitionNumber partition_;
   Placement& placement_;
-  const PartitionScanOptions& scan_options_;
+  const PartitionScanOptions& options_;
   const std::array<std::optional<dht::Key>, kFindingKinds> from_;
   std::array<std::optional<dht::Key>, kFindingKinds> next_;
   std::array<std::size_t, kFindingKinds> noted_{};
@@ -302,11 +275,10 @@ Result<std::optional<ChunkRecord>> chunk_record_in(const dht::PackedRecord& reco
 }
 
 Task<Result<ScanResult>> scan_partition(Env& env, const LedRecords& records, dht::PartitionNumber partition,
-                                        Placement& placement, PartitionScanOptions scan_options, ScanCursor& cursor) {
-  PartitionScanner scanner(records, partition, placement, scan_options, cursor);
-  PartitionScanner* to = &scanner;
-  VisitRecord visit = [to](const dht::PackedRecord& record) {
-    to->take(record);
+                                        Placement& placement, PartitionScanOptions options, ScanCursor& cursor) {
+  PartitionScanner scanner(records, partition, placement, options, cursor);
+  VisitRecord visit = [&scanner](const dht::PackedRecord& record) {
+    scanner.take(record);
     return true;
   };
   dht::Key first;

@@ -112,6 +112,6 @@ Result<std::optional<ChunkRecord>> chunk_record_in(const dht::PackedRecord& reco
 // Reports findings from `cursor` on and updates it. Fails with `not_leader` if this node does not lead the partition
 // until the end.
 Task<Result<ScanResult>> scan_partition(Env& env, const LedRecords& records, dht::PartitionNumber partition,
-                                        Placement& placement, PartitionScanOptions scan_options, ScanCursor& cursor);
+                                        Placement& placement, PartitionScanOptions options, ScanCursor& cursor);
 
 }  // namespace vnetfs::node

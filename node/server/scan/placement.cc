@@ -43,9 +43,6 @@ MemberPlacement::Dead MemberPlacement::dead() const {
   return dead;
 }
 
-std::size_t MemberPlacement::members() const { return directory_.member_count() - dead().long_since; }
-std::size_t MemberPlacement::silent() const { return dead().recent; }
-
 // Of all changes that members report about themselves (restarts, suspicions, addresses), only deaths affect placement.
 void MemberPlacement::refresh() const {
   bool changed = placed_ != directory_.placement_changes();

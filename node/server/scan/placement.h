@@ -60,8 +60,8 @@ class MemberPlacement final : public Placement {
   void note_full(const NodeId& node) override { full_.note(node); }
   std::vector<NodeId> all_full() const override { return full_.all(); }
   std::size_t size() override { return view_.places(); }
-  std::size_t members() const override;
-  std::size_t silent() const override;
+  std::size_t members() const override { return directory_.member_count() - dead().long_since; }
+  std::size_t silent() const override { return dead().recent; }
   std::uint64_t changes() const override;
 
  private:

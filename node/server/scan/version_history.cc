@@ -25,10 +25,7 @@ void VersionHistory::record(Instant now, dht::Version version) {
     bool too_old = !last && now - next >= kAgeMax;
     if (!between && !too_old) kept.push_back(seen_[i]);
   }
-  Seen fresh;
-  fresh.at = now;
-  fresh.version = version;
-  kept.push_back(fresh);
+  kept.push_back({now, version});
   seen_ = std::move(kept);
 }
 

@@ -64,13 +64,13 @@ TEST_CASE("an upload without activity is aborted, an active one is not") {
   };
   auto opened = rig.world.run(rig.machine, begin, &rig);
   REQUIRE(opened.ok());
-  PartitionScanOptions terms;
-  terms.upload_silence = std::chrono::minutes(10);
-  rig.look(std::chrono::minutes(5), true, terms);
+  PartitionScanOptions scan_options;
+  scan_options.upload_silence = std::chrono::minutes(10);
+  rig.look(std::chrono::minutes(5), true, scan_options);
   EXPECT_EQ(records_of(rig, RecordKind::reference), 1);
   EXPECT_EQ(records_of(rig, RecordKind::upload), 1);
   // Aborted; its references found to be unused; forgotten.
-  for (int round = 0; round < 3; ++round) rig.look(std::chrono::minutes(11), true, terms);
+  for (int round = 0; round < 3; ++round) rig.look(std::chrono::minutes(11), true, scan_options);
   EXPECT_EQ(records_of(rig, RecordKind::reference), 0);
   EXPECT_EQ(records_of(rig, RecordKind::upload), 0);
   EXPECT_EQ(copies(rig), 3);
@@ -177,10 +177,10 @@ TEST_CASE("findings above the limit of one scan are processed in the next one, e
   // None of the findings is ever resolved.
   for (bool more = true; more && looks < 10; ++looks) {
     auto look = [](Env& env, FileRig* of, dht::PartitionNumber in) -> Task<Result<ScanResult>> {
-      PartitionScanOptions terms;
-      terms.now = env.now() + std::chrono::hours(1);
-      terms.history = &of->ages[in];
-      co_return co_await scan_partition(env, of->led, in, of->placement, terms, of->looked[in]);
+      PartitionScanOptions scan_options;
+      scan_options.now = env.now() + std::chrono::hours(1);
+      scan_options.history = &of->ages[in];
+      co_return co_await scan_partition(env, of->led, in, of->placement, scan_options, of->looked[in]);
     };
     auto found = rig.world.run(rig.machine, look, &rig, partition);
     REQUIRE(found.ok());
@@ -263,8 +263,8 @@ TEST_CASE("a receipt for a copy that was just erased as orphaned is refused") {
   receipt.copy = CopyNumber(1, 5);
   stored.receipts.push_back(receipt);
   auto record = [](Env&, FileRig* of, StoredCopies copies) -> Task<Status> {
-    Upload terms;
-    CO_ASSIGN_OR_RETURN(UploadKey upload, co_await of->chunk_records.open_upload(Id(), terms, seconds(1)));
+    Upload scan_options;
+    CO_ASSIGN_OR_RETURN(UploadKey upload, co_await of->chunk_records.open_upload(Id(), scan_options, seconds(1)));
     co_return co_await of->chunk_records.add_copies(std::move(copies), upload, 1, seconds(1));
   };
   EXPECT(rig.world.run(rig.machine, record, &rig, stored).is(Code::too_few_nodes));
@@ -296,19 +296,19 @@ TEST_CASE("where space is scarce, chunks are erased sooner, but late receipts ar
   REQUIRE(rig.unlink("/f").ok());
   rig.settle();
   FreeSpace free_space(rig.machine.env().clock());
-  PartitionScanOptions terms;
-  terms.free_space = &free_space;
+  PartitionScanOptions scan_options;
+  scan_options.free_space = &free_space;
   free_space.note(holder.node, 190);
-  rig.look(std::chrono::minutes(40), true, terms);
+  rig.look(std::chrono::minutes(40), true, scan_options);
   EXPECT_EQ(rig.holders.copies_of(chunk), 3);
-  EXPECT_EQ(rig.look(Duration(0), false, terms).bytes_condemned, 3 * rig.record(chunk).stored_size);
+  EXPECT_EQ(rig.look(Duration(0), false, scan_options).bytes_condemned, 3 * rig.record(chunk).stored_size);
   free_space.note(holder.node, 40);
-  rig.look(seconds(20), true, terms);
+  rig.look(seconds(20), true, scan_options);
   EXPECT_EQ(rig.holders.copies_of(chunk), 3);
-  rig.look(seconds(40), true, terms);
+  rig.look(seconds(40), true, scan_options);
   EXPECT_EQ(rig.holders.copies_of(chunk), 0);
   // A slow client that sent the same chunk before it was erased.
-  rig.look(std::chrono::minutes(50), true, terms);
+  rig.look(std::chrono::minutes(50), true, scan_options);
   StoredCopies stored;
   stored.chunk = chunk;
   Receipt receipt;
@@ -323,7 +323,7 @@ TEST_CASE("where space is scarce, chunks are erased sooner, but late receipts ar
     co_return co_await of->chunk_records.add_copies(std::move(copies), name, 1, seconds(1));
   };
   EXPECT(rig.world.run(rig.machine, record, &rig, stored).is(Code::too_few_nodes));
-  rig.look(std::chrono::minutes(70), true, terms);
+  rig.look(std::chrono::minutes(70), true, scan_options);
   EXPECT_EQ(rig.audit().chunks, 0);
 }
 
