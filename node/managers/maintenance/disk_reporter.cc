@@ -3,18 +3,28 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "base/metrics.h"
 #include "net/typed_handlers.h"
-#include "node/managers/maintenance/report_metrics.h"
 #include "node/server/admin/ask_members.h"
 
 namespace vnetfs::node {
-
 namespace {
 
 constexpr Duration kAnnounceEvery = seconds(10);
 static_assert(2 * kAnnounceEvery < FreeSpace::kValid, "one lost announcement does not matter");
 constexpr Duration kAnnounceTimeout = seconds(4);
 constexpr std::size_t kFailuresKept = 256, kFailureTextMax = 1000;
+
+// `free_permille`: of the space that this node may use for chunks.
+void publish_space(Metrics& metrics, const net::DiskReport& disks, const ChunkStore& chunks,
+                   std::uint32_t free_permille) {
+  metrics.gauge("vortex_space_used_bytes", "Copies of chunks on this node").set(chunks.stats().live_bytes);
+  metrics.gauge("vortex_space_free_ratio", "Share of the space for chunks that is free").set(free_permille / 1000.0);
+  metrics.gauge("vortex_space_reclaimable_bytes", "Deleted data that still takes up space")
+      .set(disks.bytes_dead + disks.bytes_condemned);
+  metrics.gauge("vortex_disk_available_bytes", "Free space on the fuller disk of this node").set(disks.available);
+  metrics.gauge("vortex_disk_nearly_full", "1 if this node takes no new files").set(disks.nearly_full);
+}
 
 }  // namespace
 

@@ -1,13 +1,23 @@
 #include "node/managers/maintenance/managers.h"
 
+#include <algorithm>
+#include <map>
+
 #include "base/deadline.h"
+#include "base/metrics.h"
+#include "dht/cluster/membership.h"
 #include "dht/groups/group_recovery.h"
-#include "node/managers/maintenance/report_metrics.h"
+#include "net/messages/repair.h"
+#include "net/messages/status.h"
+#include "net/typed_handlers.h"
+#include "node/server/admin/ask_members.h"
+#include "node/server/disks/chunk_store.h"
+#include "node/server/scan/tolerance.h"
 #include "wal/value_store/unreadable.h"
 
 namespace vnetfs::node {
-
 namespace {
+
 constexpr Duration kFindTimeout = seconds(2);
 constexpr Duration kSettingsEvery = seconds(3);
 constexpr Duration kSettingsTimeout = seconds(10);
@@ -41,6 +51,85 @@ Task<void> report_missing_copies(Env& env, Inventory& inventory) {
 InventoryOptions inventory_options(InventoryOptions options, const FreeSpace& free_space, const NodeId& self) {
   options.shorten = [&free_space, self](Duration full) { return shortened_grace(full, free_space.permille(self)); };
   return options;
+}
+
+// Two steps of this duration leave time to collect the responses of all members.
+constexpr Duration kCountWithin = milliseconds(700);
+static_assert(2 * kCountWithin < kMembersAnswerWithin);
+
+// During a change of the configuration, both the old and the new voters need a majority.
+net::FailureTolerance tolerance_of_group(dht::groups::Host& host, dht::groups::GroupId group,
+                                         const Placement& placement) {
+  net::FailureTolerance tolerance;
+  const auto view = host.view(group);
+  if (!view) return tolerance;
+  const std::vector<dht::raft::Replica> lost = host.lost_members(group);
+  for (const auto* voters : {&view->configuration.voters, &view->configuration.outgoing}) {
+    std::vector<std::size_t> zones;
+    for (const dht::raft::Replica& voter : *voters)
+      if (placement.health(voter.node) == HolderState::available && std::ranges::count(lost, voter) == 0)
+        zones.push_back(placement.zone(voter.node));
+    if (!voters->empty()) tolerance.lower_to(tolerance_of(std::move(zones), voters->size() / 2 + 1));
+  }
+  return tolerance;
+}
+
+// What `vortex status` shows about replication and members, as metrics of this node.
+
+Labels one_label(std::string name, std::string_view value) { return {{std::move(name), std::string(value)}}; }
+
+void publish_work(Metrics& metrics, std::string_view manager, const net::WorkReport& work) {
+  const Labels labels = one_label("manager", manager);
+  metrics.gauge("vortex_background_pending_chunks", "Chunks that repair or rebalancing has yet to handle", labels)
+      .set(work.left);
+  metrics.gauge("vortex_background_pending_bytes", "Bytes that repair or rebalancing has yet to copy", labels)
+      .set(work.bytes_left);
+  metrics.gauge("vortex_background_paused", "1 if an administrator has paused the manager", labels).set(work.paused);
+}
+
+// Chunks are counted by the leaders of their partitions, so the sum over all nodes is that of the cluster.
+void publish_replication(Metrics& metrics, const net::MaintenanceReport& report) {
+  auto set = [&metrics](std::string_view name, std::string_view help, std::uint64_t chunks) {
+    metrics.gauge(name, std::string(help) + ", in the partitions that this node leads").set(chunks);
+  };
+  const net::ChunkCounts& counts = report.counts;
+  set("vortex_chunks", "Chunks", counts.chunks);
+  set("vortex_chunks_under_replicated", "Chunks that lack copies", counts.under);
+  set("vortex_chunks_endangered", "Chunks that one more failure may lose", counts.endangered);
+  set("vortex_chunks_lost", "Chunks of which no remaining node has a copy", counts.lost);
+  set("vortex_chunks_misplaced", "Chunks with copies on other nodes than their owners", counts.misplaced);
+  publish_work(metrics, "repair", report.repair);
+  publish_work(metrics, "rebalance", report.rebalance);
+  metrics.gauge("vortex_scrub_finished_timestamp_seconds", "When all local copies were last verified; 0: never")
+      .set(report.scrub.finished_ns / 1'000'000'000);
+}
+
+// The minimum over all nodes is that of the cluster.
+void publish_tolerance(Metrics& metrics, const net::ReplicationReport& report) {
+  net::FailureTolerance tolerance = report.metadata;
+  tolerance.lower_to(report.chunks);
+  for (const auto& [domain, failures] : {std::pair("node", tolerance.nodes), std::pair("zone", tolerance.zones)})
+    metrics
+        .gauge("vortex_tolerated_failures", "Failures that the partitions led by this node and their chunks survive",
+               one_label("domain", domain))
+        .set(failures);
+  metrics
+      .gauge("vortex_chunk_records_unreadable", "Unreadable records of chunks, in the partitions that this node leads")
+      .set(report.unreadable);
+}
+
+// The members by their health, and the capacity of this node.
+void publish_members(Metrics& metrics, dht::Membership& membership) {
+  std::map<net::Health, std::size_t> counts = {
+      {net::Health::alive, 0}, {net::Health::suspect, 0}, {net::Health::dead, 0}};
+  membership.directory().for_each([&](const dht::Member& member) {
+    if (dht::is_member(member.state)) ++counts[member.health];
+    if (member.id == membership.id())
+      metrics.gauge("vortex_space_capacity_bytes", "Space for chunks on this node").set(member.capacity);
+  });
+  for (const auto& [health, count] : counts)
+    metrics.gauge("vortex_members_known", "Members as this node sees them", one_label("health", dht::to_string(health)))
+        .set(count);
 }
 
 }  // namespace
@@ -241,6 +330,95 @@ Task<void> Managers::follow_settings() {
     Status slept = co_await sleep_for(env_, kSettingsEvery);
     if (!slept.ok()) co_return;
   }
+}
+
+std::string Managers::delay_reason(const std::string& waits, bool busy) const {
+  if (busy && !waits.empty()) return waits;
+  std::string full;
+  for (const NodeId& node : placement_.all_full()) full += (full.empty() ? "" : ", ") + node.short_hex();
+  if (!full.empty()) return "no space left on " + full + ": other nodes store its share";
+  if (!disk_warning_.empty()) return disk_warning_;
+  return busy ? copier_.limit_reason() : std::string();
+}
+
+net::MaintenanceReport Managers::report() const {
+  net::MaintenanceReport report{.node = membership_.id(), .scrub = scrub_.state()};
+  MaintenanceScanner::Progress seen = scanner_.progress();
+  report.partitions_led = static_cast<std::uint32_t>(seen.led);
+  report.partitions_seen = static_cast<std::uint32_t>(seen.current);
+  report.counts = scanner_.counts();
+  report.under_peak = std::max(under_peak_, report.counts.under);
+  report.repair = repair_.repair();
+  report.repair.waits = delay_reason(repair_.blocked_reason(), report.repair.left > 0);
+  std::string behind = repair_.blocked_reason();
+  if (behind.empty() && repair_.settings().rebalance_paused) behind = "paused";
+  if (behind.empty() && report.repair.left > 0) behind = "waiting for repair";
+  report.rebalance = repair_.rebalance();
+  report.rebalance.waits = delay_reason(behind, report.rebalance.left > 0);
+  return report;
+}
+
+net::ReplicationReport Managers::replication_report() const {
+  net::ReplicationReport own{.node = membership_.id(), .capacity_given = capacity_given_};
+  const ReplicationCounts counts = scanner_.counts();
+  own.below_policy = counts.below_policy;
+  own.copies_wanted = static_cast<std::uint32_t>(counts.copies_wanted);
+  own.counted_ms = static_cast<std::uint64_t>(to_ms(scanner_.age()));
+  own.chunks = counts.tolerance;
+  own.degraded = counts.degraded;
+  own.unreadable = counts.unreadable;
+  for (dht::PartitionNumber partition : records_.led())
+    own.metadata.lower_to(tolerance_of_group(metadata_.host(), partition, placement_));
+  // Without a majority, no node would report on the partition.
+  for (dht::groups::GroupId group : metadata_.host().groups())
+    if (const auto view = metadata_.host().view(group);
+        view && !view->leader && !view->damaged && placement_.silent() > 0)
+      own.metadata.lower_to(tolerance_of_group(metadata_.host(), group, placement_));
+  return own;
+}
+
+Task<net::ReplicationReport> Managers::count_replication() {
+  std::vector<net::LeaderlessPartition> leaderless = co_await leaderless_.report(kCountWithin);
+  co_await scanner_.catch_up(kCountWithin);
+  net::ReplicationReport own = replication_report();
+  own.leaderless = std::move(leaderless);
+  co_return own;
+}
+
+void Managers::report_to(StatusService& status) {
+  status.count_replication = [this] { return count_replication(); };
+  status.provide(net::status::kMaintenance, [this](auto& all) { all.maintenance.push_back(report()); });
+  status.provide(net::status::kDisks, [this](auto& all) { all.disks.push_back(disk_reporter_.report()); });
+  status.provide(net::status::kEvents, [this](auto& all) { all.events = events_.latest(SIZE_MAX); });
+}
+
+Task<Result<net::ControlManagersResponse>> Managers::control(net::ControlManagersRequest request, Instant deadline) {
+  net::ControlManagersResponse response{.nodes = 1};
+  if (request.what == net::ManagerCommand::start_scrub) {
+    scrub_.ask();
+  } else if (request.what == net::ManagerCommand::reset_peaks) {
+    under_peak_ = 0;
+  } else {
+    CO_RETURN_IF_ERROR(
+        co_await change_settings(env_, metadata_.records(), request.what, request.rate_bytes, deadline - env_.now()));
+    // The other nodes read the settings from the record.
+    co_return response;
+  }
+  if (!request.everywhere) co_return response;
+  net::ControlManagersRequest each{.what = request.what};
+  auto take = [&response](net::ControlManagersResponse) { ++response.nodes; };
+  co_await ask_members<net::ControlManagers>(env_, membership_, each, deadline, take);
+  co_return response;
+}
+
+void Managers::serve(net::Dispatcher& dispatcher) {
+  copier_.serve(dispatcher);
+  inventory_server_.serve(dispatcher);
+  removal_check_.serve(dispatcher);
+  removal_.serve(dispatcher);
+  disk_reporter_.serve(dispatcher);
+  dispatcher.on<net::ControlManagers>(
+      [this](net::RequestContext context, auto request) { return control(request, context.deadline); });
 }
 
 }  // namespace vnetfs::node

@@ -1,21 +1,24 @@
 #include "node/managers/recovery/recovery_check.h"
 
 #include <algorithm>
+#include <set>
+#include <vector>
 
 #include "base/join_or_cancel.h"
 #include "base/log.h"
 #include "dht/cluster/restore_decisions.h"
 #include "dht/groups/group_recovery.h"
+#include "dht/records_client/epoch_records.h"
 #include "node/managers/recovery/call_member.h"
 #include "node/managers/recovery/file_census.h"
-#include "node/managers/recovery/snapshot_restorer.h"
 #include "node/model/schema/snapshot.h"
+#include "node/model/schema/snapshot_reference.h"
 #include "node/model/schema/trash.h"
+#include "node/server/metadata/metadata.h"
 #include "node/server/scan/led_records.h"
 #include "node/server/scan/partition_scan.h"
 
 namespace vnetfs::node {
-
 namespace {
 
 constexpr Duration kCheckPeriod = seconds(1);
@@ -70,6 +73,89 @@ std::string describe_counts(const net::RestoredRecords& counts, std::uint64_t fi
          " directories (created again), " + std::to_string(counts.lost_files) +
          " files with several names (removed), " + std::to_string(counts.lost_chunks) + " chunks";
 }
+
+// Keeps the chunks of a snapshot whose epoch some partitions have lost. The other partitions still show its files,
+// but those that have lost it would let their chunks be erased.
+class SnapshotRestorer {
+ public:
+  // The references must outlive it.
+  SnapshotRestorer(Env& env, Metadata& metadata, ReferenceRestorer& references, std::uint32_t partitions,
+                   const Id& directory, dht::SnapshotEpoch epoch)
+      : metadata_(metadata), references_(references), then_(env, metadata.partitions(), epoch) {
+    snapshot_.upload = snapshot_upload(directory, epoch);
+    snapshot_.lacking.resize(partitions);
+    parts_.push_back(PartToRead{directory, Part()});
+  }
+
+  // Goes through all files that can still be read, unless all partitions have the epoch.
+  Task<Status> run(net::RestoredRecords& counts) {
+    CO_RETURN_IF_ERROR(co_await find_lacking());
+    if (std::ranges::count(snapshot_.lacking, true) == 0) co_return Status();
+    while (!parts_.empty()) {
+      const PartToRead next = parts_.back();
+      parts_.pop_back();
+      Status read = co_await read_part(next, counts);
+      // Clients cannot read this part either, nor what is below it.
+      if (!read.ok() && !read.is(Code::expired)) co_return read;
+    }
+    co_return Status();
+  }
+
+ private:
+  struct PartToRead {
+    Id directory;
+    Part part;
+  };
+
+  Task<Status> find_lacking() {
+    // Any key of a partition tells.
+    const std::vector<Id> keys = trash_bins(static_cast<std::uint32_t>(snapshot_.lacking.size()));
+    for (std::uint32_t partition = 0; partition < keys.size(); ++partition) {
+      if (metadata_.host().recovery().known().epoch_of(partition) == 0) continue;
+      auto read = co_await then_.get(key_of(keys[partition], RecordKind::header), kCheckTimeout);
+      if (!read.ok() && !read.is(Code::expired)) co_return read.error();
+      snapshot_.lacking[partition] = !read.ok();
+    }
+    co_return Status();
+  }
+
+  Task<Status> read_part(PartToRead next, net::RestoredRecords& counts) {
+    const Id partition_key = partition_key_of(next.directory, next.part);
+    const dht::ScanLimits limits;
+    for (ByteVector from = begin_of(RecordKind::fork); !from.empty();) {
+      CO_ASSIGN_OR_RETURN(dht::Page page, co_await then_.scan(partition_key, std::move(from), end_of(RecordKind::entry),
+                                                              limits, kCheckTimeout));
+      for (const dht::Record& record : page.records) {
+        for (int side = 0; side < 2 && name_in(record.key, RecordKind::fork); ++side)
+          parts_.push_back(PartToRead{next.directory, next.part.child_of(side)});
+        if (!name_in(record.key, RecordKind::entry)) continue;
+        auto entry = decode_entry(record.value);
+        if (entry.ok()) CO_RETURN_IF_ERROR(co_await read_entry(std::move(*entry), counts));
+      }
+      from = std::move(page.next);
+    }
+    co_return Status();
+  }
+
+  Task<Status> read_entry(Entry entry, net::RestoredRecords& counts) {
+    if (entry.kind == EntryKind::directory) parts_.push_back(PartToRead{entry.id, Part()});
+    if (entry.kind == EntryKind::linked) {
+      auto record = co_await then_.get(key_of(entry.id, RecordKind::header), kCheckTimeout);
+      if (!record.ok() && !record.is(Code::expired)) co_return record.error();
+      if (!record.ok() || !*record) co_return Status();
+      auto inode = decode_record<Inode>((*record)->value);
+      if (inode.ok()) entry.inode = std::move(*inode);
+    }
+    if (!entry.inode) co_return Status();
+    co_return co_await references_.restore(snapshot_, *entry.inode, counts);
+  }
+
+  Metadata& metadata_;
+  ReferenceRestorer& references_;
+  dht::EpochRecords then_;
+  ReferenceRestorer::Snapshot snapshot_;
+  std::vector<PartToRead> parts_;
+};
 
 }  // namespace
 

@@ -5,17 +5,73 @@
 #include "base/deadline.h"
 #include "base/join_or_cancel.h"
 #include "base/yield.h"
+#include "dht/partition/partition.h"
+#include "dht/raft/types.h"
+#include "net/messages/recovery.h"
 #include "node/managers/recovery/call_member.h"
 #include "node/managers/recovery/recovery_watch.h"
-#include "node/managers/recovery/replica_content.h"
+#include "node/server/scan/partition_scan.h"
 
 namespace vnetfs::node {
-
 namespace {
+
 // Nodes count the records of their replicas before they respond.
 constexpr Duration kSurveyWithin = seconds(20);
 // For members that are dead as far as this node knows, or that it knows nothing about since its start.
 constexpr Duration kConnectWithin = seconds(2);
+
+// Values in files are not copied, since no command reads them.
+void copy_partition(const dht::Partition& from, dht::Partition& to) {
+  ByteVector tables;
+  Encoder encoder(tables);
+  from.encode_tables(encoder);
+  if (from.epochs().used()) from.epochs().encode(encoder);
+  Decoder decoder(tables);
+  CHECK(to.decode_tables(decoder) && (!from.epochs().used() || to.decode_epochs(decoder)));
+  const std::vector<const dht::RecordMap*> maps = from.all_records();
+  for (std::size_t map = 0; map < maps.size(); ++map) {
+    auto copy = [&to, map](const dht::PackedRecord& record) {
+      return to.restore_record(record.key(), record.version(), record.value(), record.in_file(), map);
+    };
+    maps[map]->visit(dht::Key(), copy);
+  }
+}
+
+// Only inodes with many attributes or chunks are so large that they are in files.
+void count_record(const dht::PackedRecord& record, net::ReplicaContent& content) {
+  const dht::KeyView key = record.key();
+  if (name_in(key.name, RecordKind::entry)) {
+    Result<Entry> entry = Code::not_found;
+    if (!record.in_file()) entry = decode_entry(record.value());
+    if (!entry.ok() || entry->kind != EntryKind::directory) ++content.files;
+  } else if (name_in(key.name, RecordKind::header) && !record.in_file()) {
+    auto header = decode_record<DirectoryHeader>(record.value());
+    if (header.ok() && header->id == key.partition_key) ++content.directories;
+    if (const auto chunk = chunk_record_in(record); chunk.ok() && *chunk) ++content.chunks;
+  }
+}
+
+net::ReplicaContent count_partition(const dht::Partition& state) {
+  net::ReplicaContent content{.records = state.records().size(), .transactions = state.intents().size()};
+  auto count = [&content](const dht::PackedRecord& record) {
+    count_record(record, content);
+    return true;
+  };
+  state.records().visit(dht::Key(), count);
+  return content;
+}
+
+// Counts what a partition would contain if it were rebuilt from a replica.
+// `unapplied`: the commands in the replica's log that `state` does not include yet. They are applied to a copy.
+net::ReplicaContent content_of(const dht::Partition& state, const std::vector<dht::raft::Entry>& unapplied) {
+  if (unapplied.empty()) return count_partition(state);
+  dht::Partition copy(state.number());
+  copy_partition(state, copy);
+  for (const dht::raft::Entry& entry : unapplied)
+    if (auto command = dht::decode_command(entry.data); command.ok()) copy.apply(entry.index, std::move(*command));
+  return count_partition(copy);
+}
+
 }  // namespace
 
 std::vector<NodeId> Surveyor::running_members() const {

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "node/managers/trash/policy_listing.h"
-
 namespace vnetfs::node {
 
 namespace {
@@ -22,7 +20,6 @@ Retention::Retention(Env& env, net::Dispatcher& dispatcher, dht::Membership& mem
               free_memory_of(metadata, memory_max), managers.events()),
       schedule_(env, records_, files.tree().trash(), files.snapshots(), managers.events()) {
   service_.serve(dispatcher);
-  serve_policy_listing(dispatcher, files.service());
 }
 
 void Retention::start() {

@@ -1,10 +1,83 @@
 #include "node/server/admin/administration.h"
 
+#include "base/backoff.h"
 #include "net/channel.h"
 #include "net/typed_handlers.h"
 #include "node/model/access/access_key.h"
+#include "node/server/scan/led_records.h"
 
 namespace vnetfs::node {
+namespace {
+
+constexpr std::size_t kBytesAtOnce = 512 * kKiB;
+constexpr std::size_t kRecordsAtOnce = 4096;
+
+// Values that are not in memory are read after the walk.
+struct Gathered {
+  net::ReadRecordsResponse response;
+  std::vector<std::size_t> elsewhere;  // indexes in the response of records without a value yet
+  std::size_t bytes = 0;
+};
+
+bool gather(Gathered& into, const dht::PackedRecord& record) {
+  dht::Key key = record.key().copy();
+  net::ReadRecordsResponse& response = into.response;
+  if (into.bytes >= kBytesAtOnce || response.records.size() == kRecordsAtOnce) {
+    response.more = true;
+    response.next_partition_key = key.partition_key;
+    response.next_name = std::move(key.name);
+    return false;
+  }
+  if (AccessRegistry::keeps(key.partition_key) || dht::DecisionStore::is_secret(key)) return true;
+  into.bytes += record.size() + key.name.size() + sizeof(Id);
+  net::ReadRecord& read = response.records.emplace_back(net::ReadRecord{key.partition_key, std::move(key.name)});
+  if (record.in_file()) {
+    into.elsewhere.push_back(response.records.size() - 1);
+  } else {
+    read.value = to_vector(record.value());
+  }
+  return true;
+}
+
+// The records lack the writes of a transaction until it is finished here, though other partitions may have theirs. If
+// its coordinator has died, that takes two passes of the resolver.
+Task<Status> await_transactions(Env& env, const LedRecords& led, dht::PartitionNumber partition, Instant deadline) {
+  std::vector<dht::TransactionId> awaited;
+  if (const dht::Partition* state = led.state(partition))
+    for (const auto& prepared : state->intents().prepared()) awaited.push_back(prepared.first);
+  for (Backoff backoff(env, deadline, milliseconds(5), milliseconds(500)); !awaited.empty();) {
+    if (backoff.expired()) co_return Error(Code::busy, "the partition has unfinished transactions");
+    CO_RETURN_IF_ERROR(co_await backoff.pause());
+    const dht::Partition* state = led.state(partition);
+    std::erase_if(awaited, [state](const auto& id) { return !state || !state->intents().prepared().contains(id); });
+  }
+  co_return Status();
+}
+
+}  // namespace
+
+// Returns raw records, for the consistency check in node/server/namespace/audit.h. Those that contain secrets are left
+// out.
+Task<Result<net::ReadRecordsResponse>> Administration::answer(net::ReadRecordsRequest request, Duration timeout) {
+  Instant deadline = env_.now() + timeout;
+  HostRecords led(metadata_.host());
+  if (request.name.empty()) CO_RETURN_IF_ERROR(co_await await_transactions(env_, led, request.partition, deadline));
+  Gathered gathered;
+  dht::Key from{request.partition_key, std::move(request.name)};
+  auto visit = [&gathered](const dht::PackedRecord& record) { return gather(gathered, record); };
+  CO_RETURN_IF_ERROR(co_await walk_records(env_, led, request.partition, std::move(from), visit));
+  for (std::size_t index : gathered.elsewhere) {
+    net::ReadRecord& read = gathered.response.records[index];
+    dht::Key key{read.partition_key, read.name};
+    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record,
+                        co_await metadata_.records().get(std::move(key), deadline - env_.now()));
+    // Records that were removed meanwhile are left out below.
+    if (record) read.value = std::move(record->value);
+  }
+  auto gone = [](const net::ReadRecord& read) { return read.value.empty(); };
+  std::erase_if(gathered.response.records, gone);
+  co_return std::move(gathered.response);
+}
 
 Task<Result<net::CreateTokenResponse>> Administration::answer(net::CreateTokenRequest request, Duration timeout) {
   dht::TokenLimits limits;

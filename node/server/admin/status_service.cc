@@ -5,7 +5,7 @@
 #include "net/channel.h"
 #include "node/model/access/chunk_tokens.h"
 #include "node/server/admin/ask_members.h"
-#include "node/server/admin/history.h"
+#include "node/server/admin/history_service.h"
 #include "node/server/admin/limited_reports.h"
 
 namespace vnetfs::node {

@@ -21,7 +21,6 @@
 #include "dht/records_client/transaction_resolver.h"
 #include "net/messages/status.h"
 #include "node/server/disks/disk_monitor.h"
-#include "node/server/metadata/nearest_nodes.h"
 #include "node/server/metadata/neighbours.h"
 #include "node/server/metadata/partition_sizes.h"
 #include "node/server/metadata/partners.h"

@@ -1,10 +1,14 @@
 // The nodes that should hold a partition, those nearest to it, and their state, from the member directory.
 #pragma once
 
+#include <algorithm>
 #include <map>
+#include <vector>
 
+#include "dht/cluster/membership.h"
 #include "dht/groups/group_manager.h"
 #include "dht/members/member_directory.h"
+#include "dht/records_client/remote_partition_client.h"
 #include "node/client/remote/members_view.h"
 
 namespace vnetfs::node {
@@ -27,6 +31,38 @@ class Neighbours final : public dht::groups::PlacementView {
   // Cached owners by group and count, valid until the ring changes.
   mutable std::map<std::pair<dht::groups::GroupId, std::size_t>, std::vector<NodeId>> owners_;
   mutable std::uint64_t owners_at_ = 0;
+};
+
+// Finds the members that may know where a partition is, in every topology.
+class NearestNodes final : public dht::NodeLookup {
+ public:
+  NearestNodes(Env& env, dht::Membership& membership)
+      : env_(env), membership_(membership), members_(membership.directory()) {}
+
+  // The nearest nodes, found by a Kademlia lookup, receive announcements, but know none from before their start. So the
+  // owners of the id come first: they hold the partition, unless it is being moved.
+  Task<Result<std::vector<net::Target>>> closest(Id id, std::size_t count, Instant deadline) override {
+    dht::FindOptions options;
+    options.count = count;
+    options.timeout = deadline - env_.now();
+    auto found = co_await membership_.kademlia().find(id, options);
+    if (found.is(Code::cancelled)) co_return Code::cancelled;
+    std::vector<net::Target> targets;
+    auto add = [&](net::Target target) {
+      if (target.id != membership_.id() && std::ranges::count(targets, target.id, &net::Target::id) == 0)
+        targets.push_back(std::move(target));
+    };
+    for (const NodeId& owner : members_.ring().owners(id, membership_.settings().replicas))
+      if (!members_.dead(owner)) add(members_.target(owner));
+    if (found.ok())
+      for (const dht::Contact& contact : found->nearest) add(net::Target(contact.id, contact.address));
+    co_return targets;
+  }
+
+ private:
+  Env& env_;
+  dht::Membership& membership_;
+  MembersView members_;
 };
 
 }  // namespace vnetfs::node

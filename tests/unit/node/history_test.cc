@@ -1,4 +1,4 @@
-#include "node/server/admin/history.h"
+#include "node/server/admin/history_service.h"
 
 #include "tests/unit/test.h"
 
