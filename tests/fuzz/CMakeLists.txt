@@ -37,7 +37,7 @@ foreach(name aws_chunks cors dates digest http_message http_parser if_header obj
 endforeach()
 target_link_libraries(http_fuzz PRIVATE PkgConfig::PUGIXML)
 target_sources(backup_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/backup/format.cc)
-foreach(name salvage/checkpoint_remains salvage/partition_replay salvage/sources remote/local_io remote/local_attributes)
+foreach(name salvage/partition_replay salvage/sources remote/local_io remote/local_attributes)
   target_sources(salvage_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/${name}.cc)
 endforeach()
 foreach(name byte_ranges dates digest escaped_name form_parser form_policy http_message lifecycle_rules object_checksum

@@ -1,13 +1,42 @@
 #include "tools/backup/prune.h"
 
 #include <algorithm>
+#include <chrono>
+#include <ctime>
+#include <optional>
+#include <set>
 
+#include "node/model/schema/file_description.h"
 #include "tools/backup/entry_reader.h"
 #include "tools/remote/file_text.h"
 
 namespace vnetfs::backup {
-
 namespace {
+
+std::chrono::sys_days day_of(const Summary& backup) {
+  return std::chrono::floor<std::chrono::days>(WallTime(Duration(backup.time)));
+}
+
+std::int64_t number_of_backup(const Summary& backup) { return backup.number; }
+std::int64_t number_of_day(const Summary& backup) { return day_of(backup).time_since_epoch().count(); }
+// 1970 began on a Thursday.
+std::int64_t number_of_week(const Summary& backup) { return (number_of_day(backup) + 3) / 7; }
+std::int64_t number_of_month(const Summary& backup) {
+  const std::chrono::year_month_day date(day_of(backup));
+  return std::int64_t(static_cast<int>(date.year())) * 12 + static_cast<unsigned>(date.month());
+}
+
+// Keeps the latest complete backup of each of the latest `count` periods, and incomplete ones of periods without one.
+void keep_periods(const std::vector<Summary>& backups, std::uint64_t count, std::int64_t (*period_of)(const Summary&),
+                  std::set<std::uint32_t>& kept) {
+  for (const bool only_complete : {true, false}) {
+    std::set<std::int64_t> periods;
+    for (auto backup = backups.rbegin(); backup != backups.rend() && periods.size() < count; ++backup) {
+      if (only_complete && backup->left_out > 0) continue;
+      if (periods.insert(period_of(*backup)).second) kept.insert(backup->number);
+    }
+  }
+}
 
 // Sets `needed` for those of the sorted names that the backup needs.
 Status mark_needed(const Repository& repository, std::uint32_t number, const std::vector<Id>& names,
@@ -28,6 +57,33 @@ Status mark_needed(const Repository& repository, std::uint32_t number, const std
 }
 
 }  // namespace
+
+std::vector<std::uint32_t> expired_backups(const std::vector<Summary>& backups, const Retention& retention) {
+  std::set<std::uint32_t> kept;
+  keep_periods(backups, std::max<std::uint64_t>(retention.last, 1), number_of_backup, kept);
+  keep_periods(backups, retention.daily, number_of_day, kept);
+  keep_periods(backups, retention.weekly, number_of_week, kept);
+  keep_periods(backups, retention.monthly, number_of_month, kept);
+  std::vector<std::uint32_t> expired;
+  for (const Summary& backup : backups)
+    if (!kept.contains(backup.number)) expired.push_back(backup.number);
+  return expired;
+}
+
+Result<node::FileTime> parse_time_limit(std::string text) {
+  const Error wrong(Code::invalid_argument,
+                    "invalid time '" + text + "': expected a time in UTC, like 2026-12-22 or '2026-12-22 02:08:30'");
+  constexpr std::string_view kLatest = "0000-00-00 23:59:59";
+  constexpr std::int64_t kSecond = 1'000'000'000;
+  if (text.size() != 10 && text.size() != 16 && text.size() != kLatest.size()) return wrong;
+  std::ranges::replace(text, 'T', ' ');
+  text += kLatest.substr(text.size());
+  std::tm parts{};
+  if (::strptime(text.c_str(), "%Y-%m-%d %H:%M:%S", &parts) == nullptr) return wrong;
+  const std::int64_t whole = ::timegm(&parts);
+  if (whole < 0 || whole >= INT64_MAX / kSecond || node::time_text(whole * kSecond) != text) return wrong;
+  return whole * kSecond + kSecond - 1;
+}
 
 Result<Pruned> prune_backups(const Repository& repository, const std::vector<std::uint32_t>& expired,
                              std::size_t objects_at_once) {

@@ -1,24 +1,333 @@
 #include "tools/backup/restore.h"
 
+#include <algorithm>
 #include <map>
 #include <utility>
 #include <vector>
 
+#include "base/lru_cache.h"
+#include "base/semaphore.h"
+#include "node/client/remote/remote_quotas.h"
+#include "node/client/remote/remote_trash.h"
+#include "node/client/remote/store_with_retries.h"
+#include "node/client/transfer/storer.h"
+#include "node/client/transfer/stream.h"
 #include "node/model/protocol/directory_address.h"
+#include "node/model/schema/object_names.h"
+#include "node/model/schema/patches.h"
 #include "node/model/schema/snapshot.h"
 #include "tools/backup/entry_reader.h"
-#include "tools/backup/file_restorer.h"
-#include "tools/backup/policies.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/parallel_transfers.h"
+#include "tools/remote/temporary_name.h"
 
 namespace vnetfs::backup {
-
 namespace {
 
 constexpr std::size_t kFilesInRequest = 256, kBytesInRequest = 512 * kKiB, kBytesPerFile = 256;
 // Hard links and attributes of directories wait for the files before them.
 constexpr std::size_t kPostponedMax = 4096;
+
+// The content of a file in a backup, as a stream with holes.
+class ContentSource final : public node::ByteSource {
+ public:
+  // The arguments must outlive it. The entry must be a valid one of a regular file.
+  ContentSource(Env& env, const Repository& repository, const Entry& entry)
+      : env_(env), repository_(repository), entry_(entry) {
+    if (!entry.patches.empty()) patches_ = node::Patches::decode(entry.patches).value();
+    if (entry.small()) rest_ = Extent{key_of_small_file(entry.inode.etag).hash, 0, entry.inode.size};
+  }
+
+  // `damaged` if an object is missing or does not fit the entry.
+  Task<Result<node::Piece>> read(MutableBytes into) override {
+    auto work = [this, into] { return read_now(into); };
+    co_return co_await env_.pool().run(work);
+  }
+
+ private:
+  // The extents of a file that was changed in place alternate between a few chunks.
+  static constexpr std::size_t kChunksKept = 4;
+
+  Result<node::Piece> read_now(MutableBytes into) {
+    node::Piece piece;
+    if (offset_ == entry_.inode.size) return piece;
+    if (rest_.length == 0) RETURN_IF_ERROR(next_extent());
+    const std::uint64_t left = std::min(rest_.length, entry_.inode.size - offset_);
+    if (entry_.small() || !rest_.chunk.is_zero()) {
+      ASSIGN_OR_RETURN(const ByteView bytes, bytes_of(rest_));
+      piece.bytes = std::min<std::uint64_t>(into.size(), left);
+      std::copy_n(bytes.begin(), piece.bytes, into.begin());
+      rest_.offset += static_cast<std::uint32_t>(piece.bytes);
+    } else if (patches_.next(offset_) > offset_) {
+      piece.hole = std::min(left, patches_.next(offset_) - offset_);
+    } else {
+      piece.bytes = std::min<std::uint64_t>({into.size(), left, patches_.end_at(offset_) - offset_});
+    }
+    if (piece.bytes > 0) patches_.apply(offset_, into.first(piece.bytes));
+    offset_ += piece.bytes + piece.hole;
+    rest_.length -= piece.bytes + piece.hole;
+    return piece;
+  }
+
+  Status next_extent() {
+    if (extents_taken_ == extents_.size()) {
+      if (lists_taken_ < entry_.extent_lists.size()) {
+        const ObjectKey key{ObjectKind::extents, entry_.extent_lists[lists_taken_]};
+        ASSIGN_OR_RETURN(const ByteVector list, repository_.read(key));
+        ASSIGN_OR_RETURN(extents_, decode_extents(list));
+      } else if (lists_taken_ == entry_.extent_lists.size() && !entry_.extents.empty()) {
+        extents_ = entry_.extents;
+      } else {
+        return Error(Code::damaged, "the extents end before the end of the file");
+      }
+      ++lists_taken_;
+      extents_taken_ = 0;
+    }
+    rest_ = extents_[extents_taken_++];
+    return Status();
+  }
+
+  Result<ByteView> bytes_of(const Extent& extent) {
+    if (!chunks_.contains(extent.chunk)) {
+      const ObjectKey key{entry_.small() ? ObjectKind::small_file : ObjectKind::chunk, extent.chunk};
+      ASSIGN_OR_RETURN(ByteVector content, repository_.read(key));
+      chunks_.put(extent.chunk, std::move(content));
+    }
+    const ByteView content = *chunks_.find(extent.chunk);
+    if (extent.offset + extent.length > content.size())
+      return Error(Code::damaged, "a chunk is shorter than its extent");
+    return content.subspan(extent.offset, extent.length);
+  }
+
+  Env& env_;
+  const Repository& repository_;
+  const Entry& entry_;
+  node::Patches patches_;
+  std::vector<Extent> extents_;  // the current list
+  std::size_t lists_taken_ = 0, extents_taken_ = 0;
+  Extent rest_;  // of the current extent, from `offset_` on
+  std::uint64_t offset_ = 0;
+  LruCache<ChunkId, ByteVector> chunks_{kChunksKept};
+};
+
+Result<ByteVector> small_content(const Repository& repository, const Entry& entry) {
+  if (entry.inode.size == 0) return ByteVector();
+  ASSIGN_OR_RETURN(ByteVector content, repository.read(key_of_small_file(entry.inode.etag)));
+  if (content.size() != entry.inode.size) return Error(Code::damaged, "its content does not match its size");
+  return content;
+}
+
+struct FileToRestore {
+  std::string path;  // in the cluster
+  Entry entry;
+  std::string same_as;     // if set, the file gets another name for this one
+  bool may_exist = false;  // its directory is older than this command
+};
+
+// Creates single files of a backup in a cluster: everything but directories.
+// Calls may overlap. A file that cannot be restored is added to the problems; only a failure of the cluster is an
+// error.
+class FileRestorer {
+ public:
+  // The arguments must outlive it.
+  FileRestorer(remote::Remote& to, const Repository& repository, Existing existing, remote::Progress& progress,
+               Restored& restored);
+
+  Task<Status> restore(FileToRestore file);
+  // Stores small files that do not exist yet with a single request.
+  Task<Status> restore_small(std::vector<FileToRestore> files);
+  // The result of the command if this file or directory has failed.
+  Status failed(const std::string& path, const Error& error);
+
+ private:
+  // A store keeps up to about kStoreBytes of its file in memory.
+  static constexpr std::size_t kStoreBytes = 96 * kMiB, kMemory = 3 * kStoreBytes;
+  // More would only queue at the nodes.
+  static constexpr std::size_t kRequestsAtOnce = 8;
+
+  // Fail with `exists` instead of replacing a file.
+  Task<Status> make(const FileToRestore& file, std::string path);
+  Task<Status> store(const Entry& entry, std::string path);
+  // `replicas`: 0 for those of the directory.
+  Task<Status> store_with(const Entry& entry, std::string path, std::uint8_t replicas);
+  Task<Status> replace(const FileToRestore& file);
+  Status finished(const FileToRestore& file, const Status& status);
+
+  remote::Remote& to_;
+  const Repository& repository_;
+  const Existing existing_;
+  remote::Progress& progress_;
+  Restored& restored_;
+  Semaphore memory_, requests_;
+  Instant moved_{};  // when a small file was stored last
+};
+
+FileRestorer::FileRestorer(remote::Remote& to, const Repository& repository, Existing existing,
+                           remote::Progress& progress, Restored& restored)
+    : to_(to),
+      repository_(repository),
+      existing_(existing),
+      progress_(progress),
+      restored_(restored),
+      memory_(to.env.loop(), kMemory),
+      requests_(to.env.loop(), kRequestsAtOnce) {}
+
+Status FileRestorer::failed(const std::string& path, const Error& error) {
+  for (const Code code : {Code::damaged, Code::exists, Code::is_directory, Code::not_directory, Code::not_found,
+                          Code::invalid_path, Code::unsupported}) {
+    if (!error.is(code)) continue;
+    restored_.problems.add(path, error);
+    restored_.damaged = restored_.damaged || code == Code::damaged;
+    return Status();
+  }
+  return to_.failed(remote::Attempt::create, path, error);
+}
+
+Status FileRestorer::finished(const FileToRestore& file, const Status& status) {
+  if (!status.ok()) return failed(file.path, status.error());
+  ++restored_.files;
+  if (file.entry.inode.type == node::FileType::regular) restored_.bytes += file.entry.inode.size;
+  progress_.file(file.path, file.entry.inode.size);
+  return Status();
+}
+
+Task<Status> FileRestorer::restore(FileToRestore file) {
+  Result<node::Inode> there = Code::not_found;
+  if (file.may_exist) there = co_await to_.names.stat(file.path, false, to_.timeout);
+  if (!there.ok() && !there.is(Code::not_found)) co_return failed(file.path, there.error());
+  if (there.ok() && there->type == node::FileType::directory) co_return failed(file.path, Code::is_directory);
+  if (there.ok() && existing_ != Existing::replace) {
+    ++restored_.kept;
+    co_return Status();
+  }
+  Status done;
+  if (there.ok()) {
+    done = co_await replace(file);
+  } else {
+    done = co_await make(file, file.path);
+  }
+  co_return finished(file, done);
+}
+
+// Renaming replaces any kind of file at once, follows no link, and leaves its other names as they are.
+Task<Status> FileRestorer::replace(const FileToRestore& file) {
+  const std::string temporary = remote::temporary_beside(to_.env.random(), file.path);
+  CO_RETURN_IF_ERROR(co_await make(file, temporary));
+  const Status renamed = co_await to_.names.rename(temporary, file.path, false, to_.timeout);
+  // Renaming also leaves both names if they belong to the same file.
+  if (!renamed.ok() || !file.same_as.empty())
+    (void)(co_await to_.names.remove(temporary, node::RemoveWhat::file, to_.timeout)).ok();
+  // And it removes the version id of an S3 object.
+  const std::vector<node::Xattr>& xattrs = file.entry.inode.attributes.xattrs;
+  const auto version = std::ranges::find(xattrs, node::kVersionAttribute, &node::Xattr::name);
+  if (!renamed.ok() || version == xattrs.end()) co_return renamed;
+  node::AttributeChange change;
+  change.xattrs.push_back(*version);
+  CO_RETURN_IF_ERROR(co_await to_.names.set(file.path, false, std::move(change), to_.timeout));
+  co_return Status();
+}
+
+Task<Status> FileRestorer::make(const FileToRestore& file, std::string path) {
+  const node::Inode& inode = file.entry.inode;
+  if (!file.same_as.empty()) {
+    CO_RETURN_IF_ERROR(co_await to_.names.link(file.same_as, std::move(path), to_.timeout));
+  } else if (inode.type == node::FileType::regular) {
+    CO_RETURN_IF_ERROR(co_await store(file.entry, std::move(path)));
+  } else if (inode.type == node::FileType::symlink) {
+    CO_RETURN_IF_ERROR(co_await to_.names.make_symlink(inode.target, std::move(path), inode.attributes, to_.timeout));
+  } else {
+    CO_RETURN_IF_ERROR(
+        co_await to_.names.make_special(std::move(path), inode.type, inode.device, inode.attributes, to_.timeout));
+  }
+  co_return Status();
+}
+
+Task<Status> FileRestorer::store(const Entry& entry, std::string path) {
+  const std::uint8_t replicas = entry.inode.policy ? entry.inode.policy->replicas : 0;
+  const Status stored = co_await store_with(entry, path, replicas);
+  if (replicas == 0 || !(stored.is(Code::too_few_nodes) || stored.is(Code::permission_denied))) co_return stored;
+  CO_RETURN_IF_ERROR(co_await store_with(entry, path, 0));
+  restored_.problems.add(path, remote::about("restored with the usual number of copies", stored.error()));
+  co_return Status();
+}
+
+Task<Status> FileRestorer::store_with(const Entry& entry, std::string path, std::uint8_t replicas) {
+  const std::size_t needed = std::clamp<std::uint64_t>(entry.inode.size, 1, kStoreBytes);
+  CO_ASSIGN_OR_RETURN(const Permit memory, co_await memory_.acquire(needed));
+  ContentSource content(to_.env, repository_, entry);
+  remote::CountedSource counted(content, &progress_);
+  node::StoreOptions options;
+  options.attributes = entry.inode.attributes;
+  options.replicas = replicas;
+  options.change = to_.names.change(to_.timeout);
+  options.change.only_if.absent = true;
+  options.record_timeout = to_.timeout;
+  node::Storer storer(to_.env, to_.files, to_.holders);
+  CO_RETURN_IF_ERROR(co_await storer.store(std::move(path), counted, std::move(options)));
+  co_return Status();
+}
+
+Task<Status> FileRestorer::restore_small(std::vector<FileToRestore> files) {
+  CO_ASSIGN_OR_RETURN(const Permit permit, co_await requests_.acquire(1));
+  auto read_all = [this, &files] {
+    std::vector<Result<ByteVector>> all;
+    for (const FileToRestore& file : files) all.push_back(small_content(repository_, file.entry));
+    return all;
+  };
+  std::vector<Result<ByteVector>> contents = co_await to_.env.pool().run(read_all);
+  std::vector<node::FileChange> request;
+  std::vector<const FileToRestore*> sent;
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    if (!contents[i].ok()) {
+      CO_RETURN_IF_ERROR(failed(files[i].path, contents[i].error()));
+      continue;
+    }
+    node::op::Store operation{std::move(*contents[i]), files[i].entry.inode.attributes, {}};
+    request.emplace_back(files[i].path, std::move(operation), to_.names.change(to_.timeout));
+    request.back().options.only_if.absent = true;
+    sent.push_back(&files[i]);
+  }
+  if (sent.empty()) co_return Status();
+  CO_ASSIGN_OR_RETURN(auto results,
+                      co_await node::store_with_retries(to_.env, to_.files, std::move(request), to_.timeout, moved_));
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    Status stored;
+    if (results[i].ok()) progress_.moved(results[i]->size);
+    if (!results[i].ok()) stored = results[i].error();
+    // The policy of the directory demands chunks.
+    if (stored.is(Code::too_large)) stored = co_await store(sent[i]->entry, sent[i]->path);
+    CO_RETURN_IF_ERROR(finished(*sent[i], stored));
+  }
+  co_return Status();
+}
+
+template <class T>
+Status note_refusal(const Result<T>& set, const std::string& path, const char* what, Problems& problems) {
+  if (set.ok()) return Status();
+  if (set.is(Code::cancelled) || code_info(set.error().code()).retry_may_help) return set.error();
+  problems.add(path, remote::about(std::string("cannot set its ") + what, set.error()));
+  return Status();
+}
+
+// What the cluster refuses is added to the problems; only its failure is an error.
+Task<Status> restore_policies(remote::Remote& to, std::string path, DirectoryPolicies policies, Problems& problems) {
+  if (policies.quota) {
+    const node::TreeUsage limit = policies.quota->limit;
+    auto set = co_await node::set_quota(to.files, path, limit.bytes, limit.files, to.timeout);
+    CO_RETURN_IF_ERROR(note_refusal(set, path, "quota", problems));
+  }
+  // Separately, since a schedule needs more rights, and the cluster may have no capacity for it.
+  node::RemoteTrash trash(to.env, to.files, to.names, to.timeout);
+  if (policies.retention && policies.retention->trash_s) {
+    auto set = co_await trash.set_policy(path, *policies.retention, true, false);
+    CO_RETURN_IF_ERROR(note_refusal(set, path, "time for the trash", problems));
+  }
+  if (policies.retention && !policies.retention->snapshots.empty()) {
+    auto set = co_await trash.set_policy(path, *policies.retention, false, true);
+    CO_RETURN_IF_ERROR(note_refusal(set, path, "schedule of snapshots", problems));
+  }
+  co_return Status();
+}
 
 std::size_t request_bytes(const FileToRestore& file) {
   std::size_t bytes = kBytesPerFile + file.path.size() + file.entry.inode.size;
@@ -204,10 +513,7 @@ Task<Status> TreeRestorer::make_directory(Directory& directory, const node::Inod
   change.policy = inode.policy.value_or(node::FilePolicy());
   if (change.policy == made->policy.value_or(node::FilePolicy())) co_return Status();
   auto set = co_await to_.names.set(directory.path, false, std::move(change), to_.timeout);
-  if (set.ok()) co_return Status();
-  if (set.is(Code::cancelled) || code_info(set.error().code()).retry_may_help) co_return set.error();
-  restored_.problems.add(directory.path, remote::about("cannot set its policy", set.error()));
-  co_return Status();
+  co_return note_refusal(set, directory.path, "policy", restored_.problems);
 }
 
 Task<Status> TreeRestorer::set_attributes(Directory directory) {

@@ -1,12 +1,32 @@
 // Brings a partition up to date from log entries and checkpoints, of which parts may be missing.
 #pragma once
 
+#include <optional>
+#include <string>
 #include <vector>
 
-#include "tools/salvage/checkpoint_remains.h"
+#include "dht/partition/partition.h"
 #include "tools/salvage/replica_logs.h"
+#include "tools/salvage/sources.h"
 
 namespace vnetfs::salvage {
+
+// The keys between two keys, without these.
+struct KeyRange {
+  std::optional<dht::Key> after, before;  // none: no limit
+};
+
+struct CheckpointRemains {
+  explicit CheckpointRemains(dht::PartitionNumber number) : state(number) {}
+  dht::Partition state;
+  bool has_tables = true;      // sessions and transactions
+  std::vector<KeyRange> lost;  // the records in these ranges are unknown
+
+  bool intact() const { return has_tables && lost.empty(); }
+};
+
+// Reads what is intact of the checkpoint of a partition. Blocks. Fails only with `unsupported_version`.
+Result<CheckpointRemains> read_checkpoint(const std::string& path, dht::PartitionNumber number, DamageList& damage);
 
 // While nothing is missing, the state is the one that a replica would have. Otherwise commands are executed unless what
 // is known speaks against them.

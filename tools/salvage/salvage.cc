@@ -1,23 +1,184 @@
 #include "tools/salvage/salvage.h"
 
+#include <algorithm>
+#include <map>
+#include <optional>
 #include <set>
+#include <string>
+#include <string_view>
 #include <unordered_set>
+#include <vector>
 
+#include "node/model/schema/inode.h"
+#include "node/model/schema/keys.h"
 #include "node/model/schema/path.h"
+#include "node/model/schema/trash.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/parallel_transfers.h"
-#include "tools/salvage/directories.h"
 #include "tools/salvage/file_assembler.h"
-#include "tools/salvage/trashed_files.h"
 
 namespace vnetfs::salvage {
-
 namespace {
 
 using node::RecordKind;
 
 // So many files are handled before signals get a turn.
 constexpr std::uint64_t kFilesPerTurn = 256;
+
+// The paths of files in the trash begin with it.
+constexpr std::string_view kTrashDirectory = "trash";
+
+// Blocks. `damaged` if there is no such record.
+template <class T>
+Result<T> read_record(Metadata& metadata, const dht::PackedRecord* record) {
+  if (record == nullptr) return Error(Code::damaged, "its record is missing");
+  ASSIGN_OR_RETURN(const ByteVector value, metadata.value(*record));
+  return node::decode_record<T>(value);
+}
+
+struct PartOwner {
+  Id directory;
+  std::uint8_t depth = 0;
+};
+
+// The directories of the parts that have a partition key of their own. A fork names them, too.
+std::map<Id, PartOwner> find_parts(Metadata& metadata) {
+  std::map<Id, PartOwner> owners;
+  auto add = [&owners](const Id& directory, node::Part part) {
+    if (part.depth > 0) owners[node::partition_key_of(directory, part)] = PartOwner{directory, part.depth};
+  };
+  metadata.records().visit(dht::Key(), [&](const dht::PackedRecord& record) {
+    if (node::name_in(record.key().name, RecordKind::part)) {
+      auto header = read_record<node::PartHeader>(metadata, &record);
+      if (header.ok()) add(header->directory, header->part);
+    } else if (node::name_in(record.key().name, RecordKind::fork)) {
+      auto fork = read_record<node::PartFork>(metadata, &record);
+      if (!fork.ok()) return true;
+      for (const node::Part part : {fork->part, fork->part.child_of(0), fork->part.child_of(1)})
+        add(fork->directory, part);
+    }
+    return true;
+  });
+  return owners;
+}
+
+// A directory that the salvaged records describe.
+struct Directory {
+  std::optional<node::DirectoryHeader> header;
+  std::map<Id, std::uint8_t> parts;  // the partition keys with its entries, and their depths
+  std::vector<Id> children;          // the directories whose headers name it as their parent
+  node::FileTime modified = 0;       // according to its parts
+  bool has_entry = false;
+};
+
+// All directories of which a header, an entry or a child has survived, and the root. Blocks.
+std::map<Id, Directory> find_directories(Metadata& metadata) {
+  const std::map<Id, PartOwner> owners = find_parts(metadata);
+  std::map<Id, Directory> directories;
+  directories[node::kRootDirectory];
+  metadata.records().visit(dht::Key(), [&](const dht::PackedRecord& record) {
+    const Id& key = record.key().partition_key;
+    const auto part = owners.find(key);
+    const PartOwner owner = part != owners.end() ? part->second : PartOwner{key, 0};
+    const auto kind = static_cast<RecordKind>(record.key().name.front());
+    if (kind == RecordKind::header) {
+      auto header = read_record<node::DirectoryHeader>(metadata, &record);
+      if (!header.ok() || header->id != key) return true;
+      if (key != node::kRootDirectory) directories[header->parent].children.push_back(key);
+      directories[key].header = std::move(*header);
+    } else if (kind == RecordKind::modified) {
+      auto modified = read_record<node::PartModified>(metadata, &record);
+      if (modified.ok())
+        directories[owner.directory].modified = std::max(directories[owner.directory].modified, modified->at);
+    } else if (kind == RecordKind::entry) {
+      // Large entries are those of files. Other records than those of the file system may have similar names.
+      auto entry = record.in_file() ? Result<node::Entry>(node::Entry()) : node::decode_entry(record.value());
+      if (!entry.ok() && !directories.contains(owner.directory)) return true;
+      directories[owner.directory].parts[key] = owner.depth;
+      if (entry.ok() && entry->kind == node::EntryKind::directory) directories[entry->id].has_entry = true;
+    }
+    return true;
+  });
+  return directories;
+}
+
+// The entries of all its parts, by name.
+std::map<std::string, const dht::PackedRecord*> entries_of(const Directory& directory, const dht::RecordMap& records) {
+  // While a part is split, entries move to deeper ones.
+  std::multimap<std::uint8_t, Id> by_depth;
+  for (const auto& [key, depth] : directory.parts) by_depth.emplace(depth, key);
+  std::map<std::string, const dht::PackedRecord*> entries;
+  for (const auto& part : by_depth) {
+    records.visit(node::key_of(part.second, RecordKind::entry), [&](const dht::PackedRecord& record) {
+      const std::optional<ByteView> name = node::name_in(record.key().name, RecordKind::entry);
+      if (record.key().partition_key != part.second || !name) return false;
+      entries[std::string(as_text(*name))] = &record;
+      return true;
+    });
+  }
+  return entries;
+}
+
+// The files in the trash, as a tree with a path for each.
+struct TrashedFiles {
+  struct File {
+    std::string path;  // the former one; with a number behind it if a directory or a later removal has that
+    node::Entry entry;
+    Id partition_key;  // of the former entry
+  };
+  std::vector<File> files;
+  // All that lead to the files, parents first. Those that were not removed have no attributes.
+  std::map<std::string, std::optional<node::Attributes>> directories;
+  std::vector<Error> unreadable;
+};
+
+Status add_trashed(Metadata& metadata, const dht::PackedRecord& record, TrashedFiles& trash) {
+  ASSIGN_OR_RETURN(const node::TrashRecord trashed, read_record<node::TrashRecord>(metadata, &record));
+  ASSIGN_OR_RETURN(node::Entry entry, node::decode_entry(trashed.entry));
+  ASSIGN_OR_RETURN(const node::Path former, node::Path::parse(trashed.path));
+  if (former.root()) return Error(Code::damaged, "its path is empty");
+  std::string path(kTrashDirectory);
+  for (const std::string& name : former.names) {
+    RETURN_IF_ERROR(node::check_name(name));
+    trash.directories[path];
+    path.append("/").append(name);
+  }
+  if (entry.kind != node::EntryKind::directory) {
+    trash.files.push_back(TrashedFiles::File{std::move(path), std::move(entry), trashed.partition_key});
+    return Status();
+  }
+  std::optional<node::Attributes>& attributes = trash.directories[path];
+  auto header = node::decode_record<node::DirectoryHeader>(trashed.header);
+  if (header.ok() && !attributes) attributes = std::move(header->attributes);
+  return Status();
+}
+
+// Like the numbered backups of cp: "report.txt.~1~".
+std::string numbered_path(const std::string& path, std::uint64_t number) {
+  const std::string suffix = ".~" + std::to_string(number) + "~";
+  return path.substr(0, path.rfind('/') + 1 + kNameMax - suffix.size()) + suffix;
+}
+
+// Blocks.
+TrashedFiles find_trashed_files(Metadata& metadata) {
+  std::multimap<node::FileTime, const dht::PackedRecord*, std::greater<>> latest_first;
+  metadata.records().visit(dht::Key(), [&latest_first](const dht::PackedRecord& record) {
+    if (const auto label = node::trash_label_in(record.key().name)) latest_first.emplace(label->removed, &record);
+    return true;
+  });
+  TrashedFiles trash;
+  for (const auto& removed : latest_first) {
+    const Status added = add_trashed(metadata, *removed.second, trash);
+    if (!added.ok()) trash.unreadable.push_back(added.error());
+  }
+  std::map<std::string, std::uint64_t> numbers;  // by the paths that are taken: the last one that was used for it
+  for (TrashedFiles::File& file : trash.files) {
+    const std::string former = file.path;
+    while (trash.directories.contains(file.path) || !numbers.emplace(file.path, 0).second)
+      file.path = numbered_path(former, ++numbers[former]);
+  }
+  return trash;
+}
 
 // Errors of the output that concern a single file, such as a path that is too long.
 bool concerns_one_file(const Error& error) {

@@ -6,7 +6,6 @@
 #include "tests/unit/test.h"
 #include "tools/backup/entry_reader.h"
 #include "tools/backup/prune.h"
-#include "tools/backup/retention.h"
 
 namespace vnetfs::backup {
 namespace {
