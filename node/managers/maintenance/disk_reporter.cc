@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/log.h"
 #include "base/metrics.h"
 #include "net/typed_handlers.h"
 #include "node/server/admin/ask_members.h"

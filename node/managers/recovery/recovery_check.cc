@@ -1,7 +1,6 @@
 #include "node/managers/recovery/recovery_check.h"
 
 #include <algorithm>
-#include <set>
 #include <vector>
 
 #include "base/join_or_cancel.h"

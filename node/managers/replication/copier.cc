@@ -7,7 +7,6 @@
 #include "chunker/form.h"
 #include "chunker/unpack.h"
 #include "net/channel.h"
-#include "net/messages/repair.h"
 #include "node/server/throttle/client_metrics.h"
 
 namespace vnetfs::node {

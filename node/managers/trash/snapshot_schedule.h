@@ -6,7 +6,6 @@
 
 #include <map>
 #include <string>
-#include <vector>
 
 #include "node/managers/maintenance/events.h"
 #include "node/server/namespace/snapshots.h"

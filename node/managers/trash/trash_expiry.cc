@@ -4,7 +4,6 @@
 
 #include "base/bounded_tasks.h"
 #include "net/typed_handlers.h"
-#include "node/model/access/chunk_tokens.h"
 #include "node/server/admin/ask_members.h"
 
 namespace vnetfs::node {

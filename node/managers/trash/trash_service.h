@@ -1,7 +1,6 @@
 // Serves the trash and the retention policies to clients, with permission checks.
 #pragma once
 
-#include <string>
 #include <vector>
 
 #include "node/model/protocol/trash_messages.h"

@@ -4,7 +4,6 @@
 #include <map>
 #include <utility>
 
-#include "node/model/access/chunk_tokens.h"
 #include "node/server/throttle/client_metrics.h"
 
 namespace vnetfs::node {

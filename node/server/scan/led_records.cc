@@ -1,7 +1,5 @@
 #include "node/server/scan/led_records.h"
 
-#include <optional>
-
 #include "dht/partition/partition_machine.h"
 #include "node/model/schema/keys.h"
 
