@@ -1,10 +1,15 @@
 #include "net/channel.h"
 
+#include <algorithm>
+
 #include "base/log.h"
 
 namespace vnetfs::net {
 
 namespace {
+// Deadlines within this interval are handled together.
+constexpr Duration kGrain = milliseconds(1);
+
 // Handshakers without version negotiation (in tests) use this program's version.
 std::uint8_t version_of(const PeerInfo& peer) {
   return peer.version == 0 ? kVersion : static_cast<std::uint8_t>(peer.version);
@@ -18,19 +23,9 @@ Channel::Channel(NetworkContext& context, AuthenticatedConnection authenticated)
       party_(context.load.enter(peer_.role != Role::member, peer_.credential,
                                 peer_.rights && peer_.rights->administrator())),
       connection_(std::move(authenticated.connection)),
-      closed_(env_.loop()),
-      ended_(env_.loop()),
       parser_(*this, version_of(peer_)),
-      resume_reading_(env_.loop()),
-      batch_at_(env_.now()),
-      unread_(context.load, party_),
-      writer_(env_, *connection_, version_of(peer_), [this](const SendQueue::Batch& batch) { batch_written(batch); }),
-      window_(env_, calls_),
-      last_used_(batch_at_),
-      timeouts_(batch_at_),
-      timer_(env_, [this] { check_deadlines(); }),
-      requests_(env_.loop(), context.load, party_),
-      transport_(env_.loop()) {}
+      writer_(context, *connection_, version_of(peer_), unread_, resume_reading_),
+      timer_(env_, [this] { check_deadlines(); }) {}
 
 Channel::~Channel() {
   CHECK(window_.waiting() == 0 && calls_.count() == 0 && requests_.empty());
@@ -74,7 +69,7 @@ void Channel::close(Error reason) {
   window_.close();
   resume_reading_.wake();
   if (can_send_goodbye_) {
-    send_goodbye();
+    writer_.send_goodbye(*close_reason_, last_request_);
     linger_until_ = env_.now() + kLinger;
     timer_.set(linger_until_);
   } else {
@@ -83,6 +78,87 @@ void Channel::close(Error reason) {
   writer_.finish();
   closed_.wake();
   ended_.wake();
+}
+
+Task<void> Channel::write_loop() {
+  Status written = co_await writer_.run();
+  if (!written.ok()) {
+    can_send_goodbye_ = false;
+    close(std::move(written).error());
+  }
+  connection_->close();
+  unread_.clear();
+}
+
+void Channel::answer(const MethodInfo& method, std::uint64_t request, Encodable response, Buffer payload) {
+  if (open()) writer_.send_response(method, request, response, std::move(payload));
+}
+
+void Channel::answer(const MethodInfo& method, std::uint64_t request, const Error& error) {
+  if (open()) writer_.send_error(method, request, error);
+}
+
+// One timer serves the deadlines of calls and requests, unresponsive peers and lingering.
+void Channel::check_deadlines() {
+  Instant now = env_.now();
+  if (!open()) {
+    if (now < linger_until_) return timer_.set(linger_until_);
+    return connection_->close();  // drops what was not sent by now
+  }
+  Instant next = std::min({expire_calls(now), expire_requests(now), check_peer(now)});
+  parser_.shrink();
+  writer_.queue().shrink();
+  if (open()) timer_.set(std::max(next, now + kGrain));
+}
+
+Instant Channel::expire_calls(Instant now) {
+  Instant next = Instant::max();
+  calls_.for_each([this, now, &next](CallTable::Entry& entry) {
+    if (entry.deadline > now) {
+      next = std::min(next, entry.deadline);
+      return;
+    }
+    context_.metrics.calls_timed_out.add();
+    forget(*entry.method, entry.id);
+    fail(entry, Code::timed_out);
+  });
+  return next;
+}
+
+Instant Channel::expire_requests(Instant now) {
+  return requests_.expire(now, [this](std::uint64_t id, const MethodInfo& method) {
+    context_.metrics.requests_expired.add();
+    answer(method, id, Code::timed_out);
+  });
+}
+
+Instant Channel::check_peer(Instant now) {
+  PeerTimeouts::Activity activity{.write_by = writer_.deadline(),
+                                  .reads = !unread_.must_stop_reading(),
+                                  .frame_size = parser_.under_way(),
+                                  .frame = parser_.ended() + 1};
+  if (requests_.admitted_bytes() > 0) activity.frame_begun = requests_.admitted_at();
+  const PeerTimeouts::Verdict verdict = timeouts_.check(activity, now, timer_.delay());
+  if (verdict.failure) {
+    can_send_goodbye_ = can_send_goodbye_ && verdict.reachable;
+    close(Error(Code::timed_out, verdict.failure));
+  }
+  if (verdict.ping) send_ping();
+  return verdict.next;
+}
+
+void Channel::check_alive() {
+  if (!open()) return;
+  const Instant now = env_.now();
+  if (timeouts_.suspect(now)) send_ping();
+  timer_.set(now + kSuspectPingTimeout - kDeadlineRecheck);
+}
+
+Duration Channel::silence(Duration timeout) {
+  if (!open() || calls_.count() == 0) return Duration(0);
+  const PeerTimeouts::Silence silence = timeouts_.silence(env_.now(), timeout);
+  if (silence.ping) send_ping();
+  return silence.length;
 }
 
 }  // namespace vnetfs::net

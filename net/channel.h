@@ -94,30 +94,14 @@ class Channel final : private Admission {
   Status handle_frames();
   void close_malformed(Error error);
   bool admit(const FrameHeader& header) override;
-  bool admit_request(const FrameHeader& header);
   bool serves(const FrameHeader& header) const;
   Status handle(Frame& frame);
   Status handle_request(Frame& frame);
   void refuse(const FrameHeader& header);
   Status handle_answer(Frame& frame);
-  void handle_cancel(std::uint64_t request);
   Status handle_goodbye(const Frame& frame);
 
-  // channel_write.cc
-  Task<void> write_loop();
-  void wake_writer();
-  void batch_written(const SendQueue::Batch& batch);
-  void answer_failed(const MethodInfo& method, std::uint64_t request, Error error);
-  FrameHeader answer_header(Kind kind, const MethodInfo& method, std::uint64_t request, bool payload) const;
-  void answer_error(const MethodInfo& method, std::uint64_t request, const Error& error);
-  void answer_queued(std::size_t bytes);
-  void send_header(Kind kind, std::uint64_t id, Priority priority);
-  void send_ping() { send_header(Kind::ping, 1, Priority::control); }
-  void send_goodbye();
-
   // channel_call.cc
-  Status check_call(const MethodInfo& method, std::size_t payload_size);
-  FrameHeader request_header(const MethodInfo& method, Duration timeout, bool payload);
   void attach(PendingCall& call, const MethodInfo& method, Duration timeout, std::size_t bytes);
   PendingCall& detach(CallTable::Entry& entry);
   void fail(CallTable::Entry& entry, Error error);
@@ -127,12 +111,13 @@ class Channel final : private Admission {
   void fail_calls();
   Error connection_lost(const CallTable::Entry& entry, const std::vector<std::uint64_t>& unsent) const;
 
-  // channel_time.cc
+  // channel.cc
+  Task<void> write_loop();
+  void send_ping() { writer_.send_control(Kind::ping, 1); }
   void check_deadlines();
   Instant expire_calls(Instant now);
   Instant expire_requests(Instant now);
   Instant check_peer(Instant now);
-  Instant check_linger(Instant now);
 
   NetworkContext& context_;
   Env& env_;
@@ -140,31 +125,30 @@ class Channel final : private Admission {
   Load::Party& party_;
   std::unique_ptr<Connection> connection_;
   std::optional<Error> close_reason_;
-  WaitPoint closed_, ended_;
+  WaitPoint closed_{env_.loop()}, ended_{env_.loop()};
   bool can_send_goodbye_ = true;  // the peer can still receive a goodbye
   Instant linger_until_;
 
   FrameParser parser_;
-  WaitPoint resume_reading_;
+  WaitPoint resume_reading_{env_.loop()};
   bool more_frames_ = false;           // handle_frames() stopped before all received frames were handled
-  Instant batch_at_;                   // when the frames that are being handled arrived
-  bool handling_ = false;              // received frames are being handled; responses are written together afterwards
-  std::vector<WaitPoint*> to_resume_;  // wait points of callers whose responses were among these frames
+  Instant batch_at_ = env_.now();      // when the frames that are being handled arrived
+  std::vector<WaitPoint*> to_resume_;  // wait points of callers whose responses were among them
   std::uint64_t last_request_ = 0;     // the greatest request id that was executed
 
-  UnreadResponses unread_;
-  FrameWriter writer_;
+  UnreadResponses unread_{context_.load, party_};
+  FrameWriter writer_;  // corked while received frames are handled
 
   CallTable calls_;
-  CallWindow window_;
+  CallWindow window_{env_, calls_};
   std::uint64_t peer_executed_ = ~std::uint64_t(0);  // from its goodbye: greatest id that it executed
-  Instant last_used_;
+  Instant last_used_ = batch_at_;
 
-  PeerTimeouts timeouts_;
+  PeerTimeouts timeouts_{batch_at_};
   DeadlineTimer timer_;
 
-  ServedRequests requests_;
-  TaskGroup transport_;  // the read loop and the write loop
+  ServedRequests requests_{env_.loop(), context_.load, party_};
+  TaskGroup transport_{env_.loop()};  // the read loop and the write loop
 };
 
 template <class Method>

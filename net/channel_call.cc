@@ -25,35 +25,18 @@ Status AwaitedCall::take() {
 
 Status Channel::start(PendingCall& call, const MethodInfo& method, Encodable request, Duration timeout,
                       Buffer payload) {
-  RETURN_IF_ERROR(check_call(method, payload.size()));
+  if (!open()) return Error(Code::unreachable, std::string(close_reason_->message()));
+  if (payload.size() > method.request_payload_max) {
+    window_.notify();  // the space that this call may have waited for goes to the next one
+    return Error(Code::too_large, "the payload exceeds the method's limit");
+  }
   if (!window_.fits(payload.size(), method.priority))
     return Error(Code::busy, "too many calls to this peer").with_retry_after(kBusyRetryMs);
-  FrameHeader header = request_header(method, timeout, !payload.empty());
-  SendQueue& queue = writer_.queue();
-  std::size_t before = queue.bytes();
-  Status added = queue.add(method.priority, header, request, method.body_max, std::move(payload));
-  if (!added.ok()) window_.notify();
-  RETURN_IF_ERROR(std::move(added));
-  attach(call, method, timeout, queue.bytes() - before);
+  auto bytes = writer_.add_request(method, calls_.next_id(), request, timeout, std::move(payload));
+  if (!bytes.ok()) window_.notify();
+  RETURN_IF_ERROR(bytes);
+  attach(call, method, timeout, *bytes);
   return Status();
-}
-
-Status Channel::check_call(const MethodInfo& method, std::size_t payload_size) {
-  if (!open()) return Error(Code::unreachable, std::string(close_reason_->message()));
-  if (payload_size <= method.request_payload_max) return Status();
-  window_.notify();
-  return Error(Code::too_large, "the payload exceeds the method's limit");
-}
-
-FrameHeader Channel::request_header(const MethodInfo& method, Duration timeout, bool payload) {
-  auto ms = std::chrono::ceil<milliseconds>(std::clamp<Duration>(timeout, milliseconds(1), kCallTimeoutMax)).count();
-  FrameHeader header;
-  header.kind = static_cast<std::uint8_t>(Kind::request);
-  header.method = method.number;
-  header.deadline_ms = static_cast<std::uint32_t>(ms);
-  header.request_id = calls_.next_id();
-  if (payload && method.payload_checksum == PayloadChecksum::frame) header.flags = kFlagPayloadChecksum;
-  return header;
 }
 
 void Channel::attach(PendingCall& call, const MethodInfo& method, Duration timeout, std::size_t bytes) {
@@ -66,10 +49,10 @@ void Channel::attach(PendingCall& call, const MethodInfo& method, Duration timeo
   timer_.set(deadline);
   window_.notify();
   // A single call need not wait for others to be sent with it.
-  if (calls_.count() == 1 && !handling_) {
+  if (calls_.count() == 1 && !writer_.corked()) {
     writer_.write_now();
   } else {
-    wake_writer();
+    writer_.wake();
   }
 }
 
@@ -92,7 +75,7 @@ void Channel::resume(WaitPoint* waiting) {
   // A caller that does not wait yet will find the result. Only the frame of a suspended coroutine is sure to exist
   // until the end of this batch.
   if (!waiting || !waiting->has_waiter()) return;
-  if (handling_) {
+  if (writer_.corked()) {
     to_resume_.push_back(waiting);
   } else {
     waiting->wake();
@@ -113,7 +96,7 @@ void Channel::abandon(PendingCall& call) {
 // cannot overtake the request.
 void Channel::forget(const MethodInfo& method, std::uint64_t id) {
   if (writer_.queue().drop_request(method.priority, id)) return;
-  send_header(Kind::cancel, id, method.priority);
+  writer_.send_control(Kind::cancel, id, method.priority);
 }
 
 void Channel::fail_calls() {

@@ -54,7 +54,7 @@ void Channel::close_malformed(Error error) {
 Status Channel::handle_frames() {
   std::uint64_t count = 0;
   Status status;
-  handling_ = true;
+  writer_.cork();
   more_frames_ = false;
   const bool in_turns = peer_.role != Role::member;
   const Instant turn_ends = env_.now() + kClientTurn;
@@ -80,8 +80,7 @@ Status Channel::handle_frames() {
   // Called by the run queue directly, so the coroutines can resume here.
   for (std::size_t i = 0; i < to_resume_.size(); ++i) to_resume_[i]->wake_now();
   to_resume_.clear();
-  handling_ = false;
-  writer_.write_now();
+  writer_.uncork();
   context_.metrics.frames_in.add(count);
   // Releases the memory of a burst soon, even if no other deadline is near.
   if (parser_.memory() + writer_.queue().spare_memory() > kIdleBufferBytes) timer_.set(batch_at_ + kBufferIdleTime);
@@ -89,17 +88,8 @@ Status Channel::handle_frames() {
 }
 
 bool Channel::admit(const FrameHeader& header) {
-  switch (static_cast<Kind>(header.kind)) {
-    case Kind::request:
-      return admit_request(header);
-    case Kind::response:
-      return calls_.find(header.request_id) != nullptr;
-    default:
-      return true;
-  }
-}
-
-bool Channel::admit_request(const FrameHeader& header) {
+  if (header.kind == Kind::response) return calls_.find(header.request_id) != nullptr;
+  if (header.kind != Kind::request) return true;
   std::size_t bytes = kFrameHeaderSize + header.body_length + header.payload_length;
   if (!serves(header)) return false;
   if (!requests_.fits(bytes, find_method(header.method)->priority) || unread_.busy()) return false;
@@ -113,7 +103,7 @@ bool Channel::serves(const FrameHeader& header) const {
 }
 
 Status Channel::handle(Frame& frame) {
-  switch (static_cast<Kind>(frame.header.kind)) {
+  switch (frame.header.kind) {
     case Kind::request: {
       Status status = handle_request(frame);
       requests_.end_admitted();
@@ -123,10 +113,10 @@ Status Channel::handle(Frame& frame) {
     case Kind::error:
       return handle_answer(frame);
     case Kind::cancel:
-      handle_cancel(frame.header.request_id);
+      if (requests_.cancel(frame.header.request_id)) context_.metrics.requests_cancelled.add();
       return Status();
     case Kind::ping:
-      send_header(Kind::pong, frame.header.request_id, Priority::control);
+      writer_.send_control(Kind::pong, frame.header.request_id);
       return Status();
     case Kind::pong:
       return Status();
@@ -149,12 +139,12 @@ Status Channel::handle_request(Frame& frame) {
   Instant deadline = requests_.admitted_at() + timeout;
   if (deadline <= batch_at_) {
     context_.metrics.requests_expired.add();
-    answer_error(method, header.request_id, Error(Code::timed_out, "the deadline passed before execution"));
+    answer(method, header.request_id, Error(Code::timed_out, "the deadline passed before execution"));
     return Status();
   }
   const Handler* handler = context_.dispatcher.find(header.method);
   if (!handler) {
-    answer_error(method, header.request_id, Error(Code::unknown_method, "the method is not supported by this node"));
+    answer(method, header.request_id, Error(Code::unknown_method, "the method is not supported by this node"));
     return Status();
   }
   if (requests_.running(header.request_id)) return Error(Code::bad_message, "request id in use");
@@ -169,16 +159,15 @@ void Channel::refuse(const FrameHeader& header) {
     context_.metrics.refused_permission.add();
     std::string text = std::string(method.name) + " is not permitted for the role " + to_string(peer_.role);
     if (method.caller == Caller::admin) text = "permission denied: an administration key is required";
-    answer_error(method, header.request_id, Error(Code::permission_denied, std::move(text)));
-    return;
+    return answer(method, header.request_id, Error(Code::permission_denied, std::move(text)));
   }
   context_.metrics.refused_busy.add();
   if (!serves(header)) {
     Error unconfirmed(Code::too_few_nodes,
                       "access keys cannot be checked, because a majority of the nodes that store them is missing");
-    return answer_error(method, header.request_id, std::move(unconfirmed).with_retry_after(kUnconfirmedRetryMs));
+    return answer(method, header.request_id, std::move(unconfirmed).with_retry_after(kUnconfirmedRetryMs));
   }
-  answer_error(method, header.request_id, Error(Code::busy).with_retry_after(kBusyRetryMs));
+  answer(method, header.request_id, Error(Code::busy).with_retry_after(kBusyRetryMs));
 }
 
 void Channel::spawn(std::uint64_t request, const MethodInfo& method, Instant deadline, Task<void> task) {
@@ -197,7 +186,7 @@ Status Channel::handle_answer(Frame& frame) {
   if (entry->method->number != frame.header.method)
     return Error(Code::bad_message, "response for another method than requested");
   last_used_ = batch_at_;
-  if (static_cast<Kind>(frame.header.kind) == Kind::response) {
+  if (frame.header.kind == Kind::response) {
     PendingCall& call = detach(*entry);
     resume(call.waiting());
     return call.answered(frame.body, std::move(frame.payload));
@@ -209,10 +198,6 @@ Status Channel::handle_answer(Frame& frame) {
   }
   fail(*entry, error->to_error());
   return Status();
-}
-
-void Channel::handle_cancel(std::uint64_t request) {
-  if (requests_.cancel(request)) context_.metrics.requests_cancelled.add();
 }
 
 Status Channel::handle_goodbye(const Frame& frame) {

@@ -36,7 +36,7 @@ inline constexpr std::uint16_t kFlagPayloadChecksum = 1;  // payload_checksum is
 struct FrameHeader {
   std::uint32_t magic = kFrameMagic;
   std::uint8_t version = kVersion;
-  std::uint8_t kind = 0;
+  Kind kind{};
   std::uint16_t method = 0;  // also in responses and errors; 0 in cancel, ping, pong and goodbye
   std::uint16_t flags = 0;
   std::uint16_t reserved = 0;

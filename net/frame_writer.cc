@@ -2,6 +2,63 @@
 
 namespace vnetfs::net {
 
+namespace {
+FrameHeader header_of(Kind kind, const MethodInfo& method, std::uint64_t id, bool has_payload) {
+  FrameHeader header{.kind = kind, .method = method.number, .request_id = id};
+  if (has_payload && method.payload_checksum == PayloadChecksum::frame) header.flags = kFlagPayloadChecksum;
+  return header;
+}
+}  // namespace
+
+Result<std::size_t> FrameWriter::add_request(const MethodInfo& method, std::uint64_t id, Encodable request,
+                                             Duration timeout, Buffer payload) {
+  auto ms = std::chrono::ceil<milliseconds>(std::clamp<Duration>(timeout, milliseconds(1), kCallTimeoutMax)).count();
+  FrameHeader header = header_of(Kind::request, method, id, !payload.empty());
+  header.deadline_ms = static_cast<std::uint32_t>(ms);
+  const std::size_t before = queue_.bytes();
+  RETURN_IF_ERROR(queue_.add(method.priority, header, request, method.body_max, std::move(payload)));
+  return queue_.bytes() - before;
+}
+
+void FrameWriter::send_response(const MethodInfo& method, std::uint64_t id, Encodable response, Buffer payload) {
+  if (payload.size() > method.response_payload_max)
+    return send_error(method, id, Error(Code::too_large, "the payload exceeds the method's limit"));
+  const FrameHeader header = header_of(Kind::response, method, id, !payload.empty());
+  Status sent = send(method.priority, header, response, method.body_max, std::move(payload), unread_.free_space());
+  if (sent.ok()) return;
+  if (!sent.is(Code::busy)) return send_error(method, id, sent.error());
+  // The request was executed, so the caller may repeat it only if it is idempotent.
+  const Code code = method.idempotent ? Code::busy : Code::outcome_unknown;
+  send_error(method, id, Error(code, "too many unread responses").with_retry_after(kBusyRetryMs));
+}
+
+void FrameWriter::send_error(const MethodInfo& method, std::uint64_t id, const Error& error) {
+  const ErrorBody body(error);
+  CHECK(send(method.priority, header_of(Kind::error, method, id, false), Encodable(body), kErrorBodyMax).ok());
+}
+
+void FrameWriter::send_control(Kind kind, std::uint64_t id, Priority priority) {
+  queue_.add(priority, {.kind = kind, .request_id = id});
+  unread_.add(kFrameHeaderSize);
+  wake();
+}
+
+void FrameWriter::send_goodbye(const Error& reason, std::uint64_t last_request) {
+  const ErrorBody error(reason);
+  const GoodbyeBody goodbye{error.code, last_request, error.message};
+  // The end of the lowest priority: after everything else.
+  CHECK(send(Priority::bulk, {.kind = Kind::goodbye}, Encodable(goodbye), kGoodbyeBodyMax).ok());
+}
+
+Status FrameWriter::send(Priority priority, FrameHeader header, Encodable body, std::size_t body_max, Buffer payload,
+                         std::size_t frame_max) {
+  const std::size_t before = queue_.bytes();
+  RETURN_IF_ERROR(queue_.add(priority, header, body, body_max, std::move(payload), frame_max));
+  unread_.add(queue_.bytes() - before);
+  wake();
+  return Status();
+}
+
 Task<Status> FrameWriter::run() {
   while (true) {
     if (batch_.empty() && queue_.empty()) {
@@ -10,7 +67,7 @@ Task<Status> FrameWriter::run() {
       continue;
     }
     if (batch_.empty()) queue_.take(batch_);
-    deadline_ = env_.now() + kWriteTimeout + seconds(batch_.bytes() / kSlowestBytesPerSecond);
+    deadline_ = context_.env.now() + kWriteTimeout + seconds(batch_.bytes() / kSlowestBytesPerSecond);
     writing_ = true;
     Status written = co_await connection_.write(batch_.pieces());
     writing_ = false;
@@ -30,7 +87,10 @@ void FrameWriter::write_now() {
 }
 
 void FrameWriter::end_batch() {
-  written_(batch_);
+  context_.metrics.writes.add();
+  context_.metrics.bytes_out.add(batch_.bytes());
+  unread_.remove(batch_.answer_bytes());
+  if (!unread_.must_stop_reading()) reader_.wake();
   queue_.clear(batch_);
 }
 

@@ -1,24 +1,34 @@
-// Writes the frames of a connection.
+// Builds and writes the frames of a connection.
 #pragma once
 
-#include <functional>
 #include <optional>
 
-#include "base/env.h"
 #include "base/network.h"
+#include "net/message_ref.h"
+#include "net/network_context.h"
 #include "net/send_queue.h"
+#include "net/unread_responses.h"
 
 namespace vnetfs::net {
 
 // Frames that are ready at the same time are written together.
 class FrameWriter {
  public:
-  // `written` is called for every batch that was written, or whose write has failed.
-  FrameWriter(Env& env, Connection& connection, std::uint8_t version,
-              std::function<void(const SendQueue::Batch&)> written)
-      : env_(env), connection_(connection), written_(std::move(written)), queue_(version), wake_(env.loop()) {}
+  // All frames but requests count in `unread` until they are written. `reader` is woken when that permits reading.
+  FrameWriter(NetworkContext& context, Connection& connection, std::uint8_t version, UnreadResponses& unread,
+              WaitPoint& reader)
+      : context_(context), connection_(connection), unread_(unread), reader_(reader), queue_(version) {}
 
-  // Add frames here, then call wake() or write_now().
+  // Returns the size of the frame. Call wake() or write_now() afterwards.
+  Result<std::size_t> add_request(const MethodInfo& method, std::uint64_t id, Encodable request, Duration timeout,
+                                  Buffer payload);
+  // Sends an error instead if the response exceeds a limit.
+  void send_response(const MethodInfo& method, std::uint64_t id, Encodable response, Buffer payload);
+  void send_error(const MethodInfo& method, std::uint64_t id, const Error& error);
+  // A frame without a body.
+  void send_control(Kind kind, std::uint64_t id, Priority priority = Priority::control);
+  void send_goodbye(const Error& reason, std::uint64_t last_request);
+
   SendQueue& queue() { return queue_; }
   const SendQueue& queue() const { return queue_; }
 
@@ -29,7 +39,16 @@ class FrameWriter {
     wake_.wake();
   }
   // Sends the queued frames after all coroutines that are ready now, which may queue more.
-  void wake() { wake_.wake(); }
+  void wake() {
+    if (!corked_) wake_.wake();
+  }
+  // Between these calls frames are collected, and then written together.
+  void cork() { corked_ = true; }
+  void uncork() {
+    corked_ = false;
+    write_now();
+  }
+  bool corked() const { return corked_; }
   // Writes immediately if the connection supports it. run() writes the rest.
   void write_now();
 
@@ -37,15 +56,18 @@ class FrameWriter {
   std::optional<Instant> deadline() const { return writing_ ? std::optional(deadline_) : std::nullopt; }
 
  private:
+  Status send(Priority priority, FrameHeader header, Encodable body, std::size_t body_max, Buffer payload = Buffer(),
+              std::size_t frame_max = SIZE_MAX);
   void end_batch();
 
-  Env& env_;
+  NetworkContext& context_;
   Connection& connection_;
-  const std::function<void(const SendQueue::Batch&)> written_;
+  UnreadResponses& unread_;
+  WaitPoint& reader_;
   SendQueue queue_;
   SendQueue::Batch batch_;  // being written, or empty
-  WaitPoint wake_;
-  bool writing_ = false, finished_ = false;
+  WaitPoint wake_{context_.env.loop()};
+  bool writing_ = false, finished_ = false, corked_ = false;
   Instant deadline_;
 };
 

@@ -16,7 +16,7 @@ FrameHeader header_at(const ByteVector& bytes, std::size_t at) {
   std::memcpy(&header, bytes.data() + at, kFrameHeaderSize);
   return header;
 }
-bool is_request(const FrameHeader& header) { return header.kind == static_cast<std::uint8_t>(Kind::request); }
+bool is_request(const FrameHeader& header) { return header.kind == Kind::request; }
 }  // namespace
 
 void SendQueue::Batch::skip(std::size_t bytes) {

@@ -17,7 +17,7 @@ ALLOWED = {
 }
 # Classes that exceed the limit, and must not grow.
 LARGE_CLASSES = {("dht/cluster", "Membership"): 54, ("dht/heartbeat", "FailureDetector"): 48, ("dht/raft", "Raft"): 66,
-                 ("net", "Channel"): 46, ("node/api", "Client"): 53, ("tests/unit/dht", "Cluster"): 47}
+                 ("node/api", "Client"): 53, ("tests/unit/dht", "Cluster"): 47}
 
 
 def functions(text):

@@ -40,7 +40,7 @@ TEST_CASE("a request that arrives byte by byte does not keep its resources forev
   Pipe pipe(world.loop());
   RunningChannel server(world, net_context, std::move(pipe.server), Role::client);
   FrameHeader header;
-  header.kind = static_cast<std::uint8_t>(Kind::request);
+  header.kind = Kind::request;
   header.method = Echo::kInfo.number;
   header.request_id = 1;
   header.deadline_ms = ~std::uint32_t(0);
@@ -73,7 +73,7 @@ TEST_CASE("neither a refused message nor a partial header may take longer than o
     Pipe pipe(world.loop());
     RunningChannel server(world, net_context, std::move(pipe.server), Role::client);
     FrameHeader header;
-    header.kind = static_cast<std::uint8_t>(Kind::request);
+    header.kind = Kind::request;
     header.method = CompareMembers::kInfo.number;  // not permitted for clients
     header.request_id = 1;
     header.body_length = kFrameBodyMax;
@@ -103,7 +103,7 @@ TEST_CASE("many consecutive frames may take any time in total") {
   Pipe pipe(world.loop());
   RunningChannel server(world, net_context, std::move(pipe.server), Role::client);
   FrameHeader header;
-  header.kind = static_cast<std::uint8_t>(Kind::ping);
+  header.kind = Kind::ping;
   header.request_id = 1;
   ByteVector bytes(kFrameHeaderSize);
   store_header(header, bytes.data());
@@ -129,7 +129,7 @@ TEST_CASE("a peer that exceeds two time limits is closed once, with a single rea
   auto send = [&](ByteView bytes) { return world.run(pipe.client->write(std::span<const ByteView>(&bytes, 1))).ok(); };
   auto header_of = [](Kind kind, std::uint32_t payload) {
     FrameHeader header;
-    header.kind = static_cast<std::uint8_t>(kind);
+    header.kind = kind;
     header.request_id = 1;
     header.payload_length = payload;
     if (kind == Kind::request) header.method = EchoBulk::kInfo.number;

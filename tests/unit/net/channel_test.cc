@@ -181,7 +181,7 @@ TEST_CASE("a request that arrives after its deadline is not executed") {
   RunningChannel server(world, net_context, std::move(pipe.server), Role::client);
   SendQueue send_queue;
   FrameHeader header;
-  header.kind = static_cast<std::uint8_t>(Kind::request);
+  header.kind = Kind::request;
   header.method = Echo::kInfo.number;
   header.request_id = 7;
   header.deadline_ms = 50;
@@ -367,7 +367,7 @@ TEST_CASE("the deadline of a request is limited to one hour") {
   RunningChannel server(world, net_context, std::move(pipe.server), Role::client);
   SendQueue send_queue;
   FrameHeader header;
-  header.kind = static_cast<std::uint8_t>(Kind::request);
+  header.kind = Kind::request;
   header.method = Echo::kInfo.number;
   header.request_id = 1;
   header.deadline_ms = ~std::uint32_t(0);

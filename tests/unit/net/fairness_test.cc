@@ -97,7 +97,7 @@ struct EchoNode {
 
 ByteVector ping(std::uint64_t id) {
   FrameHeader header;
-  header.kind = static_cast<std::uint8_t>(Kind::ping);
+  header.kind = Kind::ping;
   header.request_id = id;
   ByteVector bytes(kFrameHeaderSize);
   store_header(header, bytes.data());
@@ -129,7 +129,7 @@ TEST_CASE("announced requests use nothing until their bytes arrive") {
   EchoNode giving;
   NodeAndCallers& nodes = *giving.nodes;
   FrameHeader header;
-  header.kind = static_cast<std::uint8_t>(Kind::request);
+  header.kind = Kind::request;
   header.method = Echo::kInfo.number;
   header.request_id = 1;
   header.deadline_ms = ~std::uint32_t(0);

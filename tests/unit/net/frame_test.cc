@@ -14,7 +14,7 @@ namespace {
 
 FrameHeader request_header(std::uint16_t method = Echo::kInfo.number) {
   FrameHeader header;
-  header.kind = static_cast<std::uint8_t>(Kind::request);
+  header.kind = Kind::request;
   header.method = method;
   header.request_id = 0x0102030405060708;
   header.deadline_ms = 1500;
@@ -119,8 +119,8 @@ TEST_CASE("headers with valid checksums but invalid fields are refused") {
   EXPECT(load_changed([](FrameHeader& h) { h.magic ^= 1; }).is(Code::bad_message));
   EXPECT(load_changed([](FrameHeader& h) { h.version = kVersion + 1; }).is(Code::unsupported_version));
   EXPECT(load_changed([](FrameHeader& h) { h.version = 0; }).is(Code::unsupported_version));
-  EXPECT(load_changed([](FrameHeader& h) { h.kind = 0; }).is(Code::bad_message));
-  EXPECT(load_changed([](FrameHeader& h) { h.kind = kKindMax + 1; }).is(Code::bad_message));
+  EXPECT(load_changed([](FrameHeader& h) { h.kind = Kind(0); }).is(Code::bad_message));
+  EXPECT(load_changed([](FrameHeader& h) { h.kind = Kind(kKindMax + 1); }).is(Code::bad_message));
   EXPECT(load_changed([](FrameHeader& h) { h.method = 1000; }).is(Code::unknown_method));
   EXPECT(load_changed([](FrameHeader& h) { h.method = 0xffff; }).is(Code::unknown_method));
   EXPECT(load_changed([](FrameHeader& h) { h.flags = 2; }).is(Code::bad_message));
@@ -133,7 +133,7 @@ TEST_CASE("headers with valid checksums but invalid fields are refused") {
   EXPECT(load_changed([](FrameHeader& h) { h.payload_checksum = 1; }).is(Code::bad_message));
   auto as = [](Kind kind, auto change) {
     return load_changed([kind, change](FrameHeader& h) {
-      h.kind = static_cast<std::uint8_t>(kind);
+      h.kind = kind;
       h.deadline_ms = 0;
       change(h);
     });
@@ -420,7 +420,7 @@ TEST_CASE("cancelled requests are not sent, responses are") {
     FrameHeader header = request_header();
     header.request_id = id;
     if (id % 2 == 0) {
-      header.kind = static_cast<std::uint8_t>(Kind::response);
+      header.kind = Kind::response;
       header.deadline_ms = 0;
     }
     if (id % 3 == 0) header.flags = kFlagPayloadChecksum;

@@ -35,12 +35,12 @@ ByteVector well_formed(Dice& dice, std::uint64_t id) {
   static constexpr Kind kKinds[] = {Kind::request, Kind::request, Kind::response, Kind::error, Kind::goodbye};
   const MethodInfo& method = all_methods()[dice.below(all_methods().size())];
   FrameHeader header;
-  header.kind = static_cast<std::uint8_t>(kKinds[dice.below(5)]);
-  header.method = header.kind == static_cast<std::uint8_t>(Kind::goodbye) ? 0 : method.number;
+  header.kind = kKinds[dice.below(5)];
+  header.method = header.kind == Kind::goodbye ? 0 : method.number;
   header.request_id = header.method == 0 ? 0 : id;
-  if (header.kind == static_cast<std::uint8_t>(Kind::request)) header.deadline_ms = 100;
+  if (header.kind == Kind::request) header.deadline_ms = 100;
   Buffer payload;
-  if (header.kind <= 2 && dice.below(3) == 0 && method.request_payload_max > 0) {
+  if (header.kind <= Kind::response && dice.below(3) == 0 && method.request_payload_max > 0) {
     payload = Buffer::copy_of(random_bytes(dice, 1 + dice.below(3000)));
     if (method.payload_checksum == PayloadChecksum::frame) header.flags = kFlagPayloadChecksum;
   }
