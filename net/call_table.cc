@@ -14,11 +14,7 @@ CallTable::Entry& CallTable::add(PendingCall& call, const MethodInfo& method, st
   ++sequence_;
   Entry& entry = entries_[id & kIndexMask];
   CHECK(!entry.call);
-  entry.call = &call;
-  entry.method = &method;
-  entry.id = id;
-  entry.bytes = bytes;
-  entry.deadline = deadline;
+  entry = {&call, &method, id, bytes, deadline};
   ++count_;
   bytes_ += bytes;
   return entry;

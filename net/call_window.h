@@ -16,12 +16,7 @@ class CallWindow {
 
   // Whether a request with a payload of this size fits. A single request always does.
   bool fits(std::size_t bytes, Priority priority) const {
-    if (calls_.count() == 0) return true;
-    const bool control = priority == Priority::control;
-    const std::size_t calls_max = kConnectionRequestsMax + (control ? kControlCallsReserved : 0);
-    const std::size_t bytes_max = kConnectionBytesMax + (control ? kControlBytesReserved : 0);
-    // Headers and bodies can exceed the limit slightly.
-    return calls_.count() < calls_max && calls_.bytes() < bytes_max && bytes <= bytes_max - calls_.bytes();
+    return calls_.count() == 0 || fits_window(calls_.count(), calls_.bytes(), bytes, priority);
   }
   // Coroutines that wait already come first, but no control call waits for others.
   bool has_space(std::size_t bytes, Priority priority) const {

@@ -1,14 +1,25 @@
 // Channel: received frames.
+#include <cstdint>
+
 #include "base/log.h"
 #include "base/yield.h"
 #include "net/channel.h"
-#include "net/diagnostics.h"
+#include "net/messages/admin.h"
+#include "net/messages/basic.h"
+#include "net/messages/recovery.h"
+#include "net/messages/status.h"
 
 namespace vnetfs::net {
 
 namespace {
 // After this time, the other frames of a client wait for their next turn. One read can bring thousands of requests.
 constexpr Duration kClientTurn = milliseconds(2);
+
+// The methods that help to find out why a cluster does not work, and to recover it. They use no records, and they are
+// served to clients whose access key cannot be looked up because a majority of the nodes is missing. Those for recovery
+// require an administration key.
+constexpr std::array kDiagnosticMethods = {Echo::kInfo.number, ListMembers::kInfo.number, ReportStatus::kInfo.number,
+                                           ReportRecovery::kInfo.number, RecoverPartitions::kInfo.number};
 }  // namespace
 
 Task<void> Channel::read_loop() {
@@ -99,7 +110,8 @@ bool Channel::admit(const FrameHeader& header) {
 }
 
 bool Channel::serves(const FrameHeader& header) const {
-  return peer_.may_call(*find_method(header.method)) && (!peer_.unconfirmed || is_diagnostic(header.method));
+  if (!peer_.may_call(*find_method(header.method))) return false;
+  return !peer_.unconfirmed || std::ranges::count(kDiagnosticMethods, header.method) > 0;
 }
 
 Status Channel::handle(Frame& frame) {

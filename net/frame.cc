@@ -1,8 +1,14 @@
 #include "net/frame.h"
 
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "base/error.h"
 #include "base/hash.h"
+#include "net/limits.h"
 #include "net/messages/method.h"
-#include "net/reported_error.h"
 
 namespace vnetfs::net {
 
@@ -22,12 +28,6 @@ Status check_request_or_response(const FrameHeader& header, bool request) {
   if (summed != ((header.flags & kFlagPayloadChecksum) != 0))
     return malformed("missing or unexpected payload checksum");
   if (!request && header.deadline_ms != 0) return malformed("deadline in a response");
-  return Status();
-}
-
-Status check_bodiless(const FrameHeader& header) {
-  if (header.method != 0) return malformed("unexpected method");
-  if (header.body_length != 0 || header.body_checksum != 0) return malformed("unexpected body");
   return Status();
 }
 
@@ -56,7 +56,8 @@ Status check_fields(const FrameHeader& header) {
     case Kind::cancel:
     case Kind::ping:
     case Kind::pong:
-      RETURN_IF_ERROR(check_bodiless(header));
+      if (header.method != 0) return malformed("unexpected method");
+      if (header.body_length != 0 || header.body_checksum != 0) return malformed("unexpected body");
       return check_plain(header, 0);
     case Kind::goodbye:
       if (header.method != 0) return malformed("unexpected method");
@@ -95,5 +96,11 @@ ErrorBody::ErrorBody(const Error& error)
       message(cut(error.message())) {}
 
 Error ErrorBody::to_error() const { return reported_error(code, retry_after_ms, cut(message)); }
+
+Error reported_error(std::uint16_t code, std::uint32_t retry_after_ms, std::string text) {
+  Code reported = code_from_number(code);
+  if (reported == Code::cancelled || reported == Code::unreachable) reported = Code::closed;
+  return Error(reported, std::move(text)).with_retry_after(std::min(retry_after_ms, kRetryAfterMaxMs));
+}
 
 }  // namespace vnetfs::net

@@ -65,6 +65,11 @@ std::uint64_t body_checksum(ByteView body);
 
 inline constexpr std::size_t kReasonMax = 512;  // bytes of text in an error or goodbye; longer texts are truncated
 
+// Converts an error that a peer has reported. `cancelled` and `unreachable` have a special meaning on this side (they
+// end a task, and guarantee that a request was not executed), so they become `closed`. The retry delay is limited to
+// kRetryAfterMaxMs.
+Error reported_error(std::uint16_t code, std::uint32_t retry_after_ms, std::string text);
+
 struct ErrorBody {
   std::uint16_t code = 0;
   std::uint32_t retry_after_ms = 0;
@@ -73,7 +78,7 @@ struct ErrorBody {
 
   ErrorBody() = default;
   explicit ErrorBody(const Error& error);
-  Error to_error() const;  // see reported_error.h
+  Error to_error() const;  // see reported_error()
 };
 
 struct GoodbyeBody {

@@ -1,6 +1,7 @@
 #include "net/frame_parser.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.h"
 #include "base/hash.h"
@@ -93,28 +94,11 @@ void FrameParser::received(std::size_t size) {
 Result<Frame*> FrameParser::next() {
   release();
   while (state_ != State::done) {
-    ASSIGN_OR_RETURN(bool advanced, advance());
+    auto step = state_ == State::header ? read_header() : state_ == State::body ? read_body() : read_payload();
+    ASSIGN_OR_RETURN(bool advanced, std::move(step));
     if (!advanced) return nullptr;
   }
   return &frame_;
-}
-
-// Returns false if more bytes are needed.
-Result<bool> FrameParser::advance() {
-  switch (state_) {
-    case State::header:
-      return read_header();
-    case State::body:
-      return read_body();
-    case State::payload:
-      if (!gather_payload()) return false;
-      RETURN_IF_ERROR(check_payload());
-      state_ = State::done;
-      return true;
-    case State::done:
-      return true;
-  }
-  return true;
 }
 
 Result<bool> FrameParser::read_header() {
@@ -139,10 +123,7 @@ Result<bool> FrameParser::read_body() {
   std::size_t length = frame_.header.payload_length;
   payloads_expected_ = length >= kLargePayload;
   if (frame_.refused) {
-    used_ = kFrameHeaderSize;
-    refused_size_ = frame_size(frame_.header);
-    skip_ = refused_size_ - kFrameHeaderSize;
-    state_ = State::done;
+    refuse();
     return true;
   }
   used_ = kFrameHeaderSize + frame_.header.body_length;
@@ -162,19 +143,14 @@ Result<bool> FrameParser::read_body() {
   return true;
 }
 
-bool FrameParser::gather_payload() {
+Result<bool> FrameParser::read_payload() {
   if (payload_filled_ < payload_.size()) return false;
-  frame_.payload = std::move(payload_);
-  payload_ = Buffer();
+  frame_.payload = std::exchange(payload_, Buffer());
   payload_filled_ = 0;
-  return true;
-}
-
-Status FrameParser::check_payload() const {
-  if (!(frame_.header.flags & kFlagPayloadChecksum)) return Status();
-  if (xxh3(frame_.payload) != frame_.header.payload_checksum)
+  if ((frame_.header.flags & kFlagPayloadChecksum) && xxh3(frame_.payload) != frame_.header.payload_checksum)
     return Error(Code::bad_message, "payload checksum mismatch");
-  return Status();
+  state_ = State::done;
+  return true;
 }
 
 void FrameParser::discard_frame() {

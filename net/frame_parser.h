@@ -60,12 +60,12 @@ class FrameParser {
   enum class State { header, body, payload, done };
 
   std::size_t buffered() const { return end_ - begin_; }
-  Result<bool> advance();
+  // These move to the next state, or return false if more bytes are needed.
   Result<bool> read_header();
   Result<bool> read_body();
+  Result<bool> read_payload();
   ByteView body() const;
-  bool gather_payload();
-  Status check_payload() const;
+
   void discard_frame();
   std::size_t bytes_needed() const;
   void shrink_to(std::size_t needed);

@@ -38,7 +38,7 @@ struct PeerInfo {
   std::uint32_t cluster_key_epoch = 0;
   std::shared_ptr<const AccessRights> rights;  // rights of a client's access key
   // The access key could not be looked up, so it may have been revoked. Until it is confirmed, only the methods in
-  // net/diagnostics.h are served.
+  // kDiagnosticMethods are served.
   bool unconfirmed = false;
 
   PeerInfo() = default;

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/endian.h"
 #include "base/hash.h"
-#include "net/reported_error.h"
+#include "net/frame.h"
 
 namespace vnetfs::net {
 

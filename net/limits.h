@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/limits.h"
+#include "net/messages/method.h"
 
 namespace vnetfs::net {
 
@@ -51,6 +52,14 @@ inline constexpr std::size_t kWaitingCallsMax = 16 * 1024;
 // calls do not delay heartbeats and elections.
 inline constexpr std::size_t kControlCallsReserved = 64;
 inline constexpr std::size_t kControlBytesReserved = 4 * kMiB;
+// Whether a request of `size` bytes fits a window that holds `count` requests with `bytes`. Both ends use this rule.
+constexpr bool fits_window(std::size_t count, std::size_t bytes, std::size_t size, Priority priority) {
+  const bool control = priority == Priority::control;
+  const std::size_t count_max = kConnectionRequestsMax + (control ? kControlCallsReserved : 0);
+  const std::size_t bytes_max = kConnectionBytesMax + (control ? kControlBytesReserved : 0);
+  // Headers and bodies can exceed the limit slightly.
+  return count < count_max && bytes < bytes_max && size <= bytes_max - bytes;
+}
 
 inline constexpr std::uint32_t kBusyRetryMs = 50;
 // For clients whose access key could not be looked up yet.

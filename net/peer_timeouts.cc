@@ -6,22 +6,14 @@ namespace vnetfs::net {
 
 namespace {
 
-PeerTimeouts::Verdict failed(const char* why, bool reachable) {
-  PeerTimeouts::Verdict verdict;
-  verdict.failure = why;
-  verdict.reachable = reachable;
-  return verdict;
-}
+PeerTimeouts::Verdict failed(const char* why, bool reachable) { return {.failure = why, .reachable = reachable}; }
 
 }  // namespace
 
 // A check that is late itself proves nothing.
 bool PeerTimeouts::expired(Expiry& expiry, Instant deadline, Instant now, Duration late) {
   if (now < deadline) return false;
-  if (expiry.deadline != deadline || late >= kDeadlineRecheck) {
-    expiry.deadline = deadline;
-    expiry.confirm_at = now + kDeadlineRecheck;
-  }
+  if (expiry.deadline != deadline || late >= kDeadlineRecheck) expiry = {deadline, now + kDeadlineRecheck};
   return now >= expiry.confirm_at;
 }
 

@@ -28,8 +28,6 @@ class Peers::Use {
   Peer& peer_;
 };
 
-Peers::~Peers() = default;
-
 Task<void> Peers::stop() {
   stopped_ = true;
   for (auto& [key, peer] : peers_)
@@ -73,8 +71,7 @@ Result<Peers::Peer*> Peers::find_or_add(const Target& to) {
 
 Task<Status> Peers::send(Target to, const Exchange& exchange, CallOptions options) {
   Instant deadline = env_.now() + std::min(options.timeout, kCallTimeoutMax);
-  bool last_try = false;
-  while (true) {
+  for (bool last_try = false;; last_try = true) {
     Channel* channel = open_channel(to, purpose_of(exchange.method));
     if (!channel) {
       last_try = true;
@@ -84,35 +81,27 @@ Task<Status> Peers::send(Target to, const Exchange& exchange, CallOptions option
       CO_RETURN_IF_ERROR(co_await channel->wait_for_space(options.payload.size(), deadline));
     AwaitedCall waiting(env_.loop(), exchange);
     Status sent = channel->start(waiting, exchange.method, exchange.request, deadline - env_.now(), options.payload);
-    if (!sent.ok()) {
-      if (last_try || !sent.is(Code::unreachable)) co_return std::move(sent).error();
-      last_try = true;
-      continue;
-    }
+    if (sent.is(Code::unreachable) && !last_try) continue;
+    if (!sent.ok()) co_return sent;
     if (!waiting.finished()) co_await waiting.wait();
     Status result = waiting.take();
     bool lost = result.is(Code::unreachable) || (exchange.method.idempotent && result.is(Code::closed));
     if (last_try || !lost || env_.now() >= deadline) co_return result;
-    last_try = true;
   }
 }
 
 Task<Result<Channel*>> Peers::channel(Target to, Purpose purpose, Instant deadline) {
   CO_ASSIGN_OR_RETURN(Peer * peer, find_or_add(to));
   Use use(*this, *peer);
-  co_return co_await wait_for_channel(*peer, purpose, deadline);
-}
-
-Task<Result<Channel*>> Peers::wait_for_channel(Peer& peer, Purpose purpose, Instant deadline) {
-  Link& link = peer.link(purpose);
+  Link& link = peer->link(purpose);
   while (true) {
     if (stopped_) co_return Error(Code::closed, "shutting down");
-    if (link.channel && link.channel->open()) co_return link.channel.get();
+    if (link.open()) co_return link.channel.get();
     std::uint64_t failed_before = link.failed_attempts;
-    if (!link.busy) CO_RETURN_IF_ERROR(begin_connecting(peer, purpose));
+    if (!link.busy) CO_RETURN_IF_ERROR(begin_connecting(*peer, purpose));
     // It may have failed immediately.
     if (link.failed_attempts != failed_before) co_return link.error;
-    if (link.channel && link.channel->open()) co_return link.channel.get();
+    if (link.open()) co_return link.channel.get();
     if (link.changed.size() >= kWaitingCallsMax)
       co_return Error(Code::busy, "too many calls to this peer").with_retry_after(kBusyRetryMs);
     CO_RETURN_IF_ERROR(co_await link.changed.wait(deadline));
@@ -133,10 +122,7 @@ Status Peers::begin_connecting(Peer& peer, Purpose purpose) {
   link.busy = true;
   link.begun = now;
   ++connecting_;
-  if (!cleaning_up_) {
-    cleaning_up_ = true;
-    tasks_.spawn(clean_up());
-  }
+  if (!std::exchange(cleaning_up_, true)) tasks_.spawn(clean_up());
   tasks_.spawn(maintain(peer, purpose));
   return Status();
 }
@@ -198,9 +184,8 @@ Task<Result<AuthenticatedConnection>> Peers::connect(Peer& peer, Purpose purpose
 Task<Result<AuthenticatedConnection>> Peers::connect_to(Target to, Purpose purpose) {
   std::optional<NodeId> expected;
   if (!to.id.is_zero()) expected = to.id;
-  auto connection = co_await env_.network().connect(to.address);
-  if (!connection.ok()) co_return std::move(connection).error();
-  co_return co_await handshaker_.as_client(std::move(*connection), expected, purpose);
+  CO_ASSIGN_OR_RETURN(auto connection, co_await env_.network().connect(to.address));
+  co_return co_await handshaker_.as_client(std::move(connection), expected, purpose);
 }
 
 // A stable connection may be replaced immediately; one that broke early counts as a failed attempt.
@@ -232,9 +217,7 @@ void Peers::close(const NodeId& id, const Error& reason) {
   for (auto& [key, peer] : peers_)
     for (Link& link : peer->links) {
       if (link.busy && !link.channel) link.rejected_ids.push_back(id);
-      if (!link.channel || link.channel->peer().id != id) continue;
-      link.closed_by_us = true;
-      link.channel->close(reason);
+      if (link.channel && link.channel->peer().id == id) link.close(reason);
     }
 }
 
@@ -243,9 +226,7 @@ void Peers::renew(const NodeId& id, Purpose purpose, const Error& reason) {
   if (found == peers_.end()) return;
   Link& link = found->second->link(purpose);
   link.not_before = env_.now();
-  if (!link.channel) return;
-  link.closed_by_us = true;
-  link.channel->close(reason);
+  if (link.channel) link.close(reason);
 }
 
 void Peers::check_alive(const NodeId& id) {
@@ -258,8 +239,7 @@ void Peers::check_alive(const NodeId& id) {
 std::vector<Peers::SilentPeer> Peers::silent_peers(Duration at_least) {
   std::vector<SilentPeer> silent;
   for (auto& [key, peer] : peers_) {
-    SilentPeer one;
-    one.target = peer->target;
+    SilentPeer one{peer->target};
     for (Link& link : peer->links) {
       const bool connecting = link.busy && !link.channel && link.changed.size() > 0;
       if (connecting) one.silent = std::max<Duration>(one.silent, env_.now() - link.begun);
@@ -291,9 +271,8 @@ void Peers::close_if_idle(const Target& to) {
   auto found = peers_.find(key_of(to));
   if (found == peers_.end()) return;
   Link& link = found->second->link(Purpose::control);
-  if (found->second->users > 0 || !link.channel || !link.channel->open() || !link.channel->idle()) return;
-  link.closed_by_us = true;
-  link.channel->close(Error(Code::closed, "no longer needed"));
+  if (found->second->users > 0 || !link.open() || !link.channel->idle()) return;
+  link.close(Error(Code::closed, "no longer needed"));
 }
 
 Task<void> Peers::clean_up() {
@@ -301,18 +280,12 @@ Task<void> Peers::clean_up() {
     Status slept = co_await sleep_for(env_, std::min(kCleanupPeriod, idle_close_ / 2));
     if (!slept.ok()) break;
     Instant now = env_.now();
-    close_idle(now);
+    for (auto& [key, peer] : peers_)
+      for (Link& link : peer->links)
+        if (link.channel && link.channel->idle() && now >= link.channel->last_used() + idle_close_)
+          link.close(Error(Code::closed, "idle"));
     forget_unused(now);
   }
-}
-
-void Peers::close_idle(Instant now) {
-  for (auto& [key, peer] : peers_)
-    for (Link& link : peer->links) {
-      if (!link.channel || !link.channel->idle() || now < link.channel->last_used() + idle_close_) continue;
-      link.closed_by_us = true;
-      link.channel->close(Error(Code::closed, "idle"));
-    }
 }
 
 // Removes peers without connections, users and recent failures.
@@ -332,7 +305,7 @@ bool Peers::make_space() {
   std::size_t open = 0;
   for (auto& [key, peer] : peers_)
     for (Link& link : peer->links) {
-      if (!link.channel || !link.channel->open()) continue;
+      if (!link.open()) continue;
       ++open;
       if (!link.channel->idle()) continue;
       if (!oldest || link.channel->last_used() < oldest->channel->last_used()) oldest = &link;
@@ -340,8 +313,7 @@ bool Peers::make_space() {
   // Enough connections are closing already.
   if (open + connecting_ < context_.limits.links) return true;
   if (!oldest) return false;
-  oldest->closed_by_us = true;
-  oldest->channel->close(Error(Code::closed, "replaced by a new connection"));
+  oldest->close(Error(Code::closed, "replaced by a new connection"));
   return true;
 }
 

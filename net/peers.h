@@ -27,7 +27,6 @@ struct Target {
 class Peers {
  public:
   Peers(NetworkContext& context, Handshaker& handshaker);
-  ~Peers();
 
   // Like Channel::call, and connects if necessary; all within the timeout. If an existing connection breaks, the
   // request is sent once more over a new one, provided that it was not executed or is idempotent. Further errors:
@@ -84,6 +83,11 @@ class Peers {
   // One of the two connections to a peer, for control or bulk.
   struct Link {
     explicit Link(Env& env) : changed(env) {}
+    bool open() const { return channel && channel->open(); }
+    void close(const Error& reason) {
+      closed_by_us = true;
+      channel->close(reason);
+    }
     std::shared_ptr<Channel> channel;   // shared with run_channel(), which may end later
     bool busy = false;                  // maintain() is running
     std::vector<NodeId> rejected_ids;   // ids that were passed to close() while connecting
@@ -108,7 +112,6 @@ class Peers {
 
   // Prevents a peer from being removed.
   class Use;
-  Task<Result<Channel*>> wait_for_channel(Peer& peer, Purpose purpose, Instant deadline);
   // Null if there is no open channel.
   Channel* open_channel(const Target& to, Purpose purpose);
   Result<Peer*> find_or_add(const Target& to);
@@ -119,7 +122,6 @@ class Peers {
   Task<Result<AuthenticatedConnection>> connect_to(Target to, Purpose purpose);
   void failed(Peer& peer, Link& link, Error error, bool stable);
   Task<void> clean_up();
-  void close_idle(Instant now);
   void forget_unused(Instant now);
   bool make_space();
 

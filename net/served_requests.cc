@@ -34,9 +34,7 @@ void ServedRequests::release(std::size_t bytes, std::size_t charged) {
 
 void ServedRequests::spawn(std::uint64_t id, const MethodInfo& method, Instant deadline, Task<void> task) {
   Running& request = running_[id];
-  request.method = &method;
-  request.bytes = std::exchange(admitted_, 0);
-  request.deadline = deadline;
+  request = {.method = &method, .bytes = std::exchange(admitted_, 0), .deadline = deadline};
   charged_ = 0;
   tasks_.spawn(std::move(task), request.task);
 }

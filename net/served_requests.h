@@ -22,12 +22,9 @@ class ServedRequests {
   bool empty() const { return count_ == 0; }
   std::size_t count() const { return count_; }
 
-  // Whether another request of this size may begin. Those with control priority have a reserve, as in CallWindow.
+  // Whether another request of this size may begin.
   bool fits(std::size_t bytes, Priority priority) const {
-    const bool control = priority == Priority::control;
-    const std::size_t count_max = kConnectionRequestsMax + (control ? kControlCallsReserved : 0);
-    const std::size_t bytes_max = kConnectionBytesMax + (control ? kControlBytesReserved : 0);
-    return count_ < count_max && bytes_ < bytes_max && bytes <= bytes_max - bytes_ && load_.request_fits(party_);
+    return fits_window(count_, bytes_, bytes, priority) && load_.request_fits(party_);
   }
   void admit(std::size_t bytes, Instant now);
   // The size of the request that is being received or handled; 0: none.

@@ -45,7 +45,7 @@ Task<void> Server::accept_loop() {
 void Server::start_handshake(std::unique_ptr<Connection> connection) {
   if (handshakes_.size() >= context_.limits.handshakes && !cancel_handshake()) return;
   HandshakeLimiter::Host& host = limiter_.add(connection->peer().host);
-  HandshakeEntry entry = handshakes_.emplace(handshakes_.end(), host, limiter_.has_members(host), revocation_count_);
+  HandshakeEntry entry = handshakes_.insert(handshakes_.end(), {host, limiter_.has_members(host), revocation_count_});
   tasks_.spawn(serve(std::move(connection), entry), entry->task);
 }
 
@@ -127,7 +127,7 @@ bool Server::Revocation::matches(const PeerInfo& peer) const {
 }
 
 void Server::close_channels(const NodeId& id, const Error& reason) {
-  revoke(Revocation(++revocation_count_, id, std::string(), reason));
+  revoke({++revocation_count_, id, std::string(), reason});
 }
 
 std::set<std::string> Server::keys() const {
@@ -151,7 +151,7 @@ void Server::confirm_key(const std::string& access_key, std::shared_ptr<const Ac
 
 void Server::close_key(const std::string& access_key, const Error& reason) {
   CHECK(!access_key.empty());
-  revoke(Revocation(++revocation_count_, NodeId(), access_key, reason));
+  revoke({++revocation_count_, NodeId(), access_key, reason});
 }
 
 void Server::revoke(Revocation revocation) {

@@ -41,18 +41,14 @@ class Server {
 
  private:
   struct Handshake {
-    Handshake(HandshakeLimiter::Host& h, bool k, std::uint64_t revocations)
-        : host(h), from_member_host(k), revocations_before(revocations) {}
-    TaskGroup::Handle task;
     HandshakeLimiter::Host& host;
     const bool from_member_host;  // members have connected from this host
     const std::uint64_t revocations_before;
     bool evicted = false;
+    TaskGroup::Handle task;
   };
   // A node id or an access key that is no longer accepted.
   struct Revocation {
-    Revocation(std::uint64_t n, const NodeId& i, std::string k, Error r)
-        : number(n), id(i), access_key(std::move(k)), reason(std::move(r)) {}
     bool matches(const PeerInfo& peer) const;
     std::uint64_t number;
     NodeId id;               // if there is no key

@@ -53,33 +53,24 @@ constexpr bool is_task_handler() {
 }
 
 template <class Method, class F>
-class InlineHandler final : public Handler {
+class TypedHandler final : public Handler {
  public:
-  explicit InlineHandler(F f) : function_(std::move(f)) {}
+  explicit TypedHandler(F f) : function_(std::move(f)) {}
   Status serve(Channel& channel, RequestContext context, ByteView body) const override {
     typename Method::Request request{};
     RETURN_IF_ERROR(Decodable(request).decode(body));
     std::uint64_t id = context.request;
-    auto result = function_(context, request);
-    respond(channel, Method::kInfo, id, result);
-    return Status();
-  }
-
- private:
-  F function_;
-};
-
-template <class Method, class F>
-class TaskHandler final : public Handler {
- public:
-  explicit TaskHandler(F f) : function_(std::move(f)) {}
-  Status serve(Channel& channel, RequestContext context, ByteView body) const override {
-    typename Method::Request request{};
-    RETURN_IF_ERROR(Decodable(request).decode(body));
-    std::uint64_t id = context.request;
-    Instant deadline = context.deadline;
-    Task<void> task = respond_later(channel, Method::kInfo, id, function_(std::move(context), std::move(request)));
-    channel.spawn(id, Method::kInfo, deadline, std::move(task));
+    if constexpr (is_task_handler<F, typename Method::Request>()) {
+      Instant deadline = context.deadline;
+      auto task = function_(std::move(context), std::move(request));
+      static_assert(AnswerTo<typename decltype(task)::value_type, Method>);
+      channel.spawn(id, Method::kInfo, deadline, respond_later(channel, Method::kInfo, id, std::move(task)));
+    } else {
+      auto result = function_(context, request);
+      static_assert(!TaskValue<decltype(result)>::value, "a coroutine takes its parameters by value");
+      static_assert(AnswerTo<decltype(result), Method>);
+      respond(channel, Method::kInfo, id, result);
+    }
     return Status();
   }
 
@@ -91,17 +82,7 @@ class TaskHandler final : public Handler {
 
 template <class Method, class F>
 void Dispatcher::add_typed(F handler) {
-  using Request = typename Method::Request;
-  if constexpr (detail::is_task_handler<F, Request>()) {
-    static_assert(
-        detail::AnswerTo<typename std::invoke_result_t<const F&, RequestContext, Request>::value_type, Method>);
-    add(Method::kInfo.number, std::make_unique<detail::TaskHandler<Method, F>>(std::move(handler)));
-  } else {
-    using Returned = std::invoke_result_t<const F&, RequestContext&, Request&>;
-    static_assert(!detail::TaskValue<Returned>::value, "a coroutine takes its parameters by value");
-    static_assert(detail::AnswerTo<Returned, Method>);
-    add(Method::kInfo.number, std::make_unique<detail::InlineHandler<Method, F>>(std::move(handler)));
-  }
+  add(Method::kInfo.number, std::make_unique<detail::TypedHandler<Method, F>>(std::move(handler)));
 }
 
 }  // namespace vnetfs::net

@@ -43,17 +43,8 @@ constexpr auto kIndex = index_by_number();
 }  // namespace
 
 const char* to_string(Role role) {
-  switch (role) {
-    case Role::unauthenticated:
-      return "unauthenticated";
-    case Role::joiner:
-      return "joiner";
-    case Role::client:
-      return "client";
-    case Role::member:
-      return "member";
-  }
-  return "?";
+  constexpr std::array kNames = {"unauthenticated", "joiner", "client", "member"};
+  return kNames.at(static_cast<std::size_t>(role));
 }
 
 const MethodInfo* find_method(std::uint16_t number) {
