@@ -50,12 +50,11 @@ ByteVector make_hello(const Message& message) {
   CHECK(valid(message));
   ByteVector body = encode(message);
   CHECK(body.size() <= kHelloBodyMax);
-  ByteVector out(kHelloHeaderSize);
-  store_le(out.data(), kHelloMagic);
-  out[4] = static_cast<std::uint8_t>(Message::kKind);
-  out[5] = 0;
-  store_le(out.data() + 6, static_cast<std::uint16_t>(body.size()));
-  out.insert(out.end(), body.begin(), body.end());
+  ByteVector out;
+  Encoder encoder(out);
+  encoder(kHelloMagic, static_cast<std::uint8_t>(Message::kKind), std::uint8_t(0),
+          static_cast<std::uint16_t>(body.size()));
+  encoder.put_raw(body);
   return out;
 }
 template ByteVector make_hello(const Hello&);
@@ -68,12 +67,11 @@ Result<HelloHeader> parse_hello_header(ByteView header) {
   CHECK(header.size() == kHelloHeaderSize);
   if (load_le<std::uint32_t>(header.data()) != kHelloMagic)
     return Error(Code::bad_message, "the peer does not speak the VortexNetFS protocol");
-  HelloHeader parsed;
+
   if (header[4] < static_cast<std::uint8_t>(HelloKind::hello) ||
       header[4] > static_cast<std::uint8_t>(HelloKind::refusal) || header[5] != 0)
     return Error(Code::bad_message, "handshake: unknown message");
-  parsed.kind = static_cast<HelloKind>(header[4]);
-  parsed.length = load_le<std::uint16_t>(header.data() + 6);
+  const HelloHeader parsed{static_cast<HelloKind>(header[4]), load_le<std::uint16_t>(header.data() + 6)};
   if (parsed.length > kHelloBodyMax) return Error(Code::too_large, "handshake: message too large");
   return parsed;
 }
@@ -92,11 +90,8 @@ template Result<Welcome> parse_hello(ByteView);
 template Result<Refusal> parse_hello(ByteView);
 
 Refusal make_refusal(const Error& error) {
-  Refusal refusal;
-  refusal.code = static_cast<std::uint16_t>(error.code());
-  refusal.retry_after_ms = error.retry_after_ms();
-  refusal.message = std::string(error.message().substr(0, kRefusalTextMax));
-  return refusal;
+  return {static_cast<std::uint16_t>(error.code()), error.retry_after_ms(),
+          std::string(error.message().substr(0, kRefusalTextMax))};
 }
 
 Error to_error(const Refusal& refusal) {

@@ -111,11 +111,6 @@ struct Refusal {
 // Encodes header and body. The fields must be within their limits.
 template <class Message>
 ByteVector make_hello(const Message& message);
-extern template ByteVector make_hello(const Hello&);
-extern template ByteVector make_hello(const Answer&);
-extern template ByteVector make_hello(const Proof&);
-extern template ByteVector make_hello(const Welcome&);
-extern template ByteVector make_hello(const Refusal&);
 
 struct HelloHeader {
   HelloKind kind = HelloKind::hello;
@@ -126,11 +121,6 @@ Result<HelloHeader> parse_hello_header(ByteView header);
 // Decodes and validates a message. `bad_message` if it is malformed or exceeds a limit.
 template <class Message>
 Result<Message> parse_hello(ByteView body);
-extern template Result<Hello> parse_hello(ByteView);
-extern template Result<Answer> parse_hello(ByteView);
-extern template Result<Proof> parse_hello(ByteView);
-extern template Result<Welcome> parse_hello(ByteView);
-extern template Result<Refusal> parse_hello(ByteView);
 
 Refusal make_refusal(const Error& error);
 // The error for the refused side. The text is not trusted: it is truncated, and only printable characters are kept.
@@ -152,6 +142,9 @@ class Transcript {
 
   // A proof names its side, so that it cannot be reflected to its sender.
   Mac mac(Side side, ByteView key) const;
+  bool verify_mac(Side side, ByteView key, const Mac& proof) const {
+    return equal_constant_time(mac(side, key).bytes, proof.bytes);
+  }
   Signature sign(Side side, const Identity& identity) const;
   bool verify(Side side, const PublicKey& key, const Signature& signature) const;
 

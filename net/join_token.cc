@@ -15,14 +15,7 @@ std::string JoinToken::id_of(const Secret& secret) {
   return to_hex(ByteView(id.bytes).first(16));
 }
 
-PresentedCredential JoinToken::present() const {
-  PresentedCredential presented;
-  presented.credential_kind = CredentialKind::join_token;
-  presented.credential = id();
-  presented.secret = secret;
-  presented.cluster = cluster;
-  return presented;
-}
+PresentedCredential JoinToken::present() const { return {CredentialKind::join_token, id(), secret, cluster}; }
 
 std::string JoinToken::to_text() const {
   CHECK(!addresses.empty() && addresses.size() <= kAddressesMax);

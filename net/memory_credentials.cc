@@ -12,10 +12,8 @@ void MemoryCredentials::found(ClusterId cluster, Secret secret) {
 }
 
 void MemoryCredentials::replace_secret(Secret secret) {
-  ClusterKey key;
-  key.epoch = keys_.empty() ? 1 : keys_.front().epoch + 1;
-  key.secret = std::move(secret);
-  keys_.insert(keys_.begin(), std::move(key));
+  const std::uint32_t epoch = keys_.empty() ? 1 : keys_.front().epoch + 1;
+  keys_.insert(keys_.begin(), {epoch, std::move(secret)});
   if (keys_.size() > kClusterKeysMax) keys_.resize(kClusterKeysMax);
 }
 

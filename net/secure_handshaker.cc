@@ -14,24 +14,18 @@ static_assert((kHelloMagic & 0xff) != kTlsFirstByte);
 // The Hello messages must fit this many encrypted bytes, however they are split into records.
 constexpr std::size_t kHelloReadMax = 32 * kKiB;
 
-TlsContext context_of(const LocalEndpoint& local) {
-  return local.identity ? TlsContext(*local.identity) : TlsContext::anonymous();
-}
-
-HelloStream over_tls(TlsStream& stream) {
-  return HelloStream{stream, stream.channel_binding(), stream.peer_id(), std::nullopt};
-}
-
-AuthenticatedConnection authenticated(std::unique_ptr<Connection> stream, PeerInfo peer, bool encrypted) {
-  peer.encrypted = encrypted;
-  peer.address = stream->peer();
-  return {std::move(stream), std::move(peer)};
-}
+HelloStream over_tls(TlsStream& stream) { return {stream, stream.channel_binding(), stream.peer_id()}; }
 
 struct CloseUnlessKept {
   Connection* stream;
   ~CloseUnlessKept() {
     if (stream != nullptr) stream->close();
+  }
+  AuthenticatedConnection keep(std::unique_ptr<Connection> owned, PeerInfo peer, bool encrypted) {
+    stream = nullptr;
+    peer.encrypted = encrypted;
+    peer.address = owned->peer();
+    return {std::move(owned), std::move(peer)};
   }
 };
 }  // namespace
@@ -41,7 +35,7 @@ SecureHandshaker::SecureHandshaker(Random& random, LocalEndpoint local, Credenti
     : random_(random), local_(std::move(local)), credentials_(credentials), presented_(std::move(presented)) {}
 
 const TlsContext& SecureHandshaker::tls() {
-  if (!tls_) tls_.emplace(context_of(local_));
+  if (!tls_) tls_.emplace(local_.identity ? TlsContext(*local_.identity) : TlsContext::anonymous());
   return *tls_;
 }
 
@@ -51,11 +45,10 @@ Task<Result<AuthenticatedConnection>> SecureHandshaker::as_client(std::unique_pt
   bool encrypted = local_.transport == Transport::tls || needs_encryption(presented.credential_kind);
   if (!encrypted) {
     CloseUnlessKept guard{connection.get()};
-    HelloStream over{*connection, std::nullopt, std::nullopt, std::nullopt};
+    HelloStream over{*connection};
     auto peer = co_await initiate_hello(random_, local_, credentials_, std::move(presented), over, expected, purpose);
     if (!peer.ok()) co_return std::move(peer).error();
-    guard.stream = nullptr;
-    co_return authenticated(std::move(connection), std::move(*peer), false);
+    co_return guard.keep(std::move(connection), std::move(*peer), false);
   }
   auto stream = std::make_unique<TlsStream>(tls(), std::move(connection), TlsSide::client, expected);
   CloseUnlessKept guard{stream.get()};
@@ -65,8 +58,7 @@ Task<Result<AuthenticatedConnection>> SecureHandshaker::as_client(std::unique_pt
   auto peer = co_await initiate_hello(random_, local_, credentials_, std::move(presented), over, expected, purpose);
   if (!peer.ok()) co_return std::move(peer).error();
   stream->limit_reading(TlsStream::kUnlimited);
-  guard.stream = nullptr;
-  co_return authenticated(std::move(stream), std::move(*peer), true);
+  co_return guard.keep(std::move(stream), std::move(*peer), true);
 }
 
 Task<Result<AuthenticatedConnection>> SecureHandshaker::as_server(std::unique_ptr<Connection> connection) {
@@ -75,9 +67,13 @@ Task<Result<AuthenticatedConnection>> SecureHandshaker::as_server(std::unique_pt
   auto size = co_await connection->read_some(first);
   if (size.is(Code::end_of_stream)) co_return Error(Code::closed, "the peer disconnected before the handshake");
   if (!size.ok()) co_return std::move(size).error();
-  guard.stream = nullptr;
-  if (first[0] == kTlsFirstByte) co_return co_await accept_tls(std::move(connection), first[0]);
-  co_return co_await accept_plain(std::move(connection), first[0]);
+  if (first[0] == kTlsFirstByte) {
+    guard.stream = nullptr;
+    co_return co_await accept_tls(std::move(connection), first[0]);
+  }
+  HelloStream over{.stream = *connection, .first = first[0]};
+  CO_ASSIGN_OR_RETURN(PeerInfo peer, co_await accept_hello(random_, local_, credentials_, over));
+  co_return guard.keep(std::move(connection), std::move(peer), false);
 }
 
 Task<Result<AuthenticatedConnection>> SecureHandshaker::accept_tls(std::unique_ptr<Connection> connection,
@@ -95,18 +91,7 @@ Task<Result<AuthenticatedConnection>> SecureHandshaker::accept_tls(std::unique_p
     co_return std::move(peer).error();
   }
   stream->limit_reading(TlsStream::kUnlimited);
-  guard.stream = nullptr;
-  co_return authenticated(std::move(stream), std::move(*peer), true);
-}
-
-Task<Result<AuthenticatedConnection>> SecureHandshaker::accept_plain(std::unique_ptr<Connection> connection,
-                                                                     std::uint8_t first) {
-  CloseUnlessKept guard{connection.get()};
-  HelloStream over{*connection, std::nullopt, std::nullopt, first};
-  auto peer = co_await accept_hello(random_, local_, credentials_, over);
-  if (!peer.ok()) co_return std::move(peer).error();
-  guard.stream = nullptr;
-  co_return authenticated(std::move(connection), std::move(*peer), false);
+  co_return guard.keep(std::move(stream), std::move(*peer), true);
 }
 
 }  // namespace vnetfs::net

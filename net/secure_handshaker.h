@@ -57,7 +57,6 @@ class SecureHandshaker final : public Handshaker {
 
  private:
   Task<Result<AuthenticatedConnection>> accept_tls(std::unique_ptr<Connection> connection, std::uint8_t first);
-  Task<Result<AuthenticatedConnection>> accept_plain(std::unique_ptr<Connection> connection, std::uint8_t first);
 
   Random& random_;
   LocalEndpoint local_;

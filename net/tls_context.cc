@@ -11,14 +11,11 @@ namespace vnetfs::net {
 namespace {
 constexpr long kCertificateBytesMax = 2048;
 
-struct FreeCertificate {
-  void operator()(X509* certificate) const { X509_free(certificate); }
-};
-using Certificate = std::unique_ptr<X509, FreeCertificate>;
+using Certificate = std::unique_ptr<X509, decltype(&X509_free)>;
 
 // A self-signed certificate without meaningful dates: only the key matters (no expiry: RFC 5280, 4.1.2.5).
 Certificate self_signed(const Identity& identity) {
-  Certificate certificate(X509_new());
+  Certificate certificate(X509_new(), X509_free);
   CHECK(certificate);
   CHECK(X509_set_version(certificate.get(), X509_VERSION_3) == 1);
   CHECK(ASN1_INTEGER_set(X509_get_serialNumber(certificate.get()), 1) == 1);
@@ -90,9 +87,7 @@ void keep_secret(const SSL* ssl, const char* line) {
 }
 }  // namespace
 
-void TlsContext::Free::operator()(ssl_ctx_st* context) const { SSL_CTX_free(context); }
-
-TlsContext::TlsContext() : context_(SSL_CTX_new(TLS_method())) {
+TlsContext::TlsContext() : context_(SSL_CTX_new(TLS_method()), SSL_CTX_free) {
   SSL_CTX* context = context_.get();
   CHECK(context != nullptr);
   CHECK(SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1);
@@ -120,8 +115,5 @@ TlsContext::TlsContext(const Identity& identity) : TlsContext() {
 }
 
 TlsContext TlsContext::anonymous() { return {}; }
-TlsContext::~TlsContext() = default;
-TlsContext::TlsContext(TlsContext&&) noexcept = default;
-TlsContext& TlsContext::operator=(TlsContext&&) noexcept = default;
 
 }  // namespace vnetfs::net

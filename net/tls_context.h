@@ -20,18 +20,12 @@ class TlsContext {
   explicit TlsContext(const Identity& identity);
   // For clients without an identity.
   static TlsContext anonymous();
-  ~TlsContext();
-  TlsContext(TlsContext&&) noexcept;
-  TlsContext& operator=(TlsContext&&) noexcept;
 
   ssl_ctx_st* handle() const { return context_.get(); }
 
  private:
-  struct Free {
-    void operator()(ssl_ctx_st* context) const;
-  };
   TlsContext();
-  std::unique_ptr<ssl_ctx_st, Free> context_;
+  std::unique_ptr<ssl_ctx_st, void (*)(ssl_ctx_st*)> context_;
 };
 
 // What the peer's certificate must prove, and the results of the handshake. Attached to the SSL object as application

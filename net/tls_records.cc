@@ -55,14 +55,11 @@ std::array<std::uint8_t, kTlsHeader> record_header(std::size_t sealed) {
 
 TlsSecret::~TlsSecret() { wipe(bytes); }
 
-void TlsKey::Free::operator()(evp_cipher_ctx_st* context) const { EVP_CIPHER_CTX_free(context); }
-
-TlsKey::TlsKey(Use use, const TlsSecret& secret) : use_(use), secret_(secret), context_(EVP_CIPHER_CTX_new()) {
+TlsKey::TlsKey(Use use, const TlsSecret& secret)
+    : use_(use), secret_(secret), context_(EVP_CIPHER_CTX_new(), EVP_CIPHER_CTX_free) {
   CHECK(context_ && secret.size > 0);
   derive();
 }
-TlsKey::~TlsKey() = default;
-TlsKey::TlsKey(TlsKey&&) noexcept = default;
 
 void TlsKey::derive() {
   TlsSuite suite = suite_of(secret_);

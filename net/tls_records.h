@@ -11,7 +11,6 @@
 #include "base/result.h"
 
 struct evp_cipher_ctx_st;
-struct evp_md_st;
 
 namespace vnetfs::net {
 
@@ -42,8 +41,6 @@ class TlsKey {
  public:
   enum class Use { seal, open };
   TlsKey(Use use, const TlsSecret& secret);
-  ~TlsKey();
-  TlsKey(TlsKey&&) noexcept;
 
   // Changes to the next key, as after a KeyUpdate.
   void renew();
@@ -62,9 +59,6 @@ class TlsKey {
   Result<Opened> open(ByteView record, std::uint8_t* into);
 
  private:
-  struct Free {
-    void operator()(evp_cipher_ctx_st* context) const;
-  };
   void derive();
   std::array<std::uint8_t, 12> next_nonce();
   void begin(ByteView header);
@@ -72,7 +66,7 @@ class TlsKey {
 
   const Use use_;
   TlsSecret secret_;
-  std::unique_ptr<evp_cipher_ctx_st, Free> context_;
+  std::unique_ptr<evp_cipher_ctx_st, void (*)(evp_cipher_ctx_st*)> context_;
   std::array<std::uint8_t, 12> iv_{};
   std::uint64_t sequence_ = 0;  // number of the next record under this key
 };
@@ -93,7 +87,6 @@ Result<TlsNotice> parse_tls_notice(TlsContent content, ByteView bytes);
 
 // Messages that we send.
 inline constexpr std::array<std::uint8_t, 2> kTlsCloseNotify = {1, 0};
-inline constexpr std::array<std::uint8_t, 5> kTlsKeyUpdate = {24, 0, 0, 1,
-                                                              0};  // does not request an update from the peer
+inline constexpr std::array<std::uint8_t, 5> kTlsKeyUpdate = {24, 0, 0, 1, 0};  // requests no update from the peer
 
 }  // namespace vnetfs::net

@@ -30,11 +30,9 @@ std::string reason_text() {
 bool is_alert_from_peer() { return ERR_GET_REASON(ERR_peek_last_error()) >= SSL_AD_REASON_OFFSET; }
 }  // namespace
 
-void TlsStream::Free::operator()(ssl_st* ssl) const { SSL_free(ssl); }
-
 TlsStream::TlsStream(const TlsContext& context, std::unique_ptr<Connection> inner, TlsSide side,
                      std::optional<NodeId> expected, ByteView already_read)
-    : inner_(std::move(inner)), side_(side), ssl_(SSL_new(context.handle())) {
+    : inner_(std::move(inner)), side_(side), ssl_(SSL_new(context.handle()), SSL_free) {
   CHECK(ssl_ != nullptr);
   peer_.expected = expected;
   SSL_set_app_data(ssl_.get(), &peer_);
@@ -48,8 +46,6 @@ TlsStream::TlsStream(const TlsContext& context, std::unique_ptr<Connection> inne
   std::memcpy(space.data(), already_read.data(), already_read.size());
   buffers_.received(already_read.size());
 }
-
-TlsStream::~TlsStream() = default;
 
 const Error& TlsStream::fail(Error error) {
   if (!failure_) failure_ = std::move(error);

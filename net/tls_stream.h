@@ -23,7 +23,6 @@ class TlsStream final : public Connection {
   // handshake only.
   TlsStream(const TlsContext& context, std::unique_ptr<Connection> inner, TlsSide side,
             std::optional<NodeId> expected = std::nullopt, ByteView already_read = {});
-  ~TlsStream() override;
 
   // Call it first. `unauthenticated` if the certificate is rejected, `bad_message` if the peer does not speak TLS 1.3,
   // `too_large` if the handshake is too long. The peer has been sent an alert with the reason; close the stream then.
@@ -62,9 +61,6 @@ class TlsStream final : public Connection {
   void renew_keys_after(std::uint64_t records) { records_per_key_ = records; }
 
  private:
-  struct Free {
-    void operator()(ssl_st* ssl) const;
-  };
   // The remaining pieces of a write.
   class Source;
 
@@ -87,7 +83,7 @@ class TlsStream final : public Connection {
   const TlsSide side_;
   TlsBuffers buffers_;
   TlsPeer peer_;
-  std::unique_ptr<ssl_st, Free> ssl_;  // used during the handshake only
+  std::unique_ptr<ssl_st, void (*)(ssl_st*)> ssl_;  // used during the handshake only
   std::optional<TlsKey> sealing_, opening_;
   Id binding_;
   ByteVector plain_;               // the rest of a decrypted record that did not fit the reader's buffer
