@@ -18,28 +18,25 @@ const EVP_CIPHER* algorithm() {
   return cipher;
 }
 
-// Uses one context for each thread, and erases the key from it after each use.
-class Context {
- public:
-  Context() : context_(thread_context()) {}
-  ~Context() { EVP_CIPHER_CTX_reset(context_); }
-  Context(const Context&) = delete;
-  Context& operator=(const Context&) = delete;
-  operator EVP_CIPHER_CTX*() { return context_; }  // NOLINT(google-explicit-constructor)
-
- private:
-  static EVP_CIPHER_CTX* thread_context() {
-    thread_local std::unique_ptr<EVP_CIPHER_CTX, decltype(&EVP_CIPHER_CTX_free)> context(EVP_CIPHER_CTX_new(),
-                                                                                         &EVP_CIPHER_CTX_free);
-    CHECK(context != nullptr);
-    return context.get();
-  }
-  EVP_CIPHER_CTX* context_;
-};
-
 int int_size(ByteView bytes) {
   CHECK(bytes.size() <= kChunkStoredMax);
   return static_cast<int>(bytes.size());
+}
+
+// Borrows the context of this thread, and erases the key from it after the use.
+using Context = std::unique_ptr<EVP_CIPHER_CTX, decltype(&EVP_CIPHER_CTX_reset)>;
+
+// Encrypts or decrypts all of `in`. The tag remains to be computed or verified.
+Context apply_cipher(bool encrypt, const SecretKey& key, const Nonce& nonce, ByteView associated_data, ByteView in,
+                     MutableBytes out) {
+  thread_local std::unique_ptr<EVP_CIPHER_CTX, decltype(&EVP_CIPHER_CTX_free)> context(EVP_CIPHER_CTX_new(),
+                                                                                       &EVP_CIPHER_CTX_free);
+  CHECK(context != nullptr);
+  int size = 0;
+  CHECK(EVP_CipherInit_ex2(context.get(), algorithm(), key.bytes().data(), nonce.data(), encrypt, nullptr) == 1);
+  CHECK(EVP_CipherUpdate(context.get(), nullptr, &size, associated_data.data(), int_size(associated_data)) == 1);
+  CHECK(EVP_CipherUpdate(context.get(), out.data(), &size, in.data(), int_size(in)) == 1);
+  return Context(context.get(), EVP_CIPHER_CTX_reset);
 }
 
 }  // namespace
@@ -47,26 +44,20 @@ int int_size(ByteView bytes) {
 void aead_seal(const SecretKey& key, const Nonce& nonce, ByteView associated_data, ByteView plain, MutableBytes out,
                MutableBytes tag) {
   CHECK(out.size() == plain.size() && tag.size() == kTagSize);
-  Context context;
+  const Context context = apply_cipher(true, key, nonce, associated_data, plain, out);
   int size = 0;
-  CHECK(EVP_EncryptInit_ex2(context, algorithm(), key.bytes().data(), nonce.data(), nullptr) == 1);
-  CHECK(EVP_EncryptUpdate(context, nullptr, &size, associated_data.data(), int_size(associated_data)) == 1);
-  CHECK(EVP_EncryptUpdate(context, out.data(), &size, plain.data(), int_size(plain)) == 1);
-  CHECK(EVP_EncryptFinal_ex(context, out.data() + size, &size) == 1);
-  CHECK(EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_GET_TAG, static_cast<int>(kTagSize), tag.data()) == 1);
+  CHECK(EVP_EncryptFinal_ex(context.get(), out.data() + out.size(), &size) == 1);
+  CHECK(EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_AEAD_GET_TAG, static_cast<int>(kTagSize), tag.data()) == 1);
 }
 
 bool aead_open(const SecretKey& key, const Nonce& nonce, ByteView associated_data, ByteView sealed, ByteView tag,
                MutableBytes out) {
   CHECK(out.size() == sealed.size() && tag.size() == kTagSize);
-  Context context;
+  const Context context = apply_cipher(false, key, nonce, associated_data, sealed, out);
   int size = 0;
-  CHECK(EVP_DecryptInit_ex2(context, algorithm(), key.bytes().data(), nonce.data(), nullptr) == 1);
-  CHECK(EVP_DecryptUpdate(context, nullptr, &size, associated_data.data(), int_size(associated_data)) == 1);
-  CHECK(EVP_DecryptUpdate(context, out.data(), &size, sealed.data(), int_size(sealed)) == 1);
   auto* expected = const_cast<std::uint8_t*>(tag.data());
-  CHECK(EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_SET_TAG, static_cast<int>(kTagSize), expected) == 1);
-  if (EVP_DecryptFinal_ex(context, out.data() + size, &size) == 1) return true;
+  CHECK(EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_AEAD_SET_TAG, static_cast<int>(kTagSize), expected) == 1);
+  if (EVP_DecryptFinal_ex(context.get(), out.data() + out.size(), &size) == 1) return true;
   OPENSSL_cleanse(out.data(), out.size());
   return false;
 }

@@ -17,18 +17,6 @@ constexpr std::size_t kTableBytes = 32;
 constexpr std::size_t kZerosMax = kShardAlignment * (kDataShardsMax + 1);
 alignas(64) constexpr std::array<std::uint8_t, kZerosMax> kZeros{};
 
-using Inputs = std::array<const std::uint8_t*, kDataShardsMax>;
-using Outputs = std::array<std::uint8_t*, kParityShardsMax>;
-
-// ISA-L's parameters are not const, although it only reads them.
-void multiply(std::size_t size, int inputs, int outputs, const std::uint8_t* tables, const Inputs& in,
-              const Outputs& out) {
-  Inputs from = in;
-  Outputs to = out;
-  ec_encode_data(static_cast<int>(size), inputs, outputs, const_cast<unsigned char*>(tables),
-                 const_cast<unsigned char**>(from.data()), to.data());
-}
-
 // Treats shards that end early as padded with zeros, without copying them: works on ranges of columns in which each
 // input is either present or all zeros.
 void multiply_ragged(std::span<const ByteView> in, std::span<const MutableBytes> out, const std::uint8_t* tables) {
@@ -41,8 +29,8 @@ void multiply_ragged(std::span<const ByteView> in, std::span<const MutableBytes>
       if (from.size() > begin) stop = std::min(stop, from.size());
     for (MutableBytes to : out)
       if (to.size() > begin) stop = std::min(stop, to.size());
-    Inputs inputs{};
-    Outputs outputs{};
+    std::array<const std::uint8_t*, kDataShardsMax> inputs{};
+    std::array<std::uint8_t*, kParityShardsMax> outputs{};
     // Receives output for shards that have ended.
     std::array<std::uint8_t, kZerosMax> nowhere;
     for (std::size_t i = 0; i < in.size(); ++i) {
@@ -55,7 +43,9 @@ void multiply_ragged(std::span<const ByteView> in, std::span<const MutableBytes>
       CHECK(there || stop - begin <= kZerosMax);
       outputs[i] = there ? out[i].data() + begin : nowhere.data();
     }
-    multiply(stop - begin, static_cast<int>(in.size()), static_cast<int>(out.size()), tables, inputs, outputs);
+    // ISA-L's parameters are not const, although it only reads them.
+    ec_encode_data(static_cast<int>(stop - begin), static_cast<int>(in.size()), static_cast<int>(out.size()),
+                   const_cast<unsigned char*>(tables), const_cast<unsigned char**>(inputs.data()), outputs.data());
     begin = stop;
   }
 }

@@ -20,21 +20,15 @@ Error bad_extent(const char* why) { return Error(Code::damaged, std::string("ext
 
 }  // namespace
 
-Extent Extent::hole(std::uint64_t length) {
-  Extent extent;
-  extent.length = length;
-  return extent;
-}
+Extent Extent::hole(std::uint64_t length) { return {.length = length}; }
 
 Extent Extent::of(const StoredChunk& chunk, CodePolicy code) {
-  Extent extent;
-  extent.chunk = chunk.id;
-  extent.length = chunk.header.plain_size;
-  extent.stored_size = static_cast<std::uint32_t>(chunk.stored.size());
-  extent.compressed = chunk.header.compression != Compression::none;
-  extent.sealed = chunk.header.sealed();
-  extent.code = code;
-  return extent;
+  return {.chunk = chunk.id,
+          .length = chunk.header.plain_size,
+          .stored_size = static_cast<std::uint32_t>(chunk.stored.size()),
+          .compressed = chunk.header.compression != Compression::none,
+          .sealed = chunk.header.sealed(),
+          .code = code};
 }
 
 Extent Extent::part(std::uint64_t from, std::uint64_t count) const {

@@ -13,16 +13,10 @@ namespace {
 constexpr std::size_t kChecksumAt = kHeaderSize - 8;
 
 // The fields of the header in order, without the checksum.
-struct Layout {
+struct Layout : ChunkHeader {
   std::uint32_t magic = ChunkHeader::kMagic;
   std::uint8_t version = ChunkHeader::kVersion;
-  Compression compression = Compression::none;
-  Sealing sealing = Sealing::none;
   std::uint8_t zero = 0;
-  std::uint32_t plain_size = 0;
-  std::uint32_t packed_size = 0;
-  SealNonce nonce;
-  std::uint64_t packed_checksum = 0;
   VORTEX_FIELDS(magic, version, compression, sealing, zero, plain_size, packed_size, nonce, packed_checksum)
 };
 
@@ -51,14 +45,7 @@ const char* impossible(const ChunkHeader& header) {
 
 void encode_header(const ChunkHeader& header, MutableBytes out) {
   CHECK(out.size() == kHeaderSize && impossible(header) == nullptr);
-  Layout layout;
-  layout.compression = header.compression;
-  layout.sealing = header.sealing;
-  layout.plain_size = header.plain_size;
-  layout.packed_size = header.packed_size;
-  layout.nonce = header.nonce;
-  layout.packed_checksum = header.packed_checksum;
-  ByteVector bytes = encode(layout);
+  ByteVector bytes = encode(Layout{header});
   CHECK(bytes.size() == kChecksumAt);
   std::copy(bytes.begin(), bytes.end(), out.begin());
   store_le(out.data() + kChecksumAt, xxh3(out.first(kChecksumAt)));
@@ -74,13 +61,7 @@ Result<ChunkHeader> decode_header(ByteView stored) {
   auto layout = decode<Layout>(stored.first(kChecksumAt));
   if (!layout.ok()) return bad_header("invalid field");
   if (layout->zero != 0) return bad_header("reserved byte is not zero");
-  ChunkHeader header;
-  header.plain_size = layout->plain_size;
-  header.packed_size = layout->packed_size;
-  header.compression = layout->compression;
-  header.sealing = layout->sealing;
-  header.nonce = layout->nonce;
-  header.packed_checksum = layout->packed_checksum;
+  const ChunkHeader& header = *layout;
   if (const char* why = impossible(header)) return bad_header(why);
   return header;
 }

@@ -21,12 +21,14 @@ constexpr std::uint64_t kScryptMemoryMax =
     (std::uint64_t(128) << kScryptLogNMax) * kScryptRMax + (std::uint64_t(1) << 20);
 constexpr std::string_view kWrapLabel = "vortex wrap 1";
 
-ByteVector associated_data_of(const WrappedKey& wrapped) {
-  ByteVector associated_data;
-  Encoder encoder(associated_data);
-  encoder(wrapped.version, wrapped.origin);
-  return associated_data;
+// Erases `bytes`.
+SecretKey take_key(std::array<std::uint8_t, SecretKey::kSize>& bytes) {
+  SecretKey key(bytes);
+  OPENSSL_cleanse(bytes.data(), bytes.size());
+  return key;
 }
+
+ByteVector associated_data_of(const WrappedKey& wrapped) { return encode(std::pair(wrapped.version, wrapped.origin)); }
 
 }  // namespace
 
@@ -43,9 +45,7 @@ SecretKey SecretKey::derive(std::string_view label, ByteView salt) const {
   message.push_back(0);
   message.insert(message.end(), salt.begin(), salt.end());
   Id derived = hmac_sha256(bytes_, message);
-  SecretKey key(derived.bytes);
-  OPENSSL_cleanse(derived.bytes.data(), derived.bytes.size());
-  return key;
+  return take_key(derived.bytes);
 }
 
 Result<UserKey> UserKey::from_passphrase(std::string_view passphrase, Random& random) {
@@ -68,9 +68,7 @@ Result<UserKey> UserKey::from_passphrase(std::string_view passphrase, const KeyO
                             std::uint64_t(1) << origin.scrypt_log_n, origin.scrypt_r, origin.scrypt_p, kScryptMemoryMax,
                             bytes.data(), bytes.size());
   if (done != 1) return Error(Code::failed, "not enough memory for scrypt");
-  SecretKey key(bytes);
-  OPENSSL_cleanse(bytes.data(), bytes.size());
-  return UserKey(key, origin);
+  return UserKey(take_key(bytes), origin);
 }
 
 Result<UserKey> UserKey::from_key_file(ByteView content) {
@@ -82,9 +80,7 @@ Result<UserKey> UserKey::from_key_file(ByteView content) {
   } else if (!from_hex(text, bytes)) {
     return Error(Code::invalid_argument, "a key file must contain 32 bytes or 64 hexadecimal digits");
   }
-  SecretKey key(bytes);
-  OPENSSL_cleanse(bytes.data(), bytes.size());
-  return UserKey(key, KeyOrigin());
+  return UserKey(take_key(bytes), KeyOrigin());
 }
 
 WrappedKey wrap(const SecretKey& file_key, const UserKey& user_key, Random& random) {
@@ -103,9 +99,7 @@ Result<SecretKey> unwrap(const WrappedKey& wrapped, const UserKey& user_key) {
   if (!aead_open(user_key.key().derive(kWrapLabel, wrapped.salt), Nonce(), associated_data_of(wrapped), wrapped.key,
                  wrapped.tag, bytes))
     return Error(Code::permission_denied, "wrong key");
-  SecretKey key(bytes);
-  OPENSSL_cleanse(bytes.data(), bytes.size());
-  return key;
+  return take_key(bytes);
 }
 
 Result<WrappedKey> rewrap(const WrappedKey& wrapped, const UserKey& from, const UserKey& to, Random& random) {

@@ -91,10 +91,8 @@ Record encode_reference(const NodeReference& reference) {
 }
 
 Result<NodeReference> decode_reference(const Record& record) {
-  NodeReference reference;
+  NodeReference reference{.length = record_length(1, record), .extents = record_extents(1, record)};
   std::copy_n(record.begin(), Id::kSize, reference.node.bytes.begin());
-  reference.length = record_length(1, record);
-  reference.extents = record_extents(1, record);
   if (reference.node.is_zero()) return bad_manifest("a reference without a node id");
   if (reference.length == 0 || reference.length > kFileSizeMax)
     return bad_manifest("a reference with an invalid length");
@@ -127,16 +125,14 @@ Result<RecordTotals> sum_records(std::uint8_t level, const std::vector<Record>& 
 
 ManifestNode encode_node(std::uint8_t level, const std::vector<Record>& records) {
   CHECK(!records.empty() && records.size() <= kNodeRecordsMax && level < kManifestLevelMax);
-  NodeHeader header;
-  header.level = level;
-  header.count = static_cast<std::uint16_t>(records.size());
+  NodeHeader header{.level = level, .count = static_cast<std::uint16_t>(records.size())};
   for (const Record& record : records) header.length += record_length(level, record);
-  ManifestNode node;
+  ManifestNode node{.level = level};
   node.bytes.reserve(kNodeHeaderSize + records.size() * kRecordSize);
   Encoder encoder(node.bytes);
   encoder.put(header);
   for (const Record& record : records) encoder.put_raw(record);
-  node.level = level;
+
   node.id = sha256(node.bytes);
   return node;
 }

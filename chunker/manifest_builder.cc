@@ -34,19 +34,14 @@ void ManifestBuilder::add(const Extent& extent) {
 
 void ManifestBuilder::add(std::size_t level, const Record& record) {
   if (level == levels_.size()) levels_.emplace_back(static_cast<std::uint8_t>(level));
-  std::vector<Record> input, output;
-  {
-    Level& here = levels_[level];
-    if (!here.overflowed) {
-      here.head.push_back(record);
-      if (here.head.size() <= kRootRecordsMax) return;
-      here.overflowed = true;
-      input = std::move(here.head);
-    } else {
-      input.push_back(record);
-    }
-    for (const Record& each : input) here.cutter.add(each, nodes_, output);
-  }
+  Level& here = levels_[level];
+  here.head.push_back(record);
+  if (!here.overflowed && here.head.size() <= kRootRecordsMax) return;
+  here.overflowed = true;
+  std::vector<Record> output;
+  for (const Record& each : here.head) here.cutter.add(each, nodes_, output);
+  here.head.clear();
+  // This may add a level, which invalidates `here`.
   for (const Record& each : output) add(level + 1, each);
 }
 

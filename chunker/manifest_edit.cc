@@ -46,8 +46,7 @@ class NewNodes {
 };
 
 bool any_sealed(const std::vector<Record>& extents) {
-  return std::any_of(extents.begin(), extents.end(),
-                     [](const Record& record) { return decode_extent(record)->sealed; });
+  return std::ranges::any_of(extents, [](const Record& record) { return decode_extent(record)->sealed; });
 }
 
 Error moves_sealed() {
@@ -74,34 +73,29 @@ SplitRecords split(std::uint8_t level, const std::vector<Record>& records, std::
 // behind the range changes its offset.
 Task<Result<Change>> align_to_extents(ManifestReader& reader, std::uint64_t begin, std::uint64_t end,
                                       std::vector<Extent> replacement, bool moved) {
-  Change change;
-  change.begin = begin;
-  change.end = end;
+  Change change{begin, end};
   const std::uint64_t size = reader.manifest().size;
-  std::vector<Extent> left, right;
+
   if (begin < size) {
-    auto found = co_await reader.find(begin, 1, 1);
-    if (!found.ok()) co_return std::move(found).error();
-    const FileExtent& first = found->extents.at(0);
+    CO_ASSIGN_OR_RETURN(ExtentLookup found, co_await reader.find(begin, 1, 1));
+    const FileExtent& first = found.extents.at(0);
     if (first.offset < begin) {
-      left.push_back(first.extent.part(0, begin - first.offset));
+      replacement.insert(replacement.begin(), first.extent.part(0, begin - first.offset));
       change.begin = first.offset;
     }
   }
   // For an empty range within an extent, `begin` and `end` are in the same extent, and both parts are kept.
   if (end < size) {
-    auto found = co_await reader.find(end, 1, 1);
-    if (!found.ok()) co_return std::move(found).error();
-    const FileExtent& last = found->extents.at(0);
+    CO_ASSIGN_OR_RETURN(ExtentLookup found, co_await reader.find(end, 1, 1));
+    const FileExtent& last = found.extents.at(0);
     if (last.offset < end) {
       if (moved && last.extent.sealed) co_return moves_sealed();
       std::uint64_t used = end - last.offset;
-      right.push_back(last.extent.part(used, last.extent.length - used));
+      replacement.push_back(last.extent.part(used, last.extent.length - used));
       change.end = last.offset + last.extent.length;
     }
   }
-  for (const std::vector<Extent>* extents : {&left, &replacement, &right})
-    for (const Extent& extent : *extents) change.records.push_back(encode_extent(extent));
+  for (const Extent& extent : replacement) change.records.push_back(encode_extent(extent));
   co_return std::move(change);
 }
 
@@ -113,11 +107,10 @@ Task<Result<Change>> rewrite_nodes(ManifestReader& reader, std::uint8_t level, C
   const std::uint64_t size = reader.manifest().size;
   Change above;
   std::vector<ManifestNode> cut;
-  auto first = co_await reader.locate(level, change.begin);
-  if (!first.ok()) co_return std::move(first).error();
-  above.begin = (*first)->begin;
+  CO_ASSIGN_OR_RETURN(const auto* first, co_await reader.locate(level, change.begin));
+  above.begin = first->begin;
   NodeCutter cutter(level, above.begin);
-  const SplitRecords first_sides = split(level, (*first)->records, above.begin, change.begin, change.end);
+  const SplitRecords first_sides = split(level, first->records, above.begin, change.begin, change.end);
   for (const Record& record : first_sides.before) cutter.add(record, cut, above.records);
   for (const Record& record : change.records) {
     cutter.add(record, cut, above.records);
@@ -125,14 +118,13 @@ Task<Result<Change>> rewrite_nodes(ManifestReader& reader, std::uint8_t level, C
   }
   std::uint64_t at = change.end;
   while (at < size) {
-    auto next = co_await reader.locate(level, at);
-    if (!next.ok()) co_return std::move(next).error();
-    if (!moved && cutter.between_nodes() && (*next)->begin == at) break;
-    const SplitRecords sides = split(level, (*next)->records, (*next)->begin, at, at);
+    CO_ASSIGN_OR_RETURN(const auto* next, co_await reader.locate(level, at));
+    if (!moved && cutter.between_nodes() && next->begin == at) break;
+    const SplitRecords sides = split(level, next->records, next->begin, at, at);
     if (moved && level == 0 && any_sealed(sides.after)) co_return moves_sealed();
     for (const Record& record : sides.after) cutter.add(record, cut, above.records);
     CO_RETURN_IF_ERROR(new_nodes.keep(std::exchange(cut, {})));
-    at = (*next)->end;
+    at = next->end;
   }
   if (at == size) cutter.flush(cut, above.records);
   CO_RETURN_IF_ERROR(new_nodes.keep(std::move(cut)));
@@ -158,13 +150,11 @@ Task<Status> remove_levels(NodeSource& source, Manifest& manifest, const NewNode
     std::uint64_t offset = 0;
     for (std::size_t i = 0; i < manifest.records.size() && records.size() <= kRootRecordsMax; ++i) {
       const NodeReference reference = *decode_reference(manifest.records[i]);
-      auto bytes = co_await bytes_of(source, reference.node, new_nodes);
-      if (!bytes.ok()) co_return std::move(bytes).error();
+      CO_ASSIGN_OR_RETURN(ByteVector bytes, co_await bytes_of(source, reference.node, new_nodes));
       const bool last = i + 1 == manifest.records.size();
-      auto decoded = decode_node(*bytes, below, reference, offset, last);
-      if (!decoded.ok()) co_return std::move(decoded).error();
+      CO_ASSIGN_OR_RETURN(auto decoded, decode_node(bytes, below, reference, offset, last));
       offset += reference.length;
-      records.insert(records.end(), decoded->begin(), decoded->end());
+      records.insert(records.end(), decoded.begin(), decoded.end());
     }
     if (records.size() > kRootRecordsMax) break;
     manifest.records = std::move(records);
@@ -223,22 +213,18 @@ Task<Result<ManifestEdit>> splice(NodeSource& source, Manifest manifest, std::ui
     edit.manifest.size += extent.length;
   }
   // Splitting extents at both ends of the range may add two.
-  auto totals = sum_records(manifest.level, manifest.records);
-  if (!totals.ok()) co_return std::move(totals).error();
-  if (replacement.size() + 2 > kExtentsMax - totals->extents)
+  CO_ASSIGN_OR_RETURN(RecordTotals totals, sum_records(manifest.level, manifest.records));
+  if (replacement.size() + 2 > kExtentsMax - totals.extents)
     co_return Error(Code::too_large, "the file would have too many extents");
   const bool moved = end < manifest.size && edit.manifest.size != manifest.size;
   if (manifest.seal) CO_RETURN_IF_ERROR(check_sealed(replacement, moved));
   const std::uint8_t level = manifest.level;
   NewNodes new_nodes;
   ManifestReader reader(source, std::move(manifest));
-  auto aligned = co_await align_to_extents(reader, begin, end, std::move(replacement), moved);
-  if (!aligned.ok()) co_return std::move(aligned).error();
-  Change change = std::move(*aligned);
+  CO_ASSIGN_OR_RETURN(Change change, co_await align_to_extents(reader, begin, end, std::move(replacement), moved));
+
   for (std::uint8_t at = 0; at < level; ++at) {
-    auto above = co_await rewrite_nodes(reader, at, std::move(change), moved, new_nodes);
-    if (!above.ok()) co_return std::move(above).error();
-    change = std::move(*above);
+    CO_ASSIGN_OR_RETURN(change, co_await rewrite_nodes(reader, at, std::move(change), moved, new_nodes));
   }
   SplitRecords sides = split(level, reader.manifest().records, 0, change.begin, change.end);
   if (moved && level == 0 && any_sealed(sides.after)) co_return moves_sealed();
@@ -248,8 +234,7 @@ Task<Result<ManifestEdit>> splice(NodeSource& source, Manifest manifest, std::ui
   records.insert(records.end(), change.records.begin(), change.records.end());
   records.insert(records.end(), sides.after.begin(), sides.after.end());
   CO_RETURN_IF_ERROR(add_levels(edit.manifest, new_nodes));
-  auto lowered = co_await remove_levels(source, edit.manifest, new_nodes);
-  if (!lowered.ok()) co_return std::move(lowered).error();
+  CO_RETURN_IF_ERROR(co_await remove_levels(source, edit.manifest, new_nodes));
   if (edit.manifest.records.empty()) edit.manifest.level = 0;
   edit.manifest.update_etag();
   // Removing levels may have left unreferenced nodes.

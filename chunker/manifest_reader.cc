@@ -26,12 +26,11 @@ Task<Result<const ManifestReader::LoadedNode*>> ManifestReader::locate(std::uint
       node.begin = node.end;
     }
     node.id = reference.node;
-    auto bytes = co_await source_.load(node.id);
-    if (!bytes.ok()) co_return std::move(bytes).error();
+    CO_ASSIGN_OR_RETURN(ByteVector bytes, co_await source_.load(node.id));
     const bool last = node.end == manifest_.size;
-    auto decoded = decode_node(*bytes, static_cast<std::uint8_t>(below), reference, node.begin, last);
-    if (!decoded.ok()) co_return std::move(decoded).error();
-    node.records = std::move(*decoded);
+    CO_ASSIGN_OR_RETURN(node.records,
+                        decode_node(bytes, static_cast<std::uint8_t>(below), reference, node.begin, last));
+
     path_[below] = std::move(node);
   }
   co_return &*path_[level];
@@ -46,23 +45,19 @@ Task<Result<ExtentLookup>> ManifestReader::find(std::uint64_t offset, std::uint6
   while (found.covered_to < end && found.extents.size() < extents_max) {
     const std::uint64_t before = found.covered_to;
     const std::vector<Record>* records = &manifest_.records;
-    std::uint64_t at = 0, leaf_end = manifest_.size;
+    std::uint64_t at = 0;
     if (manifest_.level > 0) {
-      auto leaf = co_await locate(0, found.covered_to);
-      if (!leaf.ok()) co_return std::move(leaf).error();
-      records = &(*leaf)->records;
-      at = (*leaf)->begin;
-      leaf_end = (*leaf)->end;
+      CO_ASSIGN_OR_RETURN(const LoadedNode* leaf, co_await locate(0, found.covered_to));
+      records = &leaf->records;
+      at = leaf->begin;
+
       for (const auto& node : path_)
         if (node->begin >= noted_to && node->begin < end) found.nodes.push_back(node->id);
-      noted_to = leaf_end;
+      noted_to = leaf->end;
     }
     for (const Record& record : *records) {
       if (at >= end || found.extents.size() == extents_max) break;
-      auto decoded = decode_extent(record);
-      FileExtent placed;
-      placed.offset = at;
-      placed.extent = *decoded;
+      const FileExtent placed{at, *decode_extent(record)};
       at += placed.extent.length;
       if (at <= found.covered_to) continue;
       found.extents.push_back(placed);

@@ -13,6 +13,25 @@
 
 namespace vnetfs::chunker {
 
+struct StoredChunk {
+  ChunkId id;
+  std::uint64_t file_offset = 0;
+  ChunkHeader header;
+  Buffer stored;             // header and content
+  BlockChecksums checksums;  // of `stored`
+  std::size_t memory = 0;    // memory that `stored` occupies: at most kSlackMax times its size
+};
+
+// A stored form whose buffer is more than this many times larger than needed is copied to a smaller one.
+inline constexpr std::size_t kSlackMax = 2;
+
+// How to convert a chunk.
+struct PackOptions {
+  Compression compression = Compression::none;
+  std::optional<SealPermit> seal;  // encrypts the chunk if set
+  std::uint64_t file_offset = 0;
+};
+
 // The plain content of a chunk under construction. Its buffer has space for the header and for the tag of a seal, so
 // that uncompressed chunks are never copied.
 class ChunkBuffer {
@@ -35,29 +54,10 @@ class ChunkBuffer {
   void truncate(std::size_t size);
 
  private:
-  friend class Packing;
+  friend StoredChunk pack(ChunkBuffer buffer, PackOptions options);
   static constexpr std::size_t kOverhead = kHeaderSize + kSealTagSize;
   Buffer block_;
   std::size_t size_ = 0;
-};
-
-struct StoredChunk {
-  ChunkId id;
-  std::uint64_t file_offset = 0;
-  ChunkHeader header;
-  Buffer stored;             // header and content
-  BlockChecksums checksums;  // of `stored`
-  std::size_t memory = 0;    // memory that `stored` occupies: at most kSlackMax times its size
-};
-
-// A stored form whose buffer is more than this many times larger than needed is copied to a smaller one.
-inline constexpr std::size_t kSlackMax = 2;
-
-// How to convert a chunk.
-struct PackOptions {
-  Compression compression = Compression::none;
-  std::optional<SealPermit> seal;  // encrypts the chunk if set
-  std::uint64_t file_offset = 0;
 };
 
 // The chunk must not be empty. Can be called on any thread.

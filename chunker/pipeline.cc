@@ -101,9 +101,7 @@ Task<Status> Pipeline::write(ByteView bytes) {
 
 Task<Status> Pipeline::finish() {
   if (abandoned_) co_return Code::cancelled;
-  if (buffer_ && buffer_->size() > 0) {
-    CO_RETURN_IF_ERROR(co_await emit());
-  }
+  if (buffer_ && buffer_->size() > 0) CO_RETURN_IF_ERROR(co_await emit());
   buffer_.reset();
   window_.finish();
   co_return Status();
@@ -115,9 +113,7 @@ void Pipeline::abandon() {
 }
 
 Task<Status> Pipeline::emit() {
-  PackOptions options;
-  options.compression = policy_.compression;
-  options.file_offset = chunk_begin_;
+  PackOptions options{.compression = policy_.compression, .file_offset = chunk_begin_};
   if (sealer_ != nullptr) options.seal = sealer_->next_permit();
   chunk_begin_ += buffer_->size();
   const std::size_t weight = work_memory(*buffer_, policy_);
@@ -133,14 +129,10 @@ Task<Status> Pipeline::emit() {
 }
 
 Task<Result<std::optional<ReadyChunk>>> Pipeline::next() {
-  auto taken = co_await window_.next();
-  if (!taken.ok()) co_return std::move(taken).error();
-  std::optional<ReadyChunk> ready;
-  if (taken->has_value()) {
-    ready.emplace(std::move((*taken)->value));
-    ready->share = std::move((*taken)->share);
-  }
-  co_return std::move(ready);
+  CO_ASSIGN_OR_RETURN(auto taken, co_await window_.next());
+  if (!taken) co_return std::nullopt;
+  taken->value.share = std::move(taken->share);
+  co_return std::move(taken->value);
 }
 
 Task<void> Pipeline::stop() { return window_.drain(); }

@@ -1,6 +1,7 @@
 #include "chunker/policy.h"
 
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <charconv>
 #include <optional>
@@ -150,15 +151,8 @@ std::string to_string(const Policy& policy) {
 const char* name_of(Cutting cutting) { return cutting == Cutting::fixed ? "fixed" : "content"; }
 
 const char* name_of(Compression compression) {
-  switch (compression) {
-    case Compression::none:
-      return "none";
-    case Compression::lz4:
-      return "lz4";
-    case Compression::lz4_high:
-      return "lz4-high";
-  }
-  return "?";
+  constexpr std::array kNames = {"none", "lz4", "lz4-high"};
+  return kNames.at(static_cast<std::size_t>(compression));
 }
 
 const char* name_of(Sealing sealing) { return sealing == Sealing::none ? "none" : "aes-256-gcm"; }

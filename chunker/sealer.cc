@@ -34,12 +34,7 @@ Sealer::Sealer(const SecretKey& file_key, Random& random) : file_key_(file_key) 
   key_ = file_key.derive(kSealLabel, salt_);
 }
 
-SealPermit Sealer::next_permit() {
-  SealNonce nonce;
-  nonce.salt = salt_;
-  nonce.number = count_.fetch_add(1);
-  return SealPermit(*this, nonce);
-}
+SealPermit Sealer::next_permit() { return SealPermit(*this, {salt_, count_.fetch_add(1)}); }
 
 void SealPermit::seal(const ChunkHeader& header, ByteView encoded_header, std::uint64_t file_offset,
                       MutableBytes content, MutableBytes tag) && {

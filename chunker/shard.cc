@@ -13,14 +13,10 @@ namespace {
 
 constexpr std::size_t kFixedSize = 48, kVersionAt = 4, kChecksumSize = 8;
 
-struct HeaderLayout {
+// The fixed part of the header, in order.
+struct HeaderLayout : ShardHeader {
   std::uint32_t magic = ShardHeader::kMagic;
   std::uint8_t version = ShardHeader::kVersion;
-  CodePolicy code;
-  std::uint8_t index = 0;
-  ChunkId chunk;
-  std::uint32_t chunk_stored_size = 0;
-  std::uint32_t chunk_form = 0;
   VORTEX_FIELDS(magic, version, code, index, chunk, chunk_stored_size, chunk_form)
 };
 
@@ -31,6 +27,19 @@ Error too_few(CodePolicy code, std::size_t there) {
                                   " shards are available; " + std::to_string(code.data) + " are needed");
 }
 
+// `header` describes the chunk.
+Shard finish_shard(ShardHeader header, int index, Buffer data) {
+  header.index = static_cast<std::uint8_t>(index);
+  header.checksums = block_checksums(data);
+  return Shard{encode_shard_header(header), std::move(data)};
+}
+
+// Checks that the shard is intact and belongs to this stored form.
+Status check_source(const ShardSource& source, CodePolicy code, const ChunkId& chunk, std::size_t stored_size) {
+  if (source.header.code != code || source.header.chunk != chunk) return bad_shard("it belongs to another chunk");
+  if (source.header.chunk_stored_size != stored_size) return bad_shard("it belongs to another stored form");
+  return check_shard(source.header, source.data);
+}
 }  // namespace
 
 std::size_t shard_header_size(std::size_t data_size) {
@@ -40,13 +49,7 @@ std::size_t shard_header_size(std::size_t data_size) {
 ByteVector encode_shard_header(const ShardHeader& header) {
   ByteVector out;
   Encoder encoder(out);
-  HeaderLayout layout;
-  layout.code = header.code;
-  layout.index = header.index;
-  layout.chunk = header.chunk;
-  layout.chunk_stored_size = header.chunk_stored_size;
-  layout.chunk_form = header.chunk_form;
-  encoder.put(layout);
+  encoder.put(HeaderLayout{header});
   CHECK(out.size() == kFixedSize);
   for (std::uint64_t sum : header.checksums) encoder.put(sum);
   encoder.put(xxh3(out));
@@ -70,20 +73,11 @@ Result<ShardHeader> decode_shard_header(ByteView bytes) {
   if (bytes.size() < size) return bad_shard("the header is truncated");
   if (load_le<std::uint64_t>(bytes.data() + size - kChecksumSize) != xxh3(bytes.first(size - kChecksumSize)))
     return bad_shard("wrong header checksum");
-  ShardHeader header{layout->code, layout->index, layout->chunk, layout->chunk_stored_size, layout->chunk_form, {}};
+  ShardHeader header = *layout;
   for (std::size_t i = 0; i < block_count(data_size); ++i)
     header.checksums.push_back(load_le<std::uint64_t>(bytes.data() + kFixedSize + i * sizeof(std::uint64_t)));
   return header;
 }
-
-namespace {
-// `header` describes the chunk.
-Shard finish_shard(ShardHeader header, int index, Buffer data) {
-  header.index = static_cast<std::uint8_t>(index);
-  header.checksums = block_checksums(data);
-  return Shard{encode_shard_header(header), std::move(data)};
-}
-}  // namespace
 
 std::vector<Shard> make_shards(const ErasureCode& code, const StoredChunk& chunk) {
   const CodePolicy policy = code.policy();
@@ -212,15 +206,6 @@ Result<Buffer> ShardRead::assemble(const ErasureCode& code, std::span<const Byte
   }
   return out;
 }
-
-namespace {
-// Checks that the shard is intact and belongs to this stored form.
-Status check_source(const ShardSource& source, CodePolicy code, const ChunkId& chunk, std::size_t stored_size) {
-  if (source.header.code != code || source.header.chunk != chunk) return bad_shard("it belongs to another chunk");
-  if (source.header.chunk_stored_size != stored_size) return bad_shard("it belongs to another stored form");
-  return check_shard(source.header, source.data);
-}
-}  // namespace
 
 Result<Shard> rebuild_shard(const ErasureCode& code, const ChunkId& chunk, std::size_t stored_size,
                             std::span<const ShardSource> sources, int wanted) {
