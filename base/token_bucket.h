@@ -1,8 +1,6 @@
 // A rate limiter: for background copies, handshakes, retries.
 #pragma once
 
-#include <cstdint>
-
 #include "base/env.h"
 #include "base/semaphore.h"
 

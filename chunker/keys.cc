@@ -5,7 +5,6 @@
 
 #include <string>
 
-#include "base/check.h"
 #include "base/hash.h"
 #include "chunker/aead.h"
 

@@ -132,7 +132,6 @@ ManifestNode encode_node(std::uint8_t level, const std::vector<Record>& records)
   Encoder encoder(node.bytes);
   encoder.put(header);
   for (const Record& record : records) encoder.put_raw(record);
-
   node.id = sha256(node.bytes);
   return node;
 }

@@ -4,8 +4,6 @@
 #include <map>
 #include <utility>
 
-#include "base/check.h"
-
 namespace vnetfs::chunker {
 namespace {
 
@@ -75,7 +73,6 @@ Task<Result<Change>> align_to_extents(ManifestReader& reader, std::uint64_t begi
                                       std::vector<Extent> replacement, bool moved) {
   Change change{begin, end};
   const std::uint64_t size = reader.manifest().size;
-
   if (begin < size) {
     CO_ASSIGN_OR_RETURN(ExtentLookup found, co_await reader.find(begin, 1, 1));
     const FileExtent& first = found.extents.at(0);
@@ -222,7 +219,6 @@ Task<Result<ManifestEdit>> splice(NodeSource& source, Manifest manifest, std::ui
   NewNodes new_nodes;
   ManifestReader reader(source, std::move(manifest));
   CO_ASSIGN_OR_RETURN(Change change, co_await align_to_extents(reader, begin, end, std::move(replacement), moved));
-
   for (std::uint8_t at = 0; at < level; ++at) {
     CO_ASSIGN_OR_RETURN(change, co_await rewrite_nodes(reader, at, std::move(change), moved, new_nodes));
   }

@@ -30,7 +30,6 @@ Task<Result<const ManifestReader::LoadedNode*>> ManifestReader::locate(std::uint
     const bool last = node.end == manifest_.size;
     CO_ASSIGN_OR_RETURN(node.records,
                         decode_node(bytes, static_cast<std::uint8_t>(below), reference, node.begin, last));
-
     path_[below] = std::move(node);
   }
   co_return &*path_[level];
@@ -50,7 +49,6 @@ Task<Result<ExtentLookup>> ManifestReader::find(std::uint64_t offset, std::uint6
       CO_ASSIGN_OR_RETURN(const LoadedNode* leaf, co_await locate(0, found.covered_to));
       records = &leaf->records;
       at = leaf->begin;
-
       for (const auto& node : path_)
         if (node->begin >= noted_to && node->begin < end) found.nodes.push_back(node->id);
       noted_to = leaf->end;

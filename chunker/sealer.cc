@@ -1,7 +1,5 @@
 #include "chunker/sealer.h"
 
-#include <limits>
-
 #include "base/check.h"
 #include "base/endian.h"
 #include "chunker/aead.h"

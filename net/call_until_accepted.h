@@ -1,8 +1,6 @@
 // Calls to peers that may be overloaded for a moment.
 #pragma once
 
-#include <utility>
-
 #include "base/env.h"
 #include "net/peers.h"
 

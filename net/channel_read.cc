@@ -1,4 +1,6 @@
 // Channel: received frames.
+#include <algorithm>
+#include <array>
 #include <cstdint>
 
 #include "base/log.h"

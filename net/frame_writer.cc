@@ -1,5 +1,7 @@
 #include "net/frame_writer.h"
 
+#include <algorithm>
+
 namespace vnetfs::net {
 
 namespace {

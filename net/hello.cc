@@ -67,7 +67,6 @@ Result<HelloHeader> parse_hello_header(ByteView header) {
   CHECK(header.size() == kHelloHeaderSize);
   if (load_le<std::uint32_t>(header.data()) != kHelloMagic)
     return Error(Code::bad_message, "the peer does not speak the VortexNetFS protocol");
-
   if (header[4] < static_cast<std::uint8_t>(HelloKind::hello) ||
       header[4] > static_cast<std::uint8_t>(HelloKind::refusal) || header[5] != 0)
     return Error(Code::bad_message, "handshake: unknown message");

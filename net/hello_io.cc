@@ -1,7 +1,5 @@
 #include "net/hello_io.h"
 
-#include <array>
-
 namespace vnetfs::net {
 
 Task<Status> HelloIo::read_exactly(MutableBytes into) {

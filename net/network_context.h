@@ -1,7 +1,6 @@
 // The state shared by all channels of a node: handlers, limits, load and metrics.
 #pragma once
 
-#include <algorithm>
 #include <functional>
 #include <utility>
 #include <vector>

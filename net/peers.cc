@@ -1,6 +1,7 @@
 #include "net/peers.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/deadline.h"
 #include "base/log.h"

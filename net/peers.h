@@ -1,12 +1,10 @@
 // Calls to other nodes. Connections are made on demand, kept while they are used, and replaced when they break.
 #pragma once
 
-#include <algorithm>
 #include <array>
 #include <functional>
 #include <map>
 #include <memory>
-#include <string>
 #include <vector>
 
 #include "base/task_group.h"

@@ -1,8 +1,6 @@
 // Awaits Asio operations, one at a time.
 #pragma once
 
-#include <utility>
-
 #include "base/asio.h"
 #include "base/loop.h"
 

@@ -1,7 +1,6 @@
 // Converts errno to an Error.
 #pragma once
 
-#include <string>
 #include <string_view>
 
 #include "base/error.h"
