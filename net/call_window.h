@@ -1,4 +1,4 @@
-// Coroutines that wait until the window of a connection has room for their calls.
+// Coroutines that wait until the window of a connection has space for their calls.
 #pragma once
 
 #include "net/call_table.h"
@@ -23,7 +23,7 @@ class CallWindow {
     return (queue_.size() == 0 || priority == Priority::control) && fits(bytes, priority);
   }
 
-  // Returns when there is room, and also when the window is closed. `busy` if too many coroutines wait already.
+  // Returns when there is space, and also when the window is closed. `busy` if too many coroutines wait already.
   Task<Status> wait(std::size_t bytes, Instant deadline);
   // A call has ended, or was not made.
   void notify() {

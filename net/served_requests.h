@@ -29,7 +29,7 @@ class ServedRequests {
   // The size of the request that is being received or handled; 0: none.
   std::size_t admitted_bytes() const { return admitted_; }
   Instant admitted_at() const { return admitted_at_; }
-  // The received part of this request has grown. False if there is no room for it on the node: it must be refused.
+  // The received part of this request has grown. False if there is no space for it on the node: it must be refused.
   bool charge(std::size_t arrived);
   // This request has ended. No effect if a task has taken it over.
   void end_admitted();

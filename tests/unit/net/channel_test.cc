@@ -112,14 +112,14 @@ TEST_CASE("small messages that are ready together are sent in one write") {
   Dispatcher dispatcher;
   serve_basics(dispatcher);
   ChannelPair pair(world, dispatcher);
-  world.settle();
+  world.run_until_idle();
   std::uint64_t before = world.total("vortex_net_writes_total");
   std::vector<std::unique_ptr<Collected<Echo>>> calls;
   for (int i = 0; i < 500; ++i) {
     calls.push_back(std::make_unique<Collected<Echo>>());
     REQUIRE(pair.client->start(*calls.back(), echo_request("x")).ok());
   }
-  world.settle();
+  world.run_until_idle();
   for (const auto& call : calls) REQUIRE(call->result->ok());
   EXPECT_LE(world.total("vortex_net_writes_total") - before, 8);
 }
@@ -160,7 +160,7 @@ TEST_CASE("a deadline passes on both sides, and the handler is cancelled") {
   ChannelPair pair(world, gated.dispatcher);
   Collected<Echo> call;
   REQUIRE(pair.client->start(call, echo_request("slow"), milliseconds(100)).ok());
-  world.settle();
+  world.run_until_idle();
   EXPECT_EQ(handler.entered, 1);
   world.advance(milliseconds(99));
   EXPECT(!call.result);
@@ -211,10 +211,10 @@ TEST_CASE("cancelling the caller cancels the handler") {
   TaskGroup callers(world.loop());
   std::optional<Result<Reply<Echo>>> result;
   callers.spawn(PipeWorld::deliver(pair.client->call<Echo>(echo_request("never")), result));
-  world.settle();
+  world.run_until_idle();
   EXPECT_EQ(handler.entered, 1);
   callers.cancel();
-  world.settle();
+  world.run_until_idle();
   REQUIRE(result);
   EXPECT(result->is(Code::cancelled));
   EXPECT_EQ(handler.cancelled, 1);
@@ -230,11 +230,11 @@ TEST_CASE("when the connection ends, calls fail according to what is known about
   ChannelPair pair(world, gated.dispatcher);
   Collected<Echo> executed, unsent;
   REQUIRE(pair.client->start(executed, echo_request("executed")).ok());
-  world.settle();
+  world.run_until_idle();
   REQUIRE(pair.client->start(unsent, echo_request("unsent")).ok());
   SUBCASE("by a goodbye with the last request that the server received") {
     pair.server->close(Error(Code::closed, "maintenance"));
-    world.settle();
+    world.run_until_idle();
     REQUIRE(executed.result);
     EXPECT(executed.result->is(Code::closed));
     EXPECT_EQ(executed.result->error().message(), "closed by the peer: maintenance");
@@ -243,7 +243,7 @@ TEST_CASE("when the connection ends, calls fail according to what is known about
   }
   SUBCASE("by the caller, before the second call was written") {
     pair.client->close(Error(Code::closed, "enough"));
-    world.settle();
+    world.run_until_idle();
     EXPECT(executed.result->is(Code::closed));
     EXPECT(unsent.result->is(Code::unreachable));
   }
@@ -272,16 +272,16 @@ TEST_CASE("requests beyond the window wait, and those that may not wait are refu
   CallOptions short_options(milliseconds(10));
   world.tasks.spawn(
       PipeWorld::deliver(pair.client->call<Echo>(echo_request("gives up"), std::move(short_options)), too_late));
-  world.settle();
+  world.run_until_idle();
   EXPECT_EQ(handler.entered, static_cast<int>(kConnectionRequestsMax));
   world.advance(milliseconds(11));
   REQUIRE(too_late);
   EXPECT(too_late->is(Code::timed_out));
   handler.event.notify_one();
-  world.settle();
+  world.run_until_idle();
   EXPECT_EQ(handler.entered, static_cast<int>(kConnectionRequestsMax) + 1);
   handler.event.notify_all();
-  world.settle();
+  world.run_until_idle();
   REQUIRE(waited);
   EXPECT(waited->ok());
   EXPECT(pair.client->idle());
@@ -292,7 +292,7 @@ TEST_CASE("a stream of calls sets one timer per timeout interval, not one per ca
   Dispatcher dispatcher;
   serve_basics(dispatcher);
   ChannelPair pair(world, dispatcher);
-  world.settle();
+  world.run_until_idle();
   std::size_t before = world.clock().timers_set;
   for (int i = 0; i < 1000; ++i) {
     auto reply = world.run(pair.client->call<Echo>(echo_request("x"), CallOptions(seconds(1))));
@@ -345,7 +345,7 @@ TEST_CASE("after a pause of this process, a completed write does not count as a 
     lane->capacity = 0;
     Collected<Echo> call;
     REQUIRE(pair.client->start(call, echo_request("x"), std::chrono::minutes(10), ramp(1000)).ok());
-    world.settle();
+    world.run_until_idle();
     if (reads) lane->capacity = 10'000;
     lane->changed.notify_all();
     world.oversleep(kWriteTimeout + kDeadlineRecheck);

@@ -86,7 +86,7 @@ struct EchoNode {
         REQUIRE(line.caller->start(*calls.back(), request_of(1)).ok());
       }
     }
-    nodes->world.settle();
+    nodes->world.run_until_idle();
     REQUIRE(nodes->node.load.stalled(nodes->lines.back()->node_end->party()));
   }
   Dispatcher dispatcher;
@@ -116,7 +116,7 @@ TEST_CASE("whatever one access key has in flight, other keys, administrators and
       REQUIRE(line.caller->start(*giving.calls.back(), request_of(0)).ok());
     }
   }
-  nodes.world.settle();
+  nodes.world.run_until_idle();
   EXPECT_EQ(nodes.node.load.all().requests, (kGuestRequestsMax - kGuestRequestsMax / kAdministratorsShare) / 2);
   CHECK(giving.calls.back()->result);
   EXPECT(giving.calls.back()->result->is(Code::busy));
@@ -148,7 +148,7 @@ TEST_CASE("announced requests use nothing until their bytes arrive") {
     pipe.to_server->bytes.insert(pipe.to_server->bytes.end(), bytes.begin(), bytes.end());
     pipe.to_server->bytes.insert(pipe.to_server->bytes.end(), received, 0);
     pipe.to_server->changed.notify_all();
-    nodes.world.settle();
+    nodes.world.run_until_idle();
   };
   for (std::size_t i = 0; i < 2 * kNodeBytesMax / kPayloadMax; ++i) announce(0);
   EXPECT_LE(nodes.node.load.all().bytes, pipes.size() * kFrameHeaderSize);
@@ -209,7 +209,7 @@ TEST_CASE("unread small responses are limited too: the node stops reading from s
     ByteVector bytes = ping(i);
     pipe.to_server->bytes.insert(pipe.to_server->bytes.end(), bytes.begin(), bytes.end());
     pipe.to_server->changed.notify_all();
-    nodes.world.settle();
+    nodes.world.run_until_idle();
   }
   EXPECT_LE(nodes.node.load.all().answer_bytes - before, kGuestUnreadResponses + 2 * kSegmentSize);
   EXPECT_GE(nodes.world.total("vortex_net_read_pauses_total"), 1);
@@ -217,7 +217,7 @@ TEST_CASE("unread small responses are limited too: the node stops reading from s
   // A client that reads its responses is served again.
   pipe.to_client->capacity = std::size_t(1) << 30;
   pipe.to_client->changed.notify_all();
-  nodes.world.settle();
+  nodes.world.run_until_idle();
   EXPECT_EQ(pipe.to_client->bytes.size(), 20'000 * kFrameHeaderSize);
 }
 
@@ -252,7 +252,7 @@ TEST_CASE("cancelled calls to a peer that does not read leave no memory behind")
   Buffer payload = Buffer::allocate(kPayloadMax);
   StoredReply first;
   REQUIRE(client->start(first, request_of(1), seconds(60), payload).ok());
-  world.settle();  // it is being written now
+  world.run_until_idle();  // it is being written now
   for (int i = 0; i < 50; ++i) {
     StoredReply timed_out, kept, small;
     REQUIRE(client->start(timed_out, request_of(1), milliseconds(10), payload).ok());
@@ -292,7 +292,7 @@ TEST_CASE("cancelling a queued call removes only this call from the queue") {
     lane->capacity = std::size_t(1) << 30;
     lane->changed.notify_all();
   }
-  world.settle();
+  world.run_until_idle();
   for (std::size_t i = 0; i < 300; i += 3) {
     REQUIRE(calls[i]->result);
     REQUIRE(calls[i]->result->ok());

@@ -50,9 +50,9 @@ Result<std::vector<std::pair<ByteVector, ByteVector>>> parse_all(ByteView bytes,
   FrameParser parser(accepting);
   std::vector<std::pair<ByteVector, ByteVector>> frames;
   while (!bytes.empty()) {
-    MutableBytes room = parser.free_space();
-    std::size_t size = std::min({split, room.size(), bytes.size()});
-    std::copy_n(bytes.begin(), size, room.begin());
+    MutableBytes space = parser.free_space();
+    std::size_t size = std::min({split, space.size(), bytes.size()});
+    std::copy_n(bytes.begin(), size, space.begin());
     bytes = bytes.subspan(size);
     parser.received(size);
     while (true) {
@@ -244,9 +244,9 @@ ByteVector frame_of(std::uint16_t method, std::size_t body, std::uint64_t id) {
 std::size_t feed(FrameParser& parser, ByteView bytes, std::vector<std::uint64_t>& ids) {
   std::size_t most = 0;
   while (!bytes.empty()) {
-    MutableBytes room = parser.free_space();
-    std::size_t size = std::min(room.size(), bytes.size());
-    std::copy_n(bytes.begin(), size, room.begin());
+    MutableBytes space = parser.free_space();
+    std::size_t size = std::min(space.size(), bytes.size());
+    std::copy_n(bytes.begin(), size, space.begin());
     bytes = bytes.subspan(size);
     parser.received(size);
     while (true) {
@@ -314,9 +314,9 @@ TEST_CASE("freeing memory in the middle of a frame does not change it") {
   for (int round = 0; round < 3; ++round) {
     for (std::size_t at = 0; at < bytes.size();) {
       parser.shrink();
-      MutableBytes room = parser.free_space();
-      std::size_t size = std::min({room.size(), bytes.size() - at, std::size_t(37)});
-      std::copy_n(bytes.begin() + static_cast<std::ptrdiff_t>(at), size, room.begin());
+      MutableBytes space = parser.free_space();
+      std::size_t size = std::min({space.size(), bytes.size() - at, std::size_t(37)});
+      std::copy_n(bytes.begin() + static_cast<std::ptrdiff_t>(at), size, space.begin());
       at += size;
       parser.received(size);
       auto frame = parser.next();
@@ -341,9 +341,9 @@ TEST_CASE("the buffer grows under load and shrinks again") {
   ByteVector bytes = bytes_of(send_queue);
   ByteView rest = bytes;
   while (!rest.empty()) {
-    MutableBytes room = parser.free_space();
-    std::size_t size = std::min(room.size(), rest.size());
-    std::copy_n(rest.begin(), size, room.begin());
+    MutableBytes space = parser.free_space();
+    std::size_t size = std::min(space.size(), rest.size());
+    std::copy_n(rest.begin(), size, space.begin());
     rest = rest.subspan(size);
     parser.received(size);
     while (*parser.next()) {

@@ -14,14 +14,14 @@ void SteppedClock::cancel(TimerId timer) {
   std::erase_if(timers_, [timer](const auto& entry) { return entry.first.second == timer; });
 }
 
-void SteppedClock::advance(Duration by, const std::function<void()>& settle) {
+void SteppedClock::advance(Duration by, const std::function<void()>& run_until_idle) {
   Instant end = now_ + by;
-  settle();
+  run_until_idle();
   while (!timers_.empty() && timers_.begin()->first.first <= end) {
     auto due = timers_.extract(timers_.begin());
     now_ = std::max(now_, due.key().first);
     due.mapped()();
-    settle();
+    run_until_idle();
   }
   now_ = end;
 }
@@ -37,12 +37,12 @@ void SteppedClock::oversleep(Duration by) {
 PipeWorld::~PipeWorld() {
   tasks.cancel();
   for (int i = 0; i < 100 && tasks.size() > 0; ++i) {
-    settle();
+    run_until_idle();
     advance(seconds(1));
   }
 }
 
-void PipeWorld::settle() {
+void PipeWorld::run_until_idle() {
   context_.restart();
   context_.poll();
 }

@@ -23,7 +23,7 @@ class SteppedClock final : public Clock {
   TimerId call_at(Instant at, UniqueFunction<void()> action) override;
   void cancel(TimerId timer) override;
   // Runs all timers that are due by then, in order, and the loop after each of them.
-  void advance(Duration by, const std::function<void()>& settle);
+  void advance(Duration by, const std::function<void()>& run_until_idle);
   // Time passes while nothing runs; then the expired timers run late, before anything that arrived in the meantime.
   void oversleep(Duration by);
   std::size_t timers() const { return timers_.size(); }
@@ -55,20 +55,20 @@ class PipeWorld final : public Env, private LogSink {
   bool buggify(const char*) override { return false; }
   void fail_stop(std::string_view) override { std::abort(); }
 
-  void settle();
+  void run_until_idle();
   void advance(Duration by) {
-    clock_.advance(by, [this] { settle(); });
+    clock_.advance(by, [this] { run_until_idle(); });
   }
   void oversleep(Duration by) {
     clock_.oversleep(by);
-    settle();
+    run_until_idle();
   }
   // Runs a coroutine to its end without advancing the time.
   template <class T>
   T run(Task<T> task) {
     std::optional<T> result;
     tasks.spawn(deliver(std::move(task), result));
-    settle();
+    run_until_idle();
     CHECK(result.has_value());
     return std::move(*result);
   }

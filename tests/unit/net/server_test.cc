@@ -97,13 +97,13 @@ struct ServerRig {
   }
   ~ServerRig() {
     world.tasks.spawn(server.stop());
-    world.settle();
+    world.run_until_idle();
     world.advance(2 * kLinger);
   }
   void connect() {
     pipes.push_back(std::make_unique<Pipe>(world.loop()));
     network.script.add(std::move(pipes.back()->server));
-    world.settle();
+    world.run_until_idle();
   }
   PipeWorld world;
   ScriptedNetwork network;
@@ -121,7 +121,7 @@ TEST_CASE("a connection that is lost while it is accepted does not stop the list
   rig.handshaker.release();
   rig.network.script.add(Error(Code::closed, "the caller disconnected"));
   rig.network.script.add(Error(Code::unreachable, "no route"));
-  rig.world.settle();
+  rig.world.run_until_idle();
   rig.world.advance(3 * kAcceptRetry);
   rig.connect();
   EXPECT_EQ(rig.server.channels(), 1);
@@ -146,7 +146,7 @@ TEST_CASE("a caller that is evicted, or whose key is revoked, during the handsha
     // More than can be remembered: all callers that may be affected are refused.
     for (std::size_t i = 0; way == 4 && i <= kRevocationsMax; ++i) rig.server.close_key("key-3", reason);
     rig.handshaker.release();
-    rig.world.settle();
+    rig.world.run_until_idle();
     bool let_in = way == 1 || way == 3;
     EXPECT_EQ(rig.server.channels(), let_in ? 1 : 0);
     // Later callers are not affected.

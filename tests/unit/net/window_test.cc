@@ -86,7 +86,7 @@ struct FullWindow {
     waiting.emplace_back();
     world.tasks.spawn(
         PipeWorld::deliver((*client)->call<Echo>(std::move(request), CallOptions(timeout)), waiting.back()));
-    world.settle();
+    world.run_until_idle();
   }
   std::list<std::optional<Result<Reply<Echo>>>> waiting;
   PipeWorld world;
@@ -117,7 +117,7 @@ TEST_CASE("space that a caller could not use goes to the next one") {
   full.call(Echo::kInfo.body_max, seconds(20));  // too large, which is only detected when it is sent
   full.call(1, seconds(20));
   full.calls.pop_back();
-  full.world.settle();
+  full.world.run_until_idle();
   REQUIRE(full.waiting.front());
   EXPECT(full.waiting.front()->is(Code::too_large));
   EXPECT_EQ((*full.client)->calls_in_flight(), kConnectionRequestsMax);
@@ -129,7 +129,7 @@ TEST_CASE("space freed by one large call is used by many small ones") {
   for (int i = 0; i < 10; ++i) full.call(1, seconds(20));
   REQUIRE((*full.client)->calls_in_flight() == before);
   full.calls.front().reset();
-  full.world.settle();
+  full.world.run_until_idle();
   EXPECT_EQ((*full.client)->calls_in_flight(), before - 1 + 10);
 }
 
