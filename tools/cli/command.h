@@ -45,6 +45,7 @@ class Invocation {
 };
 
 struct Command {
+  using Run = std::function<Status(const Invocation&, Output&)>;
   static constexpr std::size_t kAny = std::numeric_limits<std::size_t>::max();
 
   std::string name;       // "wal inspect"
@@ -56,8 +57,13 @@ struct Command {
   std::string summary;     // one line that starts with a verb
   std::string details;     // further lines of the command's own help; may be empty
   std::vector<Flag> flags;
-  std::function<Status(const Invocation&, Output&)> run;
+  Run run;
 };
+
+// Derives the number of arguments from their description: "[NAME]" is optional, "NAME..." can be repeated, and
+// "[-- NAME...]" is passed on.
+Command declare(std::string group, std::string name, std::string arguments, std::string summary, Command::Run run,
+                std::vector<Flag> flags = std::vector<Flag>(), std::string details = "");
 
 // The flags of every command: the connection to the cluster and the output format.
 const std::vector<Flag>& global_flags();

@@ -58,4 +58,11 @@ Status run_in_event_loop(const std::function<Task<Status>(Env&)>& task, LogLevel
   return result;
 }
 
+Command::Run with_event_loop(Task<Status> (*body)(Env&, const Invocation&, Output&)) {
+  return [body](const Invocation& invocation, Output& out) -> Status {
+    ASSIGN_OR_RETURN(const LogLevel level, log_level_of(invocation));
+    return run_in_event_loop([&](Env& env) { return body(env, invocation, out); }, level);
+  };
+}
+
 }  // namespace vnetfs::cli

@@ -16,4 +16,7 @@ Result<LogLevel> log_level_of(const Invocation& invocation);
 // reported on stderr; a second one exits at once with status 128 + number.
 Status run_in_event_loop(const std::function<Task<Status>(Env&)>& task, LogLevel level = LogLevel::warn);
 
+// The same as the `run` function of a command that needs no cluster.
+Command::Run with_event_loop(Task<Status> (*body)(Env&, const Invocation&, Output&));
+
 }  // namespace vnetfs::cli

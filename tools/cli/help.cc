@@ -33,14 +33,14 @@ std::string flag_table(const std::vector<Flag>& flags) {
 
 const std::vector<Flag>& global_flags() {
   static const std::vector<Flag> flags = {
-      {"--connect", "HOST:PORT,...", "connect to one of these nodes", 0},
-      {"--key", "FILE", "authenticate with the access key in FILE", 0},
-      {"--transport", "tls|plain", "encrypt connections or not (default: tls)", 0},
+      {"--connect", "HOST:PORT,...", "connect to one of these nodes"},
+      {"--key", "FILE", "authenticate with the access key in FILE"},
+      {"--transport", "tls|plain", "encrypt connections or not (default: tls)"},
       {"--config", "FILE",
-       "read the settings above from FILE (default: $VORTEX_CONFIG, or ~/.config/vortex/client.json)", 0},
-      {"--timeout", "SECONDS", "wait at most SECONDS for each request (default: 30)", 0},
-      {"--log-level", "debug|info|warn|error", "minimum level to log (default: warn)", 0},
-      {"--json", "", "print output and errors as one JSON object", 0},
+       "read the settings above from FILE (default: $VORTEX_CONFIG, or ~/.config/vortex/client.json)"},
+      {"--timeout", "SECONDS", "wait at most SECONDS for each request (default: 30)"},
+      {"--log-level", "debug|info|warn|error", "minimum level to log (default: warn)"},
+      {"--json", "", "print output and errors as one JSON object"},
       {"--help", "", "show help for a command", 'h'}};
   return flags;
 }

@@ -23,10 +23,6 @@ std::string did_you_mean(const std::vector<std::string>& names, std::string othe
   return names.empty() ? otherwise : "did you mean " + listed(names, " or ") + "?";
 }
 
-UsageError usage_error(std::string message, std::string hint) {
-  return {Error(Code::invalid_argument, std::move(message)), std::move(hint)};
-}
-
 std::string help_of(const Command& command) { return "see 'vortex help " + command.name + "'"; }
 
 Error invalid_value(std::string_view flag, const std::string& text, const std::string& expected) {
@@ -56,7 +52,7 @@ class Parser {
     parsed_.json = std::find(words_.begin(), end, "--json") != end;
 
     bool flags_ended = false;
-    while (at_ < words_.size() && parsed_.usage_error.empty()) {
+    while (at_ < words_.size() && !parsed_.usage_error) {
       const std::string& word = words_[at_];
       if (flags_ended && parsed_.command != nullptr && parsed_.command->passes_on) {
         parsed_.invocation.passed_on.push_back(words_[at_++]);
@@ -77,7 +73,7 @@ class Parser {
 
  private:
   void fail(std::string message, std::string hint) {
-    parsed_.usage_error.push_back(usage_error(std::move(message), std::move(hint)));
+    parsed_.usage_error = UsageError{Error(Code::invalid_argument, std::move(message)), std::move(hint)};
   }
 
   void take_word() {
@@ -183,7 +179,7 @@ class Parser {
   }
 
   void check_arguments() {
-    if (!parsed_.usage_error.empty() || parsed_.command == nullptr || parsed_.help) return;
+    if (parsed_.usage_error || parsed_.command == nullptr || parsed_.help) return;
     const Command& command = *parsed_.command;
     const auto& arguments = parsed_.invocation.arguments;
     if (arguments.size() < command.arguments_min) {

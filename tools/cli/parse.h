@@ -20,7 +20,7 @@ struct Parsed {
   bool help = false;
   bool json = false;
   Invocation invocation;
-  std::vector<UsageError> usage_error;  // at most one
+  std::optional<UsageError> usage_error;
 };
 
 Parsed parse(const std::vector<Command>& commands, const std::vector<std::string>& words);

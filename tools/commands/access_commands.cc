@@ -143,47 +143,37 @@ Task<Status> secret_replace(Remote& at, const cli::Invocation&, cli::Output&) {
   co_return Status();
 }
 
-cli::Command administration(std::string group, std::string name, std::string arguments, std::string summary,
-                            remote::Body body) {
-  cli::Command command;
-  command.name = std::move(name);
-  command.group = std::move(group);
-  command.arguments_min = command.arguments_max = arguments.empty() ? 0 : 1;
-  command.arguments = std::move(arguments);
-  command.summary = std::move(summary);
-  command.run = remote::with_cluster(std::move(body));
-  return command;
-}
-
 }  // namespace
 
 std::vector<cli::Command> access_commands() {
-  std::vector<cli::Command> all = {
-      administration("Access", "token create", "", "create a token that lets a node join", token_create),
-      administration("Access", "token list", "", "list join tokens", token_list),
-      administration("Access", "token revoke", "ID", "revoke a join token", token_revoke),
-      administration("Access", "key create", "RULE...", "create an access key", key_create),
-      administration("Access", "key list", "", "list access keys and their rights", key_list),
-      administration("Access", "key show", "ID", "show an access key and its credentials for S3", key_show),
-      administration("Access", "key revoke", "ID", "revoke an access key", key_revoke),
-      administration("Access", "secret replace", "", "replace the cluster secret, which proves that a node is a member",
-                     secret_replace)};
-  all[0].flags = {{"--uses", "N", "number of nodes that can join with it (default: 1)"},
-                  {"--expires", "TIME", "time until it expires (default: 24h)"}};
-  all[3].arguments_max = cli::Command::kAny;
-  all[3].details =
+  std::vector<cli::Command> all;
+  all.push_back(cli::declare("Access", "token create", "", "create a token that lets a node join",
+                             remote::with_cluster(token_create),
+                             {{"--uses", "N", "number of nodes that can join with it (default: 1)"},
+                              {"--expires", "TIME", "time until it expires (default: 24h)"}}));
+  all.push_back(cli::declare("Access", "token list", "", "list join tokens", remote::with_cluster(token_list)));
+  all.push_back(
+      cli::declare("Access", "token revoke", "ID", "revoke a join token", remote::with_cluster(token_revoke)));
+  all.push_back(cli::declare(
+      "Access", "key create", "RULE...", "create an access key", remote::with_cluster(key_create),
+      {{"--label", "TEXT", "name of the key in lists and error messages"}},
       "A rule is RIGHTS:PATH. The rights are r (read), w (write) and a (administer the cluster, only with the path "
       "/).\n"
       "They apply to the path and everything below it. 'vortex key create r:/ rw:/photos' creates a key that reads\n"
-      "all files and writes to /photos.";
-  all[6].details =
+      "all files and writes to /photos."));
+  all.push_back(
+      cli::declare("Access", "key list", "", "list access keys and their rights", remote::with_cluster(key_list)));
+  all.push_back(cli::declare("Access", "key show", "ID", "show an access key and its credentials for S3",
+                             remote::with_cluster(key_show)));
+  all.push_back(cli::declare(
+      "Access", "key revoke", "ID", "revoke an access key", remote::with_cluster(key_revoke), {},
       "The last key that can administer the cluster is not revoked: create another one first. When such a key is\n"
-      "revoked, the cluster secret is replaced too.";
-  all[7].details =
-      "Nodes prove with the cluster secret that they are members. It is replaced within seconds, without "
-      "interruption;\n"
-      "evicting a node and revoking an administration key do the same.";
-  all[3].flags = {{"--label", "TEXT", "name of the key in lists and error messages"}};
+      "revoked, the cluster secret is replaced too."));
+  all.push_back(
+      cli::declare("Access", "secret replace", "", "replace the cluster secret, which proves that a node is a member",
+                   remote::with_cluster(secret_replace), {},
+                   "Nodes prove with the cluster secret that they are members. It is replaced within seconds, without\n"
+                   "interruption; evicting a node and revoking an administration key do the same."));
   return all;
 }
 

@@ -248,16 +248,6 @@ Task<Status> df(Remote& from, const cli::Invocation& invocation, cli::Output& ou
   co_return co_await show_trash_totals(from, out);
 }
 
-cli::Command monitoring_command(std::string name, std::string summary,
-                                std::function<Status(const cli::Invocation&, cli::Output&)> run) {
-  cli::Command command;
-  command.name = std::move(name);
-  command.group = "Monitoring";
-  command.summary = std::move(summary);
-  command.run = std::move(run);
-  return command;
-}
-
 }  // namespace
 
 json status_json(const ClusterState& state) {
@@ -268,18 +258,19 @@ json status_json(const ClusterState& state) {
 }
 
 std::vector<cli::Command> cluster_commands() {
-  cli::Command overview = monitoring_command("status", "show cluster status", remote::with_cluster(status));
-  overview.flags = {{"--reset-peaks", "", "first reset chunks_underreplicated_peak, which --json shows", 0}};
-  cli::Command waiting =
-      monitoring_command("wait healthy", "wait until the cluster is healthy", remote::without_connection(wait_healthy));
-  waiting.details =
+  std::vector<cli::Command> all;
+  all.push_back(cli::declare("Monitoring", "status", "", "show cluster status", remote::with_cluster(status),
+                             {{"--reset-peaks", "", "first reset chunks_underreplicated_peak, which --json shows"}}));
+  all.push_back(cli::declare(
+      "Monitoring", "wait healthy", "", "wait until the cluster is healthy", remote::without_connection(wait_healthy),
+      {},
       "A cluster is healthy when all nodes are alive, all partitions have a leader and enough replicas, no replica is\n"
       "outdated, damaged or misplaced, and no chunk is under-replicated or misplaced. Copies that are missing only\n"
-      "because there are too few nodes do not count. Fails if that takes longer than --timeout.";
-  cli::Command space = monitoring_command("df", "show used and free space", remote::with_cluster(df));
-  space.arguments = "[PATH]";
-  space.arguments_max = 1;
-  space.details =
+      "because there are too few nodes do not count. Fails if that takes longer than --timeout."));
+  all.push_back(
+      cli::declare("Monitoring", "partitions", "", "list metadata partitions", remote::with_cluster(partitions)));
+  all.push_back(cli::declare(
+      "Monitoring", "df", "[PATH]", "show used and free space", remote::with_cluster(df), {},
       "USED is the size of chunks, METADATA that of directories and of small files, which have no chunks. FREE is "
       "what\n"
       "the nodes would still accept: other programs may use their disks too, and some space is kept for deleting "
@@ -288,9 +279,8 @@ std::vector<cli::Command> cluster_commands() {
       "erased after a grace period (reclaim-grace), which becomes shorter when less than a fifth of a disk is free.\n"
       "Files in the trash are a part of USED; their size is shown without copies.\n"
       "\n"
-      "For a path whose bytes are limited by a quota, the space under that quota is shown instead.";
-  return {overview, waiting,
-          monitoring_command("partitions", "list metadata partitions", remote::with_cluster(partitions)), space};
+      "For a path whose bytes are limited by a quota, the space under that quota is shown instead."));
+  return all;
 }
 
 }  // namespace vnetfs

@@ -79,12 +79,7 @@ Task<std::vector<Finding>> examine(Remote& from, const ClusterState& state) {
 }
 
 cli::Command doctor_command() {
-  cli::Command command;
-  command.name = "doctor";
-  command.group = "Monitoring";
-  command.summary = "find problems and suggest fixes";
-  command.run = remote::with_cluster(doctor);
-  return command;
+  return cli::declare("Monitoring", "doctor", "", "find problems and suggest fixes", remote::with_cluster(doctor));
 }
 
 }  // namespace vnetfs

@@ -16,19 +16,6 @@ namespace {
 using remote::Attempt;
 using remote::Remote;
 
-cli::Command file_command(std::string name, std::string arguments, std::size_t least, std::size_t most,
-                          std::string summary, remote::Body body) {
-  cli::Command command;
-  command.name = std::move(name);
-  command.group = "Files";
-  command.arguments = std::move(arguments);
-  command.arguments_min = least;
-  command.arguments_max = most;
-  command.summary = std::move(summary);
-  command.run = remote::with_cluster(std::move(body), remote::Subject::files);
-  return command;
-}
-
 Task<Status> mkdir(Remote& to, const cli::Invocation& invocation, cli::Output&) {
   for (const std::string& path : invocation.arguments) {
     node::Attributes attributes = remote::new_attributes(to.env, 0755);
@@ -145,27 +132,27 @@ Task<Status> ln(Remote& to, const cli::Invocation& invocation, cli::Output&) {
 }  // namespace
 
 std::vector<cli::Command> file_commands() {
-  constexpr std::size_t any = cli::Command::kAny;
-  std::vector<cli::Command> all = {
-      file_command("mkdir", "PATH...", 1, any, "create directories", mkdir),
-      file_command("rmdir", "PATH...", 1, any, "remove empty directories", rmdir),
-      file_command("rm", "PATH...", 1, any, "remove files, or directories with -r", rm),
-      file_command("mv", "SRC... DST", 2, any, "move or rename files and directories", mv),
-      file_command("cp", "SRC... DST", 2, any, "copy files within the cluster", cp),
-      file_command("ln", "SRC PATH", 2, 2, "create a hard link, or a symbolic link with -s", ln)};
-  all[0].flags = {{"--parents", "", "create parent directories; ignore existing ones", 'p'}};
-  all[2].details = "What is removed stays in the trash for some time; see 'vortex help trash list'.";
-  all[2].flags = {{"--recursive", "", "remove directories and their contents", 'r'},
-                  {"--force", "", "ignore missing files", 'f'}};
-  all[3].details = "Replaces an existing file. If DST is a directory, SRC is moved into it.";
-  all[3].flags = {{"--no-clobber", "", "do not replace an existing file", 'n'}};
-  all[4].details =
+  std::vector<cli::Command> all;
+  all.push_back(cli::declare("Files", "mkdir", "PATH...", "create directories", remote::with_files(mkdir),
+                             {{"--parents", "", "create parent directories; ignore existing ones", 'p'}}));
+  all.push_back(cli::declare("Files", "rmdir", "PATH...", "remove empty directories", remote::with_files(rmdir)));
+  all.push_back(cli::declare(
+      "Files", "rm", "PATH...", "remove files, or directories with -r", remote::with_files(rm),
+      {{"--recursive", "", "remove directories and their contents", 'r'}, {"--force", "", "ignore missing files", 'f'}},
+      "What is removed stays in the trash for some time; see 'vortex help trash list'."));
+  all.push_back(cli::declare("Files", "mv", "SRC... DST", "move or rename files and directories",
+                             remote::with_files(mv), {{"--no-clobber", "", "do not replace an existing file", 'n'}},
+                             "Replaces an existing file. If DST is a directory, SRC is moved into it."));
+  all.push_back(cli::declare(
+      "Files", "cp", "SRC... DST", "copy files within the cluster", remote::with_files(cp),
+      {{"--recursive", "", "copy directories and their contents", 'r'}},
       "No data is transferred: the copy refers to the same chunks.\n"
       "\n"
       "-r keeps owners, modes, times and links. It merges into an existing directory, and replaces files there.\n"
-      "If SRC ends in /. its contents are copied: 'vortex cp -r /a/.snapshots/monday/. /a' restores a snapshot.";
-  all[4].flags = {{"--recursive", "", "copy directories and their contents", 'r'}};
-  all[5].flags = {{"--symbolic", "", "create a symbolic link; its target may be missing", 's'}};
+      "If SRC ends in /. its contents are copied: 'vortex cp -r /a/.snapshots/monday/. /a' restores a snapshot."));
+  all.push_back(cli::declare("Files", "ln", "SRC PATH", "create a hard link, or a symbolic link with -s",
+                             remote::with_files(ln),
+                             {{"--symbolic", "", "create a symbolic link; its target may be missing", 's'}}));
   return all;
 }
 

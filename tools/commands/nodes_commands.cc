@@ -157,28 +157,14 @@ Task<Status> topology(Remote& from, const cli::Invocation& invocation, cli::Outp
 nlohmann::json nodes_json(const ClusterState& state) { return nodes_json(node_views(state)); }
 
 std::vector<cli::Command> nodes_commands() {
-  cli::Command all_nodes;
-  all_nodes.name = "nodes";
-  all_nodes.group = "Monitoring";
-  all_nodes.summary = "list nodes";
-  all_nodes.run = remote::with_cluster(nodes);
-  cli::Command drawing;
-  drawing.name = "ring";
-  drawing.group = "Monitoring";
-  drawing.summary = "show how data is distributed over the nodes";
-  drawing.details = "--with and --without change nothing: they show how much data such a change would move.";
-  drawing.flags = {{"--with", "SIZE[,ZONE]", "preview the addition of a node with this capacity"},
-                   {"--without", "NODE", "preview the removal of this node"}};
-  drawing.run = remote::with_cluster(ring);
-  cli::Command links;
-  links.name = "topology";
-  links.group = "Administration";
-  links.arguments = "[all-to-all|ring]";
-  links.arguments_max = 1;
-  links.summary = "show or change the heartbeat topology";
-  links.flags = {{"--heartbeat", "TIME", "heartbeat interval, from 20ms to 10s"}};
-  links.run = remote::with_cluster(topology);
-  return {all_nodes, drawing, links};
+  return {
+      cli::declare("Monitoring", "nodes", "", "list nodes", remote::with_cluster(nodes)),
+      cli::declare("Monitoring", "ring", "", "show how data is distributed over the nodes", remote::with_cluster(ring),
+                   {{"--with", "SIZE[,ZONE]", "preview the addition of a node with this capacity"},
+                    {"--without", "NODE", "preview the removal of this node"}},
+                   "--with and --without change nothing: they show how much data such a change would move."),
+      cli::declare("Administration", "topology", "[all-to-all|ring]", "show or change the heartbeat topology",
+                   remote::with_cluster(topology), {{"--heartbeat", "TIME", "heartbeat interval, from 20ms to 10s"}})};
 }
 
 }  // namespace vnetfs

@@ -153,32 +153,21 @@ Task<Status> xattr_remove(Remote& at, const cli::Invocation& invocation, cli::Ou
   co_return co_await change_xattr(at, invocation.arguments[0], std::move(change));
 }
 
-cli::Command attribute_command(std::string group, std::string name, std::string arguments, std::size_t least,
-                               std::size_t most, std::string summary, remote::Body body) {
-  cli::Command command;
-  command.name = std::move(name);
-  command.group = std::move(group);
-  command.arguments = std::move(arguments);
-  command.arguments_min = least;
-  command.arguments_max = most;
-  command.summary = std::move(summary);
-  command.run = remote::with_cluster(std::move(body), remote::Subject::files);
-  return command;
-}
-
 }  // namespace
 
 std::vector<cli::Command> policy_commands() {
-  constexpr std::size_t any = cli::Command::kAny;
-  std::vector<cli::Command> all = {
-      attribute_command("Files", "xattr list", "PATH", 1, 1, "list extended attributes", xattr_list),
-      attribute_command("Files", "xattr set", "PATH NAME VALUE", 3, 3, "set an extended attribute", xattr_set),
-      attribute_command("Files", "xattr remove", "PATH NAME", 2, 2, "remove an extended attribute", xattr_remove),
-      attribute_command("Administration", "policy get", "PATH", 1, 1, "show the storage policy of a directory",
-                        policy_get),
-      attribute_command("Administration", "policy set", "PATH NAME=VALUE...", 2, any,
-                        "change the storage policy of a directory", policy_set)};
-  all[4].details =
+  std::vector<cli::Command> all;
+  all.push_back(
+      cli::declare("Files", "xattr list", "PATH", "list extended attributes", remote::with_files(xattr_list)));
+  all.push_back(cli::declare("Files", "xattr set", "PATH NAME VALUE", "set an extended attribute",
+                             remote::with_files(xattr_set)));
+  all.push_back(cli::declare("Files", "xattr remove", "PATH NAME", "remove an extended attribute",
+                             remote::with_files(xattr_remove)));
+  all.push_back(cli::declare("Administration", "policy get", "PATH", "show the storage policy of a directory",
+                             remote::with_files(policy_get)));
+  all.push_back(cli::declare(
+      "Administration", "policy set", "PATH NAME=VALUE...", "change the storage policy of a directory",
+      remote::with_files(policy_set), {},
       "The policy applies to new files in the directory and is inherited by new subdirectories.\n"
       "\n"
       "replicas=3           number of copies\n"
@@ -188,14 +177,13 @@ std::vector<cli::Command> policy_commands() {
       "chunk=4MiB           chunk size; the average with cut=content\n"
       "chunk-min=SIZE       smallest chunk with cut=content\n"
       "chunk-max=SIZE       largest chunk with cut=content\n"
-      "compression=lz4      none, lz4 or lz4-high";
-  all[4].details +=
+      "compression=lz4      none, lz4 or lz4-high"
       "\n\n"
       "These apply to the directory with everything below it, also to existing subdirectories:\n"
       "\n"
       "trash=1d             keep what is removed from now on for this time; 0: not at all; inherit: as above\n"
       "snapshots=1h:24,1d:7 take a snapshot in each interval, and keep so many of them; none: take no more.\n"
-      "                     Needs an administration key. Any number of directories can have the same intervals";
+      "                     Needs an administration key. Any number of directories can have the same intervals"));
   return all;
 }
 

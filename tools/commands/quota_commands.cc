@@ -104,17 +104,6 @@ Task<Status> quota_remove(Remote& at, const cli::Invocation& invocation, cli::Ou
   co_return Status();
 }
 
-cli::Command quota_command(std::string name, std::string arguments, std::string summary, remote::Body body) {
-  cli::Command command;
-  command.name = std::move(name);
-  command.group = "Administration";
-  command.arguments_min = command.arguments_max = arguments.empty() ? 0 : 1;
-  command.arguments = std::move(arguments);
-  command.summary = std::move(summary);
-  command.run = remote::with_cluster(std::move(body), remote::Subject::files);
-  return command;
-}
-
 }  // namespace
 
 Task<Result<bool>> show_space_under_quota(Remote& from, std::string path, cli::Output& out) {
@@ -130,21 +119,24 @@ Task<Result<bool>> show_space_under_quota(Remote& from, std::string path, cli::O
 }
 
 std::vector<cli::Command> quota_commands() {
-  std::vector<cli::Command> all = {
-      quota_command("quota set", "PATH", "limit the bytes and files below a directory", quota_set),
-      quota_command("quota get", "PATH", "show the quotas that apply to a path, and their usage", quota_get),
-      quota_command("quota list", "", "list all quotas, and their usage", quota_list),
-      quota_command("quota remove", "PATH", "remove the quota of a directory", quota_remove)};
-  all[0].flags = {{"--bytes", "SIZE", "limit the sum of the sizes of all files, such as 500GiB, or none"},
-                  {"--files", "N", "limit the number of files, directories and links, or none"}};
-  all[0].details =
+  std::vector<cli::Command> all;
+  all.push_back(cli::declare(
+      "Administration", "quota set", "PATH", "limit the bytes and files below a directory",
+      remote::with_files(quota_set),
+      {{"--bytes", "SIZE", "limit the sum of the sizes of all files, such as 500GiB, or none"},
+       {"--files", "N", "limit the number of files, directories and links, or none"}},
       "What would exceed the quota is refused with exit status 10; removing and shrinking files always works. Copies\n"
       "on several nodes count once, and snapshots do not count. A limit that is not given stays as it is. Quotas of\n"
       "directories above apply as well. The quota follows the directory when it is renamed, and is removed with it.\n"
       "\n"
-      "This needs an administration key (rwa:/).";
-  all[1].details = "The usage of a directory is shown if the access key may read it.";
-  all[3].details = "This needs an administration key (rwa:/).";
+      "This needs an administration key (rwa:/)."));
+  all.push_back(cli::declare("Administration", "quota get", "PATH",
+                             "show the quotas that apply to a path, and their usage", remote::with_files(quota_get), {},
+                             "The usage of a directory is shown if the access key may read it."));
+  all.push_back(cli::declare("Administration", "quota list", "", "list all quotas, and their usage",
+                             remote::with_files(quota_list)));
+  all.push_back(cli::declare("Administration", "quota remove", "PATH", "remove the quota of a directory",
+                             remote::with_files(quota_remove), {}, "This needs an administration key (rwa:/)."));
   return all;
 }
 

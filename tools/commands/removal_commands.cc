@@ -194,30 +194,21 @@ Task<Status> evict(Remote& at, const cli::Invocation& invocation, cli::Output& o
   co_return Error(done.error().code(), why + "; node " + name + " is still draining");
 }
 
-cli::Command of_node(std::string name, std::string summary, remote::Body body) {
-  cli::Command command;
-  command.name = std::move(name);
-  command.group = "Administration";
-  command.arguments = "NODE";
-  command.arguments_min = command.arguments_max = 1;
-  command.summary = std::move(summary);
-  command.run = remote::with_cluster(std::move(body));
-  return command;
-}
-
 }  // namespace
 
 std::vector<cli::Command> removal_commands() {
-  std::vector<cli::Command> all = {
-      of_node("drain", "start moving all data off a node", set_membership_state<MembershipState::draining>),
-      of_node("undrain", "cancel draining a node", set_membership_state<MembershipState::active>),
-      of_node("evict", "permanently remove a node", evict)};
-  all[0].flags = {{"--force", "", "drain even if too few nodes remain for all copies"}};
-  all[2].flags = {{"--force", "", "remove the node even if data is lost, once earlier evictions are complete"}};
-  all[2].details =
+  std::vector<cli::Command> all;
+  all.push_back(cli::declare("Administration", "drain", "NODE", "start moving all data off a node",
+                             remote::with_cluster(set_membership_state<MembershipState::draining>),
+                             {{"--force", "", "drain even if too few nodes remain for all copies"}}));
+  all.push_back(cli::declare("Administration", "undrain", "NODE", "cancel draining a node",
+                             remote::with_cluster(set_membership_state<MembershipState::active>)));
+  all.push_back(cli::declare(
+      "Administration", "evict", "NODE", "permanently remove a node", remote::with_cluster(evict),
+      {{"--force", "", "remove the node even if data is lost, once earlier evictions are complete"}},
       "A running node is drained first, which can take a long time; Ctrl-C leaves it draining. A dead node is removed\n"
       "once no data depends on it. A node that was replaced by another one at its address is no longer listed:\n"
-      "use its complete id.";
+      "use its complete id."));
   return all;
 }
 

@@ -106,15 +106,6 @@ Task<Status> events(Remote& from, const cli::Invocation& invocation, cli::Output
   co_return Status();
 }
 
-cli::Command manager_command(std::string group, std::string name, std::string summary, remote::Body body) {
-  cli::Command command;
-  command.name = std::move(name);
-  command.group = std::move(group);
-  command.summary = std::move(summary);
-  command.run = remote::with_cluster(std::move(body));
-  return command;
-}
-
 }  // namespace
 
 json events_json(const std::vector<net::EventReport>& events) {
@@ -129,28 +120,26 @@ json events_json(const std::vector<net::EventReport>& events) {
 std::vector<cli::Command> repair_commands() {
   using net::ManagerCommand;
   auto administration = [](const char* name, const char* summary, remote::Body body) {
-    return manager_command("Administration", name, summary, std::move(body));
+    return cli::declare("Administration", name, "", summary, remote::with_cluster(std::move(body)));
   };
   cli::Command resume = administration("repair resume", "resume repair", repair_resume);
-  resume.flags = {{"--anyway", "", "repair for one hour even if many nodes appear to be dead", 0}};
-  cli::Command rate = administration("rebalance rate", "limit the rate at which nodes receive copies", rebalance_rate);
-  rate.arguments = "SIZE|unlimited";
-  rate.arguments_min = rate.arguments_max = 1;
-  rate.details = "SIZE is in bytes per second and node, such as 50MiB. The limit applies to repair and rebalancing.";
-  cli::Command history = manager_command("Monitoring", "events", "show recent events of all nodes", events);
-  history.flags = {{"--count", "N", "show the latest N events (default: 100)", 0}};
-  return {history,
-          administration("repair status", "show repair progress", repair_status),
-          administration("repair pause", "stop replacing missing copies until 'repair resume'",
-                         steer<ManagerCommand::pause_repair>),
-          resume,
-          administration("rebalance status", "show rebalancing progress", rebalance_status),
-          administration("rebalance pause", "stop moving copies to their owners until 'rebalance resume'",
-                         steer<ManagerCommand::pause_rebalance>),
-          administration("rebalance resume", "resume rebalancing", steer<ManagerCommand::resume_rebalance>),
-          rate,
-          administration("scrub start", "verify all stored chunks now", scrub_start),
-          administration("scrub status", "show the results of chunk verification", scrub_status)};
+  resume.flags = {{"--anyway", "", "repair for one hour even if many nodes appear to be dead"}};
+  return {
+      cli::declare("Monitoring", "events", "", "show recent events of all nodes", remote::with_cluster(events),
+                   {{"--count", "N", "show the latest N events (default: 100)"}}),
+      administration("repair status", "show repair progress", repair_status),
+      administration("repair pause", "stop replacing missing copies until 'repair resume'",
+                     steer<ManagerCommand::pause_repair>),
+      resume,
+      administration("rebalance status", "show rebalancing progress", rebalance_status),
+      administration("rebalance pause", "stop moving copies to their owners until 'rebalance resume'",
+                     steer<ManagerCommand::pause_rebalance>),
+      administration("rebalance resume", "resume rebalancing", steer<ManagerCommand::resume_rebalance>),
+      cli::declare("Administration", "rebalance rate", "SIZE|unlimited", "limit the rate at which nodes receive copies",
+                   remote::with_cluster(rebalance_rate), {},
+                   "SIZE is in bytes per second and node, such as 50MiB. The limit applies to repair and rebalancing."),
+      administration("scrub start", "verify all stored chunks now", scrub_start),
+      administration("scrub status", "show the results of chunk verification", scrub_status)};
 }
 
 }  // namespace vnetfs

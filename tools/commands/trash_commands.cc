@@ -162,48 +162,32 @@ Task<Status> empty_trash(TrashCommandOptions options, Remote& at, const cli::Inv
   co_return Status();
 }
 
-using TrashBody = Task<Status> (*)(TrashCommandOptions, Remote&, const cli::Invocation&, cli::Output&);
-
-cli::Command trash_command(std::string name, std::string summary, TrashBody run, TrashCommandOptions options) {
-  remote::Body body = [run, options](Remote& at, const cli::Invocation& invocation, cli::Output& out) {
-    return run(options, at, invocation, out);
-  };
-  cli::Command command;
-  command.name = std::move(name);
-  command.group = "Disaster";
-  command.arguments = "PATH";
-  command.arguments_min = command.arguments_max = 1;
-  command.summary = std::move(summary);
-  command.run = remote::with_cluster(std::move(body), remote::Subject::files);
-  return command;
-}
-
 }  // namespace
 
 std::vector<cli::Command> trash_commands_with(TrashCommandOptions options) {
-  std::vector<cli::Command> all = {
-      trash_command("trash list", "list removed files that can be restored", list_trash, options),
-      trash_command("trash restore", "restore a removed file or directory tree", restore_from_trash, options),
-      trash_command("trash empty", "delete removed files permanently", empty_trash, options)};
   const cli::Flag since = {"--since", "TIME", "only what was removed within this time, such as 10m"};
-  all[0].arguments = "[PATH]";
-  all[0].arguments_min = 0;
-  all[0].flags = {since};
-  all[0].details =
+  std::vector<cli::Command> all;
+  all.push_back(cli::declare(
+      "Disaster", "trash list", "[PATH]", "list removed files that can be restored",
+      remote::with_files(std::bind_front(list_trash, options)), {since},
       "Shows what was removed at PATH (default: /) and below it, by the path that it had then. Times are in UTC.\n"
       "In all trash commands, PATH may also be a local path inside a mount.\n"
       "\n"
       "Removed files are kept for a day, or as 'vortex policy set PATH trash=TIME' says, and for less when space is\n"
-      "scarce. Content that was overwritten, also by a rename, is not kept.";
-  all[1].flags = {since,
-                  {"--id", "ID", "restore this removal of PATH instead of the latest"},
-                  {"--to", "PATH", "restore under this path instead of the original one"}};
-  all[1].details =
+      "scarce. Content that was overwritten, also by a rename, is not kept."));
+  all.push_back(cli::declare(
+      "Disaster", "trash restore", "PATH", "restore a removed file or directory tree",
+      remote::with_files(std::bind_front(restore_from_trash, options)),
+      {since,
+       {"--id", "ID", "restore this removal of PATH instead of the latest"},
+       {"--to", "PATH", "restore under this path instead of the original one"}},
       "Restores the latest removal of PATH and of each path below it, with owners, modes and other attributes, and\n"
-      "missing directories above it. Existing files are never replaced. An interrupted command can be repeated.";
-  all[2].details =
+      "missing directories above it. Existing files are never replaced. An interrupted command can be repeated."));
+  all.push_back(cli::declare(
+      "Disaster", "trash empty", "PATH", "delete removed files permanently",
+      remote::with_files(std::bind_front(empty_trash, options)), {},
       "Deletes what was removed at PATH and below it. The nodes release the space after their grace period\n"
-      "(vortex-node --reclaim-grace, default: 1h), unless a snapshot contains the files.";
+      "(vortex-node --reclaim-grace, default: 1h), unless a snapshot contains the files."));
   return all;
 }
 

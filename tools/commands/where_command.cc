@@ -158,19 +158,11 @@ Task<Status> where(Remote& from, const cli::Invocation& invocation, cli::Output&
 }  // namespace
 
 cli::Command where_command() {
-  cli::Command command;
-  command.name = "where";
-  command.group = "Monitoring";
-  command.arguments = "PATH";
-  command.arguments_min = command.arguments_max = 1;
-  command.summary = "show where a file is stored";
-  command.details =
-      "Shows the metadata partition of the directory entry and, for each chunk, the nodes that have a copy (holders) "
-      "and\n"
-      "those that should have one (owners).";
-  command.flags = {{"--count", "N", "show only the first N chunks", 0}};
-  command.run = remote::with_cluster(where);
-  return command;
+  return cli::declare(
+      "Monitoring", "where", "PATH", "show where a file is stored", remote::with_cluster(where),
+      {{"--count", "N", "show only the first N chunks"}},
+      "Shows the metadata partition of the directory entry and, for each chunk, the nodes that have a copy (holders)\n"
+      "and those that should have one (owners).");
 }
 
 }  // namespace vnetfs

@@ -91,9 +91,7 @@ Status run_with_cluster(const cli::Invocation& invocation, cli::Output& out, con
   return run_session(invocation, out, connected, subject);
 }
 
-std::function<Status(const cli::Invocation&, cli::Output&)> with_cluster(Body body, Subject subject) {
-  return WithCluster{std::move(body), subject};
-}
+cli::Command::Run with_cluster(Body body, Subject subject) { return WithCluster{std::move(body), subject}; }
 
 Task<Status> run_connected(const cli::Command& command, Remote& remote, const cli::Invocation& invocation,
                            cli::Output& out) {
@@ -104,7 +102,7 @@ Task<Status> run_connected(const cli::Command& command, Remote& remote, const cl
   co_return done;
 }
 
-std::function<Status(const cli::Invocation&, cli::Output&)> without_connection(Body body) {
+cli::Command::Run without_connection(Body body) {
   return [body = std::move(body)](const cli::Invocation& invocation, cli::Output& out) {
     return run_session(invocation, out, body, Subject::cluster);
   };

@@ -50,11 +50,12 @@ enum class Subject { cluster, files };
 Status run_with_cluster(const cli::Invocation& invocation, cli::Output& out, const Body& body,
                         Subject subject = Subject::cluster);
 // The same as the `run` function of a command.
-std::function<Status(const cli::Invocation&, cli::Output&)> with_cluster(Body body, Subject subject = Subject::cluster);
+cli::Command::Run with_cluster(Body body, Subject subject = Subject::cluster);
+inline cli::Command::Run with_files(Body body) { return with_cluster(std::move(body), Subject::files); }
 // Runs such a command over an existing connection, and sets the hint. `unsupported` for other commands.
 Task<Status> run_connected(const cli::Command& command, Remote& remote, const cli::Invocation& invocation,
                            cli::Output& out);
 // For a body that calls connect() itself.
-std::function<Status(const cli::Invocation&, cli::Output&)> without_connection(Body body);
+cli::Command::Run without_connection(Body body);
 
 }  // namespace vnetfs::remote

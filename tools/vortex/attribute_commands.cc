@@ -100,27 +100,17 @@ Task<Status> chown(Remote& to, const cli::Invocation& invocation, cli::Output&) 
   co_return co_await change_all(to, invocation, std::move(change));
 }
 
-cli::Command attribute_command(std::string name, std::string first, std::string summary, remote::Body body) {
-  cli::Command command;
-  command.name = std::move(name);
-  command.group = "Files";
-  command.arguments = first + " PATH...";
-  command.arguments_min = 2;
-  command.arguments_max = cli::Command::kAny;
-  command.summary = std::move(summary);
-  command.flags = {{"--recursive", "", "change directories and their contents", 'R'}};
-  command.run = remote::with_cluster(std::move(body), remote::Subject::files);
-  return command;
-}
-
 }  // namespace
 
 std::vector<cli::Command> attribute_commands() {
-  std::vector<cli::Command> all = {attribute_command("chmod", "MODE", "change the modes of files", chmod),
-                                   attribute_command("chown", "OWNER[:GROUP]", "change the owners of files", chown)};
-  all[0].details =
-      "MODE is a number, as in 644, or a list of changes, as in u+x,go-w. Modes are enforced by mounts only.";
-  all[1].details = "OWNER and GROUP are numbers. Either can be omitted: ':100' changes the group alone.";
+  const cli::Flag recursive{"--recursive", "", "change directories and their contents", 'R'};
+  std::vector<cli::Command> all;
+  all.push_back(cli::declare(
+      "Files", "chmod", "MODE PATH...", "change the modes of files", remote::with_files(chmod), {recursive},
+      "MODE is a number, as in 644, or a list of changes, as in u+x,go-w. Modes are enforced by mounts only."));
+  all.push_back(cli::declare("Files", "chown", "OWNER[:GROUP] PATH...", "change the owners of files",
+                             remote::with_files(chown), {recursive},
+                             "OWNER and GROUP are numbers. Either can be omitted: ':100' changes the group alone."));
   return all;
 }
 

@@ -178,30 +178,24 @@ Status run_bench(const cli::Invocation& invocation, cli::Output& out) {
 }  // namespace
 
 cli::Command bench_command() {
-  cli::Command command;
-  command.name = "bench";
-  command.group = "Test cluster";
-  command.arguments = "[WORKLOAD|COMPONENT...]";
-  command.arguments_max = cli::Command::kAny;
-  command.summary = "measure the performance of a cluster or of components";
   std::string names, loads;
   for (const Part& part : parts()) names += " " + std::string(part.name);
   for (const std::string& load : remote::workloads()) loads += " " + load;
-  command.details = "Workloads run on the cluster:" + loads + ".\nComponents need no cluster:" + names +
-                    " (default: all).\nThey are compared with equivalent system calls and library functions.";
-  command.flags = {
-      {"--size", "SIZE", "file size (default: 1GiB for large workloads and overwrite, 4KiB for others)", 0},
-      {"--count", "N", "number of operations", 0},
-      {"--clients", "N", "number of concurrent operations", 0},
-      {"--file", "PATH", "let overwrite destroy the content of this file instead of a temporary one", 0},
-      {"--seconds", "S", "maximum duration of a measurement", 0},
-      {"--rounds", "N", "repeat component measurements N times and use the median", 0},
-      {"--only", "TEXT", "run only component measurements whose name contains TEXT", 0},
-      {"--dir", "DIR", "directory for temporary files (default: TMPDIR or /tmp)", 0},
-      {"--limits", "", "measure the limits of this machine, too", 0},
-      {"--check", "", "exit with status 1 if a result misses its goal", 0}};
-  command.run = run_bench;
-  return command;
+  return cli::declare(
+      "Test cluster", "bench", "[WORKLOAD|COMPONENT...]", "measure the performance of a cluster or of components",
+      run_bench,
+      {{"--size", "SIZE", "file size (default: 1GiB for large workloads and overwrite, 4KiB for others)"},
+       {"--count", "N", "number of operations"},
+       {"--clients", "N", "number of concurrent operations"},
+       {"--file", "PATH", "let overwrite destroy the content of this file instead of a temporary one"},
+       {"--seconds", "S", "maximum duration of a measurement"},
+       {"--rounds", "N", "repeat component measurements N times and use the median"},
+       {"--only", "TEXT", "run only component measurements whose name contains TEXT"},
+       {"--dir", "DIR", "directory for temporary files (default: TMPDIR or /tmp)"},
+       {"--limits", "", "measure the limits of this machine, too"},
+       {"--check", "", "exit with status 1 if a result misses its goal"}},
+      "Workloads run on the cluster:" + loads + ".\nComponents need no cluster:" + names +
+          " (default: all).\nThey are compared with equivalent system calls and library functions.");
 }
 
 }  // namespace vnetfs

@@ -196,44 +196,29 @@ void put_json(const ChunkReport& report, const Policy& policy, cli::Output& out)
   out.put("extents", std::move(extents));
 }
 
-Task<Status> analyze_and_keep(Env& env, std::string path, Policy policy, bool lines, ChunkReport& report) {
-  CO_ASSIGN_OR_RETURN(report, co_await analyze_file(env, std::move(path), policy, lines));
-  co_return Status();
-}
-
-Status run_chunk(const cli::Invocation& invocation, cli::Output& out) {
-  ASSIGN_OR_RETURN(Policy policy, policy_of(invocation));
-  ASSIGN_OR_RETURN(LogLevel level, cli::log_level_of(invocation));
-  ChunkReport report;
-  auto analyze = [&](Env& env) {
-    return analyze_and_keep(env, invocation.arguments[0], policy, invocation.has("--list"), report);
-  };
-  RETURN_IF_ERROR(cli::run_in_event_loop(analyze, level));
+Task<Status> run_chunk(Env& env, const cli::Invocation& invocation, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(const Policy policy, policy_of(invocation));
+  const bool lines = invocation.has("--list");
+  CO_ASSIGN_OR_RETURN(const ChunkReport report, co_await analyze_file(env, invocation.arguments[0], policy, lines));
   print_text(report, policy, out);
   put_json(report, policy, out);
-  return {};
+  co_return Status();
 }
 
 }  // namespace
 
 cli::Command chunk_command() {
-  cli::Command command;
-  command.name = "chunk";
-  command.group = "Diagnostics";
-  command.arguments = "FILE";
-  command.arguments_min = command.arguments_max = 1;
-  command.summary = "show how a file would be split into chunks";
-  command.details = "Shows the number and sizes of chunks, the compression ratio and duplicates. Nothing is stored.";
-  command.flags = {{"--cut", "fixed|content", "split at fixed offsets or by content (default: fixed)", 0},
-                   {"--chunk", "SIZE", "chunk size; the average with --cut content (default: 4MiB)", 0},
-                   {"--chunk-min", "SIZE", "smallest chunk with --cut content", 0},
-                   {"--chunk-max", "SIZE", "largest chunk with --cut content", 0},
-                   {"--compression", "none|lz4|lz4-high", "compression of chunks (default: lz4)", 0},
-                   {"--sealing", "none|aes-256-gcm", "encryption of chunks (default: none)", 0},
-                   {"--code", "K+M", "erasure code with K data and M parity shards, such as 4+2 (default: none)", 0},
-                   {"--list", "", "list all chunks", 0}};
-  command.run = run_chunk;
-  return command;
+  return cli::declare("Diagnostics", "chunk", "FILE", "show how a file would be split into chunks",
+                      cli::with_event_loop(run_chunk),
+                      {{"--cut", "fixed|content", "split at fixed offsets or by content (default: fixed)"},
+                       {"--chunk", "SIZE", "chunk size; the average with --cut content (default: 4MiB)"},
+                       {"--chunk-min", "SIZE", "smallest chunk with --cut content"},
+                       {"--chunk-max", "SIZE", "largest chunk with --cut content"},
+                       {"--compression", "none|lz4|lz4-high", "compression of chunks (default: lz4)"},
+                       {"--sealing", "none|aes-256-gcm", "encryption of chunks (default: none)"},
+                       {"--code", "K+M", "erasure code with K data and M parity shards, such as 4+2 (default: none)"},
+                       {"--list", "", "list all chunks"}},
+                      "Shows the number and sizes of chunks, the compression ratio and duplicates. Nothing is stored.");
 }
 
 }  // namespace vnetfs

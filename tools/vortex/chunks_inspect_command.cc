@@ -51,8 +51,9 @@ void put(const wal::values::StoreInspection& store, bool chunks, cli::Output& ou
   out.put("damages", json_list(store.findings, damage_json));
 }
 
-Task<Status> inspect_chunks(Env& env, std::string directory, bool chunks, cli::Output& out) {
-  CO_ASSIGN_OR_RETURN(wal::values::StoreInspection store, co_await wal::values::inspect(env, std::move(directory)));
+Task<Status> inspect_chunks(Env& env, const cli::Invocation& invocation, cli::Output& out) {
+  const bool chunks = invocation.has("--chunks");
+  CO_ASSIGN_OR_RETURN(wal::values::StoreInspection store, co_await wal::values::inspect(env, invocation.arguments[0]));
   if (chunks) {
     for (const wal::values::ValueInspection& chunk : store.values) {
       std::string line = chunk.id.hex() + " " + std::to_string(chunk.length) + " bytes in segment ";
@@ -69,24 +70,10 @@ Task<Status> inspect_chunks(Env& env, std::string directory, bool chunks, cli::O
 }  // namespace
 
 cli::Command chunks_inspect_command() {
-  cli::Command command;
-  command.name = "chunks inspect";
-  command.group = "Diagnostics";
-  command.arguments = "DIR";
-  command.arguments_min = 1;
-  command.arguments_max = 1;
-  command.summary = "verify a chunk store";
-  command.details =
-      "DIR is the directory of the store. Stop the node that uses it first. Nothing is modified.\n"
-      "The exit status is 7 if the store is damaged.";
-  command.flags = {{"--chunks", "", "list all chunks", 0}};
-  command.run = [](const cli::Invocation& invocation, cli::Output& out) -> Status {
-    const std::string& directory = invocation.arguments[0];
-    bool chunks = invocation.has("--chunks");
-    ASSIGN_OR_RETURN(LogLevel level, cli::log_level_of(invocation));
-    return cli::run_in_event_loop([&](Env& env) { return inspect_chunks(env, directory, chunks, out); }, level);
-  };
-  return command;
+  return cli::declare("Diagnostics", "chunks inspect", "DIR", "verify a chunk store",
+                      cli::with_event_loop(inspect_chunks), {{"--chunks", "", "list all chunks"}},
+                      "DIR is the directory of the store. Stop the node that uses it first. Nothing is modified.\n"
+                      "The exit status is 7 if the store is damaged.");
 }
 
 }  // namespace vnetfs

@@ -15,7 +15,6 @@ std::vector<cli::Command> attribute_commands();
 cli::Command bench_command();
 cli::Command chunk_command();
 cli::Command chunks_inspect_command();
-cli::Command completion_command();
 std::vector<cli::Command> dev_commands();
 std::vector<cli::Command> list_commands();
 cli::Command metrics_command();
@@ -26,7 +25,6 @@ std::vector<cli::Command> snapshot_commands();
 cli::Command top_command();
 std::vector<cli::Command> transfer_commands();
 std::vector<cli::Command> trash_commands();
-cli::Command version_command();
 cli::Command wal_inspect_command();
 
 }  // namespace vnetfs

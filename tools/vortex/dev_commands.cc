@@ -95,24 +95,14 @@ Status dev_status(const cli::Invocation& invocation, cli::Output& out) {
 
 using NodeAction = Status (Cluster::*)(std::size_t);
 
-cli::Command node_command(std::string name, std::string summary, NodeAction action) {
-  cli::Command command;
-  command.name = std::move(name);
-  command.group = "Test cluster";
-  command.arguments = "NODE";
-  command.arguments_min = command.arguments_max = 1;
-  command.summary = std::move(summary);
-  command.flags = {kDirectory};
-  command.run = [action](const cli::Invocation& invocation, cli::Output& out) -> Status {
-    ASSIGN_OR_RETURN(Cluster cluster, open_cluster(invocation, out));
-    ASSIGN_OR_RETURN(std::uint64_t index, whole_number(invocation.arguments[0], "NODE"));
-    Status done = (cluster.*action)(index);
-    if (done.is(Code::not_found)) out.hint("'vortex dev status' lists the nodes");
-    RETURN_IF_ERROR(done);
-    show(cluster, out);
-    return Status();
-  };
-  return command;
+Status act_on_node(NodeAction action, const cli::Invocation& invocation, cli::Output& out) {
+  ASSIGN_OR_RETURN(Cluster cluster, open_cluster(invocation, out));
+  ASSIGN_OR_RETURN(std::uint64_t index, whole_number(invocation.arguments[0], "NODE"));
+  Status done = (cluster.*action)(index);
+  if (done.is(Code::not_found)) out.hint("'vortex dev status' lists the nodes");
+  RETURN_IF_ERROR(done);
+  show(cluster, out);
+  return Status();
 }
 
 Status add(const cli::Invocation& invocation, cli::Output& out) {
@@ -128,40 +118,28 @@ Status down(const cli::Invocation& invocation, cli::Output& out) {
   return cluster.down();
 }
 
-cli::Command dev_command(std::string name, std::string summary,
-                         std::function<Status(const cli::Invocation&, cli::Output&)> run) {
-  cli::Command command;
-  command.name = std::move(name);
-  command.group = "Test cluster";
-  command.summary = std::move(summary);
-  command.flags = {kDirectory};
-  command.run = std::move(run);
-  return command;
-}
-
-cli::Command up_command() {
-  cli::Command command = dev_command("dev up", "start a test cluster on this machine", up);
-  command.arguments = "[-- NODE_OPTIONS...]";
-  command.passes_on = true;
-  command.details =
-      "The nodes run in the background. To use the cluster, set VORTEX_CONFIG or --config to DIR/client.json. They "
-      "also\n"
-      "serve S3 and plain HTTP, 1000 ports above their own: '. DIR/s3.env' sets the variables for S3 clients.\n"
-      "Options after -- are passed to every vortex-node.";
-  command.flags = {
-      {"--data", "DIR", "directory for the data and logs of the cluster (required)"},
-      {"--nodes", "N", "number of nodes (default: 5)"},
-      {"--zones", "N", "assign the nodes to this many zones in turn (default: none)"},
-      {"--base-port", "PORT", "port of the first node; the others use the following ports (default: 7400)"},
-      {"--topology", "all-to-all|ring", "nodes that exchange heartbeats (default: all-to-all)"},
-      {"--transport", "tls|plain", "encrypt connections or not (default: tls)"}};
-  return command;
-}
-
 }  // namespace
 
 std::vector<cli::Command> dev_commands() {
-  return {up_command(),
+  auto dev_command = [](const char* name, const char* summary, cli::Command::Run run) {
+    return cli::declare("Test cluster", name, "", summary, std::move(run), {kDirectory});
+  };
+  auto node_command = [](const char* name, const char* summary, NodeAction action) {
+    return cli::declare("Test cluster", name, "NODE", summary, std::bind_front(act_on_node, action), {kDirectory});
+  };
+  const cli::Command start = cli::declare(
+      "Test cluster", "dev up", "[-- NODE_OPTIONS...]", "start a test cluster on this machine", up,
+      {{"--data", "DIR", "directory for the data and logs of the cluster (required)"},
+       {"--nodes", "N", "number of nodes (default: 5)"},
+       {"--zones", "N", "assign the nodes to this many zones in turn (default: none)"},
+       {"--base-port", "PORT", "port of the first node; the others use the following ports (default: 7400)"},
+       {"--topology", "all-to-all|ring", "nodes that exchange heartbeats (default: all-to-all)"},
+       {"--transport", "tls|plain", "encrypt connections or not (default: tls)"}},
+      "The nodes run in the background. To use the cluster, set VORTEX_CONFIG or --config to DIR/client.json. They "
+      "also\n"
+      "serve S3 and plain HTTP, 1000 ports above their own: '. DIR/s3.env' sets the variables for S3 clients.\n"
+      "Options after -- are passed to every vortex-node.");
+  return {start,
           dev_command("dev status", "list the nodes of the test cluster", dev_status),
           node_command("dev kill", "kill a local node with SIGKILL", &Cluster::kill),
           node_command("dev stop", "stop a local node gracefully", &Cluster::stop),

@@ -112,7 +112,7 @@ Task<Status> check_deep(Remote& from, const cli::Invocation&, cli::Output& out) 
 void add_deep_check(std::vector<cli::Command>& commands) {
   auto doctor = std::ranges::find(commands, std::string("doctor"), &cli::Command::name);
   CHECK(doctor != commands.end());
-  doctor->flags.push_back({"--deep", "", "check the consistency of all metadata, which may take long", 0});
+  doctor->flags.push_back({"--deep", "", "check the consistency of all metadata, which may take long"});
   auto deep = remote::with_cluster(check_deep);
   auto plain = std::move(doctor->run);
   doctor->run = [deep, plain](const cli::Invocation& invocation, cli::Output& out) {

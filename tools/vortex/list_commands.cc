@@ -189,33 +189,20 @@ Task<Status> find(Remote& from, const cli::Invocation& invocation, cli::Output& 
   co_return Status();
 }
 
-cli::Command listing_command(std::string name, std::string arguments, std::string summary, remote::Body body) {
-  cli::Command command;
-  command.name = std::move(name);
-  command.group = "Files";
-  command.arguments = std::move(arguments);
-  command.arguments_max = cli::Command::kAny;
-  command.summary = std::move(summary);
-  command.run = remote::with_cluster(std::move(body), remote::Subject::files);
-  return command;
-}
-
 }  // namespace
 
 std::vector<cli::Command> list_commands() {
-  std::vector<cli::Command> all = {listing_command("ls", "[PATH...]", "list directories", ls),
-                                   listing_command("tree", "[PATH...]", "list directories as a tree", tree),
-                                   listing_command("stat", "PATH", "show the attributes of a file", stat),
-                                   listing_command("du", "[PATH...]", "show the size of directory trees", du),
-                                   listing_command("find", "[PATH...]", "find files by name or type", find)};
-  all[0].flags = {{"--long", "", "show mode, size and modification time", 'l'},
-                  {"--recursive", "", "list subdirectories, too", 'R'}};
-  all[2].arguments_min = all[2].arguments_max = 1;
-  all[2].flags = {{"--no-follow", "", "show a symbolic link itself, not its target"}};
-  all[4].flags = {{"--name", "PATTERN", "match names; * matches any characters, ? matches one"},
-                  {"--type", "f|d|l|p|s|c|b",
-                   "show only files, directories, symbolic links, fifos, sockets, character or block devices"}};
-  return all;
+  return {cli::declare("Files", "ls", "[PATH...]", "list directories", remote::with_files(ls),
+                       {{"--long", "", "show mode, size and modification time", 'l'},
+                        {"--recursive", "", "list subdirectories, too", 'R'}}),
+          cli::declare("Files", "tree", "[PATH...]", "list directories as a tree", remote::with_files(tree)),
+          cli::declare("Files", "stat", "PATH", "show the attributes of a file", remote::with_files(stat),
+                       {{"--no-follow", "", "show a symbolic link itself, not its target"}}),
+          cli::declare("Files", "du", "[PATH...]", "show the size of directory trees", remote::with_files(du)),
+          cli::declare("Files", "find", "[PATH...]", "find files by name or type", remote::with_files(find),
+                       {{"--name", "PATTERN", "match names; * matches any characters, ? matches one"},
+                        {"--type", "f|d|l|p|s|c|b",
+                         "show only files, directories, symbolic links, fifos, sockets, character or block devices"}})};
 }
 
 }  // namespace vnetfs

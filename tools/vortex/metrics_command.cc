@@ -34,15 +34,10 @@ Task<Status> metrics(Remote& from, const cli::Invocation& invocation, cli::Outpu
 }  // namespace
 
 cli::Command metrics_command() {
-  cli::Command command;
-  command.name = "metrics";
-  command.group = "Monitoring";
-  command.summary = "print the metrics of a node for Prometheus";
-  command.details =
-      "The output is in Prometheus' text format. Without --node, the node that the command connects to is asked.";
-  command.flags = {{"--node", "NODE", "print the metrics of this node", 0}};
-  command.run = remote::with_cluster(metrics);
-  return command;
+  return cli::declare(
+      "Monitoring", "metrics", "", "print the metrics of a node for Prometheus", remote::with_cluster(metrics),
+      {{"--node", "NODE", "print the metrics of this node"}},
+      "The output is in Prometheus' text format. Without --node, the node that the command connects to is asked.");
 }
 
 }  // namespace vnetfs

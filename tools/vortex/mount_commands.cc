@@ -174,35 +174,25 @@ Status unmount_directory(const cli::Invocation& invocation, cli::Output& out) {
 }  // namespace
 
 std::vector<cli::Command> mount_commands() {
-  cli::Command mount;
-  mount.name = "mount";
-  mount.group = "Files";
-  mount.arguments = "MOUNTPOINT";
-  mount.arguments_min = mount.arguments_max = 1;
-  mount.summary = "mount the cluster as a directory that all programs can use";
-  mount.details =
+  std::vector<cli::Command> all;
+  all.push_back(cli::declare(
+      "Files", "mount", "MOUNTPOINT", "mount the cluster as a directory that all programs can use", mount_directory,
+      {{"--path", "PATH", "mount this directory of the cluster (default: /)"},
+       {"--read-only", "", "refuse all changes"},
+       {"--noatime", "", "do not update the time of access when a file is read"},
+       {"--noexec", "", "do not allow starting programs from the mount"},
+       {"--sync", "WHEN", "the call that waits until files are durable: fsync or close (default: fsync)"},
+       {"--source", "NAME", "the device that 'mount' and 'df' show (default: vortex)"},
+       {"--retry", "", "mount also if no node responds yet, and keep trying to connect"},
+       {"--foreground", "", "do not continue in the background; print log messages"}},
       "Returns when the files are accessible; a process in the background serves them until they are unmounted.\n"
       "While the cluster cannot be reached, programs wait for up to --timeout.\n"
-      "'man mount.vortex' says what programs can rely on, on one machine and between several.";
-  mount.flags = {{"--path", "PATH", "mount this directory of the cluster (default: /)"},
-                 {"--read-only", "", "refuse all changes"},
-                 {"--noatime", "", "do not update the time of access when a file is read"},
-                 {"--noexec", "", "do not allow starting programs from the mount"},
-                 {"--sync", "WHEN", "the call that waits until files are durable: fsync or close (default: fsync)"},
-                 {"--source", "NAME", "the device that 'mount' and 'df' show (default: vortex)"},
-                 {"--retry", "", "mount also if no node responds yet, and keep trying to connect"},
-                 {"--foreground", "", "do not continue in the background; print log messages"}};
-  mount.run = mount_directory;
-  cli::Command unmount;
-  unmount.name = "unmount";
-  unmount.group = "Files";
-  unmount.arguments = "MOUNTPOINT";
-  unmount.arguments_min = unmount.arguments_max = 1;
-  unmount.summary = "unmount a directory";
-  unmount.details = "Waits up to 5 s until its files are stored; otherwise it unmounts, too, but fails.";
-  unmount.flags = {{"--force", "", "end all calls in progress, and unmount even if programs use the directory"}};
-  unmount.run = unmount_directory;
-  return {mount, unmount};
+      "'man mount.vortex' says what programs can rely on, on one machine and between several."));
+  all.push_back(
+      cli::declare("Files", "unmount", "MOUNTPOINT", "unmount a directory", unmount_directory,
+                   {{"--force", "", "end all calls in progress, and unmount even if programs use the directory"}},
+                   "Waits up to 5 s until its files are stored; otherwise it unmounts, too, but fails."));
+  return all;
 }
 
 }  // namespace vnetfs

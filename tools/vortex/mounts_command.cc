@@ -61,16 +61,11 @@ Task<Status> mounts(Remote& at, const cli::Invocation&, cli::Output& out) {
 }  // namespace
 
 cli::Command mounts_command() {
-  cli::Command command;
-  command.name = "mounts";
-  command.group = "Monitoring";
-  command.summary = "list the mounts of the cluster";
-  command.details =
+  return cli::declare(
+      "Monitoring", "mounts", "", "list the mounts of the cluster", remote::with_cluster(mounts), {},
       "An administration key shows the mounts of all access keys, any other key its own. A mount that does not\n"
       "respond any more disappears after 15 seconds, and its locks are released. Times are in UTC.\n"
-      "BUFFERED is written and not stored yet. ERRORS counts calls that failed with EIO, ETIMEDOUT, ENOSPC or EDQUOT.";
-  command.run = remote::with_cluster(mounts);
-  return command;
+      "BUFFERED is written and not stored yet. ERRORS counts calls that failed with EIO, ETIMEDOUT, ENOSPC or EDQUOT.");
 }
 
 }  // namespace vnetfs

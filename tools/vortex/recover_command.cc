@@ -154,21 +154,15 @@ Task<Status> run_recover(remote::Remote& at, const cli::Invocation& invocation, 
 }  // namespace
 
 cli::Command recover_command() {
-  cli::Command command;
-  command.name = "recover";
-  command.group = "Disaster";
-  command.arguments = "[PARTITION...]";
-  command.arguments_max = cli::Command::kAny;
-  command.summary = "show metadata partitions without a majority, or rebuild them";
-  command.flags = {{"--all", "", "name all partitions that have no majority"},
-                   {"--yes-lose-data", "", "rebuild the named partitions, although changes may be lost"}};
-  command.details =
+  return cli::declare(
+      "Disaster", "recover", "[PARTITION...]", "show metadata partitions without a majority, or rebuild them",
+      remote::without_connection(run_recover),
+      {{"--all", "", "name all partitions that have no majority"},
+       {"--yes-lose-data", "", "rebuild the named partitions, although changes may be lost"}},
       "Without arguments it changes nothing, and shows what has survived and what would be lost. If the missing nodes\n"
       "can be started, do that instead. Rebuilding uses the survivor with the newest data; a partition without any\n"
       "survivor is rebuilt empty. It requires an administration key. If no node can check that, use the file\n"
-      "recovery.key in the data directory of the node that you connect to.";
-  command.run = remote::without_connection(run_recover);
-  return command;
+      "recovery.key in the data directory of the node that you connect to.");
 }
 
 }  // namespace vnetfs

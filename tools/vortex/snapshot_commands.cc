@@ -79,35 +79,24 @@ Task<Status> remove(Remote& at, const cli::Invocation& invocation, cli::Output&)
   co_return Status();
 }
 
-cli::Command snapshot_command(std::string name, std::string arguments, std::size_t least, std::size_t most,
-                              std::string summary, remote::Body body) {
-  cli::Command command;
-  command.name = std::move(name);
-  command.group = "Disaster";
-  command.arguments = std::move(arguments);
-  command.arguments_min = least;
-  command.arguments_max = most;
-  command.summary = std::move(summary);
-  command.run = remote::with_cluster(std::move(body), remote::Subject::files);
-  return command;
-}
-
 }  // namespace
 
 std::vector<cli::Command> snapshot_commands() {
-  std::vector<cli::Command> all = {
-      snapshot_command("snapshot create", "PATH [NAME]", 1, 2, "take a snapshot of a directory", create),
-      snapshot_command("snapshot list", "PATH", 1, 1, "list the snapshots of a directory", list),
-      snapshot_command("snapshot delete", "PATH NAME", 2, 2, "delete a snapshot", remove)};
-  all[0].details =
+  std::vector<cli::Command> all;
+  all.push_back(cli::declare(
+      "Disaster", "snapshot create", "PATH [NAME]", "take a snapshot of a directory", remote::with_files(create), {},
       "The directory with everything below it stays readable as it is now, under PATH/.snapshots/NAME.\n"
       "The name is the current time by default. 'vortex cp' restores files without transferring data.\n"
       "'vortex policy set PATH snapshots=1h:24,1d:7' takes snapshots on a schedule.\n"
       "\n"
       "This needs an administration key (rwa:/), because it concerns the whole cluster: all changes are paused for a\n"
-      "moment, and as long as there are snapshots, deleted and replaced data keeps its space everywhere.";
-  all[2].details =
-      "This needs the right to write to the directory. The space is released in the background, after --reclaim-grace.";
+      "moment, and as long as there are snapshots, deleted and replaced data keeps its space everywhere."));
+  all.push_back(
+      cli::declare("Disaster", "snapshot list", "PATH", "list the snapshots of a directory", remote::with_files(list)));
+  all.push_back(cli::declare("Disaster", "snapshot delete", "PATH NAME", "delete a snapshot",
+                             remote::with_files(remove), {},
+                             "This needs the right to write to the directory. The space is released in the background, "
+                             "after --reclaim-grace."));
   return all;
 }
 

@@ -121,15 +121,10 @@ Task<Status> top(Remote& from, const cli::Invocation& invocation, cli::Output& o
 }  // namespace
 
 cli::Command top_command() {
-  cli::Command command;
-  command.name = "top";
-  command.group = "Monitoring";
-  command.summary = "show live node activity";
-  command.details = "Below the nodes are the ten busiest mounts, of those that 'vortex mounts' lists.";
-  command.flags = {{"--every", "SECONDS", "refresh interval (default: 1)", 0},
-                   {"--count", "N", "exit after N refreshes", 0}};
-  command.run = remote::with_cluster(top);
-  return command;
+  return cli::declare(
+      "Monitoring", "top", "", "show live node activity", remote::with_cluster(top),
+      {{"--every", "SECONDS", "refresh interval (default: 1)"}, {"--count", "N", "exit after N refreshes"}},
+      "Below the nodes are the ten busiest mounts, of those that 'vortex mounts' lists.");
 }
 
 }  // namespace vnetfs

@@ -262,55 +262,42 @@ Task<Status> verify(Remote& from, const cli::Invocation& invocation, cli::Output
   co_return Status();
 }
 
-cli::Command transfer_command(std::string name, std::string arguments, std::size_t least, std::string summary,
-                              remote::Body body) {
-  cli::Command command;
-  command.name = std::move(name);
-  command.group = "Files";
-  command.arguments = std::move(arguments);
-  command.arguments_min = least;
-  command.arguments_max = cli::Command::kAny;
-  command.summary = std::move(summary);
-  command.run = remote::with_cluster(std::move(body), remote::Subject::files);
-  return command;
-}
-
 }  // namespace
 
 std::vector<cli::Command> transfer_commands() {
-  std::vector<cli::Command> all = {
-      transfer_command("store", "SRC... DST", 2, "store files, or standard input (-)", store),
-      transfer_command("fetch", "SRC... DST", 2, "fetch files, or write them to standard output (-)", fetch),
-      transfer_command("sync", "DIR PATH", 2, "store what has changed in a local directory", sync),
-      transfer_command("cat", "PATH...", 1, "print the contents of files", cat),
-      transfer_command("verify", "PATH...", 1, "read files or directory trees and verify every byte", verify)};
-  all[0].flags = {{"--recursive", "", "store directories and their contents", 'r'},
-                  {"--if-absent", "", "fail if the file already exists"},
-                  {"--if-version", "N", "replace the file only if it has version N"},
-                  {"--replicas", "N", "keep N copies of the data (default: by the policy of the directory)"},
-                  {"--resume", "", "skip files already stored with the same size and time"},
-                  {"--append", "", "append to an existing file"},
-                  {"--offset", "SIZE", "overwrite an existing file from this offset on"}};
-  all[0].details =
+  std::vector<cli::Command> all;
+  all.push_back(cli::declare(
+      "Files", "store", "SRC... DST", "store files, or standard input (-)", remote::with_files(store),
+      {{"--recursive", "", "store directories and their contents", 'r'},
+       {"--if-absent", "", "fail if the file already exists"},
+       {"--if-version", "N", "replace the file only if it has version N"},
+       {"--replicas", "N", "keep N copies of the data (default: by the policy of the directory)"},
+       {"--resume", "", "skip files already stored with the same size and time"},
+       {"--append", "", "append to an existing file"},
+       {"--offset", "SIZE", "overwrite an existing file from this offset on"}},
       "If DST is a directory, each SRC is stored in it under its own name. Modes, owners, times, access control\n"
       "lists and the extended attributes user.* are kept, and with -r also links and special files.\n"
       "With -r, local files that cannot be read are listed at the end, and the exit status is 1.\n"
       "Chunks of 64 KiB and more that the cluster already has are not sent again, so repeating an interrupted store\n"
-      "is fast.";
-  all[1].flags = {{"--recursive", "", "fetch directories and their contents", 'r'},
-                  {"--range", "FIRST-LAST", "fetch only these bytes; also FIRST- and -COUNT, as in HTTP"},
-                  {"--resume", "", "skip files that exist with the same size and time, and continue interrupted ones"}};
-  all[1].details =
+      "is fast."));
+  all.push_back(cli::declare(
+      "Files", "fetch", "SRC... DST", "fetch files, or write them to standard output (-)", remote::with_files(fetch),
+      {{"--recursive", "", "fetch directories and their contents", 'r'},
+       {"--range", "FIRST-LAST", "fetch only these bytes; also FIRST- and -COUNT, as in HTTP"},
+       {"--resume", "", "skip files that exist with the same size and time, and continue interrupted ones"}},
       "Modes, times, access control lists and the extended attributes user.* are kept, and the superuser also gets "
       "the\n"
       "owners. With --resume, what was fetched of an interrupted file is kept beside it under a name that begins with\n"
-      ".vortex-part-.";
-  all[2].arguments_max = 2;
-  all[2].flags = {{"--delete", "", "remove files and extended attributes below PATH that DIR does not have"},
-                  {"--dry-run", "", "show what would be done", 'n'}};
-  all[2].details =
+      ".vortex-part-."));
+  all.push_back(cli::declare(
+      "Files", "sync", "DIR PATH", "store what has changed in a local directory", remote::with_files(sync),
+      {{"--delete", "", "remove files and extended attributes below PATH that DIR does not have"},
+       {"--dry-run", "", "show what would be done", 'n'}},
       "Stores the files of DIR, and of all directories below, that PATH does not have with the same size and time.\n"
-      "'vortex fetch -r --resume' does the same in the other direction.";
+      "'vortex fetch -r --resume' does the same in the other direction."));
+  all.push_back(cli::declare("Files", "cat", "PATH...", "print the contents of files", remote::with_files(cat)));
+  all.push_back(cli::declare("Files", "verify", "PATH...", "read files or directory trees and verify every byte",
+                             remote::with_files(verify)));
   return all;
 }
 

@@ -21,10 +21,6 @@ Result<std::string> translate_mounted_path(remote::Remote& at, const std::string
 
 }  // namespace
 
-std::vector<cli::Command> trash_commands() {
-  TrashCommandOptions options;
-  options.translate = translate_mounted_path;
-  return trash_commands_with(options);
-}
+std::vector<cli::Command> trash_commands() { return trash_commands_with({.translate = translate_mounted_path}); }
 
 }  // namespace vnetfs

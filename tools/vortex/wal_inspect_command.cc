@@ -11,7 +11,7 @@ namespace vnetfs {
 
 namespace {
 
-nlohmann::json segment_json(const wal::SegmentSummary& segment) {
+nlohmann::json log_segment_json(const wal::SegmentSummary& segment) {
   return {{"segment", segment.segment},
           {"file", segment.file},
           {"bytes", segment.bytes},
@@ -22,7 +22,7 @@ nlohmann::json segment_json(const wal::SegmentSummary& segment) {
           {"last_sequence", segment.last_sequence}};
 }
 
-nlohmann::json damage_json(const wal::Damage& damage) {
+nlohmann::json log_damage_json(const wal::Damage& damage) {
   return {{"segment", damage.segment},
           {"file", damage.file},
           {"offset", damage.offset},
@@ -41,9 +41,9 @@ nlohmann::json loss_json(const wal::OwnerLoss& loss) {
 void put(const wal::RecoveryReport& report, cli::Output& out) {
   out.put("log_id", report.log_id);
   out.put("owners", report.owners);
-  out.put("segments", json_list(report.segments, segment_json));
+  out.put("segments", json_list(report.segments, log_segment_json));
   out.put("spares", report.spares);
-  out.put("damages", json_list(report.damaged_ranges, damage_json));
+  out.put("damages", json_list(report.damaged_ranges, log_damage_json));
   out.put("hurt", json_list(report.losses, loss_json));
   out.put("names_complete", report.losses_complete);
   if (report.torn_tail) {
@@ -54,7 +54,8 @@ void put(const wal::RecoveryReport& report, cli::Output& out) {
   out.put("last_sequence", report.last_sequence);
 }
 
-Task<Status> inspect_wal(Env& env, std::string directory, cli::Output& out) {
+Task<Status> inspect_wal(Env& env, const cli::Invocation& invocation, cli::Output& out) {
+  const std::string& directory = invocation.arguments[0];
   CO_ASSIGN_OR_RETURN(wal::RecoveryReport report, co_await wal::inspect(env, directory));
   if (report.intact() && report.segments.empty() && report.spares.empty()) {
     out.hint("the log of a node is in meta/wal below its data directory");
@@ -70,22 +71,10 @@ Task<Status> inspect_wal(Env& env, std::string directory, cli::Output& out) {
 }  // namespace
 
 cli::Command wal_inspect_command() {
-  cli::Command command;
-  command.name = "wal inspect";
-  command.group = "Diagnostics";
-  command.arguments = "DIR";
-  command.arguments_min = 1;
-  command.arguments_max = 1;
-  command.summary = "verify a write-ahead log";
-  command.details =
-      "DIR is the directory of the log. Stop the node that uses it first. Nothing is modified.\n"
-      "The exit status is 7 if the log is damaged.";
-  command.run = [](const cli::Invocation& invocation, cli::Output& out) -> Status {
-    const std::string& directory = invocation.arguments[0];
-    ASSIGN_OR_RETURN(LogLevel level, cli::log_level_of(invocation));
-    return cli::run_in_event_loop([&](Env& env) { return inspect_wal(env, directory, out); }, level);
-  };
-  return command;
+  return cli::declare("Diagnostics", "wal inspect", "DIR", "verify a write-ahead log",
+                      cli::with_event_loop(inspect_wal), {},
+                      "DIR is the directory of the log. Stop the node that uses it first. Nothing is modified.\n"
+                      "The exit status is 7 if the log is damaged.");
 }
 
 }  // namespace vnetfs

@@ -62,6 +62,19 @@ TEST_CASE("arguments and flags are accepted in any order") {
   EXPECT_EQ(run_words({"chunk", "-", "--", "--loud"}).out, "chunk - --loud x1\n");
 }
 
+TEST_CASE("the number of arguments follows from their description") {
+  auto takes = [](const char* arguments, std::size_t least, std::size_t most, bool passes_on = false) {
+    const Command command = cli::declare("group", "name", arguments, "summary", nullptr);
+    return command.arguments_min == least && command.arguments_max == most && command.passes_on == passes_on;
+  };
+  EXPECT(takes("", 0, 0));
+  EXPECT(takes("PATH [NAME]", 1, 2));
+  EXPECT(takes("[PATH...]", 0, Command::kAny));
+  EXPECT(takes("SRC... DST", 2, Command::kAny));
+  EXPECT(takes("OWNER[:GROUP] PATH...", 2, Command::kAny));
+  EXPECT(takes("[-- NODE_OPTIONS...]", 0, 0, true));
+}
+
 TEST_CASE("a command that passes arguments on accepts them only after --") {
   Command up = echo("up");
   up.arguments_min = up.arguments_max = 0;
