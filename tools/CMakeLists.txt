@@ -11,7 +11,7 @@ vortex_tool(cli)
 # The benches set our code beside the bare libraries.
 vortex_tool(bench OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4 PkgConfig::ISAL)
 # Local clusters of real processes.
-vortex_tool(dev)
+vortex_tool(dev vortex_tools_cli)
 # Commands that talk to a cluster.
 vortex_tool(remote vortex_tools_cli)
 # Commands that `vortex` and the console share.

@@ -12,6 +12,7 @@
 #include "base/suggest.h"
 #include "tools/cli/event_loop.h"
 #include "tools/cli/output.h"
+#include "tools/cli/text.h"
 
 namespace vnetfs::cli {
 
@@ -26,14 +27,6 @@ struct Sources {
   std::optional<std::string> connect, key, transport;
 };
 const std::vector<std::string> kSettingNames = {"connect", "key", "transport"};
-
-Result<std::string> read_text_file(const std::string& path) {
-  std::ifstream file(path);
-  if (!file) return Error(Code::bad_config, "cannot read " + path + ": " + std::strerror(errno));
-  std::ostringstream text;
-  text << file.rdbuf();
-  return text.str();
-}
 
 Error wrong_config(const std::string& path, const std::string& why) {
   return Error(Code::bad_config, path + ": " + why);
@@ -116,7 +109,7 @@ Result<std::vector<Address>> parse_addresses(const std::string& list) {
 Result<node::AccessKeyText> read_key(const std::string& key) {
   if (key.starts_with("vxkey")) return node::AccessKeyText::parse(key);
   auto read = read_text_file(key);
-  if (!read.ok()) return Error(Code::bad_config, "access key: " + std::string(read.error().message()));
+  if (!read.ok()) return std::move(read).error().with_context("access key");
   const std::string text = std::move(*read);
   if (text.find("vxkey") == std::string::npos) return Error(Code::bad_config, key + " does not contain an access key");
   auto parsed = node::AccessKeyText::parse(text);

@@ -8,6 +8,7 @@
 #include "base/real/runner.h"
 #include "base/real/signals.h"
 #include "base/task_group.h"
+#include "tools/cli/text.h"
 
 namespace vnetfs::cli {
 
@@ -43,9 +44,7 @@ Result<LogLevel> log_level_of(const Invocation& invocation) {
   const auto level = invocation.text("--log-level");
   if (!level) return LogLevel::warn;
   const auto known = parse_log_level(*level);
-  if (!known)
-    return Error(Code::invalid_argument,
-                 "invalid value '" + *level + "' for --log-level: expected debug, info, warn or error");
+  if (!known) return invalid_value("--log-level", *level, "debug, info, warn or error");
   return *known;
 }
 

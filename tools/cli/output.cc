@@ -26,11 +26,9 @@ void Output::put(const std::string& name, nlohmann::json value) {
   if (json_) (*object_)[name] = std::move(value);
 }
 
-void Output::put_all(std::string_view json_object) {
-  if (!json_) return;
-  nlohmann::json members = nlohmann::json::parse(json_object, nullptr, false);
-  CHECK_MSG(members.is_object(), "the text is not a JSON object");
-  object_->update(members);
+void Output::put_all(const nlohmann::json& members) {
+  CHECK(members.is_object());
+  if (json_) object_->update(members);
 }
 
 int Output::finish(const Status& status) {

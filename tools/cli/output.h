@@ -26,8 +26,8 @@ class Output {
   void warn(std::string_view problem);
   // Adds a member to the object that finish() prints. Nothing without --json.
   void put(const std::string& name, nlohmann::json value);
-  // Adds all members of an object that is given as JSON text.
-  void put_all(std::string_view json_object);
+  // Adds all members of an object.
+  void put_all(const nlohmann::json& members);
   // The command writes the contents of files to standard output: with --json, only a failure prints an object.
   void reserve_for_contents() { contents_ = true; }
   // Sets the next step for the user, printed below the error that the command returns.

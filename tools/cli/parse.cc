@@ -8,15 +8,14 @@
 #include <utility>
 
 #include "base/suggest.h"
+#include "tools/cli/text.h"
 
 namespace vnetfs::cli {
 
 namespace {
 
 std::string listed(const std::vector<std::string>& names, const std::string& separator) {
-  std::string text;
-  for (const std::string& name : names) text += (text.empty() ? "" : separator) + "'" + name + "'";
-  return text;
+  return "'" + joined(names, "'" + separator + "'") + "'";
 }
 
 std::string did_you_mean(const std::vector<std::string>& names, std::string otherwise) {
@@ -24,11 +23,6 @@ std::string did_you_mean(const std::vector<std::string>& names, std::string othe
 }
 
 std::string help_of(const Command& command) { return "see 'vortex help " + command.name + "'"; }
-
-Error invalid_value(std::string_view flag, const std::string& text, const std::string& expected) {
-  return Error(Code::invalid_argument,
-               "invalid value '" + text + "' for " + std::string(flag) + ": expected " + expected);
-}
 
 // The number of words from `at` on that are the command's whole name, or 0.
 std::size_t words_that_name(const Command& command, const std::vector<std::string>& words, std::size_t at) {
@@ -237,11 +231,9 @@ Result<double> Invocation::number(std::string_view flag, double fallback, double
 Result<std::optional<std::uint64_t>> Invocation::whole_number(std::string_view flag) const {
   auto found = flags_.find(flag);
   if (found == flags_.end()) return std::optional<std::uint64_t>();
-  const std::string& text = found->second;
-  std::uint64_t value = 0;
-  auto [end, wrong] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (wrong != std::errc() || end != text.data() + text.size()) return invalid_value(flag, text, "a whole number");
-  return std::optional(value);
+  const auto value = number_in<std::uint64_t>(found->second);
+  if (!value) return invalid_value(flag, found->second, "a whole number");
+  return value;
 }
 
 Parsed parse(const std::vector<Command>& commands, const std::vector<std::string>& words) {

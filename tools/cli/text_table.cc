@@ -25,6 +25,13 @@ std::size_t text_width(std::string_view text) {
       std::count_if(text.begin(), text.end(), [](char c) { return starts_character(c) && !control(c); }));
 }
 
+TextTable::TextTable(std::initializer_list<std::string_view> titles) {
+  for (std::string_view title : titles) {
+    const bool right = title.starts_with('>');
+    column(std::string(title.substr(right ? 1 : 0)), right ? Align::right : Align::left);
+  }
+}
+
 void TextTable::column(std::string title, Align align) {
   CHECK(rows_.empty());
   std::size_t width = text_width(title);

@@ -14,6 +14,10 @@ std::size_t text_width(std::string_view text);
 class TextTable {
  public:
   enum class Align { left, right };
+  // Adds these columns. Those with '>' before the title are aligned to the right.
+  explicit TextTable(std::initializer_list<std::string_view> titles);
+  TextTable() = default;
+
   void column(std::string title, Align align = Align::left);
   // Takes one cell per column. Removes control characters.
   void row(std::vector<std::string> cells);

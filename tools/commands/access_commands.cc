@@ -6,6 +6,7 @@
 #include "node/model/access/access_key.h"
 #include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
+#include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/remote/file_text.h"
@@ -36,11 +37,7 @@ Task<Status> token_list(Remote& at, const cli::Invocation&, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(net::ListTokensResponse all,
                       co_await at.session.ask<net::ListTokens>(net::ListTokensRequest(), at.timeout));
   json tokens = json::array();
-  TextTable table;
-  table.column("ID");
-  table.column("EXPIRES");
-  table.column("USES LEFT", TextTable::Align::right);
-  table.column("USED", TextTable::Align::right);
+  TextTable table{"ID", "EXPIRES", ">USES LEFT", ">USED"};
   for (const net::TokenReport& token : all.tokens) {
     std::string expires = node::time_text(token.expires_ns);
     tokens.push_back(
@@ -70,11 +67,7 @@ Task<Status> token_revoke(Remote& at, const cli::Invocation& invocation, cli::Ou
 
 std::string label_text(const std::string& label) { return label.empty() ? "-" : remote::printable(label); }
 
-std::string rules_text(const std::vector<std::string>& rules) {
-  std::string text;
-  for (const std::string& rule : rules) text += (text.empty() ? "" : " ") + remote::printable(rule);
-  return text;
-}
+std::string rules_text(const std::vector<std::string>& rules) { return cli::joined(rules, " ", remote::printable); }
 
 // What S3 clients need, under the names of their configuration files.
 void put_s3(cli::Output& out, const std::string& id, const std::string& secret) {
@@ -102,8 +95,7 @@ Task<Status> key_show(Remote& at, const cli::Invocation& invocation, cli::Output
   if (found.ok() && found->keys.empty()) found = Code::not_found;
   if (!found.ok()) co_return explain_id("access key", "key list", *request.only, found.error(), out);
   const net::KeyReport& key = found->keys.front();
-  TextTable table;
-  for (const char* title : {"LABEL", "RULES", "S3 ACCESS KEY ID", "S3 SECRET ACCESS KEY"}) table.column(title);
+  TextTable table{"LABEL", "RULES", "S3 ACCESS KEY ID", "S3 SECRET ACCESS KEY"};
   table.row({label_text(key.label), rules_text(key.rules), key.id, found->s3_secret});
   out.text(table.to_text());
   out.put("id", key.id);
@@ -117,8 +109,7 @@ Task<Status> key_list(Remote& at, const cli::Invocation&, cli::Output& out) {
   const net::ListKeysRequest request;
   CO_ASSIGN_OR_RETURN(net::ListKeysResponse all, co_await at.session.ask<net::ListKeys>(request, at.timeout));
   json keys = json::array();
-  TextTable table;
-  for (const char* title : {"ID", "LABEL", "RULES"}) table.column(title);
+  TextTable table{"ID", "LABEL", "RULES"};
   for (const net::KeyReport& key : all.keys) {
     keys.push_back(
         {{"id", key.id}, {"label", key.label}, {"rules", key.rules}, {"created", node::time_text(key.created_ns)}});

@@ -42,11 +42,7 @@ json partition_json(const net::PartitionReport& partition) {
 Task<Status> partitions(Remote& from, const cli::Invocation&, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(net::StatusReport all, co_await from.session.report(net::status::kPartitions, from.timeout));
   json list = json::array();
-  TextTable table;
-  table.column("PARTITION", TextTable::Align::right);
-  table.column("LEADER");
-  for (const char* title : {"TERM", "VOTERS", "REPLICAS", "APPLIED", "LAG", "RECORDS", "SIZE"})
-    table.column(title, TextTable::Align::right);
+  TextTable table{">PARTITION", "LEADER", ">TERM", ">VOTERS", ">REPLICAS", ">APPLIED", ">LAG", ">RECORDS", ">SIZE"};
   for (const net::PartitionReport& each : all.partitions) {
     list.push_back(partition_json(each));
     std::vector<std::string> cells = {std::to_string(each.id), each.leader.short_hex(), std::to_string(each.term)};
@@ -152,8 +148,7 @@ Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output
     if (!reset.ok()) co_return reset.error();
   }
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
-  const json fields = status_json(state);
-  for (const auto& [name, value] : fields.items()) out.put(name, value);
+  out.put_all(status_json(state));
   out.text("cluster     " + state.members.cluster.short_hex() + "\n");
   out.text("nodes       " + std::to_string(state.nodes_alive) + " of " + std::to_string(state.nodes_total) +
            " alive\n");
@@ -228,9 +223,7 @@ Task<Status> df(Remote& from, const cli::Invocation& invocation, cli::Output& ou
   if (state.totals_hidden)
     co_return Error(Code::permission_denied,
                     "used and free space are only shown to access keys that may read everything (r:/)");
-  TextTable table;
-  for (const char* title : {"SIZE", "USED", "METADATA", "FREE", "RECLAIMABLE"})
-    table.column(title, TextTable::Align::right);
+  TextTable table{">SIZE", ">USED", ">METADATA", ">FREE", ">RECLAIMABLE"};
   table.row({human_size(state.bytes_capacity), human_size(state.bytes_stored), human_size(state.bytes_metadata),
              human_size(state.bytes_left), human_size(state.bytes_reclaimable)});
   out.text(table.to_text());

@@ -111,15 +111,13 @@ Task<Status> ring(Remote& from, const cli::Invocation& invocation, cli::Output& 
     CO_ASSIGN_OR_RETURN(dht::Ring after, ring_after(view, state.members, invocation));
     dht::RingPreview preview = dht::preview_bytes(ring_of(view), after, view.copies, view.stored);
     out.text(preview_text(preview, view));
-    const nlohmann::json fields = preview_json(preview);
-    for (const auto& [name, value] : fields.items()) out.put(name, value);
+    out.put_all(preview_json(preview));
     co_return Status();
   }
   RingStyle style;
   style.color = ::isatty(STDOUT_FILENO) != 0;
   out.text(ring_text(view, style));
-  const nlohmann::json fields = ring_json(view);
-  for (const auto& [name, value] : fields.items()) out.put(name, value);
+  out.put_all(ring_json(view));
   co_return Status();
 }
 

@@ -32,7 +32,7 @@ nlohmann::json node_json(const NodeView& node) {
 std::string count_line(const std::vector<NodeView>& nodes) {
   std::map<std::string, std::size_t> counts;
   for (const NodeView& node : nodes) ++counts[node.health];
-  std::string text = std::to_string(nodes.size()) + (nodes.size() == 1 ? " node" : " nodes");
+  std::string text = counted(nodes.size(), "node", "nodes");
   for (const auto& [health, count] : counts) text += ", " + std::to_string(count) + " " + health;
   return text + "\n";
 }
@@ -54,22 +54,12 @@ std::string nodes_text(std::vector<NodeView> nodes) {
   std::vector<NodeId> ids;
   for (const NodeView& node : nodes) ids.push_back(node.id);
   std::size_t digits = distinct_digits(ids);
-  TextTable table;
-  for (const char* title : {"NODE", "ADDRESS", "ZONE", "HEALTH", "STATE"}) table.column(title);
-  for (const char* title : {"CAPACITY", "USED", "LEADS", "UP"}) table.column(title, TextTable::Align::right);
-  table.column("VERSION");
+  TextTable table{"NODE", "ADDRESS", "ZONE", "HEALTH", "STATE", ">CAPACITY", ">USED", ">LEADS", ">UP", "VERSION"};
   for (const NodeView& node : nodes) {
     bool up = node.health != "dead";
-    std::vector<std::string> cells = {node.id.hex().substr(0, digits), node.address,
-                                      node.zone.empty() ? "-" : node.zone};
-    cells.push_back(node.health);
-    cells.push_back(node.state);
-    cells.push_back(human_size(node.capacity));
-    cells.push_back(up ? used_text(node) : "-");
-    cells.push_back(up ? std::to_string(node.leads) : "-");
-    cells.push_back(up ? human_age(node.uptime_s) : "-");
-    cells.push_back(node.version.empty() ? "-" : node.version);
-    table.row(std::move(cells));
+    table.row({node.id.hex().substr(0, digits), node.address, node.zone.empty() ? "-" : node.zone, node.health,
+               node.state, human_size(node.capacity), up ? used_text(node) : "-", up ? std::to_string(node.leads) : "-",
+               up ? human_age(node.uptime_s) : "-", node.version.empty() ? "-" : node.version});
   }
   return table.to_text() + count_line(nodes);
 }

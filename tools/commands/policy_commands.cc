@@ -7,6 +7,7 @@
 #include "base/units.h"
 #include "chunker/policy.h"
 #include "tools/cli/output.h"
+#include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/retention_settings.h"
 #include "tools/commands/shared_commands.h"
@@ -26,11 +27,8 @@ const std::vector<std::string> kSettingNames = {"replicas", "min-replicas", "inl
                                                 "sealing",  "code",         "trash",      "snapshots"};
 
 Result<std::uint8_t> copies_in(const std::string& name, const std::string& value) {
-  std::uint8_t number = 0;
-  auto [end, failure] = std::from_chars(value.data(), value.data() + value.size(), number);
-  if (failure != std::errc() || end != value.data() + value.size())
-    return Error(Code::bad_config, "invalid value '" + value + "' for " + name + ": expected a number of copies");
-  return number;
+  if (const auto number = cli::number_in<std::uint8_t>(value)) return *number;
+  return Error(Code::bad_config, "invalid value '" + value + "' for " + name + ": expected a number of copies");
 }
 
 // Applies one NAME=VALUE argument.

@@ -5,6 +5,7 @@
 #include "base/units.h"
 #include "node/client/remote/remote_quotas.h"
 #include "tools/cli/output.h"
+#include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"
 
@@ -21,9 +22,7 @@ nlohmann::json number_if(bool known, std::uint64_t number) { return known ? nloh
 
 void print_quotas(const QuotaReports& quotas, cli::Output& out) {
   nlohmann::json all = nlohmann::json::array();
-  TextTable table;
-  for (const char* title : {"USED", "LIMIT", "FILES", "FILE LIMIT"}) table.column(title, TextTable::Align::right);
-  table.column("DIRECTORY");
+  TextTable table{">USED", ">LIMIT", ">FILES", ">FILE LIMIT", "DIRECTORY"};
   for (const net::QuotaReport& quota : quotas) {
     const bool bytes = quota.bytes_max != kUnlimited, files = quota.files_max != kUnlimited;
     all.push_back({{"path", quota.path},
@@ -52,8 +51,7 @@ Result<std::optional<std::uint64_t>> limit_given(const cli::Invocation& invocati
   if (flag == "--files") return invocation.whole_number(flag);
   auto size = parse_size(*text);
   if (size.ok()) return std::optional<std::uint64_t>(*size);
-  return Error(Code::invalid_argument,
-               "invalid value '" + *text + "' for " + flag + ": expected a size such as 500GiB, or none");
+  return cli::invalid_value(flag, *text, "a size such as 500GiB, or none");
 }
 
 Error not_changed(Remote& at, const std::string& path, const Error& error) {

@@ -22,8 +22,7 @@ using remote::Remote;
 Task<Status> show_work(Remote& from, cli::Output& out, net::WorkReport ClusterState::*which) {
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
   const net::WorkReport& work = state.*which;
-  const json fields = work_json(work);
-  for (const auto& [name, value] : fields.items()) out.put(name, value);
+  out.put_all(work_json(work));
   out.text(work_text(work) + "\n");
   if (state.partitions_unscanned > 0)
     out.text(counted(state.partitions_unscanned, "partition is", "partitions are") + " not scanned yet\n");

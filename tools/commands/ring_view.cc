@@ -42,11 +42,7 @@ std::vector<Line> lines_of(const RingView& view) {
   std::map<NodeId, double> by_id;
   for (std::size_t i = 0; i < ring.size(); ++i) by_id[ring.node(i).id] = share[i];
   std::vector<Line> lines;
-  for (const RingNodeView& node : view.nodes) {
-    Line& line = lines.emplace_back();
-    line.node = node;
-    line.share = by_id[node.id];
-  }
+  for (const RingNodeView& node : view.nodes) lines.push_back({.node = node, .share = by_id[node.id]});
   std::sort(lines.begin(), lines.end(), [](const Line& a, const Line& b) {
     return std::tie(a.node.zone, a.node.address, a.node.id) < std::tie(b.node.zone, b.node.address, b.node.id);
   });
@@ -96,24 +92,16 @@ std::string circle(const std::vector<Line>& lines, const RingStyle& style) {
   std::string text;
   for (std::size_t row = 0; row < rows; ++row) {
     std::string whole;
-    std::size_t blanks = 0;
     for (std::size_t column = 0; column < columns; ++column) {
       double x = (static_cast<double>(column) - static_cast<double>(columns - 1) / 2) / 2;
       double y = radius - static_cast<double>(row);
       double off = std::sqrt(x * x + y * y);
       bool on_ring = off <= radius + 0.25 && off > radius - 1.75;
-      const Line* line = nullptr;
-      if (on_ring) {
-        double turn = std::atan2(x, y) / (2 * std::numbers::pi);
-        line = at_turn(lines, turn < 0 ? turn + 1 : turn);
-      }
-      if (!line) {
-        ++blanks;
-        continue;
-      }
-      whole +=
-          std::string(std::exchange(blanks, 0), ' ') + painted(std::string(1, line->letter), line->zone, style.color);
+      double turn = std::atan2(x, y) / (2 * std::numbers::pi);
+      const Line* line = on_ring ? at_turn(lines, turn < 0 ? turn + 1 : turn) : nullptr;
+      whole += line ? painted(std::string(1, line->letter), line->zone, style.color) : " ";
     }
+    whole.erase(whole.find_last_not_of(' ') + 1);
     text += "  " + whole + "\n";
   }
   return text;
@@ -127,22 +115,14 @@ std::string table_of(const std::vector<Line>& lines, const RingStyle& style) {
     most = std::max(most, line.share);
   }
   std::size_t digits = distinct_digits(ids);
-  TextTable table;
-  for (const char* title : {"", "NODE", "ADDRESS", "ZONE"}) table.column(title);
-  table.column("WEIGHT", TextTable::Align::right);
-  table.column("SHARE", TextTable::Align::right);
-  table.column("");
+  TextTable table{"", "NODE", "ADDRESS", "ZONE", ">WEIGHT", ">SHARE", ""};
   for (std::size_t i = 0; i < lines.size() && i < style.nodes_max; ++i) {
     const Line& line = lines[i];
-    std::vector<std::string> cells(1, std::string(1, line.letter));
-    cells.push_back(line.node.id.hex().substr(0, digits));
-    cells.push_back(line.node.address);
-    cells.push_back(line.node.zone.empty() ? "-" : line.node.zone);
-    cells.push_back(line.node.weight == 0 ? "-" : human_size(line.node.weight));
-    cells.push_back(human_share(line.share));
     std::string length = most > 0 ? bar(line.share / most, kBarWidth) : std::string();
-    cells.push_back(line.node.alive ? length : length + " dead");
-    table.row(std::move(cells));
+    table.row({std::string(1, line.letter), line.node.id.hex().substr(0, digits), line.node.address,
+               line.node.zone.empty() ? "-" : line.node.zone,
+               line.node.weight == 0 ? "-" : human_size(line.node.weight), human_share(line.share),
+               line.node.alive ? length : length + " dead"});
   }
   std::string text = table.to_text();
   if (lines.size() > style.nodes_max) text += "… and " + std::to_string(lines.size() - style.nodes_max) + " more\n";
@@ -150,9 +130,7 @@ std::string table_of(const std::vector<Line>& lines, const RingStyle& style) {
 }
 
 std::string zone_table(const std::vector<ZoneLine>& zones) {
-  TextTable table;
-  table.column("ZONE");
-  for (const char* title : {"NODES", "CAPACITY", "SHARE"}) table.column(title, TextTable::Align::right);
+  TextTable table{"ZONE", ">NODES", ">CAPACITY", ">SHARE"};
   for (const ZoneLine& zone : zones)
     table.row({zone.zone.empty() ? "-" : zone.zone, std::to_string(zone.nodes), human_size(zone.capacity),
                human_share(zone.share)});
@@ -190,8 +168,7 @@ std::string ring_text(const RingView& view, const RingStyle& style) {
   std::vector<ZoneLine> zones = zones_of(lines);
   std::string text = circle(lines, style) + "\n" + table_of(lines, style);
   if (zones.size() > 1) text += "\n" + zone_table(zones);
-  text += "\n" + std::to_string(view.copies) + (view.copies == 1 ? " copy" : " copies") + ", " +
-          human_size(view.stored) + " stored\n";
+  text += "\n" + counted(view.copies, "copy", "copies") + ", " + human_size(view.stored) + " stored\n";
   return text + warning_lines(dht::zone_warnings(ring_of(view), view.copies));
 }
 
@@ -213,10 +190,7 @@ std::string preview_text(const dht::RingPreview& preview, const RingView& before
   };
   std::string text = human_size(preview.moved) + " would move, " + human_share(preview.share) +
                      " of all copies (the possible minimum is " + human_share(preview.ideal) + ")\n\n";
-  TextTable table;
-  table.column("FROM");
-  table.column("TO");
-  table.column("BYTES", TextTable::Align::right);
+  TextTable table{"FROM", "TO", ">BYTES"};
   for (std::size_t i = 0; i < preview.moves.size() && i < moves_max; ++i) {
     const dht::RingPreview::Move& move = preview.moves[i];
     table.row({name(move.from), name(move.to), human_size(move.bytes)});

@@ -12,6 +12,7 @@
 #include "node/model/protocol/trash_messages.h"
 #include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
+#include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"
 
@@ -43,15 +44,12 @@ Result<node::TrashFilter> trash_filter_of(Env& env, const cli::Invocation& invoc
   node::TrashFilter filter;
   if (const std::optional<std::string> since = invocation.text("--since")) {
     auto age = parse_duration(*since);
-    if (!age.ok())
-      return Error(Code::invalid_argument, "invalid value '" + *since + "' for --since: expected a time, such as 10m");
+    if (!age.ok()) return cli::invalid_value("--since", *since, "a time, such as 10m");
     filter.since = env.clock().wall_now().time_since_epoch().count() - age->count();
   }
   if (const std::optional<std::string> id = invocation.text("--id")) {
-    const auto [end, failure] = std::from_chars(id->data(), id->data() + id->size(), filter.id.emplace(), 16);
-    if (failure != std::errc() || end != id->data() + id->size())
-      return Error(Code::invalid_argument,
-                   "invalid value '" + *id + "' for --id: expected an ID of 'vortex trash list'");
+    filter.id = cli::number_in<std::uint64_t>(*id, 16);
+    if (!filter.id) return cli::invalid_value("--id", *id, "an ID of 'vortex trash list'");
     filter.below = false;
   }
   return filter;
@@ -90,10 +88,7 @@ Task<Status> list_trash(TrashCommandOptions options, Remote& at, const cli::Invo
   auto items = co_await std::move(listing);
   if (!items.ok()) co_return at.failed(Attempt::list, "the trash of " + path, items.error());
   nlohmann::json all = nlohmann::json::array();
-  TextTable table;
-  for (const char* title : {"ID", "REMOVED", "EXPIRES"}) table.column(title);
-  table.column("SIZE", TextTable::Align::right);
-  table.column("PATH");
+  TextTable table{"ID", "REMOVED", "EXPIRES", ">SIZE", "PATH"};
   for (const net::TrashItem& item : *items) {
     const auto type = static_cast<node::FileType>(item.type);
     const bool directory = type == node::FileType::directory;

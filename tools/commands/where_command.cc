@@ -7,7 +7,9 @@
 #include "node/client/transfer/chunk_reader.h"
 #include "node/model/schema/patches.h"
 #include "tools/cli/output.h"
+#include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
+#include "tools/commands/json_list.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
@@ -56,16 +58,8 @@ void show_partition(const Where& where, cli::Output& out) {
   out.text(text + "\n");
 }
 
-json ids(const std::vector<NodeId>& nodes) {
-  json list = json::array();
-  for (const NodeId& node : nodes) list.push_back(node.hex());
-  return list;
-}
-
 std::string short_ids(const std::vector<NodeId>& nodes) {
-  std::string text;
-  for (const NodeId& node : nodes) text += (text.empty() ? "" : " ") + node.short_hex();
-  return text.empty() ? "-" : text;
+  return nodes.empty() ? "-" : cli::joined(nodes, " ", &NodeId::short_hex);
 }
 
 std::vector<NodeId> holders_of(const std::optional<node::ChunkRecord>& record) {
@@ -80,9 +74,7 @@ Task<Status> show_extents(Remote& from, chunker::Manifest manifest, std::uint64_
   node::ChunkReader reader(from.env, from.files, from.holders);
   chunker::ManifestReader finder(reader, std::move(manifest));
   json list = json::array();
-  TextTable table;
-  for (const char* title : {"OFFSET", "LENGTH"}) table.column(title, TextTable::Align::right);
-  for (const char* title : {"CHUNK", "HOLDERS", "OWNERS"}) table.column(title);
+  TextTable table{">OFFSET", ">LENGTH", "CHUNK", "HOLDERS", "OWNERS"};
   for (std::uint64_t at = 0; at < size && list.size() < count;) {
     const auto wanted = static_cast<std::size_t>(std::min<std::uint64_t>(kExtentsAtOnce, count - list.size()));
     CO_ASSIGN_OR_RETURN(chunker::ExtentLookup found, co_await finder.find(at, size - at, wanted));
@@ -108,8 +100,8 @@ Task<Status> show_extents(Remote& from, chunker::Manifest manifest, std::uint64_
       std::vector<NodeId> owners =
           from.session.ring().owners(placed.extent.chunk, record ? record->replicas : std::size_t(3));
       entry["chunk"] = placed.extent.chunk.hex();
-      entry["holders"] = ids(holders);
-      entry["owners"] = ids(owners);
+      entry["holders"] = json_list(holders, &NodeId::hex);
+      entry["owners"] = json_list(owners, &NodeId::hex);
       list.push_back(entry);
       cells.insert(cells.end(), {placed.extent.chunk.short_hex(), short_ids(holders), short_ids(owners)});
       table.row(std::move(cells));

@@ -14,6 +14,7 @@
 
 #include "base/network.h"
 #include "node/model/access/access_key.h"
+#include "tools/cli/text.h"
 
 namespace vnetfs::dev {
 
@@ -42,14 +43,6 @@ Status write_text(const std::string& path, const std::string& text) {
   if (!file) return Error(Code::io_error, "cannot write " + path + ": " + std::strerror(errno));
   if (error) return Error(Code::io_error, "cannot write " + path + ": " + error.message());
   return Status();
-}
-
-Result<std::string> read_text(const std::string& path) {
-  std::ifstream file(path);
-  std::ostringstream text;
-  text << file.rdbuf();
-  if (!file) return Error(Code::not_found, "cannot read " + path);
-  return text.str();
 }
 
 Error damaged_state(const std::string& path) { return Error(Code::damaged, path + " is damaged"); }
@@ -102,7 +95,7 @@ Result<Cluster> Cluster::create(std::string directory, ClusterOptions options) {
 }
 
 Result<Cluster> Cluster::open(std::string directory) {
-  auto text = read_text(directory + kStateFile);
+  auto text = cli::read_text_file(directory + kStateFile);
   if (!text.ok()) return Error(Code::not_found, "there is no test cluster in " + directory);
   Cluster cluster(std::move(directory));
   json state = json::parse(*text, nullptr, false);
@@ -148,7 +141,7 @@ Status Cluster::save_client() const {
 }
 
 Status Cluster::save_s3_environment() const {
-  ASSIGN_OR_RETURN(const std::string text, read_text(nodes_.front().data + "/root.key"));
+  ASSIGN_OR_RETURN(const std::string text, cli::read_text_file(nodes_.front().data + "/root.key"));
   ASSIGN_OR_RETURN(const node::AccessKeyText key, node::AccessKeyText::parse(text));
   return write_text(s3_environment(), "export AWS_ACCESS_KEY_ID=" + key.id() + "\nexport AWS_SECRET_ACCESS_KEY=" +
                                           node::s3_secret_of(key.secret) + "\nexport AWS_ENDPOINT_URL=http://" +

@@ -2,6 +2,8 @@
 
 #include <charconv>
 
+#include "tools/cli/text.h"
+
 namespace vnetfs::remote {
 
 namespace {
@@ -53,14 +55,6 @@ std::uint32_t copied_bits(std::uint32_t mode, char from) {
   return ((mode >> shift) & 7) * 0111;
 }
 
-template <class Number>
-std::optional<Number> number_in(std::string_view text, int base) {
-  Number number = 0;
-  auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), number, base);
-  if (failure != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return number;
-}
-
 }  // namespace
 
 Status ModeChange::parse_clause(std::string_view clause, std::uint32_t umask, std::vector<Step>& steps) {
@@ -90,7 +84,7 @@ Status ModeChange::parse_clause(std::string_view clause, std::uint32_t umask, st
 Result<ModeChange> ModeChange::parse(std::string_view text, std::uint32_t umask) {
   ModeChange change;
   if (!text.empty() && text.front() >= '0' && text.front() <= '9') {
-    const auto mode = number_in<std::uint32_t>(text, 8);
+    const auto mode = cli::number_in<std::uint32_t>(text, 8);
     if (!mode || *mode > kAll) return invalid_mode(text);
     Step& step = change.steps_.emplace_back();
     step.whose = kAll;
@@ -124,8 +118,8 @@ Result<OwnerChange> OwnerChange::parse(std::string_view text) {
   std::string_view group;
   if (colon != std::string_view::npos) group = text.substr(colon + 1);
   OwnerChange change;
-  if (!user.empty()) change.uid = number_in<std::uint32_t>(user, 10);
-  if (!group.empty()) change.gid = number_in<std::uint32_t>(group, 10);
+  if (!user.empty()) change.uid = cli::number_in<std::uint32_t>(user, 10);
+  if (!group.empty()) change.gid = cli::number_in<std::uint32_t>(group, 10);
   const bool valid = change.uid.has_value() == !user.empty() && change.gid.has_value() == !group.empty();
   if (!valid || (user.empty() && group.empty()))
     return Error(Code::invalid_argument, "invalid owner '" + std::string(text) +

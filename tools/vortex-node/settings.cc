@@ -6,6 +6,8 @@
 #include <iostream>
 #include <sstream>
 
+#include "tools/cli/text.h"
+
 namespace vnetfs {
 
 namespace {
@@ -31,14 +33,6 @@ void declare_all(Settings& settings, NodeSettings& into, bool& log_json) {
   settings.flag("help", into.help, "print this help and exit");
 }
 
-Result<std::string> read_text(const std::string& path) {
-  std::ifstream file(path);
-  if (!file) return Error(Code::bad_config, "cannot read " + path + ": " + std::strerror(errno));
-  std::ostringstream text;
-  text << file.rdbuf();
-  return text.str();
-}
-
 Result<std::string> read_token_from_stdin() {
   std::string line;
   if (!std::getline(std::cin, line) || line.empty())
@@ -59,7 +53,7 @@ Result<NodeSettings> read_node_settings(const std::vector<std::string>& argument
   if (into.help || into.version) return into;
   const bool create = into.node.create;
   if (!into.config.empty()) {
-    ASSIGN_OR_RETURN(std::string json, read_text(into.config));
+    ASSIGN_OR_RETURN(std::string json, cli::read_text_file(into.config));
     RETURN_IF_ERROR(settings.read_json(json, into.config));
   }
   into.node.create_in_file = into.node.create && !create;

@@ -125,11 +125,8 @@ std::string table_of(const Runs& runs) {
     std::snprintf(text, sizeof text, "%.*f", decimals, value);
     return std::string(text);
   };
-  TextTable table;
-  table.column("WORKLOAD");
-  for (const char* title :
-       {"CLIENTS", "OPS", "SECONDS", "MB/s", "OPS/s", "p50 ms", "p99 ms", "max ms", "CPU client s", "CPU nodes s"})
-    table.column(title, TextTable::Align::right);
+  TextTable table{"WORKLOAD", ">CLIENTS", ">OPS",    ">SECONDS",      ">MB/s",       ">OPS/s",
+                  ">p50 ms",  ">p99 ms",  ">max ms", ">CPU client s", ">CPU nodes s"};
   for (const remote::WorkloadRun& run : runs)
     table.row({run.workload, std::to_string(run.clients), std::to_string(run.ops), figure(run.seconds, 2),
                figure(run.mb_s(), 1), figure(run.ops_s(), 0), figure(run.p50_ms, 2), figure(run.p99_ms, 2),
@@ -168,7 +165,7 @@ Status run_bench(const cli::Invocation& invocation, cli::Output& out) {
   out.text(bench::to_table(reports, limits));
   nlohmann::json figures = nlohmann::json::parse(bench::to_json(reports, limits));
   for (const remote::WorkloadRun& run : runs) figures["runs"].push_back(json_of(run));
-  out.put_all(figures.dump());
+  out.put_all(figures);
   if (!invocation.has("--check")) return {};
   for (const bench::Report& report : reports)
     if (!report.all_met()) return Error(Code::failed, "some results missed their goals");

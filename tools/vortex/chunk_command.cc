@@ -164,35 +164,22 @@ void put_json(const ChunkReport& report, const Policy& policy, cli::Output& out)
   out.put("size", report.size);
   out.put("chunks", report.chunks);
   out.put("chunks_compressed", report.compressed);
-  nlohmann::json sizes;
-  sizes["smallest"] = report.smallest;
-  sizes["mean"] = report.mean();
-  sizes["largest"] = report.largest;
-  out.put("chunk_size", sizes);
+  out.put("chunk_size", {{"smallest", report.smallest}, {"mean", report.mean()}, {"largest", report.largest}});
   out.put("stored", report.stored);
   out.put("ratio", report.ratio());
-  nlohmann::json duplicates;
-  duplicates["chunks"] = report.duplicates;
-  duplicates["bytes"] = report.duplicate_bytes;
-  out.put("duplicates", duplicates);
-  nlohmann::json manifest;
-  manifest["bytes"] = report.manifest_bytes;
-  manifest["nodes"] = report.manifest_nodes;
-  out.put("manifest", manifest);
+  out.put("duplicates", {{"chunks", report.duplicates}, {"bytes", report.duplicate_bytes}});
+  out.put("manifest", {{"bytes", report.manifest_bytes}, {"nodes", report.manifest_nodes}});
   out.put("etag", report.etag);
   if (report.lines.empty()) return;
   nlohmann::json extents = nlohmann::json::array();
-  for (const ChunkReport::Line& line : report.lines) {
-    nlohmann::json extent;
-    extent["offset"] = line.offset;
-    extent["length"] = line.extent.length;
-    extent["stored"] = line.extent.stored_size;
-    extent["compressed"] = line.extent.compressed;
-    extent["sealed"] = line.extent.sealed;
-    extent["chunk"] = line.extent.chunk.hex();
-    extent["duplicate"] = line.duplicate;
-    extents.push_back(std::move(extent));
-  }
+  for (const ChunkReport::Line& line : report.lines)
+    extents.push_back({{"offset", line.offset},
+                       {"length", line.extent.length},
+                       {"stored", line.extent.stored_size},
+                       {"compressed", line.extent.compressed},
+                       {"sealed", line.extent.sealed},
+                       {"chunk", line.extent.chunk.hex()},
+                       {"duplicate", line.duplicate}});
   out.put("extents", std::move(extents));
 }
 

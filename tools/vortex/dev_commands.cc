@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "tools/cli/output.h"
+#include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
 #include "tools/dev/cluster.h"
 #include "tools/vortex/commands.h"
@@ -33,17 +34,13 @@ Result<Cluster> open_cluster(const cli::Invocation& invocation, cli::Output& out
 }
 
 Result<std::uint64_t> whole_number(const std::string& text, const std::string& what) {
-  std::uint64_t number = 0;
-  auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (failure != std::errc() || end != text.data() + text.size())
-    return Error(Code::invalid_argument, "invalid value '" + text + "' for " + what + ": expected a whole number");
-  return number;
+  if (const auto number = cli::number_in<std::uint64_t>(text)) return *number;
+  return cli::invalid_value(what, text, "a whole number");
 }
 
 void show(const Cluster& cluster, cli::Output& out) {
   nlohmann::json nodes = nlohmann::json::array();
-  TextTable table;
-  for (const char* title : {"NODE", "STATE", "ADDRESS", "PID", "DATA"}) table.column(title);
+  TextTable table{"NODE", "STATE", "ADDRESS", "PID", "DATA"};
   for (const DevNode& node : cluster.nodes()) {
     bool alive = node.child.alive();
     nodes.push_back({{"index", node.index},

@@ -4,6 +4,7 @@
 #include "node/client/remote/directory_cursor.h"
 #include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
+#include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
@@ -175,7 +176,7 @@ Task<Status> find(Remote& from, const cli::Invocation& invocation, cli::Output& 
   const std::string pattern = invocation.text("--name").value_or("*");
   const std::string type = invocation.text("--type").value_or("");
   if (!type.empty() && (type.size() != 1 || std::string_view("fdlpscb").find(type[0]) == std::string_view::npos))
-    co_return Error(Code::invalid_argument, "invalid value '" + type + "' for --type: expected f, d, l, p, s, c or b");
+    co_return cli::invalid_value("--type", type, "f, d, l, p, s, c or b");
   Visit visit = [&](const std::string& full, const Inode& inode, std::size_t) {
     static constexpr std::string_view kLetters = "fdlpscb";  // by FileType
     const char letter = kLetters[static_cast<std::size_t>(inode.type)];

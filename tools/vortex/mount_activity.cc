@@ -72,11 +72,8 @@ std::string busiest_mounts(const MountActivities& all) {
     return std::make_tuple(per_second(*mount, mount->recent.operations), mount->buffered);
   });
   mounts.resize(std::min(mounts.size(), kBusiestShown));
-  TextTable table;
-  table.column("CLIENT");
-  table.column("MOUNT POINT");
-  for (const char* title : {"OPERATIONS/s", "READ/s", "WRITTEN/s", "BUFFERED", "WAITING", "ERRORS", "LOSSES"})
-    table.column(title, TextTable::Align::right);
+  TextTable table{"CLIENT",    "MOUNT POINT", ">OPERATIONS/s", ">READ/s", ">WRITTEN/s",
+                  ">BUFFERED", ">WAITING",    ">ERRORS",       ">LOSSES"};
   auto count = [](std::uint64_t value) { return value > 0 ? std::to_string(value) : "-"; };
   auto size = [](std::uint64_t value) { return value > 0 ? human_size(value) : "-"; };
   for (const net::MountActivity* mount : mounts) {

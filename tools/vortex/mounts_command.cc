@@ -20,9 +20,8 @@ std::string or_dash(const std::string& text) { return text.empty() ? "-" : remot
 
 Task<Status> mounts(Remote& at, const cli::Invocation&, cli::Output& out) {
   nlohmann::json all = nlohmann::json::array();
-  TextTable table;
-  for (const char* title : {"CLIENT", "MOUNT POINT", "PROGRAM", "PROCESS", "KEY", "SINCE"}) table.column(title);
-  for (const char* title : {"READ", "WRITTEN", "BUFFERED", "ERRORS"}) table.column(title, TextTable::Align::right);
+  TextTable table{"CLIENT", "MOUNT POINT", "PROGRAM",  "PROCESS",   "KEY",
+                  "SINCE",  ">READ",       ">WRITTEN", ">BUFFERED", ">ERRORS"};
   const MountActivities activities = co_await read_mount_activities(at);
   net::ListSessionsRequest request;
   do {

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "tools/cli/output.h"
+#include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/remote.h"
 #include "tools/vortex/commands.h"
@@ -21,9 +22,8 @@ constexpr Duration kRecoveryPause = milliseconds(500);
 Result<std::set<std::uint32_t>> partitions_named(const cli::Invocation& invocation, std::uint32_t partitions) {
   std::set<std::uint32_t> named;
   for (const std::string& word : invocation.arguments) {
-    std::uint32_t number = 0;
-    const auto parsed = std::from_chars(word.data(), word.data() + word.size(), number);
-    if (parsed.ec != std::errc() || parsed.ptr != word.data() + word.size() || number >= partitions)
+    const std::uint32_t number = cli::number_in<std::uint32_t>(word).value_or(partitions);
+    if (number >= partitions)
       return Error(Code::invalid_argument,
                    "'" + word + "' is not a partition: they are numbered from 0 to " + std::to_string(partitions - 1));
     named.insert(number);

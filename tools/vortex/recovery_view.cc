@@ -6,7 +6,9 @@
 #include <tuple>
 
 #include "node/model/schema/file_description.h"
+#include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
+#include "tools/commands/json_list.h"
 #include "tools/remote/file_text.h"
 
 namespace vnetfs {
@@ -14,8 +16,6 @@ namespace vnetfs {
 namespace {
 
 constexpr const char* kStageNames[] = {"fenced", "rebuilt", "checked"};
-
-void append_listed(std::string& list, const std::string& item) { list += (list.empty() ? "" : ", ") + item; }
 
 std::string loss_text(const net::PartitionForecast& forecast) {
   if (forecast.empty) return "EVERYTHING: no replica has survived";
@@ -40,9 +40,8 @@ nlohmann::json survivor_json(const net::SurveyedReplica& replica) {
 }
 
 nlohmann::json forecast_json(const net::PartitionForecast& forecast) {
-  nlohmann::json survivors = nlohmann::json::array(), missing = nlohmann::json::array();
-  for (const net::SurveyedReplica& replica : forecast.replicas) survivors.push_back(survivor_json(replica));
-  for (const NodeId& node : forecast.missing_voters) missing.push_back(node.hex());
+  const auto survivors = json_list(forecast.replicas, survivor_json);
+  const auto missing = json_list(forecast.missing_voters, &NodeId::hex);
   return {{"id", forecast.partition},    {"survivors", survivors},  {"missing_voters", missing},
           {"node", forecast.node.hex()}, {"empty", forecast.empty}, {"holds", forecast.holds},
           {"loses", loss_text(forecast)}};
@@ -87,11 +86,7 @@ std::string absence_text(const net::AbsentNode& absent) {
 }  // namespace
 
 void show_forecast(const net::ReportRecoveryResponse& report, cli::Output& out) {
-  TextTable table;
-  table.column("PARTITION", TextTable::Align::right);
-  table.column("SURVIVOR");
-  for (const char* title : {"FILES", "DIRECTORIES", "CHUNKS"}) table.column(title, TextTable::Align::right);
-  table.column("WOULD LOSE");
+  TextTable table{">PARTITION", "SURVIVOR", ">FILES", ">DIRECTORIES", ">CHUNKS", "WOULD LOSE"};
   nlohmann::json partitions = nlohmann::json::array(), nodes = nlohmann::json::array();
   std::string notes;
   for (const net::PartitionForecast& forecast : report.partitions) {
@@ -127,11 +122,11 @@ void show_warning(cli::Output& out) {
 
 void show_rebuilt(const std::vector<net::Recovery>& rebuilt, cli::Output& out) {
   out.put("rebuilt", recoveries_json(rebuilt));
-  std::string empty;
+  std::vector<std::string> empty;
   for (const net::Recovery& recovery : rebuilt)
-    if (recovery.empty) append_listed(empty, std::to_string(recovery.partition));
+    if (recovery.empty) empty.push_back(std::to_string(recovery.partition));
   if (!rebuilt.empty()) out.text("\nrebuilt " + counted(rebuilt.size(), "partition", "partitions") + "\n");
-  if (!empty.empty()) out.text("rebuilt EMPTY, so their files are lost: " + empty + "\n");
+  if (!empty.empty()) out.text("rebuilt EMPTY, so their files are lost: " + cli::joined(empty, ", ") + "\n");
 }
 
 bool check_is_pending(const net::ReportRecoveryResponse& report) {

@@ -52,9 +52,7 @@ Task<Status> list(Remote& at, const cli::Invocation& invocation, cli::Output& ou
   auto listing = co_await at.names.list(path, std::string(), kSnapshotsListed, at.timeout);
   if (!listing.ok()) co_return at.failed(Attempt::list, path, listing.error());
   nlohmann::json all = nlohmann::json::array();
-  TextTable table;
-  table.column("NAME");
-  table.column("CREATED");
+  TextTable table{"NAME", "CREATED"};
   for (const auto& entry : listing->entries) {
     const std::string created = node::time_text(entry.inode.attributes.modified);
     const bool unconfirmed = node::is_unconfirmed(entry.inode);

@@ -43,12 +43,8 @@ std::string rate_text(double value) { return value >= 0.5 ? std::to_string(std::
 
 void show(const ClusterState& state, const Sample& now, const Sample& before, cli::Output& out) {
   const double seconds = before.nodes.empty() ? 0 : to_seconds(now.at - before.at);
-  TextTable table;
-  table.column("NODE");
-  table.column("ADDRESS");
-  table.column("HEALTH");
-  for (const char* title : {"USED", "SHARE", "STORED/s", "CHUNKS", "LEADS", "CHANGES/s", "METADATA"})
-    table.column(title, TextTable::Align::right);
+  TextTable table{"NODE",      "ADDRESS", "HEALTH", ">USED",      ">SHARE",
+                  ">STORED/s", ">CHUNKS", ">LEADS", ">CHANGES/s", ">METADATA"};
   nlohmann::json nodes = nlohmann::json::array();
   for (const net::Member& member : state.members.members) {
     auto report = now.nodes.find(member.id);

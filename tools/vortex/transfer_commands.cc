@@ -4,6 +4,7 @@
 
 #include "base/units.h"
 #include "tools/cli/output.h"
+#include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/local_tree.h"
@@ -159,30 +160,16 @@ Task<Status> sync(Remote& to, const cli::Invocation& invocation, cli::Output& ou
 // "FIRST-LAST", "FIRST-" or "-COUNT", as in HTTP.
 Result<remote::Range> parse_range(const std::string& text) {
   std::size_t dash = text.find('-');
-  auto wrong = [&] {
-    return Error(Code::invalid_argument,
-                 "invalid value '" + text + "' for --range: expected FIRST-LAST, FIRST- or -COUNT");
-  };
-  if (dash == std::string::npos || text.size() == 1) return wrong();
-  auto number = [](const std::string& digits) -> std::optional<std::uint64_t> {
-    if (digits.empty() || digits.size() > 18) return std::nullopt;
-    for (char c : digits)
-      if (c < '0' || c > '9') return std::nullopt;
-    return std::stoull(digits);
-  };
-  std::string before = text.substr(0, dash), after = text.substr(dash + 1);
-  remote::Range range;
-  auto first = number(before), last = number(after);
-  if ((!before.empty() && !first) || (!after.empty() && !last)) return wrong();
-  if (before.empty()) {
-    range.from_end = *last;
-    return range;
-  }
-  range.offset = *first;
-  if (after.empty()) return range;
-  if (*last < *first) return wrong();
-  range.length = *last - *first + 1;
-  return range;
+  const Error wrong = cli::invalid_value("--range", text, "FIRST-LAST, FIRST- or -COUNT");
+  if (dash == std::string::npos) return wrong;
+  const std::string before = text.substr(0, dash), after = text.substr(dash + 1);
+  // With more digits, sums could overflow.
+  if (std::max(before.size(), after.size()) > 18) return wrong;
+  const auto first = cli::number_in<std::uint64_t>(before), last = cli::number_in<std::uint64_t>(after);
+  if (before.empty() && last) return remote::Range{.from_end = last};
+  if (first && after.empty()) return remote::Range{.offset = *first};
+  if (!first || !last || *last < *first) return wrong;
+  return remote::Range{.offset = *first, .length = *last - *first + 1};
 }
 
 Task<Status> fetch(Remote& from, const cli::Invocation& invocation, cli::Output& out) {

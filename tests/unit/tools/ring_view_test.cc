@@ -59,9 +59,7 @@ NodeView node_view(const std::string& address, const std::string& zone, const st
 }  // namespace
 
 TEST_CASE("columns fit their content, and numbers are right-aligned") {
-  TextTable table;
-  table.column("NAME");
-  table.column("SIZE", TextTable::Align::right);
+  TextTable table{"NAME", ">SIZE"};
   EXPECT_EQ(table.to_text(), "");
   table.row({"käse", "1"});
   table.row({"x", "12345"});
@@ -69,8 +67,7 @@ TEST_CASE("columns fit their content, and numbers are right-aligned") {
 }
 
 TEST_CASE("control characters in a zone name do not reach the terminal") {
-  TextTable table;
-  table.column("ZONE");
+  TextTable table{"ZONE"};
   table.row({"a\x1b[31m\nb"});
   EXPECT_EQ(table.to_text(), "ZONE\na[31mb\n");
 }

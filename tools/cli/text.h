@@ -1,0 +1,46 @@
+// Lists, numbers and files as text.
+#pragma once
+
+#include <charconv>
+#include <cstring>
+#include <fstream>
+#include <functional>
+#include <optional>
+#include <sstream>
+#include <string>
+
+#include "base/result.h"
+
+namespace vnetfs::cli {
+
+template <class Items, class TextOf = std::identity>
+std::string joined(const Items& items, std::string_view separator, TextOf text_of = TextOf()) {
+  std::string text;
+  for (const auto& item : items) text.append(text.empty() ? "" : separator).append(std::invoke(text_of, item));
+  return text;
+}
+
+// Empty unless the whole text is a number that fits the type.
+template <class Number>
+std::optional<Number> number_in(std::string_view text, int base = 10) {
+  Number number = 0;
+  auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), number, base);
+  if (failure != std::errc() || end != text.data() + text.size()) return std::nullopt;
+  return number;
+}
+
+inline Error invalid_value(std::string_view flag, const std::string& text, const std::string& expected) {
+  return Error(Code::invalid_argument,
+               "invalid value '" + text + "' for " + std::string(flag) + ": expected " + expected);
+}
+
+// For settings and keys: fails with `bad_config`.
+inline Result<std::string> read_text_file(const std::string& path) {
+  std::ifstream file(path);
+  if (!file) return Error(Code::bad_config, "cannot read " + path + ": " + std::strerror(errno));
+  std::ostringstream text;
+  text << file.rdbuf();
+  return text.str();
+}
+
+}  // namespace vnetfs::cli
