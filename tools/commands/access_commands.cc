@@ -129,8 +129,7 @@ Task<Status> key_revoke(Remote& at, const cli::Invocation& invocation, cli::Outp
 }
 
 Task<Status> secret_replace(Remote& at, const cli::Invocation&, cli::Output&) {
-  auto done = co_await at.session.ask<net::ReplaceSecret>(net::ReplaceSecretRequest(), at.timeout);
-  if (!done.ok()) co_return std::move(done).error();
+  CO_RETURN_IF_ERROR(co_await at.session.ask<net::ReplaceSecret>(net::ReplaceSecretRequest(), at.timeout));
   co_return Status();
 }
 

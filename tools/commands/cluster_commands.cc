@@ -144,8 +144,7 @@ Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output
     net::ControlManagersRequest request;
     request.what = net::ManagerCommand::reset_peaks;
     request.everywhere = true;
-    auto reset = co_await from.session.ask<net::ControlManagers>(request, from.timeout);
-    if (!reset.ok()) co_return reset.error();
+    CO_RETURN_IF_ERROR(co_await from.session.ask<net::ControlManagers>(request, from.timeout));
   }
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
   out.put_all(status_json(state));

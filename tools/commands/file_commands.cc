@@ -37,8 +37,7 @@ Task<Status> rmdir(Remote& to, const cli::Invocation& invocation, cli::Output&) 
 // Returns the number of removed entries.
 Task<Result<std::uint64_t>> rm_one(Remote& to, std::string path, bool recursive) {
   if (recursive) co_return co_await to.names.remove_tree(path, to.timeout);
-  Status removed = co_await to.names.remove(path, node::RemoveWhat::file, to.timeout);
-  if (!removed.ok()) co_return removed.error();
+  CO_RETURN_IF_ERROR(co_await to.names.remove(path, node::RemoveWhat::file, to.timeout));
   co_return std::uint64_t(1);
 }
 

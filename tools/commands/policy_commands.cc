@@ -70,12 +70,11 @@ void show(const std::string& path, const FilePolicy& policy, bool own, cli::Outp
 }
 
 Task<Result<node::Inode>> directory_at(Remote& at, std::string path) {
-  auto inode = co_await at.names.stat(path, true, at.timeout);
-  if (!inode.ok()) co_return at.failed(Attempt::read, path, inode.error());
-  if (inode->type != node::FileType::directory)
+  CO_ASSIGN_OR_RETURN(node::Inode inode, co_await at.lookup(path));
+  if (inode.type != node::FileType::directory)
     co_return Error(Code::not_directory,
                     remote::printable(path) + " is not a directory; only directories have policies");
-  co_return std::move(*inode);
+  co_return inode;
 }
 
 Task<Status> policy_get(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
@@ -104,8 +103,7 @@ Task<Status> policy_set(Remote& at, const cli::Invocation& invocation, cli::Outp
   if (!others) co_return co_await policy_get(at, invocation, out);
   node::AttributeChange change;
   change.policy = policy;
-  auto set = co_await at.names.set(path, true, change, at.timeout);
-  if (!set.ok()) co_return at.failed(Attempt::change, path, set.error());
+  CO_RETURN_IF_ERROR(co_await at.change(path, true, change));
   show(path, policy, true, out);
   CO_RETURN_IF_ERROR(co_await RetentionSettings::show(at, path, out));
   const std::size_t nodes = node::ring_of(at.session.members()).size();
@@ -119,10 +117,9 @@ Task<Status> policy_set(Remote& at, const cli::Invocation& invocation, cli::Outp
 
 Task<Status> xattr_list(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   const std::string& path = invocation.arguments[0];
-  auto inode = co_await at.names.stat(path, true, at.timeout);
-  if (!inode.ok()) co_return at.failed(Attempt::read, path, inode.error());
+  CO_ASSIGN_OR_RETURN(node::Inode inode, co_await at.lookup(path));
   nlohmann::json xattrs = nlohmann::json::object();
-  for (const node::Xattr& xattr : inode->attributes.xattrs) {
+  for (const node::Xattr& xattr : inode.attributes.xattrs) {
     std::string value = remote::printable(std::string(as_text(xattr.value)));
     xattrs[remote::printable(xattr.name)] = value;
     out.text(remote::printable(xattr.name) + "=" + value + "\n");
@@ -131,24 +128,18 @@ Task<Status> xattr_list(Remote& at, const cli::Invocation& invocation, cli::Outp
   co_return Status();
 }
 
-Task<Status> change_xattr(Remote& at, std::string path, node::AttributeChange change) {
-  auto set = co_await at.names.set(path, true, std::move(change), at.timeout);
-  if (!set.ok()) co_return at.failed(Attempt::change, path, set.error());
-  co_return Status();
-}
-
 Task<Status> xattr_set(Remote& at, const cli::Invocation& invocation, cli::Output&) {
   node::AttributeChange change;
   node::Xattr& xattr = change.xattrs.emplace_back();
   xattr.name = invocation.arguments[1];
   xattr.value = to_vector(as_bytes(invocation.arguments[2]));
-  co_return co_await change_xattr(at, invocation.arguments[0], std::move(change));
+  return at.change(invocation.arguments[0], true, std::move(change));
 }
 
 Task<Status> xattr_remove(Remote& at, const cli::Invocation& invocation, cli::Output&) {
   node::AttributeChange change;
   change.xattrs_gone.push_back(invocation.arguments[1]);
-  co_return co_await change_xattr(at, invocation.arguments[0], std::move(change));
+  return at.change(invocation.arguments[0], true, std::move(change));
 }
 
 }  // namespace

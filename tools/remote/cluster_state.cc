@@ -73,6 +73,12 @@ void summarize_leaderless(ClusterState& state) {
   }
 }
 
+// Whether the node refuses everything that adds files or data to the metadata.
+bool refuses_files(const net::DiskReport& disk) {
+  const net::MetadataUsage& usage = disk.metadata;
+  return disk.nearly_full || usage.snapshots_full || (usage.memory_max > 0 && usage.memory >= usage.memory_max);
+}
+
 void summarize_space(ClusterState& state) {
   std::set<NodeId> refusing;
   for (const net::DiskReport& disk : state.disks) {
@@ -125,11 +131,6 @@ void summarize(ClusterState& state) {
 }
 
 }  // namespace
-
-bool refuses_files(const net::DiskReport& disk) {
-  const net::MetadataUsage& usage = disk.metadata;
-  return disk.nearly_full || usage.snapshots_full || (usage.memory_max > 0 && usage.memory >= usage.memory_max);
-}
 
 net::FailureTolerance ClusterState::tolerates() const {
   net::FailureTolerance all = metadata_tolerates;

@@ -54,9 +54,6 @@ struct ClusterState : net::StatusReport {
   std::string problem() const;
 };
 
-// Whether the node refuses everything that adds files or data to the metadata.
-bool refuses_files(const net::DiskReport& disk);
-
 Task<Result<ClusterState>> read_cluster_state(Remote& from);
 
 // The estimated time to complete the work; empty while nothing is transferred.

@@ -1,5 +1,7 @@
 #include "tools/remote/failure.h"
 
+#include <array>
+
 #include "node/model/schema/path.h"
 #include "node/model/schema/quota.h"
 #include "tools/remote/file_text.h"
@@ -8,32 +10,12 @@ namespace vnetfs::remote {
 
 namespace {
 
-std::string_view verb_of(Attempt attempt) {
-  switch (attempt) {
-    case Attempt::read:
-      return "read";
-    case Attempt::list:
-      return "list";
-    case Attempt::store:
-      return "store";
-    case Attempt::create:
-    case Attempt::create_directory:
-      return "create";
-    case Attempt::remove:
-      return "remove";
-    case Attempt::change:
-      return "change";
-    case Attempt::rename:
-      return "move";
-    case Attempt::copy:
-      return "copy";
-    case Attempt::link:
-      return "link";
-    case Attempt::restore:
-      return "restore";
-  }
-  return "access";
-}
+// In the order of Attempt.
+constexpr std::array kVerbs = {"read",   "list", "store", "create", "create", "remove",
+                               "change", "move", "copy",  "link",   "restore"};
+static_assert(kVerbs.size() == static_cast<std::size_t>(Attempt::restore) + 1);
+
+std::string verb_of(Attempt attempt) { return kVerbs[static_cast<std::size_t>(attempt)]; }
 
 // What creates a new name fails with not_found only if the directory for it is missing.
 bool needs_parent(Attempt attempt) {
@@ -91,7 +73,7 @@ Failure explain(Attempt attempt, const std::string& path, const Error& error, bo
   constexpr std::string_view kDenied = "permission denied: ";
   std::string text = printable(std::string(error.message()));
   if (!text.starts_with(kDenied))
-    text = "cannot " + std::string(verb_of(attempt)) + " " + shown(path) + ": " + reason(attempt, path, error);
+    text = "cannot " + verb_of(attempt) + " " + shown(path) + ": " + reason(attempt, path, error);
   return Failure{Error(error.code(), std::move(text)), hint_for(attempt, path, error, nodes_down)};
 }
 

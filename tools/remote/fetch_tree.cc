@@ -7,7 +7,6 @@
 #include "tools/remote/file_text.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/local_io.h"
-#include "tools/remote/local_link.h"
 #include "tools/remote/local_tree.h"
 #include "tools/remote/parallel_transfers.h"
 #include "tools/remote/special_file.h"
@@ -34,10 +33,6 @@ class FetchWalk {
   Task<Status> run(std::string path, std::string target);
 
  private:
-  struct Directory {
-    std::string path;
-    node::Attributes attributes;
-  };
   // False when a transfer has failed. `depth`: of the entries in it.
   Task<Result<bool>> directory(std::string path, std::string target, node::Attributes attributes, std::size_t depth);
   Task<Result<bool>> entry(std::string source, std::string here, TreeEntries::Entry listed);
@@ -51,13 +46,12 @@ class FetchWalk {
   TreeEntries entries_;
   ParallelTransfers transfers_;
   node::HardLinks<Id> links_;
-  std::vector<Directory> directories_;  // parents first
+  std::vector<TreeDirectory> directories_;  // parents first
 };
 
 Task<Status> FetchWalk::run(std::string path, std::string target) {
-  auto top = co_await from_.names.stat(path, true, from_.timeout);
-  if (!top.ok()) co_return from_.failed(Attempt::read, path, top.error());
-  auto walked = co_await directory(path, std::move(target), top->attributes, 0);
+  CO_ASSIGN_OR_RETURN(node::Inode top, co_await from_.lookup(path));
+  auto walked = co_await directory(path, std::move(target), top.attributes, 0);
   if (!walked.ok()) transfers_.fail(walked.error());
   // It was removed or renamed before all of it was listed.
   if (walked.ok() && entries_.missing()) transfers_.fail(from_.failed(Attempt::list, path, Error(Code::not_found)));
@@ -83,9 +77,7 @@ Status FetchWalk::make_directory(const std::string& target) {
 Task<Result<bool>> FetchWalk::directory(std::string path, std::string target, node::Attributes attributes,
                                         std::size_t depth) {
   CO_RETURN_IF_ERROR(make_directory(target));
-  Directory& one = directories_.emplace_back();
-  one.path = target;
-  one.attributes = std::move(attributes);
+  directories_.push_back({target, std::move(attributes)});
   ++done_.directories;
   while (true) {
     CO_ASSIGN_OR_RETURN(const TreeEntries::Entry* next, co_await entries_.peek(depth));
@@ -101,10 +93,8 @@ Status FetchWalk::write_small(const std::string& target, const node::Inode& inod
   ASSIGN_OR_RETURN(std::unique_ptr<FileSink> sink, FileSink::create(from_.env, target));
   RETURN_IF_ERROR(sink->write_whole(content));
   RETURN_IF_ERROR(sink->finish(inode.attributes, done_.xattrs_left_out));
-  ++done_.files;
-  done_.bytes += inode.size;
   if (done_.progress) done_.progress->moved(inode.size);
-  if (done_.progress) done_.progress->file(target, inode.size);
+  done_.add_file(target, inode.size);
   return Status();
 }
 
@@ -130,8 +120,7 @@ Task<Result<bool>> FetchWalk::entry(std::string source, std::string here, TreeEn
     CO_RETURN_IF_ERROR(write_small(here, inode, *listed.content));
     co_return true;
   }
-  FetchParameters parameters;
-  parameters.resume = resume_ && inode.size > kInlineMax;
+  FetchParameters parameters{.resume = resume_ && inode.size > kInlineMax};
   co_return co_await transfers_.start_sized(
       inode.size, fetch_file(from_, std::move(source), std::move(here), std::move(parameters), done_));
 }

@@ -64,9 +64,7 @@ Status ModeChange::parse_clause(std::string_view clause, std::uint32_t umask, st
   if (whose == 0) whose = kAll & ~umask;
   if (at == clause.size()) return Code::invalid_argument;
   while (at < clause.size()) {
-    Step& step = steps.emplace_back();
-    step.operation = clause[at++];
-    step.whose = whose;
+    Step& step = steps.emplace_back(Step{.operation = clause[at++], .whose = whose});
     if (step.operation != '+' && step.operation != '-' && step.operation != '=') return Code::invalid_argument;
     const bool copies = at < clause.size() && std::string_view("ugo").find(clause[at]) != std::string_view::npos;
     if (copies) step.copied = clause[at++];
@@ -86,9 +84,7 @@ Result<ModeChange> ModeChange::parse(std::string_view text, std::uint32_t umask)
   if (!text.empty() && text.front() >= '0' && text.front() <= '9') {
     const auto mode = cli::number_in<std::uint32_t>(text, 8);
     if (!mode || *mode > kAll) return invalid_mode(text);
-    Step& step = change.steps_.emplace_back();
-    step.whose = kAll;
-    step.bits = *mode;
+    change.steps_.push_back({.whose = kAll, .bits = *mode});
     return change;
   }
   std::string_view rest = text;

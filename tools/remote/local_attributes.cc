@@ -15,6 +15,12 @@ namespace vnetfs::remote {
 
 namespace {
 constexpr std::int64_t kSecond = 1'000'000'000;
+
+constexpr std::pair<node::FileType, mode_t> kFormats[] = {
+    {node::FileType::regular, S_IFREG},     {node::FileType::directory, S_IFDIR},
+    {node::FileType::symlink, S_IFLNK},     {node::FileType::fifo, S_IFIFO},
+    {node::FileType::socket, S_IFSOCK},     {node::FileType::character_device, S_IFCHR},
+    {node::FileType::block_device, S_IFBLK}};
 }  // namespace
 
 node::Attributes attributes_of(const struct stat& about) {
@@ -66,24 +72,15 @@ node::Attributes new_attributes(Env& env, std::uint32_t mode) {
 }
 
 std::optional<node::FileType> type_of(const struct stat& about) {
-  switch (about.st_mode & S_IFMT) {
-    case S_IFREG:
-      return node::FileType::regular;
-    case S_IFDIR:
-      return node::FileType::directory;
-    case S_IFLNK:
-      return node::FileType::symlink;
-    case S_IFIFO:
-      return node::FileType::fifo;
-    case S_IFSOCK:
-      return node::FileType::socket;
-    case S_IFCHR:
-      return node::FileType::character_device;
-    case S_IFBLK:
-      return node::FileType::block_device;
-    default:
-      return std::nullopt;
-  }
+  for (const auto& [type, format] : kFormats)
+    if (format == (about.st_mode & S_IFMT)) return type;
+  return std::nullopt;
+}
+
+mode_t format_of(node::FileType type) {
+  for (const auto& [known, format] : kFormats)
+    if (known == type) return format;
+  return 0;
 }
 
 std::optional<std::uint64_t> device_of(const struct stat& about) {
@@ -105,10 +102,7 @@ bool unchanged(const node::Inode& there, const struct stat& here, const std::str
 
 timespec time_spec(std::int64_t modified) {
   std::int64_t rest = (modified % kSecond + kSecond) % kSecond;
-  timespec time;
-  time.tv_sec = (modified - rest) / kSecond;
-  time.tv_nsec = rest;
-  return time;
+  return {.tv_sec = (modified - rest) / kSecond, .tv_nsec = rest};
 }
 
 Status set_owner(const std::string& path, const node::Attributes& attributes) {

@@ -21,6 +21,8 @@ bool is_transferred(const node::Xattr& xattr);
 // Of a file that is created now by this user, for example from standard input.
 node::Attributes new_attributes(Env& env, std::uint32_t mode);
 std::optional<node::FileType> type_of(const struct stat& about);
+// The bits of a local mode for this type.
+mode_t format_of(node::FileType type);
 // The device number of a device file.
 std::optional<std::uint64_t> device_of(const struct stat& about);
 

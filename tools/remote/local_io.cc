@@ -135,13 +135,12 @@ Task<Status> PipeSink::write(std::uint64_t, Buffer bytes) {
   co_return co_await env_.pool().run(job);
 }
 
-Task<Status> PipeSink::hole(std::uint64_t offset, std::uint64_t length) {
+Task<Status> PipeSink::hole(std::uint64_t, std::uint64_t length) {
   const ByteVector zeros(64 * kKiB);
   while (length > 0) {
     std::size_t part = static_cast<std::size_t>(std::min<std::uint64_t>(length, zeros.size()));
     auto job = [this, view = ByteView(zeros).first(part)] { return write_all(descriptor_, view); };
     CO_RETURN_IF_ERROR(co_await env_.pool().run(job));
-    offset += part;
     length -= part;
   }
   co_return Status();

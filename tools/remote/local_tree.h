@@ -5,6 +5,12 @@
 
 namespace vnetfs::remote {
 
+// A directory that is yet to be created, or to get its attributes.
+struct TreeDirectory {
+  std::string path;
+  node::Attributes attributes;
+};
+
 // Both transfer files, directories, links and special files with their modes, owners and times, and merge into existing
 // directories. Files with several names in the tree keep them.
 Task<Status> store_tree(Remote& to, std::string source, std::string path, StoreParameters parameters, Transfer& done);

@@ -12,7 +12,7 @@ static_assert(kDirectoriesInRequest <= net::kBatchChangesMax);
 Task<Status> NewDirectories::add(std::string path, node::Attributes attributes) {
   if (queue_.size() >= kDirectoriesQueued) CO_RETURN_IF_ERROR(co_await wait_for(made_ + 1));
   CO_RETURN_IF_ERROR(status_);
-  queue_.push_back(Directory{std::move(path), std::move(attributes)});
+  queue_.push_back(TreeDirectory{std::move(path), std::move(attributes)});
   if (queue_.size() == 1) sender_.spawn(send_all());
   co_return Status();
 }

@@ -7,6 +7,7 @@
 
 #include "base/event.h"
 #include "base/task_group.h"
+#include "tools/remote/local_tree.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs::remote {
@@ -24,16 +25,12 @@ class NewDirectories {
   Task<void> stop() { return sender_.stop(); }
 
  private:
-  struct Directory {
-    std::string path;
-    node::Attributes attributes;
-  };
   Task<void> send_all();
   // Returns how many of the first directories in the queue it has created.
   Task<Result<std::size_t>> send_some();
 
   Remote& to_;
-  std::deque<Directory> queue_;  // with those that are being sent
+  std::deque<TreeDirectory> queue_;  // with those that are being sent
   std::uint64_t made_ = 0;
   Status status_;
   Event changed_;

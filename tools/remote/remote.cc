@@ -84,6 +84,18 @@ Error Remote::with_hint(Error error, std::string hint) {
   return error;
 }
 
+Task<Result<node::Inode>> Remote::lookup(std::string path, bool follow) {
+  auto inode = co_await names.stat(path, follow, timeout);
+  if (!inode.ok()) co_return failed(Attempt::read, path, inode.error());
+  co_return inode;
+}
+
+Task<Status> Remote::change(std::string path, bool follow, node::AttributeChange attributes) {
+  auto set = co_await names.set(path, follow, std::move(attributes), timeout);
+  if (!set.ok()) co_return failed(Attempt::change, path, set.error());
+  co_return Status();
+}
+
 Status run_with_cluster(const cli::Invocation& invocation, cli::Output& out, const Body& body, Subject subject) {
   auto connected = [&body](Remote& remote, const cli::Invocation& given, cli::Output& to) {
     return connect_and_run(remote, given, to, body);

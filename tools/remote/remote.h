@@ -25,6 +25,9 @@ struct Remote {
   Error failed(Attempt attempt, const std::string& path, const Error& error);
   // Keeps the next step for an error that explains itself.
   Error with_hint(Error error, std::string hint);
+  // Read and change the attributes of a file. Errors are explained. `follow`: a symbolic link at the end of the path.
+  Task<Result<node::Inode>> lookup(std::string path, bool follow = true);
+  Task<Status> change(std::string path, bool follow, node::AttributeChange attributes);
 
   node::ClientParts& parts;
   Env& env = parts.env;

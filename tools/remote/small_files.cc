@@ -41,11 +41,7 @@ Task<bool> SmallFiles::add(std::string source, std::string path, const struct st
     co_return skipped.ok();
   }
   bytes_ += static_cast<std::size_t>(about.st_size) + kPerFile + encode(*xattrs).size();
-  File& file = pending_.emplace_back();
-  file.xattrs = std::move(*xattrs);
-  file.source = std::move(source);
-  file.path = std::move(path);
-  file.about = about;
+  pending_.push_back({std::move(source), std::move(path), about, std::move(*xattrs)});
   if (pending_.size() < kFilesInRequest && bytes_ < kBytesInRequest) co_return true;
   co_return co_await flush();
 }
@@ -92,10 +88,8 @@ Task<Status> SmallFiles::store(Pending files, Permit) {
       continue;
     }
     if (!result.ok()) co_return to_.failed(Attempt::store, sent[i].path, result.error());
-    ++done_.files;
-    done_.bytes += result->size;
     if (done_.progress) done_.progress->moved(result->size);
-    if (done_.progress) done_.progress->file(sent[i].path, result->size);
+    done_.add_file(sent[i].path, result->size);
   }
   for (File& file : alone) CO_RETURN_IF_ERROR(co_await store_file(to_, file.source, file.path, parameters_, done_));
   co_return Status();

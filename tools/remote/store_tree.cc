@@ -10,7 +10,6 @@
 #include "tools/remote/file_text.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/local_io.h"
-#include "tools/remote/local_link.h"
 #include "tools/remote/local_tree.h"
 #include "tools/remote/small_files.h"
 #include "tools/remote/special_file.h"
@@ -53,10 +52,6 @@ class StoreWalk {
   Task<Status> run(std::string source, std::string path);
 
  private:
-  struct Directory {
-    std::string path;
-    node::Attributes attributes;
-  };
   using Known = std::optional<node::Inode>;  // what the cluster has under the same name
 
   // False when a transfer has failed. `depth`: of the entries in the directory, or of the entry.
@@ -82,7 +77,7 @@ class StoreWalk {
   ParallelTransfers transfers_;
   SmallFiles small_;
   node::HardLinks<std::pair<dev_t, ino_t>> links_;
-  std::vector<Directory> directories_;  // parents first
+  std::vector<TreeDirectory> directories_;  // parents first
 };
 
 Task<Status> StoreWalk::run(std::string source, std::string path) {
@@ -121,9 +116,7 @@ Task<Status> StoreWalk::set_attributes(std::string path, node::Attributes attrib
   change.gid = attributes.gid;
   change.modified = attributes.modified;
   change.xattrs = std::move(attributes.xattrs);
-  auto set = co_await to_.names.set(path, false, std::move(change), to_.timeout);
-  if (!set.ok()) co_return to_.failed(Attempt::change, path, set.error());
-  co_return Status();
+  co_return co_await to_.change(path, false, std::move(change));
 }
 
 Task<Status> StoreWalk::update_xattrs(std::string source, std::string path, std::vector<node::Xattr> present) {
@@ -137,15 +130,13 @@ Task<Status> StoreWalk::update_xattrs(std::string source, std::string path, std:
     if (gone && parameters_.remove_others && !belongs_to_gateway(xattr)) change.xattrs_gone.push_back(xattr.name);
   }
   if (change.xattrs.empty() && change.xattrs_gone.empty()) co_return Status();
-  auto set = co_await to_.names.set(path, false, std::move(change), to_.timeout);
-  if (!set.ok()) co_return to_.failed(Attempt::change, path, set.error());
-  co_return Status();
+  co_return co_await to_.change(path, false, std::move(change));
 }
 
 Task<Status> StoreWalk::finish_directories() {
   ParallelTransfers finishing(to_.env);
   for (; !directories_.empty(); directories_.pop_back()) {
-    Directory& last = directories_.back();
+    TreeDirectory& last = directories_.back();
     co_await finishing.start(set_attributes(std::move(last.path), std::move(last.attributes)));
   }
   co_return co_await finishing.join();
@@ -186,9 +177,7 @@ Task<Result<bool>> StoreWalk::directory(std::string source, std::string path, st
     if (!exists) parameters_.preview("store", path + "/");
   } else {
     if (!exists) CO_RETURN_IF_ERROR(co_await new_directories_.add(path, attributes_of(about)));
-    Directory& one = directories_.emplace_back();
-    one.path = path;
-    one.attributes = attributes_of(about);
+    TreeDirectory& one = directories_.emplace_back(TreeDirectory{path, attributes_of(about)});
     // A directory that cannot be read is reported below.
     if (auto xattrs = xattrs_of(source); xattrs.ok() && !exists) one.attributes.xattrs = std::move(*xattrs);
     ++done_.directories;
@@ -211,10 +200,7 @@ Task<Result<bool>> StoreWalk::directory(std::string source, std::string path, st
     CO_ASSIGN_OR_RETURN(bool goes_on, co_await entry(below(source, name), below(path, name), std::move(known), depth));
     if (!goes_on) co_return false;
   }
-  if (parameters_.remove_others && exists) {
-    auto rest = co_await match(path, std::string(), depth);
-    if (!rest.ok()) co_return rest.error();
-  }
+  if (parameters_.remove_others && exists) CO_RETURN_IF_ERROR(co_await match(path, std::string(), depth));
   co_return true;
 }
 

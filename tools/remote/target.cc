@@ -15,8 +15,7 @@ Task<Result<Target>> find_target(Remote& at, std::string path, std::size_t sourc
   const bool hidden = found.is(Code::permission_denied);
   if (!found.ok() && !hidden && !found.is(Code::not_found)) co_return at.failed(Attempt::read, path, found.error());
   const bool must_be_directory = sources > 1 || path.ends_with('/');
-  Target target;
-  target.path = path;
+  Target target{.path = path};
   target.directory = hidden ? must_be_directory : found.ok() && found->type == node::FileType::directory;
   if (target.directory || !must_be_directory) co_return target;
   auto parsed = node::Path::parse(path);

@@ -57,12 +57,45 @@ Task<Result<node::Inode>> fetch_to(Remote& from, std::string path, node::ByteSin
   co_return co_await explain_fetch(from, path, fetched.error());
 }
 
+// Where an interrupted transfer of this version is kept.
+std::string partial_file(const std::string& target, const node::Inode& inode) {
+  const std::string version = last_name(target) + to_hex(inode.etag);
+  return target.substr(0, target.rfind('/') + 1) + ".vortex-part-" + sha256(as_bytes(version)).hex().substr(0, 16);
+}
+
+// Continues where an earlier attempt was interrupted. `there`: the file as it was just found.
+Task<Status> fetch_rest(Remote& from, std::string path, std::string target, node::Inode there, Transfer& done) {
+  struct stat here {};
+  if (::lstat(target.c_str(), &here) == 0 && unchanged(there, here, std::string())) {
+    ++done.skipped;
+    co_return Status();
+  }
+  CO_ASSIGN_OR_RETURN(std::unique_ptr<FileSink> sink, FileSink::resume(from.env, target, partial_file(target, there)));
+  const Range rest{.offset = sink->size()};
+  if (done.progress) done.progress->moved(rest.offset);
+  CO_ASSIGN_OR_RETURN(node::Inode fetched, co_await fetch_to(from, path, *sink, rest, done.progress));
+  if (fetched.etag != there.etag) {
+    sink->discard();
+    co_return Error(Code::stale, "cannot fetch " + printable(path) + ": it has changed meanwhile; try again");
+  }
+  CO_RETURN_IF_ERROR(sink->finish(fetched.attributes, done.xattrs_left_out));
+  done.add_file(target, fetched.size);
+  done.bytes -= rest.offset;
+  co_return Status();
+}
+
 }  // namespace
 
 Status Transfer::unreadable(const Error& error) {
   if (!keep_going || error.is(Code::cancelled)) return error;
   failures.emplace_back(error.message());
   return Status();
+}
+
+void Transfer::add_file(const std::string& name, std::uint64_t size) {
+  ++files;
+  bytes += size;
+  if (progress) progress->file(name, size);
 }
 
 Task<Status> store_file(Remote& to, std::string source, std::string path, StoreParameters parameters, Transfer& done) {
@@ -93,59 +126,20 @@ Task<Status> store_file(Remote& to, std::string source, std::string path, StoreP
   options.change.only_if.version = parameters.if_version;
   node::Storer storer(to.env, to.files, to.holders);
   Result<node::Inode> stored(Code::internal);
-  Attempt attempt = Attempt::store;
   if (parameters.offset) {
-    attempt = Attempt::change;
     stored = co_await storer.write(path, *parameters.offset, bytes, options);
   } else {
     stored = co_await storer.store(path, bytes, options);
   }
   if (!stored.ok() && !bytes.status().ok()) co_return done.unreadable(bytes.status().error());
-  if (!stored.ok()) co_return to.failed(attempt, path, stored.error());
-  ++done.files;
-  done.bytes += stored->size;
+  if (!stored.ok()) co_return to.failed(parameters.offset ? Attempt::change : Attempt::store, path, stored.error());
   done.bytes_sent += storer.stats().bytes_sent;
   done.copies_found += storer.stats().copies_found;
-  if (done.progress) {
-    done.progress->copies(storer.stats().copies_sent + storer.stats().copies_found);
-    done.progress->file(path, stored->size);
-  }
+  if (done.progress) done.progress->copies(storer.stats().copies_sent + storer.stats().copies_found);
+  done.add_file(path, stored->size);
   done.last = std::move(*stored);
   co_return Status();
 }
-
-namespace {
-
-// Where an interrupted transfer of this version is kept.
-std::string partial_file(const std::string& target, const node::Inode& inode) {
-  const std::string version = last_name(target) + to_hex(inode.etag);
-  return target.substr(0, target.rfind('/') + 1) + ".vortex-part-" + sha256(as_bytes(version)).hex().substr(0, 16);
-}
-
-// Continues where an earlier attempt was interrupted. `there`: the file as it was just found.
-Task<Status> fetch_rest(Remote& from, std::string path, std::string target, node::Inode there, Transfer& done) {
-  struct stat here {};
-  if (::lstat(target.c_str(), &here) == 0 && unchanged(there, here, std::string())) {
-    ++done.skipped;
-    co_return Status();
-  }
-  CO_ASSIGN_OR_RETURN(std::unique_ptr<FileSink> sink, FileSink::resume(from.env, target, partial_file(target, there)));
-  Range rest;
-  rest.offset = sink->size();
-  if (done.progress) done.progress->moved(rest.offset);
-  CO_ASSIGN_OR_RETURN(node::Inode fetched, co_await fetch_to(from, path, *sink, rest, done.progress));
-  if (fetched.etag != there.etag) {
-    sink->discard();
-    co_return Error(Code::stale, "cannot fetch " + printable(path) + ": it has changed meanwhile; try again");
-  }
-  CO_RETURN_IF_ERROR(sink->finish(fetched.attributes, done.xattrs_left_out));
-  ++done.files;
-  done.bytes += fetched.size - rest.offset;
-  if (done.progress) done.progress->file(target, fetched.size);
-  co_return Status();
-}
-
-}  // namespace
 
 Task<Status> fetch_file(Remote& from, std::string path, std::string target, FetchParameters parameters,
                         Transfer& done) {
@@ -158,19 +152,16 @@ Task<Status> fetch_file(Remote& from, std::string path, std::string target, Fetc
     co_return Status();
   }
   if (range.from_end || parameters.resume) {
-    auto inode = co_await from.names.stat(path, true, from.timeout);
-    if (!inode.ok()) co_return from.failed(Attempt::read, path, inode.error());
-    if (parameters.resume) co_return co_await fetch_rest(from, path, target, std::move(*inode), done);
-    range.offset = inode->size - std::min(inode->size, *range.from_end);
+    CO_ASSIGN_OR_RETURN(node::Inode inode, co_await from.lookup(path));
+    if (parameters.resume) co_return co_await fetch_rest(from, path, target, std::move(inode), done);
+    range.offset = inode.size - std::min(inode.size, *range.from_end);
     range.from_end.reset();
   }
   CO_ASSIGN_OR_RETURN(std::unique_ptr<FileSink> sink, FileSink::create(from.env, target));
   sink->begin_at(range.offset);
   CO_ASSIGN_OR_RETURN(node::Inode fetched, co_await fetch_to(from, path, *sink, range, done.progress));
   CO_RETURN_IF_ERROR(sink->finish(fetched.attributes, done.xattrs_left_out));
-  ++done.files;
-  done.bytes += fetched.size;
-  if (done.progress) done.progress->file(target, fetched.size);
+  done.add_file(target, fetched.size);
   co_return Status();
 }
 

@@ -29,6 +29,8 @@ struct Transfer {
   std::vector<std::string> failures;
   // The result for a local file that cannot be read.
   Status unreadable(const Error& error);
+  // Counts a complete file.
+  void add_file(const std::string& name, std::uint64_t size);
 };
 
 struct StoreParameters {

@@ -22,11 +22,7 @@ Task<Status> TreeEntries::read_page() {
     // The names become local paths.
     if (listed.depth >= after_.size() || !node::check_name(listed.name).ok())
       co_return at_.failed(Attempt::list, path_, Error(Code::bad_message, "the listing is not a tree"));
-    Entry& entry = page_.emplace_back();
-    entry.inode = std::move(listed.inode);
-    entry.depth = listed.depth;
-    entry.name = std::move(listed.name);
-    entry.content = std::move(listed.content);
+    const Entry& entry = page_.emplace_back(std::move(listed));
     after_.resize(entry.depth);
     after_.push_back(entry.name);
     if (entry.inode.type == node::FileType::directory) after_.emplace_back();

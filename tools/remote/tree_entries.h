@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "node/model/protocol/listing.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs::remote {
@@ -15,12 +16,7 @@ namespace vnetfs::remote {
 // Entries come in the order of their names, and after each directory what is below it.
 class TreeEntries {
  public:
-  struct Entry {
-    std::size_t depth = 0;  // 0: in the directory itself
-    std::string name;
-    node::Inode inode;
-    std::optional<ByteVector> content;  // of most small files, if it was asked for
-  };
+  using Entry = node::TreeListed;
   enum class Content : std::uint8_t { no, yes };
 
   TreeEntries(Remote& at, std::string path, Content content = Content::no)

@@ -18,10 +18,9 @@ class VerifyWalk {
 
   Task<Status> run() {
     const std::string path = path_;
-    auto top = co_await from_.names.stat(path, false, from_.timeout);
-    if (!top.ok()) co_return from_.failed(Attempt::read, path, top.error());
+    CO_ASSIGN_OR_RETURN(node::Inode top, co_await from_.lookup(path, false));
     TreeEntries entries(from_, path);
-    auto walked = co_await entry(entries, path, std::move(*top), 0);
+    auto walked = co_await entry(entries, path, std::move(top), 0);
     if (!walked.ok()) transfers_.fail(walked.error());
     // It was removed or renamed before all of it was listed.
     if (walked.ok() && entries.missing()) transfers_.fail(from_.failed(Attempt::list, path, Error(Code::not_found)));

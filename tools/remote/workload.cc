@@ -192,8 +192,7 @@ Task<Status> Run::create(std::uint64_t index) {
 }
 
 Task<Status> Run::mkdir(std::uint64_t index) {
-  auto made = co_await on_.names.make_directory(name(index), false, node::Attributes(), on_.timeout);
-  if (!made.ok()) co_return made.error();
+  CO_RETURN_IF_ERROR(co_await on_.names.make_directory(name(index), false, node::Attributes(), on_.timeout));
   co_return Status();
 }
 
@@ -202,16 +201,14 @@ Task<Status> Run::fetch(std::uint64_t index) {
   node::FetchOptions options;
   options.record_timeout = on_.timeout;
   node::Fetcher fetcher(on_.env, on_.files, on_.holders);
-  auto fetched = co_await fetcher.fetch(name(index), sink, options);
-  if (!fetched.ok()) co_return fetched.error();
+  CO_RETURN_IF_ERROR(co_await fetcher.fetch(name(index), sink, options));
   if (sink.count() != size_) co_return Error(Code::damaged, "a file has the wrong size");
   run_.bytes += sink.count();
   co_return Status();
 }
 
 Task<Status> Run::stat(std::uint64_t index) {
-  auto found = co_await on_.names.stat(name(index), true, on_.timeout);
-  if (!found.ok()) co_return found.error();
+  CO_RETURN_IF_ERROR(co_await on_.names.stat(name(index), true, on_.timeout));
   co_return Status();
 }
 
@@ -253,8 +250,7 @@ Task<Status> Run::overwrite(std::uint64_t index) {
   order.bytes = to_vector(ByteView(pattern_).subspan(drawn % (kPatternSize - kOverwritten), kOverwritten));
   store_le(order.bytes.data(), index);
   store_le(order.bytes.data() + kOverwritten - sizeof index, index);
-  auto written = co_await on_.files.edit(overwritten_, std::move(order), on_.names.change(on_.timeout));
-  if (!written.ok()) co_return written.error();
+  CO_RETURN_IF_ERROR(co_await on_.files.edit(overwritten_, std::move(order), on_.names.change(on_.timeout)));
   run_.bytes += kOverwritten;
   co_return Status();
 }
@@ -288,8 +284,7 @@ Task<Status> Run::race(std::uint64_t index) {
 
 Task<Status> Run::prepare() {
   if (inner_ != directory_) {
-    auto made = co_await on_.names.make_directory(inner_, true, node::Attributes(), on_.timeout);
-    if (!made.ok()) co_return made.error();
+    CO_RETURN_IF_ERROR(co_await on_.names.make_directory(inner_, true, node::Attributes(), on_.timeout));
   }
   const Operation make = size_ == 0 ? &Run::create : &Run::store;
   if (kind_.prepares) co_return co_await all(make, count_, false);
@@ -342,8 +337,7 @@ Task<Status> Run::all(Operation what, std::uint64_t count, bool timed) {
 Task<Result<WorkloadRun>> Run::run() {
   node::Attributes attributes;
   attributes.mode = 0755;
-  auto made = co_await on_.names.make_directory(directory_, false, attributes, on_.timeout);
-  if (!made.ok()) co_return made.error();
+  CO_RETURN_IF_ERROR(co_await on_.names.make_directory(directory_, false, attributes, on_.timeout));
   Status status = co_await prepare();
   std::string_view workload = kind_.name;
   run_ = WorkloadRun();
@@ -358,8 +352,7 @@ Task<Result<WorkloadRun>> Run::run() {
   CO_RETURN_IF_ERROR(std::move(status));
   if (!removed.ok()) co_return removed.error();
   node::RemoteTrash trash(on_.env, on_.files, on_.names, on_.timeout);
-  auto purged = co_await trash.empty(directory_);
-  if (!purged.ok()) co_return purged.error();
+  CO_RETURN_IF_ERROR(co_await trash.empty(directory_));
   run_.workload = options_.workload;
   run_.clients = clients_;
   if (workload != "list") run_.ops = latencies_.size();

@@ -52,9 +52,7 @@ class AttributeWalk {
   Task<Status> set(std::string path, const Inode& inode, bool follow) {
     std::optional<AttributeChange> change = change_(inode);
     if (!change) co_return Status();
-    auto changed = co_await at_.names.set(path, follow, std::move(*change), at_.timeout);
-    if (!changed.ok()) co_return at_.failed(Attempt::change, path, changed.error());
-    co_return Status();
+    co_return co_await at_.change(path, follow, std::move(*change));
   }
 
   Remote& at_;

@@ -68,14 +68,13 @@ std::string line_of(const std::string& name, const Inode& inode, bool details) {
 Task<Status> ls_one(Remote& from, std::string path, const cli::Invocation& invocation, cli::Output& out,
                     nlohmann::json& entries) {
   const bool details = invocation.has("--long");
-  auto inode = co_await from.names.stat(path, true, from.timeout);
-  if (!inode.ok()) co_return from.failed(Attempt::read, path, inode.error());
+  CO_ASSIGN_OR_RETURN(node::Inode inode, co_await from.lookup(path));
   auto show = [&](const std::string& name, const std::string& full, const Inode& each) {
     out.text(line_of(name, each, details));
     if (out.json()) entries.push_back(node::file_json(full, each));
   };
-  if (inode->type != FileType::directory) {
-    show(path, path, *inode);
+  if (inode.type != FileType::directory) {
+    show(path, path, inode);
     co_return Status();
   }
   if (invocation.has("--recursive")) {
@@ -115,13 +114,12 @@ Task<Status> tree(Remote& from, const cli::Invocation& invocation, cli::Output& 
 
 Task<Status> stat(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
   const std::string& path = invocation.arguments[0];
-  auto inode = co_await from.names.stat(path, !invocation.has("--no-follow"), from.timeout);
-  if (!inode.ok()) co_return from.failed(Attempt::read, path, inode.error());
-  nlohmann::json fields = node::file_json(path, *inode);
+  CO_ASSIGN_OR_RETURN(node::Inode inode, co_await from.lookup(path, !invocation.has("--no-follow")));
+  nlohmann::json fields = node::file_json(path, inode);
   for (const auto& [name, value] : fields.items()) {
     out.put(name, value);
     std::string shown = value.is_string() ? remote::printable(value.get<std::string>()) : value.dump();
-    if (name == "mtime") shown = node::time_text(inode->attributes.modified);
+    if (name == "mtime") shown = node::time_text(inode.attributes.modified);
     if (!value.is_null()) out.text(name + std::string(9 - std::min<std::size_t>(8, name.size()), ' ') + shown + "\n");
   }
   co_return Status();
@@ -135,12 +133,11 @@ Task<Status> du(Remote& from, const cli::Invocation& invocation, cli::Output& ou
       bytes += inode.size;
       (inode.type == FileType::directory ? directories : files) += 1;
     };
-    auto inode = co_await from.names.stat(path, true, from.timeout);
-    if (!inode.ok()) co_return from.failed(Attempt::read, path, inode.error());
-    if (inode->type == FileType::directory) {
+    CO_ASSIGN_OR_RETURN(node::Inode inode, co_await from.lookup(path));
+    if (inode.type == FileType::directory) {
       CO_RETURN_IF_ERROR(co_await walk(from, path, visit));
     } else {
-      visit(path, *inode, 0);
+      visit(path, inode, 0);
     }
     out.text(human_size(bytes) + "  " + counted(files, "file", "files") + "  " +
              counted(directories, "directory", "directories") + "  " + remote::printable(path) + "\n");

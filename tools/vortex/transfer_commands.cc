@@ -192,10 +192,9 @@ Task<Status> fetch(Remote& from, const cli::Invocation& invocation, cli::Output&
   for (std::size_t i = 0; i < sources; ++i) {
     const std::string& source = invocation.arguments[i];
     std::string path = directory ? remote::below(target, remote::last_name(source)) : target;
-    auto inode = co_await from.names.stat(source, true, from.timeout);
-    if (!inode.ok()) co_return from.failed(Attempt::read, source, inode.error());
-    bool is_tree = inode->type == node::FileType::directory;
-    if (!is_tree) progress.expect(inode->size);
+    CO_ASSIGN_OR_RETURN(node::Inode inode, co_await from.lookup(source));
+    bool is_tree = inode.type == node::FileType::directory;
+    if (!is_tree) progress.expect(inode.size);
     if (is_tree && (target == "-" || !invocation.has("--recursive"))) {
       if (target != "-") out.hint("'vortex fetch -r' fetches a directory and its contents");
       co_return Error(Code::is_directory, "cannot fetch " + remote::printable(source) + ": is a directory");
