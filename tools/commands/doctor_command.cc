@@ -25,23 +25,9 @@ Task<void> ask_view(Remote& from, net::Target target, std::vector<MembershipView
   net::ListMembersRequest request;
   net::CallOptions options(kViewWithin);
   auto seen = co_await from.session.peers().call<net::ListMembers>(target, std::move(request), std::move(options));
-  if (!seen.ok() && !seen.is(Code::unreachable)) co_return;
-  MembershipView& view = into.emplace_back();
-  view.node = target.id;
-  if (seen.ok()) {
-    view.members = std::move(seen->response);
-  } else {
-    view.unreachable = seen.error().message();
-  }
-}
-
-Task<void> ask_views(Remote& from, const ClusterState& state, std::vector<MembershipView>& into) {
-  TaskGroup asking(from.env.loop());
-  std::size_t asked = 0;
-  for (const net::Member& member : state.members.members)
-    if (member.health == net::Health::alive && asked++ < kViewsMax)
-      asking.spawn(ask_view(from, net::Target(member.id, member.address), into));
-  co_await asking.join();
+  if (seen.ok()) into.push_back({.node = target.id, .members = std::move(seen->response)});
+  if (seen.is(Code::unreachable))
+    into.push_back({.node = target.id, .unreachable = std::string(seen.error().message())});
 }
 
 std::string word_of(Finding::Severity severity) {
@@ -74,7 +60,12 @@ nlohmann::json findings_json(const std::vector<Finding>& findings) { return json
 
 Task<std::vector<Finding>> examine(Remote& from, const ClusterState& state) {
   std::vector<MembershipView> views;
-  co_await ask_views(from, state, views);
+  TaskGroup asking(from.env.loop());
+  std::size_t asked = 0;
+  for (const net::Member& member : state.members.members)
+    if (member.health == net::Health::alive && asked++ < kViewsMax)
+      asking.spawn(ask_view(from, net::Target(member.id, member.address), views));
+  co_await asking.join();
   co_return diagnose(state, views);
 }
 

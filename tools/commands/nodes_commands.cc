@@ -58,9 +58,7 @@ Task<Status> nodes(Remote& from, const cli::Invocation&, cli::Output& out) {
 
 RingView view_of(const ClusterState& state) {
   std::map<NodeId, net::NodeReport> reports = by_id(state);
-  RingView view;
-  view.copies = state.members.settings.replicas;
-  view.stored = state.bytes_stored;
+  RingView view{.copies = state.members.settings.replicas, .stored = state.bytes_stored};
   for (const net::Member& member : state.members.members) {
     RingNodeView& node = view.nodes.emplace_back();
     bool lost = std::ranges::find(state.members.lost, member.id) != state.members.lost.end();
@@ -77,16 +75,13 @@ RingView view_of(const ClusterState& state) {
 // "2TiB" or "2TiB,rack-3".
 Result<dht::RingNode> parse_new_node(const std::string& text) {
   std::size_t comma = std::min(text.find(','), text.size());
-  dht::RingNode node;
   auto capacity = parse_size(text.substr(0, comma));
   if (!capacity.ok() || *capacity == 0)
     return Error(Code::invalid_argument,
                  "--with " + text + ": expected SIZE or SIZE,ZONE, such as 2TiB or 2TiB,rack-3");
-  node.weight = *capacity;
-  node.zone = text.substr(std::min(comma + 1, text.size()));
   // Shares do not depend on the id.
-  node.id = sha256(as_bytes("a node that may join"));
-  return node;
+  return dht::RingNode{sha256(as_bytes("a node that may join")), *capacity,
+                       text.substr(std::min(comma + 1, text.size()))};
 }
 
 // The ring after the change that --with or --without describes.
@@ -114,8 +109,7 @@ Task<Status> ring(Remote& from, const cli::Invocation& invocation, cli::Output& 
     out.put_all(preview_json(preview));
     co_return Status();
   }
-  RingStyle style;
-  style.color = ::isatty(STDOUT_FILENO) != 0;
+  const RingStyle style{.color = ::isatty(STDOUT_FILENO) != 0};
   out.text(ring_text(view, style));
   out.put_all(ring_json(view));
   co_return Status();
@@ -139,9 +133,8 @@ Task<Status> topology(Remote& from, const cli::Invocation& invocation, cli::Outp
     request.heartbeat_ms = static_cast<std::uint32_t>(std::max<std::int64_t>(0, to_ms(heartbeat)));
   }
   if (!invocation.arguments.empty() || invocation.has("--heartbeat")) {
-    auto changed = co_await from.session.ask<net::ChangeSettings>(request, from.timeout);
-    if (!changed.ok()) co_return std::move(changed).error();
-    settings = changed->settings;
+    CO_ASSIGN_OR_RETURN(const auto changed, co_await from.session.ask<net::ChangeSettings>(request, from.timeout));
+    settings = changed.settings;
   }
   std::string name(dht::to_string(settings.topology));
   out.text(name + ", heartbeat interval " + std::to_string(settings.heartbeat_ms) + " ms\n");

@@ -59,13 +59,9 @@ class StatusLine {
 };
 
 Task<Result<net::Member>> ask(Remote& at, NodeId node, MembershipState state, bool force) {
-  net::SetMembershipStateRequest request;
-  request.id = node;
-  request.state = state;
-  request.force = force;
-  auto done = co_await at.session.ask<net::SetMembershipState>(request, at.timeout);
-  if (!done.ok()) co_return std::move(done).error();
-  co_return std::move(done->member);
+  const net::SetMembershipStateRequest request{.id = node, .state = state, .force = force};
+  CO_ASSIGN_OR_RETURN(auto done, co_await at.session.ask<net::SetMembershipState>(request, at.timeout));
+  co_return std::move(done.member);
 }
 
 // The speed of rebalancing and the reason for delays, as text. Empty if unknown.

@@ -19,55 +19,44 @@ using nlohmann::json;
 using remote::ClusterState;
 using remote::Remote;
 
-Task<Status> show_work(Remote& from, cli::Output& out, net::WorkReport ClusterState::*which) {
+template <net::WorkReport ClusterState::*kWork>
+Task<Status> show_work(Remote& from, const cli::Invocation&, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
-  const net::WorkReport& work = state.*which;
+  const net::WorkReport& work = state.*kWork;
   out.put_all(work_json(work));
   out.text(work_text(work) + "\n");
   if (state.partitions_unscanned > 0)
     out.text(counted(state.partitions_unscanned, "partition is", "partitions are") + " not scanned yet\n");
   co_return Status();
 }
-Task<Status> repair_status(Remote& from, const cli::Invocation&, cli::Output& out) {
-  return show_work(from, out, &ClusterState::repair);
-}
-Task<Status> rebalance_status(Remote& from, const cli::Invocation&, cli::Output& out) {
-  return show_work(from, out, &ClusterState::rebalance);
-}
-
-Task<Status> order(Remote& at, net::ManagerCommand what, std::uint64_t rate, bool everywhere, cli::Output& out) {
+Task<Status> control(Remote& at, net::ManagerCommand what, std::uint64_t rate, cli::Output& out) {
   net::ControlManagersRequest request;
   request.what = what;
   request.rate_bytes = rate;
-  request.everywhere = everywhere;
+  request.everywhere = what == net::ManagerCommand::start_scrub;
   CO_ASSIGN_OR_RETURN(net::ControlManagersResponse done,
                       co_await at.session.ask<net::ControlManagers>(request, at.timeout));
-  if (everywhere) out.put("nodes", done.nodes);
+  if (request.everywhere) out.put("nodes", done.nodes);
   co_return Status();
 }
 
 template <net::ManagerCommand kWhat>
-Task<Status> steer(Remote& at, const cli::Invocation&, cli::Output& out) {
-  return order(at, kWhat, 0, false, out);
+Task<Status> send_command(Remote& at, const cli::Invocation&, cli::Output& out) {
+  return control(at, kWhat, 0, out);
 }
 Task<Status> repair_resume(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   bool anyway = invocation.has("--anyway");
-  return order(at, anyway ? net::ManagerCommand::resume_repair_anyway : net::ManagerCommand::resume_repair, 0, false,
-               out);
+  return control(at, anyway ? net::ManagerCommand::resume_repair_anyway : net::ManagerCommand::resume_repair, 0, out);
 }
 Task<Status> rebalance_rate(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   std::uint64_t rate = 0;
   if (invocation.arguments[0] != "unlimited") {
     CO_ASSIGN_OR_RETURN(rate, parse_size(invocation.arguments[0]));
   }
-  CO_RETURN_IF_ERROR(co_await order(at, net::ManagerCommand::set_rate, rate, false, out));
+  CO_RETURN_IF_ERROR(co_await control(at, net::ManagerCommand::set_rate, rate, out));
   out.put("rate_bytes", rate);
   co_return Status();
 }
-Task<Status> scrub_start(Remote& at, const cli::Invocation&, cli::Output& out) {
-  return order(at, net::ManagerCommand::start_scrub, 0, true, out);
-}
-
 Task<Status> scrub_status(Remote& from, const cli::Invocation&, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
   json nodes = json::array();
@@ -126,18 +115,18 @@ std::vector<cli::Command> repair_commands() {
   return {
       cli::declare("Monitoring", "events", "", "show recent events of all nodes", remote::with_cluster(events),
                    {{"--count", "N", "show the latest N events (default: 100)"}}),
-      administration("repair status", "show repair progress", repair_status),
+      administration("repair status", "show repair progress", show_work<&ClusterState::repair>),
       administration("repair pause", "stop replacing missing copies until 'repair resume'",
-                     steer<ManagerCommand::pause_repair>),
+                     send_command<ManagerCommand::pause_repair>),
       resume,
-      administration("rebalance status", "show rebalancing progress", rebalance_status),
+      administration("rebalance status", "show rebalancing progress", show_work<&ClusterState::rebalance>),
       administration("rebalance pause", "stop moving copies to their owners until 'rebalance resume'",
-                     steer<ManagerCommand::pause_rebalance>),
-      administration("rebalance resume", "resume rebalancing", steer<ManagerCommand::resume_rebalance>),
+                     send_command<ManagerCommand::pause_rebalance>),
+      administration("rebalance resume", "resume rebalancing", send_command<ManagerCommand::resume_rebalance>),
       cli::declare("Administration", "rebalance rate", "SIZE|unlimited", "limit the rate at which nodes receive copies",
                    remote::with_cluster(rebalance_rate), {},
                    "SIZE is in bytes per second and node, such as 50MiB. The limit applies to repair and rebalancing."),
-      administration("scrub start", "verify all stored chunks now", scrub_start),
+      administration("scrub start", "verify all stored chunks now", send_command<ManagerCommand::start_scrub>),
       administration("scrub status", "show the results of chunk verification", scrub_status)};
 }
 

@@ -24,38 +24,28 @@ using remote::Remote;
 // Chunks per request.
 constexpr std::size_t kExtentsAtOnce = 128;
 
-struct Where {
-  std::uint32_t partition = 0;
-  std::optional<net::PartitionReport> report;  // empty if no leader responds
-};
-
-Task<Result<Where>> partition_at(Remote& from, Id partition_key) {
+Task<Status> show_partition(Remote& from, Id partition_key, cli::Output& out) {
   const std::uint32_t partitions = from.session.members().settings.partitions;
   if (!dht::valid_partition_count(partitions))
     co_return Error(Code::bad_message, "the cluster reports an invalid number of partitions");
-  Where where;
-  where.partition = dht::partition_of(partition_key, partitions);
+  const std::uint32_t partition = dht::partition_of(partition_key, partitions);
   CO_ASSIGN_OR_RETURN(net::StatusReport all, co_await from.session.report(net::status::kPartitions, from.timeout));
-  for (net::PartitionReport& report : all.partitions)
-    if (report.id == where.partition) where.report = std::move(report);
-  co_return where;
-}
-
-void show_partition(const Where& where, cli::Output& out) {
-  json members = json::array();
-  std::string text = "partition  " + std::to_string(where.partition);
-  if (where.report) {
-    text += "  leader " + where.report->leader.short_hex() + "  replicas";
-    for (const net::PartitionReplica& replica : where.report->members) {
+  const auto report = std::ranges::find(all.partitions, partition, &net::PartitionReport::id);
+  json leader, members = json::array();
+  std::string text = "partition  " + std::to_string(partition);
+  if (report != all.partitions.end()) {
+    leader = report->leader.hex();
+    text += "  leader " + report->leader.short_hex() + "  replicas";
+    for (const net::PartitionReplica& replica : report->members) {
       members.push_back(replica.node.hex());
       text += " " + replica.node.short_hex();
     }
   } else {
     text += "  (no leader responds)";
   }
-  json leader = where.report ? json(where.report->leader.hex()) : json(nullptr);
-  out.put("partition", {{"id", where.partition}, {"leader", leader}, {"members", members}});
+  out.put("partition", {{"id", partition}, {"leader", leader}, {"members", members}});
   out.text(text + "\n");
+  co_return Status();
 }
 
 std::string short_ids(const std::vector<NodeId>& nodes) {
@@ -118,9 +108,8 @@ Task<Status> where(Remote& from, const cli::Invocation& invocation, cli::Output&
   auto located = co_await from.files.locate(path, from.timeout);
   if (!located.ok()) co_return from.failed(remote::Attempt::read, path, located.error());
   node::Inode inode = located->inode;
-  CO_ASSIGN_OR_RETURN(Where location, co_await partition_at(from, located->partition_key));
+  CO_RETURN_IF_ERROR(co_await show_partition(from, located->partition_key, out));
   out.put("path", path);
-  show_partition(location, out);
   if (inode.manifest) {
     // With the permission to read its chunks.
     auto opened = co_await from.files.open(path, from.timeout);

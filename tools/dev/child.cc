@@ -118,17 +118,11 @@ Result<Started> start_child(const std::vector<std::string>& command, const std::
   ::close(log_descriptor);
   if (pid < 0) return failure("cannot start a process");
   pipe.close_end(1);
-  Started started;
-  started.child.pid = pid;
-  started.child.started = start_of(pid);
+  const Child child{.pid = pid, .started = start_of(pid)};
   std::string line = read_line(pipe.end(0), timeout);
   std::size_t end = line.find('\n');
-  if (end != std::string::npos) {
-    started.first_line = line.substr(0, end);
-    return started;
-  }
-  Status ended = end_child(started.child, SIGKILL, seconds(10));
-  if (!ended.ok()) return ended.error();
+  if (end != std::string::npos) return Started{child, line.substr(0, end)};
+  RETURN_IF_ERROR(end_child(child, SIGKILL, seconds(10)));
   ::waitpid(pid, nullptr, 0);
   std::string why = last_line(log);
   return Error(Code::failed, "cannot start " + command[0] + (why.empty() ? "" : ": " + why));

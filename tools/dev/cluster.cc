@@ -45,8 +45,6 @@ Status write_text(const std::string& path, const std::string& text) {
   return Status();
 }
 
-Error damaged_state(const std::string& path) { return Error(Code::damaged, path + " is damaged"); }
-
 // Excludes other processes while cluster.json is read and replaced.
 class StateLock {
  public:
@@ -115,7 +113,7 @@ Result<Cluster> Cluster::open(std::string directory) {
       cluster.nodes_.push_back(std::move(node));
     }
   } catch (const json::exception&) {
-    return damaged_state(cluster.directory_ + kStateFile);
+    return Error(Code::damaged, cluster.directory_ + kStateFile + " is damaged");
   }
   return cluster;
 }

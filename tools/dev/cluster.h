@@ -18,7 +18,7 @@ struct DevNode {
   std::string address;
   std::string data;
 
-  // Where the node serves HTTP: 1000 ports above its address, or below if there is no room.
+  // Where the node serves HTTP: 1000 ports above its address, or below if that would exceed 65535.
   std::string http() const;
 };
 

@@ -24,33 +24,6 @@ constexpr std::size_t kPatternSize = 8 * kMiB;
 constexpr std::uint32_t kListPage = 1000;
 constexpr std::size_t kOverwritten = 4 * kKiB;
 
-struct Kind {
-  const char* name;
-  std::uint64_t size, count, clients;
-  bool prepares;  // the files are created before the measurement
-};
-constexpr Kind kKinds[] = {
-    {"store-large", kGiB, 1, 1, false},
-    {"fetch-large", kGiB, 1, 1, true},
-    {"store-small", 4096, 20'000, 256, false},
-    {"fetch-small", 4096, 20'000, 256, true},
-    {"create", 0, 20'000, 256, false},
-    {"mkdir", 0, 20'000, 64, false},
-    {"stat", 0, 20'000, 256, true},
-    {"stat-deep", 0, 20'000, 256, true},
-    {"list", 0, 20'000, 1, true},
-    {"delete", 0, 20'000, 256, true},
-    {"mixed", 4096, 20'000, 256, true},
-    {"overwrite", kGiB, 20'000, 32, false},
-    {"rename-race", 0, 20'000, 32, true},
-};
-
-const Kind* kind_of(const std::string& name) {
-  for (const Kind& kind : kKinds)
-    if (name == kind.name) return &kind;
-  return nullptr;
-}
-
 // Incompressible data without duplicate chunks.
 class PatternSource final : public node::ByteSource {
  public:
@@ -119,6 +92,15 @@ double sum_of(const std::vector<int>& nodes) {
 // A single run of a workload.
 class Run {
  public:
+  using Operation = Task<Status> (Run::*)(std::uint64_t index);
+  struct Kind {
+    const char* name;
+    Operation operation;
+    std::uint64_t size, count, clients;
+    bool prepares;  // the files are created before the measurement
+  };
+  static const std::vector<Kind> kKinds;
+
   Run(Remote& on, WorkloadOptions options, const Kind& kind)
       : on_(on),
         options_(std::move(options)),
@@ -139,7 +121,6 @@ class Run {
  private:
   std::string name(std::uint64_t index) const { return inner_ + "/" + std::to_string(index); }
   // Runs `count` operations with `clients_` workers.
-  using Operation = Task<Status> (Run::*)(std::uint64_t index);
   Task<Status> all(Operation what, std::uint64_t count, bool timed);
   Task<void> worker(Operation what, std::uint64_t count, bool timed, Status& status);
 
@@ -154,7 +135,6 @@ class Run {
   Task<Status> overwrite(std::uint64_t index);
   Task<Status> race(std::uint64_t index);
   Task<void> rename_through(net::Target node, node::FileChange request, Status& status);
-  Operation operation() const;
   Task<Status> prepare();
 
   Remote& on_;
@@ -171,6 +151,22 @@ class Run {
   WorkloadRun run_;
 };
 
+const std::vector<Run::Kind> Run::kKinds = {
+    {"store-large", &Run::store, kGiB, 1, 1, false},
+    {"fetch-large", &Run::fetch, kGiB, 1, 1, true},
+    {"store-small", &Run::store, 4096, 20'000, 256, false},
+    {"fetch-small", &Run::fetch, 4096, 20'000, 256, true},
+    {"create", &Run::create, 0, 20'000, 256, false},
+    {"mkdir", &Run::mkdir, 0, 20'000, 64, false},
+    {"stat", &Run::stat, 0, 20'000, 256, true},
+    {"stat-deep", &Run::stat, 0, 20'000, 256, true},
+    {"list", &Run::list, 0, 20'000, 1, true},
+    {"delete", &Run::remove, 0, 20'000, 256, true},
+    {"mixed", &Run::mixed, 4096, 20'000, 256, true},
+    {"overwrite", &Run::overwrite, kGiB, 20'000, 32, false},
+    {"rename-race", &Run::race, 0, 20'000, 32, true},
+};
+
 Task<Status> Run::store(std::uint64_t index) {
   PatternSource source(pattern_, size_, index + 1);
   node::StoreOptions options;
@@ -178,9 +174,8 @@ Task<Status> Run::store(std::uint64_t index) {
   options.record_timeout = on_.timeout;
   options.change = on_.names.change(on_.timeout);
   node::Storer storer(on_.env, on_.files, on_.holders);
-  auto stored = co_await storer.store(name(index), source, options);
-  if (!stored.ok()) co_return stored.error();
-  run_.bytes += stored->size;
+  CO_ASSIGN_OR_RETURN(const auto stored, co_await storer.store(name(index), source, options));
+  run_.bytes += stored.size;
   co_return Status();
 }
 
@@ -218,11 +213,10 @@ Task<Status> Run::list(std::uint64_t) {
   bool more = true;
   std::string last;
   while (more) {
-    auto page = co_await on_.names.list(directory_, last, kListPage, on_.timeout);
-    if (!page.ok()) co_return page.error();
-    seen += page->entries.size();
-    more = page->more && !page->entries.empty();
-    if (more) last = page->entries.back().name;
+    CO_ASSIGN_OR_RETURN(const auto page, co_await on_.names.list(directory_, last, kListPage, on_.timeout));
+    seen += page.entries.size();
+    more = page.more && !page.entries.empty();
+    if (more) last = page.entries.back().name;
   }
   run_.ops += seen;
   co_return Status();
@@ -245,12 +239,12 @@ Task<Status> Run::overwrite(std::uint64_t index) {
   std::uint64_t drawn = (index + 1) * 0x9e3779b97f4a7c15u;
   drawn = (drawn ^ drawn >> 30) * 0xbf58476d1ce4e5b9u;
   drawn ^= drawn >> 27;
-  node::EditRequest order;
-  order.ranges.push_back(node::FileRange{drawn % blocks_ * kOverwritten, kOverwritten});
-  order.bytes = to_vector(ByteView(pattern_).subspan(drawn % (kPatternSize - kOverwritten), kOverwritten));
-  store_le(order.bytes.data(), index);
-  store_le(order.bytes.data() + kOverwritten - sizeof index, index);
-  CO_RETURN_IF_ERROR(co_await on_.files.edit(overwritten_, std::move(order), on_.names.change(on_.timeout)));
+  node::EditRequest request;
+  request.ranges.push_back(node::FileRange{drawn % blocks_ * kOverwritten, kOverwritten});
+  request.bytes = to_vector(ByteView(pattern_).subspan(drawn % (kPatternSize - kOverwritten), kOverwritten));
+  store_le(request.bytes.data(), index);
+  store_le(request.bytes.data() + kOverwritten - sizeof index, index);
+  CO_RETURN_IF_ERROR(co_await on_.files.edit(overwritten_, std::move(request), on_.names.change(on_.timeout)));
   run_.bytes += kOverwritten;
   co_return Status();
 }
@@ -288,27 +282,13 @@ Task<Status> Run::prepare() {
   }
   const Operation make = size_ == 0 ? &Run::create : &Run::store;
   if (kind_.prepares) co_return co_await all(make, count_, false);
-  if (operation() != &Run::overwrite) co_return Status();
+  if (kind_.operation != &Run::overwrite) co_return Status();
   overwritten_ = options_.file.empty() ? name(0) : options_.file;
   if (options_.file.empty()) CO_RETURN_IF_ERROR(co_await store(0));
   CO_ASSIGN_OR_RETURN(const node::Inode file, co_await on_.names.stat(overwritten_, true, on_.timeout));
   blocks_ = file.size / kOverwritten;
   if (blocks_ == 0) co_return Error(Code::invalid_argument, "the file must have at least 4 KiB");
   co_return Status();
-}
-
-Run::Operation Run::operation() const {
-  std::string_view name = kind_.name;
-  if (name.starts_with("store")) return &Run::store;
-  if (name.starts_with("fetch")) return &Run::fetch;
-  if (name == "create") return &Run::create;
-  if (name == "mkdir") return &Run::mkdir;
-  if (name.starts_with("stat")) return &Run::stat;
-  if (name == "overwrite") return &Run::overwrite;
-  if (name == "rename-race") return &Run::race;
-  if (name == "list") return &Run::list;
-  if (name == "delete") return &Run::remove;
-  return &Run::mixed;
 }
 
 Task<void> Run::worker(Operation what, std::uint64_t count, bool timed, Status& status) {
@@ -344,7 +324,7 @@ Task<Result<WorkloadRun>> Run::run() {
   double client_before = own_processor_time(), nodes_before = sum_of(options_.nodes);
   Instant begun = on_.env.now();
   std::uint64_t rounds = workload == "list" ? std::min<std::uint64_t>(clients_, count_) : count_;
-  if (status.ok()) status = co_await all(operation(), rounds, true);
+  if (status.ok()) status = co_await all(kind_.operation, rounds, true);
   run_.seconds = to_seconds(on_.env.now() - begun);
   run_.client_cpu_s = own_processor_time() - client_before;
   run_.nodes_cpu_s = sum_of(options_.nodes) - nodes_before;
@@ -373,13 +353,13 @@ Task<Result<WorkloadRun>> Run::run() {
 
 std::vector<std::string> workloads() {
   std::vector<std::string> names;
-  for (const Kind& kind : kKinds) names.emplace_back(kind.name);
+  for (const Run::Kind& kind : Run::kKinds) names.emplace_back(kind.name);
   return names;
 }
 
 Task<Result<WorkloadRun>> run_workload(Remote& on, WorkloadOptions options) {
-  const Kind* kind = kind_of(options.workload);
-  if (kind == nullptr) co_return Error(Code::invalid_argument, "unknown workload '" + options.workload + "'");
+  const auto kind = std::ranges::find(Run::kKinds, options.workload, &Run::Kind::name);
+  if (kind == Run::kKinds.end()) co_return Error(Code::invalid_argument, "unknown workload '" + options.workload + "'");
   Run run(on, std::move(options), *kind);
   co_return co_await run.run();
 }

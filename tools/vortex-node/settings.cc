@@ -33,13 +33,6 @@ void declare_all(Settings& settings, NodeSettings& into, bool& log_json) {
   settings.flag("help", into.help, "print this help and exit");
 }
 
-Result<std::string> read_token_from_stdin() {
-  std::string line;
-  if (!std::getline(std::cin, line) || line.empty())
-    return Error(Code::bad_config, "setting \"join\": standard input contains no join token");
-  return line;
-}
-
 }  // namespace
 
 Result<NodeSettings> read_node_settings(const std::vector<std::string>& arguments) {
@@ -62,9 +55,8 @@ Result<NodeSettings> read_node_settings(const std::vector<std::string>& argument
   RETURN_IF_ERROR(node::validate(into.node));
   if (into.http_certificate.empty() != into.http_key.empty())
     return Error(Code::bad_config, "settings \"http-cert\" and \"http-key\" must be given together");
-  if (into.node.join == "-") {
-    ASSIGN_OR_RETURN(into.node.join, read_token_from_stdin());
-  }
+  if (into.node.join == "-" && (!std::getline(std::cin, into.node.join) || into.node.join.empty()))
+    return Error(Code::bad_config, "setting \"join\": standard input contains no join token");
   return into;
 }
 

@@ -26,13 +26,10 @@ struct Part {
   Result<bench::Report> (*run)(const bench::Options&);
 };
 
-const std::vector<Part>& parts() {
-  static const std::vector<Part> all = {{"chunker", bench::bench_chunker},
-                                        {"disk", bench::bench_disk},
-                                        {"net", bench::bench_net},
-                                        {"records", bench::bench_records}};
-  return all;
-}
+const std::vector<Part> kParts = {{"chunker", bench::bench_chunker},
+                                  {"disk", bench::bench_disk},
+                                  {"net", bench::bench_net},
+                                  {"records", bench::bench_records}};
 
 Result<bench::Options> options_of(const cli::Invocation& invocation) {
   bench::Options options;
@@ -45,12 +42,6 @@ Result<bench::Options> options_of(const cli::Invocation& invocation) {
   return options;
 }
 
-Result<std::optional<std::uint64_t>> size_of(const cli::Invocation& invocation, const std::string& flag) {
-  auto text = invocation.text(flag);
-  if (!text) return std::optional<std::uint64_t>();
-  ASSIGN_OR_RETURN(std::uint64_t size, parse_size(*text));
-  return std::optional(size);
-}
 Result<std::optional<std::uint64_t>> count_of(const cli::Invocation& invocation, const std::string& flag) {
   if (!invocation.has(flag)) return std::optional<std::uint64_t>();
   ASSIGN_OR_RETURN(double count, invocation.number(flag, 0, 1));
@@ -72,12 +63,13 @@ std::vector<int> local_nodes(const cli::Invocation& invocation) {
 
 Result<remote::WorkloadOptions> workload_options(const cli::Invocation& invocation) {
   remote::WorkloadOptions options;
-  ASSIGN_OR_RETURN(options.size, size_of(invocation, "--size"));
+  if (const auto size = invocation.text("--size")) {
+    ASSIGN_OR_RETURN(options.size, parse_size(*size));
+  }
   ASSIGN_OR_RETURN(options.count, count_of(invocation, "--count"));
   ASSIGN_OR_RETURN(options.clients, count_of(invocation, "--clients"));
   if (invocation.has("--seconds")) {
-    ASSIGN_OR_RETURN(double seconds, invocation.number("--seconds", 0, 0.001));
-    options.seconds = seconds;
+    ASSIGN_OR_RETURN(options.seconds, invocation.number("--seconds", 0, 0.001));
   }
   options.file = invocation.text("--file").value_or("");
   options.nodes = local_nodes(invocation);
@@ -140,16 +132,16 @@ Status run_bench(const cli::Invocation& invocation, cli::Output& out) {
   std::vector<std::string> loads;
   const std::vector<std::string> known_loads = remote::workloads();
   for (const std::string& argument : invocation.arguments) {
-    auto part = std::ranges::find(parts(), argument, &Part::name);
+    auto part = std::ranges::find(kParts, argument, &Part::name);
     bool load = std::ranges::find(known_loads, argument) != known_loads.end();
     if (load) loads.push_back(argument);
-    if (part != parts().end()) wanted.push_back(*part);
-    if (load || part != parts().end()) continue;
+    if (part != kParts.end()) wanted.push_back(*part);
+    if (load || part != kParts.end()) continue;
     out.hint("'vortex help bench' lists the workloads and components");
     return Error(Code::invalid_argument, "unknown benchmark '" + argument + "'");
   }
   bool all_parts = invocation.arguments.empty() && !invocation.has("--limits");
-  if (all_parts) wanted = parts();
+  if (all_parts) wanted = kParts;
 
   std::optional<bench::Limits> limits;
   if (loads.empty() || invocation.has("--limits")) {
@@ -176,7 +168,7 @@ Status run_bench(const cli::Invocation& invocation, cli::Output& out) {
 
 cli::Command bench_command() {
   std::string names, loads;
-  for (const Part& part : parts()) names += " " + std::string(part.name);
+  for (const Part& part : kParts) names += " " + std::string(part.name);
   for (const std::string& load : remote::workloads()) loads += " " + load;
   return cli::declare(
       "Test cluster", "bench", "[WORKLOAD|COMPONENT...]", "measure the performance of a cluster or of components",

@@ -56,10 +56,8 @@ class ClusterRecords final : public node::RecordSource {
       Error last(Code::not_leader, "partition " + std::to_string(partition_) + " has no leader that responds");
       auto leader = leaders_.find(partition_);
       if (leader != leaders_.end()) {
-        net::ReadRecordsRequest request;
-        request.partition = partition_;
-        request.partition_key = next_.partition_key;
-        request.name = next_.name;
+        net::ReadRecordsRequest request{
+            .partition = partition_, .partition_key = next_.partition_key, .name = next_.name};
         net::CallOptions options(deadline - from_.env.now());
         auto reply = co_await from_.session.peers().call<net::ReadRecords>(from_.session.target(leader->second),
                                                                            std::move(request), std::move(options));

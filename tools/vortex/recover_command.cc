@@ -54,8 +54,7 @@ Task<Result<net::ReportRecoveryResponse>> read_recovery_report(remote::Remote& a
 }
 
 net::AcceptedForecast accept_forecast(const net::ReportRecoveryResponse& report, std::uint32_t partition) {
-  net::AcceptedForecast accepted;
-  accepted.partition = partition;
+  net::AcceptedForecast accepted{.partition = partition};
   const auto shown = std::ranges::find(report.partitions, partition, &net::PartitionForecast::partition);
   // A partition that was not shown must not be rebuilt, even if it has lost its majority since.
   accepted.log_term = UINT64_MAX;

@@ -27,8 +27,7 @@ struct Sample {
 };
 
 Sample sample_of(const ClusterState& state, Instant now) {
-  Sample sample;
-  sample.at = now;
+  Sample sample{.at = now};
   for (const net::NodeReport& report : state.nodes) sample.nodes[report.id] = report;
   for (const net::PartitionReport& partition : state.partitions) sample.applied[partition.leader] += partition.applied;
   return sample;
@@ -94,19 +93,19 @@ Task<Status> top(Remote& from, const cli::Invocation& invocation, cli::Output& o
   CO_ASSIGN_OR_RETURN(double every, invocation.number("--every", 1, 0.1));
   // Without a terminal two samples are taken, since rates need them, and the second is shown.
   const bool live = ::isatty(STDOUT_FILENO) != 0 && !out.json();
-  CO_ASSIGN_OR_RETURN(double looks, invocation.number("--count", live ? 1e9 : 1, 1));
+  CO_ASSIGN_OR_RETURN(double samples, invocation.number("--count", live ? 1e9 : 1, 1));
   Sample before;
-  for (double look = 0; look <= looks; ++look) {
+  for (double taken = 0; taken <= samples; ++taken) {
     CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
     Sample now = sample_of(state, from.env.now());
-    bool shown = live || look > 0;
+    bool shown = live || taken > 0;
     MountActivities mounts;
     if (shown) mounts = co_await read_mount_activities(from);
     if (live) out.text("\x1b[H\x1b[J");
     if (shown) show(state, now, before, out);
     if (shown) show_mounts(mounts, out);
     before = std::move(now);
-    if (look == looks) break;
+    if (taken == samples) break;
     auto pause = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(every));
     Status slept = co_await sleep_for(from.env, pause);
     if (!slept.ok()) co_return Status();

@@ -21,10 +21,8 @@ using remote::Remote;
 using remote::Transfer;
 
 Result<remote::StoreParameters> store_parameters(const cli::Invocation& invocation) {
-  remote::StoreParameters parameters;
-  parameters.if_absent = invocation.has("--if-absent");
+  remote::StoreParameters parameters{.if_absent = invocation.has("--if-absent"), .resume = invocation.has("--resume")};
   ASSIGN_OR_RETURN(parameters.if_version, invocation.whole_number("--if-version"));
-  parameters.resume = invocation.has("--resume");
   if (invocation.has("--replicas")) {
     ASSIGN_OR_RETURN(double replicas, invocation.number("--replicas", 0, 1));
     if (replicas > node::kReplicasMax)
@@ -102,9 +100,7 @@ Task<Status> store(Remote& to, const cli::Invocation& invocation, cli::Output& o
   CO_ASSIGN_OR_RETURN(remote::Target target, co_await remote::find_target(to, invocation.arguments.back(), sources));
   const bool recursive = invocation.has("--recursive");
   remote::Progress progress(to.env.clock(), !out.json());
-  Transfer done;
-  done.progress = &progress;
-  done.keep_going = recursive;
+  Transfer done{.progress = &progress, .keep_going = recursive};
   for (std::size_t i = 0; i < sources && progress.shown(); ++i) progress.expect(local_size(invocation.arguments[i]));
   Status stored;
   for (std::size_t i = 0; i < sources && stored.ok(); ++i) {
@@ -129,9 +125,7 @@ Task<Status> sync(Remote& to, const cli::Invocation& invocation, cli::Output& ou
   std::error_code error;
   if (!std::filesystem::is_directory(source, error))
     co_return Error(Code::not_directory, "cannot synchronize " + source + ": it is not a local directory");
-  remote::StoreParameters parameters;
-  parameters.resume = true;
-  parameters.remove_others = invocation.has("--delete");
+  remote::StoreParameters parameters{.resume = true, .remove_others = invocation.has("--delete")};
   nlohmann::json changes = nlohmann::json::array();
   auto preview = [&](const std::string& action, const std::string& of) {
     out.text(action + " " + remote::printable(of) + "\n");
@@ -139,9 +133,7 @@ Task<Status> sync(Remote& to, const cli::Invocation& invocation, cli::Output& ou
   };
   if (invocation.has("--dry-run")) parameters.preview = preview;
   remote::Progress progress(to.env.clock(), !out.json() && !parameters.preview);
-  Transfer done;
-  done.progress = &progress;
-  done.keep_going = true;
+  Transfer done{.progress = &progress, .keep_going = true};
   Status stored = co_await remote::store_tree(to, source, path, parameters, done);
   progress.end();
   Status complete = report_failures(done, out);
@@ -173,8 +165,7 @@ Result<remote::Range> parse_range(const std::string& text) {
 }
 
 Task<Status> fetch(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
-  remote::FetchParameters parameters;
-  parameters.resume = invocation.has("--resume");
+  remote::FetchParameters parameters{.resume = invocation.has("--resume")};
   if (auto text = invocation.text("--range")) {
     CO_ASSIGN_OR_RETURN(parameters.range, parse_range(*text));
     if (invocation.has("--recursive") || parameters.resume)
@@ -187,8 +178,7 @@ Task<Status> fetch(Remote& from, const cli::Invocation& invocation, cli::Output&
   if (sources > 1 && !directory && target != "-")
     co_return Error(Code::not_directory, "local target " + target + " is not a directory");
   remote::Progress progress(from.env.clock(), !out.json());
-  Transfer done;
-  done.progress = &progress;
+  Transfer done{.progress = &progress};
   for (std::size_t i = 0; i < sources; ++i) {
     const std::string& source = invocation.arguments[i];
     std::string path = directory ? remote::below(target, remote::last_name(source)) : target;
@@ -199,13 +189,11 @@ Task<Status> fetch(Remote& from, const cli::Invocation& invocation, cli::Output&
       if (target != "-") out.hint("'vortex fetch -r' fetches a directory and its contents");
       co_return Error(Code::is_directory, "cannot fetch " + remote::printable(source) + ": is a directory");
     }
-    Status fetched;
     if (is_tree) {
-      fetched = co_await remote::fetch_tree(from, source, path, parameters.resume, done);
+      CO_RETURN_IF_ERROR(co_await remote::fetch_tree(from, source, path, parameters.resume, done));
     } else {
-      fetched = co_await remote::fetch_file(from, source, path, parameters, done);
+      CO_RETURN_IF_ERROR(co_await remote::fetch_file(from, source, path, parameters, done));
     }
-    if (!fetched.ok()) co_return fetched;
   }
   progress.end();
   if (target == "-") {
@@ -226,8 +214,7 @@ Task<Status> cat(Remote& from, const cli::Invocation& invocation, cli::Output& o
 
 Task<Status> verify(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
   remote::Progress progress(from.env.clock(), !out.json());
-  remote::Verified seen;
-  seen.progress = &progress;
+  remote::Verified seen{.progress = &progress};
   for (const std::string& path : invocation.arguments)
     CO_RETURN_IF_ERROR(co_await remote::verify_tree(from, path, seen));
   progress.end();
