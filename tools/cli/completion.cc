@@ -1,9 +1,9 @@
-#include "tools/cli/completion.h"
-
+// Shell completion scripts for `vortex`, generated from the declarations of its commands.
 #include <algorithm>
 #include <map>
 #include <set>
 
+#include "tools/cli/help.h"
 #include "tools/cli/text.h"
 
 namespace vnetfs::cli {

@@ -1,9 +1,9 @@
-#include "tools/cli/man_page.h"
-
+// Manual pages, generated from the same declarations as the help texts.
 #include <algorithm>
 #include <map>
 
 #include "base/error.h"
+#include "tools/cli/help.h"
 #include "tools/cli/version.h"
 
 namespace vnetfs::cli {

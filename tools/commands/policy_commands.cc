@@ -2,14 +2,16 @@
 #include <algorithm>
 #include <charconv>
 #include <nlohmann/json.hpp>
+#include <string>
 
 #include "base/suggest.h"
 #include "base/units.h"
 #include "chunker/policy.h"
+#include "node/client/remote/remote_trash.h"
+#include "node/model/schema/trash.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
-#include "tools/commands/retention_settings.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
@@ -25,6 +27,57 @@ using remote::Remote;
 const std::vector<std::string> kSettingNames = {"replicas", "min-replicas", "inline-max", "cut",
                                                 "chunk",    "chunk-min",    "chunk-max",  "compression",
                                                 "sealing",  "code",         "trash",      "snapshots"};
+
+// The settings `trash` and `snapshots`.
+class RetentionSettings {
+ public:
+  // Returns false if the NAME=VALUE argument is another setting.
+  Result<bool> take(const std::string& setting);
+  // Changes the settings that were taken, if any.
+  Task<Status> apply(remote::Remote& at, std::string path) const;
+  static Task<Status> show(remote::Remote& at, std::string path, cli::Output& out);
+
+ private:
+  node::RetentionPolicy policy_;
+  bool trash_ = false, snapshots_ = false;
+};
+
+Result<bool> RetentionSettings::take(const std::string& setting) {
+  const std::string value = setting.substr(setting.find('=') + 1);
+  if (setting.starts_with("trash=")) {
+    trash_ = true;
+    policy_.trash_s.reset();
+    if (value == "inherit") return true;
+    ASSIGN_OR_RETURN(policy_.trash_s, node::parse_seconds("trash", value, node::kTrashTimeMax));
+    return true;
+  }
+  if (!setting.starts_with("snapshots=")) return false;
+  snapshots_ = true;
+  ASSIGN_OR_RETURN(policy_.snapshots, node::parse_snapshot_rules(value));
+  RETURN_IF_ERROR(validate(policy_));
+  return true;
+}
+
+Task<Status> RetentionSettings::apply(remote::Remote& at, std::string path) const {
+  if (!trash_ && !snapshots_) co_return Status();
+  node::RemoteTrash trash(at.env, at.files, at.names, at.timeout);
+  auto set = co_await trash.set_policy(path, policy_, trash_, snapshots_);
+  if (!set.ok()) co_return at.failed(remote::Attempt::change, path, set.error());
+  co_return Status();
+}
+
+Task<Status> RetentionSettings::show(remote::Remote& at, std::string path, cli::Output& out) {
+  node::RemoteTrash trash(at.env, at.files, at.names, at.timeout);
+  auto policy = co_await trash.policy(path);
+  if (!policy.ok()) co_return at.failed(remote::Attempt::read, path, policy.error());
+  const std::string rules = node::format_snapshot_rules(policy->own.snapshots);
+  const std::string time = policy->trash_s == 0 ? "0" : format_duration(seconds(policy->trash_s));
+  out.put("trash_s", policy->trash_s);
+  out.put("trash_inherited", !policy->own.trash_s);
+  out.put("snapshots", rules);
+  out.text("trash=" + time + (policy->own.trash_s ? "" : " (inherited)") + " snapshots=" + rules + "\n");
+  co_return Status();
+}
 
 Result<std::uint8_t> copies_in(const std::string& name, const std::string& value) {
   if (const auto number = cli::number_in<std::uint8_t>(value)) return *number;

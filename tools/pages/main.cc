@@ -4,8 +4,7 @@
 #include <iostream>
 #include <sstream>
 
-#include "tools/cli/completion.h"
-#include "tools/cli/man_page.h"
+#include "tools/cli/help.h"
 #include "tools/cli/version.h"
 #include "tools/vortex-node/settings.h"
 #include "tools/vortex/commands.h"

@@ -3,16 +3,27 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <deque>
 #include <filesystem>
+#include <optional>
+#include <string>
+#include <vector>
 
+#include "base/event.h"
+#include "base/semaphore.h"
+#include "base/task_group.h"
 #include "node/client/remote/hard_links.h"
+#include "node/client/remote/store_with_retries.h"
+#include "node/model/protocol/change_messages.h"
 #include "node/model/schema/snapshot.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/local_io.h"
 #include "tools/remote/local_tree.h"
-#include "tools/remote/small_files.h"
+#include "tools/remote/parallel_transfers.h"
+#include "tools/remote/remote.h"
 #include "tools/remote/special_file.h"
+#include "tools/remote/transfer.h"
 #include "tools/remote/tree_entries.h"
 
 namespace vnetfs::remote {
@@ -35,6 +46,212 @@ Result<std::vector<std::string>> names_in(const std::string& directory) {
 // Such as the versioning of a bucket, and locks. Local files normally lack them, which is no reason to remove them.
 bool belongs_to_gateway(const node::Xattr& xattr) {
   return xattr.name.starts_with("user.s3.") || xattr.name.starts_with("user.dav.");
+}
+
+// Creates directories of the cluster in the background, many with one request.
+// One request is in flight at a time, and takes what was added meanwhile. Call stop() before destruction.
+class NewDirectories {
+ public:
+  explicit NewDirectories(Remote& to) : to_(to), changed_(to.env.loop()), sender_(to.env.loop()) {}
+
+  // Parents must be added first. A directory may exist. Waits while many are queued, and returns an earlier error.
+  Task<Status> add(std::string path, node::Attributes attributes);
+  std::uint64_t added() const { return made_ + queue_.size(); }
+  // Returns when the first `count` directories exist, or with the error that has ended the work.
+  Task<Status> wait_for(std::uint64_t count);
+  Task<void> stop() { return sender_.stop(); }
+
+ private:
+  Task<void> send_all();
+  // Returns how many of the first directories in the queue it has created.
+  Task<Result<std::size_t>> send_some();
+
+  Remote& to_;
+  std::deque<TreeDirectory> queue_;  // with those that are being sent
+  std::uint64_t made_ = 0;
+  Status status_;
+  Event changed_;
+  TaskGroup sender_;
+};
+
+constexpr std::size_t kDirectoriesQueued = 2048;
+constexpr std::size_t kDirectoriesInRequest = 256, kPathBytesInRequest = 256 * kKiB;
+static_assert(kDirectoriesInRequest <= net::kBatchChangesMax);
+
+Task<Status> NewDirectories::add(std::string path, node::Attributes attributes) {
+  if (queue_.size() >= kDirectoriesQueued) CO_RETURN_IF_ERROR(co_await wait_for(made_ + 1));
+  CO_RETURN_IF_ERROR(status_);
+  queue_.push_back(TreeDirectory{std::move(path), std::move(attributes)});
+  if (queue_.size() == 1) sender_.spawn(send_all());
+  co_return Status();
+}
+
+Task<Status> NewDirectories::wait_for(std::uint64_t count) {
+  while (made_ < count) {
+    CO_RETURN_IF_ERROR(status_);
+    const bool woken = co_await changed_.wait();
+    if (!woken) co_return Code::cancelled;
+  }
+  co_return Status();
+}
+
+Task<Result<std::size_t>> NewDirectories::send_some() {
+  // They need no operation ids, since a repetition finds the directories and succeeds.
+  std::vector<node::FileChange> batch;
+  std::size_t count = 0, bytes = 0;
+  for (; count < queue_.size() && count < kDirectoriesInRequest && bytes < kPathBytesInRequest; ++count) {
+    batch.emplace_back(queue_[count].path, node::op::MakeDirectory{queue_[count].attributes, true}, node::Change());
+    bytes += queue_[count].path.size();
+  }
+  auto all = co_await to_.files.apply_batch(std::move(batch), to_.timeout);
+  // One by one, each has the whole timeout, and an error names its directory.
+  for (std::size_t i = 0; i < count; ++i) {
+    if (all.ok() && (*all)[i].ok()) continue;
+    auto made = co_await to_.names.make_directory(queue_[i].path, true, queue_[i].attributes, to_.timeout);
+    if (!made.ok()) co_return to_.failed(Attempt::create, queue_[i].path, made.error());
+  }
+  co_return count;
+}
+
+Task<void> NewDirectories::send_all() {
+  for (bool more = true; more;) {
+    auto sent = co_await send_some();
+    if (sent.ok()) {
+      queue_.erase(queue_.begin(), queue_.begin() + static_cast<std::ptrdiff_t>(*sent));
+      made_ += *sent;
+    } else {
+      status_ = sent.error();
+    }
+    more = sent.ok() && !queue_.empty();
+    changed_.notify_all();
+  }
+}
+
+// Stores small local files, many with one request.
+// Its memory is limited by the number and size of the requests, whatever the number of files is.
+class SmallFiles {
+ public:
+  SmallFiles(Remote& to, StoreParameters parameters, Transfer& done, ParallelTransfers& transfers,
+             NewDirectories& directories)
+      : to_(to),
+        parameters_(std::move(parameters)),
+        done_(done),
+        transfers_(transfers),
+        directories_(directories),
+        requests_(to.env.loop(), kRequestsAtOnce) {}
+
+  // Whether a file of this size can be stored in its directory entry.
+  bool fits(std::uint64_t size) const {
+    return size <= kInlineMax && parameters_.replicas == 0 && !parameters_.if_version && !parameters_.offset;
+  }
+  // False when a transfer has failed. Its directory must have been added.
+  Task<bool> add(std::string source, std::string path, const struct stat& about);
+  Task<bool> flush();
+
+ private:
+  struct File {
+    std::string source, path;
+    struct stat about {};
+    std::vector<node::Xattr> xattrs;
+  };
+  using Pending = std::vector<File>;
+  static constexpr std::size_t kFilesInRequest = 256;
+  // More would only queue at the nodes, and time out there.
+  static constexpr std::size_t kRequestsAtOnce = 8;
+  static constexpr std::size_t kBytesInRequest = 512 * kKiB;
+  static constexpr std::size_t kPerFile = 256;
+
+  Task<Status> store(Pending files, Permit);
+
+  Remote& to_;
+  const StoreParameters parameters_;
+  Transfer& done_;
+  ParallelTransfers& transfers_;
+  NewDirectories& directories_;
+  Semaphore requests_;
+  Instant moved_{};  // when a file was stored last
+  Pending pending_;
+  std::size_t bytes_ = 0;
+};
+
+// Reads to the end, with a buffer for the expected size. Empty if the file has grown beyond the limit meanwhile.
+Result<std::optional<ByteVector>> read_small(const std::string& source, std::uint64_t expected) {
+  ASSIGN_OR_RETURN(Descriptor descriptor, open_to_read(source));
+  ByteVector bytes(static_cast<std::size_t>(expected) + 1);
+  std::size_t have = 0;
+  while (true) {
+    if (have == bytes.size()) bytes.resize(kInlineMax + 1);
+    ssize_t got = ::read(descriptor.number(), bytes.data() + have, bytes.size() - have);
+    if (got < 0 && errno == EINTR) continue;
+    if (got < 0) return local_error(errno, "read", descriptor.name());
+    have += static_cast<std::size_t>(got);
+    if (have > kInlineMax) return std::optional<ByteVector>();
+    if (got == 0) break;
+  }
+  bytes.resize(have);
+  return std::optional(std::move(bytes));
+}
+
+Task<bool> SmallFiles::add(std::string source, std::string path, const struct stat& about) {
+  auto xattrs = xattrs_of(source);
+  if (!xattrs.ok()) {
+    Status skipped = done_.unreadable(xattrs.error());
+    if (!skipped.ok()) transfers_.fail(skipped.error());
+    co_return skipped.ok();
+  }
+  bytes_ += static_cast<std::size_t>(about.st_size) + kPerFile + encode(*xattrs).size();
+  pending_.push_back({std::move(source), std::move(path), about, std::move(*xattrs)});
+  if (pending_.size() < kFilesInRequest && bytes_ < kBytesInRequest) co_return true;
+  co_return co_await flush();
+}
+
+Task<bool> SmallFiles::flush() {
+  bytes_ = 0;
+  if (pending_.empty()) co_return true;
+  Pending files;
+  files.swap(pending_);
+  auto permit = co_await requests_.acquire(1);
+  if (!permit.ok()) transfers_.fail(permit.error());
+  if (!permit.ok()) co_return false;
+  co_return co_await transfers_.start(store(std::move(files), std::move(*permit)));
+}
+
+Task<Status> SmallFiles::store(Pending files, Permit) {
+  CO_RETURN_IF_ERROR(co_await directories_.wait_for(directories_.added()));
+  std::vector<node::FileChange> request;
+  Pending sent, alone;
+  for (File& each : files) {
+    auto read = read_small(each.source, static_cast<std::uint64_t>(each.about.st_size));
+    if (!read.ok()) {
+      CO_RETURN_IF_ERROR(done_.unreadable(read.error()));
+      continue;
+    }
+    std::optional<ByteVector>& content = *read;
+    if (!content) {
+      alone.push_back(std::move(each));
+      continue;
+    }
+    node::op::Store operation{std::move(*content), attributes_of(each.about), {}};
+    operation.attributes.xattrs = std::move(each.xattrs);
+    request.emplace_back(each.path, std::move(operation), to_.names.change(to_.timeout));
+    request.back().options.only_if.absent = parameters_.if_absent;
+    sent.push_back(std::move(each));
+  }
+  CO_ASSIGN_OR_RETURN(auto results,
+                      co_await node::store_with_retries(to_.env, to_.files, std::move(request), to_.timeout, moved_));
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    Result<node::Inode>& result = results[i];
+    // The policy of the directory does not allow files of this size in directory entries.
+    if (result.is(Code::too_large)) {
+      alone.push_back(std::move(sent[i]));
+      continue;
+    }
+    if (!result.ok()) co_return to_.failed(Attempt::store, sent[i].path, result.error());
+    if (done_.progress) done_.progress->moved(result->size);
+    done_.add_file(sent[i].path, result->size);
+  }
+  for (File& file : alone) CO_RETURN_IF_ERROR(co_await store_file(to_, file.source, file.path, parameters_, done_));
+  co_return Status();
 }
 
 // Stores one local directory tree.

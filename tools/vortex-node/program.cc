@@ -1,12 +1,18 @@
 #include "tools/vortex-node/program.h"
 
 #include <signal.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstddef>
+#include <cstdlib>
+#include <cstring>
 #include <memory>
 #include <optional>
 #include <ostream>
+#include <string_view>
 
 #include "base/real/descriptors.h"
 #include "base/real/runner.h"
@@ -18,7 +24,6 @@
 #include "tools/console/console.h"
 #include "tools/vortex-node/huge_pages.h"
 #include "tools/vortex-node/log_file.h"
-#include "tools/vortex-node/notify.h"
 #include "tools/vortex-node/own_address.h"
 #include "tools/vortex-node/settings.h"
 
@@ -30,6 +35,23 @@ constexpr int kSignals[] = {SIGINT, SIGTERM, SIGHUP};
 
 // Descriptors reserved for files; half of all if the limit is below twice this number.
 constexpr std::size_t kOpenFiles = 1024;
+
+// Sends a state such as "READY=1" to systemd, if that has started the process. Errors are ignored.
+void notify_service_manager(std::string_view state) {
+  const char* name = std::getenv("NOTIFY_SOCKET");
+  if (name == nullptr) return;
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  std::size_t length = std::strlen(name);
+  if (length < 2 || length >= sizeof(address.sun_path)) return;
+  std::memcpy(address.sun_path, name, length);
+  if (address.sun_path[0] == '@') address.sun_path[0] = 0;  // in the abstract namespace
+  int socket = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  if (socket < 0) return;
+  auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + length);
+  (void)::sendto(socket, state.data(), state.size(), MSG_NOSIGNAL, reinterpret_cast<sockaddr*>(&address), size);
+  ::close(socket);
+}
 
 net::ConnectionLimits raise_descriptor_limit(Log& log) {
   net::ConnectionLimits limits;

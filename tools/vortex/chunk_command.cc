@@ -1,12 +1,18 @@
-#include "tools/vortex/chunk_command.h"
-
+// `vortex chunk FILE`: how a file would be stored.
 #include <algorithm>
+#include <cstdint>
 #include <cstdio>
 #include <nlohmann/json.hpp>
+#include <string>
 #include <unordered_set>
+#include <vector>
 
+#include "base/env.h"
 #include "base/task_group.h"
+#include "chunker/manifest.h"
 #include "chunker/manifest_builder.h"
+#include "chunker/pipeline.h"
+#include "chunker/policy.h"
 #include "tools/cli/event_loop.h"
 #include "tools/cli/output.h"
 #include "tools/vortex/commands.h"
@@ -16,6 +22,26 @@ namespace vnetfs {
 using namespace chunker;
 
 namespace {
+
+struct ChunkReport {
+  struct Line {
+    std::uint64_t offset = 0;
+    chunker::Extent extent;
+    bool duplicate = false;  // of an earlier chunk of the same file
+  };
+  std::uint64_t size = 0;  // of the file
+  std::uint64_t chunks = 0, compressed = 0;
+  std::uint64_t smallest = 0, largest = 0;  // chunks, plain
+  std::uint64_t stored = 0;                 // bytes of one copy of each distinct chunk, or of its shards
+  std::uint64_t duplicates = 0, duplicate_bytes = 0;
+  std::uint64_t manifest_nodes = 0, manifest_bytes = 0;
+  std::string etag;
+  std::vector<Line> lines;  // only with --list
+
+  double mean() const { return chunks == 0 ? 0 : static_cast<double>(size) / static_cast<double>(chunks); }
+  // File bytes per stored byte.
+  double ratio() const { return stored == 0 ? 1 : static_cast<double>(size) / static_cast<double>(stored); }
+};
 
 Task<Status> read_into(File& file, Pipeline& pipeline) {
   std::uint64_t offset = 0;
@@ -93,8 +119,7 @@ Task<void> side(Task<Status> work, Status& first_failure, TaskGroup& group) {
   }
 }
 
-}  // namespace
-
+// Reads the file once and runs it through the pipeline without storing it. A sealing policy uses a temporary key.
 Task<Result<ChunkReport>> analyze_file(Env& env, std::string path, Policy policy, bool lines) {
   CO_RETURN_IF_ERROR(validate(policy));
   OpenOptions how;
@@ -114,8 +139,6 @@ Task<Result<ChunkReport>> analyze_file(Env& env, std::string path, Policy policy
   if (!failure.ok()) co_return std::move(failure).error();
   co_return analysis.finish();
 }
-
-namespace {
 
 constexpr const char* kSettings[] = {"cut", "chunk", "chunk-min", "chunk-max", "compression", "sealing", "code"};
 

@@ -5,12 +5,11 @@
 #include <nlohmann/json.hpp>
 
 #include "tools/backup/backup_commands.h"
-#include "tools/cli/completion.h"
+#include "tools/cli/help.h"
 #include "tools/cli/output.h"
 #include "tools/cli/version.h"
 #include "tools/commands/quota_commands.h"
 #include "tools/salvage/salvage_command.h"
-#include "tools/vortex/doctor_deep.h"
 
 namespace vnetfs {
 

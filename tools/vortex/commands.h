@@ -27,4 +27,7 @@ std::vector<cli::Command> transfer_commands();
 std::vector<cli::Command> trash_commands();
 cli::Command wal_inspect_command();
 
+// Adds --deep to the `doctor` command.
+void add_deep_check(std::vector<cli::Command>& commands);
+
 }  // namespace vnetfs

@@ -1,5 +1,4 @@
-#include "tools/vortex/doctor_deep.h"
-
+// `vortex doctor --deep`: checks the consistency of all metadata records.
 #include <algorithm>
 #include <map>
 #include <nlohmann/json.hpp>
@@ -10,6 +9,7 @@
 #include "tools/cli/output.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
+#include "tools/vortex/commands.h"
 
 namespace vnetfs {
 
