@@ -9,7 +9,7 @@ endfunction()
 
 vortex_tool(cli)
 # The benches set our code beside the bare libraries.
-vortex_tool(bench OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4 PkgConfig::ISAL)
+vortex_tool(bench vortex_tools_cli OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4 PkgConfig::ISAL)
 # Local clusters of real processes.
 vortex_tool(dev vortex_tools_cli)
 # Commands that talk to a cluster.

@@ -5,6 +5,8 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "tools/cli/text_table.h"
+
 namespace vnetfs::bench {
 
 double percentile(std::vector<double> values, double share) {
@@ -41,6 +43,17 @@ bool Report::all_met() const {
   return std::all_of(rows.begin(), rows.end(), [](const Row& row) { return row.met().value_or(true); });
 }
 
+Status Report::add(Result<Row> row) {
+  RETURN_IF_ERROR(row);
+  rows.push_back(std::move(*row));
+  return Status();
+}
+
+Status bench_disk(const Options& options, Report& report) {
+  RETURN_IF_ERROR(add_wal_rows(options, report));
+  return add_chunk_rows(options, report);
+}
+
 Result<Row> compare(const Options& options, std::string workload, std::string unit, const Measurement& ours,
                     const Measurement& raw, Goal goal) {
   std::vector<double> our_values, raw_values, ratios;
@@ -55,14 +68,12 @@ Result<Row> compare(const Options& options, std::string workload, std::string un
     our_values.push_back(raw_first ? *second : *first);
     if (raw_values.back() > 0) ratios.push_back(our_values.back() / raw_values.back());
   }
-  Row row;
-  row.workload = std::move(workload);
-  row.unit = std::move(unit);
-  row.ours = median(std::move(our_values));
-  row.raw = median(std::move(raw_values));
-  row.ratio = median(std::move(ratios));
-  row.goal = goal;
-  return row;
+  return Row{.workload = std::move(workload),
+             .unit = std::move(unit),
+             .ours = median(std::move(our_values)),
+             .raw = median(std::move(raw_values)),
+             .ratio = median(std::move(ratios)),
+             .goal = goal};
 }
 
 Result<Row> measure(const Options& options, std::string workload, std::string unit, const Measurement& ours,
@@ -73,12 +84,7 @@ Result<Row> measure(const Options& options, std::string workload, std::string un
     if (!value.ok()) return std::move(value).error().with_context(workload);
     values.push_back(*value);
   }
-  Row row;
-  row.workload = std::move(workload);
-  row.unit = std::move(unit);
-  row.ours = median(std::move(values));
-  row.goal = goal;
-  return row;
+  return Row{.workload = std::move(workload), .unit = std::move(unit), .ours = median(std::move(values)), .goal = goal};
 }
 
 namespace {
@@ -118,27 +124,6 @@ std::string latency_text(const std::optional<Latency>& latency) {
   return number(latency->p50_us) + " / " + number(latency->p99_us) + " / " + number(latency->max_us);
 }
 
-// Text columns are left-aligned, numbers right-aligned.
-std::string aligned(const std::vector<std::vector<std::string>>& lines, std::size_t text_columns) {
-  std::vector<std::size_t> widths;
-  for (const auto& line : lines) {
-    widths.resize(std::max(widths.size(), line.size()));
-    for (std::size_t i = 0; i < line.size(); ++i) widths[i] = std::max(widths[i], line[i].size());
-  }
-  std::string out;
-  for (const auto& line : lines) {
-    std::string printed;
-    for (std::size_t i = 0; i < line.size(); ++i) {
-      std::string padding(widths[i] - line[i].size(), ' ');
-      if (i > 0) printed += "  ";
-      printed += i < text_columns ? line[i] + padding : padding + line[i];
-    }
-    printed.erase(printed.find_last_not_of(' ') + 1);
-    out += printed + "\n";
-  }
-  return out;
-}
-
 nlohmann::json to_json(const Latency& latency) {
   return {{"p50", latency.p50_us}, {"p90", latency.p90_us}, {"p99", latency.p99_us}, {"max", latency.max_us}};
 }
@@ -162,24 +147,23 @@ std::string to_table(const std::vector<Report>& reports, const std::optional<Lim
   std::string out;
   for (const Report& report : reports) {
     if (report.rows.empty()) continue;
-    std::vector<std::vector<std::string>> lines = {
-        {report.part, "unit", "ours", "raw", "ratio", "goal", "", "latency us p50 / p99 / max", "raw latency us"}};
+    TextTable table{report.part,      "unit", ">ours", ">raw", ">ratio", ">goal", ">", ">latency us p50 / p99 / max",
+                    ">raw latency us"};
     for (const Row& row : report.rows) {
-      lines.push_back({row.workload, row.unit, number(row.ours), row.raw ? number(*row.raw) : "",
-                       row.ratio ? number(*row.ratio) : "", goal_text(row),
-                       !row.met() ? "" : (*row.met() ? "ok" : "MISSED"), latency_text(row.latency),
-                       latency_text(row.raw_latency)});
+      table.row({row.workload, row.unit, number(row.ours), row.raw ? number(*row.raw) : "",
+                 row.ratio ? number(*row.ratio) : "", goal_text(row), !row.met() ? "" : (*row.met() ? "ok" : "MISSED"),
+                 latency_text(row.latency), latency_text(row.raw_latency)});
     }
-    out += aligned(lines, 2) + "\n";
+    out += table.to_text() + "\n";
   }
   if (limits) {
-    out += aligned({{"this machine", "unit", ""},
-                    {"loopback, one stream", "MB/s", number(limits->loopback_mb_s)},
-                    {"disk, sequential write", "MB/s", number(limits->disk_write_mb_s)},
-                    {"disk, 4 KiB + fdatasync", "1/s", number(limits->fdatasync_s)},
-                    {"memcpy", "MB/s", number(limits->memcpy_mb_s)},
-                    {"SHA-256", "MB/s", number(limits->sha256_mb_s)}},
-                   2);
+    TextTable table{"this machine", "unit", ">"};
+    table.row({"loopback, one stream", "MB/s", number(limits->loopback_mb_s)});
+    table.row({"disk, sequential write", "MB/s", number(limits->disk_write_mb_s)});
+    table.row({"disk, 4 KiB + fdatasync", "1/s", number(limits->fdatasync_s)});
+    table.row({"memcpy", "MB/s", number(limits->memcpy_mb_s)});
+    table.row({"SHA-256", "MB/s", number(limits->sha256_mb_s)});
+    out += table.to_text();
   }
   return out;
 }

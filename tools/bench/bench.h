@@ -1,6 +1,5 @@
 // Common code of the component benchmarks of `vortex bench`: measurements, comparison with a baseline, and output.
-// Each component is one function, such as `Result<Report> bench_net(const Options&)`, and is listed in
-// bench_command.cc.
+// Each component is one function that adds rows to a report, and is listed in bench_command.cc.
 #pragma once
 
 #include <chrono>
@@ -78,7 +77,22 @@ struct Report {
   std::string part;  // "net"
   std::vector<Row> rows;
   bool all_met() const;
+  // Adds the row, or returns its error.
+  Status add(Result<Row> row);
 };
+
+// The stages of the chunker, compared with the library functions they use on one thread, and the whole pipeline.
+Status bench_chunker(const Options& options, Report& report);
+// RPC calls and streams over loopback, compared with blocking sockets.
+Status bench_net(const Options& options, Report& report);
+// Linearizable records: puts, reads, scans, memory use, restarts, and the cost of idle groups.
+Status bench_records(const Options& options, Report& report);
+// The write-ahead log and the chunk store.
+Status bench_disk(const Options& options, Report& report);
+// The write-ahead log, compared with a loop of pwrite and fdatasync with the same batch size.
+Status add_wal_rows(const Options& options, Report& report);
+// The chunk store, compared with plain file reads and writes and with its goals.
+Status add_chunk_rows(const Options& options, Report& report);
 
 // The limits of this machine.
 struct Limits {

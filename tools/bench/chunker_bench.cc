@@ -1,5 +1,3 @@
-#include "tools/bench/chunker_bench.h"
-
 #include <isa-l/erasure_code.h>
 #include <lz4.h>
 #include <openssl/evp.h>
@@ -18,6 +16,7 @@
 #include "chunker/compress.h"
 #include "chunker/cutter.h"
 #include "chunker/pipeline.h"
+#include "tools/bench/bench.h"
 
 namespace vnetfs::bench {
 namespace {
@@ -39,6 +38,13 @@ Measurement rate(const Options& options, std::size_t bytes, Step step) {
     } while (watch.seconds() < seconds);
     return static_cast<double>(rounds * bytes) / watch.seconds() / kChunkerMega;
   };
+}
+
+// Each step processes one chunk.
+template <class Ours, class Bare>
+Result<Row> compare_steps(const Options& options, const std::string& name, Ours ours, Bare bare) {
+  return compare(options, name, "MB/s", rate(options, kChunk, ours), rate(options, kChunk, bare),
+                 Goal::ratio_at_least(0.9));
 }
 
 ByteVector random_content(std::size_t size) {
@@ -106,8 +112,7 @@ Result<Row> identity(const Options& options) {
   ByteVector bytes = random_content(kChunk);
   auto ours = [&bytes] { keep(hash_chunk(bytes)); };
   auto bare = [&bytes, sha = BareSha256()]() mutable { sha(bytes); };
-  return compare(options, "identity: SHA-256 and XXH3, compared with SHA-256", "MB/s", rate(options, kChunk, ours),
-                 rate(options, kChunk, bare), Goal::ratio_at_least(0.9));
+  return compare_steps(options, "identity: SHA-256 and XXH3, compared with SHA-256", ours, bare);
 }
 
 Result<Row> cutting(const Options& options) {
@@ -131,8 +136,7 @@ Result<Row> compressing_text(const Options& options) {
     keep(LZ4_compress_default(reinterpret_cast<const char*>(bytes.data()), reinterpret_cast<char*>(bare_out.data()),
                               static_cast<int>(bytes.size()), static_cast<int>(bare_out.size())));
   };
-  return compare(options, "compress text, compared with LZ4", "MB/s", rate(options, kChunk, ours),
-                 rate(options, kChunk, bare), Goal::ratio_at_least(0.9));
+  return compare_steps(options, "compress text, compared with LZ4", ours, bare);
 }
 
 Result<Row> declining_random(const Options& options) {
@@ -151,8 +155,7 @@ Result<Row> unpacking_text(const Options& options) {
     keep(LZ4_decompress_safe(reinterpret_cast<const char*>(packed.data()), reinterpret_cast<char*>(out.data()),
                              static_cast<int>(packed.size()), static_cast<int>(out.size())));
   };
-  return compare(options, "decompress text, compared with LZ4", "MB/s", rate(options, kChunk, ours),
-                 rate(options, kChunk, bare), Goal::ratio_at_least(0.9));
+  return compare_steps(options, "decompress text, compared with LZ4", ours, bare);
 }
 
 Result<Row> sealing(const Options& options) {
@@ -172,8 +175,7 @@ Result<Row> sealing(const Options& options) {
     keep(tag);
   };
   auto bare = [&copy, gcm = BareGcm()]() mutable { gcm(copy); };
-  return compare(options, "encrypt, compared with AES-256-GCM", "MB/s", rate(options, kChunk, ours),
-                 rate(options, kChunk, bare), Goal::ratio_at_least(0.9));
+  return compare_steps(options, "encrypt, compared with AES-256-GCM", ours, bare);
 }
 
 // Buffers and tables for ISA-L, which computes `rows` of `matrix` from the first k shards.
@@ -213,8 +215,7 @@ Result<Row> coding(const Options& options, int k, int m) {
   auto ours = [&] { code.encode(data, outs); };
   auto bare = [&] { bare_code(full); };
   std::string name = "encode " + std::to_string(k) + "+" + std::to_string(m) + ", compared with ISA-L";
-  return compare(options, name, "MB/s", rate(options, kChunk, ours), rate(options, kChunk, bare),
-                 Goal::ratio_at_least(0.9));
+  return compare_steps(options, name, ours, bare);
 }
 
 // The first m data shards are lost.
@@ -248,8 +249,7 @@ Result<Row> decoding(const Options& options, int k, int m) {
   auto bare = [&] { bare_code(full); };
   std::string name =
       "recover " + std::to_string(m) + " of " + std::to_string(k) + "+" + std::to_string(m) + ", compared with ISA-L";
-  return compare(options, name, "MB/s", rate(options, kChunk, ours), rate(options, kChunk, bare),
-                 Goal::ratio_at_least(0.9));
+  return compare_steps(options, name, ours, bare);
 }
 
 // A pool that runs jobs immediately, on the calling thread.
@@ -314,7 +314,7 @@ Result<Row> whole(const Options& options, const std::string& name, const Policy&
                  Goal::ratio_at_least(1.7));
 }
 
-Result<std::vector<Row>> pipelines(const Options& options) {
+Status add_pipelines(const Options& options, Report& report) {
   ByteVector bytes = text_content(64 * kMiB), noise = random_content(64 * kMiB);
   bytes.insert(bytes.end(), noise.begin(), noise.end());
   Policy plain, content, all;
@@ -322,22 +322,16 @@ Result<std::vector<Row>> pipelines(const Options& options) {
   all.cut = content.cut;
   all.sealing = Sealing::aes_256_gcm;
   all.code = CodePolicy{4, 2};
-  std::vector<Row> rows;
   using Case = std::pair<std::string, Policy>;
   for (const auto& [name, policy] :
-       {Case("default policy", plain), Case("split by content", content), Case("everything", all)}) {
-    if (!options.wanted("pipeline, " + name)) continue;
-    ASSIGN_OR_RETURN(Row row, whole(options, name, policy, bytes));
-    rows.push_back(std::move(row));
-  }
-  return rows;
+       {Case("default policy", plain), Case("split by content", content), Case("everything", all)})
+    if (options.wanted("pipeline, " + name)) RETURN_IF_ERROR(report.add(whole(options, name, policy, bytes)));
+  return Status();
 }
 
 }  // namespace
 
-Result<Report> bench_chunker(const Options& options) {
-  Report report;
-  report.part = "chunker";
+Status bench_chunker(const Options& options, Report& report) {
   using Case = std::pair<const char*, std::function<Result<Row>()>>;
   const std::vector<Case> cases = {
       {"identity", [&] { return identity(options); }},
@@ -351,14 +345,9 @@ Result<Report> bench_chunker(const Options& options) {
       {"recover 4+2", [&] { return decoding(options, 4, 2); }},
       {"recover 10+4", [&] { return decoding(options, 10, 4); }},
   };
-  for (const auto& [name, run] : cases) {
-    if (!options.wanted(name)) continue;
-    ASSIGN_OR_RETURN(Row row, run());
-    report.rows.push_back(std::move(row));
-  }
-  ASSIGN_OR_RETURN(std::vector<Row> rows, pipelines(options));
-  report.rows.insert(report.rows.end(), rows.begin(), rows.end());
-  return report;
+  for (const auto& [name, run] : cases)
+    if (options.wanted(name)) RETURN_IF_ERROR(report.add(run()));
+  return add_pipelines(options, report);
 }
 
 }  // namespace vnetfs::bench

@@ -1,17 +1,25 @@
-#include "tools/bench/disk_bench_chunks.h"
-
 #include <fcntl.h>
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <cstdint>
 #include <cstring>
 #include <filesystem>
+#include <string>
+#include <vector>
 
 #include "base/bytes.h"
+#include "base/endian.h"
+#include "base/hash.h"
 #include "base/limits.h"
-#include "tools/bench/chunk_load.h"
+#include "base/real/runner.h"
+#include "base/result.h"
+#include "tools/bench/bench.h"
+#include "tools/bench/support.h"
+#include "wal/value_store/store.h"
 
 namespace vnetfs::bench {
 
@@ -19,14 +27,214 @@ namespace {
 
 constexpr std::size_t kLarge = 4 * kMiB;
 constexpr std::size_t kSmall = 4 * kKiB;
-constexpr const char* kMemoryDisk = "/dev/shm";
 constexpr std::uint64_t kManyChunks = 2'000'000;
 
-Error system_failure(const std::string& what) { return Error(Code::io_error, what + ": " + std::strerror(errno)); }
+enum class LoadKind {
+  nothing,               // only open the store
+  put,                   // `count` new chunks and one sync at the end
+  get_in_order,          // each chunk once, in the order they were stored
+  get_at_random,         // a multiple of `count`
+  mixed_over_half_dead,  // puts and gets with pauses, after half of the chunks were erased
+};
 
-void clear(const std::string& directory) {
-  std::error_code ignored;
-  std::filesystem::remove_all(directory, ignored);
+struct ChunkLoad {
+  std::string directory;
+  std::uint64_t count = 0;       // chunks
+  std::size_t size = 0;          // of each
+  std::size_t clients = 1;       // concurrent operations
+  bool reclaim = false;          // reclaim space at full speed at the same time
+  std::string copy_before_stop;  // copy the files there before the shutdown, as a kill would leave them
+};
+
+struct LoadResult {
+  double open_seconds = 0;
+  double seconds = 0;      // without opening and closing the store
+  double cpu_seconds = 0;  // of all threads in that time
+  std::uint64_t operations = 0;
+  std::uint64_t chunks = 0, index_bytes = 0, reclaimed = 0;
+  std::vector<double> latencies_us;
+};
+
+using wal::values::ValueStore;
+
+Id id_of(std::uint64_t n) {
+  std::uint8_t bytes[8];
+  store_le(bytes, n);
+  return sha256(bytes);
+}
+
+// State shared by the clients of one workload.
+struct Work {
+  Work(Env& e, ValueStore& s, const ChunkLoad& l) : env(e), store(s), load(l), bytes(Buffer::allocate(l.size)) {
+    std::ranges::fill(bytes.writable(), std::uint8_t(0x5A));
+  }
+  Env& env;
+  ValueStore& store;
+  const ChunkLoad& load;
+  Buffer bytes;
+  std::vector<Id> ids;
+  std::uint64_t next = 0, end = 0;
+  std::uint64_t operations = 0;
+  bool stopping = false;
+  Status status;
+  std::vector<double> latencies_us;
+
+  template <class T>
+  bool good(const Result<T>& result) {
+    if (!result.ok() && status.ok()) status = result.error();
+    return result.ok();
+  }
+};
+
+Task<void> put_all(Work& work) {
+  while (work.next < work.end && work.status.ok()) {
+    const Id id = work.ids[work.next++];
+    auto put = co_await work.store.put(id, work.bytes);
+    if (work.good(put)) ++work.operations;
+  }
+}
+
+Task<void> get_all(Work& work) {
+  while (work.next < work.end && work.status.ok()) {
+    const Id id = work.ids[work.next++ % work.ids.size()];
+    auto chunk = co_await work.store.get(id);
+    if (work.good(chunk)) ++work.operations;
+  }
+}
+
+Task<void> act_as_client(Work& work, std::uint64_t seed) {
+  std::uint64_t dice = seed;
+  while (!work.stopping && work.status.ok()) {
+    dice = dice * 6364136223846793005u + 1442695040888963407u;
+    const std::uint64_t what = dice >> 33;
+    Stopwatch watch;
+    if (what % 2 == 0) {
+      const Id id = work.ids[(what / 4 % (work.ids.size() / 2)) * 2 + 1];  // the half that was not erased
+      auto chunk = co_await work.store.get(id);
+      work.good(chunk);
+    } else {
+      const Id id = id_of((std::uint64_t(1) << 40) + work.next++);
+      auto put = co_await work.store.put(id, work.bytes);
+      work.good(put);
+    }
+    work.latencies_us.push_back(watch.seconds() * 1e6);
+    ++work.operations;
+    auto slept = co_await sleep_for(work.env, microseconds(200));
+    work.good(slept);
+  }
+}
+
+Task<void> erase_half(Work& work) {
+  wal::values::CopyNumber all(work.store.epoch(), wal::values::CopyNumber::kSequenceMax);
+  for (;;) {
+    const std::uint64_t n = work.next;
+    if (n >= work.ids.size() || !work.status.ok()) co_return;
+    work.next += 2;
+    auto erased = co_await work.store.erase(work.ids[n], all);
+    work.good(erased);
+  }
+}
+
+// Repeated, since a single pass may be too short to measure.
+Task<void> reclaim(Work& work) {
+  while (!work.stopping && work.status.ok()) {
+    auto report = co_await work.store.reclaim();
+    work.good(report);
+    auto slept = co_await sleep_for(work.env, milliseconds(1));
+    work.good(slept);
+  }
+}
+
+Task<void> run_clients(Work& work, Task<void> (*client)(Work&), std::size_t clients) {
+  TaskGroup group(work.env.loop());
+  for (std::size_t i = 0; i < clients; ++i) group.spawn(client(work));
+  co_await group.join();
+}
+
+Task<Status> fill_and_erase_half(Work& work) {
+  work.end = work.ids.size();
+  co_await run_clients(work, put_all, 64);
+  CO_RETURN_IF_ERROR(co_await work.store.sync());
+  work.next = 0;
+  co_await run_clients(work, erase_half, 256);
+  work.store.seal_segments();
+  work.next = 0;
+  work.operations = 0;
+  co_return work.status;
+}
+
+Task<Status> mixed(Work& work, double seconds) {
+  CO_RETURN_IF_ERROR(co_await fill_and_erase_half(work));
+  TaskGroup group(work.env.loop());
+  for (std::size_t i = 0; i < work.load.clients; ++i) group.spawn(act_as_client(work, i + 1));
+  if (work.load.reclaim) group.spawn(reclaim(work));
+  auto duration = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(seconds));
+  Status slept = co_await sleep_for(work.env, duration);
+  work.stopping = true;
+  co_await group.join();
+  if (!slept.ok()) co_return slept;
+  co_return work.status;
+}
+
+Task<Status> work_on(Env& env, ValueStore& store, LoadKind kind, const ChunkLoad& load, LoadResult& result) {
+  Work work(env, store, load);
+  for (std::uint64_t n = 0; kind != LoadKind::nothing && n < load.count; ++n) work.ids.push_back(id_of(n));
+  work.end = load.count;
+  Stopwatch watch;
+  const double cpu = cpu_seconds();
+  switch (kind) {
+    case LoadKind::nothing:
+      break;
+    case LoadKind::put: {
+      co_await run_clients(work, put_all, load.clients);
+      Status synced = co_await store.sync();
+      work.good(synced);
+      break;
+    }
+    case LoadKind::get_in_order:
+      co_await run_clients(work, get_all, load.clients);
+      break;
+    case LoadKind::get_at_random:
+      work.end = 4 * load.count;
+      std::sort(work.ids.begin(), work.ids.end());
+      co_await run_clients(work, get_all, load.clients);
+      break;
+    case LoadKind::mixed_over_half_dead:
+      work.status = co_await mixed(work, 2.0);
+      break;
+  }
+  result.seconds = watch.seconds();
+  result.cpu_seconds = cpu_seconds() - cpu;
+  result.operations = work.operations;
+  result.latencies_us = std::move(work.latencies_us);
+  co_return work.status;
+}
+
+Task<Result<LoadResult>> open_and_work(Env& env, LoadKind kind, const ChunkLoad& load) {
+  LoadResult result;
+  wal::values::ValueStoreOptions options;
+  options.reclaim_bytes_per_second = 0;
+  options.background = kind == LoadKind::put || kind == LoadKind::nothing;
+  if (kind == LoadKind::mixed_over_half_dead) options.segment_bytes = 16 * kMiB;
+  Stopwatch opening;
+  CO_ASSIGN_OR_RETURN(auto store, co_await ValueStore::open(env, load.directory, options));
+  result.open_seconds = opening.seconds();
+  Status status = co_await work_on(env, *store, kind, load, result);
+  result.chunks = store->stats().values;
+  result.index_bytes = store->stats().index_bytes;
+  result.reclaimed = store->stats().reclaimed_segments;
+  if (!load.copy_before_stop.empty())
+    std::filesystem::copy(load.directory, load.copy_before_stop, std::filesystem::copy_options::recursive);
+  Status stopped = co_await store->stop();
+  CO_RETURN_IF_ERROR(status);
+  CO_RETURN_IF_ERROR(stopped);
+  co_return result;
+}
+
+// Runs on the calling thread, with its own event loop.
+Result<LoadResult> run_load(LoadKind kind, const ChunkLoad& load) {
+  Runner runner(quiet());
+  return run_task(runner, open_and_work(runner.env(), kind, load));
 }
 
 // Drops the page cache of the files, so that reads go to the disk.
@@ -46,38 +254,28 @@ void forget_cached(const std::string& directory) {
 
 Result<double> raw_write(const std::string& path, std::uint64_t bytes) {
   ByteVector block(kLarge, 0x5A);
-  int file = ::open(path.c_str(), O_CREAT | O_TRUNC | O_RDWR | O_CLOEXEC, 0600);
-  if (file < 0) return system_failure(path);
+  const Descriptor file(::open(path.c_str(), O_CREAT | O_TRUNC | O_RDWR | O_CLOEXEC, 0600));
+  if (!file.valid()) return system_failure(path);
   Stopwatch watch;
   bool good = true;
   for (std::uint64_t at = 0; good && at < bytes; at += kLarge)
-    good = ::pwrite(file, block.data(), kLarge, static_cast<off_t>(at)) == static_cast<ssize_t>(kLarge);
-  good = good && ::fdatasync(file) == 0;
-  double seconds = watch.seconds();
-  ::close(file);
+    good = ::pwrite(file.get(), block.data(), kLarge, static_cast<off_t>(at)) == static_cast<ssize_t>(kLarge);
+  good = good && ::fdatasync(file.get()) == 0;
   if (!good) return system_failure(path);
-  return double(bytes) / 1e6 / seconds;
+  return double(bytes) / 1e6 / watch.seconds();
 }
 
 Result<double> raw_read(const std::string& path, std::uint64_t bytes) {
   ByteVector block(kLarge);
-  int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (file < 0) return system_failure(path);
-  ::posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED);
+  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file.valid()) return system_failure(path);
+  ::posix_fadvise(file.get(), 0, 0, POSIX_FADV_DONTNEED);
   Stopwatch watch;
   bool good = true;
   for (std::uint64_t at = 0; good && at < bytes; at += kLarge)
-    good = ::pread(file, block.data(), kLarge, static_cast<off_t>(at)) == static_cast<ssize_t>(kLarge);
-  double seconds = watch.seconds();
-  ::close(file);
+    good = ::pread(file.get(), block.data(), kLarge, static_cast<off_t>(at)) == static_cast<ssize_t>(kLarge);
   if (!good) return system_failure(path);
-  return double(bytes) / 1e6 / seconds;
-}
-
-double thread_cpu_seconds() {
-  timespec now;
-  ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
-  return double(now.tv_sec) + double(now.tv_nsec) / 1e9;
+  return double(bytes) / 1e6 / watch.seconds();
 }
 
 // Appends batches of 256 chunks to a file.
@@ -86,69 +284,41 @@ Result<double> raw_small_writes(const std::string& path, std::uint64_t count) {
   ByteVector block(kSmall, 0x5A);
   std::vector<iovec> pieces(kBatch);
   for (iovec& piece : pieces) piece = iovec{block.data(), block.size()};
-  int file = ::open(path.c_str(), O_CREAT | O_TRUNC | O_RDWR | O_CLOEXEC, 0600);
-  if (file < 0) return system_failure(path);
+  const Descriptor file(::open(path.c_str(), O_CREAT | O_TRUNC | O_RDWR | O_CLOEXEC, 0600));
+  if (!file.valid()) return system_failure(path);
   bool good = true;
-  const double begin = thread_cpu_seconds();
+  const double begin = cpu_seconds(CLOCK_THREAD_CPUTIME_ID);
   for (std::uint64_t at = 0; good && at < count; at += kBatch)
-    good = ::pwritev(file, pieces.data(), kBatch, static_cast<off_t>(at * kSmall)) == ssize_t(kBatch * kSmall);
-  const double seconds = thread_cpu_seconds() - begin;
-  ::close(file);
+    good = ::pwritev(file.get(), pieces.data(), kBatch, static_cast<off_t>(at * kSmall)) == ssize_t(kBatch * kSmall);
   if (!good) return system_failure(path);
-  return double(count) / seconds;
+  return double(count) / (cpu_seconds(CLOCK_THREAD_CPUTIME_ID) - begin);
 }
 
 // Random reads from that file.
 Result<double> raw_small_reads(const std::string& path, std::uint64_t count) {
   ByteVector block(kSmall);
-  int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (file < 0) return system_failure(path);
+  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file.valid()) return system_failure(path);
   bool good = true;
   std::uint64_t dice = 1;
-  const double begin = thread_cpu_seconds();
+  const double begin = cpu_seconds(CLOCK_THREAD_CPUTIME_ID);
   for (std::uint64_t i = 0; good && i < 4 * count; ++i) {
     dice = dice * 6364136223846793005u + 1442695040888963407u;
     const auto offset = static_cast<off_t>((dice >> 33) % count * kSmall);
-    good = ::pread(file, block.data(), kSmall, offset) == ssize_t(kSmall);
+    good = ::pread(file.get(), block.data(), kSmall, offset) == ssize_t(kSmall);
   }
-  const double seconds = thread_cpu_seconds() - begin;
-  ::close(file);
   if (!good) return system_failure(path);
-  return double(4 * count) / seconds;
+  return double(4 * count) / (cpu_seconds(CLOCK_THREAD_CPUTIME_ID) - begin);
 }
 
 // --- rows ---
 
-struct Bench {
-  const Options& options;
-  Report& report;
-
-  Status add(Result<Row> row) {
-    RETURN_IF_ERROR(row);
-    report.rows.push_back(std::move(row).value());
-    return Status();
-  }
-  Status large_chunks();
-  Status small_chunks();
-  Status restart();
-  Status reclaiming();
-};
-
-ChunkLoad large_load(const std::string& directory, std::uint64_t bytes) {
-  ChunkLoad load;
-  load.directory = directory;
-  load.count = bytes / kLarge;
-  load.size = kLarge;
-  load.clients = 4;
-  return load;
-}
-
-Status Bench::large_chunks() {
+Status add_large_chunks(const Options& options, Report& report) {
   const std::string directory = options.directory + "/chunk-bench", file = directory + ".raw";
   const std::uint64_t bytes = options.seconds < 0.5 ? 256 * kMiB : 1024 * kMiB;
-  ChunkLoad load = large_load(directory, bytes);
+  ChunkLoad load{.directory = directory, .count = bytes / kLarge, .size = kLarge, .clients = 4};
   auto write = [&]() -> Result<double> {
-    clear(directory);
+    remove_directory(directory);
     ASSIGN_OR_RETURN(LoadResult result, run_load(LoadKind::put, load));
     return double(bytes) / 1e6 / result.seconds;
   };
@@ -160,23 +330,20 @@ Status Bench::large_chunks() {
   };
   auto raw_r = [&] { return raw_read(file, bytes); };
   RETURN_IF_ERROR(
-      add(compare(options, "chunks 4 MiB, put and one sync", "MB/s", write, raw_w, Goal::ratio_at_least(0.9))));
-  RETURN_IF_ERROR(add(compare(options, "chunks 4 MiB, get", "MB/s", read, raw_r, Goal::ratio_at_least(0.9))));
-  clear(directory);
+      report.add(compare(options, "chunks 4 MiB, put and one sync", "MB/s", write, raw_w, Goal::ratio_at_least(0.9))));
+  RETURN_IF_ERROR(report.add(compare(options, "chunks 4 MiB, get", "MB/s", read, raw_r, Goal::ratio_at_least(0.9))));
+  remove_directory(directory);
   std::filesystem::remove(file);
   return Status();
 }
 
 // Operations per second of processor time of all threads, which other programs do not affect.
-Status Bench::small_chunks() {
-  const std::string directory = std::string(kMemoryDisk) + "/vortex-chunk-bench-" + std::to_string(::getpid());
-  ChunkLoad load;
-  load.directory = directory;
-  load.count = static_cast<std::uint64_t>(std::max(0.1, options.seconds) * 100'000);
-  load.size = kSmall;
-  load.clients = 256;
+Status add_small_chunks(const Options& options, Report& report) {
+  const std::string directory = std::string(kMemoryDirectory) + "/vortex-chunk-bench-" + std::to_string(::getpid());
+  const auto count = static_cast<std::uint64_t>(std::max(0.1, options.seconds) * 100'000);
+  ChunkLoad load{.directory = directory, .count = count, .size = kSmall, .clients = 256};
   auto put = [&]() -> Result<double> {
-    clear(directory);
+    remove_directory(directory);
     ASSIGN_OR_RETURN(LoadResult result, run_load(LoadKind::put, load));
     return double(load.count) / result.cpu_seconds;
   };
@@ -187,66 +354,53 @@ Status Bench::small_chunks() {
   auto raw_put = [&] { return raw_small_writes(directory + ".raw", load.count); };
   auto raw_get = [&] { return raw_small_reads(directory + ".raw", load.count); };
   RETURN_IF_ERROR(
-      add(compare(options, "chunks 4 KiB, put, memory", "puts/core s", put, raw_put, Goal::at_least(150'000))));
+      report.add(compare(options, "chunks 4 KiB, put, memory", "puts/core s", put, raw_put, Goal::at_least(150'000))));
   load.clients = 16;
-  RETURN_IF_ERROR(
-      add(compare(options, "chunks 4 KiB, warm get, memory", "gets/core s", get, raw_get, Goal::at_least(400'000))));
-  clear(directory);
+  RETURN_IF_ERROR(report.add(
+      compare(options, "chunks 4 KiB, warm get, memory", "gets/core s", get, raw_get, Goal::at_least(400'000))));
+  remove_directory(directory);
   std::filesystem::remove(directory + ".raw");
   return Status();
 }
 
-Status Bench::restart() {
+Status add_restart(const Options& options, Report& report) {
   const std::string directory = options.directory + "/chunk-restart", killed = directory + "-killed";
-  clear(directory);
-  ChunkLoad load;
-  load.directory = directory;
-  load.count = kManyChunks;
-  load.size = 100;
-  load.clients = 512;
-  load.copy_before_stop = killed;
+  remove_directory(directory);
+  ChunkLoad load{.directory = directory, .count = kManyChunks, .size = 100, .clients = 512, .copy_before_stop = killed};
   ASSIGN_OR_RETURN(LoadResult filled, run_load(LoadKind::put, load));
-  Row memory;
-  memory.workload = "chunks, index at 2 million";
-  memory.unit = "bytes/chunk";
-  memory.ours = double(filled.index_bytes) / double(kManyChunks);
-  memory.goal = Goal::at_most(48);
-  report.rows.push_back(memory);
+  const double bytes = double(filled.index_bytes) / double(kManyChunks);
+  report.rows.push_back(
+      {.workload = "chunks, index at 2 million", .unit = "bytes/chunk", .ours = bytes, .goal = Goal::at_most(48)});
   auto open = [&](const std::string& which) -> Result<double> {
     forget_cached(which);
-    ChunkLoad opening = load;
-    opening.directory = which;
-    opening.copy_before_stop.clear();
+    const ChunkLoad opening{.directory = which, .size = load.size};
     ASSIGN_OR_RETURN(LoadResult result, run_load(LoadKind::nothing, opening));
     if (result.chunks != kManyChunks) return Error(Code::failed, "some chunks are missing after the restart");
     return result.open_seconds;
   };
   auto orderly = [&] { return open(directory); };
-  RETURN_IF_ERROR(add(measure(options, "chunks, restart with 2 million", "s", orderly, Goal::at_most(2))));
+  RETURN_IF_ERROR(report.add(measure(options, "chunks, restart with 2 million", "s", orderly, Goal::at_most(2))));
   // Opening the store changes the files, so each measurement uses a new copy.
   auto after_kill = [&]() -> Result<double> {
-    clear(directory);
+    remove_directory(directory);
     std::filesystem::copy(killed, directory, std::filesystem::copy_options::recursive);
     return open(directory);
   };
   RETURN_IF_ERROR(
-      add(measure(options, "chunks, restart with 2 million after a kill", "s", after_kill, Goal::at_most(2))));
-  clear(directory);
-  clear(killed);
+      report.add(measure(options, "chunks, restart with 2 million after a kill", "s", after_kill, Goal::at_most(2))));
+  remove_directory(directory);
+  remove_directory(killed);
   return Status();
 }
 
 // The latency of a moderate load, with and without reclaiming half-empty segments at full speed.
-Status Bench::reclaiming() {
+Status add_reclaiming(const Options& options, Report& report) {
   const std::string directory = options.directory + "/chunk-reclaim";
   std::vector<double> all, quiet_all;
-  ChunkLoad load;
-  load.directory = directory;
-  load.count = static_cast<std::uint64_t>(std::max(0.2, options.seconds) * 60'000);
-  load.size = kSmall;
-  load.clients = 8;
+  const auto count = static_cast<std::uint64_t>(std::max(0.2, options.seconds) * 60'000);
+  ChunkLoad load{.directory = directory, .count = count, .size = kSmall, .clients = 8};
   auto under = [&](bool reclaiming, std::vector<double>& latencies) -> Result<double> {
-    clear(directory);
+    remove_directory(directory);
     load.reclaim = reclaiming;
     ASSIGN_OR_RETURN(LoadResult result, run_load(LoadKind::mixed_over_half_dead, load));
     if (reclaiming && result.reclaimed == 0) return Error(Code::failed, "nothing was reclaimed");
@@ -260,18 +414,17 @@ Status Bench::reclaiming() {
   row.latency = latency_of(std::move(all));
   row.raw_latency = latency_of(std::move(quiet_all));
   report.rows.push_back(std::move(row));
-  clear(directory);
+  remove_directory(directory);
   return Status();
 }
 }  // namespace
 
 Status add_chunk_rows(const Options& options, Report& report) {
-  Bench bench{options, report};
-  if (options.wanted("chunks 4 MiB")) RETURN_IF_ERROR(bench.large_chunks());
-  if (options.wanted("chunks 4 KiB, put, memory") && ::access(kMemoryDisk, W_OK) == 0)
-    RETURN_IF_ERROR(bench.small_chunks());
-  if (options.wanted("chunks, restart")) RETURN_IF_ERROR(bench.restart());
-  if (options.wanted("chunks 4 KiB, p99 while reclaiming")) RETURN_IF_ERROR(bench.reclaiming());
+  if (options.wanted("chunks 4 MiB")) RETURN_IF_ERROR(add_large_chunks(options, report));
+  if (options.wanted("chunks 4 KiB, put, memory") && ::access(kMemoryDirectory, W_OK) == 0)
+    RETURN_IF_ERROR(add_small_chunks(options, report));
+  if (options.wanted("chunks, restart")) RETURN_IF_ERROR(add_restart(options, report));
+  if (options.wanted("chunks 4 KiB, p99 while reclaiming")) RETURN_IF_ERROR(add_reclaiming(options, report));
   return Status();
 }
 

@@ -1,5 +1,3 @@
-#include "tools/bench/disk_bench_wal.h"
-
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -10,6 +8,8 @@
 
 #include "base/bytes.h"
 #include "base/real/runner.h"
+#include "tools/bench/bench.h"
+#include "tools/bench/support.h"
 #include "wal/log.h"
 
 namespace vnetfs::bench {
@@ -20,13 +20,6 @@ constexpr std::size_t kRecordBytes = 1024;
 constexpr std::size_t kWriters = 1024;
 constexpr std::size_t kOwners = 64;
 constexpr std::size_t kRawFileBytes = 64 * kMiB;
-constexpr const char* kMemoryDirectory = "/dev/shm";
-
-RealOptions quiet() {
-  RealOptions options;
-  options.log_level = LogLevel::error;
-  return options;
-}
 
 // The results of one run.
 struct Done {
@@ -138,37 +131,26 @@ Task<Status> write_records(Env& env, wal::Log& log, Setup setup, Done& done) {
   co_return closed;
 }
 
-Task<int> run_log(Env& env, Setup setup, Result<Done>& result) {
+Task<Result<Done>> run_log(Env& env, Setup setup) {
   wal::Options log_options;
   log_options.spares_min = 2;
   log_options.spares_max = 8;
-  auto opened = co_await wal::Log::open(env, setup.directory, log_options);
-  if (!opened.ok()) {
-    result = std::move(opened).error();
-    co_return 1;
-  }
+  CO_ASSIGN_OR_RETURN(auto log, co_await wal::Log::open(env, setup.directory, log_options));
   Done done;
-  auto written = co_await write_records(env, **opened, setup, done);
-  if (written.ok()) {
-    result = std::move(done);
-  } else {
-    result = std::move(written).error();
-  }
-  co_return 0;
+  CO_RETURN_IF_ERROR(co_await write_records(env, *log, setup, done));
+  co_return done;
 }
 
 Result<Done> measure_log(const Setup& setup) {
   Runner runner(quiet());
-  Result<Done> result = Error(Code::internal, "no measurement was taken");
-  runner.run_without_signals(run_log(runner.env(), setup, result));
-  return result;
+  return run_task(runner, run_log(runner.env(), setup));
 }
 
 // The baseline: one pwrite and one fdatasync per batch to a preallocated file.
 Result<Done> measure_raw(const std::string& path, std::size_t records, double seconds, bool latencies) {
   std::size_t batch = std::max<std::size_t>(records, 1) * kRecordBytes;
   int file = ::open(path.c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600);
-  if (file < 0) return Error(Code::io_error, path + ": " + std::strerror(errno));
+  if (file < 0) return system_failure(path);
   std::vector<std::uint8_t> bytes(std::max(batch, std::size_t(kMiB)), 0x5A);
   bool failed = false;
   for (std::size_t at = 0; at < kRawFileBytes; at += kMiB)
@@ -189,7 +171,7 @@ Result<Done> measure_raw(const std::string& path, std::size_t records, double se
   done.seconds = watch.seconds();
   ::close(file);
   ::unlink(path.c_str());
-  if (failed) return Error(Code::io_error, path + ": " + std::strerror(errno));
+  if (failed) return system_failure(path);
   return done;
 }
 
@@ -197,11 +179,6 @@ struct Medium {
   std::string name;       // part of the workload's name
   std::string directory;  // temporary
 };
-
-void remove_directory(const std::string& directory) {
-  std::error_code ignored;
-  std::filesystem::remove_all(directory, ignored);
-}
 
 // Many writers: records per second. The baseline uses the average batch size of our run.
 Result<Row> many_writers(const Options& options, const Medium& medium, Style style, Goal goal) {
@@ -247,11 +224,6 @@ Result<Row> single_writer(const Options& options, const Medium& medium) {
   return row;
 }
 
-Status add(Result<Row> row, Report& report) {
-  RETURN_IF_ERROR(row);
-  report.rows.push_back(std::move(row).value());
-  return Status();
-}
 }  // namespace
 
 Status add_wal_rows(const Options& options, Report& report) {
@@ -263,11 +235,11 @@ Status add_wal_rows(const Options& options, Report& report) {
   for (const Medium& medium : media) {
     Goal goal = medium.name == "disk" ? Goal::ratio_at_least(0.9) : Goal::at_least(500'000);
     if (options.wanted("wal 1 KiB, 1024 waiting, " + medium.name)) {
-      RETURN_IF_ERROR(add(many_writers(options, medium, Style::completions, goal), report));
-      RETURN_IF_ERROR(add(many_writers(options, medium, Style::coroutines, Goal()), report));
+      RETURN_IF_ERROR(report.add(many_writers(options, medium, Style::completions, goal)));
+      RETURN_IF_ERROR(report.add(many_writers(options, medium, Style::coroutines, Goal())));
     }
   }
-  if (options.wanted("wal 1 KiB, one writer, disk")) RETURN_IF_ERROR(add(single_writer(options, media[0]), report));
+  if (options.wanted("wal 1 KiB, one writer, disk")) RETURN_IF_ERROR(report.add(single_writer(options, media[0])));
   return Status();
 }
 

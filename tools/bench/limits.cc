@@ -1,9 +1,6 @@
 // The limits of the machine, measured with plain system calls.
-#include <arpa/inet.h>
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <openssl/evp.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -13,6 +10,8 @@
 
 #include "base/bytes.h"
 #include "tools/bench/bench.h"
+#include "tools/bench/net_raw.h"
+#include "tools/bench/support.h"
 
 namespace vnetfs::bench {
 
@@ -25,30 +24,11 @@ constexpr double kMegabyte = 1e6;
 constexpr std::uint64_t kDiskBytesMax = std::uint64_t(2) << 30;
 constexpr std::uint64_t kOverwrittenBytes = std::uint64_t(16) << 20;
 
-class Descriptor {
- public:
-  explicit Descriptor(int fd) : fd_(fd) {}
-  ~Descriptor() {
-    if (fd_ >= 0) ::close(fd_);
-  }
-  Descriptor(const Descriptor&) = delete;
-  Descriptor& operator=(const Descriptor&) = delete;
-  int get() const { return fd_; }
-  bool valid() const { return fd_ >= 0; }
-
- private:
-  int fd_;
-};
-
-Error system_error(const std::string& what) {
-  return Error(errno == ENOSPC ? Code::no_space : Code::io_error, what + ": " + std::strerror(errno));
-}
-
 // An unlinked file, which disappears when it is closed or the process exits.
 Result<int> open_scratch(const std::string& directory) {
   std::string path = directory + "/vortex-bench-XXXXXX";
   int fd = ::mkostemp(path.data(), O_CLOEXEC);
-  if (fd < 0) return system_error(directory);
+  if (fd < 0) return system_failure(directory);
   ::unlink(path.c_str());
   return fd;
 }
@@ -56,51 +36,15 @@ Result<int> open_scratch(const std::string& directory) {
 Status write_all(int fd, ByteView bytes) {
   while (!bytes.empty()) {
     ssize_t n = ::write(fd, bytes.data(), bytes.size());
-    if (n < 0) return system_error("write");
+    if (n < 0) return system_failure("write");
     bytes = bytes.subspan(static_cast<std::size_t>(n));
   }
   return {};
 }
 
-// A connected pair over the loopback interface.
-Status connect_loopback(int listener, int from, Result<int>& accepted) {
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  auto* generic = reinterpret_cast<sockaddr*>(&address);
-  socklen_t length = sizeof address;
-  if (::bind(listener, generic, length) != 0 || ::listen(listener, 1) != 0 ||
-      ::getsockname(listener, generic, &length) != 0 || ::connect(from, generic, length) != 0) {
-    return system_error("loopback");
-  }
-  int fd = ::accept4(listener, nullptr, nullptr, SOCK_CLOEXEC);
-  if (fd < 0) return system_error("accept");
-  accepted = fd;
-  return {};
-}
-
 Result<double> loopback_mb_s(double seconds) {
-  Descriptor listener(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  Descriptor from(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  if (!listener.valid() || !from.valid()) return system_error("socket");
-  Result<int> accepted(Code::unreachable);
-  RETURN_IF_ERROR(connect_loopback(listener.get(), from.get(), accepted));
-  Descriptor to(*accepted);
-
-  std::uint64_t received = 0;
-  std::thread reader([fd = to.get(), &received] {
-    ByteVector block(kPieceBytes);
-    ssize_t n = 0;
-    while ((n = ::read(fd, block.data(), block.size())) > 0) received += static_cast<std::uint64_t>(n);
-  });
-  ByteVector block(kPieceBytes, 0x5a);
-  Stopwatch watch;
-  Status sent;
-  while (sent.ok() && watch.seconds() < seconds) sent = write_all(from.get(), block);
-  ::shutdown(from.get(), SHUT_WR);
-  reader.join();
-  if (!sent.ok()) return std::move(sent).error();
-  return static_cast<double>(received) / kMegabyte / watch.seconds();
+  ASSIGN_OR_RETURN(const double rate, raw_stream(seconds, kPieceBytes, false));
+  return rate / kMegabyte;
 }
 
 Result<double> disk_write_mb_s(const std::string& directory, double seconds) {
@@ -113,7 +57,7 @@ Result<double> disk_write_mb_s(const std::string& directory, double seconds) {
     RETURN_IF_ERROR(write_all(fd, block));
     written += block.size();
   }
-  if (::fdatasync(fd) != 0) return system_error("fdatasync");
+  if (::fdatasync(fd) != 0) return system_failure("fdatasync");
   return static_cast<double>(written) / kMegabyte / watch.seconds();
 }
 
@@ -123,14 +67,14 @@ Result<double> fdatasync_s(const std::string& directory, double seconds) {
   Descriptor file(fd);
   ByteVector block(kPieceBytes, 0x5a);
   for (std::uint64_t at = 0; at < kOverwrittenBytes; at += block.size()) RETURN_IF_ERROR(write_all(fd, block));
-  if (::fdatasync(fd) != 0) return system_error("fdatasync");
+  if (::fdatasync(fd) != 0) return system_failure("fdatasync");
 
   std::uint64_t syncs = 0;
   Stopwatch watch;
   while (syncs == 0 || watch.seconds() < seconds) {
     auto offset = static_cast<off_t>(syncs * kPage % kOverwrittenBytes);
-    if (::pwrite(fd, block.data(), kPage, offset) != static_cast<ssize_t>(kPage)) return system_error("pwrite");
-    if (::fdatasync(fd) != 0) return system_error("fdatasync");
+    if (::pwrite(fd, block.data(), kPage, offset) != static_cast<ssize_t>(kPage)) return system_failure("pwrite");
+    if (::fdatasync(fd) != 0) return system_failure("fdatasync");
     ++syncs;
   }
   return static_cast<double>(syncs) / watch.seconds();

@@ -1,5 +1,3 @@
-#include "tools/bench/net_bench.h"
-
 #include <future>
 #include <thread>
 
@@ -10,7 +8,9 @@
 #include "net/peers.h"
 #include "net/secure_handshaker.h"
 #include "net/server.h"
+#include "tools/bench/bench.h"
 #include "tools/bench/net_raw.h"
+#include "tools/bench/support.h"
 
 namespace vnetfs::bench {
 
@@ -37,7 +37,7 @@ class Endpoint {
   Env& env() { return runner_.env(); }
   NetworkContext& net_context() { return net_context_; }
   Handshaker& handshaker() { return handshaker_; }
-  int run(Task<int> task) { return runner_.run_without_signals(std::move(task)); }
+  Runner& runner() { return runner_; }
 
   // Serves until end() is called. Thread-safe.
   Task<int> serve(std::promise<Result<Address>>& listening) {
@@ -71,11 +71,6 @@ class Endpoint {
     return end;
   }
   Runner runner_{quiet()};
-  static RealOptions quiet() {
-    RealOptions options;
-    options.log_level = LogLevel::error;
-    return options;
-  }
   Dispatcher dispatcher_;
   MemoryCredentials credentials_;
   SecureHandshaker handshaker_;
@@ -86,28 +81,25 @@ class Endpoint {
 // Runs a measurement on the client's event loop with an open channel. The server has its own thread.
 using Body = std::function<Task<Result<double>>(Env&, Channel&)>;
 
-Task<int> connect_and_measure(Endpoint& client, Address address, Purpose purpose, const Body& body,
-                              Result<double>& result) {
+Task<Result<double>> connect_and_measure(Endpoint& client, Address address, Purpose purpose, const Body& body) {
   Peers peers(client.net_context(), client.handshaker());
   Instant deadline = client.env().now() + seconds(5);
   auto channel = co_await peers.channel(Target(address), purpose, deadline);
-  if (channel.ok()) {
-    result = co_await body(client.env(), **channel);
-  } else {
-    result = std::move(channel).error();
-  }
+  Result<double> result = Code::failed;
+  if (channel.ok()) result = co_await body(client.env(), **channel);
   co_await peers.stop();
-  co_return 0;
+  if (!channel.ok()) co_return channel.error();
+  co_return result;
 }
 
 Result<double> measure_ours(Transport transport, Purpose purpose, const Body& body) {
   Endpoint server(transport), client(transport);
   std::promise<Result<Address>> listening;
-  std::thread thread([&] { server.run(server.serve(listening)); });
+  std::thread thread([&] { server.runner().run_without_signals(server.serve(listening)); });
   Result<Address> address = listening.get_future().get();
   Result<double> result = Code::failed;
   if (address.ok()) {
-    client.run(connect_and_measure(client, *address, purpose, body, result));
+    result = run_task(client.runner(), connect_and_measure(client, *address, purpose, body));
     server.end();
   } else {
     result = std::move(address).error();
@@ -197,24 +189,14 @@ Task<Result<double>> callers(Env& env, Channel& channel, std::size_t in_flight, 
   co_return static_cast<double>(count) / watch.seconds();
 }
 
-Measurement stream_of(Transport transport, double seconds_long) {
+template <class Method = EchoBulk>
+Measurement stream_of(Transport transport, double seconds_long, typename Method::Request request = EchoBulkRequest()) {
   return [=]() -> Result<double> {
     Body body = [=](Env& env, Channel& channel) {
-      return pump<EchoBulk>(env, channel, EchoBulkRequest(), Buffer::copy_of(ByteVector(kBlock, 'x')), kBlocksInFlight,
-                            seconds_long);
+      return pump<Method>(env, channel, request, Buffer::copy_of(ByteVector(kBlock, 'x')), kBlocksInFlight,
+                          seconds_long);
     };
     ASSIGN_OR_RETURN(double rate, measure_ours(transport, Purpose::bulk, body));
-    return rate * double(kBlock) / kMega;
-  };
-}
-
-Measurement summed_stream(double seconds_long) {
-  return [=]() -> Result<double> {
-    Body body = [=](Env& env, Channel& channel) {
-      return pump<Echo>(env, channel, message(), Buffer::copy_of(ByteVector(kBlock, 'x')), kBlocksInFlight,
-                        seconds_long);
-    };
-    ASSIGN_OR_RETURN(double rate, measure_ours(Transport::plain, Purpose::bulk, body));
     return rate * double(kBlock) / kMega;
   };
 }
@@ -244,13 +226,11 @@ Status add_streams(const Options& options, Report& report) {
   };
   auto add = [&](const char* name, const Measurement& ours, Goal goal) -> Status {
     if (!options.wanted(name)) return Status();
-    ASSIGN_OR_RETURN(Row row, compare(options, name, "MB/s", ours, raw, goal));
-    report.rows.push_back(std::move(row));
-    return Status();
+    return report.add(compare(options, name, "MB/s", ours, raw, goal));
   };
   RETURN_IF_ERROR(add("stream-1MiB-plain", stream_of(Transport::plain, options.seconds), Goal::ratio_at_least(0.8)));
   RETURN_IF_ERROR(add("stream-1MiB-tls", stream_of(Transport::tls, options.seconds), Goal::ratio_at_least(0.4)));
-  return add("echo-1MiB-summed", summed_stream(options.seconds), Goal());
+  return add("echo-1MiB-summed", stream_of<Echo>(Transport::plain, options.seconds, message()), Goal());
 }
 
 Status add_calls(const Options& options, Report& report, const char* name, const Measurement& ours,
@@ -270,9 +250,7 @@ Status add_calls(const Options& options, Report& report, const char* name, const
 
 }  // namespace
 
-Result<Report> bench_net(const Options& options) {
-  Report report;
-  report.part = "net";
+Status bench_net(const Options& options, Report& report) {
   RETURN_IF_ERROR(add_streams(options, report));
   RETURN_IF_ERROR(add_calls(options, report, "call-64B-256-in-flight", pumped_calls(kMessagesInFlight, options.seconds),
                             kMessagesInFlight, Goal::at_least(1e6)));
@@ -280,7 +258,7 @@ Result<Report> bench_net(const Options& options) {
                             calls(kMessagesInFlight, options.seconds, nullptr), kMessagesInFlight, Goal()));
   RETURN_IF_ERROR(add_calls(options, report, "call-64B-1-in-flight", calls(1, options.seconds, nullptr), 1,
                             Goal::ratio_at_least(0.8)));
-  return report;
+  return Status();
 }
 
 }  // namespace vnetfs::bench

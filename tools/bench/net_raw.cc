@@ -11,6 +11,7 @@
 #include <thread>
 
 #include "base/bytes.h"
+#include "tools/bench/support.h"
 
 namespace vnetfs::bench {
 
@@ -23,13 +24,11 @@ class SocketPair {
     for (int fd : {client, server})
       if (fd >= 0) ::close(fd);
   }
-  Status open();
+  Status open(bool no_delay = true);
   int client = -1, server = -1;
 };
 
-Error failed(const char* what) { return Error(Code::io_error, std::string(what) + ": " + std::strerror(errno)); }
-
-Status SocketPair::open() {
+Status SocketPair::open(bool no_delay) {
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
@@ -41,9 +40,9 @@ Status SocketPair::open() {
                    ::getsockname(listener, generic, &length) == 0 && ::connect(client, generic, length) == 0;
   if (connected) server = ::accept4(listener, nullptr, nullptr, SOCK_CLOEXEC);
   ::close(listener);
-  if (server < 0) return failed("loopback");
-  int yes = 1;
-  for (int fd : {client, server}) ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
+  if (server < 0) return system_failure("loopback");
+  const int value = no_delay;
+  for (int fd : {client, server}) ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &value, sizeof value);
   return Status();
 }
 
@@ -67,9 +66,9 @@ void send_back(int fd) {
 
 }  // namespace
 
-Result<double> raw_stream(double seconds, std::size_t block) {
+Result<double> raw_stream(double seconds, std::size_t block, bool no_delay) {
   SocketPair pair;
-  RETURN_IF_ERROR(pair.open());
+  RETURN_IF_ERROR(pair.open(no_delay));
   std::uint64_t received = 0;
   std::thread reader([&pair, &received, block] {
     ByteVector buffer(block);
@@ -81,10 +80,12 @@ Result<double> raw_stream(double seconds, std::size_t block) {
   });
   ByteVector bytes(block, 'x');
   Stopwatch watch;
-  while (watch.seconds() < seconds && send_all(pair.client, bytes)) {
-  }
+  Status sent;
+  while (sent.ok() && watch.seconds() < seconds)
+    if (!send_all(pair.client, bytes)) sent = system_failure("send");
   ::shutdown(pair.client, SHUT_WR);
   reader.join();
+  RETURN_IF_ERROR(sent);
   return static_cast<double>(received) / watch.seconds();
 }
 

@@ -1,14 +1,13 @@
-#include "tools/bench/records_bench.h"
-
 #include <jemalloc/jemalloc.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <filesystem>
 
 #include "base/endian.h"
 #include "base/real/process_memory.h"
+#include "tools/bench/bench.h"
 #include "tools/bench/records_cluster.h"
+#include "tools/bench/support.h"
 
 namespace vnetfs::bench {
 
@@ -143,80 +142,52 @@ double used_bytes() {
   return static_cast<double>(resident_bytes());
 }
 
-double processor_seconds() {
-  rusage usage{};
-  getrusage(RUSAGE_SELF, &usage);
-  auto of = [](const timeval& t) { return static_cast<double>(t.tv_sec) + static_cast<double>(t.tv_usec) / 1e6; };
-  return of(usage.ru_utime) + of(usage.ru_stime);
-}
-
 // A temporary directory.
 struct Scratch {
   explicit Scratch(const Options& options)
       : path(options.directory + "/vortex-records-" + std::to_string(::getpid())) {}
-  ~Scratch() {
-    std::error_code ignored;
-    std::filesystem::remove_all(path, ignored);
-  }
+  ~Scratch() { remove_directory(path); }
   const std::string path;
 };
 
 Row row_of(std::string workload, std::string unit, double ours, Goal goal) {
-  Row row;
-  row.workload = std::move(workload);
-  row.unit = std::move(unit);
-  row.ours = ours;
-  row.goal = goal;
-  return row;
+  return {.workload = std::move(workload), .unit = std::move(unit), .ours = ours, .goal = goal};
+}
+
+// Each measurement has a new client.
+Measurement repeated(const RecordsCluster& cluster, Caller caller, std::size_t in_flight, double seconds_long) {
+  auto work = [=](Env& env, dht::RecordsClient& client) {
+    return repeat(env, client, caller, in_flight, seconds_long);
+  };
+  return [&cluster, work] { return BenchClient(cluster.targets()).run(work); };
 }
 
 Status add_operations(const Options& options, Report& report) {
   Scratch scratch(options);
-  RecordsClusterOptions about;
-  about.directory = scratch.path;
+  RecordsClusterOptions about{.directory = scratch.path};
   ASSIGN_OR_RETURN(auto cluster, RecordsCluster::start(about));
-  std::vector<double> rates, microseconds;
-  for (int round = 0; round < options.rounds; ++round) {
+  std::vector<double> microseconds;  // of the last round
+  auto work = [&](Env& env, dht::RecordsClient& client) {
     microseconds.clear();
-    auto work = [&](Env& env, dht::RecordsClient& client) {
-      return put_records(env, client, options.seconds, microseconds);
-    };
-    ASSIGN_OR_RETURN(double rate, BenchClient(cluster->targets()).run(work));
-    rates.push_back(rate);
-  }
-  Row row = row_of("put-256B-256-in-flight", "puts/s", median(rates), Goal::at_least(60e3));
+    return put_records(env, client, options.seconds, microseconds);
+  };
+  auto puts = [&] { return BenchClient(cluster->targets()).run(work); };
+  ASSIGN_OR_RETURN(Row row, measure(options, "put-256B-256-in-flight", "puts/s", puts, Goal::at_least(60e3)));
   row.latency = latency_of(std::move(microseconds));
   report.rows.push_back(std::move(row));
-  rates.clear();
-  for (int round = 0; round < options.rounds; ++round) {
-    auto work = [&](Env& env, dht::RecordsClient& client) {
-      return repeat(env, client, reader, kInFlight, options.seconds);
-    };
-    ASSIGN_OR_RETURN(double rate, BenchClient(cluster->targets()).run(work));
-    rates.push_back(rate);
-  }
-  report.rows.push_back(row_of("get-by-lease-256-in-flight", "reads/s", median(rates), Goal::at_least(250e3)));
-  return Status();
+  const Measurement reads = repeated(*cluster, reader, kInFlight, options.seconds);
+  return report.add(measure(options, "get-by-lease-256-in-flight", "reads/s", reads, Goal::at_least(250e3)));
 }
 
 Status add_bulk(const Options& options, Report& report) {
   Scratch scratch(options);
-  RecordsClusterOptions about;
-  about.directory = scratch.path;
-  about.nodes = 1;
+  RecordsClusterOptions about{.directory = scratch.path, .nodes = 1};
   ASSIGN_OR_RETURN(auto cluster, RecordsCluster::start(about));
   const double before = used_bytes();
   ASSIGN_OR_RETURN(double rate, BenchClient(cluster->targets()).run(load_all));
   report.rows.push_back(row_of("load-100B-one-node", "records/s", rate, Goal()));
-  std::vector<double> rates;
-  for (int round = 0; round < options.rounds; ++round) {
-    auto work = [&](Env& env, dht::RecordsClient& client) {
-      return repeat(env, client, scanner, kScansInFlight, options.seconds);
-    };
-    ASSIGN_OR_RETURN(double scanned, BenchClient(cluster->targets()).run(work));
-    rates.push_back(scanned);
-  }
-  report.rows.push_back(row_of("scan-100B", "records/s", median(rates), Goal::at_least(1e6)));
+  const Measurement scans = repeated(*cluster, scanner, kScansInFlight, options.seconds);
+  RETURN_IF_ERROR(report.add(measure(options, "scan-100B", "records/s", scans, Goal::at_least(1e6))));
   const double bytes = (used_bytes() - before) / static_cast<double>(kRecords);
   report.rows.push_back(row_of("memory-100B", "B/record", bytes, Goal::at_most(250)));
   cluster.reset();
@@ -229,29 +200,24 @@ Status add_bulk(const Options& options, Report& report) {
 
 Status add_idle(const Options& options, Report& report) {
   Scratch scratch(options);
-  RecordsClusterOptions about;
-  about.directory = scratch.path;
-  about.nodes = kIdleNodes;
-  about.partitions = kIdleGroups;
+  RecordsClusterOptions about{.directory = scratch.path, .nodes = kIdleNodes, .partitions = kIdleGroups};
   ASSIGN_OR_RETURN(auto cluster, RecordsCluster::start(about));
   std::this_thread::sleep_for(std::chrono::seconds(2));
-  const double before = processor_seconds();
+  const double before = cpu_seconds();
   Stopwatch watch;
   std::this_thread::sleep_for(std::chrono::duration<double>(5 * options.seconds));
-  const double share = 100 * (processor_seconds() - before) / watch.seconds() / static_cast<double>(kIdleNodes);
+  const double share = 100 * (cpu_seconds() - before) / watch.seconds() / static_cast<double>(kIdleNodes);
   report.rows.push_back(row_of("idle-256-groups-5-nodes", "% of a core", share, Goal::at_most(1)));
   return Status();
 }
 
 }  // namespace
 
-Result<Report> bench_records(const Options& options) {
-  Report report;
-  report.part = "records";
+Status bench_records(const Options& options, Report& report) {
   if (options.wanted("put-get")) RETURN_IF_ERROR(add_operations(options, report));
   if (options.wanted("bulk")) RETURN_IF_ERROR(add_bulk(options, report));
   if (options.wanted("idle")) RETURN_IF_ERROR(add_idle(options, report));
-  return report;
+  return Status();
 }
 
 }  // namespace vnetfs::bench

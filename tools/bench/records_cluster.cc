@@ -5,6 +5,7 @@
 #include "dht/groups/term_exchange.h"
 #include "net/basic_service.h"
 #include "tools/bench/bench.h"
+#include "tools/bench/support.h"
 
 namespace vnetfs::bench {
 
@@ -12,12 +13,6 @@ namespace {
 
 constexpr Duration kStartTimeout = seconds(20);
 constexpr Duration kBenchPollPeriod = milliseconds(5);
-
-RealOptions quiet_node() {
-  RealOptions options;
-  options.log_level = LogLevel::error;
-  return options;
-}
 
 // A distinct value for each number.
 class NumberedRandom final : public Random {
@@ -46,7 +41,7 @@ ClusterId bench_cluster() {
 // --- endpoint ---
 
 RecordsEndpoint::RecordsEndpoint(std::uint64_t number, std::uint64_t boot_epoch)
-    : runner_(quiet_node()),
+    : runner_(quiet()),
       credentials_(bench_cluster(), *net::Secret::from_bytes(ByteVector(net::Secret::kSize, 9))),
       handshaker_(env().random(), local_end(number, boot_epoch), credentials_, net::PresentedCredential()),
       net_context_(env(), dispatcher_),
@@ -74,9 +69,7 @@ RecordsNode::RecordsNode(std::uint64_t number, std::uint64_t boot_epoch, std::st
       partitions_(partitions),
       machines_(env()),
       table_(partitions),
-      turn_(env().loop()) {}
-
-RecordsNode::~RecordsNode() { leave(); }
+      changed_(env().loop()) {}
 
 Result<net::Target> RecordsNode::listen() {
   thread_ = std::thread([this] { runner_.run_without_signals(live()); });
@@ -88,16 +81,16 @@ Result<double> RecordsNode::join(Targets all_nodes, bool creator) {
     all_nodes_ = std::move(all_nodes);
     creator_ = creator;
     joined_ = true;
-    turn_.wake();
+    changed_.wake();
   });
   return ready_.get_future().get();
 }
 
-void RecordsNode::leave() {
+RecordsNode::~RecordsNode() {
   if (!thread_.joinable()) return;
   asio::post(env().loop().context(), [this] {
     leaving_ = true;
-    turn_.wake();
+    changed_.wake();
   });
   thread_.join();
 }
@@ -106,8 +99,10 @@ Task<int> RecordsNode::live() {
   server_ = std::make_unique<net::Server>(net_context_, handshaker_);
   Address at;
   at.host = "127.0.0.1";
+  dht::FailureDetectorOptions heartbeats;
+  heartbeats.self = id();
   // Handlers must be registered before the node accepts calls.
-  failure_detector_ = std::make_unique<dht::FailureDetector>(env(), peers_, dispatcher_, directory_, beats_of(id()));
+  failure_detector_ = std::make_unique<dht::FailureDetector>(env(), peers_, dispatcher_, directory_, heartbeats);
   Stopwatch watch;
   Status opened = co_await open();
   opening_ = watch.seconds();
@@ -117,18 +112,18 @@ Task<int> RecordsNode::live() {
   } else {
     listening_.set_value(net::Target(id(), server_->local()));
   }
-  while (!joined_ && !leaving_) co_await turn_.wait();
+  while (!joined_ && !leaving_) co_await changed_.wait();
   if (joined_ && opened.ok()) {
     fill_directory();
     failure_detector_->set_piggyback(&host_->terms());
     host_->start(nullptr);
     failure_detector_->start();
-    Status founded;
-    if (creator_) founded = co_await found();
+    Status created;
+    if (creator_) created = co_await create_partitions();
     Result<double> answer = opening_;
-    if (!founded.ok()) answer = founded.error();
+    if (!created.ok()) answer = created.error();
     ready_.set_value(std::move(answer));
-    while (!leaving_) co_await turn_.wait();
+    while (!leaving_) co_await changed_.wait();
   }
   co_await close();
   co_return 0;
@@ -148,12 +143,6 @@ dht::AddressOf RecordsNode::addresses() const {
       if (one.id == node) return one.address;
     return std::nullopt;
   };
-}
-
-dht::FailureDetectorOptions RecordsNode::beats_of(const NodeId& id) {
-  dht::FailureDetectorOptions options;
-  options.self = id;
-  return options;
 }
 
 void RecordsNode::fill_directory() {
@@ -186,7 +175,7 @@ Task<Status> RecordsNode::open() {
   co_return Status();
 }
 
-Task<Status> RecordsNode::found() {
+Task<Status> RecordsNode::create_partitions() {
   std::vector<dht::groups::GroupId> missing;
   for (std::uint32_t partition = 0; partition < partitions_; ++partition)
     if (!host_->view(partition)) missing.push_back(partition);
@@ -203,7 +192,7 @@ Task<Status> RecordsNode::found() {
   co_return Status();
 }
 
-// The founder and two of the other nodes, in rotation.
+// The creator and two of the other nodes, in rotation.
 Targets RecordsNode::members_of(std::uint32_t partition) const {
   Targets members(1, all_nodes_.front());
   const std::size_t others = all_nodes_.size() - 1;
@@ -239,18 +228,14 @@ BenchClient::BenchClient(Targets all_nodes)
           [all_nodes] { return all_nodes; }),
       client_(env(), port_) {}
 
-Task<int> BenchClient::body(const Work& work, Result<double>& result) {
-  result = co_await work(env(), client_);
+Task<Result<double>> BenchClient::body(const Work& work) {
+  auto result = co_await work(env(), client_);
   co_await client_.stop();
   co_await peers_.stop();
-  co_return 0;
+  co_return result;
 }
 
-Result<double> BenchClient::run(const Work& work) {
-  Result<double> result = Code::failed;
-  runner_.run_without_signals(body(work, result));
-  return result;
-}
+Result<double> BenchClient::run(const Work& work) { return run_task(runner_, body(work)); }
 
 // --- cluster ---
 

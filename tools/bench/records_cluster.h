@@ -52,22 +52,20 @@ class RecordsNode final : public RecordsEndpoint {
   RecordsNode(std::uint64_t number, std::uint64_t boot_epoch, std::string directory, std::uint32_t partitions);
   ~RecordsNode();
 
-  // Starts the thread, which runs until leave(). Returns the address.
+  // Starts the thread, which runs until the node is destroyed. Returns the address.
   Result<net::Target> listen();
   // Opens the data on disk. The `creator` creates missing partitions, with itself and two other nodes as voters.
   // Returns the seconds that opening took.
   Result<double> join(Targets all_nodes, bool creator);
-  void leave();
 
  private:
   Task<int> live();
   Task<Status> open();
-  Task<Status> found();
+  Task<Status> create_partitions();
   Targets members_of(std::uint32_t partition) const;
   Task<Status> grow(std::uint32_t partition);
   Task<void> close();
   void fill_directory();
-  static dht::FailureDetectorOptions beats_of(const NodeId& id);
   dht::AddressOf addresses() const;
 
   const std::uint64_t boot_epoch_;
@@ -83,7 +81,7 @@ class RecordsNode final : public RecordsEndpoint {
   dht::PartitionTable table_;
   std::unique_ptr<dht::groups::Host> host_;
   std::unique_ptr<dht::RecordsServer> records_;
-  WaitPoint turn_;
+  WaitPoint changed_;
   bool joined_ = false, leaving_ = false;
   std::promise<Result<net::Target>> listening_;
   std::promise<Result<double>> ready_;
@@ -97,7 +95,7 @@ class BenchClient final : public RecordsEndpoint {
   Result<double> run(const Work& work);
 
  private:
-  Task<int> body(const Work& work, Result<double>& result);
+  Task<Result<double>> body(const Work& work);
   dht::PartitionTable table_;
   dht::RemotePartitionClient port_;
   dht::RecordsClient client_;

@@ -5,12 +5,7 @@
 #include <string>
 
 #include "base/units.h"
-
 #include "tools/bench/bench.h"
-#include "tools/bench/chunker_bench.h"
-#include "tools/bench/disk_bench.h"
-#include "tools/bench/net_bench.h"
-#include "tools/bench/records_bench.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/dev/cluster.h"
@@ -23,7 +18,7 @@ namespace {
 
 struct Part {
   const char* name;
-  Result<bench::Report> (*run)(const bench::Options&);
+  Status (*run)(const bench::Options&, bench::Report&);
 };
 
 const std::vector<Part> kParts = {{"chunker", bench::bench_chunker},
@@ -150,8 +145,8 @@ Status run_bench(const cli::Invocation& invocation, cli::Output& out) {
   ASSIGN_OR_RETURN(Runs runs, run_workloads(invocation, out, loads));
   std::vector<bench::Report> reports;
   for (const Part& part : wanted) {
-    ASSIGN_OR_RETURN(bench::Report report, part.run(options));
-    reports.push_back(std::move(report));
+    reports.push_back({.part = part.name});
+    RETURN_IF_ERROR(part.run(options, reports.back()));
   }
   if (!runs.empty()) out.text(table_of(runs) + "\n");
   out.text(bench::to_table(reports, limits));
