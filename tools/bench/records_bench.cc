@@ -1,8 +1,6 @@
 #include <jemalloc/jemalloc.h>
 #include <unistd.h>
 
-#include <filesystem>
-
 #include "base/endian.h"
 #include "base/real/process_memory.h"
 #include "tools/bench/bench.h"

@@ -1,7 +1,6 @@
 #include "tools/cli/parse.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>

@@ -1,5 +1,4 @@
 // Commands that manage join tokens and access keys.
-#include <charconv>
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"

@@ -1,7 +1,6 @@
 // Commands that show the state of the whole cluster.
 #include <algorithm>
 #include <array>
-#include <map>
 #include <nlohmann/json.hpp>
 
 #include "node/client/remote/remote_trash.h"
@@ -14,7 +13,6 @@
 #include "tools/commands/state_json.h"
 #include "tools/commands/work_view.h"
 #include "tools/remote/cluster_state.h"
-#include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs {

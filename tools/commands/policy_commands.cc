@@ -1,6 +1,5 @@
 // Commands for storage policies of directories and extended attributes of files.
 #include <algorithm>
-#include <charconv>
 #include <nlohmann/json.hpp>
 #include <string>
 

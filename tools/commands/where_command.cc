@@ -11,7 +11,6 @@
 #include "tools/cli/text_table.h"
 #include "tools/commands/json_list.h"
 #include "tools/commands/shared_commands.h"
-#include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs {

@@ -1,7 +1,5 @@
 #include "tools/remote/file_mode.h"
 
-#include <charconv>
-
 #include "tools/cli/text.h"
 
 namespace vnetfs::remote {

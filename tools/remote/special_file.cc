@@ -6,7 +6,6 @@
 #include <cerrno>
 #include <filesystem>
 
-#include "tools/remote/file_text.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/local_io.h"
 #include "tools/remote/temporary_name.h"

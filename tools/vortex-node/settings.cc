@@ -1,10 +1,7 @@
 #include "tools/vortex-node/settings.h"
 
 #include <cerrno>
-#include <cstring>
-#include <fstream>
 #include <iostream>
-#include <sstream>
 
 #include "tools/cli/text.h"
 

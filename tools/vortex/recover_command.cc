@@ -1,6 +1,5 @@
 // `vortex recover`: shows the partitions that have no majority, and rebuilds them from what has survived.
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <set>

@@ -1,7 +1,6 @@
 // `vortex top`: live activity of the nodes and mounts.
 #include <unistd.h>
 
-#include <algorithm>
 #include <cmath>
 #include <map>
 #include <nlohmann/json.hpp>
