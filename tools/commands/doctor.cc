@@ -9,6 +9,7 @@
 #include "node/client/remote/space_left.h"
 #include "node/server/scan/tolerance.h"
 #include "tools/cli/text_table.h"
+#include "tools/remote/file_text.h"
 
 namespace vnetfs {
 
@@ -52,6 +53,7 @@ class Doctor {
   }
 
   std::vector<Finding> diagnose() {
+    check_dead_zones();
     for (const Member& member : state_.members.members) {
       check_health(member);
       check_state(member);
@@ -83,6 +85,7 @@ class Doctor {
     findings_.push_back(Finding{severity, std::move(problem), std::move(fix)});
   }
   bool lost(const NodeId& id) const { return std::ranges::find(state_.members.lost, id) != state_.members.lost.end(); }
+  bool waits(const NodeId& id) const { return std::ranges::count(state_.waiting, id, &net::WaitingNode::node) > 0; }
   bool any_dead() const { return std::ranges::count(state_.members.members, Health::dead, &Member::health) > 0; }
   const net::NodeReport* report_of(const NodeId& id) const {
     auto found = reports_.find(id);
@@ -113,7 +116,7 @@ class Doctor {
       return;
     }
     // It is running, and check_old_disks() tells why it sends no heartbeats.
-    if (std::ranges::count(state_.waiting, member.id, &net::WaitingNode::node) > 0) return;
+    if (waits(member.id)) return;
     auto failure = failures_.find(member.id);
     const std::string why = failure == failures_.end() ? "" : " (" + failure->second + ")";
     std::string restart = "restart it on " + member.address.host;
@@ -374,6 +377,21 @@ class Doctor {
       find(Severity::critical, counted(state_.leaderless.counts.lost, "chunk", "chunks") +
                                    " of partitions without a leader had no known copy " +
                                    human_age(state_.leaderless.age_s) + " ago");
+  }
+
+  // Nodes that die together usually have a common cause. Like for a node, it is critical until the data is copied.
+  void check_dead_zones() {
+    std::map<std::string, std::vector<const Member*>> zones;
+    for (const Member& member : state_.members.members)
+      if (!member.zone.empty()) zones[member.zone].push_back(&member);
+    auto is_dead = [this](const Member* member) { return member->health == Health::dead && !waits(member->id); };
+    auto is_lost = [this](const Member* member) { return lost(member->id); };
+    for (const auto& [zone, members] : zones)
+      if (std::ranges::all_of(members, is_dead))
+        find(std::ranges::all_of(members, is_lost) ? Severity::warning : Severity::critical,
+             "all nodes of zone " + remote::printable(zone) + " are dead (" + counted(members.size(), "node", "nodes") +
+                 ")",
+             "check the power and the network of this zone");
   }
 
   void check_zones() {

@@ -234,6 +234,21 @@ TEST_CASE("a node that is alive but accepts no connections at its address is rep
   EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "holds none of its 12 partitions", "--listen"));
 }
 
+TEST_CASE("a zone is named first when all of its nodes are dead") {
+  remote::ClusterState state = well(6);
+  std::vector<net::Member>& members = state.members.members;
+  for (std::size_t i = 0; i < 6; ++i) members[i].zone = "rack" + std::to_string(i / 2);
+  members[0].health = members[2].health = net::Health::dead;
+  EXPECT(!says(diagnose(state, {}), Finding::Severity::critical, "all nodes of zone", ""));
+  members[3].health = net::Health::dead;
+  EXPECT_EQ(diagnose(state, {}).front().problem, "all nodes of zone rack1 are dead (2 nodes)");
+  state.members.lost = {members[2].id, members[3].id};
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "all nodes of zone rack1", "power"));
+  // A node that waits for the confirmation of its start is running.
+  state.waiting.emplace_back().node = members[3].id;
+  EXPECT(!says(diagnose(state, {}), Finding::Severity::warning, "all nodes of zone", ""));
+}
+
 TEST_CASE("fewer zones than copies are reported") {
   remote::ClusterState state = well(4);
   for (std::size_t i = 0; i < 4; ++i) state.members.members[i].zone = i < 2 ? "east" : "west";
