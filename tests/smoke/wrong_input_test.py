@@ -107,6 +107,7 @@ def access(table, cluster):
     table.expect(6, "--key", file, "store", "-", "/full/file", says='key "reader" cannot write /full/file', stdin=b"x")
     table.expect(6, "--key", file, "ls", "/other", says='permission denied: key "reader" cannot read /other')
     table.expect(6, "--key", file, "key", "list", says="administration")
+    table.expect(6, "--key", file, "df", says="vortex key create r:/")
     identity = next(k["id"] for k in cluster.json("key", "list")["keys"] if k["label"] == "reader")
     cluster.run("key", "revoke", identity)
     # "wrong access key", or "the access key was revoked" if the node could not look it up at once.

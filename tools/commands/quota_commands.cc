@@ -55,7 +55,8 @@ Result<std::optional<std::uint64_t>> limit_given(const cli::Invocation& invocati
 }
 
 Error not_changed(Remote& at, const std::string& path, const Error& error) {
-  if (error.is(Code::permission_denied)) return at.with_hint(error, remote::administration_hint(error));
+  // No lesser key would do, whichever right the message names.
+  if (error.is(Code::permission_denied)) return at.with_hint(error, remote::administration_hint(error.code()));
   if (!error.is(Code::not_directory)) return at.failed(Attempt::change, path, error);
   return Error(error.code(), remote::printable(path) + " is not a directory; only directories have quotas");
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <cinttypes>
 #include <cstdio>
 #include <nlohmann/json.hpp>
@@ -124,7 +125,7 @@ Task<Status> restore_from_trash(TrashCommandOptions options, Remote& at, const c
     if (!none.ok()) co_return at.failed(Attempt::restore, path, none.error());
     if (total > options.restored_max)
       co_return at.with_hint(Error(Code::too_large, "the trash has too many entries at " + remote::printable(path)),
-                             "restore them with 'vortex trash restore'");
+                             "restore them with: " + restore_command_line(path, invocation));
   }
   node::RemoteTrash trash(at.env, at.files, at.names, at.timeout);
   auto tree = co_await trash.restore(path, filter, to);
@@ -156,7 +157,23 @@ Task<Status> empty_trash(TrashCommandOptions options, Remote& at, const cli::Inv
   co_return Status();
 }
 
+// Other users choose the names of files, which must not become commands when a hint is pasted into a shell.
+std::string shell_word(const std::string& text) {
+  auto is_plain = [](unsigned char c) { return std::isalnum(c) != 0 || c == '/' || c == '.' || c == '-' || c == '_'; };
+  if (std::ranges::all_of(text, is_plain)) return text;
+  std::string word = "$'";
+  for (char c : remote::printable(text)) word += c == '\'' ? std::string("\\x27") : std::string(1, c);
+  return word + "'";
+}
+
 }  // namespace
+
+std::string restore_command_line(const std::string& path, const cli::Invocation& invocation) {
+  std::string line = "vortex trash restore ";
+  for (const char* flag : {"--since", "--id", "--to"})
+    if (const auto value = invocation.text(flag)) line += std::string(flag) + " " + shell_word(*value) + " ";
+  return line + shell_word(path);
+}
 
 std::vector<cli::Command> trash_commands_with(TrashCommandOptions options) {
   const cli::Flag since = {"--since", "TIME", "only what was removed within this time, such as 10m"};

@@ -20,4 +20,7 @@ struct TrashCommandOptions {
 
 std::vector<cli::Command> trash_commands_with(TrashCommandOptions options);
 
+// The command for a shell that does the same as this call of `trash restore`.
+std::string restore_command_line(const std::string& path, const cli::Invocation& invocation);
+
 }  // namespace vnetfs

@@ -10,6 +10,8 @@ namespace vnetfs::remote {
 
 namespace {
 
+constexpr const char* kUseOtherKey = "use an access key with this right; see 'vortex help key create'";
+
 // In the order of Attempt.
 constexpr std::array kVerbs = {"read",   "list", "store", "create", "create", "remove",
                                "change", "move", "copy",  "link",   "restore"};
@@ -38,7 +40,7 @@ std::string hint_for(Attempt attempt, const std::string& path, const Error& erro
       if (attempt != Attempt::store && attempt != Attempt::create) return "";
       return "'vortex mkdir -p " + printable(parent_of(path)) + "' creates it";
     case Code::permission_denied:
-      return "use an access key with this right; see 'vortex help key create'";
+      return kUseOtherKey;
     case Code::no_space:
       if (node::is_quota_exceeded(error))
         return "remove files there, or have an administrator raise the quota; 'vortex quota get' shows the usage";
@@ -108,9 +110,13 @@ Failure explain_connection(const Error& error, net::Transport transport) {
 }
 
 std::string administration_hint(const Error& error) {
-  if (error.is(Code::permission_denied)) return "use an administration key, such as root.key of the first node";
   if (error.is(Code::timed_out)) return "use --timeout to wait longer";
-  return "";
+  if (!error.is(Code::permission_denied)) return "";
+  // A denial names the missing right if that is less than administration.
+  const std::string_view why = error.message();
+  if (why.find("(r:/)") != why.npos) return "an administrator can create such a key: vortex key create r:/";
+  if (why.find("permission denied: key ") != why.npos) return kUseOtherKey;
+  return "use an administration key, such as root.key of the first node";
 }
 
 }  // namespace vnetfs::remote

@@ -1,6 +1,7 @@
 #include "tools/remote/failure.h"
 
 #include "tests/unit/test.h"
+#include "tools/commands/trash_commands.h"
 #include "tools/remote/target.h"
 
 using namespace vnetfs;
@@ -48,6 +49,20 @@ TEST_CASE("hints depend on what was attempted, and on the state of the cluster")
   Error few(Code::too_few_nodes, "9 copies require as many nodes, but only 3 accept data");
   EXPECT_EQ(explained(Attempt::store, "/a", few, false).hint, "");
   EXPECT_EQ(explained(Attempt::store, "/a", few, true).hint, "'vortex nodes' shows which nodes are down");
+}
+
+TEST_CASE("root.key is recommended only if no lesser key would do") {
+  auto hint = [](const char* why) { return administration_hint(Error(Code::permission_denied, why)); };
+  EXPECT(hint("permission denied: an administration key is required").find("root.key") != std::string::npos);
+  EXPECT(hint("only shown to access keys that may read everything (r:/)").ends_with("vortex key create r:/"));
+  EXPECT(hint("create: permission denied: key \"app\" cannot write /a").starts_with("use an access key with this"));
+}
+
+TEST_CASE("the suggested 'trash restore' has the path and the options, quoted for a shell") {
+  cli::Invocation invocation;
+  EXPECT_EQ(restore_command_line("/photos", invocation), "vortex trash restore /photos");
+  invocation.set("--since", "10m");
+  EXPECT_EQ(restore_command_line("/a'; b", invocation), "vortex trash restore --since 10m $'/a\\x27; b'");
 }
 
 TEST_CASE("a refused connection is blamed on the access key only if that can be the reason") {
