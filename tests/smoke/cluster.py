@@ -105,11 +105,16 @@ class Cluster:
 
     def check_deeply(self):
         """The report of `doctor --deep`. It is repeated, since cleanups during the check can look like defects."""
-        for _ in range(10):
+        report = {}
+
+        def is_sound():
             with contextlib.suppress(CommandFailed):
-                return self.json("doctor", "--deep")
-            time.sleep(1)
-        return self.json("doctor", "--deep")
+                report.update(self.json("doctor", "--deep"))
+            return report
+
+        with contextlib.suppress(AssertionError):
+            until("the deep check finds defects", is_sound, 60)
+        return report or self.json("doctor", "--deep")  # which fails with the reason
 
     def wait_replicas_equal(self):
         """Waits until all replicas have all entries. Nodes that do not answer at once leave out their partitions."""

@@ -9,7 +9,7 @@ import sys
 import threading
 import time
 
-from cluster import Cluster
+from cluster import Cluster, until
 from console_test import Api, next_event
 
 HISTORY_EVERY = 10  # seconds, as the page asks
@@ -21,12 +21,13 @@ def processor_seconds(pid):
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def view(session):
+def view(session, served):
     stream, asked = session.begin("GET", "stream"), 0
     while next_event(stream, "overview"):
         if time.monotonic() - asked >= HISTORY_EVERY:
             asked = time.monotonic()
             session.ask("GET", "history")
+            served.add(threading.get_ident())
 
 
 def main(programs, seconds):
@@ -34,13 +35,13 @@ def main(programs, seconds):
         cluster.wait_healthy()
         nodes = cluster.json("dev", "status")["nodes"]
         key = cluster.json("key", "create", "r:/")["key"]
-        viewers = []
+        viewers, served = [], set()
         for count in (0, 1, 100):
             while len(viewers) < count:
                 session = Api(nodes[0]["http"]).sign_in(key)
-                viewers.append((session, threading.Thread(target=view, args=(session,), daemon=True)))
+                viewers.append((session, threading.Thread(target=view, args=(session, served), daemon=True)))
                 viewers[-1][1].start()
-            time.sleep(5)
+            until("viewers lack their first overview or history", lambda: len(served) == count)
             before = [processor_seconds(node["pid"]) for node in nodes]
             time.sleep(seconds)
             shares = [100 * (processor_seconds(node["pid"]) - used) / seconds for node, used in zip(nodes, before)]

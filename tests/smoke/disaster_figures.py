@@ -36,6 +36,7 @@ from sample_tree import MIB, describe, expect, expect_same, flip, write
 CLIENTS = 8
 FILE_MIB = 16
 BLOCK = 4096
+SNAPSHOT_PAUSE = 2.5  # seconds; nodes delay a snapshot until two have passed since the previous one
 
 
 def timed(cluster, *words):
@@ -167,7 +168,7 @@ def consistent(options):
         killer, repeated = Killer(cluster), 0
         with working_clients(cluster) as counts:
             for turn in range(options.rounds):
-                time.sleep(2.5)  # snapshots are two seconds apart, and a node should not die while this one waits for that
+                time.sleep(SNAPSHOT_PAUSE)  # the node is to die during the snapshot, not during its delay
                 with killer.during("snapshot", 0.03, turn % 2 == 0):
                     try:
                         cluster.run("snapshot", "create", "/live", "check")
@@ -203,10 +204,10 @@ def incremental(options):
 
         for path, change in (("/large", change_large), ("/small", change_small)):
             there = cluster.file("backup" + path[1:])
-            time.sleep(3)  # snapshots are two seconds apart
+            time.sleep(SNAPSHOT_PAUSE)
             full, full_s, full_cpu = timed(cluster, "backup", "create", path, there)
             change()
-            time.sleep(3)
+            time.sleep(SNAPSHOT_PAUSE)
             later, later_s, later_cpu = timed(cluster, "backup", "create", path, there)
             print(f"incremental {path}: {full['files']} files, {full['bytes'] / MIB:.0f} MiB in {full_s:.2f} s ({full_cpu:.2f} s CPU); "
                   f"then {later['bytes_read'] / full['bytes_read']:.2%} read, {later['bytes_written'] / full['bytes_written']:.2%} "
@@ -298,7 +299,8 @@ def space(options):
         store_small(cluster, options.files, 100)
         cluster.run("snapshot", "create", "/", "all")
         cluster.run("rm", "-r", "/large", "/small")
-        time.sleep(10)  # what the snapshot does not keep is reclaimed by then
+        until("the removed files are not released", lambda: cluster.check_deeply()["pending_cleanups"] == 0)
+        until("what the snapshot does not keep is not erased", lambda: cluster.json("status")["chunks_condemned"] == 0)
         cluster.run("cat", "/.snapshots/all/small/0/0/0", "/.snapshots/all/large/0")
         kept, used = usage()
         expect(kept > 0 and used >= 3 * options.mib, f"the snapshot keeps its files: {kept}, {used}")

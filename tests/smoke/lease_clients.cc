@@ -25,7 +25,7 @@ void must(const vortex::Status& status) {
 double microseconds_since(Clock::time_point begun) {
   return std::chrono::duration<double, std::micro>(Clock::now() - begun).count();
 }
-// Tells the script something, and waits for its line.
+// Tells the script something, and waits for its line. After "reading", that comes when all reads are cached.
 void report(const std::string& text) {
   std::cout << text << std::endl;
   std::string line;
@@ -45,13 +45,19 @@ void cached() {
   (void)*client.store("/a/b/file", "text");
   vortex::Session session = *client.open_session();
   vortex::File file = *session.open("/buffered", {.create = true});
-  for (int i = 0; i < 200; ++i, std::this_thread::sleep_for(10ms)) (void)*session.stat("/a/b/file");
+  {
+    const std::jthread reader([&session](std::stop_token stop) {
+      for (; !stop.stop_requested(); std::this_thread::sleep_for(10ms)) (void)*session.stat("/a/b/file");
+    });
+    report("reading");
+  }
   report("ready");
   time_calls(20'000, [&] { (void)*session.stat("/a/b/file"); });
   time_calls(2'000, [&] { (void)*client.stat("/a/b/file"); });
   time_calls(20'000, [&] { must(file.write_at(0, vortex::as_bytes("text"))); });
   Client other = connect(1);
   time_calls(4, [&] {
+    // A client does without write leases for a while if one is recalled within half a second.
     std::this_thread::sleep_for(600ms);
     must(file.write_at(0, vortex::as_bytes("text")));
     const Clock::time_point begun = Clock::now();
@@ -97,7 +103,7 @@ int shared(std::size_t readers) {
   while (started < readers) std::this_thread::sleep_for(10ms);
   // Each series begins with a directory that all readers keep.
   for (const auto pause : {500ms, 10ms}) {
-    std::this_thread::sleep_for(5s);
+    report("reading");
     write_for(writer, "with readers", 5s, pause);
   }
   for (std::jthread& thread : threads) thread.request_stop();

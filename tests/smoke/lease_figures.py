@@ -29,8 +29,21 @@ def counted(cluster, metric):
     return sum(int(float(value)) for text in texts for value in re.findall(rf"^{metric}\S* (\S+)$", text, re.MULTILINE))
 
 
+def continue_when_cached(cluster, program):
+    """Waits until the readers of the program send no more requests."""
+    def is_cached():
+        before = counted(cluster, "vortex_client_request_seconds_count")
+        time.sleep(0.3)  # each of them reads at least ten times a second
+        return counted(cluster, "vortex_client_request_seconds_count") == before
+
+    until("the readers get no leases", is_cached)
+    program.stdin.write("\n")
+
+
 def cached(cluster):
     program = client(cluster, "cached")
+    assert program.stdout.readline() == "reading\n"
+    continue_when_cached(cluster, program)
     program.stdout.readline()
     for what in ("cached stat", "stat without a lease", "write under a write lease", None):
         before = counted(cluster, "vortex_client_request_seconds_count")
@@ -44,8 +57,12 @@ def cached(cluster):
 
 def shared(cluster):
     program = client(cluster, "shared")
-    print(program.communicate()[0], end="")
-    assert program.returncode == 0
+    for line in program.stdout:
+        if line == "reading\n":
+            continue_when_cached(cluster, program)
+        else:
+            print(line, end="")
+    assert program.wait() == 0
 
 
 def killed(cluster):
