@@ -29,10 +29,12 @@ Task<Status> show_work(Remote& from, const cli::Invocation&, cli::Output& out) {
     out.text(counted(state.partitions_unscanned, "partition is", "partitions are") + " not scanned yet\n");
   co_return Status();
 }
+
 Task<Status> control(Remote& at, net::ManagerCommand what, std::uint64_t rate, cli::Output& out) {
   net::ControlManagersRequest request;
   request.what = what;
   request.rate_bytes = rate;
+  // Each node scrubs its own disk; the other commands change a setting of the cluster.
   request.everywhere = what == net::ManagerCommand::start_scrub;
   CO_ASSIGN_OR_RETURN(net::ControlManagersResponse done,
                       co_await at.session.ask<net::ControlManagers>(request, at.timeout));
@@ -44,10 +46,12 @@ template <net::ManagerCommand kWhat>
 Task<Status> send_command(Remote& at, const cli::Invocation&, cli::Output& out) {
   return control(at, kWhat, 0, out);
 }
+
 Task<Status> repair_resume(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   bool anyway = invocation.has("--anyway");
   return control(at, anyway ? net::ManagerCommand::resume_repair_anyway : net::ManagerCommand::resume_repair, 0, out);
 }
+
 Task<Status> rebalance_rate(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   std::uint64_t rate = 0;
   if (invocation.arguments[0] != "unlimited") {
@@ -57,6 +61,7 @@ Task<Status> rebalance_rate(Remote& at, const cli::Invocation& invocation, cli::
   out.put("rate_bytes", rate);
   co_return Status();
 }
+
 Task<Status> scrub_status(Remote& from, const cli::Invocation&, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
   json nodes = json::array();

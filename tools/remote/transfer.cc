@@ -80,7 +80,7 @@ Task<Status> fetch_rest(Remote& from, std::string path, std::string target, node
   }
   CO_RETURN_IF_ERROR(sink->finish(fetched.attributes, done.xattrs_left_out));
   done.add_file(target, fetched.size);
-  done.bytes -= rest.offset;
+  done.bytes -= rest.offset;  // an earlier attempt has fetched these
   co_return Status();
 }
 
