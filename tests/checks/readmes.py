@@ -15,7 +15,7 @@ SCRIPT = re.compile(r"(?<![\w/.-])((?:scripts|\.ci)/[\w.-]+)")
 LINK = re.compile(r"\]\(([^)#:\s]+)(?:#[^)]*)?\)")
 COMMAND = re.compile(r"^\s*(?:\$ )?(?:build/release/bin/)?vortex ((?:[a-z][\w-]*)(?: [a-z][\w-]*)?)", re.MULTILINE)
 # Commands are declared by name, or by a function that declares a family of commands.
-DECLARED = re.compile(r'(?:\.name = |(?:_command|seeing|of_node|administration)\(\s*(?:"[A-Z][a-z ]+", )?)"([^"]+)"')
+DECLARED = re.compile(r'(?:\.name = |(?:_command|declare|administration)\(\s*(?:"[A-Z][a-z ]+",\s*)?)"([^"]+)"')
 
 
 def known_commands(tree):
