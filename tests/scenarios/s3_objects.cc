@@ -268,7 +268,7 @@ Task<Result<std::string>> check_versions(S3Gateway& gateway, std::string key, co
   }
   // Whatever interrupted operations have left: when a new version is removed, the latest of the others is current.
   CO_ASSIGN_OR_RETURN(const std::string id, co_await gateway.put(key, "last", Versioning::enabled, std::string()));
-  CO_ASSIGN_OR_RETURN(const auto before, co_await versions.noncurrent().latest(id));
+  CO_ASSIGN_OR_RETURN(const auto before, co_await versions.noncurrent().latest());
   CO_RETURN_IF_ERROR(co_await versions.remove_version(id, gateway::ObjectConditions()));
   CO_ASSIGN_OR_RETURN(const auto place,
                       co_await locate_object(gateway.client, versions.paths(), gateway::SymbolicLinks::refuse));

@@ -164,7 +164,8 @@ def copies_of_versions(cluster, s3):
     put(s3, "/copied")
     set_versioning(s3, "copied", "Enabled")
     first = put(s3, "/copied/o", b"one", **{"x-amz-meta-n": "1"})
-    put(s3, "/copied/o", b"two")
+    second = put(s3, "/copied/o", b"two")
+    put(s3, "/copied/o", b"three")
     if os.geteuid() == 0 and os.access("/dev/fuse", os.R_OK | os.W_OK):
         here = cluster.file("mount")
         with mounted(cluster, here):
@@ -175,8 +176,18 @@ def copies_of_versions(cluster, s3):
     cluster.run("cp", f"/copied/.vortex-versions/=o/{first}", "/copied/o")
     cluster.run("store", "--offset", "3", "-", "/copied/o", stdin=b" more")
     expect(s3.ask("GET", "/copied/o", {"versionId": first}).body == b"one", "a changed copy does not hide its version")
+    for page in (1, 2, 1000):
+        listed = [(one[1], one[3]) for one in versions(s3, "copied", page)]
+        expect(listed == [("null", True), (second, False), (first, False)], f"it is listed as the null version: {listed}")
+    expect(s3.ask("GET", "/copied/o", {"versionId": "null"}).body == b"one more", "and can be fetched as that")
     expect_status(s3.ask("DELETE", "/copied/o", {"versionId": first}), 204, "remove that version")
     expect(s3.ask("GET", "/copied/o").body == b"one more", "the changed copy stays")
+    cluster.run("rm", "/copied/o")
+    cluster.run("cp", f"/copied/.vortex-versions/=o/{second}", "/copied/o")
+    cluster.run("store", "--offset", "3", "-", "/copied/o", stdin=b" more")
+    expect_status(s3.ask("DELETE", "/copied/o", {"versionId": "null"}), 204, "remove a changed copy")
+    expect(versions(s3, "copied") == [("o", second, False, True)], "its original is the only version")
+    expect(s3.ask("GET", "/copied/o").body == b"two", "and is current")
 
 
 def main(programs):

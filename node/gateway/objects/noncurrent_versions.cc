@@ -62,11 +62,11 @@ Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::Reader::next() {
   co_return std::nullopt;
 }
 
-Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::latest(std::string except_id) const {
+Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::latest(const node::Inode* except) const {
   Reader reader(*this, std::string(), kFirstVersionsPage);
   while (true) {
     CO_ASSIGN_OR_RETURN(auto version, co_await reader.next());
-    if (!version || version->label.id() != except_id) co_return version;
+    if (!version || !except || !is_same_version(*except, version->file.inode)) co_return version;
   }
 }
 
@@ -84,6 +84,13 @@ Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::find(std::string 
     CO_ASSIGN_OR_RETURN(auto version, co_await reader.next());
     if (!version || version->label.null) co_return version;
   }
+}
+
+Task<Result<bool>> NoncurrentVersions::has_original_of(const node::Inode& current) const {
+  const std::string id = version_id_of(current);
+  if (id == kNullVersion) co_return false;
+  CO_ASSIGN_OR_RETURN(const auto version, co_await find(id, std::string()));
+  co_return version.has_value() && !is_same_version(current, version->file.inode);
 }
 
 Task<Status> NoncurrentVersions::make_directory() const {

@@ -44,10 +44,13 @@ class NoncurrentVersions {
   NoncurrentVersions(node::ClientParts& client, std::string directory)
       : client_(client), directory_(std::move(directory)) {}
 
-  // The latest version that does not have this id.
-  Task<Result<std::optional<StoredVersion>>> latest(std::string except_id) const;
+  // The latest version that is not a copy of the file `except`.
+  Task<Result<std::optional<StoredVersion>>> latest(const node::Inode* except = nullptr) const;
   // `after`: only versions behind this name.
   Task<Result<std::optional<StoredVersion>>> find(std::string id, std::string after) const;
+  // Whether the id of the current file belongs to a version with other content. Then the file counts as one without a
+  // label: it is the null version.
+  Task<Result<bool>> has_original_of(const node::Inode& current) const;
 
   // Makes sure that there is a copy of the file, which has this label, with its content and attributes. Fails with
   // `precondition_failed` if the caller has to read the file again, and with `exists` if other content has this label.

@@ -21,10 +21,10 @@ std::uint64_t sequence_of(const ObjectFile& file) {
   return label ? label->sequence : UINT64_MAX;
 }
 
-// A version that was copied back with its attributes, as from a snapshot, keeps its id when a mount changes it.
 bool is_changed_copy(const ObjectFile& current, const ObjectFile& noncurrent) {
   const std::string id = version_id_of(current.inode);
-  return id != kNullVersion && id == version_id_of(noncurrent.inode) && current.inode.etag != noncurrent.inode.etag;
+  return id != kNullVersion && id == version_id_of(noncurrent.inode) &&
+         !is_same_version(current.inode, noncurrent.inode);
 }
 
 // While versioning is suspended, the null version is not kept.
@@ -51,11 +51,9 @@ Task<Result<std::optional<ObjectFile>>> ObjectVersions::find(std::string id) {
     // A symbolic link or a special file that has taken the name is no version, and hides none.
     if (located.is(Code::invalid_path)) located = ObjectPlace();
     CO_ASSIGN_OR_RETURN(ObjectPlace place, std::move(located));
-    if (place.file && version_id_of(place.file->inode) == id) {
-      if (id == kNullVersion) co_return std::move(place.file);
-      CO_ASSIGN_OR_RETURN(auto original, co_await noncurrent_.find(id, std::string()));
-      if (original && is_changed_copy(*place.file, original->file)) co_return std::move(original->file);
-      co_return std::move(place.file);
+    if (place.file && (id == kNullVersion || id == version_id_of(place.file->inode))) {
+      CO_ASSIGN_OR_RETURN(const bool changed_copy, co_await noncurrent_.has_original_of(place.file->inode));
+      if (changed_copy ? id == kNullVersion : id == version_id_of(place.file->inode)) co_return std::move(place.file);
     }
     const std::uint64_t now = place.file ? place.file->inode.version : 0;
     if (before == now) co_return std::nullopt;
@@ -68,7 +66,7 @@ Task<Result<std::optional<ObjectFile>>> ObjectVersions::find(std::string id) {
 
 Task<Result<std::uint64_t>> ObjectVersions::keep_current(const std::optional<ObjectFile>& current,
                                                          Versioning versioning) {
-  CO_ASSIGN_OR_RETURN(const auto latest, co_await noncurrent_.latest(std::string()));
+  CO_ASSIGN_OR_RETURN(const auto latest, co_await noncurrent_.latest());
   const std::uint64_t sequence = latest ? latest->label.sequence : 0;
   if (!current) co_return sequence;
   const auto label = label_of(current->inode);
@@ -99,7 +97,7 @@ Task<Result<std::uint64_t>> ObjectVersions::retire_current(const std::optional<O
   const auto label = label_of(current->inode);
   if (!label || !node::is_quota_exceeded(greatest.error())) co_return greatest;
   // A quota has no room for the copy, so the file itself becomes the noncurrent version.
-  CO_ASSIGN_OR_RETURN(const auto latest, co_await noncurrent_.latest(std::string()));
+  CO_ASSIGN_OR_RETURN(const auto latest, co_await noncurrent_.latest());
   std::string kept = paths_.versions + "/" + label->name();
   CO_RETURN_IF_ERROR(co_await make_directories_above(client_, kept, 0));
   CO_RETURN_IF_ERROR(co_await move_object_file(client_, paths_, *current, std::move(kept)));
@@ -139,7 +137,7 @@ Task<Result<Deletion>> ObjectVersions::add_marker(Versioning versioning, ObjectC
     if (place.file) {
       CO_RETURN_IF_ERROR(conditions.check(place.file->inode));
     } else if (conditions.any()) {
-      CO_ASSIGN_OR_RETURN(const auto latest, co_await noncurrent_.latest(std::string()));
+      CO_ASSIGN_OR_RETURN(const auto latest, co_await noncurrent_.latest());
       if (!latest || !latest->label.marker) co_return Deletion();
       CO_RETURN_IF_ERROR(conditions.check(latest->file.inode));
     }
@@ -171,8 +169,15 @@ Task<Result<Deletion>> ObjectVersions::remove_current(Versioning versioning, Obj
 }
 
 Task<Status> ObjectVersions::replace_by_earlier(const ObjectFile& current) {
-  CO_ASSIGN_OR_RETURN(const auto earlier, co_await noncurrent_.latest(version_id_of(current.inode)));
+  CO_ASSIGN_OR_RETURN(const auto earlier, co_await noncurrent_.latest(&current.inode));
   if (!earlier || earlier->label.marker) co_return co_await remove_object_file(client_, paths_, current);
+  if (earlier->label == label_of(current.inode)) {
+    // With its label, a changed copy would pass for the original after the exchange.
+    node::AttributeChange change;
+    change.xattrs_gone.emplace_back(kVersionAttribute);
+    CO_RETURN_IF_ERROR(co_await set_unchanged(client_, current, std::move(change)));
+    co_return Code::precondition_failed;
+  }
   CO_RETURN_IF_ERROR(co_await move_unchanged(client_, current, earlier->file.path, node::RenameMode::exchange));
   // Under that name it does not count any more, also if it stays.
   const ObjectFile replaced(earlier->file.path, current.inode);
@@ -220,7 +225,7 @@ Task<Status> ObjectVersions::expose_latest(std::uint64_t removed, bool caused) {
   for (unsigned tries = 0;; ++tries) {
     CO_ASSIGN_OR_RETURN(const ObjectPlace place, co_await locate_object(client_, paths_, SymbolicLinks::refuse));
     if (place.file && !caused) co_return Status();
-    CO_ASSIGN_OR_RETURN(const auto latest, co_await noncurrent_.latest(std::string()));
+    CO_ASSIGN_OR_RETURN(const auto latest, co_await noncurrent_.latest());
     if (!latest) co_return Status();
     const VersionLabel& label = latest->label;
     const bool hides = place.file && label.marker && sequence_of(*place.file) < label.sequence;

@@ -50,6 +50,11 @@ std::string version_id_of(const node::Inode& file) {
 
 bool is_delete_marker(const node::Inode& file) { return label_of(file).value_or(VersionLabel()).marker; }
 
+bool is_same_version(const node::Inode& a, const node::Inode& b) {
+  // A copy can be divided into other chunks, which changes only its inner ETag.
+  return label_of(a) && label_of(a) == label_of(b) && (a.etag == b.etag || etag_of(a) == etag_of(b));
+}
+
 bool is_version_id(std::string_view text) {
   const auto label = parse_version_label(text);
   return text == kNullVersion || (label && label->id() == text);

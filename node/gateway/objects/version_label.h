@@ -38,5 +38,8 @@ std::optional<VersionLabel> label_of(const node::Inode& file);
 std::string version_id_of(const node::Inode& file);
 bool is_delete_marker(const node::Inode& file);
 bool is_version_id(std::string_view text);
+// Whether both files have the same label and content. The label alone does not tell: a version that was copied back
+// with its attributes, as from a snapshot, keeps its label when a mount changes it.
+bool is_same_version(const node::Inode& a, const node::Inode& b);
 
 }  // namespace vnetfs::gateway

@@ -76,7 +76,7 @@ Task<Status> check_empty(S3Request& at, std::string path) {
     if (found->inode) co_return Code::not_empty;
     CO_ASSIGN_OR_RETURN(const KeyPaths paths, paths_of(at.bucket, found->key));
     const NoncurrentVersions versions(at.client, paths.versions);
-    CO_ASSIGN_OR_RETURN(const auto latest, co_await versions.latest(std::string()));
+    CO_ASSIGN_OR_RETURN(const auto latest, co_await versions.latest());
     if (latest) co_return Code::not_empty;
     co_await versions.remove_if_empty();
   }

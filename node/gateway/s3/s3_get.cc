@@ -72,7 +72,7 @@ Task<Reply> find_without_file(S3Request& at, const NamedObject& name, const KeyP
   if (name.version) co_return refuse(s3::kNoSuchVersion);
   if (at.settings->versioning != Versioning::off && !at.anonymous) {
     const NoncurrentVersions versions(at.client, paths.versions);
-    auto latest = co_await versions.latest(std::string());
+    auto latest = co_await versions.latest();
     if (latest.ok() && *latest && (*latest)->label.marker)
       co_return refuse_marker(s3::kNoSuchKey, (*latest)->file.inode);
   }
@@ -210,8 +210,10 @@ Task<Status> check_outside_snapshots(S3Request& at, std::string key) {
 
 void describe_version(const S3Request& at, const node::Inode& file, HttpResponse& response) {
   if (at.anonymous) return;
-  if (at.settings->versioning != Versioning::off) response.add("x-amz-version-id", version_id_of(file));
-  if (!at.request.parameter("versionId")) describe_expiry(at, file, response);
+  const std::string* named = at.request.parameter("versionId");
+  if (at.settings->versioning != Versioning::off)
+    response.add("x-amz-version-id", named ? *named : version_id_of(file));
+  if (!named) describe_expiry(at, file, response);
 }
 
 void describe_stored(const S3Request& at, const ObjectTarget& target, const node::Inode& file, HttpResponse& response) {

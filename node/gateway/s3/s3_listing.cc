@@ -84,6 +84,13 @@ Result<ListQuery> read_list_query(const HttpRequest& request) {
   return query;
 }
 
+// Has a changed copy of a noncurrent version listed as the null version. The stored file keeps its label.
+Task<Status> unlabel_changed_copy(const NoncurrentVersions& versions, node::Inode& current) {
+  CO_ASSIGN_OR_RETURN(const bool changed_copy, co_await versions.has_original_of(current));
+  if (changed_copy) set_attribute(current.attributes.xattrs, text_attribute(kVersionAttribute, ""));
+  co_return Status();
+}
+
 // A key, a version of it, or a common prefix.
 struct ListedKey : WalkedKey {
   bool latest = true;
@@ -132,25 +139,29 @@ void KeyPage::group(WalkedKey& found) const {
 
 // `after`: the name of the version behind which the noncurrent ones begin.
 Task<Status> KeyPage::add_versions(WalkedKey found, std::string after, bool with_current) {
-  ListedKey listed;
-  static_cast<WalkedKey&>(listed) = found;
-  if (found.inode && with_current) keys.push_back(listed);
-  if (!found.has_versions || full()) co_return Status();
   CO_ASSIGN_OR_RETURN(const KeyPaths paths, paths_of(at_.bucket, found.key));
   const NoncurrentVersions versions(at_.client, paths.versions);
   bool first = !found.inode && after.empty();
   NoncurrentVersions::Reader reader(versions, std::move(after),
                                     query_.max + 1 - static_cast<std::uint32_t>(keys.size()));
-  const auto current = found.inode ? label_of(*found.inode) : std::nullopt;
+  CO_ASSIGN_OR_RETURN(auto version, co_await reader.next());
+  const auto label = found.inode ? label_of(*found.inode) : std::nullopt;
+  // Usually all entries are earlier than the file, so that none can be its original.
+  if (with_current && label && version && version->label.sequence >= label->sequence)
+    CO_RETURN_IF_ERROR(co_await unlabel_changed_copy(versions, *found.inode));
+  ListedKey listed{found};
+  if (found.inode && with_current) keys.push_back(listed);
   bool has_null = found.inode && version_id_of(*found.inode) == kNullVersion;
-  while (!full()) {
-    CO_ASSIGN_OR_RETURN(auto version, co_await reader.next());
-    if (!version) break;
+  while (version && !full()) {
+    const bool is_current = found.inode && version->label == label_of(*found.inode);
     // Only the latest null version counts.
-    if (version->label == current || (version->label.null && std::exchange(has_null, true))) continue;
-    listed.latest = std::exchange(first, false) && version->label.marker;
-    listed.inode = std::move(version->file.inode);
-    keys.push_back(listed);
+    if (!is_current && !(version->label.null && std::exchange(has_null, true))) {
+      listed.latest = std::exchange(first, false) && version->label.marker;
+      listed.inode = std::move(version->file.inode);
+      keys.push_back(listed);
+    }
+    if (full()) break;
+    CO_ASSIGN_OR_RETURN(version, co_await reader.next());
   }
   co_return Status();
 }
@@ -168,6 +179,7 @@ Task<Status> KeyPage::resume_versions() {
   ObjectVersions versions(at_.client, *paths);
   CO_ASSIGN_OR_RETURN(const ObjectPlace place, co_await locate_object(at_.client, *paths, SymbolicLinks::follow));
   if (place.file) found.inode = place.file->inode;
+  if (found.inode) CO_RETURN_IF_ERROR(co_await unlabel_changed_copy(versions.noncurrent(), *found.inode));
   std::string after = query_.after_version;
   if (found.inode && version_id_of(*found.inode) == after) co_return co_await add_versions(found, std::string(), false);
   if (after == kNullVersion) {
@@ -194,7 +206,7 @@ Task<Status> KeyPage::collect() {
     skipped = repeated ? skipped + 1 : 0;
     if (skipped == kSkippedMax) walk = walk_after(next->key + std::string(4, '\xff'));
     if (repeated) continue;
-    if (query_.versions && !next->prefix) {
+    if (next->has_versions && !next->prefix) {
       CO_RETURN_IF_ERROR(co_await add_versions(std::move(*next), std::string(), true));
     } else {
       static_cast<WalkedKey&>(keys.emplace_back()) = std::move(*next);
