@@ -190,6 +190,20 @@ def copies_of_versions(cluster, s3):
     expect(s3.ask("GET", "/copied/o").body == b"two", "and is current")
 
 
+def hidden_null_version(cluster, s3):
+    put(s3, "/nulls")
+    put(s3, "/nulls/o", b"before versioning")
+    set_versioning(s3, "nulls", "Enabled")
+    put(s3, "/nulls/o", b"labelled")
+    cluster.run("rm", "/nulls/o")
+    cluster.run("store", "-", "/nulls/o", stdin=b"unlabelled")
+    for content in (b"unlabelled", b"before versioning"):
+        expect(versions(s3, "nulls") == [("o", "null", False, True)], f"{content} is the null version")
+        expect(s3.ask("GET", "/nulls/o").body == content, f"{content} is current")
+        expect_status(s3.ask("DELETE", "/nulls/o", {"versionId": "null"}), 204, f"remove {content}")
+    expect(versions(s3, "nulls") == [], "no version is left")
+
+
 def main(programs):
     with Cluster(programs, 3, flags=("--partitions", "16")) as cluster:
         cluster.wait_healthy()
@@ -205,6 +219,7 @@ def main(programs):
         hard_links(cluster, s3)
         versions_and_other_clients(cluster, s3)
         copies_of_versions(cluster, s3)
+        hidden_null_version(cluster, s3)
         version_becomes_chunked(cluster, s3)
 
 

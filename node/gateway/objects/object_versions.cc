@@ -191,10 +191,13 @@ Task<Result<Deletion>> ObjectVersions::remove_version(std::string id, ObjectCond
   // A request that is repeated does not find the version any more, and has to finish what the first one began.
   const auto named = parse_version_label(id);
   std::uint64_t sequence = named ? named->sequence : UINT64_MAX;
+  std::optional<node::Inode> gone;
   // The current version can have a copy among the others.
   for (unsigned tries = 0;; ++tries) {
     CO_ASSIGN_OR_RETURN(const auto file, co_await find(id));
     if (!file) break;
+    // A null version can hide an earlier one, which the client has not seen.
+    if (gone && id == kNullVersion && !is_same_version(*gone, file->inode)) break;
     CO_RETURN_IF_ERROR(co_await wait_to_repeat(client_.env, tries));
     CO_RETURN_IF_ERROR(conditions.check(file->inode));
     Status removed;
@@ -215,6 +218,7 @@ Task<Result<Deletion>> ObjectVersions::remove_version(std::string id, ObjectCond
     conditions = ObjectConditions();
     deletion.marker = deletion.marker || is_delete_marker(file->inode);
     sequence = sequence_of(*file);
+    gone = file->inode;
   }
   CO_RETURN_IF_ERROR(co_await expose_latest(sequence, false));
   co_await noncurrent_.remove_if_empty();
