@@ -204,6 +204,17 @@ def hidden_null_version(cluster, s3):
     expect(versions(s3, "nulls") == [], "no version is left")
 
 
+def uploads_bypass_the_trash(cluster, s3):
+    put(s3, "/parts")
+    upload, listed = upload_in_parts(s3, "/parts/o", {1: (b"part", {})})
+    expect_status(s3.ask("POST", "/parts/o", upload, body=listed), 200, "complete an upload")
+    upload, _ = upload_in_parts(s3, "/parts/aborted", {1: (b"part", {})})
+    expect_status(s3.ask("DELETE", "/parts/aborted", upload), 204, "abort an upload")
+    expect_status(s3.ask("DELETE", "/parts/o"), 204, "delete the object")
+    trashed = [item["path"] for item in cluster.json("trash", "list", "/parts")["items"]]
+    expect(trashed == ["/parts/o"], f"only the object is in the trash: {trashed}")
+
+
 def main(programs):
     with Cluster(programs, 3, flags=("--partitions", "16")) as cluster:
         cluster.wait_healthy()
@@ -213,6 +224,7 @@ def main(programs):
         links_of_limited_keys(cluster, s3)
         links_into_missing_directories(cluster, s3)
         private_uploads(cluster, s3)
+        uploads_bypass_the_trash(cluster, s3)
         long_copies(cluster, s3)
         directories_with_settings(cluster, s3)
         move_onto_snapshots(cluster, s3)

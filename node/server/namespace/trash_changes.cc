@@ -5,6 +5,7 @@
 #include <iterator>
 
 #include "node/model/access/link_rights.h"
+#include "node/model/access/unfinished_uploads.h"
 #include "node/server/namespace/change_steps.h"
 
 namespace vnetfs::node {
@@ -69,7 +70,8 @@ bool TrashChanges::keep_file(const EntryLocation& from, const Entry& entry, std:
 Task<Status> TrashChanges::keep_directory(EntryLocation from, DirectoryHeader header, const Tree::Trash& target) {
   if (tree_.trash().bins().empty()) co_return Status();
   plan_.erase(tree_.trash().retention_key(header.id));
-  if (!target) co_return Status();
+  // Nothing in the directory of unfinished uploads is kept either.
+  if (!target || from.name == kUploadsDirectory) co_return Status();
   CO_ASSIGN_OR_RETURN(RetentionPolicy own, co_await tree_.trash().read(header.id, tx_.left()));
   TrashRecord record;
   record.entry = encode_record(entry_of(EntryKind::directory, header.id, FileType::directory));
