@@ -42,8 +42,6 @@ struct Credentials {
   std::string id;
   std::string password;               // the secret for S3
   std::optional<net::Secret> secret;  // or that of the access key itself
-
-  Credentials() {}
 };
 
 std::optional<Credentials> credentials_in(const HttpRequest& request) {
@@ -137,8 +135,7 @@ Task<Reply> RestService::get(HttpConnection& http, node::ClientParts& client, st
   HttpResponse response;
   describe(file->inode, response);
   guess_type(path, response);
-  DownloadOptions options;
-  options.plain_http = true;
+  const DownloadOptions options{.plain_http = true};
   co_return co_await send_file(http, client, limits_, std::move(*file), std::move(response), options);
 }
 
@@ -184,9 +181,7 @@ Task<Result<RestService::Authenticated>> RestService::authenticate(HttpConnectio
   const bool wrong = key.is(Code::not_found) || (key.ok() && !prove(*credentials, *key));
   if (wrong) co_return Code::permission_denied;
   if (!key.ok()) co_return key.error();
-  Authenticated caller;
-  caller.id = credentials->id;
-  caller.key = std::move(*key);
+  Authenticated caller{credentials->id, std::move(*key)};
   co_return caller;
 }
 

@@ -60,10 +60,8 @@ Task<Result<Viewer>> Authenticator::look_up(Viewer viewer, std::string peer) {
 Task<Status> Authenticator::confirm(const Viewer& viewer, std::string peer) {
   CO_ASSIGN_OR_RETURN(Permit permit, co_await confirming_.acquire(1));
   if (!viewer.token.empty() && sessions_.key_of(viewer.token).empty()) co_return no_session();
-  Viewer again;
-  again.key_id = viewer.key_id;
-  auto found = co_await look_up(std::move(again), std::move(peer));
-  if (!found.ok()) co_return found.error();
+  Viewer again{.key_id = viewer.key_id};
+  CO_RETURN_IF_ERROR(co_await look_up(std::move(again), std::move(peer)));
   co_return Status();
 }
 

@@ -20,7 +20,6 @@ struct Viewer {
   std::shared_ptr<const node::Rights> rights;  // not null
   std::string token;                           // of its session; empty if the request has the key itself
 
-  Viewer() {}
   bool reads_everything() const { return rights->allow(node::Permission::read, "/"); }
 };
 

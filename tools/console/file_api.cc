@@ -70,10 +70,8 @@ std::string presign(const ApiRequest& at, const std::string& path, std::int64_t 
   signature.scope = signature.time.substr(0, signature.time.find('T')) + "/us-east-1/s3/aws4_request";
   signature.headers = {"host"};
   signature.payload = "UNSIGNED-PAYLOAD";
-  gateway::HttpRequest get;
-  get.method = "GET";
-  get.path = path;
-  get.headers = {{"host", std::string(at.request.header("host"))}};
+  gateway::HttpRequest get{
+      .method = "GET", .headers = {{"host", std::string(at.request.header("host"))}}, .path = path};
   get.query = {{"X-Amz-Algorithm", "AWS4-HMAC-SHA256"},
                {"X-Amz-Credential", at.viewer.key_id + "/" + signature.scope},
                {"X-Amz-Date", signature.time},

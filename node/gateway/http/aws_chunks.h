@@ -15,8 +15,6 @@ struct ChunkSignatures {
   Id key;
   std::string time, scope;
   std::string previous;  // at first that of the request
-
-  ChunkSignatures() {}
 };
 
 class AwsChunks {

@@ -15,11 +15,7 @@ const std::string* HttpRequest::parameter(std::string_view name) const {
   return found == query.end() ? nullptr : &found->value;
 }
 
-void HttpResponse::add(std::string name, std::string value) {
-  HttpField& field = headers.emplace_back();
-  field.name = std::move(name);
-  field.value = std::move(value);
-}
+void HttpResponse::add(std::string name, std::string value) { headers.push_back({std::move(name), std::move(value)}); }
 
 std::string lower_case(std::string_view text) {
   std::string lower(text);

@@ -27,7 +27,6 @@ struct HttpRequest {
   bool takes_chunks = true;  // the client understands a response in chunks
   bool expects_continue = false;
 
-  HttpRequest() {}
   // The first header with this name; empty if there is none.
   std::string_view header(std::string_view name) const;
   // Null if there is no such parameter.

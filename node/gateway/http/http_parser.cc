@@ -56,9 +56,7 @@ class HttpParser::Parser final : public beast_http::basic_parser<true> {
   void on_response_impl(int, BeastText, int, BeastError&) override {}
   void on_field_impl(beast_http::field, BeastText name, BeastText value, BeastError&) override {
     if (is_header_done()) return;  // a trailer
-    HttpField& field = request.headers.emplace_back();
-    field.name = lower_case(text_of(name));
-    field.value = text_of(value);
+    request.headers.push_back({lower_case(text_of(name)), text_of(value)});
   }
   void on_header_impl(BeastError&) override {}
   void on_body_init_impl(const boost::optional<std::uint64_t>&, BeastError&) override {}

@@ -64,9 +64,7 @@ Task<Result<net::AccessKey>> KeyClients::find(std::string id, std::string peer) 
     auto by_age = [](const auto& a, const auto& b) { return a.second.found < b.second.found; };
     known_.erase(std::ranges::min_element(known_, by_age));
   }
-  Known& entry = known_[id];
-  entry.key = *key;
-  entry.found = env_.now();
+  known_[id] = {.key = *key, .found = env_.now()};
   co_return key;
 }
 

@@ -138,12 +138,11 @@ Result<DeleteList> read_delete_list(std::string_view xml) {
   list.quiet = std::string_view(root.child_value("Quiet")) == "true";
   for (const pugi::xml_node& object : root.children("Object")) {
     if (!object.child("Key")) return Error(Code::bad_message, "an object has no key");
-    DeleteRequest& order = list.objects.emplace_back();
-    order.key = object.child_value("Key");
-    if (*object.child_value("VersionId")) order.version = object.child_value("VersionId");
-    order.etag = object.child_value("ETag");
-    order.size = object.child_value("Size");
-    order.modified = object.child_value("LastModifiedTime");
+    list.objects.push_back({.key = object.child_value("Key"),
+                            .etag = object.child_value("ETag"),
+                            .size = object.child_value("Size"),
+                            .modified = object.child_value("LastModifiedTime")});
+    if (*object.child_value("VersionId")) list.objects.back().version = object.child_value("VersionId");
   }
   if (list.objects.empty()) return Error(Code::bad_message, "no objects are listed");
   return list;
@@ -157,9 +156,7 @@ Result<std::vector<PartClaim>> read_part_list(std::string_view xml) {
     const unsigned number = part.child("PartNumber").text().as_uint();
     // A client that has sent a part again may name it again.
     if (!parts.empty() && parts.back().number == number) parts.pop_back();
-    PartClaim& claim = parts.emplace_back();
-    claim.number = number;
-    claim.etag = part.child_value("ETag");
+    PartClaim& claim = parts.emplace_back(PartClaim{.number = number, .etag = part.child_value("ETag")});
     std::erase(claim.etag, '"');
     for (const pugi::xml_node& child : part.children())
       if (local_name(child).starts_with("Checksum")) claim.checksum = child.child_value();
@@ -175,11 +172,8 @@ Result<HttpFields> read_tag_set(std::string_view xml) {
   const pugi::xml_node set = root.child("TagSet");
   if (!set) return Error(Code::bad_message, "there is no TagSet");
   HttpFields tags;
-  for (const pugi::xml_node& tag : set.children("Tag")) {
-    HttpField& field = tags.emplace_back();
-    field.name = tag.child_value("Key");
-    field.value = tag.child_value("Value");
-  }
+  for (const pugi::xml_node& tag : set.children("Tag"))
+    tags.push_back({tag.child_value("Key"), tag.child_value("Value")});
   return tags;
 }
 

@@ -51,15 +51,11 @@ struct DeleteRequest {
   std::string key;
   std::optional<std::string> version;
   std::string etag, size, modified;
-
-  DeleteRequest() {}
 };
 // What a request to delete several objects contains.
 struct DeleteList {
   std::vector<DeleteRequest> objects;
   bool quiet = false;
-
-  DeleteList() {}
 };
 // All of these fail with `bad_message`.
 Result<DeleteList> read_delete_list(std::string_view xml);
@@ -68,8 +64,6 @@ struct PartClaim {
   unsigned number = 0;
   std::string etag;      // without quotes
   std::string checksum;  // Base64; empty if the client has sent none
-
-  PartClaim() {}
 };
 // The parts of a multipart upload, as listed by the client.
 Result<std::vector<PartClaim>> read_part_list(std::string_view xml);
@@ -87,16 +81,12 @@ Result<std::string> read_value(std::string_view xml, std::string_view root, cons
 struct LockInfo {
   bool exclusive = true;
   std::string owner;  // an XML element; may be empty
-
-  LockInfo() {}
 };
 Result<LockInfo> read_lock_info(std::string_view xml);
 
 struct PropertyChange {
   XmlName name;
   std::string element;  // the new property as an XML element; empty: remove it
-
-  PropertyChange() {}
 };
 // The changes in a PROPPATCH request, in their order. `too_large` if there are too many.
 Result<std::vector<PropertyChange>> read_property_changes(std::string_view xml);

@@ -22,11 +22,8 @@ struct PrefixedName {
 };
 
 PrefixedName split_name(std::string_view text) {
-  PrefixedName split;
   const std::size_t colon = text.find(':');
-  if (colon != std::string_view::npos) split.prefix = text.substr(0, colon);
-  split.name = text.substr(colon + 1);
-  return split;
+  return {.prefix = text.substr(0, colon == text.npos ? 0 : colon), .name = text.substr(colon + 1)};
 }
 
 // Parsers differ in the other characters that they accept.
@@ -135,10 +132,7 @@ Result<XmlName> name_of(const pugi::xml_node& element) {
   if (!is_plain_name(split, text) || !is_namespace(space) || space.size() + split.name.size() > kNameMax)
     return Error(Code::bad_message, "the name of an XML element is malformed or too long");
   if (space.empty() && !split.prefix.empty()) return Error(Code::bad_message, "a namespace is not declared");
-  XmlName name;
-  name.name_space = std::string(space);
-  name.name = std::string(split.name);
-  return name;
+  return XmlName{std::string(space), std::string(split.name)};
 }
 
 Result<std::string> whole_element(const pugi::xml_node& element) {

@@ -12,8 +12,6 @@ namespace vnetfs::gateway {
 struct DownloadOptions {
   bool plain_http = false;        // several ranges and gzip are possible, which S3 does not have
   std::optional<ByteRange> part;  // in place of the header Range
-
-  DownloadOptions() {}
 };
 
 // `response` has the headers that describe the file.

@@ -29,10 +29,7 @@ EscapedWalk::EscapedWalk(BucketDirectories& directories, std::string directory, 
 }
 
 void EscapedWalk::enter(std::string path, std::string escaped, std::string after) {
-  Frame& frame = frames_.emplace_back();
-  frame.path = std::move(path);
-  frame.escaped = std::move(escaped);
-  frame.after = std::move(after);
+  frames_.push_back({.path = std::move(path), .escaped = std::move(escaped), .after = std::move(after)});
 }
 
 // Other interfaces can create any name here; what escaped_path() cannot have returned is left out.
@@ -48,9 +45,7 @@ void EscapedWalk::visit(node::ListedInode named) {
   }
   auto text = unescape_key(frame.escaped + std::string(segment));
   if (!text || *text < from_) return;
-  head_.emplace();
-  head_->text = std::move(*text);
-  head_->inode = std::move(named.inode);
+  head_ = Entry{std::move(*text), std::move(named.inode)};
 }
 
 Task<Status> EscapedWalk::fill() {

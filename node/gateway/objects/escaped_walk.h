@@ -14,8 +14,6 @@ class EscapedWalk {
   struct Entry {
     std::string text;
     node::Inode inode;
-
-    Entry() {}
   };
   // `directory` ends with a slash, and need not exist. Begins with the first text that is not less than `from`.
   EscapedWalk(BucketDirectories& directories, std::string directory, std::string from, std::uint32_t page);

@@ -14,10 +14,7 @@ Task<Result<node::Piece>> HashedSource::read(MutableBytes into) {
 const ContentLabels& HashedSource::labels() {
   if (!labels_.etag.empty()) return labels_;
   labels_.etag = to_hex(md5_->finish());
-  if (!checksum_) return labels_;
-  labels_.checksum.emplace();
-  labels_.checksum->algorithm = expected_.algorithm;
-  labels_.checksum->value = to_base64(checksum_->finish());
+  if (checksum_) labels_.checksum = ObjectChecksum{expected_.algorithm, to_base64(checksum_->finish())};
   return labels_;
 }
 

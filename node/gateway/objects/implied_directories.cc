@@ -48,9 +48,7 @@ Task<Status> move_aside(node::ClientParts& client, std::string path) {
 // Succeeds if the directory exists. `not_found` if another client has interfered.
 Task<Result<node::Inode>> make_one_directory(node::ClientParts& client, std::string path,
                                              std::vector<node::Xattr> xattrs) {
-  node::Attributes attributes;
-  attributes.mode = 0755;
-  attributes.xattrs = std::move(xattrs);
+  node::Attributes attributes{.mode = 0755, .xattrs = std::move(xattrs)};
   auto made = co_await client.names.make_directory(path, true, attributes, client.timeout);
   if (!made.is(Code::exists) && !made.is(Code::not_directory)) co_return made;
   CO_RETURN_IF_ERROR(co_await move_aside(client, path));

@@ -26,11 +26,7 @@ bool has_head(const std::unique_ptr<EscapedWalk>& walk, const std::string& text)
 
 // Clears the prefix if there is no key with it.
 Task<Status> look_below(BucketDirectories& directories, WalkedKey& prefix, bool versions) {
-  KeyWalk::Query query;
-  query.prefix = prefix.key;
-  query.versions = versions;
-  query.page = kProbePage;
-  KeyWalk walk(directories, std::move(query));
+  KeyWalk walk(directories, {.prefix = prefix.key, .versions = versions, .page = kProbePage});
   auto first = co_await walk.next();
   if (first.ok() && !*first) prefix.key.clear();
   co_return Status();
@@ -82,9 +78,7 @@ Task<Status> KeyWalk::find_passed(Level& level, std::string name, bool resumes) 
     if (inode->type == node::FileType::directory) {
       level.directories.emplace(candidate + "/", std::move(*inode));
     } else if (whole) {
-      node::ListedInode& named = level.page.emplace_back();
-      named.name = std::move(candidate);
-      named.inode = std::move(*inode);
+      level.page.push_back({.name = std::move(candidate), .inode = std::move(*inode)});
     }
   }
   co_return Status();
@@ -154,9 +148,7 @@ Task<Status> KeyWalk::fill(const Level& level, std::unique_ptr<EscapedWalk>& wal
 
 // Takes all that the directory has for the key with this end. Of two files, that with the natural name counts.
 WalkedKey KeyWalk::take(Level& level, const std::string& rest) {
-  WalkedKey found;
-  found.key = level.prefix + rest;
-  found.inode = std::exchange(level.self, std::nullopt);
+  WalkedKey found{.key = level.prefix + rest, .inode = std::exchange(level.self, std::nullopt)};
   if (has_head(level.versions, rest))
     found.has_versions = level.versions->take().inode.type == node::FileType::directory;
   if (has_head(level.escaped, rest)) {
@@ -183,10 +175,7 @@ Task<Result<std::optional<WalkedKey>>> KeyWalk::visit_directory(std::string key,
   }
   // It was returned before the key at which this listing continues.
   if (query_.after.starts_with(key)) co_return std::nullopt;
-  WalkedKey found;
-  found.key = std::move(key);
-  found.prefix = true;
-  found.inode = std::move(inode);
+  WalkedKey found{.key = std::move(key), .prefix = true, .inode = std::move(inode)};
   co_return found;
 }
 

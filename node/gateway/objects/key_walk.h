@@ -17,8 +17,6 @@ struct WalkedKey {
   bool prefix = false;               // stands for everything below a directory
   std::optional<node::Inode> inode;  // of the file or directory; nothing if the key has only noncurrent versions
   bool has_versions = false;         // there is a directory for its noncurrent versions
-
-  WalkedKey() {}
 };
 
 class KeyWalk {
@@ -29,8 +27,6 @@ class KeyWalk {
     bool group = false;         // return one prefix for each directory behind `prefix`, instead of its keys
     bool versions = false;      // look for noncurrent versions, too
     std::uint32_t page = 1000;  // keys that the caller expects to take; at most so many entries are read at once
-
-    Query() {}
   };
   KeyWalk(BucketDirectories& directories, Query query);
   // The next key; nothing at the end. Directories that were not created on purpose have no key.

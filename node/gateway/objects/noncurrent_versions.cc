@@ -20,10 +20,7 @@ std::optional<StoredVersion> as_version(ObjectFile file) {
   const auto label = label_of(file.inode);
   if (file.inode.type != node::FileType::regular || !label || !file.path.ends_with("/" + label->name()))
     return std::nullopt;
-  StoredVersion version;
-  version.file = std::move(file);
-  version.label = *label;
-  return version;
+  return StoredVersion{std::move(file), *label};
 }
 
 // The copy of a small file is stored in chunks if its place demands that, and then has another inner ETag.

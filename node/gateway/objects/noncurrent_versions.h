@@ -15,8 +15,6 @@ namespace vnetfs::gateway {
 struct StoredVersion {
   ObjectFile file;
   VersionLabel label;
-
-  StoredVersion() {}
 };
 
 class NoncurrentVersions {

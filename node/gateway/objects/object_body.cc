@@ -138,10 +138,8 @@ Status ObjectBody::check_end() {
     if (expected.empty()) expected = field.value;
   }
   if (!checksum_) return Status();
-  ObjectChecksum& checksum = labels_.checksum.emplace();
-  checksum.algorithm = checksum_expected_.name.substr(kChecksumPrefix.size());
-  checksum.value = to_base64(checksum_->finish());
-  return checksum.value == expected ? Status() : refuse(s3::kBadDigest);
+  labels_.checksum = {checksum_expected_.name.substr(kChecksumPrefix.size()), to_base64(checksum_->finish())};
+  return labels_.checksum->value == expected ? Status() : refuse(s3::kBadDigest);
 }
 
 Task<Result<std::string>> ObjectBody::read_text(std::size_t max) {

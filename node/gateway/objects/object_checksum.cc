@@ -24,8 +24,6 @@ void describe(const ObjectChecksum& checksum, HttpResponse& response) {
 std::optional<ObjectChecksum> join_checksums(const std::string& algorithm, bool whole,
                                              const std::vector<PartChecksum>& parts) {
   const std::string header = header_of(algorithm);
-  ObjectChecksum joined;
-  joined.algorithm = algorithm;
   auto digest = make_checksum(header);
   if (!digest || parts.empty()) return std::nullopt;
   ByteVector content;
@@ -37,9 +35,8 @@ std::optional<ObjectChecksum> join_checksums(const std::string& algorithm, bool 
     content = content.empty() ? *value : join_crcs(header, content, *value, part.size);
     if (content.empty()) return std::nullopt;
   }
-  joined.value = to_base64(whole ? content : digest->finish());
-  if (!whole) joined.value += "-" + std::to_string(parts.size());
-  return joined;
+  if (whole) return ObjectChecksum{algorithm, to_base64(content)};
+  return ObjectChecksum{algorithm, to_base64(digest->finish()) + "-" + std::to_string(parts.size())};
 }
 
 }  // namespace vnetfs::gateway

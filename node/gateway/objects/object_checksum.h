@@ -14,7 +14,6 @@ struct ObjectChecksum {
   // Base64. For an object in parts it can be the checksum of their checksums, a hyphen, and their number.
   std::string value;
 
-  ObjectChecksum() {}
   bool composite() const { return value.find('-') != std::string::npos; }
   const char* type() const { return composite() ? "COMPOSITE" : "FULL_OBJECT"; }
   // The name of the element in XML: "ChecksumCRC32".

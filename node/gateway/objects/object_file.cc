@@ -50,8 +50,7 @@ Task<Status> remove_hidden(node::ClientParts& client, const KeyPaths& paths, con
 
 // Files move from the natural path to the escaped one, and never back; so they are looked for in this order.
 Task<Result<ObjectPlace>> locate_object(node::ClientParts& client, const KeyPaths& paths, SymbolicLinks links) {
-  ObjectPlace place;
-  place.path = paths.escaped;
+  ObjectPlace place{.path = paths.escaped};
   if (!paths.natural.empty()) {
     auto inode = co_await client.names.stat(paths.natural, links == SymbolicLinks::follow, client.timeout);
     if (!inode.ok() && !is_absent(inode.error())) co_return inode.error();

@@ -14,8 +14,6 @@ enum class SymbolicLinks { follow, refuse };
 struct ObjectPlace {
   std::optional<ObjectFile> file;
   std::string path;  // of the file, or where a new one belongs
-
-  ObjectPlace() {}
 };
 // `invalid_path` if the natural path is a symbolic link that is refused, or a special file.
 Task<Result<ObjectPlace>> locate_object(node::ClientParts& client, const KeyPaths& paths, SymbolicLinks links);

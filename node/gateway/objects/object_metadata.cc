@@ -44,10 +44,7 @@ std::string without_chunks(std::string_view encodings) {
 }  // namespace
 
 node::Xattr text_attribute(std::string_view name, std::string_view text) {
-  node::Xattr xattr;
-  xattr.name = std::string(name);
-  xattr.value = to_vector(as_bytes(text));
-  return xattr;
+  return {std::string(name), to_vector(as_bytes(text))};
 }
 
 std::string_view text_in(const std::vector<node::Xattr>& attributes, std::string_view name) {
@@ -120,20 +117,14 @@ std::optional<ObjectChecksum> checksum_of(const node::Inode& file) {
   const std::string_view known = label_in(file, node::kChecksumAttribute);
   const std::size_t space = known.find(' ');
   if (space == std::string_view::npos) return std::nullopt;
-  ObjectChecksum checksum;
-  checksum.algorithm = std::string(known.substr(0, space));
-  checksum.value = std::string(known.substr(space + 1));
+  ObjectChecksum checksum{std::string(known.substr(0, space)), std::string(known.substr(space + 1))};
   // Others can set any attribute of the file.
   if (!make_checksum("x-amz-checksum-" + checksum.algorithm)) return std::nullopt;
   return checksum;
 }
 
 ContentLabels labels_of(const node::Inode& file) {
-  ContentLabels labels;
-  labels.etag = etag_of(file);
-  labels.checksum = checksum_of(file);
-  labels.parts = label_in(file, node::kPartsAttribute);
-  return labels;
+  return {etag_of(file), checksum_of(file), std::string(label_in(file, node::kPartsAttribute))};
 }
 
 bool lists_etag(std::string_view list, const std::string& etag) {

@@ -26,8 +26,6 @@ struct ContentLabels {
   std::string etag;  // without quotes
   std::optional<ObjectChecksum> checksum;
   std::string parts;  // as parts_text() returns them; empty if it was stored in one piece
-
-  ContentLabels() {}
 };
 // Stores them as attributes that are valid while the file has the content with this inner ETag.
 void set_labels(std::vector<node::Xattr>& attributes, const chunker::Etag& content, const ContentLabels& labels);

@@ -46,8 +46,7 @@ std::vector<PartChecksum> parse_parts(std::string_view text, std::uint64_t size)
     if (!bytes || !count || *count > kPartsMax - parts.size()) return {};
     if (*bytes > 0 && *count > size / *bytes) return {};
     size -= *bytes * *count;
-    PartChecksum part;
-    part.size = *bytes;
+    PartChecksum part{.size = *bytes};
     if (!repeated) part.value = one.substr(end + 1);
     parts.insert(parts.end(), *count, part);
   }

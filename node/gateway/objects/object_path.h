@@ -24,7 +24,6 @@ struct KeyPaths {
   std::string versions;   // the directory with its noncurrent versions
   std::string directory;  // for a key like "a/b/": the directory that it can stand for; otherwise empty
 
-  KeyPaths() {}
   // For one of the first two: the other one, from its directory. Empty if there is no natural path.
   std::string other_name(const std::string& path) const;
 };

@@ -18,10 +18,8 @@ ObjectTarget::ObjectTarget(node::ClientParts& client, KeyPaths paths, FindVersio
 Task<Result<ObjectPlace>> ObjectTarget::locate(SymbolicLinks links) {
   auto place = co_await locate_object(client_, versions_.paths(), links);
   // A key that may only write can still create what does not exist.
-  if (place.is(Code::permission_denied) && conditions_.none_match == "*" && !conditions_.need_object()) {
-    place = ObjectPlace();
-    place->path = path_;
-  }
+  if (place.is(Code::permission_denied) && conditions_.none_match == "*" && !conditions_.need_object())
+    place = ObjectPlace{.path = path_};
   if (!place.ok()) co_return place;
   path_ = place->path;
   if (place->file) CO_RETURN_IF_ERROR(conditions_.check(place->file->inode));

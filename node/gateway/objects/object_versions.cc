@@ -35,11 +35,7 @@ bool is_replaced(const ObjectFile& current, Versioning versioning) {
 }  // namespace
 
 VersionLabel ObjectVersions::new_label(std::uint64_t sequence, bool null) {
-  VersionLabel label;
-  label.sequence = sequence;
-  label.random = client_.env.random().next();
-  label.null = null;
-  return label;
+  return {.sequence = sequence, .random = client_.env.random().next(), .null = null};
 }
 
 // A version moves between the file and the directory in both directions. It cannot have been missed in both places if
@@ -156,9 +152,7 @@ Task<Result<Deletion>> ObjectVersions::add_marker(Versioning versioning, ObjectC
     CO_RETURN_IF_ERROR(co_await noncurrent_.add_marker(label));
     if (label.null) CO_RETURN_IF_ERROR(co_await noncurrent_.remove_nulls_before(label));
     CO_RETURN_IF_ERROR(co_await expose_latest(label.sequence, true));
-    Deletion deletion;
-    deletion.version = label.id();
-    deletion.marker = true;
+    Deletion deletion{.version = label.id(), .marker = true};
     co_return deletion;
   }
 }
@@ -186,8 +180,7 @@ Task<Status> ObjectVersions::replace_by_earlier(const ObjectFile& current) {
 }
 
 Task<Result<Deletion>> ObjectVersions::remove_version(std::string id, ObjectConditions conditions) {
-  Deletion deletion;
-  deletion.version = id;
+  Deletion deletion{.version = id};
   // A request that is repeated does not find the version any more, and has to finish what the first one began.
   const auto named = parse_version_label(id);
   std::uint64_t sequence = named ? named->sequence : UINT64_MAX;

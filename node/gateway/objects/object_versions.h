@@ -13,8 +13,6 @@ namespace vnetfs::gateway {
 struct Deletion {
   std::string version;  // that was removed, or of the delete marker that was added; empty if there is none
   bool marker = false;
-
-  Deletion() {}
 };
 
 class ObjectVersions {

@@ -19,8 +19,6 @@ node::StoreOptions object_options(node::ClientParts& client, std::optional<std::
 struct KeptAttributes {
   std::optional<std::uint64_t> version;  // of the file that has them; nothing if there is none
   std::vector<node::Xattr> xattrs;
-
-  KeptAttributes() {}
 };
 
 // The metadata operations of one store.

@@ -20,17 +20,14 @@ Task<Status> PathFinder::look_at(std::string path, RealPath& into) {
   auto file = co_await find_(path);
   if (file.is(Code::not_directory)) co_return Code::not_found;
   if (!file.ok()) co_return file.error();
-  RealPath::Step& step = into.steps.emplace_back();
-  step.path = std::move(path);
-  step.file = std::move(*file);
+  into.steps.push_back({std::move(path), std::move(*file)});
   co_return Status();
 }
 
 Task<Result<RealPath>> PathFinder::find(std::string path, bool follow) {
   CO_ASSIGN_OR_RETURN(const node::Path wanted, node::Path::parse(path));
   std::vector<std::string> todo(wanted.names.rbegin(), wanted.names.rend());
-  RealPath real;
-  real.path = "/";
+  RealPath real{.path = "/"};
   CO_RETURN_IF_ERROR(co_await look_at(real.path, real));
   unsigned links = 0;
   while (!todo.empty()) {

@@ -18,13 +18,10 @@ struct RealPath {
   struct Step {
     std::string path;
     node::Inode file;
-
-    Step() {}
   };
   std::string path;         // without symbolic links, empty components, and a slash at the end
   std::vector<Step> steps;  // what exists on it, from the root on
 
-  RealPath() {}
   bool exists() const { return steps.back().path == path; }
 };
 

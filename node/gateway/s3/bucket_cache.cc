@@ -44,10 +44,8 @@ Task<Result<BucketCache::Settings>> BucketCache::find(std::string bucket) {
   auto directory = co_await find_(*path + "/");
   if (!directory.ok() && !is_absent(directory.error())) co_return directory.error();
   if (directory.ok()) read_settings(std::move(*directory), *settings);
-  Known& entry = known_[bucket];
-  entry.settings = settings;
-  entry.asked = asked;
-  co_return entry.settings;
+  known_[bucket] = {.settings = settings, .asked = asked};
+  co_return Settings(settings);
 }
 
 Task<Result<Versioning>> BucketCache::versioning(std::string bucket) {

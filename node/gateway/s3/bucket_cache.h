@@ -21,8 +21,6 @@ struct BucketSettings {
   Versioning versioning = Versioning::off;
   std::vector<CorsRule> cors;
   std::vector<LifecycleRule> lifecycle;
-
-  BucketSettings() {}
 };
 
 class BucketCache {

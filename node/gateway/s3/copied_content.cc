@@ -41,9 +41,7 @@ Task<Reply> copy_content(S3Request& at, node::SourceRange range, std::string alg
     co_return refuse(s3::kInvalidRequest, "a request can copy at most 5 GiB; copy the object in smaller parts");
   SlowResponse response(at.client.env, at.http);
   CopiedContent content(at.client, range, response);
-  ObjectChecksum checksum;
-  checksum.algorithm = std::move(algorithm);
-  HashedSource hashed(content, std::move(checksum));
+  HashedSource hashed(content, {.algorithm = std::move(algorithm)});
   if (is_long_copy(range)) co_return co_await response.send(std::move(head), store(hashed));
   co_return co_await store(hashed);
 }

@@ -49,12 +49,6 @@ bool allows(const CorsRule& rule, const CorsQuestion& question) {
          std::ranges::all_of(question.headers, header);
 }
 
-void add(HttpFields& fields, const char* name, std::string value) {
-  HttpField& field = fields.emplace_back();
-  field.name = name;
-  field.value = std::move(value);
-}
-
 }  // namespace
 
 Result<std::vector<CorsRule>> read_cors_rules(std::string_view xml) {
@@ -98,9 +92,7 @@ std::string cors_xml(const std::vector<CorsRule>& rules) {
 std::optional<CorsQuestion> cors_question(const HttpRequest& request) {
   const std::string_view origin = request.header("origin"), method = request.header("access-control-request-method");
   if (origin.empty()) return std::nullopt;
-  CorsQuestion question;
-  question.origin = std::string(origin);
-  question.method = method.empty() ? request.method : std::string(method);
+  CorsQuestion question{.origin = std::string(origin), .method = method.empty() ? request.method : std::string(method)};
   std::string_view wanted = request.header("access-control-request-headers");
   while (!wanted.empty()) {
     const std::size_t end = std::min(wanted.find(','), wanted.size());
@@ -117,12 +109,12 @@ HttpFields cors_answer(const std::vector<CorsRule>& rules, const CorsQuestion& q
   const auto rule = std::ranges::find_if(rules, [&question](const CorsRule& one) { return allows(one, question); });
   if (rule == rules.end()) return fields;
   const bool any = std::ranges::find(rule->origins, "*") != rule->origins.end();
-  add(fields, "Access-Control-Allow-Origin", any ? "*" : question.origin);
-  add(fields, "Access-Control-Allow-Methods", joined(rule->methods));
-  if (!question.headers.empty()) add(fields, "Access-Control-Allow-Headers", joined(question.headers));
-  if (!rule->exposed.empty()) add(fields, "Access-Control-Expose-Headers", joined(rule->exposed));
-  if (rule->max_age_s) add(fields, "Access-Control-Max-Age", std::to_string(*rule->max_age_s));
-  add(fields, "Vary", "Origin, Access-Control-Request-Headers, Access-Control-Request-Method");
+  fields.push_back({"Access-Control-Allow-Origin", any ? "*" : question.origin});
+  fields.push_back({"Access-Control-Allow-Methods", joined(rule->methods)});
+  if (!question.headers.empty()) fields.push_back({"Access-Control-Allow-Headers", joined(question.headers)});
+  if (!rule->exposed.empty()) fields.push_back({"Access-Control-Expose-Headers", joined(rule->exposed)});
+  if (rule->max_age_s) fields.push_back({"Access-Control-Max-Age", std::to_string(*rule->max_age_s)});
+  fields.push_back({"Vary", "Origin, Access-Control-Request-Headers, Access-Control-Request-Method"});
   return fields;
 }
 

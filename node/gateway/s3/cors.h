@@ -19,8 +19,6 @@ struct CorsRule {
   std::vector<std::string> origins, methods, headers;  // origins and headers may contain one "*"
   std::vector<std::string> exposed;                    // headers of responses
   std::optional<std::uint32_t> max_age_s;
-
-  CorsRule() {}
 };
 
 // The body of a request that sets the rules of a bucket. `bad_message` if it is malformed, `invalid_argument` if a rule
@@ -32,8 +30,6 @@ std::string cors_xml(const std::vector<CorsRule>& rules);
 struct CorsQuestion {
   std::string origin, method;
   std::vector<std::string> headers;  // in lower case
-
-  CorsQuestion() {}
 };
 // Nothing if the request does not come from a web page of another origin.
 std::optional<CorsQuestion> cors_question(const HttpRequest& request);

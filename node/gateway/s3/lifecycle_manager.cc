@@ -69,8 +69,7 @@ Task<Result<Versioning>> LifecycleManager::confirm(Visit& visit) {
 }
 
 Task<Status> LifecycleManager::visit(std::string bucket) {
-  Visit visit;
-  visit.bucket = std::move(bucket);
+  Visit visit{.bucket = std::move(bucket)};
   CO_ASSIGN_OR_RETURN(visit.settings, co_await buckets_.find(visit.bucket));
   const node::Inode& directory = visit.settings->directory;
   const auto now = static_cast<std::uint64_t>(env_.clock().wall_now().time_since_epoch().count());

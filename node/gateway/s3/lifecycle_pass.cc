@@ -161,11 +161,7 @@ Task<Status> LifecyclePass::run() {
   if (!prefix || first.is(Code::cancelled)) co_return first;
   CO_RETURN_IF_ERROR(co_await check_no_links(client_, bucket_, *prefix));
   BucketReader directories(client_, "/" + bucket_);
-  KeyWalk::Query query;
-  query.prefix = *prefix;
-  query.versions = true;
-  query.page = kExpiryPage;
-  KeyWalk walk(directories, std::move(query));
+  KeyWalk walk(directories, {.prefix = *prefix, .versions = true, .page = kExpiryPage});
   while (true) {
     CO_ASSIGN_OR_RETURN(const auto found, co_await walk.next());
     if (!found) co_return first;

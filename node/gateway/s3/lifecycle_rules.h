@@ -28,7 +28,6 @@ struct LifecycleRule {
   std::optional<std::uint64_t> noncurrent_days, noncurrent_kept;
   std::optional<std::uint64_t> upload_days;
 
-  LifecycleRule() {}
   bool applies_to(const std::string& key, const node::Inode& file) const;
   bool operator==(const LifecycleRule&) const = default;
 };

@@ -43,10 +43,7 @@ std::set<std::string> granted_buckets(const net::AccessRights* rights) {
 Task<Result<std::vector<Bucket>>> find_buckets(S3Request& at) {
   std::vector<Bucket> buckets;
   auto add = [&buckets](std::string name, const node::Inode& inode) {
-    if (inode.type != node::FileType::directory) return;
-    Bucket& bucket = buckets.emplace_back();
-    bucket.name = std::move(name);
-    bucket.created = inode.attributes.born;
+    if (inode.type == node::FileType::directory) buckets.push_back({std::move(name), inode.attributes.born});
   };
   node::DirectoryCursor cursor(at.client.names, "/", at.client.timeout);
   while (cursor.more()) {
@@ -66,10 +63,7 @@ Task<Result<std::vector<Bucket>>> find_buckets(S3Request& at) {
 // Fails with `not_empty` if the bucket has an object or a version.
 Task<Status> check_empty(S3Request& at, std::string path) {
   BucketReader directories(at.client, std::move(path));
-  KeyWalk::Query query;
-  query.versions = true;
-  query.page = kEmptinessPage;
-  KeyWalk walk(directories, std::move(query));
+  KeyWalk walk(directories, {.versions = true, .page = kEmptinessPage});
   while (true) {
     CO_ASSIGN_OR_RETURN(const auto found, co_await walk.next());
     if (!found) co_return Status();
@@ -122,8 +116,7 @@ Task<Reply> list_buckets(S3Request& at) {
 
 Task<Reply> create_bucket(S3Request& at) {
   if (!is_bucket_name(at.bucket)) co_return refuse(s3::kInvalidBucketName);
-  node::Attributes attributes;
-  attributes.mode = 0755;
+  node::Attributes attributes{.mode = 0755};
   const std::string_view acl = at.request.header("x-amz-acl");
   if (!acl.empty() && acl != "private" && acl != kPublicRead) co_return refuse(s3::kNoAcls);
   if (acl == kPublicRead && !at.access.rights->administrator())

@@ -93,9 +93,7 @@ Task<Reply> delete_object(S3Request& at) {
     Reply refused = co_await check_bucket(at);
     if (refused.error) co_return refused;
   }
-  DeleteRequest order;
-  order.key = at.key;
-  order.version = requested_object(at).version;
+  DeleteRequest order{.key = at.key, .version = requested_object(at).version};
   order.etag = at.request.header("if-match");
   order.size = at.request.header("x-amz-if-match-size");
   order.modified = at.request.header("x-amz-if-match-last-modified-time");

@@ -163,9 +163,7 @@ void describe_expiry(const S3Request& at, const node::Inode& file, HttpResponse&
 }  // namespace
 
 NamedObject requested_object(const S3Request& at) {
-  NamedObject name;
-  name.bucket = at.bucket;
-  name.key = at.key;
+  NamedObject name{.bucket = at.bucket, .key = at.key};
   if (const std::string* version = at.request.parameter("versionId")) name.version = *version;
   return name;
 }

@@ -28,8 +28,6 @@ struct ListQuery {
   bool encoded = false;
   bool continued = false;  // the client has sent a token, which may be empty
   bool owner = true;
-
-  ListQuery() {}
 };
 
 // Keys as they are written: encoded if the client asked for it, since XML cannot contain all characters.
@@ -118,12 +116,11 @@ class KeyPage {
 };
 
 std::unique_ptr<KeyWalk> KeyPage::walk_after(std::string after) const {
-  KeyWalk::Query walk_query;
-  walk_query.prefix = query_.prefix;
-  walk_query.after = std::move(after);
-  walk_query.group = query_.delimiter == "/";
-  walk_query.versions = query_.versions;
-  walk_query.page = query_.max + 1;
+  KeyWalk::Query walk_query{.prefix = query_.prefix,
+                            .after = std::move(after),
+                            .group = query_.delimiter == "/",
+                            .versions = query_.versions,
+                            .page = query_.max + 1};
   return std::make_unique<KeyWalk>(directories_, std::move(walk_query));
 }
 
@@ -169,9 +166,7 @@ Task<Status> KeyPage::add_versions(WalkedKey found, std::string after, bool with
 // Adds the rest of the versions of the key at which the last page ended. Clients delete those that they have seen, so
 // that an earlier one can be current now.
 Task<Status> KeyPage::resume_versions() {
-  WalkedKey found;
-  found.key = query_.after;
-  found.has_versions = true;
+  WalkedKey found{.key = query_.after, .has_versions = true};
   const auto paths = paths_of(at_.bucket, found.key);
   if (!paths.ok() || !found.key.starts_with(query_.prefix)) co_return Status();
   group(found);

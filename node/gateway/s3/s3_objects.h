@@ -13,8 +13,6 @@ namespace vnetfs::gateway {
 struct NamedObject {
   std::string bucket, key;
   std::optional<std::string> version;
-
-  NamedObject() {}
 };
 NamedObject requested_object(const S3Request& at);
 // The object that x-amz-copy-source names. Fails with `invalid_argument`.

@@ -16,23 +16,14 @@
 namespace vnetfs::gateway {
 
 struct S3Request {
-  S3Request(HttpConnection& connection, node::ClientParts& parts, TransferLimits& transfers, BucketCache& cache,
-            SyncMetadata& sync)
-      : http(connection),
-        request(connection.request()),
-        client(parts),
-        limits(transfers),
-        buckets(cache),
-        sync_metadata(sync) {}
-
   HttpConnection& http;
-  const HttpRequest& request;
+  const HttpRequest& request = http.request();
   node::ClientParts& client;  // with the rights of the key that signed the request
   TransferLimits& limits;
   BucketCache& buckets;
   SyncMetadata& sync_metadata;
-  BucketCache::Settings
-      settings;        // of the bucket when the request began; the client need not have the right to see them
+  // Of the bucket when the request began. The client need not have the right to see them.
+  BucketCache::Settings settings;
   std::string signer;  // id of the access key
   net::AccessKey access;
   bool anonymous = false;            // the key is that of a public bucket

@@ -146,13 +146,17 @@ Task<Reply> S3Service::perform(HttpConnection& http, Caller caller, TransferLimi
   if (!client.ok()) co_return explain(client.error(), s3::kInvalidAccessKeyId);
   auto settings = co_await buckets_.find(name.bucket);
   if (!settings.ok()) co_return explain(settings.error(), s3::kNoSuchBucket);
-  S3Request at(http, (*client)->parts, limits, buckets_, sync_metadata_);
   http.set_user(caller.id);
-  at.settings = std::move(*settings);
-  at.signer = std::move(caller.id);
-  at.access = std::move(caller.key);
-  at.bucket = std::move(name.bucket);
-  at.key = std::move(name.key);
+  S3Request at{.http = http,
+               .client = (*client)->parts,
+               .limits = limits,
+               .buckets = buckets_,
+               .sync_metadata = sync_metadata_,
+               .settings = std::move(*settings),
+               .signer = std::move(caller.id),
+               .access = std::move(caller.key),
+               .bucket = std::move(name.bucket),
+               .key = std::move(name.key)};
   // Deletions check each of their keys. An upload can still be aborted.
   if (changes && http.request().method != "DELETE") {
     const Status outside = co_await check_outside_snapshots(at, at.key);
@@ -176,10 +180,7 @@ Task<Reply> S3Service::answer_signed(HttpConnection& http) {
   http.add_request_headers(headers_in_query(request));
   const Operation operation = operation_for(request, object_in(request, domain_));
   Handler handler = [&derived, &signature, operation](S3Request& at) {
-    at.signatures.key = derived.signing;
-    at.signatures.time = signature->time;
-    at.signatures.scope = signature->scope;
-    at.signatures.previous = signature->value;
+    at.signatures = {derived.signing, signature->time, signature->scope, signature->value};
     return operation(at);
   };
   co_return co_await perform(http, Caller(signature->key, std::move(*key)), limits_, std::move(handler));

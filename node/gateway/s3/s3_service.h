@@ -28,8 +28,6 @@ class S3Service {
     std::string secret;  // for S3
     std::string scope;
     Id signing;  // the key for this scope
-
-    DerivedKey() {}
   };
   DerivedKey derive(const std::string& id, const net::Secret& secret, const std::string& scope);
   // Who makes a request.

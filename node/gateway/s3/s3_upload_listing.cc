@@ -23,8 +23,6 @@ struct UploadQuery {
   std::string prefix, delimiter, after_key, after_id;
   std::uint64_t max = kUploadsListedMax;
   bool encoded = false;
-
-  UploadQuery() {}
 };
 
 // When uploads began, by their keys and ids. A common prefix has no id.

@@ -141,8 +141,6 @@ struct Upload {
   std::vector<node::Xattr> metadata;
   std::string algorithm;        // of the announced checksums; may be empty
   bool whole_checksum = false;  // that of the object is one of its content
-
-  Upload() {}
 };
 
 // The algorithm and the type of checksums that a new upload announces. `invalid_argument` if there are none such.
@@ -230,8 +228,6 @@ struct Completion {
   std::vector<PartClaim> claims;          // the client's list
   std::vector<node::SourceRange> ranges;  // of the parts
   ContentLabels labels;
-
-  Completion() {}
 };
 
 // Derives the checksum of the object from those of its parts, and compares it with the one that the client has sent.
@@ -404,9 +400,7 @@ Task<Reply> create_upload(S3Request& at) {
   if (!id.ok()) co_return explain(id.error(), s3::kNoSuchKey);
   const auto directory = upload_directory(at, *id);
   if (!directory.ok()) co_return explain(directory.error(), s3::kNoSuchKey);
-  node::Attributes attributes;
-  attributes.mode = 0755;
-  attributes.xattrs = std::move(*metadata);
+  node::Attributes attributes{.mode = 0755, .xattrs = std::move(*metadata)};
   const Status made = co_await make_upload_directory(at, *directory, std::move(attributes));
   if (!made.ok()) co_return explain(made.error(), s3::kNoSuchBucket);
   XmlWriter xml("InitiateMultipartUploadResult");
@@ -453,8 +447,7 @@ Task<Reply> complete_upload(S3Request& at) {
   text->clear();
   text->shrink_to_fit();
   memory->release();
-  Completion object;
-  object.claims = std::move(*claims);
+  Completion object{.claims = std::move(*claims)};
   object.labels.etag = joined_etag(object.claims);
   auto upload = co_await find_upload(at);
   if (upload.is(Code::not_found)) co_return co_await find_completed(at, object.labels.etag, refuse(s3::kNoSuchUpload));

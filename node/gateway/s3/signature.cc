@@ -173,10 +173,7 @@ HttpFields headers_in_query(const HttpRequest& request) {
     const std::string name = lower_case(field.name);
     auto begins = [&name](std::string_view beginning) { return name.starts_with(beginning); };
     // Checksums in a URL are those of the empty body with which it was signed.
-    if (!begins("x-amz-") || std::ranges::any_of(kSigningParameters, begins)) continue;
-    HttpField& header = headers.emplace_back();
-    header.name = name;
-    header.value = field.value;
+    if (begins("x-amz-") && std::ranges::none_of(kSigningParameters, begins)) headers.push_back({name, field.value});
   }
   return headers;
 }

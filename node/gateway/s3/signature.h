@@ -23,8 +23,6 @@ struct Signature {
   std::string value;                     // hexadecimal
   std::string payload;                   // digest of the body, or how it is signed
   std::optional<std::uint64_t> valid_s;  // of a presigned URL
-
-  Signature() {}
 };
 
 // True if the request has a signature of any version, so that it is meant for S3.

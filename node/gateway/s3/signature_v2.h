@@ -15,8 +15,6 @@ struct SignatureV2 {
   std::string key;    // id of the access key
   std::string value;  // Base64
   bool presigned = false;
-
-  SignatureV2() {}
 };
 
 bool is_signed_v2(const HttpRequest& request);

@@ -100,8 +100,7 @@ Status UploadForm::verify(const std::string& secret) const {
   if (credential.empty()) {
     right = to_base64(hmac_sha1(as_bytes(secret), as_bytes(policy)));
   } else {
-    Signature signature;
-    signature.time = field("x-amz-date");
+    Signature signature{.time = field("x-amz-date")};
     RETURN_IF_ERROR(read_credential(credential, signature));
     right = to_hex(hmac_sha256(signing_key(secret, signature.scope).bytes, as_bytes(policy)).bytes);
   }

@@ -13,16 +13,9 @@ std::string bucket_of_host(const HttpRequest& request, const std::string& domain
 }
 
 ObjectName object_in(const HttpRequest& request, const std::string& domain) {
-  ObjectName name;
-  name.bucket = bucket_of_host(request, domain);
-  if (!name.bucket.empty()) {
-    name.key = request.path.substr(1);
-    return name;
-  }
+  if (std::string bucket = bucket_of_host(request, domain); !bucket.empty()) return {bucket, request.path.substr(1)};
   const std::size_t end = std::min(request.path.find('/', 1), request.path.size());
-  name.bucket = request.path.substr(1, end - 1);
-  name.key = request.path.substr(std::min(end + 1, request.path.size()));
-  return name;
+  return {request.path.substr(1, end - 1), request.path.substr(std::min(end + 1, request.path.size()))};
 }
 
 }  // namespace vnetfs::gateway

@@ -10,8 +10,6 @@ namespace vnetfs::gateway {
 
 struct ObjectName {
   std::string bucket, key;  // may be empty
-
-  ObjectName() {}
 };
 
 // `domain`: its subdomains are buckets; may be empty.

@@ -50,11 +50,10 @@ std::optional<DavLock> read_lock(std::string_view line) {
     fields.push_back(std::move(*field));
     line.remove_prefix(std::min(end + 1, line.size()));
   }
-  DavLock lock;
-  lock.token = fields[0];
-  lock.path_hash = fields[1];
-  lock.exclusive = fields[2] == "exclusive";
-  lock.infinite = fields[3] == "infinity";
+  DavLock lock{.token = fields[0],
+               .path_hash = fields[1],
+               .exclusive = fields[2] == "exclusive",
+               .infinite = fields[3] == "infinity"};
   auto [end, failure] = std::from_chars(fields[4].data(), fields[4].data() + fields[4].size(), lock.expires_s);
   // Others can set any attribute.
   lock.owner = element_in(fields[5]);
@@ -265,9 +264,7 @@ Task<Result<RealPath>> DavGuard::locate(std::string path, bool follow) {
 
 Task<Result<DavGuard::Locked>> DavGuard::find_locks(std::string path) {
   CO_ASSIGN_OR_RETURN(RealPath at, co_await locate(std::move(path), true));
-  Locked found;
-  found.locks = locks_on(at, DavChange::content, wall_seconds(client_.env));
-  found.path = std::move(at.path);
+  Locked found{at.path, locks_on(at, DavChange::content, wall_seconds(client_.env))};
   co_return found;
 }
 
@@ -368,14 +365,13 @@ Task<Reply> lock_resource(HttpConnection& http, node::ClientParts& client, DavGu
   const std::string_view depth = http.request().header("depth");
   const bool known = depth.empty() || depth == "0" || lower_case(depth) == "infinity";
   if (!known || wanted->owner.size() > kOwnerMax) co_return refuse(s3::kInvalidRequest);
-  DavLock lock;
-  lock.token = new_token(client.env);
-  lock.path_hash = lock_path_hash(path);
-  lock.path = std::move(path);
-  lock.exclusive = wanted->exclusive;
-  lock.infinite = depth != "0";
-  lock.expires_s = wall_seconds(client.env) + seconds;
-  lock.owner = std::move(wanted->owner);
+  DavLock lock{.token = new_token(client.env),
+               .path = path,
+               .path_hash = lock_path_hash(path),
+               .exclusive = wanted->exclusive,
+               .infinite = depth != "0",
+               .expires_s = wall_seconds(client.env) + seconds,
+               .owner = std::move(wanted->owner)};
   co_return co_await acquire_lock(client, guard, std::move(lock));
 }
 

@@ -27,8 +27,6 @@ struct DavLock {
   bool infinite = false;       // includes everything below a directory
   std::int64_t expires_s = 0;  // since 1970
   std::string owner;           // an XML element, as the client has sent it; may be empty
-
-  DavLock() {}
 };
 
 // The locks of the file at this real path that have not expired. A file with several names is locked under all of them.
@@ -67,8 +65,6 @@ class DavGuard {
   struct Locked {
     std::string path;
     std::vector<DavLock> locks;
-
-    Locked() {}
   };
   Task<Result<Locked>> find_locks(std::string path);
   const IfHeader& condition() const { return condition_; }

@@ -38,8 +38,6 @@ Reply bad_properties(const Error& error) {
 struct PropertiesBody {
   KeyPermit place;
   std::string text;
-
-  PropertiesBody() {}
 };
 
 // Without a body, the reply says why.

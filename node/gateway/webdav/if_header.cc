@@ -25,8 +25,7 @@ Result<std::string> take_enclosed(std::string_view& text, char end) {
 }
 
 Result<std::string> path_in(std::string url) {
-  HttpRequest resource;
-  resource.target = std::move(url);
+  HttpRequest resource{.target = std::move(url)};
   if (!parse_target(resource).ok()) return bad_if("a resource is not an address on this server");
   return std::move(resource.path);
 }

@@ -15,16 +15,12 @@ struct IfCondition {
   bool negated = false;
   bool etag = false;  // otherwise it is a lock token
   std::string value;  // without brackets and quotes
-
-  IfCondition() {}
 };
 
 // All of its conditions must hold.
 struct IfList {
   std::string path;  // of the resource; empty: that of the request
   std::vector<IfCondition> conditions;
-
-  IfList() {}
 };
 
 struct IfHeader {

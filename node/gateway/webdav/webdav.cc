@@ -35,8 +35,7 @@ Reply explain_change(const Error& error) {
 
 Task<Reply> make_collection(HttpConnection& http, node::ClientParts& client, std::string path) {
   if (http.request().length != 0) co_return text_reply(415, "a new directory has no body");
-  node::Attributes attributes;
-  attributes.mode = 0755;
+  node::Attributes attributes{.mode = 0755};
   auto made = co_await client.names.make_directory(path, false, std::move(attributes), client.timeout);
   if (made.is(Code::exists)) co_return text_reply(405, "the name exists");
   if (!made.ok()) co_return explain_change(made.error());
@@ -132,8 +131,7 @@ Task<Reply> check_tree(DavGuard& guard, std::string path) {
 
 // MOVE and COPY.
 Task<Reply> transfer(HttpConnection& http, node::ClientParts& client, DavGuard& guard, std::string path) {
-  HttpRequest target;
-  target.target = std::string(http.request().header("destination"));
+  HttpRequest target{.target = std::string(http.request().header("destination"))};
   if (!parse_target(target).ok()) co_return text_reply(400, "the header Destination must be an address on this server");
   const auto from = node::Path::parse(path), to = node::Path::parse(target.path);
   if (!from.ok() || !to.ok()) co_return text_reply(400, "the path is invalid");
