@@ -87,7 +87,7 @@ Task<void> HttpService::serve_node_page(HttpConnection& http) {
   } else if (page == "health") {
     body = "ok\n";
   } else if (page == "ready") {
-    const Status ready = co_await buckets_.probe();
+    const auto ready = co_await buckets_.find_file("/");
     response.status = ready.ok() ? 200 : 503;
     body = ready.ok() ? "ok\n" : "this node cannot read the metadata now\n";
   } else if (page == "metrics") {

@@ -21,22 +21,12 @@ namespace vnetfs::gateway {
 
 namespace {
 
-constexpr std::array<std::pair<std::string_view, std::string_view>, 16> kTypes = {{{".css", "text/css"},
-                                                                                   {".csv", "text/csv"},
-                                                                                   {".gif", "image/gif"},
-                                                                                   {".htm", "text/html"},
-                                                                                   {".html", "text/html"},
-                                                                                   {".jpeg", "image/jpeg"},
-                                                                                   {".jpg", "image/jpeg"},
-                                                                                   {".js", "text/javascript"},
-                                                                                   {".json", "application/json"},
-                                                                                   {".md", "text/markdown"},
-                                                                                   {".mp4", "video/mp4"},
-                                                                                   {".pdf", "application/pdf"},
-                                                                                   {".png", "image/png"},
-                                                                                   {".svg", "image/svg+xml"},
-                                                                                   {".txt", "text/plain"},
-                                                                                   {".webp", "image/webp"}}};
+constexpr std::pair<std::string_view, std::string_view> kTypes[] = {
+    {".css", "text/css"},          {".csv", "text/csv"},      {".gif", "image/gif"},  {".htm", "text/html"},
+    {".html", "text/html"},        {".jpeg", "image/jpeg"},   {".jpg", "image/jpeg"}, {".js", "text/javascript"},
+    {".json", "application/json"}, {".md", "text/markdown"},  {".mp4", "video/mp4"},  {".pdf", "application/pdf"},
+    {".png", "image/png"},         {".svg", "image/svg+xml"}, {".txt", "text/plain"}, {".webp", "image/webp"},
+};
 
 struct Credentials {
   std::string id;
@@ -53,10 +43,9 @@ std::optional<Credentials> credentials_in(const HttpRequest& request) {
   } else if (header.starts_with(kBasic)) {
     const auto decoded = from_base64(header.substr(kBasic.size()));
     if (!decoded) return std::nullopt;
-    const std::string_view text = as_text(*decoded);
-    const std::size_t colon = std::min(text.find(':'), text.size());
-    credentials.id = std::string(text.substr(0, colon));
-    credentials.password = std::string(text.substr(std::min(colon + 1, text.size())));
+    std::string_view text = as_text(*decoded);
+    credentials.id = take_until(text, ':');
+    credentials.password = text;
   }
   if (auto key = node::AccessKeyText::parse(credentials.password); key.ok()) {
     credentials.id = key->id();
@@ -95,23 +84,18 @@ void guess_type(const std::string& path, HttpResponse& response) {
 
 Task<Reply> remove_path(const HttpRequest& request, node::ClientParts& client, DavGuard& guard, std::string path) {
   if (path == "/") co_return refuse(s3::kMethodNotAllowed);
-  Reply locked = co_await guard.check(path, DavChange::name);
-  if (locked.error) co_return locked;
+  CO_RETURN_IF_REFUSED(co_await guard.check(path, DavChange::name));
   if (path.ends_with('/')) {
-    locked = co_await guard.check_below(path);
-    if (locked.error) co_return locked;
+    CO_RETURN_IF_REFUSED(co_await guard.check_below(path));
     if (has_conditions(request)) {
-      auto directory = co_await client.names.stat(path, true, client.timeout);
-      if (!directory.ok()) co_return explain(directory.error(), s3::kNoSuchKey);
-      if (!conditions_hold(request, *directory)) co_return refuse(s3::kPreconditionFailed);
+      CO_ASSIGN_OR_EXPLAIN(auto directory, co_await client.names.stat(path, true, client.timeout), s3::kNoSuchKey);
+      if (!conditions_hold(request, directory)) co_return refuse(s3::kPreconditionFailed);
     }
-    auto removed = co_await client.names.remove_tree(std::move(path), client.timeout);
-    if (!removed.ok()) co_return explain(removed.error(), s3::kNoSuchKey);
+    CO_EXPLAIN_IF_ERROR(co_await client.names.remove_tree(std::move(path), client.timeout), s3::kNoSuchKey);
     co_return Reply(204);
   }
   node::Precondition only_if;
-  Reply refused = co_await read_store_conditions(request, client, path, only_if);
-  if (refused.error) co_return refused;
+  CO_RETURN_IF_REFUSED(co_await read_store_conditions(request, client, path, only_if));
   Status removed = co_await remove_file(client, std::move(path), std::move(only_if));
   if (removed.is(Code::is_directory))
     co_return refuse(s3::kInvalidRequest, "this is a directory: add a slash to remove it with all its contents");
@@ -143,23 +127,18 @@ Task<Reply> RestService::put(HttpConnection& http, node::ClientParts& client, Da
   // A client that resumes an upload would replace the file with its end.
   if (!http.request().header("content-range").empty())
     co_return refuse(s3::kInvalidRequest, "a file can only be stored as a whole, without Content-Range");
-  Reply locked = co_await guard.check(path, DavChange::content);
-  if (locked.error) co_return locked;
-  const ChunkSignatures none;
-  ObjectBody body(http, none);
+  CO_RETURN_IF_REFUSED(co_await guard.check(path, DavChange::content));
+  ObjectBody body(http);
   node::StoreOptions options = object_options(client, body.size());
-  Reply refused = co_await read_store_conditions(http.request(), client, path, options.change.only_if);
-  if (refused.error) co_return refused;
+  CO_RETURN_IF_REFUSED(co_await read_store_conditions(http.request(), client, path, options.change.only_if));
   auto metadata = metadata_in(http.request());
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
   options.attributes.xattrs = std::move(*metadata);
-  auto labels = [&body] { return body.labels(); };
-  ObjectWriter writer(client, limits_.uploads, labels);
+  ObjectWriter writer(client, limits_.uploads, [&body] { return body.labels(); });
   writer.keep_attributes(guard.kept_attributes(path));
   auto stored = co_await writer.store(std::move(path), body, std::move(options));
   if (body.refused()) co_return refuse(*body.refused());
-  if (stored.is(Code::not_found)) co_return refuse(s3::kNoParent);
-  if (!stored.ok()) co_return explain(stored.error(), s3::kNoSuchKey);
+  if (!stored.ok()) co_return explain(stored.error(), s3::kNoParent);
   const bool created = stored->attributes.born == stored->attributes.changed;
   Reply reply(created ? 201 : 204);
   reply.head.add("ETag", "\"" + body.labels().etag + "\"");
@@ -169,7 +148,7 @@ Task<Reply> RestService::put(HttpConnection& http, node::ClientParts& client, Da
 Task<Reply> RestService::store_body(HttpConnection& http, node::ClientParts& client, net::AccessKey key,
                                     std::string path) {
   const auto plain = plain_path(path);
-  if (!plain.ok()) co_return refuse(s3::kInvalidRequest, std::string(plain.error().message()));
+  if (!plain.ok()) co_return refuse(s3::kInvalidRequest, plain.error());
   DavGuard guard(client, find_, key.rights, IfHeader());
   co_return co_await put(http, client, guard, *plain);
 }
@@ -198,15 +177,14 @@ Task<Reply> RestService::answer(HttpConnection& http) {
   if (caller.is(Code::permission_denied)) co_return ask_for_credentials();
   if (!caller.ok()) co_return explain(caller.error(), s3::kInvalidAccessKeyId);
   http.set_authenticated(caller->id, is_administrator(caller->key));
-  auto client = co_await keys_.client(caller->id, caller->key.secret);
-  if (!client.ok()) co_return explain(client.error(), s3::kInvalidAccessKeyId);
-  node::ClientParts& parts = (*client)->parts;
+  CO_ASSIGN_OR_EXPLAIN(auto client, co_await keys_.client(caller->id, caller->key.secret), s3::kInvalidAccessKeyId);
+  node::ClientParts& parts = client->parts;
   http.set_user(caller->id);
   const auto path = plain_path(request.path);
-  if (!path.ok()) co_return refuse(s3::kInvalidRequest, std::string(path.error().message()));
+  if (!path.ok()) co_return refuse(s3::kInvalidRequest, path.error());
   if (request.method == "GET" || request.method == "HEAD") co_return co_await get(http, parts, *path);
   auto condition = parse_if(request.header("if"));
-  if (!condition.ok()) co_return refuse(s3::kInvalidRequest, std::string(condition.error().message()));
+  if (!condition.ok()) co_return refuse(s3::kInvalidRequest, condition.error());
   DavGuard guard(parts, find_, caller->key.rights, std::move(*condition));
   if (request.method == "PUT") co_return co_await put(http, parts, guard, *path);
   if (request.method == "DELETE") co_return co_await remove_path(request, parts, guard, *path);

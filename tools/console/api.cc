@@ -33,11 +33,6 @@ Code code_of_status(unsigned status) {
 
 }  // namespace
 
-std::string ApiRequest::parameter(std::string_view name) const {
-  const std::string* value = request.parameter(name);
-  return value ? *value : std::string();
-}
-
 Result<Duration> requested_life(const gateway::HttpRequest& request, const char* fallback) {
   const std::string* text = request.parameter("expires");
   ASSIGN_OR_RETURN(const Duration life, parse_duration(text ? *text : std::string(fallback)));

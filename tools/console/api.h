@@ -16,10 +16,8 @@ namespace vnetfs::console {
 inline constexpr Duration kApiTimeout = seconds(10);
 
 struct ApiRequest {
-  ApiRequest(gateway::HttpConnection& connection, const Viewer& by, node::ClientParts& parts)
-      : http(connection), request(connection.request()), viewer(by), client(parts) {}
   // Empty if there is none.
-  std::string parameter(std::string_view name) const;
+  std::string parameter(std::string_view name) const { return request.parameter_text(name); }
 
   gateway::HttpConnection& http;
   const gateway::HttpRequest& request;

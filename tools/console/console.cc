@@ -97,7 +97,7 @@ class Console final : public gateway::NodePages {
     if (route == "GET stream") co_return co_await reports_.stream(http, *viewer);
     const auto client = co_await keys_.client(viewer->key_id, viewer->key.secret);
     if (!client.ok()) co_return error_reply(client.error());
-    ApiRequest at(http, *viewer, (*client)->parts);
+    ApiRequest at{http, http.request(), *viewer, (*client)->parts};
     if (route == "GET list") co_return co_await list_files(at);
     if (route == "GET search") co_return co_await search_files(at);
     if (route == "GET content") co_return co_await send_content(at, limits_);

@@ -28,21 +28,12 @@ constexpr std::size_t kFoundMax = 200, kSearchedMax = 50'000, kDirectoriesWaitin
 constexpr Duration kSearchTime = seconds(10);
 
 constexpr std::string_view kPdf = "application/pdf";
-constexpr std::array<std::pair<std::string_view, std::string_view>, 15> kShownTypes = {{{".avif", "image/avif"},
-                                                                                        {".flac", "audio/flac"},
-                                                                                        {".gif", "image/gif"},
-                                                                                        {".jpeg", "image/jpeg"},
-                                                                                        {".jpg", "image/jpeg"},
-                                                                                        {".mov", "video/mp4"},
-                                                                                        {".mp3", "audio/mpeg"},
-                                                                                        {".mp4", "video/mp4"},
-                                                                                        {".ogg", "audio/ogg"},
-                                                                                        {".pdf", kPdf},
-                                                                                        {".png", "image/png"},
-                                                                                        {".svg", "image/svg+xml"},
-                                                                                        {".wav", "audio/wav"},
-                                                                                        {".webm", "video/webm"},
-                                                                                        {".webp", "image/webp"}}};
+constexpr std::pair<std::string_view, std::string_view> kShownTypes[] = {
+    {".avif", "image/avif"}, {".flac", "audio/flac"}, {".gif", "image/gif"},   {".jpeg", "image/jpeg"},
+    {".jpg", "image/jpeg"},  {".mov", "video/mp4"},   {".mp3", "audio/mpeg"},  {".mp4", "video/mp4"},
+    {".ogg", "audio/ogg"},   {".pdf", kPdf},          {".png", "image/png"},   {".svg", "image/svg+xml"},
+    {".wav", "audio/wav"},   {".webm", "video/webm"}, {".webp", "image/webp"},
+};
 
 // Empty if browsers must not show the file.
 std::string_view shown_type(const std::string& path) {

@@ -93,11 +93,9 @@ Status AwsChunks::read_trailer(std::string_view line) {
   }
   const std::size_t colon = line.find(':');
   if (colon == std::string_view::npos) return bad_chunks("a trailer has no colon");
-  HttpField field;
-  field.name = lower_case(line.substr(0, colon));
   std::string_view value = line.substr(colon + 1);
   value.remove_prefix(std::min(value.find_first_not_of(' '), value.size()));
-  field.value = std::string(value);
+  HttpField field{lower_case(line.substr(0, colon)), std::string(value)};
   if (field.name == kTrailerSignature) {
     if (!signatures_) return Status();
     std::string signed_fields;

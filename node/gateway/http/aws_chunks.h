@@ -42,7 +42,6 @@ class AwsChunks {
   std::optional<ChunkSignatures> signatures_;
   State state_ = State::size;
   std::uint64_t left_ = 0;  // of the chunk
-  bool last_ = false;       // the chunk is the empty one at the end
   std::string signature_;   // of the chunk
   Sha256 digest_;           // of the chunk
   HttpFields trailers_;

@@ -14,7 +14,7 @@ namespace {
 
 class OpensslDigest final : public Digest {
  public:
-  explicit OpensslDigest(const EVP_MD* algorithm) : context_(EVP_MD_CTX_new()) {
+  explicit OpensslDigest(const EVP_MD* algorithm) : context_(EVP_MD_CTX_new(), EVP_MD_CTX_free) {
     CHECK(context_ && EVP_DigestInit_ex(context_.get(), algorithm, nullptr) == 1);
   }
   void update(ByteView bytes) override { CHECK(EVP_DigestUpdate(context_.get(), bytes.data(), bytes.size()) == 1); }
@@ -27,10 +27,7 @@ class OpensslDigest final : public Digest {
   }
 
  private:
-  struct Free {
-    void operator()(EVP_MD_CTX* context) const { EVP_MD_CTX_free(context); }
-  };
-  std::unique_ptr<EVP_MD_CTX, Free> context_;
+  const std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> context_;
 };
 
 struct CrcKind {

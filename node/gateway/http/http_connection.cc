@@ -90,12 +90,8 @@ Task<Status> HttpConnection::write_pieces(std::span<const ByteView> pieces) {
 }
 
 Task<Status> HttpConnection::fill(Pace& pace) {
-  if (begin_ > 0) {
-    std::copy(buffer_.begin() + static_cast<std::ptrdiff_t>(begin_),
-              buffer_.begin() + static_cast<std::ptrdiff_t>(end_), buffer_.begin());
-    end_ -= begin_;
-    begin_ = 0;
-  }
+  std::shift_left(buffer_.data(), buffer_.data() + end_, static_cast<std::ptrdiff_t>(begin_));
+  end_ -= std::exchange(begin_, 0);
   if (end_ == buffer_.size()) co_return Error(Code::too_large, "malformed HTTP request: a line is too long");
   CO_ASSIGN_OR_RETURN(std::size_t count, co_await read_some(MutableBytes(buffer_).subspan(end_), pace));
   end_ += count;

@@ -15,6 +15,11 @@ const std::string* HttpRequest::parameter(std::string_view name) const {
   return found == query.end() ? nullptr : &found->value;
 }
 
+std::string HttpRequest::parameter_text(std::string_view name) const {
+  const std::string* value = parameter(name);
+  return value ? *value : std::string();
+}
+
 void HttpResponse::add(std::string name, std::string value) { headers.push_back({std::move(name), std::move(value)}); }
 
 std::string lower_case(std::string_view text) {
@@ -25,60 +30,34 @@ std::string lower_case(std::string_view text) {
 }
 
 std::string_view reason_phrase(unsigned status) {
-  switch (status) {
-    case 200:
-      return "OK";
-    case 201:
-      return "Created";
-    case 204:
-      return "No Content";
-    case 206:
-      return "Partial Content";
-    case 207:
-      return "Multi-Status";
-    case 301:
-      return "Moved Permanently";
-    case 303:
-      return "See Other";
-    case 304:
-      return "Not Modified";
-    case 400:
-      return "Bad Request";
-    case 401:
-      return "Unauthorized";
-    case 403:
-      return "Forbidden";
-    case 404:
-      return "Not Found";
-    case 405:
-      return "Method Not Allowed";
-    case 409:
-      return "Conflict";
-    case 411:
-      return "Length Required";
-    case 412:
-      return "Precondition Failed";
-    case 413:
-      return "Content Too Large";
-    case 415:
-      return "Unsupported Media Type";
-    case 416:
-      return "Range Not Satisfiable";
-    case 423:
-      return "Locked";
-    case 431:
-      return "Request Header Fields Too Large";
-    case 500:
-      return "Internal Server Error";
-    case 501:
-      return "Not Implemented";
-    case 503:
-      return "Service Unavailable";
-    case 507:
-      return "Insufficient Storage";
-    default:
-      return "Other";
-  }
+  using Phrase = std::pair<unsigned, std::string_view>;
+  static constexpr Phrase kPhrases[] = {{200, "OK"},
+                                        {201, "Created"},
+                                        {204, "No Content"},
+                                        {206, "Partial Content"},
+                                        {207, "Multi-Status"},
+                                        {301, "Moved Permanently"},
+                                        {303, "See Other"},
+                                        {304, "Not Modified"},
+                                        {400, "Bad Request"},
+                                        {401, "Unauthorized"},
+                                        {403, "Forbidden"},
+                                        {404, "Not Found"},
+                                        {405, "Method Not Allowed"},
+                                        {409, "Conflict"},
+                                        {411, "Length Required"},
+                                        {412, "Precondition Failed"},
+                                        {413, "Content Too Large"},
+                                        {415, "Unsupported Media Type"},
+                                        {416, "Range Not Satisfiable"},
+                                        {423, "Locked"},
+                                        {431, "Request Header Fields Too Large"},
+                                        {500, "Internal Server Error"},
+                                        {501, "Not Implemented"},
+                                        {503, "Service Unavailable"},
+                                        {507, "Insufficient Storage"}};
+  const auto found = std::ranges::find(kPhrases, status, &Phrase::first);
+  return found == std::end(kPhrases) ? "Other" : found->second;
 }
 
 }  // namespace vnetfs::gateway

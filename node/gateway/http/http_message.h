@@ -31,6 +31,8 @@ struct HttpRequest {
   std::string_view header(std::string_view name) const;
   // Null if there is no such parameter.
   const std::string* parameter(std::string_view name) const;
+  // Empty if there is none.
+  std::string parameter_text(std::string_view name) const;
 };
 
 struct HttpResponse {

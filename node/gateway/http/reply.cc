@@ -59,6 +59,8 @@ Reply refuse(const S3Error& error, std::string message) {
   return reply;
 }
 
+Reply refuse(const S3Error& error, const Error& cause) { return refuse(error, std::string(cause.message())); }
+
 Reply xml_reply(std::string xml) {
   Reply reply;
   reply.head.add("Content-Type", "application/xml");
@@ -73,15 +75,15 @@ Reply already_sent() {
 }
 
 Reply explain(const Error& error, const S3Error& missing) {
-  if (node::is_quota_exceeded(error)) return refuse(s3::kQuotaExceeded, std::string(error.message()));
+  if (node::is_quota_exceeded(error)) return refuse(s3::kQuotaExceeded, error);
   const S3Error& kind = s3_error_for(error.code(), missing);
   if (&kind == &missing) return refuse(kind);
-  return refuse(kind, std::string(error.message()));
+  return refuse(kind, error);
 }
 
 Reply refuse_metadata(const Error& error) {
   if (error.is(Code::too_large)) return refuse(s3::kMetadataTooLarge);
-  return refuse(s3::kInvalidTag, std::string(error.message()));
+  return refuse(s3::kInvalidTag, error);
 }
 
 std::string error_xml(const Reply& reply, const std::string& resource, const std::string& request_id) {

@@ -14,7 +14,6 @@ inline constexpr S3Error kAccessDenied{"AccessDenied", 403, "Access denied"};
 inline constexpr S3Error kAccessForbidden{"AccessForbidden", 403, "No CORS rule of the bucket allows this request"};
 inline constexpr S3Error kAuthorizationMalformed{"AuthorizationHeaderMalformed", 400, "The signature is malformed"};
 inline constexpr S3Error kBadDigest{"BadDigest", 400, "The checksum that was sent does not match the body"};
-inline constexpr S3Error kBucketAlreadyOwnedByYou{"BucketAlreadyOwnedByYou", 409, "The bucket exists already"};
 inline constexpr S3Error kBucketNotEmpty{"BucketNotEmpty", 409, "The bucket is not empty"};
 inline constexpr S3Error kEntityTooLarge{"EntityTooLarge", 400, "The body is too large"};
 inline constexpr S3Error kEntityTooSmall{"EntityTooSmall", 400, "A part other than the last one is smaller than 5 MiB"};

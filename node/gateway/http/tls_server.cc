@@ -35,9 +35,7 @@ int select_protocol(SSL*, const unsigned char** out, unsigned char* size, const 
 
 }  // namespace
 
-void TlsCertificate::Free::operator()(ssl_ctx_st* context) const { SSL_CTX_free(context); }
-
-TlsCertificate::TlsCertificate() : context_(SSL_CTX_new(TLS_server_method())) {
+TlsCertificate::TlsCertificate() : context_(SSL_CTX_new(TLS_server_method()), SSL_CTX_free) {
   CHECK(context_ != nullptr);
   CHECK(SSL_CTX_set_min_proto_version(context_.get(), TLS1_2_VERSION) == 1);
   SSL_CTX_set_options(context_.get(), SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
@@ -54,11 +52,9 @@ Result<std::shared_ptr<const TlsCertificate>> TlsCertificate::load(const std::st
   return std::shared_ptr<const TlsCertificate>(std::move(certificate));
 }
 
-void TlsServerStream::Free::operator()(ssl_st* ssl) const { SSL_free(ssl); }
-
 TlsServerStream::TlsServerStream(Loop& loop, const TlsCertificate& certificate, std::unique_ptr<Connection> inner)
     : inner_(std::move(inner)),
-      ssl_(SSL_new(certificate.context())),
+      ssl_(SSL_new(certificate.context()), SSL_free),
       received_(BIO_new(BIO_s_mem())),
       to_send_(BIO_new(BIO_s_mem())),
       reading_(kTlsBuffer),
@@ -68,8 +64,6 @@ TlsServerStream::TlsServerStream(Loop& loop, const TlsCertificate& certificate, 
   SSL_set_bio(ssl_.get(), received_, to_send_);
   SSL_set_accept_state(ssl_.get());
 }
-
-TlsServerStream::~TlsServerStream() = default;
 
 Task<Result<std::size_t>> TlsServerStream::read_some(MutableBytes into) {
   while (true) {

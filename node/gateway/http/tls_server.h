@@ -20,18 +20,14 @@ class TlsCertificate {
   ssl_ctx_st* context() const { return context_.get(); }
 
  private:
-  struct Free {
-    void operator()(ssl_ctx_st* context) const;
-  };
   TlsCertificate();
-  std::unique_ptr<ssl_ctx_st, Free> context_;
+  std::unique_ptr<ssl_ctx_st, void (*)(ssl_ctx_st*)> context_;
 };
 
 // The server's end of a connection. The first read makes the handshake.
 class TlsServerStream final : public Connection {
  public:
   TlsServerStream(Loop& loop, const TlsCertificate& certificate, std::unique_ptr<Connection> inner);
-  ~TlsServerStream() override;
 
   Task<Result<std::size_t>> read_some(MutableBytes into) override;
   Task<Status> write(std::span<const ByteView> pieces) override;
@@ -40,14 +36,11 @@ class TlsServerStream final : public Connection {
   Address local() const override { return inner_->local(); }
 
  private:
-  struct Free {
-    void operator()(ssl_st* ssl) const;
-  };
   // Sends what is encrypted. Reading can make it necessary, too.
   Task<Status> flush();
 
   const std::unique_ptr<Connection> inner_;
-  std::unique_ptr<ssl_st, Free> ssl_;
+  std::unique_ptr<ssl_st, void (*)(ssl_st*)> ssl_;
   bio_st* received_;  // encrypted bytes; owned by ssl_, like the next one
   bio_st* to_send_;
   ByteVector reading_, writing_;

@@ -4,6 +4,8 @@
 #include <charconv>
 #include <utility>
 
+#include "base/bytes.h"
+
 namespace vnetfs::gateway {
 
 namespace {
@@ -13,13 +15,6 @@ constexpr std::string_view kDigits = "0123456789ABCDEF";
 bool unreserved(char c) {
   const bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
   return letter || (c >= '0' && c <= '9') || c == '-' || c == '.' || c == '_' || c == '~';
-}
-
-int value_of(char digit) {
-  if (digit >= '0' && digit <= '9') return digit - '0';
-  if (digit >= 'a' && digit <= 'f') return digit - 'a' + 10;
-  if (digit >= 'A' && digit <= 'F') return digit - 'A' + 10;
-  return -1;
 }
 
 Error bad_target(const std::string& what) { return Error(Code::bad_message, "malformed HTTP request: " + what); }
@@ -50,10 +45,9 @@ std::optional<std::string> uri_decode(std::string_view text) {
       out.push_back(text[i]);
       continue;
     }
-    if (text.size() - i < 3) return std::nullopt;
-    const int high = value_of(text[i + 1]), low = value_of(text[i + 2]);
-    if (high < 0 || low < 0) return std::nullopt;
-    out.push_back(static_cast<char>(high * 16 + low));
+    std::uint8_t byte = 0;
+    if (!from_hex(text.substr(i + 1, 2), MutableBytes(&byte, 1))) return std::nullopt;
+    out.push_back(static_cast<char>(byte));
     i += 2;
   }
   return out;
@@ -67,17 +61,12 @@ std::optional<std::string> decode_parameter(std::string_view text) {
 
 Status parse_query(std::string_view text, HttpFields& into) {
   while (!text.empty()) {
-    const std::size_t end = std::min(text.find('&'), text.size());
-    const std::string_view one = text.substr(0, end);
-    text.remove_prefix(std::min(end + 1, text.size()));
+    std::string_view one = take_until(text, '&');
     if (one.empty()) continue;
-    const std::size_t equals = std::min(one.find('='), one.size());
-    auto name = decode_parameter(one.substr(0, equals));
-    auto value = decode_parameter(one.substr(std::min(equals + 1, one.size())));
+    auto name = decode_parameter(take_until(one, '='));
+    auto value = decode_parameter(one);
     if (!name || !value) return bad_target("invalid escape sequence in the query");
-    HttpField& field = into.emplace_back();
-    field.name = std::move(*name);
-    field.value = std::move(*value);
+    into.push_back({std::move(*name), std::move(*value)});
   }
   return Status();
 }
@@ -99,6 +88,12 @@ std::vector<std::string_view> split_at(std::string_view text, char separator) {
   }
 }
 
+std::string_view take_until(std::string_view& text, char separator) {
+  const std::string_view piece = text.substr(0, text.find(separator));
+  text.remove_prefix(std::min(piece.size() + 1, text.size()));
+  return piece;
+}
+
 std::string_view trimmed(std::string_view text) {
   text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
   return text.substr(0, text.find_last_not_of(" \t") + 1);
@@ -114,12 +109,11 @@ Status parse_target(HttpRequest& request) {
     if (target.empty()) target = "/";
   }
   if (!target.starts_with('/')) return bad_target("the target is not a path");
-  const std::size_t end = std::min(target.find('?'), target.size());
-  auto path = uri_decode(target.substr(0, end));
+  auto path = uri_decode(take_until(target, '?'));
   if (!path) return bad_target("invalid escape sequence in the path");
   request.path = std::move(*path);
   request.query.clear();
-  return parse_query(target.substr(std::min(end + 1, target.size())), request.query);
+  return parse_query(target, request.query);
 }
 
 }  // namespace vnetfs::gateway

@@ -29,6 +29,8 @@ Status parse_target(HttpRequest& request);
 std::optional<std::uint64_t> parse_number(std::string_view text);
 // The pieces between the separators; one for an empty text.
 std::vector<std::string_view> split_at(std::string_view text, char separator);
+// Removes the first of these pieces and its separator from the text, and returns the piece.
+std::string_view take_until(std::string_view& text, char separator);
 // Without spaces and tabs at both ends.
 std::string_view trimmed(std::string_view text);
 

@@ -1,6 +1,7 @@
 #include "node/gateway/http/xml.h"
 
 #include <algorithm>
+#include <array>
 #include <pugixml.hpp>
 
 #include "base/limits.h"
@@ -49,6 +50,8 @@ Error too_many_properties() {
 }  // namespace
 
 void escape_xml(std::string_view text, std::string& out) {
+  constexpr std::string_view kNamed = "&<>\"";
+  constexpr std::array kEntities = {"&amp;", "&lt;", "&gt;", "&quot;"};
   auto special = [](char c) {
     return static_cast<unsigned char>(c) < ' ' || c == '&' || c == '<' || c == '>' || c == '"';
   };
@@ -58,18 +61,8 @@ void escape_xml(std::string_view text, std::string& out) {
     if (plain == text.size()) return;
     const char c = text[plain];
     text.remove_prefix(plain + 1);
-    const auto byte = static_cast<unsigned char>(c);
-    if (c == '&') {
-      out.append("&amp;");
-    } else if (c == '<') {
-      out.append("&lt;");
-    } else if (c == '>') {
-      out.append("&gt;");
-    } else if (c == '"') {
-      out.append("&quot;");
-    } else {
-      out.append("&#").append(std::to_string(byte)).append(";");
-    }
+    const std::size_t named = kNamed.find(c);
+    out.append(named == kNamed.npos ? "&#" + std::to_string(int(c)) + ";" : kEntities[named]);
   }
 }
 

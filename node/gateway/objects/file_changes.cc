@@ -43,15 +43,11 @@ Task<Status> set_unchanged(node::ClientParts& client, const ObjectFile& file, no
   return send_change(client, file.path, node::op::SetAttributes{std::move(attributes)}, if_unchanged(client, file));
 }
 
-Task<Status> move_unchanged(node::ClientParts& client, const ObjectFile& file, std::string to, node::RenameMode mode) {
-  return send_change(client, file.path, node::op::Rename{std::move(to), mode}, if_unchanged(client, file));
-}
-
-Task<Status> move_unless_named(node::ClientParts& client, const ObjectFile& file, std::string to,
-                               std::string other_name) {
+Task<Status> move_unchanged(node::ClientParts& client, const ObjectFile& file, std::string to, node::RenameMode mode,
+                            std::string_view other_name) {
   node::Change change = if_unchanged(client, file);
-  change.only_if.other_name = std::move(other_name);
-  return send_change(client, file.path, node::op::Rename{std::move(to), node::RenameMode::no_replace}, change);
+  change.only_if.other_name = other_name;
+  return send_change(client, file.path, node::op::Rename{std::move(to), mode}, change);
 }
 
 Task<Status> copy_to_free_name(node::ClientParts& client, const ObjectFile& file, std::string to) {

@@ -26,11 +26,10 @@ enum class RemovedContent { given_up, kept_as_version };
 Task<Status> remove_unchanged(node::ClientParts& client, const ObjectFile& file,
                               RemovedContent content = RemovedContent::given_up);
 Task<Status> set_unchanged(node::ClientParts& client, const ObjectFile& file, node::AttributeChange attributes);
-// And these also if the directory of `to` is missing, or `to` is not as they need it.
-Task<Status> move_unchanged(node::ClientParts& client, const ObjectFile& file, std::string to, node::RenameMode mode);
-// The same as `no_replace`, and no file may have the other name (Precondition::other_name).
-Task<Status> move_unless_named(node::ClientParts& client, const ObjectFile& file, std::string to,
-                               std::string other_name);
+// And these also if the directory of `to` is missing, or `to` is not as they need it. No file may have
+// `other_name` (Precondition::other_name).
+Task<Status> move_unchanged(node::ClientParts& client, const ObjectFile& file, std::string to, node::RenameMode mode,
+                            std::string_view other_name = "");
 // Copies, by reference, the file that has this path at the moment of the commit. `to` must not exist.
 Task<Status> copy_to_free_name(node::ClientParts& client, const ObjectFile& file, std::string to);
 

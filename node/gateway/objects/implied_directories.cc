@@ -126,8 +126,7 @@ Task<Status> remove_directory_key(node::ClientParts& client, std::string path) {
   if (!removed.is(Code::not_empty) && !removed.is(Code::in_use)) co_return removed;
   node::AttributeChange change;
   change.xattrs = implied_directory();
-  auto set = co_await client.names.set(std::move(path), false, std::move(change), client.timeout);
-  if (!set.ok()) co_return set.error();
+  CO_RETURN_IF_ERROR(co_await client.names.set(std::move(path), false, std::move(change), client.timeout));
   co_return Status();
 }
 

@@ -56,8 +56,7 @@ Task<Status> KeyWalk::begin() {
   std::optional<node::Inode> self;
   if (!directory.empty() && directory == prefix && query_.after < prefix) {
     auto inode = co_await directories_.find(directory);
-    if (!inode.ok() && is_absent(inode.error())) co_return Status();
-    if (!inode.ok()) co_return inode.error();
+    if (!inode.ok()) co_return is_absent(inode.error()) ? Status() : inode.error();
     if (inode->type != node::FileType::directory) co_return Status();
     self = std::move(*inode);
   }
@@ -121,8 +120,7 @@ Task<Status> KeyWalk::read_page(Level& level, std::uint32_t wanted) {
   level.page.erase(level.page.begin(), level.page.begin() + static_cast<std::ptrdiff_t>(level.at));
   level.at = 0;
   level.more = false;
-  if (!listing.ok() && is_absent(listing.error())) co_return Status();
-  if (!listing.ok()) co_return listing.error();
+  if (!listing.ok()) co_return is_absent(listing.error()) ? Status() : listing.error();
   if (listing->entries.empty()) co_return Status();
   level.page.reserve(level.page.size() + listing->entries.size());
   std::ranges::move(listing->entries, std::back_inserter(level.page));

@@ -1,6 +1,7 @@
 #include "node/gateway/objects/object_body.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "node/gateway/http/uri.h"
 
@@ -100,10 +101,8 @@ Task<Result<std::size_t>> ObjectBody::read_decoded(MutableBytes into) {
     begin_ += step->used;
     decoded_ = step->data;
     if (step->used > 0) continue;
-    std::copy(buffer_.begin() + static_cast<std::ptrdiff_t>(begin_),
-              buffer_.begin() + static_cast<std::ptrdiff_t>(end_), buffer_.begin());
-    end_ -= begin_;
-    begin_ = 0;
+    std::shift_left(buffer_.data(), buffer_.data() + end_, static_cast<std::ptrdiff_t>(begin_));
+    end_ -= std::exchange(begin_, 0);
     CO_ASSIGN_OR_RETURN(std::size_t count, co_await connection_.read_body(MutableBytes(buffer_).subspan(end_)));
     if (count == 0) co_return refuse(s3::kIncompleteBody).error();
     end_ += count;
@@ -151,6 +150,16 @@ Task<Result<std::string>> ObjectBody::read_text(std::size_t max) {
     if (text.size() + piece.bytes > max) co_return refuse(s3::kEntityTooLarge).error();
     text.append(as_text(ByteView(part).first(piece.bytes)));
   }
+}
+
+Task<Reply> read_body_text(ObjectBody& body, node::ClientParts& client, TransferLimits& limits, std::size_t reserved,
+                           std::size_t max, BodyText& into) {
+  CO_ASSIGN_OR_EXPLAIN(into.memory, co_await limits.texts.acquire(client, reserved), s3::kNoSuchKey);
+  auto text = co_await body.read_text(max);
+  if (body.refused()) co_return refuse(*body.refused());
+  if (!text.ok()) co_return already_sent();
+  into.text = std::move(*text);
+  co_return Reply();
 }
 
 }  // namespace vnetfs::gateway

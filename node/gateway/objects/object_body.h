@@ -10,7 +10,8 @@
 #include "node/gateway/http/aws_chunks.h"
 #include "node/gateway/http/digest.h"
 #include "node/gateway/http/http_connection.h"
-#include "node/gateway/http/s3_error.h"
+#include "node/gateway/http/reply.h"
+#include "node/gateway/http/transfer_limits.h"
 #include "node/gateway/objects/object_metadata.h"
 
 namespace vnetfs::gateway {
@@ -18,7 +19,7 @@ namespace vnetfs::gateway {
 class ObjectBody final : public node::ByteSource {
  public:
   // `signatures`: for bodies with signed chunks; the others do not need it.
-  ObjectBody(HttpConnection& connection, const ChunkSignatures& signatures);
+  ObjectBody(HttpConnection& connection, const ChunkSignatures& signatures = ChunkSignatures());
 
   Task<Result<node::Piece>> read(MutableBytes into) override;
   // The headers with checksums describe something else than this body.
@@ -58,5 +59,14 @@ class ObjectBody final : public node::ByteSource {
   bool ended_ = false;
   const S3Error* refused_ = nullptr;
 };
+
+// A body that was read as a whole, and its share of the memory for such bodies.
+struct BodyText {
+  KeyPermit memory;
+  std::string text;
+};
+// Reads at most `max` bytes, after it has acquired `reserved` bytes of `limits.texts`. Otherwise the reply says why.
+Task<Reply> read_body_text(ObjectBody& body, node::ClientParts& client, TransferLimits& limits, std::size_t reserved,
+                           std::size_t max, BodyText& into);
 
 }  // namespace vnetfs::gateway

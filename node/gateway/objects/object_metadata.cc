@@ -6,6 +6,7 @@
 
 #include "node/gateway/http/dates.h"
 #include "node/gateway/http/digest.h"
+#include "node/gateway/http/uri.h"
 #include "node/gateway/objects/tags.h"
 #include "node/model/schema/content_attributes.h"
 #include "node/model/schema/object_names.h"
@@ -32,9 +33,7 @@ std::string_view label_in(const node::Inode& file, std::string_view name) {
 std::string without_chunks(std::string_view encodings) {
   std::string kept;
   while (!encodings.empty()) {
-    const std::size_t end = std::min(encodings.find(','), encodings.size());
-    std::string_view one = encodings.substr(0, end);
-    encodings.remove_prefix(std::min(end + 1, encodings.size()));
+    std::string_view one = take_until(encodings, ',');
     one.remove_prefix(std::min(one.find_first_not_of(' '), one.size()));
     if (one != "aws-chunked") kept.append(kept.empty() ? "" : ", ").append(one);
   }

@@ -235,8 +235,9 @@ Task<Status> ObjectVersions::expose_latest(std::uint64_t removed, bool caused) {
       if (!retired.ok()) step = retired.error();
     } else {
       if (place.path == paths_.escaped) step = co_await make_directories_above(client_, place.path, 0);
+      const std::string other_name = paths_.other_name(place.path);
       if (step.ok())
-        step = co_await move_unless_named(client_, latest->file, place.path, paths_.other_name(place.path));
+        step = co_await move_unchanged(client_, latest->file, place.path, node::RenameMode::no_replace, other_name);
       caused = caused || step.ok();
     }
     if (!step.ok() && !interfered(step)) co_return step;

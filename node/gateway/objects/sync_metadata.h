@@ -22,8 +22,8 @@ class SyncMetadata {
   Task<Result<ByteVector>> find_md5(node::ClientParts& client, TransferLimits& limits, const node::OpenedFile& file);
 
   static constexpr std::size_t kKnownMd5sMax = 16'384;
-  LruCache<std::pair<Id, chunker::Etag>, ByteVector> known_{
-      kKnownMd5sMax};  // MD5s of large files, by inode and content
+  // MD5s of large files, by inode and content.
+  LruCache<std::pair<Id, chunker::Etag>, ByteVector> known_{kKnownMd5sMax};
 };
 
 }  // namespace vnetfs::gateway

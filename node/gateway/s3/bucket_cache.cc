@@ -60,9 +60,4 @@ Task<Result<node::Inode>> BucketCache::find_file(std::string path) {
   co_return co_await find_(std::move(path));
 }
 
-Task<Status> BucketCache::probe() {
-  CO_RETURN_IF_ERROR(co_await find_file("/"));
-  co_return Status();
-}
-
 }  // namespace vnetfs::gateway

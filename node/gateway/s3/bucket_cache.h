@@ -32,8 +32,6 @@ class BucketCache {
   Task<Result<Versioning>> versioning(std::string bucket);
   // Returns when no node uses settings any more that it has read before this call.
   Task<Status> wait_for_all_nodes();
-  // Fails if this node cannot read the root directory now.
-  Task<Status> probe();
   // Not cached, and with the rights of the node.
   Task<Result<node::Inode>> find_file(std::string path);
 

@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 
+#include "node/gateway/http/uri.h"
 #include "node/gateway/http/xml.h"
 
 namespace vnetfs::gateway {
@@ -95,9 +96,7 @@ std::optional<CorsQuestion> cors_question(const HttpRequest& request) {
   CorsQuestion question{.origin = std::string(origin), .method = method.empty() ? request.method : std::string(method)};
   std::string_view wanted = request.header("access-control-request-headers");
   while (!wanted.empty()) {
-    const std::size_t end = std::min(wanted.find(','), wanted.size());
-    std::string_view one = wanted.substr(0, end);
-    wanted.remove_prefix(std::min(end + 1, wanted.size()));
+    std::string_view one = take_until(wanted, ',');
     one.remove_prefix(std::min(one.find_first_not_of(' '), one.size()));
     if (!one.empty()) question.headers.push_back(lower_case(one.substr(0, one.find(' '))));
   }

@@ -20,7 +20,7 @@ namespace vnetfs::gateway {
 
 namespace {
 
-constexpr std::uint32_t kBucketPage = 1000, kEmptinessPage = 16;
+constexpr std::uint32_t kEmptinessPage = 16;
 constexpr S3Error kBucketAlreadyExists{"BucketAlreadyExists", 409, "The name is that of a file or of another bucket"};
 
 struct Bucket {
@@ -29,11 +29,10 @@ struct Bucket {
 };
 
 // The buckets that a key can use without reading the root.
-std::set<std::string> granted_buckets(const net::AccessRights* rights) {
+std::set<std::string> granted_buckets(const node::Rights* rights) {
   std::set<std::string> names;
-  const auto* known = dynamic_cast<const node::Rights*>(rights);
-  if (!known) return names;
-  for (const node::AccessRule& rule : known->rules()) {
+  if (!rights) return names;
+  for (const node::AccessRule& rule : rights->rules()) {
     const std::string name = rule.prefix.substr(1, rule.prefix.find('/', 1) - 1);
     if (!name.empty()) names.insert(name);
   }
@@ -53,7 +52,7 @@ Task<Result<std::vector<Bucket>>> find_buckets(S3Request& at) {
     for (const auto& named : *page) add(named.name, named.inode);
   }
   if (!cursor.more()) co_return buckets;
-  for (const std::string& name : granted_buckets(at.access.rights.get())) {
+  for (const std::string& name : granted_buckets(at.rights())) {
     auto inode = co_await at.client.names.stat("/" + name, true, at.client.timeout);
     if (inode.ok()) add(name, *inode);
   }
@@ -92,25 +91,24 @@ Task<void> forget_bucket(S3Request& at) {
 }  // namespace
 
 Task<Reply> list_buckets(S3Request& at) {
-  auto buckets = co_await find_buckets(at);
-  if (!buckets.ok()) co_return explain(buckets.error(), s3::kNoSuchBucket);
+  CO_ASSIGN_OR_EXPLAIN(auto buckets, co_await find_buckets(at), s3::kNoSuchBucket);
   const std::string *prefix = at.request.parameter("prefix"), *after = at.request.parameter("continuation-token"),
                     *most = at.request.parameter("max-buckets");
-  std::erase_if(*buckets, [prefix, after](const Bucket& one) {
+  std::erase_if(buckets, [prefix, after](const Bucket& one) {
     return (prefix && !one.name.starts_with(*prefix)) || (after && one.name <= *after);
   });
-  std::ranges::sort(*buckets, {}, &Bucket::name);
-  std::size_t max = buckets->size();
+  std::ranges::sort(buckets, {}, &Bucket::name);
+  std::size_t max = buckets.size();
   if (most) std::from_chars(most->data(), most->data() + most->size(), max);
-  const bool more = max > 0 && max < buckets->size();
-  if (more) buckets->resize(max);
+  const bool more = max > 0 && max < buckets.size();
+  if (more) buckets.resize(max);
   XmlWriter xml("ListAllMyBucketsResult");
   xml.open("Owner").add("ID", "vortex").add("DisplayName", "vortex").close().open("Buckets");
-  for (const Bucket& bucket : *buckets)
+  for (const Bucket& bucket : buckets)
     xml.open("Bucket").add("Name", bucket.name).add("CreationDate", iso_date(bucket.created)).close();
   xml.close();
   if (prefix) xml.add("Prefix", *prefix);
-  if (more) xml.add("ContinuationToken", buckets->back().name);
+  if (more) xml.add("ContinuationToken", buckets.back().name);
   co_return xml_reply(xml.finish());
 }
 
@@ -136,24 +134,27 @@ Task<Reply> create_bucket(S3Request& at) {
   co_return reply;
 }
 
-Task<Reply> head_bucket(S3Request& at) {
+Task<Reply> find_bucket(S3Request& at, ObjectFile& into) {
   auto path = path_of_bucket(at.bucket);
   if (!path.ok()) co_return refuse(s3::kNoSuchBucket);
-  auto inode = co_await at.client.names.stat(std::move(*path), true, at.client.timeout);
-  if (!inode.ok()) co_return explain(inode.error(), s3::kNoSuchBucket);
-  if (inode->type != node::FileType::directory) co_return refuse(s3::kNoSuchBucket);
-  Reply reply;
-  reply.head.add("x-amz-bucket-region", "us-east-1");
+  CO_ASSIGN_OR_EXPLAIN(auto inode, co_await at.client.names.stat(*path, true, at.client.timeout), s3::kNoSuchBucket);
+  if (inode.type != node::FileType::directory) co_return refuse(s3::kNoSuchBucket);
+  into = ObjectFile(std::move(*path), std::move(inode));
+  co_return Reply();
+}
+
+Task<Reply> head_bucket(S3Request& at) {
+  ObjectFile bucket;
+  Reply reply = co_await find_bucket(at, bucket);
+  if (!reply.error) reply.head.add("x-amz-bucket-region", "us-east-1");
   co_return reply;
 }
 
 Task<Reply> delete_bucket(S3Request& at) {
   auto path = path_of_bucket(at.bucket);
   if (!path.ok()) co_return refuse(s3::kNoSuchBucket);
-  Status empty = co_await check_empty(at, *path);
-  if (empty.is(Code::not_empty)) co_return refuse(s3::kBucketNotEmpty);
-  if (!empty.ok()) co_return explain(empty.error(), s3::kNoSuchBucket);
-  Status removed = co_await remove_empty_bucket(at.client, std::move(*path));
+  Status removed = co_await check_empty(at, *path);
+  if (removed.ok()) removed = co_await remove_empty_bucket(at.client, std::move(*path));
   if (removed.is(Code::not_empty)) co_return refuse(s3::kBucketNotEmpty);
   if (!removed.ok()) co_return explain(removed.error(), s3::kNoSuchBucket);
   co_await forget_bucket(at);

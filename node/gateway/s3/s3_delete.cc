@@ -89,34 +89,26 @@ void write_deletion(XmlWriter& xml, const OrderedDeletion& one, bool quiet) {
 }  // namespace
 
 Task<Reply> delete_object(S3Request& at) {
-  if (at.settings->directory.type != node::FileType::directory) {
-    Reply refused = co_await check_bucket(at);
-    if (refused.error) co_return refused;
-  }
+  if (at.settings->directory.type != node::FileType::directory) CO_RETURN_IF_REFUSED(co_await check_bucket(at));
   DeleteRequest order{.key = at.key, .version = requested_object(at).version};
   order.etag = at.request.header("if-match");
   order.size = at.request.header("x-amz-if-match-size");
   order.modified = at.request.header("x-amz-if-match-last-modified-time");
-  auto deletion = co_await carry_out(at, order);
-  if (!deletion.ok()) co_return explain(deletion.error(), s3::kNoSuchBucket);
+  CO_ASSIGN_OR_EXPLAIN(auto deletion, co_await carry_out(at, order), s3::kNoSuchBucket);
   Reply reply(204);
-  if (deletion->marker) reply.head.add("x-amz-delete-marker", "true");
-  if (!deletion->version.empty()) reply.head.add("x-amz-version-id", deletion->version);
+  if (deletion.marker) reply.head.add("x-amz-delete-marker", "true");
+  if (!deletion.version.empty()) reply.head.add("x-amz-version-id", deletion.version);
   co_return reply;
 }
 
 Task<Reply> delete_objects(S3Request& at) {
   ObjectBody body(at.http, at.signatures);
   const std::size_t size = std::min<std::uint64_t>(body.size().value_or(kDeleteBodyMax), kDeleteBodyMax);
-  auto memory = co_await at.limits.texts.acquire(at.client, size);
-  if (!memory.ok()) co_return explain(memory.error(), s3::kNoSuchBucket);
-  auto text = co_await body.read_text(kDeleteBodyMax);
-  if (body.refused()) co_return refuse(*body.refused());
-  if (!text.ok()) co_return already_sent();
-  const auto list = read_delete_list(*text);
+  BodyText document;
+  CO_RETURN_IF_REFUSED(co_await read_body_text(body, at.client, at.limits, size, kDeleteBodyMax, document));
+  const auto list = read_delete_list(document.text);
   if (!list.ok() || list->objects.size() > kDeleteListMax) co_return refuse(s3::kMalformedXml);
-  Reply refused = co_await check_bucket(at);
-  if (refused.error) co_return refused;
+  CO_RETURN_IF_REFUSED(co_await check_bucket(at));
   std::vector<OrderedDeletion> deletions(list->objects.size());
   std::map<std::string_view, std::vector<OrderedDeletion*>> by_key;
   for (std::size_t i = 0; i < deletions.size(); ++i) {
@@ -125,8 +117,7 @@ Task<Reply> delete_objects(S3Request& at) {
   }
   BoundedTasks tasks(at.client.env.loop(), kDeletesAtOnce);
   for (auto& of_key : by_key) co_await tasks.start(delete_in_turn(at, std::move(of_key.second)));
-  const Status ended = co_await tasks.join();
-  if (!ended.ok()) co_return explain(ended.error(), s3::kNoSuchKey);
+  CO_EXPLAIN_IF_ERROR(co_await tasks.join(), s3::kNoSuchKey);
   XmlWriter xml("DeleteResult");
   for (const OrderedDeletion& one : deletions) write_deletion(xml, one, list->quiet);
   co_return xml_reply(xml.finish());

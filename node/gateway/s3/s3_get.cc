@@ -87,17 +87,16 @@ Task<Reply> open_requested(S3Request& at, node::OpenedFile& into) {
   if (!paths.ok()) co_return refuse(s3::kNoSuchKey);
   for (unsigned tries = 0;; ++tries) {
     ObjectFile found;
-    Reply refused;
+
     if (name.version || may_be_in_snapshot(at, name)) {
-      refused = co_await find_object(at, name, found);
+      CO_RETURN_IF_REFUSED(co_await find_object(at, name, found));
     } else {
       auto file = co_await open_object(at.client, *paths);
       if (file.ok()) into = std::move(*file);
       if (file.ok()) co_return Reply();
       if (!file.is(Code::not_found)) co_return explain(file.error(), s3::kNoSuchKey);
-      refused = co_await find_without_file(at, name, *paths, found);
+      CO_RETURN_IF_REFUSED(co_await find_without_file(at, name, *paths, found));
     }
-    if (refused.error) co_return refused;
     if (found.inode.type == node::FileType::directory) {
       into.inode = std::move(found.inode);
       into.inode.type = node::FileType::regular;
@@ -109,8 +108,7 @@ Task<Reply> open_requested(S3Request& at, node::OpenedFile& into) {
       into = std::move(*file);
       co_return Reply();
     }
-    Status waited = co_await wait_to_repeat(at.client.env, tries);
-    if (!waited.ok()) co_return explain(waited.error(), s3::kNoSuchVersion);
+    CO_EXPLAIN_IF_ERROR(co_await wait_to_repeat(at.client.env, tries), s3::kNoSuchVersion);
   }
 }
 
@@ -174,20 +172,13 @@ Task<Reply> find_object(S3Request& at, NamedObject name, ObjectFile& into) {
   std::optional<ObjectFile> file;
   // First, since an object that was stored with this key before must not pass for the file of a snapshot.
   if (may_be_in_snapshot(at, name)) {
-    auto kept = co_await find_in_snapshot(at, name);
-    if (!kept.ok()) co_return explain(kept.error(), s3::kNoSuchKey);
-    if (*kept) {
-      into = std::move(**kept);
-      co_return Reply();
-    }
+    CO_ASSIGN_OR_EXPLAIN(file, co_await find_in_snapshot(at, name), s3::kNoSuchKey);
   }
   if (name.version) {
     ObjectVersions versions(at.client, *paths);
-    auto found = co_await versions.find(*name.version);
-    if (!found.ok()) co_return explain(found.error(), s3::kNoSuchVersion);
-    file = std::move(*found);
+    CO_ASSIGN_OR_EXPLAIN(file, co_await versions.find(*name.version), s3::kNoSuchVersion);
     if (file && is_delete_marker(file->inode)) co_return refuse_marker(s3::kMethodNotAllowed, file->inode);
-  } else {
+  } else if (!file) {
     auto place = co_await locate_object(at.client, *paths, SymbolicLinks::follow);
     if (!place.ok()) co_return explain(place.error(), s3::kNoSuchKey);
     file = std::move(place->file);
@@ -222,8 +213,7 @@ void describe_stored(const S3Request& at, const ObjectTarget& target, const node
 
 Task<Reply> get_object(S3Request& at) {
   node::OpenedFile file;
-  Reply refused = co_await open_requested(at, file);
-  if (refused.error) co_return refused;
+  CO_RETURN_IF_REFUSED(co_await open_requested(at, file));
   if (at.only_public_objects && text_in(file.inode.attributes.xattrs, kAclAttribute) != kPublicRead)
     co_return refuse(s3::kAccessDenied);
   HttpResponse response;
@@ -233,8 +223,7 @@ Task<Reply> get_object(S3Request& at) {
   const bool ranged = !at.request.header("range").empty();
   if (const std::string* part = at.request.parameter("partNumber")) {
     if (ranged) co_return refuse(s3::kInvalidRequest, "a request cannot have both Range and partNumber");
-    refused = select_part(*part, file.inode, options, response);
-    if (refused.error) co_return refused;
+    CO_RETURN_IF_REFUSED(select_part(*part, file.inode, options, response));
   }
   // That of a range would be another one.
   const bool verifies = at.request.header("x-amz-checksum-mode") == "ENABLED" && !ranged && !options.part;
@@ -242,16 +231,15 @@ Task<Reply> get_object(S3Request& at) {
   if (verifies && checksum) describe(*checksum, response);
   if (!at.anonymous) {
     override_headers(at.request, response);
-    const Status added = co_await at.sync_metadata.add(at.request, at.client, at.limits, file, response);
-    if (!added.ok()) co_return explain(added.error(), s3::kNoSuchKey);
+    CO_EXPLAIN_IF_ERROR(co_await at.sync_metadata.add(at.request, at.client, at.limits, file, response),
+                        s3::kNoSuchKey);
   }
   co_return co_await send_file(at.http, at.client, at.limits, std::move(file), std::move(response), options);
 }
 
 Task<Reply> get_object_attributes(S3Request& at) {
   ObjectFile file;
-  Reply refused = co_await find_object(at, requested_object(at), file);
-  if (refused.error) co_return refused;
+  CO_RETURN_IF_REFUSED(co_await find_object(at, requested_object(at), file));
   XmlWriter xml("GetObjectAttributesResponse");
   xml.add("ETag", etag_of(file.inode));
   if (const auto checksum = checksum_of(file.inode))

@@ -45,34 +45,28 @@ std::string written_prefix(const ListQuery& query) {
 
 Result<ListQuery> read_list_query(const HttpRequest& request) {
   ListQuery query;
-  auto take = [&request](std::string_view name) {
-    const std::string* value = request.parameter(name);
-    return value ? *value : std::string();
-  };
-  query.second = take("list-type") == "2";
-  query.prefix = take("prefix");
-  query.delimiter = take("delimiter");
+  query.second = request.parameter_text("list-type") == "2";
+  query.prefix = request.parameter_text("prefix");
+  query.delimiter = request.parameter_text("delimiter");
   // An extension of Ceph. The keys are in order nevertheless.
-  if (take("allow-unordered") == "true" && !query.delimiter.empty())
+  if (request.parameter_text("allow-unordered") == "true" && !query.delimiter.empty())
     return Error(Code::invalid_argument, "allow-unordered cannot be combined with a delimiter");
   query.versions = request.parameter("versions") != nullptr;
-  query.after = take(query.second ? "start-after" : query.versions ? "key-marker" : "marker");
-  query.after_version = take("version-id-marker");
+  query.after = request.parameter_text(query.second ? "start-after" : query.versions ? "key-marker" : "marker");
+  query.after_version = request.parameter_text("version-id-marker");
   if (!query.after_version.empty() && (query.after.empty() || !is_version_id(query.after_version)))
     return Error(Code::invalid_argument, "version-id-marker must be the id of a version, and needs key-marker");
   query.start = query.after;
-  query.token = take("continuation-token");
+  query.token = request.parameter_text("continuation-token");
   query.continued = request.parameter("continuation-token") != nullptr;
-  query.owner = !query.second || take("fetch-owner") == "true";
-  const std::string encoding = take("encoding-type");
+  query.owner = !query.second || request.parameter_text("fetch-owner") == "true";
+  const std::string encoding = request.parameter_text("encoding-type");
   if (!encoding.empty() && encoding != "url") return Error(Code::invalid_argument, "the only encoding-type is url");
   query.encoded = !encoding.empty();
-  if (const std::string max = take("max-keys"); !max.empty()) {
-    std::uint32_t number = 0;
-    auto [end, failure] = std::from_chars(max.data(), max.data() + max.size(), number);
-    if (failure != std::errc() || end != max.data() + max.size())
-      return Error(Code::invalid_argument, "max-keys must be a number");
-    query.max = std::min(number, kListedMax);
+  if (const std::string max = request.parameter_text("max-keys"); !max.empty()) {
+    const auto number = parse_number(max);
+    if (!number || *number > UINT32_MAX) return Error(Code::invalid_argument, "max-keys must be a number");
+    query.max = std::min(static_cast<std::uint32_t>(*number), kListedMax);
   }
   if (!query.token.empty()) {
     ByteVector key(query.token.size() / 2);
@@ -304,15 +298,14 @@ Task<Reply> list_objects(S3Request& at) {
   auto path = path_of_bucket(at.bucket);
   if (!path.ok()) co_return refuse(s3::kNoSuchBucket);
   auto query = read_list_query(at.request);
-  if (!query.ok()) co_return refuse(s3::kInvalidArgument, std::string(query.error().message()));
-  auto found = co_await find_keys_or_snapshots(at, *path, *query);
-  if (!found.ok()) co_return explain(found.error(), s3::kNoSuchBucket);
-  if (found->keys.empty() && found->prefixes.empty()) {
+  if (!query.ok()) co_return refuse(s3::kInvalidArgument, query.error());
+  CO_ASSIGN_OR_EXPLAIN(auto found, co_await find_keys_or_snapshots(at, *path, *query), s3::kNoSuchBucket);
+  if (found.keys.empty() && found.prefixes.empty()) {
     auto bucket = co_await at.client.names.stat(*path, true, at.client.timeout);
     const bool missing = bucket.ok() ? bucket->type != node::FileType::directory : bucket.is(Code::not_found);
     if (missing) co_return refuse(s3::kNoSuchBucket);
   }
-  co_return xml_reply(list_xml(at.bucket, *query, *found));
+  co_return xml_reply(list_xml(at.bucket, *query, found));
 }
 
 }  // namespace vnetfs::gateway

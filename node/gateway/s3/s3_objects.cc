@@ -131,9 +131,9 @@ Task<std::optional<Reply>> copy_once(S3Request& at, NamedObject name, KeyPaths t
   const std::string algorithm = lower_case(at.request.header("x-amz-checksum-algorithm"));
   if (!algorithm.empty() && !make_checksum("x-amz-checksum-" + algorithm)) co_return refuse(s3::kUnverifiableChecksum);
   if (directory) {
-    auto made = co_await make_directory_key(at.client, to.directory, std::move(*metadata));
-    if (!made.ok()) co_return explain(made.error(), s3::kNoSuchBucket);
-    co_return copy_result(labels_of(*made), made->attributes.modified);
+    CO_ASSIGN_OR_EXPLAIN(auto made, co_await make_directory_key(at.client, to.directory, std::move(*metadata)),
+                         s3::kNoSuchBucket);
+    co_return copy_result(labels_of(made), made.attributes.modified);
   }
   ObjectConditions conditions = conditions_in(at.request);
   // Content that is newer than the source must not be replaced by it.
@@ -177,22 +177,21 @@ Reply explain_store(const Error& error, const ObjectTarget& target) {
 }
 
 Task<Reply> put_object(S3Request& at) {
-  auto paths = paths_of_new(at);
-  if (!paths.ok()) co_return explain(paths.error(), s3::kNoSuchKey);
+  CO_ASSIGN_OR_EXPLAIN(auto paths, paths_of_new(at), s3::kNoSuchKey);
   auto metadata = metadata_in(at.request);
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
   ObjectBody body(at.http, at.signatures);
-  bool directory = !paths->directory.empty();
+  bool directory = !paths.directory.empty();
   if (directory) directory = co_await body.is_empty();
-  if (directory) directory = co_await becomes_directory(at, *paths);
+  if (directory) directory = co_await becomes_directory(at, paths);
   Reply reply;
   if (directory) {
-    auto made = co_await make_directory_key(at.client, paths->directory, std::move(*metadata));
-    if (!made.ok()) co_return explain(made.error(), s3::kNoSuchBucket);
-    reply.head.add("ETag", "\"" + etag_of(*made) + "\"");
+    CO_ASSIGN_OR_EXPLAIN(auto made, co_await make_directory_key(at.client, paths.directory, std::move(*metadata)),
+                         s3::kNoSuchBucket);
+    reply.head.add("ETag", "\"" + etag_of(made) + "\"");
     co_return reply;
   }
-  ObjectTarget target = target_of(at, std::move(*paths), conditions_in(at.request));
+  ObjectTarget target = target_of(at, std::move(paths), conditions_in(at.request));
   Status possible = co_await target.check();
   if (!possible.ok()) co_return explain_store(possible.error(), target);
   node::StoreOptions options = object_options(at.client, body.size());
@@ -225,12 +224,10 @@ Result<NamedObject> copied_object(const HttpRequest& request) {
 }
 
 Task<Reply> copy_object(S3Request& at) {
-  const auto source = copied_object(at.request);
-  if (!source.ok()) co_return explain(source.error(), s3::kNoSuchKey);
-  const auto to = paths_of_new(at);
-  if (!to.ok()) co_return explain(to.error(), s3::kNoSuchKey);
+  CO_ASSIGN_OR_EXPLAIN(const auto source, copied_object(at.request), s3::kNoSuchKey);
+  CO_ASSIGN_OR_EXPLAIN(const auto to, paths_of_new(at), s3::kNoSuchKey);
   for (unsigned tries = 0; tries < kCopyTries; ++tries) {
-    std::optional<Reply> reply = co_await copy_once(at, *source, *to);
+    std::optional<Reply> reply = co_await copy_once(at, source, to);
     if (reply) co_return std::move(*reply);
   }
   co_return refuse_changing_source();

@@ -10,14 +10,16 @@
 #include "node/gateway/http/http_connection.h"
 #include "node/gateway/http/reply.h"
 #include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/objects/file_changes.h"
 #include "node/gateway/objects/sync_metadata.h"
 #include "node/gateway/s3/bucket_cache.h"
+#include "node/model/access/rights.h"
 
 namespace vnetfs::gateway {
 
 struct S3Request {
   HttpConnection& http;
-  const HttpRequest& request = http.request();
+  const HttpRequest& request;
   node::ClientParts& client;  // with the rights of the key that signed the request
   TransferLimits& limits;
   BucketCache& buckets;
@@ -30,9 +32,13 @@ struct S3Request {
   bool only_public_objects = false;  // it may fetch only the objects that are marked so
   std::string bucket, key;           // may be empty
   ChunkSignatures signatures;
+
+  // Null if the key has no rules.
+  const node::Rights* rights() const { return dynamic_cast<const node::Rights*>(access.rights.get()); }
 };
 
 // Operations on buckets.
+Task<Reply> find_bucket(S3Request& at, ObjectFile& into);  // without it, the reply says why
 Task<Reply> list_buckets(S3Request& at);
 Task<Reply> create_bucket(S3Request& at);
 Task<Reply> head_bucket(S3Request& at);

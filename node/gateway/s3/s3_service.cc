@@ -81,11 +81,10 @@ Operation operation_for(const HttpRequest& request, const ObjectName& name) {
 }
 
 Reply refuse_signature(const Error& error, bool presigned) {
-  std::string message(error.message());
-  if (error.is(Code::invalid_argument)) return refuse(s3::kAuthorizationMalformed, std::move(message));
-  if (error.is(Code::unauthenticated)) return refuse(s3::kSignatureDoesNotMatch, std::move(message));
-  if (error.is(Code::expired) && !presigned) return refuse(s3::kRequestTimeTooSkewed, std::move(message));
-  return refuse(s3::kAccessDenied, std::move(message));
+  if (error.is(Code::invalid_argument)) return refuse(s3::kAuthorizationMalformed, error);
+  if (error.is(Code::unauthenticated)) return refuse(s3::kSignatureDoesNotMatch, error);
+  if (error.is(Code::expired) && !presigned) return refuse(s3::kRequestTimeTooSkewed, error);
+  return refuse(s3::kAccessDenied, error);
 }
 
 // What the reader of a public bucket may ask for: current objects and their list.
@@ -104,12 +103,6 @@ bool may_change_bucket(const net::AccessKey& key, const std::string& bucket) {
     return rule.prefix.starts_with(path + "/") && rights->allow(node::Permission::write, rule.prefix);
   };
   return rights->allow(node::Permission::write, path) || std::ranges::any_of(rights->rules(), writes_inside);
-}
-
-Task<Reply> perform_anonymously(S3Request& at, Operation operation, Publication kind) {
-  at.anonymous = true;
-  at.only_public_objects = kind == Publication::acl;
-  return operation(at);
 }
 
 }  // namespace
@@ -142,25 +135,23 @@ Task<Reply> S3Service::perform(HttpConnection& http, Caller caller, TransferLimi
   const bool changes = http.request().method != "GET" && http.request().method != "HEAD";
   if (changes && !name.bucket.empty() && !may_change_bucket(caller.key, name.bucket))
     co_return refuse(s3::kAccessDenied, "the access key does not permit to change this bucket");
-  auto client = co_await keys_.client(caller.id, caller.key.secret);
-  if (!client.ok()) co_return explain(client.error(), s3::kInvalidAccessKeyId);
-  auto settings = co_await buckets_.find(name.bucket);
-  if (!settings.ok()) co_return explain(settings.error(), s3::kNoSuchBucket);
+  CO_ASSIGN_OR_EXPLAIN(auto client, co_await keys_.client(caller.id, caller.key.secret), s3::kInvalidAccessKeyId);
+  CO_ASSIGN_OR_EXPLAIN(auto settings, co_await buckets_.find(name.bucket), s3::kNoSuchBucket);
   http.set_user(caller.id);
   S3Request at{.http = http,
-               .client = (*client)->parts,
+               .request = http.request(),
+               .client = client->parts,
                .limits = limits,
                .buckets = buckets_,
                .sync_metadata = sync_metadata_,
-               .settings = std::move(*settings),
+               .settings = std::move(settings),
                .signer = std::move(caller.id),
                .access = std::move(caller.key),
                .bucket = std::move(name.bucket),
                .key = std::move(name.key)};
   // Deletions check each of their keys. An upload can still be aborted.
   if (changes && http.request().method != "DELETE") {
-    const Status outside = co_await check_outside_snapshots(at, at.key);
-    if (!outside.ok()) co_return explain(outside.error(), s3::kNoSuchBucket);
+    CO_EXPLAIN_IF_ERROR(co_await check_outside_snapshots(at, at.key), s3::kNoSuchBucket);
   }
   co_return co_await handler(at);
 }
@@ -168,39 +159,39 @@ Task<Reply> S3Service::perform(HttpConnection& http, Caller caller, TransferLimi
 Task<Reply> S3Service::answer_signed(HttpConnection& http) {
   const HttpRequest& request = http.request();
   auto signature = read_signature(request);
-  if (signature.is(Code::expired)) co_return refuse(s3::kAccessDenied, std::string(signature.error().message()));
-  if (!signature.ok()) co_return refuse(s3::kAuthorizationMalformed, std::string(signature.error().message()));
-  auto key = co_await keys_.find(signature->key, http.stream().peer().host);
-  if (!key.ok()) co_return explain(key.error(), s3::kInvalidAccessKeyId);
-  const DerivedKey derived = derive(signature->key, key->secret, signature->scope);
+  if (signature.is(Code::expired)) co_return refuse(s3::kAccessDenied, signature.error());
+  if (!signature.ok()) co_return refuse(s3::kAuthorizationMalformed, signature.error());
+  CO_ASSIGN_OR_EXPLAIN(auto key, co_await keys_.find(signature->key, http.stream().peer().host),
+                       s3::kInvalidAccessKeyId);
+  const DerivedKey derived = derive(signature->key, key.secret, signature->scope);
   const std::int64_t now_s = env_.clock().wall_now().time_since_epoch() / seconds(1);
   Status valid = verify(request, *signature, derived.signing, now_s);
   if (!valid.ok()) co_return refuse_signature(valid.error(), signature->valid_s.has_value());
-  http.set_authenticated(signature->key, is_administrator(*key));
+  http.set_authenticated(signature->key, is_administrator(key));
   http.add_request_headers(headers_in_query(request));
   const Operation operation = operation_for(request, object_in(request, domain_));
   Handler handler = [&derived, &signature, operation](S3Request& at) {
     at.signatures = {derived.signing, signature->time, signature->scope, signature->value};
     return operation(at);
   };
-  co_return co_await perform(http, Caller(signature->key, std::move(*key)), limits_, std::move(handler));
+  co_return co_await perform(http, Caller(signature->key, std::move(key)), limits_, std::move(handler));
 }
 
 Task<Reply> S3Service::answer_signed_v2(HttpConnection& http) {
   const HttpRequest& request = http.request();
   const auto signature = read_signature_v2(request);
-  if (!signature.ok()) co_return refuse(s3::kInvalidArgument, std::string(signature.error().message()));
-  auto key = co_await keys_.find(signature->key, http.stream().peer().host);
-  if (!key.ok()) co_return explain(key.error(), s3::kInvalidAccessKeyId);
+  if (!signature.ok()) co_return refuse(s3::kInvalidArgument, signature.error());
+  CO_ASSIGN_OR_EXPLAIN(auto key, co_await keys_.find(signature->key, http.stream().peer().host),
+                       s3::kInvalidAccessKeyId);
   // They are signed as headers.
   if (signature->presigned) http.add_request_headers(headers_in_query(request));
   const std::int64_t now_s = env_.clock().wall_now().time_since_epoch() / seconds(1);
   const Status valid =
-      verify_v2(request, *signature, node::s3_secret_of(key->secret), bucket_of_host(request, domain_), now_s);
+      verify_v2(request, *signature, node::s3_secret_of(key.secret), bucket_of_host(request, domain_), now_s);
   if (!valid.ok()) co_return refuse_signature(valid.error(), signature->presigned);
-  http.set_authenticated(signature->key, is_administrator(*key));
+  http.set_authenticated(signature->key, is_administrator(key));
   Handler handler = operation_for(request, object_in(request, domain_));
-  co_return co_await perform(http, Caller(signature->key, std::move(*key)), limits_, std::move(handler));
+  co_return co_await perform(http, Caller(signature->key, std::move(key)), limits_, std::move(handler));
 }
 
 bool S3Service::is_form(const HttpRequest& request) const {
@@ -212,17 +203,16 @@ bool S3Service::is_form(const HttpRequest& request) const {
 Task<Reply> S3Service::answer_form(HttpConnection& http) {
   UploadForm form(http, *form_boundary(http.request().header("content-type")));
   Status read = co_await form.read_fields();
-  if (!read.ok()) co_return refuse(s3::kMalformedForm, std::string(read.error().message()));
+  if (!read.ok()) co_return refuse(s3::kMalformedForm, read.error());
   const std::string id = form.signer();
   if (id.empty()) co_return refuse(s3::kAccessDenied, "the form is not signed");
-  auto key = co_await keys_.find(id, http.stream().peer().host);
-  if (!key.ok()) co_return explain(key.error(), s3::kInvalidAccessKeyId);
-  const Status valid = form.verify(node::s3_secret_of(key->secret));
+  CO_ASSIGN_OR_EXPLAIN(auto key, co_await keys_.find(id, http.stream().peer().host), s3::kInvalidAccessKeyId);
+  const Status valid = form.verify(node::s3_secret_of(key.secret));
   if (valid.is(Code::unauthenticated)) co_return refuse(s3::kSignatureDoesNotMatch);
-  if (!valid.ok()) co_return refuse(s3::kInvalidArgument, std::string(valid.error().message()));
-  http.set_authenticated(id, is_administrator(*key));
+  if (!valid.ok()) co_return refuse(s3::kInvalidArgument, valid.error());
+  http.set_authenticated(id, is_administrator(key));
   Handler handler = [&form](S3Request& at) { return form.store(at); };
-  co_return co_await perform(http, Caller(id, std::move(*key)), limits_, std::move(handler));
+  co_return co_await perform(http, Caller(id, std::move(key)), limits_, std::move(handler));
 }
 
 Task<Result<S3Service::Caller>> S3Service::find_publisher(HttpConnection& http, std::string bucket, Publication kind) {
@@ -251,7 +241,11 @@ Task<Reply> S3Service::answer_anonymous(HttpConnection& http) {
   if (!place || (anonymous_keys_.size() >= kAnonymousKeysMax && !anonymous_keys_.contains(id)))
     co_return refuse(s3::kSlowDown);
   ++anonymous_keys_[id];
-  Handler handler = [operation, kind](S3Request& at) { return perform_anonymously(at, operation, kind); };
+  Handler handler = [operation, kind](S3Request& at) {
+    at.anonymous = true;
+    at.only_public_objects = kind == Publication::acl;
+    return operation(at);
+  };
   Reply reply = co_await perform(http, std::move(*caller), anonymous_limits_, std::move(handler));
   if (--anonymous_keys_[id] == 0) anonymous_keys_.erase(id);
   // Errors of the nodes name paths and keys.
@@ -260,16 +254,11 @@ Task<Reply> S3Service::answer_anonymous(HttpConnection& http) {
 }
 
 Task<void> S3Service::serve(HttpConnection& http) {
-  Reply reply;
-  if (is_signed_v2(http.request())) {
-    reply = co_await answer_signed_v2(http);
-  } else if (is_signed(http.request())) {
-    reply = co_await answer_signed(http);
-  } else if (is_form(http.request())) {
-    reply = co_await answer_form(http);
-  } else {
-    reply = co_await answer_anonymous(http);
-  }
+  Task<Reply> answer = is_signed_v2(http.request()) ? answer_signed_v2(http)
+                       : is_signed(http.request())  ? answer_signed(http)
+                       : is_form(http.request())    ? answer_form(http)
+                                                    : answer_anonymous(http);
+  Reply reply = co_await std::move(answer);
   co_await send(http, std::move(reply));
 }
 

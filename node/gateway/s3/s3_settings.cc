@@ -74,14 +74,7 @@ const SettingName* setting_in(const HttpRequest& request) {
 
 // Finds the bucket or object that the setting belongs to; without it, the reply says why.
 Task<Reply> find_holder(S3Request& at, ObjectFile& into) {
-  if (!at.key.empty()) co_return co_await find_object(at, requested_object(at), into);
-  auto path = path_of_bucket(at.bucket);
-  if (!path.ok()) co_return refuse(s3::kNoSuchBucket);
-  auto inode = co_await at.client.names.stat(*path, true, at.client.timeout);
-  if (!inode.ok()) co_return explain(inode.error(), s3::kNoSuchBucket);
-  if (inode->type != node::FileType::directory) co_return refuse(s3::kNoSuchBucket);
-  into = ObjectFile(std::move(*path), std::move(*inode));
-  co_return Reply();
+  return at.key.empty() ? find_bucket(at, into) : find_object(at, requested_object(at), into);
 }
 
 // Responds when all nodes apply a changed setting of the bucket.
@@ -102,8 +95,7 @@ Task<Reply> set_attribute_of(S3Request& at, ObjectFile holder, std::string_view 
     if (set.ok() && (!value.empty() || !change.xattrs_gone.empty()))
       set = co_await set_unchanged(at.client, holder, std::move(change));
     if (set.is(Code::precondition_failed)) {
-      Reply refused = co_await find_holder(at, holder);
-      if (refused.error) co_return refused;
+      CO_RETURN_IF_REFUSED(co_await find_holder(at, holder));
       continue;
     }
     if (set.is(Code::too_large)) co_return refuse(s3::kEntityTooLarge, "all settings together can have 68 KiB");
@@ -134,7 +126,7 @@ std::string tags_xml(const HttpFields& tags) {
 }
 
 Reply refuse_rules(const Error& error, const S3Error& impossible) {
-  return refuse(error.is(Code::invalid_argument) ? impossible : s3::kMalformedXml, std::string(error.message()));
+  return refuse(error.is(Code::invalid_argument) ? impossible : s3::kMalformedXml, error);
 }
 
 Task<Reply> put_cors(S3Request& at, ObjectFile bucket, std::string text) {
@@ -162,8 +154,8 @@ Task<Reply> put_versioning(S3Request& at, ObjectFile bucket, std::string text) {
 
 Task<Reply> put_policy(S3Request& at, ObjectFile bucket, std::string text) {
   const auto possible = read_public_policy(text, at.bucket);
-  if (possible.is(Code::unsupported)) co_return refuse(s3::kNotImplemented, std::string(possible.error().message()));
-  if (!possible.ok()) co_return refuse(s3::kMalformedPolicy, std::string(possible.error().message()));
+  if (possible.is(Code::unsupported)) co_return refuse(s3::kNotImplemented, possible.error());
+  if (!possible.ok()) co_return refuse(s3::kMalformedPolicy, possible.error());
   // In this order, so that a failure never leaves the list public without a policy that says so.
   const bool listed = *possible == PublicAccess::objects_and_list;
   Status published;
@@ -177,7 +169,7 @@ Task<Reply> put_tags(S3Request& at, ObjectFile holder, std::string text) {
   auto tags = read_tag_set(text);
   if (!tags.ok()) co_return refuse(s3::kMalformedXml);
   Status valid = check_tags(*tags, at.key.empty() ? kBucketTagsMax : kObjectTagsMax);
-  if (!valid.ok()) co_return refuse(s3::kInvalidTag, std::string(valid.error().message()));
+  if (!valid.ok()) co_return refuse(s3::kInvalidTag, valid.error());
   co_return co_await set_attribute_of(at, std::move(holder), kTagsAttribute, tags_text(*tags), 200);
 }
 
@@ -265,7 +257,7 @@ Task<Reply> get_setting(S3Request& at) {
   // A key with rights for a part of the bucket can use the objects there, and has to know whether they have versions.
   const bool hidden = refused.error == &s3::kAccessDenied && !object;
   if (refused.error && !hidden) co_return refused;
-  const auto* rights = dynamic_cast<const node::Rights*>(at.access.rights.get());
+  const auto* rights = at.rights();
   if (hidden && setting.parameter == "versioning" && rights && rights->allow_traversal("/" + at.bucket))
     holder.inode = at.settings->directory;
   co_return object ? object_setting(at, setting.parameter, holder.inode) : bucket_setting(at, setting, holder.inode);
@@ -281,15 +273,11 @@ Task<Reply> put_setting(S3Request& at) {
   const PutSetting setter = setter_for(setting_in(at.request)->parameter, !at.key.empty());
   if (!setter) co_return refuse(s3::kNotImplemented);
   ObjectFile holder;
-  Reply refused = co_await find_holder(at, holder);
-  if (refused.error) co_return refused;
+  CO_RETURN_IF_REFUSED(co_await find_holder(at, holder));
   ObjectBody body(at.http, at.signatures);
-  auto memory = co_await at.limits.texts.acquire(at.client, kSettingMax);
-  if (!memory.ok()) co_return explain(memory.error(), s3::kNoSuchBucket);
-  auto text = co_await body.read_text(kSettingMax);
-  if (body.refused()) co_return refuse(*body.refused());
-  if (!text.ok()) co_return already_sent();
-  co_return co_await setter(at, std::move(holder), std::move(*text));
+  BodyText document;
+  CO_RETURN_IF_REFUSED(co_await read_body_text(body, at.client, at.limits, kSettingMax, kSettingMax, document));
+  co_return co_await setter(at, std::move(holder), std::move(document.text));
 }
 
 Task<Reply> delete_setting(S3Request& at) {
@@ -297,8 +285,7 @@ Task<Reply> delete_setting(S3Request& at) {
   const bool policy = name == "policy" && at.key.empty();
   if (attribute.empty() && !policy) co_return refuse(s3::kNotImplemented);
   ObjectFile holder;
-  Reply refused = co_await find_holder(at, holder);
-  if (refused.error) co_return refused;
+  CO_RETURN_IF_REFUSED(co_await find_holder(at, holder));
   if (!policy) co_return co_await set_attribute_of(at, std::move(holder), attribute, std::string(), 204);
   Status withdrawn = co_await withdraw(at.client, at.bucket, holder.inode, Publication::listing);
   if (withdrawn.ok()) withdrawn = co_await withdraw(at.client, at.bucket, std::move(holder.inode), Publication::policy);

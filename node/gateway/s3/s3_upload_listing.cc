@@ -29,18 +29,14 @@ struct UploadQuery {
 using ListedUploads = std::map<std::pair<std::string, std::string>, node::FileTime>;
 
 Result<UploadQuery> read_upload_query(const HttpRequest& request) {
-  auto take = [&request](std::string_view name) {
-    const std::string* value = request.parameter(name);
-    return value ? *value : std::string();
-  };
   UploadQuery query;
-  query.prefix = take("prefix");
-  query.delimiter = take("delimiter");
-  query.after_key = take("key-marker");
-  query.after_id = take("upload-id-marker");
-  query.encoded = take("encoding-type") == "url";
-  if (take("max-uploads").empty()) return query;
-  const auto max = parse_number(take("max-uploads"));
+  query.prefix = request.parameter_text("prefix");
+  query.delimiter = request.parameter_text("delimiter");
+  query.after_key = request.parameter_text("key-marker");
+  query.after_id = request.parameter_text("upload-id-marker");
+  query.encoded = request.parameter_text("encoding-type") == "url";
+  if (request.parameter_text("max-uploads").empty()) return query;
+  const auto max = parse_number(request.parameter_text("max-uploads"));
   if (!max) return Error(Code::invalid_argument, "max-uploads must be a number");
   query.max = std::clamp<std::uint64_t>(*max, 1, kUploadsListedMax);
   return query;
@@ -62,7 +58,7 @@ void consider_upload(const UploadQuery& query, const node::ListedInode& upload, 
 
 // The readable directories of uploads on the way to the prefix, and those that the client's own uploads are in.
 std::set<std::string> upload_directories(const S3Request& at, const UploadQuery& query) {
-  const auto* rights = dynamic_cast<const node::Rights*>(at.access.rights.get());
+  const auto* rights = at.rights();
   std::set<std::string> directories;
   if (!rights) return directories;
   for (const std::string& prefix : natural_prefixes(query.prefix.substr(0, kKeyMax)))
@@ -80,8 +76,7 @@ Task<Status> find_uploads(S3Request& at, const UploadQuery& query, std::string d
   node::DirectoryCursor cursor(at.client.names, directory, at.client.timeout);
   while (cursor.more()) {
     auto page = co_await cursor.next();
-    if (!page.ok() && is_absent(page.error())) co_return Status();
-    if (!page.ok()) co_return page.error();
+    if (!page.ok()) co_return is_absent(page.error()) ? Status() : page.error();
     for (const node::ListedInode& upload : *page) consider_upload(query, upload, listed);
   }
   co_return Status();
@@ -117,13 +112,12 @@ Task<Reply> list_uploads(S3Request& at) {
   auto bucket = co_await head_bucket(at);
   if (bucket.error && bucket.error != &s3::kAccessDenied) co_return bucket;
   const auto query = read_upload_query(at.request);
-  if (!query.ok()) co_return refuse(s3::kInvalidArgument, std::string(query.error().message()));
+  if (!query.ok()) co_return refuse(s3::kInvalidArgument, query.error());
   const std::set<std::string> directories = upload_directories(at, *query);
   if (directories.empty()) co_return refuse(s3::kAccessDenied);
   ListedUploads listed;
   for (const std::string& directory : directories) {
-    const Status found = co_await find_uploads(at, *query, directory, listed);
-    if (!found.ok()) co_return explain(found.error(), s3::kNoSuchBucket);
+    CO_EXPLAIN_IF_ERROR(co_await find_uploads(at, *query, directory, listed), s3::kNoSuchBucket);
   }
   co_return xml_reply(uploads_xml(at.bucket, *query, std::move(listed)));
 }

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "node/client/remote/directory_cursor.h"
 #include "node/gateway/http/dates.h"
+#include "node/gateway/http/uri.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/download.h"
 #include "node/gateway/objects/hashed_source.h"
@@ -37,11 +38,6 @@ constexpr std::uint64_t kLongJoin = 4 * kGiB;
 // How often joining begins again because a part was replaced meanwhile.
 constexpr unsigned kJoinTries = 3;
 
-std::string text_parameter(const HttpRequest& request, std::string_view name) {
-  const std::string* value = request.parameter(name);
-  return value ? *value : std::string();
-}
-
 // The time, so that the uploads of one key are listed in the order in which they began; the length of the prefix whose
 // directory has the parts, plus flags; and random bytes. In the name of the directory of a private upload they end with
 // a signature, and in the id that its client gets with zeros.
@@ -66,7 +62,7 @@ std::string without_signature(std::string id) {
 
 Task<Result<std::string>> new_upload_id(S3Request& at, const KeyPaths& paths) {
   const Error denied(Code::permission_denied, "the access key does not permit to store this object");
-  const auto* rights = dynamic_cast<const node::Rights*>(at.access.rights.get());
+  const auto* rights = at.rights();
   if (!rights) co_return denied;
   const std::vector<std::string> prefixes = natural_prefixes(at.key);
   for (const std::string& prefix : prefixes) {
@@ -90,7 +86,7 @@ Result<std::string> upload_directory(const S3Request& at, const std::string& id)
   const std::size_t place = std::size_t(bytes[kUploadTimeBytes]) << 8 | bytes[kUploadTimeBytes + 1];
   const std::vector<std::string> prefixes = natural_prefixes(at.key);
   const auto prefix = std::ranges::find(prefixes, place % kGuestUpload, &std::string::size);
-  const auto* rights = dynamic_cast<const node::Rights*>(at.access.rights.get());
+  const auto* rights = at.rights();
   if (prefix == prefixes.end() || !rights) return Error(Code::not_found, "the upload is for another key");
   const std::string uploads = uploads_of(at.bucket, *prefix);
   if (place < kPrivateUpload) return uploads + "/" + id;
@@ -126,10 +122,8 @@ Task<Status> remove_upload(node::ClientParts& client, std::string directory) {
 }
 
 unsigned part_number(std::string_view text) {
-  unsigned number = 0;
-  auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), number);
-  const bool valid = failure == std::errc() && end == text.data() + text.size() && number <= kPartsMax;
-  return valid ? number : 0;
+  const std::uint64_t number = parse_number(text).value_or(0);
+  return number <= kPartsMax ? static_cast<unsigned>(number) : 0;
 }
 
 std::string part_path(const std::string& directory, unsigned number) {
@@ -160,7 +154,7 @@ Result<std::string> announced_checksum(const HttpRequest& request) {
 // The upload of the request; `not_found` if it does not exist, or is for another key.
 Task<Result<Upload>> find_upload(S3Request& at) {
   Upload upload;
-  CO_ASSIGN_OR_RETURN(upload.directory, upload_directory(at, text_parameter(at.request, "uploadId")));
+  CO_ASSIGN_OR_RETURN(upload.directory, upload_directory(at, at.request.parameter_text("uploadId")));
   CO_ASSIGN_OR_RETURN(node::Inode inode, co_await at.client.names.stat(upload.directory, false, at.client.timeout));
   for (node::Xattr& xattr : inode.attributes.xattrs) {
     if (xattr.name == kUploadKeyAttribute) {
@@ -327,7 +321,7 @@ Task<Reply> join_parts(S3Request& at, Completion object, ObjectTarget& target) {
     // Hardly any bytes are stored.
     node::StoreOptions options = object_options(at.client, 0);
     options.attributes.xattrs = object.upload.metadata;
-    name_operation(text_parameter(at.request, "uploadId"), object.claims, options.change);
+    name_operation(at.request.parameter_text("uploadId"), object.claims, options.change);
     ObjectWriter writer(at.client, at.limits.uploads, known);
     writer.use_target(target);
     stored = co_await writer.join(target.path(), object.ranges, std::move(options));
@@ -345,7 +339,7 @@ Task<Reply> join_parts(S3Request& at, Completion object, ObjectTarget& target) {
 // Finds the range of the object that x-amz-copy-source names, for a part. Without it, the reply says why.
 Task<Reply> find_copied_range(S3Request& at, node::SourceRange& into) {
   auto name = copied_object(at.request);
-  if (!name.ok()) co_return refuse(s3::kInvalidArgument, std::string(name.error().message()));
+  if (!name.ok()) co_return refuse(s3::kInvalidArgument, name.error());
   ObjectFile source;
   Reply refused = co_await find_object(at, std::move(*name), source);
   if (refused.error) co_return refuse(*refused.error, refused.message);
@@ -369,18 +363,17 @@ Task<Reply> find_copied_range(S3Request& at, node::SourceRange& into) {
 
 Task<Reply> store_copied_part(S3Request& at, std::string path, HashedSource& hashed, std::uint64_t size) {
   ObjectWriter writer(at.client, at.limits.uploads, [&hashed] { return hashed.labels(); });
-  auto stored = co_await writer.store(std::move(path), hashed, object_options(at.client, size));
-  if (!stored.ok()) co_return explain(stored.error(), s3::kNoSuchUpload);
+  CO_ASSIGN_OR_EXPLAIN(auto stored, co_await writer.store(std::move(path), hashed, object_options(at.client, size)),
+                       s3::kNoSuchUpload);
   XmlWriter xml("CopyPartResult");
-  xml.add("LastModified", iso_date(stored->attributes.modified)).add("ETag", "\"" + hashed.labels().etag + "\"");
+  xml.add("LastModified", iso_date(stored.attributes.modified)).add("ETag", "\"" + hashed.labels().etag + "\"");
   if (const auto& checksum = hashed.labels().checksum) xml.add(checksum->element(), checksum->value);
   co_return xml_reply(xml.finish());
 }
 
 Task<Reply> copy_part(S3Request& at, std::string path, std::string algorithm) {
   node::SourceRange range;
-  Reply refused = co_await find_copied_range(at, range);
-  if (refused.error) co_return refused;
+  CO_RETURN_IF_REFUSED(co_await find_copied_range(at, range));
   StoreCopy store = [&](HashedSource& content) { return store_copied_part(at, path, content, range.length); };
   co_return co_await copy_content(at, range, std::move(algorithm), HttpResponse(), std::move(store));
 }
@@ -388,23 +381,19 @@ Task<Reply> copy_part(S3Request& at, std::string path, std::string algorithm) {
 }  // namespace
 
 Task<Reply> create_upload(S3Request& at) {
-  const auto paths = paths_of_new(at);
-  if (!paths.ok()) co_return explain(paths.error(), s3::kNoSuchKey);
+  CO_ASSIGN_OR_EXPLAIN(const auto paths, paths_of_new(at), s3::kNoSuchKey);
   auto metadata = metadata_in(at.request);
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
   auto checksum = announced_checksum(at.request);
-  if (!checksum.ok()) co_return refuse(s3::kInvalidRequest, std::string(checksum.error().message()));
+  if (!checksum.ok()) co_return refuse(s3::kInvalidRequest, checksum.error());
   set_attribute(*metadata, text_attribute(kUploadKeyAttribute, at.key));
   if (!checksum->empty()) set_attribute(*metadata, text_attribute(kAnnouncedAttribute, *checksum));
-  const auto id = co_await new_upload_id(at, *paths);
-  if (!id.ok()) co_return explain(id.error(), s3::kNoSuchKey);
-  const auto directory = upload_directory(at, *id);
-  if (!directory.ok()) co_return explain(directory.error(), s3::kNoSuchKey);
+  CO_ASSIGN_OR_EXPLAIN(const auto id, co_await new_upload_id(at, paths), s3::kNoSuchKey);
+  CO_ASSIGN_OR_EXPLAIN(const auto directory, upload_directory(at, id), s3::kNoSuchKey);
   node::Attributes attributes{.mode = 0755, .xattrs = std::move(*metadata)};
-  const Status made = co_await make_upload_directory(at, *directory, std::move(attributes));
-  if (!made.ok()) co_return explain(made.error(), s3::kNoSuchBucket);
+  CO_EXPLAIN_IF_ERROR(co_await make_upload_directory(at, directory, std::move(attributes)), s3::kNoSuchBucket);
   XmlWriter xml("InitiateMultipartUploadResult");
-  xml.add("Bucket", at.bucket).add("Key", at.key).add("UploadId", *id);
+  xml.add("Bucket", at.bucket).add("Key", at.key).add("UploadId", id);
   Reply reply = xml_reply(xml.finish());
   const std::size_t space = checksum->find(' ');
   if (space == std::string::npos) co_return reply;
@@ -414,16 +403,14 @@ Task<Reply> create_upload(S3Request& at) {
 }
 
 Task<Reply> put_part(S3Request& at) {
-  const unsigned number = part_number(text_parameter(at.request, "partNumber"));
+  const unsigned number = part_number(at.request.parameter_text("partNumber"));
   if (number == 0) co_return refuse(s3::kInvalidArgument, "partNumber must be a number from 1 to 10000");
-  auto upload = co_await find_upload(at);
-  if (!upload.ok()) co_return explain(upload.error(), s3::kNoSuchUpload);
-  std::string path = part_path(upload->directory, number);
+  CO_ASSIGN_OR_EXPLAIN(auto upload, co_await find_upload(at), s3::kNoSuchUpload);
+  std::string path = part_path(upload.directory, number);
   if (!at.request.header("x-amz-copy-source").empty())
-    co_return co_await copy_part(at, std::move(path), std::move(upload->algorithm));
+    co_return co_await copy_part(at, std::move(path), std::move(upload.algorithm));
   ObjectBody body(at.http, at.signatures);
-  auto labels = [&body] { return body.labels(); };
-  ObjectWriter writer(at.client, at.limits.uploads, labels);
+  ObjectWriter writer(at.client, at.limits.uploads, [&body] { return body.labels(); });
   auto stored = co_await writer.store(std::move(path), body, object_options(at.client, body.size()));
   if (body.refused()) co_return refuse(*body.refused());
   if (!stored.ok()) co_return explain(stored.error(), s3::kNoSuchUpload);
@@ -437,25 +424,21 @@ Task<Reply> complete_upload(S3Request& at) {
   // They describe the object.
   body.ignore_checksums();
   const std::size_t text_size = std::min<std::uint64_t>(body.size().value_or(kPartListMax), kPartListMax);
-  auto memory = co_await at.limits.texts.acquire(at.client, text_size);
-  if (!memory.ok()) co_return explain(memory.error(), s3::kNoSuchUpload);
-  auto text = co_await body.read_text(kPartListMax);
-  if (body.refused()) co_return refuse(*body.refused());
-  if (!text.ok()) co_return already_sent();
-  auto claims = read_part_list(*text);
+  BodyText document;
+  CO_RETURN_IF_REFUSED(co_await read_body_text(body, at.client, at.limits, text_size, kPartListMax, document));
+  auto claims = read_part_list(document.text);
   if (!claims.ok()) co_return refuse(s3::kMalformedXml);
-  text->clear();
-  text->shrink_to_fit();
-  memory->release();
+  // Joining can take long.
+  std::string().swap(document.text);
+  document.memory.release();
   Completion object{.claims = std::move(*claims)};
   object.labels.etag = joined_etag(object.claims);
   auto upload = co_await find_upload(at);
   if (upload.is(Code::not_found)) co_return co_await find_completed(at, object.labels.etag, refuse(s3::kNoSuchUpload));
   if (!upload.ok()) co_return explain(upload.error(), s3::kNoSuchUpload);
   object.upload = std::move(*upload);
-  auto paths = paths_of_new(at);
-  if (!paths.ok()) co_return explain(paths.error(), s3::kNoSuchKey);
-  ObjectTarget target = target_of(at, std::move(*paths), conditions_in(at.request));
+  CO_ASSIGN_OR_EXPLAIN(auto paths, paths_of_new(at), s3::kNoSuchKey);
+  ObjectTarget target = target_of(at, std::move(paths), conditions_in(at.request));
   Reply found = co_await find_ranges(at, object);
   if (object.ranges.empty()) co_return found;
   std::uint64_t size = 0;
@@ -467,26 +450,22 @@ Task<Reply> complete_upload(S3Request& at) {
 }
 
 Task<Reply> abort_upload(S3Request& at) {
-  auto upload = co_await find_upload(at);
-  if (!upload.ok()) co_return explain(upload.error(), s3::kNoSuchUpload);
-  const Status removed = co_await remove_upload(at.client, upload->directory);
-  if (!removed.ok()) co_return explain(removed.error(), s3::kNoSuchUpload);
+  CO_ASSIGN_OR_EXPLAIN(auto upload, co_await find_upload(at), s3::kNoSuchUpload);
+  CO_EXPLAIN_IF_ERROR(co_await remove_upload(at.client, upload.directory), s3::kNoSuchUpload);
   co_return Reply(204);
 }
 
 Task<Reply> list_parts(S3Request& at) {
-  auto upload = co_await find_upload(at);
-  if (!upload.ok()) co_return explain(upload.error(), s3::kNoSuchUpload);
-  auto parts = co_await read_parts(at, upload->directory);
-  if (!parts.ok()) co_return explain(parts.error(), s3::kNoSuchUpload);
-  const unsigned after = part_number(text_parameter(at.request, "part-number-marker"));
-  const unsigned asked = part_number(text_parameter(at.request, "max-parts"));
+  CO_ASSIGN_OR_EXPLAIN(auto upload, co_await find_upload(at), s3::kNoSuchUpload);
+  CO_ASSIGN_OR_EXPLAIN(auto parts, co_await read_parts(at, upload.directory), s3::kNoSuchUpload);
+  const unsigned after = part_number(at.request.parameter_text("part-number-marker"));
+  const unsigned asked = part_number(at.request.parameter_text("max-parts"));
   const unsigned most = asked == 0 ? kUploadPage : std::min<unsigned>(asked, kUploadPage);
   XmlWriter xml("ListPartsResult");
-  xml.add("Bucket", at.bucket).add("Key", at.key).add("UploadId", text_parameter(at.request, "uploadId"));
+  xml.add("Bucket", at.bucket).add("Key", at.key).add("UploadId", at.request.parameter_text("uploadId"));
   unsigned count = 0, last = after;
-  auto part = parts->upper_bound(after);
-  for (; part != parts->end() && count < most; ++part, ++count) {
+  auto part = parts.upper_bound(after);
+  for (; part != parts.end() && count < most; ++part, ++count) {
     last = part->first;
     xml.open("Part").add("PartNumber", std::to_string(last)).add("ETag", "\"" + etag_of(part->second) + "\"");
     xml.add("Size", std::to_string(part->second.size));
@@ -495,7 +474,7 @@ Task<Reply> list_parts(S3Request& at) {
     xml.close();
   }
   xml.add("PartNumberMarker", std::to_string(after)).add("NextPartNumberMarker", std::to_string(last));
-  xml.add("MaxParts", std::to_string(most)).add("IsTruncated", part == parts->end() ? "false" : "true");
+  xml.add("MaxParts", std::to_string(most)).add("IsTruncated", part == parts.end() ? "false" : "true");
   co_return xml_reply(xml.finish());
 }
 

@@ -33,8 +33,7 @@ std::vector<std::string> split(std::string_view text, char separator) {
 // The value of "Name=value" in the Authorization header.
 std::string part_of(std::string_view header, std::string_view name) {
   header.remove_prefix(std::min(header.size(), kAlgorithm.size()));
-  for (const std::string& part : split(header, ',')) {
-    std::string_view one = part;
+  for (std::string_view one : split_at(header, ',')) {
     one.remove_prefix(std::min(one.find_first_not_of(' '), one.size()));
     if (one.starts_with(name) && one.substr(name.size()).starts_with('='))
       return std::string(one.substr(name.size() + 1));
@@ -139,21 +138,17 @@ Result<Signature> read_signature(const HttpRequest& request) {
   Signature signature;
   const std::string* algorithm = request.parameter("X-Amz-Algorithm");
   const std::string_view header = request.header("authorization");
-  auto parameter = [&request](std::string_view name) {
-    const std::string* value = request.parameter(name);
-    return value ? *value : std::string();
-  };
   if (algorithm) {
     if (*algorithm != kAlgorithm) return bad_signature("the only algorithm is " + std::string(kAlgorithm));
-    signature.time = parameter("X-Amz-Date");
-    signature.headers = split(parameter("X-Amz-SignedHeaders"), ';');
-    signature.value = parameter("X-Amz-Signature");
-    signature.valid_s = parse_number(parameter("X-Amz-Expires"));
+    signature.time = request.parameter_text("X-Amz-Date");
+    signature.headers = split(request.parameter_text("X-Amz-SignedHeaders"), ';');
+    signature.value = request.parameter_text("X-Amz-Signature");
+    signature.valid_s = parse_number(request.parameter_text("X-Amz-Expires"));
     if (!signature.valid_s || *signature.valid_s > kValidMax)
       return Error(Code::expired, "X-Amz-Expires must be a number of seconds, at most " + std::to_string(kValidMax));
     signature.payload = std::string(request.header("x-amz-content-sha256"));
     if (signature.payload.empty()) signature.payload = "UNSIGNED-PAYLOAD";
-    RETURN_IF_ERROR(read_credential(parameter("X-Amz-Credential"), signature));
+    RETURN_IF_ERROR(read_credential(request.parameter_text("X-Amz-Credential"), signature));
   } else {
     if (!header.starts_with(kAlgorithm)) return bad_signature("the only algorithm is " + std::string(kAlgorithm));
     signature.time = std::string(request.header("x-amz-date"));

@@ -20,11 +20,6 @@ constexpr std::string_view kSubresources =
     "partNumber policy replication requestPayment restore select select-type storageClass tagging torrent uploadId "
     "uploads versionId versioning versions website";
 
-std::string parameter_text(const HttpRequest& request, std::string_view name) {
-  const std::string* value = request.parameter(name);
-  return value ? *value : std::string();
-}
-
 std::string signed_headers(const HttpRequest& request) {
   std::map<std::string, std::string> values;
   for (const HttpField& field : request.headers) {
@@ -52,7 +47,7 @@ std::string signed_parameters(const HttpRequest& request) {
 // Returns the line of the signed text that has the time.
 Result<std::string> check_time_v2(const HttpRequest& request, bool presigned, std::int64_t now_s) {
   if (presigned) {
-    const std::string until = parameter_text(request, "Expires");
+    const std::string until = request.parameter_text("Expires");
     if (parse_number(until).value_or(0) >= static_cast<std::uint64_t>(now_s)) return until;
     return Error(Code::permission_denied, "the request has expired");
   }
@@ -76,8 +71,8 @@ Result<SignatureV2> read_signature_v2(const HttpRequest& request) {
   const std::string_view header = request.header("authorization");
   signature.presigned = !header.starts_with(kSchemeV2);
   if (signature.presigned) {
-    signature.key = parameter_text(request, "AWSAccessKeyId");
-    signature.value = parameter_text(request, "Signature");
+    signature.key = request.parameter_text("AWSAccessKeyId");
+    signature.value = request.parameter_text("Signature");
   } else if (const auto pieces = split_at(header.substr(kSchemeV2.size()), ':'); pieces.size() == 2) {
     signature.key = pieces[0];
     signature.value = pieces[1];

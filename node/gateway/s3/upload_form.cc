@@ -143,7 +143,7 @@ Task<Reply> UploadForm::store(S3Request& at) {
   const ByteVector policy = from_base64(field("policy")).value_or(ByteVector());
   auto sizes =
       check_form_policy(as_text(policy), fields, at.client.env.clock().wall_now().time_since_epoch() / seconds(1));
-  if (sizes.is(Code::bad_message)) co_return refuse(s3::kInvalidPolicyDocument, std::string(sizes.error().message()));
+  if (sizes.is(Code::bad_message)) co_return refuse(s3::kInvalidPolicyDocument, sizes.error());
   if (!sizes.ok()) co_return explain(sizes.error(), s3::kNoSuchBucket);
   sizes_ = *sizes;
   const auto headers = as_headers(fields);
@@ -151,16 +151,14 @@ Task<Reply> UploadForm::store(S3Request& at) {
   if (demands_protection(*headers)) co_return refuse(s3::kNotImplemented);
   auto metadata = metadata_in(*headers);
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
-  auto paths = paths_of_new(at);
-  if (!paths.ok()) co_return explain(paths.error(), s3::kNoSuchBucket);
-  const Status outside = co_await check_outside_snapshots(at, at.key);
-  if (!outside.ok()) co_return explain(outside.error(), s3::kNoSuchBucket);
+  CO_ASSIGN_OR_EXPLAIN(auto paths, paths_of_new(at), s3::kNoSuchBucket);
+  CO_EXPLAIN_IF_ERROR(co_await check_outside_snapshots(at, at.key), s3::kNoSuchBucket);
   node::StoreOptions options = object_options(at.client, at.request.length);
   options.attributes.xattrs = std::move(*metadata);
   const auto checksum = checksum_among(fields);
   if (!checksum) co_return refuse(s3::kUnverifiableChecksum);
   HashedSource hashed(*this, *checksum);
-  ObjectTarget target = target_of(at, std::move(*paths), ObjectConditions());
+  ObjectTarget target = target_of(at, std::move(paths), ObjectConditions());
   ObjectWriter writer(at.client, at.limits.uploads, [&hashed] { return hashed.labels(); });
   writer.use_target(target);
   auto stored = co_await writer.store(target.path(), hashed, std::move(options));

@@ -44,11 +44,9 @@ std::string locks_text(const std::vector<DavLock>& locks) {
 std::optional<DavLock> read_lock(std::string_view line) {
   std::vector<std::string> fields;
   while (fields.size() < 6) {
-    const std::size_t end = std::min(line.find(' '), line.size());
-    auto field = uri_decode(line.substr(0, end));
+    auto field = uri_decode(take_until(line, ' '));
     if (!field) return std::nullopt;
     fields.push_back(std::move(*field));
-    line.remove_prefix(std::min(end + 1, line.size()));
   }
   DavLock lock{.token = fields[0],
                .path_hash = fields[1],
@@ -116,8 +114,7 @@ Task<Status> create_locked(node::ClientParts& client, std::string path, DavLock 
   attributes.xattrs.push_back(text_attribute(kLocksAttribute, locks_text(std::vector<DavLock>(1, lock))));
   node::Change change = client.names.change(client.timeout);
   change.only_if.absent = true;
-  auto stored = co_await client.files.store_small(std::move(path), ByteVector(), std::move(attributes), change);
-  if (!stored.ok()) co_return stored.error();
+  CO_RETURN_IF_ERROR(co_await client.files.store_small(std::move(path), ByteVector(), std::move(attributes), change));
   co_return Status();
 }
 
@@ -127,11 +124,6 @@ Reply lock_reply(unsigned status, const DavLock& lock, std::int64_t now_s) {
   reply.head.status = status;
   reply.head.add("Lock-Token", "<" + lock.token + ">");
   return reply;
-}
-
-Reply explain_lock(const Error& error) {
-  if (error.is(Code::not_found)) return refuse(s3::kNoParent);
-  return explain(error, s3::kNoSuchKey);
 }
 
 // A request without a body renews the lock that it names.
@@ -149,7 +141,7 @@ Task<Reply> renew_lock(node::ClientParts& client, const IfHeader& condition, std
       const DavLock renewed = *lock;
       Status set = co_await replace_locks(client, at, std::move(*file), std::move(locks));
       if (set.ok()) co_return lock_reply(200, renewed, now_s);
-      if (!set.is(Code::precondition_failed)) co_return explain_lock(set.error());
+      if (!set.is(Code::precondition_failed)) co_return explain(set.error(), s3::kNoParent);
     }
     if (at == "/") break;
   }
@@ -158,9 +150,8 @@ Task<Reply> renew_lock(node::ClientParts& client, const IfHeader& condition, std
 
 // An error if another lock forbids this one.
 Task<Reply> find_conflict(DavGuard& guard, const DavLock& wanted) {
-  const auto others = co_await guard.find_locks(wanted.path);
-  if (!others.ok()) co_return explain(others.error(), s3::kNoSuchKey);
-  if (conflicts(others->locks, wanted)) co_return refuse_locked();
+  CO_ASSIGN_OR_EXPLAIN(const auto others, co_await guard.find_locks(wanted.path), s3::kNoSuchKey);
+  if (conflicts(others.locks, wanted)) co_return refuse(s3::kLocked);
   if (wanted.infinite) co_return co_await guard.check_below(wanted.path);
   co_return Reply();
 }
@@ -180,27 +171,25 @@ Task<Result<bool>> release_lock(node::ClientParts& client, std::string path, std
 
 Task<Reply> acquire_lock(node::ClientParts& client, DavGuard& guard, DavLock lock) {
   for (unsigned tries = 0; tries < kLockTries; ++tries) {
-    Reply refused = co_await find_conflict(guard, lock);
-    if (refused.error) co_return refused;
+    CO_RETURN_IF_REFUSED(co_await find_conflict(guard, lock));
     const std::int64_t now_s = wall_seconds(client.env);
     auto file = co_await client.names.stat(lock.path, true, client.timeout);
     const bool missing = file.is(Code::not_found);
     if (!file.ok() && !missing) co_return explain(file.error(), s3::kNoSuchKey);
     Status done;
     if (missing) {
-      refused = co_await guard.check(lock.path, DavChange::name);
-      if (refused.error) co_return refused;
+      CO_RETURN_IF_REFUSED(co_await guard.check(lock.path, DavChange::name));
       done = co_await create_locked(client, lock.path, lock);
     } else {
       std::vector<DavLock> locks = locks_of(*file, lock.path, now_s);
-      if (locks.size() >= kLocksMax) co_return refuse_locked();
+      if (locks.size() >= kLocksMax) co_return refuse(s3::kLocked);
       locks.push_back(lock);
       done = co_await replace_locks(client, lock.path, std::move(*file), std::move(locks));
     }
     if (done.ok()) {
       // Another client may have locked a directory above, or a file below, at the same time. Each of them looks again
       // after it has written its lock, so that at least one sees the other's.
-      refused = co_await find_conflict(guard, lock);
+      Reply refused = co_await find_conflict(guard, lock);
       if (!refused.error) co_return lock_reply(missing ? 201 : 200, lock, now_s);
       // If this fails, the lock ends with its time.
       (void)(co_await release_lock(client, lock.path, lock.token)).ok();
@@ -208,7 +197,7 @@ Task<Reply> acquire_lock(node::ClientParts& client, DavGuard& guard, DavLock loc
     }
     // Another client was faster.
     const bool again = done.is(Code::precondition_failed) || done.is(Code::exists);
-    if (!again) co_return explain_lock(done.error());
+    if (!again) co_return explain(done.error(), s3::kNoParent);
   }
   co_return refuse(s3::kSlowDown, "other clients change the file all the time");
 }
@@ -222,9 +211,7 @@ std::vector<DavLock> locks_of(const node::Inode& file, const std::string& path, 
   const bool several = file.type != node::FileType::directory && file.links > 1;
   std::string_view text = text_in(file.attributes.xattrs, kLocksAttribute);
   while (!text.empty()) {
-    const std::size_t end = std::min(text.find('\n'), text.size());
-    auto lock = read_lock(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
+    auto lock = read_lock(take_until(text, '\n'));
     if (!lock || lock->expires_s <= now_s || (!several && lock->path_hash != lock_path_hash(path))) continue;
     lock->path = path;
     locks.push_back(std::move(*lock));
@@ -244,8 +231,6 @@ std::string describe_locks(const std::vector<DavLock>& locks, std::int64_t now_s
   }
   return xml.finish();
 }
-
-Reply refuse_locked() { return refuse(s3::kLocked); }
 
 FindFile DavGuard::within(std::shared_ptr<const net::AccessRights> rights, FindFile find) {
   return [rights = std::move(rights), find = std::move(find)](std::string path) {
@@ -275,13 +260,12 @@ bool DavGuard::may_change(const std::vector<DavLock>& locks) const {
 Task<Reply> DavGuard::check_condition(std::string path) {
   for (const IfList& list : condition_.lists) {
     const std::string& named = list.path.empty() ? path : list.path;
-    auto at = co_await paths_.find(named, true);
-    if (!at.ok()) co_return explain(at.error(), s3::kNoSuchKey);
-    const std::vector<DavLock> locks = locks_on(*at, DavChange::content, wall_seconds(client_.env));
+    CO_ASSIGN_OR_EXPLAIN(auto at, co_await paths_.find(named, true), s3::kNoSuchKey);
+    const std::vector<DavLock> locks = locks_on(at, DavChange::content, wall_seconds(client_.env));
     std::string etag;
     // Only clients that may read a file may know its ETag.
     if (std::ranges::any_of(list.conditions, &IfCondition::etag)) {
-      auto file = co_await client_.names.stat(at->path, true, client_.timeout);
+      auto file = co_await client_.names.stat(at.path, true, client_.timeout);
       if (!file.ok() && !file.is(Code::not_found)) co_return explain(file.error(), s3::kNoSuchKey);
       if (file.ok()) etag = etag_of(*file);
     }
@@ -297,22 +281,19 @@ Task<Reply> DavGuard::check_condition(std::string path) {
 
 Task<Reply> DavGuard::check(std::string path, DavChange change) {
   if (!checked_) {
-    Reply refused = co_await check_condition(path);
-    if (refused.error) co_return refused;
+    CO_RETURN_IF_REFUSED(co_await check_condition(path));
     checked_ = true;
   }
-  const auto at = co_await locate(std::move(path), change == DavChange::content);
-  if (!at.ok()) co_return explain(at.error(), s3::kNoSuchKey);
-  if (!may_change(locks_on(*at, change, wall_seconds(client_.env)))) co_return refuse_locked();
+  CO_ASSIGN_OR_EXPLAIN(const auto at, co_await locate(std::move(path), change == DavChange::content), s3::kNoSuchKey);
+  if (!may_change(locks_on(at, change, wall_seconds(client_.env)))) co_return refuse(s3::kLocked);
   co_return Reply();
 }
 
 Task<Reply> DavGuard::check_below(std::string directory) {
   const std::int64_t now_s = wall_seconds(client_.env);
-  const auto top = co_await locate(std::move(directory), false);
-  if (!top.ok()) co_return explain(top.error(), s3::kNoSuchKey);
-  if (!top->exists() || top->steps.back().file.type != node::FileType::directory) co_return Reply();
-  std::vector<std::string> directories(1, top->path);
+  CO_ASSIGN_OR_EXPLAIN(const auto top, co_await locate(std::move(directory), false), s3::kNoSuchKey);
+  if (!top.exists() || top.steps.back().file.type != node::FileType::directory) co_return Reply();
+  std::vector<std::string> directories(1, top.path);
   for (std::size_t seen = 0; !directories.empty() && seen < kLookedThroughMax;) {
     const std::string at = std::move(directories.back());
     directories.pop_back();
@@ -323,7 +304,7 @@ Task<Reply> DavGuard::check_below(std::string directory) {
       if (!page.ok()) co_return explain(page.error(), s3::kNoSuchKey);
       for (const auto& named : *page) {
         const std::string path = (at == "/" ? "" : at) + "/" + named.name;
-        if (!may_change(locks_of(named.inode, path, now_s))) co_return refuse_locked();
+        if (!may_change(locks_of(named.inode, path, now_s))) co_return refuse(s3::kLocked);
         if (named.inode.type == node::FileType::directory) directories.push_back(path);
       }
       seen += page->size();
@@ -350,18 +331,16 @@ ObjectWriter::FindKept DavGuard::kept_attributes(std::string path) {
 }
 
 Task<Reply> lock_resource(HttpConnection& http, node::ClientParts& client, DavGuard& guard, std::string path) {
-  const ChunkSignatures none;
-  ObjectBody body(http, none);
+  ObjectBody body(http);
   auto text = co_await body.read_text(kLockBodyMax);
   if (body.refused()) co_return refuse(*body.refused());
   if (!text.ok()) co_return already_sent();
-  auto found = co_await guard.find_locks(std::move(path));
-  if (!found.ok()) co_return explain(found.error(), s3::kNoSuchKey);
-  path = std::move(found->path);
+  CO_ASSIGN_OR_EXPLAIN(auto found, co_await guard.find_locks(std::move(path)), s3::kNoSuchKey);
+  path = std::move(found.path);
   const std::int64_t seconds = seconds_wanted(http.request().header("timeout"));
   if (text->empty()) co_return co_await renew_lock(client, guard.condition(), std::move(path), seconds);
   auto wanted = read_lock_info(*text);
-  if (!wanted.ok()) co_return refuse(s3::kMalformedXml, std::string(wanted.error().message()));
+  if (!wanted.ok()) co_return refuse(s3::kMalformedXml, wanted.error());
   const std::string_view depth = http.request().header("depth");
   const bool known = depth.empty() || depth == "0" || lower_case(depth) == "infinity";
   if (!known || wanted->owner.size() > kOwnerMax) co_return refuse(s3::kInvalidRequest);
@@ -379,15 +358,14 @@ Task<Reply> unlock_resource(HttpConnection& http, node::ClientParts& client, Dav
   std::string token(http.request().header("lock-token"));
   std::erase_if(token, [](char c) { return c == '<' || c == '>' || c == ' '; });
   if (token.empty()) co_return refuse(s3::kInvalidRequest, "the header Lock-Token is missing");
-  const auto found = co_await guard.find_locks(std::move(path));
-  if (!found.ok()) co_return explain(found.error(), s3::kNoSuchKey);
+  CO_ASSIGN_OR_EXPLAIN(const auto found, co_await guard.find_locks(std::move(path)), s3::kNoSuchKey);
   // It may be the lock of a directory above.
-  for (std::string at = found->path;; at = parent_of(at)) {
+  for (std::string at = found.path;; at = parent_of(at)) {
     const auto released = co_await release_lock(client, at, token);
     if (released.ok() && *released) co_return Reply(204);
     // The key may have no rights for the directory.
     const bool other = released.ok() || released.is(Code::not_found) || released.is(Code::permission_denied);
-    if (!other) co_return explain_lock(released.error());
+    if (!other) co_return explain(released.error(), s3::kNoParent);
     if (at == "/") break;
   }
   co_return refuse(s3::kNoParent, "there is no such lock");

@@ -86,7 +86,6 @@ class DavGuard {
   bool checked_ = false;                // the header If holds
 };
 
-Reply refuse_locked();
 std::int64_t wall_seconds(Env& env);
 
 // The methods.

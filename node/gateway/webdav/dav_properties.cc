@@ -31,27 +31,7 @@ constexpr std::string_view kSupportedLock =
     "<lockentry><lockscope><shared/></lockscope><locktype><write/></locktype></lockentry></supportedlock>";
 
 Reply bad_properties(const Error& error) {
-  return refuse(error.is(Code::too_large) ? s3::kEntityTooLarge : s3::kMalformedXml, std::string(error.message()));
-}
-
-// The body of a request, and the place that it takes in memory.
-struct PropertiesBody {
-  KeyPermit place;
-  std::string text;
-};
-
-// Without a body, the reply says why.
-Task<Reply> read_body(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, PropertiesBody& into) {
-  auto place = co_await limits.texts.acquire(client, kPropertiesBodyMax);
-  if (!place.ok()) co_return explain(place.error(), s3::kNoSuchKey);
-  const ChunkSignatures none;
-  ObjectBody body(http, none);
-  auto text = co_await body.read_text(kPropertiesBodyMax);
-  if (body.refused()) co_return refuse(*body.refused());
-  if (!text.ok()) co_return already_sent();
-  into.place = std::move(*place);
-  into.text = std::move(*text);
-  co_return Reply();
+  return refuse(error.is(Code::too_large) ? s3::kEntityTooLarge : s3::kMalformedXml, error);
 }
 
 std::string attribute_of(const XmlName& property) {
@@ -145,26 +125,25 @@ node::AttributeChange attribute_change(const std::vector<PropertyChange>& change
 }  // namespace
 
 Task<Reply> find_properties(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, std::string path) {
-  PropertiesBody body;
-  Reply refused = co_await read_body(http, client, limits, body);
-  if (refused.error || refused.sent) co_return refused;
-  auto wanted = read_property_names(body.text);
+  ObjectBody body(http);
+  BodyText document;
+  CO_RETURN_IF_REFUSED(co_await read_body_text(body, client, limits, kPropertiesBodyMax, kPropertiesBodyMax, document));
+  auto wanted = read_property_names(document.text);
   if (!wanted.ok()) co_return bad_properties(wanted.error());
   // Sending the response can take long.
-  body = PropertiesBody();
+  document = BodyText();
   const std::string_view depth = http.request().header("depth");
   if (depth != "0" && depth != "1") co_return refuse(s3::kAccessDenied, "the header Depth must be 0 or 1");
-  auto inode = co_await client.names.stat(path, true, client.timeout);
-  if (!inode.ok()) co_return explain(inode.error(), s3::kNoSuchKey);
+  CO_ASSIGN_OR_EXPLAIN(auto inode, co_await client.names.stat(path, true, client.timeout), s3::kNoSuchKey);
   const std::int64_t now_s = wall_seconds(client.env);
   HttpResponse response(207);
   response.add("Content-Type", "application/xml; charset=utf-8");
   Status sent = co_await http.begin_response(std::move(response), std::nullopt);
   XmlWriter xml("multistatus", kDav);
-  write_resource(xml, path, *inode, *wanted, now_s);
+  write_resource(xml, path, inode, *wanted, now_s);
   const std::string directory = path.ends_with('/') ? path : path + "/";
   node::DirectoryCursor cursor(client.names, directory, client.timeout);
-  while (sent.ok() && depth == "1" && is_collection(*inode) && cursor.more()) {
+  while (sent.ok() && depth == "1" && is_collection(inode) && cursor.more()) {
     auto page = co_await cursor.next();
     // The client notices that the end is missing.
     if (!page.ok()) sent = page.error();
@@ -186,10 +165,10 @@ Task<Reply> find_properties(HttpConnection& http, node::ClientParts& client, Tra
 
 Task<Reply> change_properties(HttpConnection& http, node::ClientParts& client, TransferLimits& limits,
                               std::string path) {
-  PropertiesBody body;
-  Reply unread = co_await read_body(http, client, limits, body);
-  if (unread.error || unread.sent) co_return unread;
-  const auto changes = read_property_changes(body.text);
+  ObjectBody body(http);
+  BodyText document;
+  CO_RETURN_IF_REFUSED(co_await read_body_text(body, client, limits, kPropertiesBodyMax, kPropertiesBodyMax, document));
+  const auto changes = read_property_changes(document.text);
   if (!changes.ok()) co_return bad_properties(changes.error());
   // All of them take effect, or none.
   auto refused = [](const PropertyChange& one) {

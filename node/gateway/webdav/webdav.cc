@@ -27,18 +27,12 @@ Reply text_reply(unsigned status, std::string text) {
   return reply;
 }
 
-// The reply for a change whose parent directory may be missing.
-Reply explain_change(const Error& error) {
-  if (error.is(Code::not_found)) return refuse(s3::kNoParent);
-  return explain(error, s3::kNoSuchKey);
-}
-
 Task<Reply> make_collection(HttpConnection& http, node::ClientParts& client, std::string path) {
   if (http.request().length != 0) co_return text_reply(415, "a new directory has no body");
   node::Attributes attributes{.mode = 0755};
   auto made = co_await client.names.make_directory(path, false, std::move(attributes), client.timeout);
   if (made.is(Code::exists)) co_return text_reply(405, "the name exists");
-  if (!made.ok()) co_return explain_change(made.error());
+  if (!made.ok()) co_return explain(made.error(), s3::kNoParent);
   co_return Reply(201);
 }
 
@@ -61,8 +55,7 @@ Task<Status> copy_resource(node::ClientParts& client, ObjectFile from, std::stri
 
 Task<Status> remove_any(node::ClientParts& client, std::string path, const node::Inode& inode) {
   if (!is_collection(inode)) co_return co_await client.names.remove(path, node::RemoveWhat::file, client.timeout);
-  auto removed = co_await client.names.remove_tree(path, client.timeout);
-  if (!removed.ok()) co_return removed.error();
+  CO_RETURN_IF_ERROR(co_await client.names.remove_tree(path, client.timeout));
   co_return Status();
 }
 
@@ -124,8 +117,7 @@ Task<Result<bool>> copy_to(node::ClientParts& client, ObjectFile from, std::stri
 
 // A file that is moved, replaced or removed, with everything below it.
 Task<Reply> check_tree(DavGuard& guard, std::string path) {
-  Reply refused = co_await guard.check(path, DavChange::name);
-  if (refused.error) co_return refused;
+  CO_RETURN_IF_REFUSED(co_await guard.check(path, DavChange::name));
   co_return co_await guard.check_below(std::move(path));
 }
 
@@ -148,9 +140,8 @@ Task<Reply> transfer(HttpConnection& http, node::ClientParts& client, DavGuard& 
   const bool same = moves && target_file.ok() && target_file->id == original->id;
   if (same) co_return text_reply(403, "both paths name the same file");
   const bool overwrite = http.request().header("overwrite") != "F", deep = http.request().header("depth") != "0";
-  Reply refused = co_await check_tree(guard, destination);
-  if (moves && !refused.error) refused = co_await check_tree(guard, source);
-  if (refused.error) co_return refused;
+  CO_RETURN_IF_REFUSED(co_await check_tree(guard, destination));
+  if (moves) CO_RETURN_IF_REFUSED(co_await check_tree(guard, source));
   Result<bool> replaced = false;
   if (moves) {
     replaced = co_await move_to(client, source, destination, overwrite);
@@ -160,7 +151,7 @@ Task<Reply> transfer(HttpConnection& http, node::ClientParts& client, DavGuard& 
   }
   if (replaced.is(Code::exists)) co_return text_reply(412, "the destination exists");
   if (replaced.is(Code::in_use)) co_return text_reply(409, std::string(replaced.error().message()));
-  if (!replaced.ok()) co_return explain_change(replaced.error());
+  if (!replaced.ok()) co_return explain(replaced.error(), s3::kNoParent);
   co_return Reply(*replaced ? 204 : 201);
 }
 
@@ -186,8 +177,7 @@ Task<Reply> answer_webdav(HttpConnection& http, node::ClientParts& client, Trans
   if (method == "UNLOCK") co_return co_await unlock_resource(http, client, guard, std::move(path));
   if (method == "COPY" || method == "MOVE") co_return co_await transfer(http, client, guard, std::move(path));
   const DavChange change = method == "MKCOL" ? DavChange::name : DavChange::content;
-  Reply refused = co_await guard.check(path, change);
-  if (refused.error) co_return refused;
+  CO_RETURN_IF_REFUSED(co_await guard.check(path, change));
   if (method == "MKCOL") co_return co_await make_collection(http, client, std::move(path));
   co_return co_await change_properties(http, client, limits, std::move(path));
 }
