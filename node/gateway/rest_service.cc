@@ -2,19 +2,24 @@
 
 #include <algorithm>
 #include <array>
+#include <nlohmann/json.hpp>
 #include <utility>
 
-#include "node/gateway/directory_page.h"
+#include "node/client/remote/client_parts.h"
+#include "node/client/remote/directory_cursor.h"
+#include "node/gateway/http/http_connection.h"
+#include "node/gateway/http/reply.h"
 #include "node/gateway/http/uri.h"
+#include "node/gateway/http/xml.h"
 #include "node/gateway/objects/download.h"
 #include "node/gateway/objects/file_changes.h"
 #include "node/gateway/objects/object_body.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_writer.h"
-#include "node/gateway/objects/store_conditions.h"
 #include "node/gateway/webdav/webdav.h"
 #include "node/model/access/access_key.h"
 #include "node/model/access/rights.h"
+#include "node/model/schema/file_description.h"
 #include "node/model/schema/path.h"
 
 namespace vnetfs::gateway {
@@ -82,6 +87,29 @@ void guess_type(const std::string& path, HttpResponse& response) {
   }
 }
 
+bool has_conditions(const HttpRequest& request) {
+  return !request.header("if-match").empty() || !request.header("if-none-match").empty() ||
+         !request.header("if-unmodified-since").empty();
+}
+
+// Reads these headers. What they say about an existing file becomes a condition on its version. Returns an error if a
+// condition does not hold already.
+Task<Reply> read_store_conditions(const HttpRequest& request, node::ClientParts& client, std::string path,
+                                  node::Precondition& into) {
+  const std::string_view match = request.header("if-match"), none_match = request.header("if-none-match");
+  into.absent = none_match == "*";
+  if (!has_conditions(request) || (match.empty() && into.absent)) co_return Reply();
+  auto there = co_await client.names.stat(std::move(path), true, client.timeout);
+  if (there.is(Code::not_found) && match.empty()) {
+    into.absent = true;
+    co_return Reply();
+  }
+  if (!there.ok()) co_return explain(there.error(), s3::kNoSuchKey);
+  if (!conditions_hold(request, *there)) co_return refuse(s3::kPreconditionFailed);
+  into.version = there->version;
+  co_return Reply();
+}
+
 Task<Reply> remove_path(const HttpRequest& request, node::ClientParts& client, DavGuard& guard, std::string path) {
   if (path == "/") co_return refuse(s3::kMethodNotAllowed);
   CO_RETURN_IF_REFUSED(co_await guard.check(path, DavChange::name));
@@ -101,6 +129,73 @@ Task<Reply> remove_path(const HttpRequest& request, node::ClientParts& client, D
     co_return refuse(s3::kInvalidRequest, "this is a directory: add a slash to remove it with all its contents");
   if (!removed.ok()) co_return explain(removed.error(), s3::kNoSuchKey);
   co_return Reply(204);
+}
+
+std::string html_escaped(const std::string& text) {
+  std::string out;
+  escape_xml(text, out);
+  return out;
+}
+
+std::string html_begin(const std::string& path) {
+  const std::string title = html_escaped(path);
+  return "<!DOCTYPE html>\n<html lang=\"en\"><head><meta charset=\"utf-8\"><title>" + title +
+         "</title><style>body{font:16px sans-serif;margin:2em}td{padding:.2em 1.5em .2em 0}"
+         "td:nth-child(2){text-align:right}</style></head>\n<body><h1>" +
+         title + "</h1>\n<table>\n" + (path == "/" ? "" : "<tr><td><a href=\"../\">../</a></td></tr>\n");
+}
+
+std::string html_row(const node::ListedInode& named) {
+  const bool directory = named.inode.type == node::FileType::directory;
+  const std::string slash = directory ? "/" : "";
+  return "<tr><td><a href=\"./" + uri_encode(named.name, Slashes::encode) + slash + "\">" + html_escaped(named.name) +
+         slash + "</a></td><td>" + (directory ? "" : std::to_string(named.inode.size)) + "</td><td>" +
+         node::time_text(named.inode.attributes.modified) + "</td></tr>\n";
+}
+
+std::string json_row(const std::string& directory, const node::ListedInode& named) {
+  // JSON cannot contain names that are not UTF-8 as they are.
+  return node::file_json(directory + named.name, named.inode)
+      .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+// Sends a page for browsers, or JSON if the client accepts that but not HTML. `path` ends with a slash.
+Task<Reply> send_directory(HttpConnection& http, node::ClientParts& client, std::string path) {
+  const std::string_view accepted = http.request().header("accept");
+  const bool json = accepted.find("application/json") != std::string_view::npos &&
+                    accepted.find("text/html") == std::string_view::npos;
+  node::DirectoryCursor cursor(client.names, path, client.timeout);
+  auto page = co_await cursor.next();
+  if (!page.ok()) co_return explain(page.error(), s3::kNoSuchKey);
+  HttpResponse response;
+  response.add("Content-Type", json ? "application/json" : "text/html; charset=utf-8");
+  // In a sandbox, the page could not start downloads.
+  response.add(kContentPolicy, "default-src 'none'; style-src 'unsafe-inline'");
+  if (http.request().method == "HEAD") {
+    Reply reply;
+    reply.head = std::move(response);
+    co_return reply;
+  }
+  Status sent = co_await http.begin_response(std::move(response), std::nullopt);
+  std::string text = json ? "{\"entries\":[" : html_begin(path);
+  const char* separator = "";
+  while (sent.ok()) {
+    for (const auto& named : *page) {
+      text.append(json ? separator : "").append(json ? json_row(path, named) : html_row(named));
+      separator = ",\n";
+    }
+    const bool more = cursor.more();
+    if (!more) text.append(json ? "]}\n" : "</table></body></html>\n");
+    sent = co_await http.write(as_bytes(text));
+    if (!sent.ok() || !more) break;
+    text.clear();
+    page = co_await cursor.next();
+    // The client notices that the end is missing.
+    if (!page.ok()) sent = page.error();
+  }
+  if (sent.ok()) sent = co_await http.end_body();
+  if (!sent.ok()) http.close();
+  co_return already_sent();
 }
 
 }  // namespace

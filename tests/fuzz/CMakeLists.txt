@@ -31,7 +31,7 @@ endforeach()
 
 # The gateway and the tools are not built for fuzzing.
 foreach(name aws_chunks cors dates digest http_message http_parser if_header object_checksum object_metadata signature
-        signature_v2 tags uri xml xml_element)
+        signature_v2 uri xml)
   file(GLOB source ${CMAKE_SOURCE_DIR}/node/gateway/*/${name}.cc)
   target_sources(http_fuzz PRIVATE ${source})
 endforeach()
@@ -41,7 +41,7 @@ foreach(name salvage/partition_replay salvage/sources remote/local_io remote/loc
   target_sources(salvage_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/${name}.cc)
 endforeach()
 foreach(name byte_ranges dates digest escaped_name form_parser form_policy http_message lifecycle_rules object_checksum
-        object_metadata object_parts object_path public_policy tags uri version_label xml xml_element)
+        object_metadata object_parts object_path public_policy uri version_label xml)
   file(GLOB source ${CMAKE_SOURCE_DIR}/node/gateway/*/${name}.cc)
   target_sources(s3_fuzz PRIVATE ${source})
 endforeach()

@@ -7,7 +7,7 @@
 #include "node/gateway/http/http_parser.h"
 #include "node/gateway/http/uri.h"
 #include "node/gateway/http/xml.h"
-#include "node/gateway/objects/tags.h"
+#include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/s3/cors.h"
 #include "node/gateway/s3/signature.h"
 #include "node/gateway/s3/signature_v2.h"

@@ -1,4 +1,4 @@
-// The reports that all viewers share, on request and as a stream of server-sent events.
+// The reports that all viewers share, on request and as a stream of server-sent events. They are JSON text.
 #pragma once
 
 #include <set>

@@ -1,12 +1,18 @@
 #include "node/gateway/http/http_server.h"
 
 #include <algorithm>
+#include <array>
 #include <map>
+#include <string>
 #include <vector>
 
+#include "base/bytes.h"
 #include "base/join_or_cancel.h"
 #include "base/log.h"
-#include "node/gateway/http/access_log.h"
+#include "base/time.h"
+#include "node/gateway/http/dates.h"
+#include "node/gateway/http/http_message.h"
+#include "node/gateway/http/uri.h"
 
 namespace vnetfs::gateway {
 
@@ -43,6 +49,61 @@ bool close_one(const std::vector<HttpConnection*>& connections) {
   }
   if (chosen) chosen->close();
   return chosen != nullptr;
+}
+
+// As nginx reports a request whose client has gone.
+constexpr unsigned kNoResponse = 499;
+// Of each text that the client chooses.
+constexpr std::size_t kLoggedTextMax = 4096;
+constexpr std::array<std::string_view, 15> kLoggedParameters = {
+    "delimiter", "encoding-type", "key-marker",  "list-type", "marker",    "max-keys", "max-uploads",  "partNumber",
+    "path",      "prefix",        "start-after", "uploadId",  "versionId", "x-id",     "X-Amz-Expires"};
+
+std::string log_field(std::string_view text) {
+  std::string field = "\"";
+  for (const char c : text.empty() ? "-" : text.substr(0, kLoggedTextMax)) {
+    if (c >= ' ' && c <= '~' && c != '"' && c != '\\') {
+      field.push_back(c);
+    } else {
+      field.append("\\x").append(to_hex(as_bytes(std::string_view(&c, 1))));
+    }
+  }
+  return field.append("\"");
+}
+
+std::string logged_request(const HttpRequest& request) {
+  if (request.method.empty()) return std::string();
+  std::string text = request.method + " " + uri_encode(request.path, Slashes::keep);
+  const char* separator = "?";
+  for (const HttpField& field : request.query) {
+    text.append(separator).append(uri_encode(field.name, Slashes::encode));
+    separator = "&";
+    if (field.value.empty()) continue;
+    const bool shown = std::ranges::count(kLoggedParameters, field.name) > 0;
+    text.append("=").append(shown ? uri_encode(field.value, Slashes::keep) : "-");
+  }
+  const std::string_view version = request.takes_chunks ? " HTTP/1.1" : " HTTP/1.0";
+  text.resize(std::min(text.size(), kLoggedTextMax - version.size()));
+  return text.append(version);
+}
+
+// A line in the Combined Log Format of Apache and nginx, followed by the host and the duration. It is one line whatever
+// the request contains, and has no passwords or signatures: of the query, only the values of known parameters are
+// shown, and of the referrer nothing behind its path.
+std::string access_log_line(const HttpConnection& http, const std::string& peer, WallTime ended, Duration duration) {
+  const HttpRequest& request = http.request();
+  const std::int64_t begun_ns = (ended.time_since_epoch() - duration).count();
+  const std::string_view referrer = request.header("referer");
+  const auto ms = duration / milliseconds(1);
+  std::string line = peer + " - " + (http.user().empty() ? "-" : http.user());
+  line.append(" [").append(log_date(begun_ns)).append("] ").append(log_field(logged_request(request)));
+  line.append(" ").append(std::to_string(http.status() == 0 ? kNoResponse : http.status()));
+  line.append(" ").append(std::to_string(http.bytes_out()));
+  line.append(" ").append(log_field(referrer.substr(0, referrer.find_first_of("?#"))));
+  line.append(" ").append(log_field(request.header("user-agent")));
+  line.append(" ").append(log_field(request.header("host")));
+  line.append(" ").append(std::to_string(ms / 1000)).append(".").append(std::to_string(1000 + ms % 1000).substr(1));
+  return line.append("\n");
 }
 
 }  // namespace
@@ -117,7 +178,7 @@ Task<void> HttpServer::serve_requests(HttpConnection& connection) {
       if (!told.ok()) co_return;
     }
     record(connection, begun);
-    if (write_log_) log(connection, peer, begun);
+    if (write_log_) write_log_(access_log_line(connection, peer, env_.clock().wall_now(), env_.now() - begun));
     // Without a response, the client must see that the connection ends.
     if (connection.status() == 0) co_return;
     again = co_await connection.finish();
@@ -140,17 +201,6 @@ void HttpServer::record(const HttpConnection& connection, Instant begun) {
   metrics_.histogram("vortex_http_request_seconds", "duration of HTTP requests", labels).record(env_.now() - begun);
   labels.emplace_back("status", status);
   metrics_.counter("vortex_http_requests_total", "HTTP requests", std::move(labels)).add();
-}
-
-void HttpServer::log(const HttpConnection& connection, const std::string& peer, Instant begun) {
-  AccessRecord access;
-  access.peer = peer;
-  access.user = connection.user();
-  access.duration = env_.now() - begun;
-  access.begun_ns = (env_.clock().wall_now().time_since_epoch() - access.duration).count();
-  access.status = connection.status();
-  access.bytes_sent = connection.bytes_out();
-  write_log_(access_log_line(connection.request(), access));
 }
 
 Task<void> HttpServer::stop() {

@@ -23,7 +23,7 @@ class HttpServer {
 
   // New connections are encrypted from now on.
   void use_certificate(std::shared_ptr<const TlsCertificate> certificate) { certificate_ = std::move(certificate); }
-  // `write` gets a line for each request (access_log.h).
+  // `write` gets a line of the access log for each request.
   void log_requests(std::function<void(std::string_view)> write) { write_log_ = std::move(write); }
   // Returns the address with the actual port.
   Result<Address> listen(const Address& at);
@@ -37,7 +37,6 @@ class HttpServer {
   Task<void> serve(std::unique_ptr<Connection> stream, Permit permit);
   Task<void> serve_requests(HttpConnection& connection);
   void record(const HttpConnection& connection, Instant begun);
-  void log(const HttpConnection& connection, const std::string& peer, Instant begun);
 
   Env& env_;
   Metrics& metrics_;

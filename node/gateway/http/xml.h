@@ -9,9 +9,17 @@
 
 #include "base/result.h"
 #include "node/gateway/http/http_message.h"
-#include "node/gateway/http/xml_element.h"
 
 namespace vnetfs::gateway {
+
+struct XmlName {
+  std::string name_space, name;
+  bool operator==(const XmlName&) const = default;
+};
+
+// A text that consists of one element, in a form that is valid and has the same meaning in any other document. Empty
+// if it is no such text.
+std::string element_in(std::string_view text);
 
 // Also for HTML.
 void escape_xml(std::string_view text, std::string& out);

@@ -1,10 +1,15 @@
 #include "node/gateway/objects/download.h"
 
-#include <algorithm>
+#include <isa-l/igzip_lib.h>
 
+#include <algorithm>
+#include <memory>
+
+#include "base/limits.h"
 #include "node/client/transfer/fetcher.h"
-#include "node/gateway/http/body_writer.h"
+#include "node/client/transfer/stream.h"
 #include "node/gateway/http/dates.h"
+#include "node/gateway/http/http_connection.h"
 #include "node/gateway/objects/object_metadata.h"
 
 namespace vnetfs::gateway {
@@ -44,6 +49,80 @@ bool is_compressible(HttpResponse& response, std::uint64_t size) {
 std::string content_range(const ByteRange& range, std::uint64_t size) {
   return "bytes " + std::to_string(range.first) + "-" + std::to_string(range.first + range.length - 1) + "/" +
          std::to_string(size);
+}
+
+constexpr std::size_t kZeros = 64 * kKiB;
+// Compressed at once, so that other connections do not wait for long.
+constexpr std::size_t kCompressedAtOnce = 128 * kKiB;
+
+struct Compressor {
+  Compressor() : tables(ISAL_DEF_LVL1_DEFAULT), output(kCompressedAtOnce) {
+    isal_deflate_init(&stream);
+    stream.gzip_flag = IGZIP_GZIP;
+    stream.level = 1;
+    stream.level_buf = tables.data();
+    stream.level_buf_size = static_cast<std::uint32_t>(tables.size());
+  }
+  isal_zstream stream{};
+  ByteVector tables, output;
+};
+
+// Writes the body of a response whose header has been sent, as it is or compressed with gzip.
+class BodyWriter final : public node::ByteSink {
+ public:
+  BodyWriter(HttpConnection& http, bool gzip)
+      : http_(http), compressor_(gzip ? std::make_unique<Compressor>() : nullptr) {}
+
+  Task<Status> write(std::uint64_t, Buffer bytes) override { co_return co_await add(bytes.view()); }
+  Task<Status> hole(std::uint64_t offset, std::uint64_t length) override;
+  Task<Status> add(ByteView bytes);
+  Task<Status> finish();
+
+ private:
+  Task<Status> compress(ByteView bytes, bool last);
+
+  HttpConnection& http_;
+  std::unique_ptr<Compressor> compressor_;  // null without compression
+};
+
+Task<Status> BodyWriter::compress(ByteView bytes, bool last) {
+  isal_zstream& stream = compressor_->stream;
+  ByteVector& output = compressor_->output;
+  stream.next_in = const_cast<std::uint8_t*>(bytes.data());
+  stream.avail_in = static_cast<std::uint32_t>(bytes.size());
+  stream.end_of_stream = last;
+  while (stream.avail_in > 0 || (last && stream.internal_state.state != ZSTATE_END)) {
+    stream.next_out = output.data();
+    stream.avail_out = static_cast<std::uint32_t>(output.size());
+    if (isal_deflate(&stream) != COMP_OK) co_return Error(Code::internal, "cannot compress the response");
+    CO_RETURN_IF_ERROR(co_await http_.write(ByteView(output).first(output.size() - stream.avail_out)));
+  }
+  co_return Status();
+}
+
+Task<Status> BodyWriter::add(ByteView bytes) {
+  if (!compressor_) co_return co_await http_.write(bytes);
+  while (!bytes.empty()) {
+    const ByteView part = bytes.first(std::min(bytes.size(), kCompressedAtOnce));
+    CO_RETURN_IF_ERROR(co_await compress(part, false));
+    bytes = bytes.subspan(part.size());
+  }
+  co_return Status();
+}
+
+Task<Status> BodyWriter::hole(std::uint64_t, std::uint64_t length) {
+  const ByteVector zeros(static_cast<std::size_t>(std::min<std::uint64_t>(length, kZeros)));
+  while (length > 0) {
+    const std::size_t part = static_cast<std::size_t>(std::min<std::uint64_t>(length, zeros.size()));
+    CO_RETURN_IF_ERROR(co_await add(ByteView(zeros).first(part)));
+    length -= part;
+  }
+  co_return Status();
+}
+
+Task<Status> BodyWriter::finish() {
+  if (compressor_) CO_RETURN_IF_ERROR(co_await compress(ByteView(compressor_->tables).first(0), true));
+  co_return co_await http_.end_body();
 }
 
 // What the body of a response consists of.
@@ -107,6 +186,15 @@ unsigned failed_condition(const HttpRequest& request, const node::Inode& file, c
   if (match.empty() && unmodified && modified_s(file) > *unmodified) return 412;
   if (!none_match.empty()) return lists_etag(none_match, etag) ? 304 : 0;
   return modified && modified_s(file) <= *modified ? 304 : 0;
+}
+
+bool conditions_hold(const HttpRequest& request, const node::Inode& file) {
+  const std::string_view match = request.header("if-match"), none_match = request.header("if-none-match");
+  const std::string etag = etag_of(file);
+  if (!none_match.empty() && lists_etag(none_match, etag)) return false;
+  if (!match.empty()) return lists_etag(match, etag);
+  const auto unmodified = parse_http_date(request.header("if-unmodified-since"));
+  return !unmodified || modified_s(file) <= *unmodified;
 }
 
 Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, node::OpenedFile file,

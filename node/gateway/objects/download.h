@@ -20,5 +20,7 @@ Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferL
 
 // The status if the conditions of the request forbid a normal response, or else 0. `prefix`: of the headers' names.
 unsigned failed_condition(const HttpRequest& request, const node::Inode& file, const std::string& prefix);
+// Whether If-Match, If-None-Match and If-Unmodified-Since permit to change this file or directory.
+bool conditions_hold(const HttpRequest& request, const node::Inode& file);
 
 }  // namespace vnetfs::gateway

@@ -1,11 +1,19 @@
 #include "node/gateway/s3/lifecycle_manager.h"
 
 #include <algorithm>
+#include <functional>
+#include <string>
 
 #include "base/log.h"
+#include "node/client/remote/directory_cursor.h"
 #include "node/gateway/http/uri.h"
+#include "node/gateway/objects/implied_directories.h"
+#include "node/gateway/objects/key_walk.h"
 #include "node/gateway/objects/object_metadata.h"
-#include "node/gateway/s3/lifecycle_pass.h"
+#include "node/gateway/objects/object_target.h"
+#include "node/gateway/s3/lifecycle_rules.h"
+#include "node/model/access/unfinished_uploads.h"
+#include "node/model/schema/path.h"
 
 namespace vnetfs::gateway {
 
@@ -19,6 +27,195 @@ constexpr int kLooksInPeriod = 4;
 
 std::string_view lifecycle_in(const node::Inode& bucket) {
   return text_in(bucket.attributes.xattrs, kLifecycleAttribute);
+}
+
+constexpr std::uint32_t kExpiryPage = 256;
+
+// What the keys of all rules for objects begin with; nothing if there is no such rule.
+std::optional<std::string> common_prefix(const std::vector<LifecycleRule>& rules) {
+  std::optional<std::string> common;
+  for (const LifecycleRule& rule : rules) {
+    if (!rule.enabled || !(rule.days || rule.date_s || rule.expires_markers || rule.noncurrent_days)) continue;
+    if (!common) common = rule.prefix;
+    common->erase(std::ranges::mismatch(*common, rule.prefix).in1, common->end());
+  }
+  return common;
+}
+
+// Listings do not enter symbolic links, except for those in their prefix.
+Task<Status> check_no_links(node::ClientParts& client, std::string bucket, std::string prefix) {
+  const std::string directories = natural_directories(prefix);
+  for (std::size_t end = directories.find('/'); end != std::string::npos; end = directories.find('/', end + 1)) {
+    const std::string path = "/" + bucket + "/" + directories.substr(0, end);
+    auto inode = co_await client.names.stat(path, false, client.timeout);
+    if (!inode.ok()) co_return is_absent(inode.error()) ? Status() : inode.error();
+    if (inode->type == node::FileType::symlink)
+      co_return Error(Code::invalid_path, "nothing expires behind a symbolic link, as in " + path);
+  }
+  co_return Status();
+}
+
+// Applies the lifecycle rules of a bucket once. Everything is removed on condition that it has not changed, so passes
+// can overlap with each other and with clients.
+class LifecyclePass {
+ public:
+  struct Counts {
+    std::uint64_t objects = 0, versions = 0, uploads = 0;  // that were removed
+  };
+  // `confirm` is called for each key and before each removal. It fails if the rules have changed, which ends the pass.
+  LifecyclePass(node::ClientParts& client, std::string bucket, std::vector<LifecycleRule> rules, Duration day,
+                FindVersioning confirm)
+      : client_(client),
+        bucket_(std::move(bucket)),
+        rules_(std::move(rules)),
+        day_(day),
+        confirm_(std::move(confirm)),
+        now_(client.env.clock().wall_now().time_since_epoch().count()) {}
+
+  // Goes on after a key has failed, and returns the first error at the end.
+  Task<Status> run();
+  const Counts& counts() const { return counts_; }
+
+ private:
+  bool is_due(node::FileTime since, const std::optional<std::uint64_t>& days) const;
+  Task<Status> expire_key(const WalkedKey& found);
+  Task<Status> expire_noncurrent(const WalkedKey& found, const NoncurrentVersions& versions);
+  Task<Status> remove_version(const ObjectFile& file);
+  // In the directory of this prefix of keys and in all below it.
+  Task<Status> expire_uploads_below(std::string prefix);
+  Task<Status> expire_uploads(std::string directory);
+
+  node::ClientParts& client_;
+  const std::string bucket_;
+  const std::vector<LifecycleRule> rules_;
+  const Duration day_;
+  const FindVersioning confirm_;
+  const node::FileTime now_;
+  Counts counts_;
+};
+
+bool LifecyclePass::is_due(node::FileTime since, const std::optional<std::uint64_t>& days) const {
+  return days && days_after(since, *days, day_) <= now_;
+}
+
+Task<Status> LifecyclePass::remove_version(const ObjectFile& file) {
+  CO_RETURN_IF_ERROR(co_await confirm_());
+  CO_RETURN_IF_ERROR(co_await remove_unchanged(client_, file));
+  ++counts_.versions;
+  co_return Status();
+}
+
+Task<Status> LifecyclePass::expire_noncurrent(const WalkedKey& found, const NoncurrentVersions& versions) {
+  NoncurrentVersions::Reader reader(versions, std::string(), kExpiryPage);
+  reader.remove_leftovers();
+  const auto current = found.inode ? label_of(*found.inode) : std::nullopt;
+  // When the version before was replaced.
+  node::FileTime replaced = found.inode ? found.inode->attributes.modified : 0;
+  std::optional<ObjectFile> marker;  // if one is the latest version
+  std::uint64_t newer = 0, left = 0;
+  while (true) {
+    CO_ASSIGN_OR_RETURN(auto version, co_await reader.next());
+    if (!version) break;
+    if (version->label == current) continue;
+    const node::Inode& file = version->file.inode;
+    const node::FileTime since = std::max(std::exchange(replaced, file.attributes.modified), file.attributes.born);
+    if (!found.inode && !marker && newer == 0 && version->label.marker) {
+      marker = std::move(version->file);
+      continue;
+    }
+    auto expires = [&](const LifecycleRule& rule) {
+      return is_due(since, rule.noncurrent_days) && newer >= rule.noncurrent_kept.value_or(0) &&
+             rule.applies_to(found.key, file);
+    };
+    const bool due = std::ranges::any_of(rules_, expires);
+    ++newer;
+    if (!due) ++left;
+    if (due) CO_RETURN_IF_ERROR(co_await remove_version(version->file));
+  }
+  auto ends_marker = [&](const LifecycleRule& rule) {
+    const node::Inode& file = marker->inode;
+    return (rule.expires_markers || is_due(stored_at(file), rule.days)) && rule.applies_to(found.key, file);
+  };
+  if (marker && left == 0 && std::ranges::any_of(rules_, ends_marker))
+    CO_RETURN_IF_ERROR(co_await remove_version(*marker));
+  if (left == 0) co_await versions.remove_if_empty();
+  co_return Status();
+}
+
+Task<Status> LifecyclePass::expire_key(const WalkedKey& found) {
+  CO_ASSIGN_OR_RETURN(KeyPaths paths, paths_of(bucket_, found.key));
+  ObjectVersions versions(client_, paths);
+  if (found.has_versions) CO_RETURN_IF_ERROR(co_await expire_noncurrent(found, versions.noncurrent()));
+  if (!found.inode || found.inode->type != node::FileType::regular) co_return Status();
+  const auto expiry = expiry_of(rules_, found.key, *found.inode, day_);
+  if (!expiry || expiry->at > now_) co_return Status();
+  CO_ASSIGN_OR_RETURN(const Versioning versioning, co_await confirm_());
+  ObjectConditions unchanged;
+  unchanged.file_version = found.inode->version;
+  CO_RETURN_IF_ERROR(co_await versions.remove_current(versioning, std::move(unchanged)));
+  ++counts_.objects;
+  co_return Status();
+}
+
+Task<Status> LifecyclePass::expire_uploads_below(std::string prefix) {
+  auto concerns = [&prefix](const LifecycleRule& rule) {
+    return rule.enabled && rule.upload_days && (rule.prefix.starts_with(prefix) || prefix.starts_with(rule.prefix));
+  };
+  if (prefix.size() > kKeyMax || std::ranges::none_of(rules_, concerns)) co_return Status();
+  node::DirectoryCursor cursor(client_.names, "/" + bucket_ + "/" + prefix, client_.timeout);
+  while (cursor.more()) {
+    CO_RETURN_IF_ERROR(co_await confirm_());
+    auto page = co_await cursor.next();
+    if (!page.ok()) co_return is_absent(page.error()) ? Status() : page.error();
+    for (const node::ListedInode& entry : *page) {
+      if (entry.inode.type != node::FileType::directory) continue;
+      if (entry.name == node::kUploadsDirectory)
+        CO_RETURN_IF_ERROR(co_await expire_uploads(uploads_of(bucket_, prefix)));
+      if (is_natural(entry.name)) CO_RETURN_IF_ERROR(co_await expire_uploads_below(prefix + entry.name + "/"));
+    }
+  }
+  co_return Status();
+}
+
+Task<Status> LifecyclePass::expire_uploads(std::string directory) {
+  node::DirectoryCursor cursor(client_.names, directory, client_.timeout);
+  while (cursor.more()) {
+    auto page = co_await cursor.next();
+    if (!page.ok()) co_return is_absent(page.error()) ? Status() : page.error();
+    for (const node::ListedInode& upload : *page) {
+      const std::string key(text_in(upload.inode.attributes.xattrs, kUploadKeyAttribute));
+      auto expires = [&](const LifecycleRule& rule) {
+        return is_due(upload.inode.attributes.born, rule.upload_days) && rule.applies_to(key, upload.inode);
+      };
+      // A tree is removed without a condition, so its name must be one that only an upload has.
+      if (key.empty() || !node::is_upload_id(upload.name) || !std::ranges::any_of(rules_, expires)) continue;
+      CO_RETURN_IF_ERROR(co_await confirm_());
+      const std::string path = directory + "/" + upload.name;
+      auto removed = co_await client_.names.remove_tree(path, client_.timeout);
+      if (!removed.ok() && !removed.is(Code::not_found)) co_return removed.error();
+      if (removed.ok()) ++counts_.uploads;
+    }
+  }
+  co_await remove_implied(client_, directory);
+  co_return Status();
+}
+
+Task<Status> LifecyclePass::run() {
+  Status first = co_await expire_uploads_below(std::string());
+  const auto prefix = common_prefix(rules_);
+  if (!prefix || first.is(Code::cancelled)) co_return first;
+  CO_RETURN_IF_ERROR(co_await check_no_links(client_, bucket_, *prefix));
+  BucketReader directories(client_, "/" + bucket_);
+  KeyWalk walk(directories, {.prefix = *prefix, .versions = true, .page = kExpiryPage});
+  while (true) {
+    CO_ASSIGN_OR_RETURN(const auto found, co_await walk.next());
+    if (!found) co_return first;
+    CO_RETURN_IF_ERROR(co_await confirm_());
+    Status expired = co_await expire_key(*found);
+    if (expired.is(Code::cancelled)) co_return expired;
+    // What a client has changed meanwhile is left to the next pass.
+    if (first.ok() && !expired.is(Code::precondition_failed)) first = std::move(expired);
+  }
 }
 
 }  // namespace

@@ -7,7 +7,6 @@
 #include "node/gateway/http/uri.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/object_metadata.h"
-#include "node/gateway/objects/tags.h"
 #include "node/gateway/objects/version_label.h"
 
 namespace vnetfs::gateway {

@@ -8,7 +8,7 @@
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/object_body.h"
-#include "node/gateway/s3/s3_objects.h"
+#include "node/gateway/s3/s3_request.h"
 
 namespace vnetfs::gateway {
 

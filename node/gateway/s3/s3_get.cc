@@ -8,7 +8,7 @@
 #include "node/gateway/objects/download.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_parts.h"
-#include "node/gateway/s3/s3_objects.h"
+#include "node/gateway/s3/s3_request.h"
 #include "node/model/schema/path.h"
 
 namespace vnetfs::gateway {

@@ -1,6 +1,4 @@
 // Storing and copying objects.
-#include "node/gateway/s3/s3_objects.h"
-
 #include <algorithm>
 
 #include "node/gateway/http/dates.h"
@@ -11,8 +9,8 @@
 #include "node/gateway/objects/object_body.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_writer.h"
-#include "node/gateway/objects/tags.h"
-#include "node/gateway/s3/copied_content.h"
+#include "node/gateway/s3/s3_request.h"
+#include "node/gateway/s3/slow_response.h"
 #include "node/model/schema/content_attributes.h"
 
 namespace vnetfs::gateway {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "node/gateway/s3/s3_objects.h"
+#include "node/gateway/s3/s3_request.h"
 #include "node/gateway/s3/signature.h"
 #include "node/gateway/s3/signature_v2.h"
 #include "node/gateway/s3/upload_form.h"

@@ -4,11 +4,11 @@
 
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/object_body.h"
-#include "node/gateway/objects/tags.h"
+#include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/s3/cors.h"
 #include "node/gateway/s3/public_policy.h"
 #include "node/gateway/s3/publication.h"
-#include "node/gateway/s3/s3_objects.h"
+#include "node/gateway/s3/s3_request.h"
 #include "node/model/access/rights.h"
 
 namespace vnetfs::gateway {

@@ -1,5 +1,9 @@
 #include "node/gateway/s3/slow_response.h"
 
+#include <algorithm>
+
+#include "base/yield.h"
+#include "node/client/transfer/joined_ranges.h"
 #include "node/gateway/http/xml.h"
 
 namespace vnetfs::gateway {
@@ -8,6 +12,29 @@ namespace {
 
 // The second one after a client has closed its connection cannot be written.
 constexpr Duration kSignOfLife = milliseconds(500);
+
+constexpr std::uint64_t kCopiedContentMax = 5 * kGiB;
+// Before other requests are served again.
+constexpr std::size_t kCopiedAtOnce = 256 * kKiB;
+
+// Reads at the pace of other requests, since holes arrive without any wait, and only while the client is there.
+class CopiedContent final : public node::ByteSource {
+ public:
+  CopiedContent(node::ClientParts& client, node::SourceRange range, const SlowResponse& response)
+      : loop_(client.env.loop()),
+        ranges_(client.env, client.files, client.holders, std::vector(1, std::move(range)), client.timeout),
+        response_(response) {}
+  Task<Result<node::Piece>> read(MutableBytes into) override {
+    co_await yield(loop_);
+    if (response_.client_gone()) co_return Error(Code::closed, "the client closed the connection");
+    co_return co_await ranges_.read(into.first(std::min(into.size(), kCopiedAtOnce)));
+  }
+
+ private:
+  Loop& loop_;
+  node::JoinedRanges ranges_;
+  const SlowResponse& response_;
+};
 
 }  // namespace
 
@@ -36,6 +63,17 @@ Task<Reply> SlowResponse::send(HttpResponse head, Task<Reply> work) {
   if (sent.ok()) sent = co_await http_.end_body();
   if (!sent.ok()) http_.close();
   co_return already_sent();
+}
+
+Task<Reply> copy_content(S3Request& at, node::SourceRange range, std::string algorithm, HttpResponse head,
+                         StoreCopy store) {
+  if (range.length > kCopiedContentMax)
+    co_return refuse(s3::kInvalidRequest, "a request can copy at most 5 GiB; copy the object in smaller parts");
+  SlowResponse response(at.client.env, at.http);
+  CopiedContent content(at.client, range, response);
+  HashedSource hashed(content, {.algorithm = std::move(algorithm)});
+  if (is_long_copy(range)) co_return co_await response.send(std::move(head), store(hashed));
+  co_return co_await store(hashed);
 }
 
 }  // namespace vnetfs::gateway

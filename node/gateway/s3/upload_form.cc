@@ -5,10 +5,10 @@
 #include "base/hash.h"
 #include "node/gateway/http/uri.h"
 #include "node/gateway/http/xml.h"
-#include "node/gateway/objects/hashed_source.h"
+#include "node/gateway/objects/object_body.h"
+#include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_writer.h"
-#include "node/gateway/objects/tags.h"
-#include "node/gateway/s3/s3_objects.h"
+#include "node/gateway/s3/s3_request.h"
 #include "node/gateway/s3/signature.h"
 
 namespace vnetfs::gateway {
