@@ -17,10 +17,10 @@ inline constexpr Duration kApiTimeout = seconds(10);
 
 struct ApiRequest {
   // Empty if there is none.
-  std::string parameter(std::string_view name) const { return request.parameter_text(name); }
+  std::string parameter(std::string_view name) const { return head.parameter_text(name); }
 
   gateway::HttpConnection& http;
-  const gateway::HttpRequest& request;
+  const gateway::HttpRequest& head;
   const Viewer& viewer;
   node::ClientParts& client;  // with the rights of the viewer's key
 };

@@ -129,14 +129,14 @@ const ApiCommand* CommandApi::find(const std::string& name) const {
   return found == commands_.end() ? nullptr : &found->second;
 }
 
-Task<gateway::Reply> CommandApi::run(const ApiCommand& command, ApiRequest& at) {
-  const auto invocation = invocation_of(command, at.request.query);
+Task<gateway::Reply> CommandApi::run(const ApiCommand& command, ApiRequest& request) {
+  const auto invocation = invocation_of(command, request.head.query);
   if (!invocation.ok()) co_return error_reply(invocation.error());
-  auto permit = co_await running_.acquire(at.client, 1);
+  auto permit = co_await running_.acquire(request.client, 1);
   if (!permit.ok()) co_return error_reply(permit.error());
   std::ostringstream text;
   cli::Output out(true, text, text);
-  remote::Remote remote(at.client, kApiTimeout);
+  remote::Remote remote(request.client, kApiTimeout);
   const Duration limit = command.effect == Effect::files ? kFileCommandTime : kCommandTime;
   const Status done = co_await with_timeout(env_, limit, run_command(command, remote, *invocation, out));
   out.finish(done);

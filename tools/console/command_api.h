@@ -24,7 +24,7 @@ class CommandApi {
   explicit CommandApi(Env& env);
   // `name`: such as "key/create". Null if there is no such command.
   const ApiCommand* find(const std::string& name) const;
-  Task<gateway::Reply> run(const ApiCommand& command, ApiRequest& at);
+  Task<gateway::Reply> run(const ApiCommand& command, ApiRequest& request);
 
  private:
   Env& env_;

@@ -97,15 +97,15 @@ class Console final : public gateway::NodePages {
     if (route == "GET stream") co_return co_await reports_.stream(http, *viewer);
     const auto client = co_await keys_.client(viewer->key_id, viewer->key.secret);
     if (!client.ok()) co_return error_reply(client.error());
-    ApiRequest at{http, http.request(), *viewer, (*client)->parts};
-    if (route == "GET list") co_return co_await list_files(at);
-    if (route == "GET search") co_return co_await search_files(at);
-    if (route == "GET content") co_return co_await send_content(at, limits_);
-    if (route == "PUT content") co_return co_await store_content(at);
-    if (route == "POST share") co_return co_await share_file(at);
+    ApiRequest request{http, http.request(), *viewer, (*client)->parts};
+    if (route == "GET list") co_return co_await list_files(request);
+    if (route == "GET search") co_return co_await search_files(request);
+    if (route == "GET content") co_return co_await send_content(request, limits_);
+    if (route == "PUT content") co_return co_await store_content(request);
+    if (route == "POST share") co_return co_await share_file(request);
     const ApiCommand* command = commands_.find(name);
     if (!command) co_return no_such_page();
-    co_return co_await answer_command(*command, at);
+    co_return co_await answer_command(*command, request);
   }
 
   Reply answer_session(const HttpRequest& request, const Viewer& viewer) {
@@ -122,17 +122,18 @@ class Console final : public gateway::NodePages {
     return reply;
   }
 
-  Task<Reply> store_content(ApiRequest& at) {
-    Reply reply = co_await rest_.store_body(at.http, at.client, at.viewer.key, at.parameter("path"));
+  Task<Reply> store_content(ApiRequest& request) {
+    Reply reply =
+        co_await rest_.store_body(request.http, request.client, request.viewer.key, request.parameter("path"));
     co_return with_json_error(std::move(reply));
   }
 
-  Task<Reply> answer_command(const ApiCommand& command, ApiRequest& at) {
+  Task<Reply> answer_command(const ApiCommand& command, ApiRequest& request) {
     const char* method = command.effect == ApiCommand::Effect::none ? "GET" : "POST";
-    if (at.request.method != method) co_return only_with(method);
-    Reply reply = co_await commands_.run(command, at);
+    if (request.head.method != method) co_return only_with(method);
+    Reply reply = co_await commands_.run(command, request);
     if (command.effect != ApiCommand::Effect::cluster || reply.head.status != 200) co_return reply;
-    if (command.command.name == "key revoke") authenticator_.sign_out_all_of(at.parameter("arg"));
+    if (command.command.name == "key revoke") authenticator_.sign_out_all_of(request.parameter("arg"));
     reports_.expire();
     co_return reply;
   }

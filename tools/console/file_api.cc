@@ -43,8 +43,8 @@ std::string_view shown_type(const std::string& path) {
   return std::string_view();
 }
 
-Reply file_error(ApiRequest& at, Attempt attempt, const std::string& path, const Error& error) {
-  return error_reply(remote::Remote(at.client, kApiTimeout).failed(attempt, path, error));
+Reply file_error(ApiRequest& request, Attempt attempt, const std::string& path, const Error& error) {
+  return error_reply(remote::Remote(request.client, kApiTimeout).failed(attempt, path, error));
 }
 
 Reply entries_reply(nlohmann::json entries, bool more) {
@@ -54,7 +54,7 @@ Reply entries_reply(nlohmann::json entries, bool more) {
 Error not_a_file(const std::string& path) { return Error(Code::invalid_argument, path + " is not a regular file"); }
 
 // The path and query of a presigned URL.
-std::string presign(const ApiRequest& at, const std::string& path, std::int64_t now_ns, Duration life) {
+std::string presign(const ApiRequest& request, const std::string& path, std::int64_t now_ns, Duration life) {
   gateway::Signature signature;
   signature.time = gateway::iso_date(now_ns).substr(0, std::string_view("2026-12-22T08:45:00").size()) + "Z";
   std::erase_if(signature.time, [](char c) { return c == '-' || c == ':'; });
@@ -62,13 +62,13 @@ std::string presign(const ApiRequest& at, const std::string& path, std::int64_t 
   signature.headers = {"host"};
   signature.payload = "UNSIGNED-PAYLOAD";
   gateway::HttpRequest get{
-      .method = "GET", .headers = {{"host", std::string(at.request.header("host"))}}, .path = path};
+      .method = "GET", .headers = {{"host", std::string(request.head.header("host"))}}, .path = path};
   get.query = {{"X-Amz-Algorithm", "AWS4-HMAC-SHA256"},
-               {"X-Amz-Credential", at.viewer.key_id + "/" + signature.scope},
+               {"X-Amz-Credential", request.viewer.key_id + "/" + signature.scope},
                {"X-Amz-Date", signature.time},
                {"X-Amz-Expires", std::to_string(life / seconds(1))},
                {"X-Amz-SignedHeaders", "host"}};
-  const Id key = gateway::signing_key(node::s3_secret_of(at.viewer.key.secret), signature.scope);
+  const Id key = gateway::signing_key(node::s3_secret_of(request.viewer.key.secret), signature.scope);
   std::string link = gateway::uri_encode(path, gateway::Slashes::keep) + "?";
   for (const gateway::HttpField& field : get.query)
     link += field.name + "=" + gateway::uri_encode(field.value, gateway::Slashes::encode) + "&";
@@ -77,30 +77,30 @@ std::string presign(const ApiRequest& at, const std::string& path, std::int64_t 
 
 }  // namespace
 
-Task<Reply> list_files(ApiRequest& at) {
-  const std::string path = at.parameter("path");
-  auto page = co_await at.client.names.list(path, at.parameter("after"), kListed, kApiTimeout);
-  if (!page.ok()) co_return file_error(at, Attempt::list, path, page.error());
+Task<Reply> list_files(ApiRequest& request) {
+  const std::string path = request.parameter("path");
+  auto page = co_await request.client.names.list(path, request.parameter("after"), kListed, kApiTimeout);
+  if (!page.ok()) co_return file_error(request, Attempt::list, path, page.error());
   nlohmann::json entries = nlohmann::json::array();
   for (const auto& entry : page->entries)
     entries.push_back(node::file_json(remote::below(path, entry.name), entry.inode));
   co_return entries_reply(std::move(entries), page->more);
 }
 
-Task<Reply> search_files(ApiRequest& at) {
-  const std::string top = at.parameter("path"), wanted = gateway::lower_case(at.parameter("name"));
-  const Instant deadline = at.client.env.now() + kSearchTime;
+Task<Reply> search_files(ApiRequest& request) {
+  const std::string top = request.parameter("path"), wanted = gateway::lower_case(request.parameter("name"));
+  const Instant deadline = request.client.env.now() + kSearchTime;
   nlohmann::json found = nlohmann::json::array();
   std::deque<std::string> waiting(1, top);
   std::string after;
   bool skipped = false;
   for (std::size_t searched = 0; !waiting.empty();) {
-    if (searched >= kSearchedMax || found.size() >= kFoundMax || at.client.env.now() >= deadline) break;
+    if (searched >= kSearchedMax || found.size() >= kFoundMax || request.client.env.now() >= deadline) break;
     const std::string directory = waiting.front();
-    auto page = co_await at.client.names.list(directory, after, kListed, kApiTimeout);
+    auto page = co_await request.client.names.list(directory, after, kListed, kApiTimeout);
     // Directories can be removed meanwhile.
     const bool gone = page.is(Code::not_found) && directory != top;
-    if (!page.ok() && !gone) co_return file_error(at, Attempt::list, directory, page.error());
+    if (!page.ok() && !gone) co_return file_error(request, Attempt::list, directory, page.error());
     const bool more = page.ok() && page->more && !page->entries.empty();
     after = more ? page->entries.back().name : std::string();
     if (!more) waiting.pop_front();
@@ -121,12 +121,12 @@ Task<Reply> search_files(ApiRequest& at) {
   co_return entries_reply(std::move(found), skipped || !waiting.empty());
 }
 
-Task<Reply> send_content(ApiRequest& at, gateway::TransferLimits& limits) {
-  const std::string path = at.parameter("path");
-  auto file = co_await at.client.files.open(path, kApiTimeout);
-  if (!file.ok()) co_return file_error(at, Attempt::read, path, file.error());
+Task<Reply> send_content(ApiRequest& request, gateway::TransferLimits& limits) {
+  const std::string path = request.parameter("path");
+  auto file = co_await request.client.files.open(path, kApiTimeout);
+  if (!file.ok()) co_return file_error(request, Attempt::read, path, file.error());
   if (file->inode.type != node::FileType::regular) co_return error_reply(not_a_file(path));
-  const std::string_view type = at.request.parameter("download") ? std::string_view() : shown_type(path);
+  const std::string_view type = request.head.parameter("download") ? std::string_view() : shown_type(path);
   const std::string name = gateway::uri_encode(remote::last_name(path), gateway::Slashes::encode);
   gateway::HttpResponse response;
   response.add("Content-Type", type.empty() ? "application/octet-stream" : std::string(type));
@@ -139,23 +139,24 @@ Task<Reply> send_content(ApiRequest& at, gateway::TransferLimits& limits) {
   response.add("Accept-Ranges", "bytes");
   response.add("Cache-Control", "no-store");
   const gateway::DownloadOptions options;
-  Reply reply = co_await gateway::send_file(at.http, at.client, limits, std::move(*file), std::move(response), options);
+  Reply reply =
+      co_await gateway::send_file(request.http, request.client, limits, std::move(*file), std::move(response), options);
   co_return with_json_error(std::move(reply));
 }
 
-Task<Reply> share_file(ApiRequest& at) {
-  const auto life = requested_life(at.request, "24h");
+Task<Reply> share_file(ApiRequest& request) {
+  const auto life = requested_life(request.head, "24h");
   if (!life.ok()) co_return error_reply(life.error());
-  const auto parsed = node::Path::parse(at.parameter("path"));
+  const auto parsed = node::Path::parse(request.parameter("path"));
   if (!parsed.ok()) co_return error_reply(parsed.error());
   const std::string path = parsed->to_string();
-  auto file = co_await at.client.names.stat(path, true, kApiTimeout);
-  if (!file.ok()) co_return file_error(at, Attempt::read, path, file.error());
+  auto file = co_await request.client.names.stat(path, true, kApiTimeout);
+  if (!file.ok()) co_return file_error(request, Attempt::read, path, file.error());
   if (file->type != node::FileType::regular) co_return error_reply(not_a_file(path));
   if (path.rfind('/') == 0 || path.starts_with("/_/"))
     co_return error_reply(Error(Code::invalid_argument, "cannot share " + path + ": it is in no bucket of S3"));
-  const std::int64_t now_ns = at.client.env.clock().wall_now().time_since_epoch().count();
-  const nlohmann::json shared = {{"link", presign(at, path, now_ns, *life)},
+  const std::int64_t now_ns = request.client.env.clock().wall_now().time_since_epoch().count();
+  const nlohmann::json shared = {{"link", presign(request, path, now_ns, *life)},
                                  {"expires", node::time_text(now_ns + life->count())}};
   co_return json_reply(json_text(shared));
 }

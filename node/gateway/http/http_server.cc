@@ -112,7 +112,7 @@ HttpServer::HttpServer(Env& env, Metrics& metrics, Handler handler)
     : env_(env),
       metrics_(metrics),
       handler_(std::move(handler)),
-      places_(env.loop(), kConnectionsMax),
+      slots_(env.loop(), kConnectionsMax),
       accepting_(env.loop()),
       serving_(env.loop()) {}
 
@@ -128,7 +128,7 @@ Task<void> HttpServer::accept() {
     if (stream.is(Code::closed) || stream.is(Code::cancelled)) co_return;
     if (stream.ok()) {
       if (!make_space_for((*stream)->peer().host)) continue;
-      auto permit = co_await places_.acquire(1);
+      auto permit = co_await slots_.acquire(1);
       if (!permit.ok()) co_return;
       serving_.spawn(serve(std::move(*stream), std::move(*permit)));
       continue;
@@ -144,7 +144,7 @@ bool HttpServer::make_space_for(const std::string& peer) {
   for (HttpConnection* connection : connections_)
     if (connection->stream().peer().host == peer) of_peer.push_back(connection);
   if (of_peer.size() >= kPeerConnectionsMax) return close_one(of_peer);
-  if (places_.used() == places_.limit()) close_one({connections_.begin(), connections_.end()});
+  if (slots_.used() == slots_.limit()) close_one({connections_.begin(), connections_.end()});
   return true;
 }
 
@@ -182,8 +182,8 @@ Task<void> HttpServer::serve_requests(HttpConnection& connection) {
     // Without a response, the client must see that the connection ends.
     if (connection.status() == 0) co_return;
     again = co_await connection.finish();
-    // A new connection waits for this place.
-    if (places_.waiting() > 0) co_return;
+    // A new connection waits for this slot.
+    if (slots_.waiting() > 0) co_return;
   }
 }
 

@@ -32,7 +32,7 @@ class HttpServer {
 
  private:
   Task<void> accept();
-  // Closes a connection if there is no place. False if the peer has too many.
+  // Closes a connection if no slot is free. False if the peer has too many.
   bool make_space_for(const std::string& peer);
   Task<void> serve(std::unique_ptr<Connection> stream, Permit permit);
   Task<void> serve_requests(HttpConnection& connection);
@@ -44,7 +44,7 @@ class HttpServer {
   std::function<void(std::string_view)> write_log_;  // may be empty
   std::shared_ptr<const TlsCertificate> certificate_;
   std::unique_ptr<Listener> listener_;
-  Semaphore places_;
+  Semaphore slots_;
   std::set<HttpConnection*> connections_;
   bool stopping_ = false;
   TaskGroup accepting_;

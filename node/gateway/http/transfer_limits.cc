@@ -11,7 +11,7 @@ namespace {
 constexpr std::size_t kUploadMemory = 1 * kGiB, kLargeDownloadsMax = 64, kTextMemory = 64 * kMiB;
 // Each one needs half a MiB.
 constexpr std::size_t kCompressionsMax = 64;
-constexpr Duration kPlaceTimeout = seconds(10);
+constexpr Duration kAcquireTimeout = seconds(10);
 
 }  // namespace
 
@@ -52,12 +52,12 @@ Task<Result<KeyPermit>> SharedLimit::acquire(node::ClientParts& client, std::siz
   const OfKey& key = keys_[&client];
   if (key.waiting.empty() && fits_share(limit_, used_, key.used, units, client.administrator))
     co_return KeyPermit(*this, client, units);
-  auto permit = co_await with_timeout(client.env, kPlaceTimeout, wait_for_place(client, units));
+  auto permit = co_await with_timeout(client.env, kAcquireTimeout, wait_for_units(client, units));
   if (permit.is(Code::timed_out)) co_return Error(Code::busy, "too many requests are in progress; try again");
   co_return permit;
 }
 
-Task<Result<KeyPermit>> SharedLimit::wait_for_place(node::ClientParts& client, std::size_t units) {
+Task<Result<KeyPermit>> SharedLimit::wait_for_units(node::ClientParts& client, std::size_t units) {
   OfKey& key = keys_[&client];
   const auto turn = key.waiting.insert(key.waiting.end(), units);
   bool woken = true;

@@ -51,7 +51,7 @@ class SharedLimit {
   ~SharedLimit() { CHECK(used_ == 0); }
   void set_limit(std::size_t limit) { limit_ = limit; }
 
-  // Waits a moment, behind earlier requests of the key. `busy` if there is still no place: a client does better to
+  // Waits a moment, behind earlier requests of the key. `busy` if the units are not free: a client does better to
   // repeat its request than to wait behind transfers that may take hours.
   Task<Result<KeyPermit>> acquire(node::ClientParts& client, std::size_t units);
 
@@ -61,7 +61,7 @@ class SharedLimit {
     std::size_t used = 0;
     std::list<std::size_t> waiting;  // units, in order of arrival
   };
-  Task<Result<KeyPermit>> wait_for_place(node::ClientParts& client, std::size_t units);
+  Task<Result<KeyPermit>> wait_for_units(node::ClientParts& client, std::size_t units);
   // After a key has released units, or has stopped waiting.
   void note_change(const node::ClientParts* client);
 

@@ -49,8 +49,8 @@ Task<Status> remove_hidden(node::ClientParts& client, const KeyPaths& paths, con
 }  // namespace
 
 // Files move from the natural path to the escaped one, and never back; so they are looked for in this order.
-Task<Result<ObjectPlace>> locate_object(node::ClientParts& client, const KeyPaths& paths, SymbolicLinks links) {
-  ObjectPlace place{.path = paths.escaped};
+Task<Result<ObjectLocation>> locate_object(node::ClientParts& client, const KeyPaths& paths, SymbolicLinks links) {
+  ObjectLocation place{.path = paths.escaped};
   if (!paths.natural.empty()) {
     auto inode = co_await client.names.stat(paths.natural, links == SymbolicLinks::follow, client.timeout);
     if (!inode.ok() && !is_absent(inode.error())) co_return inode.error();

@@ -11,12 +11,12 @@ namespace vnetfs::gateway {
 
 enum class SymbolicLinks { follow, refuse };
 
-struct ObjectPlace {
+struct ObjectLocation {
   std::optional<ObjectFile> file;
   std::string path;  // of the file, or where a new one belongs
 };
 // `invalid_path` if the natural path is a symbolic link that is refused, or a special file.
-Task<Result<ObjectPlace>> locate_object(node::ClientParts& client, const KeyPaths& paths, SymbolicLinks links);
+Task<Result<ObjectLocation>> locate_object(node::ClientParts& client, const KeyPaths& paths, SymbolicLinks links);
 // `not_found` if there is no such file.
 Task<Result<node::OpenedFile>> open_object(node::ClientParts& client, const KeyPaths& paths);
 

@@ -15,11 +15,11 @@ ObjectTarget::ObjectTarget(node::ClientParts& client, KeyPaths paths, FindVersio
       conditions_(std::move(conditions)),
       path_(versions_.paths().natural.empty() ? versions_.paths().escaped : versions_.paths().natural) {}
 
-Task<Result<ObjectPlace>> ObjectTarget::locate(SymbolicLinks links) {
+Task<Result<ObjectLocation>> ObjectTarget::locate(SymbolicLinks links) {
   auto place = co_await locate_object(client_, versions_.paths(), links);
   // A key that may only write can still create what does not exist.
   if (place.is(Code::permission_denied) && conditions_.none_match == "*" && !conditions_.need_object())
-    place = ObjectPlace{.path = path_};
+    place = ObjectLocation{.path = path_};
   if (!place.ok()) co_return place;
   path_ = place->path;
   if (place->file) CO_RETURN_IF_ERROR(conditions_.check(place->file->inode));
@@ -59,7 +59,7 @@ Task<Status> ObjectTarget::prepare(node::Change& change, node::Attributes& attri
       co_return Status();
     }
     const SymbolicLinks links = versioned ? SymbolicLinks::refuse : SymbolicLinks::follow;
-    CO_ASSIGN_OR_RETURN(const ObjectPlace place, co_await locate(links));
+    CO_ASSIGN_OR_RETURN(const ObjectLocation place, co_await locate(links));
     change.only_if.other_name = other_name();
     change.only_if.absent = !place.file;
     if (place.file) change.only_if.version = place.file->inode.version;

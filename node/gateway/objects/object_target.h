@@ -35,7 +35,7 @@ class ObjectTarget {
   bool lacks_object() const { return lacks_object_; }
 
  private:
-  Task<Result<ObjectPlace>> locate(SymbolicLinks links);
+  Task<Result<ObjectLocation>> locate(SymbolicLinks links);
   // Makes it a condition for a new file that the object does not exist under its other path.
   std::string other_name() const;
 

@@ -45,8 +45,8 @@ Task<Result<std::optional<ObjectFile>>> ObjectVersions::find(std::string id) {
   for (unsigned tries = 0;; ++tries) {
     auto located = co_await locate_object(client_, paths_, SymbolicLinks::refuse);
     // A symbolic link or a special file that has taken the name is no version, and hides none.
-    if (located.is(Code::invalid_path)) located = ObjectPlace();
-    CO_ASSIGN_OR_RETURN(ObjectPlace place, std::move(located));
+    if (located.is(Code::invalid_path)) located = ObjectLocation();
+    CO_ASSIGN_OR_RETURN(ObjectLocation place, std::move(located));
     if (place.file && (id == kNullVersion || id == version_id_of(place.file->inode))) {
       CO_ASSIGN_OR_RETURN(const bool changed_copy, co_await noncurrent_.has_original_of(place.file->inode));
       if (changed_copy ? id == kNullVersion : id == version_id_of(place.file->inode)) co_return std::move(place.file);
@@ -115,7 +115,7 @@ Task<Result<VersionLabel>> ObjectVersions::prepare_replacement(const std::option
 Task<Result<Deletion>> ObjectVersions::remove_unversioned(ObjectConditions conditions) {
   for (unsigned tries = 0; conditions.any(); ++tries) {
     CO_RETURN_IF_ERROR(co_await wait_to_repeat(client_.env, tries));
-    CO_ASSIGN_OR_RETURN(const ObjectPlace place, co_await locate_object(client_, paths_, SymbolicLinks::refuse));
+    CO_ASSIGN_OR_RETURN(const ObjectLocation place, co_await locate_object(client_, paths_, SymbolicLinks::refuse));
     if (!place.file) co_return Deletion();
     CO_RETURN_IF_ERROR(conditions.check(place.file->inode));
     Status removed = co_await remove_object_file(client_, paths_, *place.file);
@@ -129,7 +129,7 @@ Task<Result<Deletion>> ObjectVersions::remove_unversioned(ObjectConditions condi
 Task<Result<Deletion>> ObjectVersions::add_marker(Versioning versioning, ObjectConditions conditions) {
   for (unsigned tries = 0;; ++tries) {
     CO_RETURN_IF_ERROR(co_await wait_to_repeat(client_.env, tries));
-    CO_ASSIGN_OR_RETURN(const ObjectPlace place, co_await locate_object(client_, paths_, SymbolicLinks::refuse));
+    CO_ASSIGN_OR_RETURN(const ObjectLocation place, co_await locate_object(client_, paths_, SymbolicLinks::refuse));
     if (place.file) {
       CO_RETURN_IF_ERROR(conditions.check(place.file->inode));
     } else if (conditions.any()) {
@@ -143,7 +143,7 @@ Task<Result<Deletion>> ObjectVersions::add_marker(Versioning versioning, ObjectC
     std::uint64_t sequence = *greatest + 1;
     if (!place.file) {
       // The latest version was in neither place if it became current between the two reads.
-      CO_ASSIGN_OR_RETURN(const ObjectPlace now, co_await locate_object(client_, paths_, SymbolicLinks::refuse));
+      CO_ASSIGN_OR_RETURN(const ObjectLocation now, co_await locate_object(client_, paths_, SymbolicLinks::refuse));
       if (now.file) continue;
       sequence = std::max(sequence, sequence_now(client_.env));
     }
@@ -220,7 +220,7 @@ Task<Result<Deletion>> ObjectVersions::remove_version(std::string id, ObjectCond
 
 Task<Status> ObjectVersions::expose_latest(std::uint64_t removed, bool caused) {
   for (unsigned tries = 0;; ++tries) {
-    CO_ASSIGN_OR_RETURN(const ObjectPlace place, co_await locate_object(client_, paths_, SymbolicLinks::refuse));
+    CO_ASSIGN_OR_RETURN(const ObjectLocation place, co_await locate_object(client_, paths_, SymbolicLinks::refuse));
     if (place.file && !caused) co_return Status();
     CO_ASSIGN_OR_RETURN(const auto latest, co_await noncurrent_.latest());
     if (!latest) co_return Status();

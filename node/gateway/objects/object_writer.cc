@@ -97,12 +97,12 @@ Task<Result<node::OpenedUpload>> ObjectWriter::open_upload(std::string path, std
   }
 }
 
-Task<Result<node::Inode>> ObjectWriter::commit(std::string path, node::CommitRequest order, node::Change change) {
-  set_labels(order.attributes.xattrs, order.manifest.etag, labels_());
-  Send send = [this, &order](const std::string& to, const node::Change& conditions) {
-    return files_.commit(to, order, conditions);
+Task<Result<node::Inode>> ObjectWriter::commit(std::string path, node::CommitRequest request, node::Change change) {
+  set_labels(request.attributes.xattrs, request.manifest.etag, labels_());
+  Send send = [this, &request](const std::string& to, const node::Change& conditions) {
+    return files_.commit(to, request, conditions);
   };
-  co_return co_await commit_with(path, std::move(change), order.attributes, std::move(send));
+  co_return co_await commit_with(path, std::move(change), request.attributes, std::move(send));
 }
 
 Task<Status> ObjectWriter::renew_upload(node::UploadKey upload, Duration timeout) {
@@ -118,8 +118,8 @@ Task<Status> ObjectWriter::refer(node::UploadKey upload, std::vector<ChunkId> ch
   return files_.refer(std::move(upload), std::move(chunks), timeout);
 }
 
-Task<Result<node::Inode>> ObjectWriter::edit(std::string path, node::EditRequest order, node::Change change) {
-  return files_.edit(std::move(path), std::move(order), std::move(change));
+Task<Result<node::Inode>> ObjectWriter::edit(std::string path, node::EditRequest request, node::Change change) {
+  return files_.edit(std::move(path), std::move(request), std::move(change));
 }
 
 Task<Status> ObjectWriter::abort_upload(node::UploadKey upload, Duration timeout) {

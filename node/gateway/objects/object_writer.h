@@ -46,8 +46,8 @@ class ObjectWriter final : public node::MetadataClient {
   Task<Status> renew_upload(node::UploadKey upload, Duration timeout) override;
   Task<Status> add_copies(node::UploadKey upload, std::vector<node::StoredCopies> copies, Duration timeout) override;
   Task<Status> refer(node::UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) override;
-  Task<Result<node::Inode>> commit(std::string path, node::CommitRequest order, node::Change change) override;
-  Task<Result<node::Inode>> edit(std::string path, node::EditRequest order, node::Change change) override;
+  Task<Result<node::Inode>> commit(std::string path, node::CommitRequest request, node::Change change) override;
+  Task<Result<node::Inode>> edit(std::string path, node::EditRequest request, node::Change change) override;
   Task<Status> abort_upload(node::UploadKey upload, Duration timeout) override;
   Task<Result<std::vector<std::optional<node::ChunkRecord>>>> find_chunks(std::vector<ChunkId> chunks,
                                                                           Duration timeout) override;

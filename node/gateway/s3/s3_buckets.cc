@@ -39,12 +39,12 @@ std::set<std::string> granted_buckets(const node::Rights* rights) {
   return names;
 }
 
-Task<Result<std::vector<Bucket>>> find_buckets(S3Request& at) {
+Task<Result<std::vector<Bucket>>> find_buckets(S3Request& request) {
   std::vector<Bucket> buckets;
   auto add = [&buckets](std::string name, const node::Inode& inode) {
     if (inode.type == node::FileType::directory) buckets.push_back({std::move(name), inode.attributes.born});
   };
-  node::DirectoryCursor cursor(at.client.names, "/", at.client.timeout);
+  node::DirectoryCursor cursor(request.client.names, "/", request.client.timeout);
   while (cursor.more()) {
     auto page = co_await cursor.next();
     if (page.is(Code::permission_denied)) break;
@@ -52,23 +52,23 @@ Task<Result<std::vector<Bucket>>> find_buckets(S3Request& at) {
     for (const auto& named : *page) add(named.name, named.inode);
   }
   if (!cursor.more()) co_return buckets;
-  for (const std::string& name : granted_buckets(at.rights())) {
-    auto inode = co_await at.client.names.stat("/" + name, true, at.client.timeout);
+  for (const std::string& name : granted_buckets(request.rights())) {
+    auto inode = co_await request.client.names.stat("/" + name, true, request.client.timeout);
     if (inode.ok()) add(name, *inode);
   }
   co_return buckets;
 }
 
 // Fails with `not_empty` if the bucket has an object or a version.
-Task<Status> check_empty(S3Request& at, std::string path) {
-  BucketReader directories(at.client, std::move(path));
+Task<Status> check_empty(S3Request& request, std::string path) {
+  BucketReader directories(request.client, std::move(path));
   KeyWalk walk(directories, {.versions = true, .page = kEmptinessPage});
   while (true) {
     CO_ASSIGN_OR_RETURN(const auto found, co_await walk.next());
     if (!found) co_return Status();
     if (found->inode) co_return Code::not_empty;
-    CO_ASSIGN_OR_RETURN(const KeyPaths paths, paths_of(at.bucket, found->key));
-    const NoncurrentVersions versions(at.client, paths.versions);
+    CO_ASSIGN_OR_RETURN(const KeyPaths paths, paths_of(request.bucket, found->key));
+    const NoncurrentVersions versions(request.client, paths.versions);
     CO_ASSIGN_OR_RETURN(const auto latest, co_await versions.latest());
     if (latest) co_return Code::not_empty;
     co_await versions.remove_if_empty();
@@ -76,24 +76,25 @@ Task<Status> check_empty(S3Request& at, std::string path) {
 }
 
 // Nothing of a removed bucket applies to the next one with its name.
-Task<void> forget_bucket(S3Request& at) {
-  const node::Inode& directory = at.settings->directory;
+Task<void> forget_bucket(S3Request& request) {
+  const node::Inode& directory = request.settings->directory;
   if (directory.attributes.xattrs.empty()) co_return;
   node::Inode gone;
   gone.id = directory.id;
   // A key that stays because the client may not revoke it cannot be used for another bucket.
   static constexpr std::array kKinds = {Publication::acl, Publication::policy, Publication::listing};
   for (const Publication kind : kKinds)
-    if (!published_key(directory, kind).empty()) (void)(co_await withdraw(at.client, at.bucket, gone, kind)).ok();
-  (void)(co_await at.buckets.wait_for_all_nodes()).ok();
+    if (!published_key(directory, kind).empty())
+      (void)(co_await withdraw(request.client, request.bucket, gone, kind)).ok();
+  (void)(co_await request.buckets.wait_for_all_nodes()).ok();
 }
 
 }  // namespace
 
-Task<Reply> list_buckets(S3Request& at) {
-  CO_ASSIGN_OR_EXPLAIN(auto buckets, co_await find_buckets(at), s3::kNoSuchBucket);
-  const std::string *prefix = at.request.parameter("prefix"), *after = at.request.parameter("continuation-token"),
-                    *most = at.request.parameter("max-buckets");
+Task<Reply> list_buckets(S3Request& request) {
+  CO_ASSIGN_OR_EXPLAIN(auto buckets, co_await find_buckets(request), s3::kNoSuchBucket);
+  const std::string *prefix = request.head.parameter("prefix"), *after = request.head.parameter("continuation-token"),
+                    *most = request.head.parameter("max-buckets");
   std::erase_if(buckets, [prefix, after](const Bucket& one) {
     return (prefix && !one.name.starts_with(*prefix)) || (after && one.name <= *after);
   });
@@ -112,52 +113,54 @@ Task<Reply> list_buckets(S3Request& at) {
   co_return xml_reply(xml.finish());
 }
 
-Task<Reply> create_bucket(S3Request& at) {
-  if (!is_bucket_name(at.bucket)) co_return refuse(s3::kInvalidBucketName);
+Task<Reply> create_bucket(S3Request& request) {
+  if (!is_bucket_name(request.bucket)) co_return refuse(s3::kInvalidBucketName);
   node::Attributes attributes{.mode = 0755};
-  const std::string_view acl = at.request.header("x-amz-acl");
+  const std::string_view acl = request.head.header("x-amz-acl");
   if (!acl.empty() && acl != "private" && acl != kPublicRead) co_return refuse(s3::kNoAcls);
-  if (acl == kPublicRead && !at.access.rights->administrator())
+  if (acl == kPublicRead && !request.access.rights->administrator())
     co_return refuse(s3::kAccessDenied, "only an administrator can make a bucket public");
-  auto made = co_await at.client.names.make_directory("/" + at.bucket, false, std::move(attributes), at.client.timeout);
+  auto made = co_await request.client.names.make_directory("/" + request.bucket, false, std::move(attributes),
+                                                           request.client.timeout);
   // As in us-east-1 of AWS, the request can be repeated. But it must not seem to make a bucket public or private.
   if (made.is(Code::exists)) {
-    made = co_await at.client.names.stat("/" + at.bucket, true, at.client.timeout);
+    made = co_await request.client.names.stat("/" + request.bucket, true, request.client.timeout);
     const bool same = made.ok() && made->type == node::FileType::directory &&
                       published_key(*made, Publication::acl).empty() == (acl != kPublicRead);
     if (!same) co_return refuse(kBucketAlreadyExists);
   }
   if (!made.ok()) co_return explain(made.error(), s3::kNoSuchBucket);
   Reply reply;
-  if (acl == kPublicRead) reply = co_await set_bucket_acl(at, std::move(*made), std::string(acl));
-  reply.head.add("Location", "/" + at.bucket);
+  if (acl == kPublicRead) reply = co_await set_bucket_acl(request, std::move(*made), std::string(acl));
+  reply.head.add("Location", "/" + request.bucket);
   co_return reply;
 }
 
-Task<Reply> find_bucket(S3Request& at, ObjectFile& into) {
-  auto path = path_of_bucket(at.bucket);
+Task<Reply> find_bucket(S3Request& request, ObjectFile& into) {
+  auto path = path_of_bucket(request.bucket);
   if (!path.ok()) co_return refuse(s3::kNoSuchBucket);
-  CO_ASSIGN_OR_EXPLAIN(auto inode, co_await at.client.names.stat(*path, true, at.client.timeout), s3::kNoSuchBucket);
+  CO_ASSIGN_OR_EXPLAIN(auto inode, co_await request.client.names.stat(*path, true, request.client.timeout),
+                       s3::kNoSuchBucket);
   if (inode.type != node::FileType::directory) co_return refuse(s3::kNoSuchBucket);
   into = ObjectFile(std::move(*path), std::move(inode));
   co_return Reply();
 }
 
-Task<Reply> head_bucket(S3Request& at) {
+Task<Reply> head_bucket(S3Request& request) {
   ObjectFile bucket;
-  Reply reply = co_await find_bucket(at, bucket);
+  Reply reply = co_await find_bucket(request, bucket);
   if (!reply.error) reply.head.add("x-amz-bucket-region", "us-east-1");
   co_return reply;
 }
 
-Task<Reply> delete_bucket(S3Request& at) {
-  auto path = path_of_bucket(at.bucket);
+Task<Reply> delete_bucket(S3Request& request) {
+  auto path = path_of_bucket(request.bucket);
   if (!path.ok()) co_return refuse(s3::kNoSuchBucket);
-  Status removed = co_await check_empty(at, *path);
-  if (removed.ok()) removed = co_await remove_empty_bucket(at.client, std::move(*path));
+  Status removed = co_await check_empty(request, *path);
+  if (removed.ok()) removed = co_await remove_empty_bucket(request.client, std::move(*path));
   if (removed.is(Code::not_empty)) co_return refuse(s3::kBucketNotEmpty);
   if (!removed.ok()) co_return explain(removed.error(), s3::kNoSuchBucket);
-  co_await forget_bucket(at);
+  co_await forget_bucket(request);
   co_return Reply(204);
 }
 

@@ -18,65 +18,66 @@ constexpr std::size_t kDeleteListMax = 1000;
 constexpr std::size_t kDeleteBodyMax = 4 * kMiB;
 constexpr std::size_t kDeletesAtOnce = 16;
 
-Result<ObjectConditions> conditions_of(const DeleteRequest& order) {
+Result<ObjectConditions> conditions_of(const DeleteRequest& object) {
   ObjectConditions conditions;
-  conditions.match = order.etag;
-  conditions.size = parse_number(order.size);
-  conditions.modified_s = parse_http_date(order.modified);
-  if (!conditions.modified_s) conditions.modified_s = parse_iso_date(order.modified);
-  if ((!order.size.empty() && !conditions.size) || (!order.modified.empty() && !conditions.modified_s))
+  conditions.match = object.etag;
+  conditions.size = parse_number(object.size);
+  conditions.modified_s = parse_http_date(object.modified);
+  if (!conditions.modified_s) conditions.modified_s = parse_iso_date(object.modified);
+  if ((!object.size.empty() && !conditions.size) || (!object.modified.empty() && !conditions.modified_s))
     return Error(Code::invalid_argument, "the size or time in a condition is malformed");
   return conditions;
 }
 
 // Succeeds if there is no such object.
-Task<Result<Deletion>> carry_out(S3Request& at, const DeleteRequest& order) {
-  CO_ASSIGN_OR_RETURN(ObjectConditions conditions, conditions_of(order));
-  auto paths = paths_of(at.bucket, order.key);
+Task<Result<Deletion>> delete_one(S3Request& request, const DeleteRequest& object) {
+  CO_ASSIGN_OR_RETURN(ObjectConditions conditions, conditions_of(object));
+  auto paths = paths_of(request.bucket, object.key);
   if (!paths.ok()) co_return Deletion();  // such a key cannot exist
-  CO_RETURN_IF_ERROR(co_await check_outside_snapshots(at, order.key));
-  CO_ASSIGN_OR_RETURN(const Versioning versioning, co_await at.buckets.versioning(at.bucket));
-  const bool null = order.version.value_or(std::string(kNullVersion)) == kNullVersion;
-  ObjectVersions versions(at.client, *paths);
+  CO_RETURN_IF_ERROR(co_await check_outside_snapshots(request, object.key));
+  CO_ASSIGN_OR_RETURN(const Versioning versioning, co_await request.buckets.versioning(request.bucket));
+  const bool null = object.version.value_or(std::string(kNullVersion)) == kNullVersion;
+  ObjectVersions versions(request.client, *paths);
   // Directories have no versions.
   if (!paths->directory.empty() && null) {
     if (conditions.any()) co_return Error(Code::invalid_argument, "keys that end with a slash cannot have conditions");
-    CO_RETURN_IF_ERROR(co_await remove_directory_key(at.client, paths->directory));
-    co_await remove_implied(at.client, parent_of(paths->directory));
-    if (versioning != Versioning::off && !order.version) {
-      CO_ASSIGN_OR_RETURN(const ObjectPlace place, co_await locate_object(at.client, *paths, SymbolicLinks::refuse));
+    CO_RETURN_IF_ERROR(co_await remove_directory_key(request.client, paths->directory));
+    co_await remove_implied(request.client, parent_of(paths->directory));
+    if (versioning != Versioning::off && !object.version) {
+      CO_ASSIGN_OR_RETURN(const ObjectLocation place,
+                          co_await locate_object(request.client, *paths, SymbolicLinks::refuse));
       if (!place.file) co_return Deletion();
     }
   }
-  const bool current = !order.version || (null && versioning == Versioning::off);
+  const bool current = !object.version || (null && versioning == Versioning::off);
   if (current) co_return co_await versions.remove_current(versioning, std::move(conditions));
-  co_return co_await versions.remove_version(*order.version, std::move(conditions));
+  co_return co_await versions.remove_version(*object.version, std::move(conditions));
 }
 
 // The reply for a bucket that does not exist; deleting what is not there succeeds otherwise.
-Task<Reply> check_bucket(S3Request& at) {
-  Reply reply = co_await head_bucket(at);
+Task<Reply> check_bucket(S3Request& request) {
+  Reply reply = co_await head_bucket(request);
   co_return reply.error == &s3::kNoSuchBucket ? reply : Reply();
 }
 
-struct OrderedDeletion {
-  const DeleteRequest* order = nullptr;
+struct ListedDeletion {
+  const DeleteRequest* object = nullptr;
   Result<Deletion> result = Code::cancelled;
 };
 
 // The versions of one key are deleted one after another, since they would interfere with each other.
-Task<Status> delete_in_turn(S3Request& at, std::vector<OrderedDeletion*> deletions) {
-  for (OrderedDeletion* one : deletions) {
-    one->result = co_await carry_out(at, *one->order);
+Task<Status> delete_sequentially(S3Request& request, std::vector<ListedDeletion*> deletions) {
+  for (ListedDeletion* one : deletions) {
+    one->result = co_await delete_one(request, *one->object);
     if (one->result.is(Code::cancelled)) co_return Code::cancelled;
   }
   co_return Status();
 }
 
-void write_deletion(XmlWriter& xml, const OrderedDeletion& one, bool quiet) {
+void write_deletion(XmlWriter& xml, const ListedDeletion& one, bool quiet) {
   if (one.result.ok() && quiet) return;
-  xml.open(one.result.ok() ? "Deleted" : "Error").add("Key", one.order->key);
-  if (one.order->version) xml.add("VersionId", *one.order->version);
+  xml.open(one.result.ok() ? "Deleted" : "Error").add("Key", one.object->key);
+  if (one.object->version) xml.add("VersionId", *one.object->version);
   if (!one.result.ok()) {
     const Reply refused = explain(one.result.error(), s3::kNoSuchBucket);
     xml.add("Code", refused.error->code).add("Message", refused.message);
@@ -88,38 +89,39 @@ void write_deletion(XmlWriter& xml, const OrderedDeletion& one, bool quiet) {
 
 }  // namespace
 
-Task<Reply> delete_object(S3Request& at) {
-  if (at.settings->directory.type != node::FileType::directory) CO_RETURN_IF_REFUSED(co_await check_bucket(at));
-  DeleteRequest order{.key = at.key, .version = requested_object(at).version};
-  order.etag = at.request.header("if-match");
-  order.size = at.request.header("x-amz-if-match-size");
-  order.modified = at.request.header("x-amz-if-match-last-modified-time");
-  CO_ASSIGN_OR_EXPLAIN(auto deletion, co_await carry_out(at, order), s3::kNoSuchBucket);
+Task<Reply> delete_object(S3Request& request) {
+  if (request.settings->directory.type != node::FileType::directory)
+    CO_RETURN_IF_REFUSED(co_await check_bucket(request));
+  DeleteRequest object{.key = request.key, .version = requested_object(request).version};
+  object.etag = request.head.header("if-match");
+  object.size = request.head.header("x-amz-if-match-size");
+  object.modified = request.head.header("x-amz-if-match-last-modified-time");
+  CO_ASSIGN_OR_EXPLAIN(auto deletion, co_await delete_one(request, object), s3::kNoSuchBucket);
   Reply reply(204);
   if (deletion.marker) reply.head.add("x-amz-delete-marker", "true");
   if (!deletion.version.empty()) reply.head.add("x-amz-version-id", deletion.version);
   co_return reply;
 }
 
-Task<Reply> delete_objects(S3Request& at) {
-  ObjectBody body(at.http, at.signatures);
+Task<Reply> delete_objects(S3Request& request) {
+  ObjectBody body(request.http, request.signatures);
   const std::size_t size = std::min<std::uint64_t>(body.size().value_or(kDeleteBodyMax), kDeleteBodyMax);
   BodyText document;
-  CO_RETURN_IF_REFUSED(co_await read_body_text(body, at.client, at.limits, size, kDeleteBodyMax, document));
+  CO_RETURN_IF_REFUSED(co_await read_body_text(body, request.client, request.limits, size, kDeleteBodyMax, document));
   const auto list = read_delete_list(document.text);
   if (!list.ok() || list->objects.size() > kDeleteListMax) co_return refuse(s3::kMalformedXml);
-  CO_RETURN_IF_REFUSED(co_await check_bucket(at));
-  std::vector<OrderedDeletion> deletions(list->objects.size());
-  std::map<std::string_view, std::vector<OrderedDeletion*>> by_key;
+  CO_RETURN_IF_REFUSED(co_await check_bucket(request));
+  std::vector<ListedDeletion> deletions(list->objects.size());
+  std::map<std::string_view, std::vector<ListedDeletion*>> by_key;
   for (std::size_t i = 0; i < deletions.size(); ++i) {
-    deletions[i].order = &list->objects[i];
+    deletions[i].object = &list->objects[i];
     by_key[list->objects[i].key].push_back(&deletions[i]);
   }
-  BoundedTasks tasks(at.client.env.loop(), kDeletesAtOnce);
-  for (auto& of_key : by_key) co_await tasks.start(delete_in_turn(at, std::move(of_key.second)));
+  BoundedTasks tasks(request.client.env.loop(), kDeletesAtOnce);
+  for (auto& of_key : by_key) co_await tasks.start(delete_sequentially(request, std::move(of_key.second)));
   CO_EXPLAIN_IF_ERROR(co_await tasks.join(), s3::kNoSuchKey);
   XmlWriter xml("DeleteResult");
-  for (const OrderedDeletion& one : deletions) write_deletion(xml, one, list->quiet);
+  for (const ListedDeletion& one : deletions) write_deletion(xml, one, list->quiet);
   co_return xml_reply(xml.finish());
 }
 

@@ -36,29 +36,29 @@ Reply refuse_marker(const S3Error& error, const node::Inode& marker) {
   return reply;
 }
 
-bool may_be_in_snapshot(const S3Request& at, const NamedObject& name) {
-  return !name.version && !at.anonymous && !snapshots_prefix(name.key).empty();
+bool may_be_in_snapshot(const S3Request& request, const NamedObject& name) {
+  return !name.version && !request.anonymous && !snapshots_prefix(name.key).empty();
 }
 
 bool lacks_snapshot(const Error& error) { return is_absent(error) || error.is(Code::permission_denied); }
 
 // As in listings, the directory of the snapshots takes the place of the bucket: they have escaped paths, too.
-Task<Result<std::optional<ObjectFile>>> find_in_snapshot(S3Request& at, const NamedObject& name) {
+Task<Result<std::optional<ObjectFile>>> find_in_snapshot(S3Request& request, const NamedObject& name) {
   const std::string prefix = snapshots_prefix(name.key);
   auto paths = paths_of(name.bucket, name.key.substr(prefix.size()));
   if (!paths.ok()) co_return std::nullopt;
   for (std::string* path : {&paths->natural, &paths->escaped})
     if (!path->empty()) path->insert(paths->bucket.size() + 1, prefix);
-  auto place = co_await locate_object(at.client, *paths, SymbolicLinks::follow);
+  auto place = co_await locate_object(request.client, *paths, SymbolicLinks::follow);
   if (place.ok()) co_return std::move(place->file);
   if (lacks_snapshot(place.error())) co_return std::nullopt;
   co_return place.error();
 }
 
 // For a key without a file: its directory, if that was created on purpose, or what is missing.
-Task<Reply> find_without_file(S3Request& at, const NamedObject& name, const KeyPaths& paths, ObjectFile& into) {
+Task<Reply> find_without_file(S3Request& request, const NamedObject& name, const KeyPaths& paths, ObjectFile& into) {
   if (!paths.directory.empty() && name.version.value_or(std::string(kNullVersion)) == kNullVersion) {
-    auto inode = co_await at.client.names.stat(paths.directory, true, at.client.timeout);
+    auto inode = co_await request.client.names.stat(paths.directory, true, request.client.timeout);
     if (!inode.ok() && !is_absent(inode.error())) co_return explain(inode.error(), s3::kNoSuchKey);
     if (inode.ok() && inode->type == node::FileType::directory && !is_implied(*inode)) {
       into = ObjectFile(paths.directory, std::move(*inode));
@@ -67,11 +67,11 @@ Task<Reply> find_without_file(S3Request& at, const NamedObject& name, const KeyP
     }
   }
   // The difference matters to clients that create missing buckets.
-  auto bucket = co_await at.client.names.stat(paths.bucket, true, at.client.timeout);
+  auto bucket = co_await request.client.names.stat(paths.bucket, true, request.client.timeout);
   if (bucket.is(Code::not_found)) co_return refuse(s3::kNoSuchBucket);
   if (name.version) co_return refuse(s3::kNoSuchVersion);
-  if (at.settings->versioning != Versioning::off && !at.anonymous) {
-    const NoncurrentVersions versions(at.client, paths.versions);
+  if (request.settings->versioning != Versioning::off && !request.anonymous) {
+    const NoncurrentVersions versions(request.client, paths.versions);
     auto latest = co_await versions.latest();
     if (latest.ok() && *latest && (*latest)->label.marker)
       co_return refuse_marker(s3::kNoSuchKey, (*latest)->file.inode);
@@ -81,34 +81,33 @@ Task<Reply> find_without_file(S3Request& at, const NamedObject& name, const KeyP
   co_return reply;
 }
 
-Task<Reply> open_requested(S3Request& at, node::OpenedFile& into) {
-  const NamedObject name = requested_object(at);
+Task<Reply> open_requested(S3Request& request, node::OpenedFile& into) {
+  const NamedObject name = requested_object(request);
   const auto paths = paths_of(name.bucket, name.key);
   if (!paths.ok()) co_return refuse(s3::kNoSuchKey);
   for (unsigned tries = 0;; ++tries) {
     ObjectFile found;
-
-    if (name.version || may_be_in_snapshot(at, name)) {
-      CO_RETURN_IF_REFUSED(co_await find_object(at, name, found));
+    if (name.version || may_be_in_snapshot(request, name)) {
+      CO_RETURN_IF_REFUSED(co_await find_object(request, name, found));
     } else {
-      auto file = co_await open_object(at.client, *paths);
+      auto file = co_await open_object(request.client, *paths);
       if (file.ok()) into = std::move(*file);
       if (file.ok()) co_return Reply();
       if (!file.is(Code::not_found)) co_return explain(file.error(), s3::kNoSuchKey);
-      CO_RETURN_IF_REFUSED(co_await find_without_file(at, name, *paths, found));
+      CO_RETURN_IF_REFUSED(co_await find_without_file(request, name, *paths, found));
     }
     if (found.inode.type == node::FileType::directory) {
       into.inode = std::move(found.inode);
       into.inode.type = node::FileType::regular;
       co_return Reply();
     }
-    auto file = co_await at.client.files.open(found.path, at.client.timeout);
+    auto file = co_await request.client.files.open(found.path, request.client.timeout);
     if (!file.ok() && !is_absent(file.error())) co_return explain(file.error(), s3::kNoSuchVersion);
     if (file.ok() && file->inode.version == found.inode.version) {
       into = std::move(*file);
       co_return Reply();
     }
-    CO_EXPLAIN_IF_ERROR(co_await wait_to_repeat(at.client.env, tries), s3::kNoSuchVersion);
+    CO_EXPLAIN_IF_ERROR(co_await wait_to_repeat(request.client.env, tries), s3::kNoSuchVersion);
   }
 }
 
@@ -152,103 +151,107 @@ void write_parts(XmlWriter& xml, const HttpRequest& request, const node::Inode& 
   xml.close();
 }
 
-void describe_expiry(const S3Request& at, const node::Inode& file, HttpResponse& response) {
-  if (const auto expiry = expiry_of(at.settings->lifecycle, at.key, file, kDay))
+void describe_expiry(const S3Request& request, const node::Inode& file, HttpResponse& response) {
+  if (const auto expiry = expiry_of(request.settings->lifecycle, request.key, file, kDay))
     response.add("x-amz-expiration", "expiry-date=\"" + http_date(expiry->at) + "\", rule-id=\"" +
                                          uri_encode(expiry->rule, Slashes::keep) + "\"");
 }
 
 }  // namespace
 
-NamedObject requested_object(const S3Request& at) {
-  NamedObject name{.bucket = at.bucket, .key = at.key};
-  if (const std::string* version = at.request.parameter("versionId")) name.version = *version;
+NamedObject requested_object(const S3Request& request) {
+  NamedObject name{.bucket = request.bucket, .key = request.key};
+  if (const std::string* version = request.head.parameter("versionId")) name.version = *version;
   return name;
 }
 
-Task<Reply> find_object(S3Request& at, NamedObject name, ObjectFile& into) {
+Task<Reply> find_object(S3Request& request, NamedObject name, ObjectFile& into) {
   const auto paths = paths_of(name.bucket, name.key);
   if (!paths.ok()) co_return refuse(s3::kNoSuchKey);
   std::optional<ObjectFile> file;
   // First, since an object that was stored with this key before must not pass for the file of a snapshot.
-  if (may_be_in_snapshot(at, name)) {
-    CO_ASSIGN_OR_EXPLAIN(file, co_await find_in_snapshot(at, name), s3::kNoSuchKey);
+  if (may_be_in_snapshot(request, name)) {
+    CO_ASSIGN_OR_EXPLAIN(file, co_await find_in_snapshot(request, name), s3::kNoSuchKey);
   }
   if (name.version) {
-    ObjectVersions versions(at.client, *paths);
+    ObjectVersions versions(request.client, *paths);
     CO_ASSIGN_OR_EXPLAIN(file, co_await versions.find(*name.version), s3::kNoSuchVersion);
     if (file && is_delete_marker(file->inode)) co_return refuse_marker(s3::kMethodNotAllowed, file->inode);
   } else if (!file) {
-    auto place = co_await locate_object(at.client, *paths, SymbolicLinks::follow);
+    auto place = co_await locate_object(request.client, *paths, SymbolicLinks::follow);
     if (!place.ok()) co_return explain(place.error(), s3::kNoSuchKey);
     file = std::move(place->file);
   }
-  if (!file) co_return co_await find_without_file(at, name, *paths, into);
+  if (!file) co_return co_await find_without_file(request, name, *paths, into);
   into = std::move(*file);
   co_return Reply();
 }
 
-Task<Status> check_outside_snapshots(S3Request& at, std::string key) {
+Task<Status> check_outside_snapshots(S3Request& request, std::string key) {
   const std::size_t name = snapshots_prefix(key).size(), end = key.find('/', name);
   if (name == 0 || end == std::string::npos) co_return Status();
   if (!node::check_name(key.substr(name, end - name)).ok()) co_return Status();
-  auto snapshot = co_await at.client.names.stat("/" + at.bucket + "/" + key.substr(0, end), true, at.client.timeout);
+  auto snapshot =
+      co_await request.client.names.stat("/" + request.bucket + "/" + key.substr(0, end), true, request.client.timeout);
   if (snapshot.ok()) co_return Error(Code::unsupported, "snapshots are read-only");
   co_return lacks_snapshot(snapshot.error()) ? Status() : Status(snapshot.error());
 }
 
-void describe_version(const S3Request& at, const node::Inode& file, HttpResponse& response) {
-  if (at.anonymous) return;
-  const std::string* named = at.request.parameter("versionId");
-  if (at.settings->versioning != Versioning::off)
+void describe_version(const S3Request& request, const node::Inode& file, HttpResponse& response) {
+  if (request.anonymous) return;
+  const std::string* named = request.head.parameter("versionId");
+  if (request.settings->versioning != Versioning::off)
     response.add("x-amz-version-id", named ? *named : version_id_of(file));
-  if (!named) describe_expiry(at, file, response);
+  if (!named) describe_expiry(request, file, response);
 }
 
-void describe_stored(const S3Request& at, const ObjectTarget& target, const node::Inode& file, HttpResponse& response) {
+void describe_stored(const S3Request& request, const ObjectTarget& target, const node::Inode& file,
+                     HttpResponse& response) {
   if (!target.version_id().empty()) response.add("x-amz-version-id", target.version_id());
   // The result of a repeated operation has no attributes.
-  if (!file.attributes.xattrs.empty()) describe_expiry(at, file, response);
+  if (!file.attributes.xattrs.empty()) describe_expiry(request, file, response);
 }
 
-Task<Reply> get_object(S3Request& at) {
+Task<Reply> get_object(S3Request& request) {
   node::OpenedFile file;
-  CO_RETURN_IF_REFUSED(co_await open_requested(at, file));
-  if (at.only_public_objects && text_in(file.inode.attributes.xattrs, kAclAttribute) != kPublicRead)
+  CO_RETURN_IF_REFUSED(co_await open_requested(request, file));
+  if (request.only_public_objects && text_in(file.inode.attributes.xattrs, kAclAttribute) != kPublicRead)
     co_return refuse(s3::kAccessDenied);
   HttpResponse response;
   describe(file.inode, response);
-  describe_version(at, file.inode, response);
+  describe_version(request, file.inode, response);
   DownloadOptions options;
-  const bool ranged = !at.request.header("range").empty();
-  if (const std::string* part = at.request.parameter("partNumber")) {
+  const bool ranged = !request.head.header("range").empty();
+  if (const std::string* part = request.head.parameter("partNumber")) {
     if (ranged) co_return refuse(s3::kInvalidRequest, "a request cannot have both Range and partNumber");
     CO_RETURN_IF_REFUSED(select_part(*part, file.inode, options, response));
   }
   // That of a range would be another one.
-  const bool verifies = at.request.header("x-amz-checksum-mode") == "ENABLED" && !ranged && !options.part;
+  const bool verifies = request.head.header("x-amz-checksum-mode") == "ENABLED" && !ranged && !options.part;
   const auto checksum = checksum_of(file.inode);
   if (verifies && checksum) describe(*checksum, response);
-  if (!at.anonymous) {
-    override_headers(at.request, response);
-    CO_EXPLAIN_IF_ERROR(co_await at.sync_metadata.add(at.request, at.client, at.limits, file, response),
-                        s3::kNoSuchKey);
+  if (!request.anonymous) {
+    override_headers(request.head, response);
+    CO_EXPLAIN_IF_ERROR(
+        co_await request.sync_metadata.add(request.head, request.client, request.limits, file, response),
+        s3::kNoSuchKey);
   }
-  co_return co_await send_file(at.http, at.client, at.limits, std::move(file), std::move(response), options);
+  co_return co_await send_file(request.http, request.client, request.limits, std::move(file), std::move(response),
+                               options);
 }
 
-Task<Reply> get_object_attributes(S3Request& at) {
+Task<Reply> get_object_attributes(S3Request& request) {
   ObjectFile file;
-  CO_RETURN_IF_REFUSED(co_await find_object(at, requested_object(at), file));
+  CO_RETURN_IF_REFUSED(co_await find_object(request, requested_object(request), file));
   XmlWriter xml("GetObjectAttributesResponse");
   xml.add("ETag", etag_of(file.inode));
   if (const auto checksum = checksum_of(file.inode))
     xml.open("Checksum").add(checksum->element(), checksum->value).add("ChecksumType", checksum->type()).close();
-  write_parts(xml, at.request, file.inode);
+  write_parts(xml, request.head, file.inode);
   xml.add("ObjectSize", std::to_string(file.inode.size)).add("StorageClass", "STANDARD");
   Reply reply = xml_reply(xml.finish());
   reply.head.add("Last-Modified", http_date(file.inode.attributes.modified));
-  describe_version(at, file.inode, reply.head);
+  describe_version(request, file.inode, reply.head);
   co_return reply;
 }
 

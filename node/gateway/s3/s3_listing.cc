@@ -91,8 +91,8 @@ struct ListedKey : WalkedKey {
 // Collects one more than the page has, which shows that it is truncated.
 class KeyPage {
  public:
-  KeyPage(S3Request& at, BucketDirectories& directories, const ListQuery& query)
-      : at_(at), directories_(directories), query_(query) {}
+  KeyPage(S3Request& request, BucketDirectories& directories, const ListQuery& query)
+      : request_(request), directories_(directories), query_(query) {}
   Task<Status> collect();
 
   std::vector<ListedKey> keys;
@@ -104,7 +104,7 @@ class KeyPage {
   Task<Status> add_versions(WalkedKey found, std::string after, bool with_current);
   Task<Status> resume_versions();
 
-  S3Request& at_;
+  S3Request& request_;
   BucketDirectories& directories_;
   const ListQuery& query_;
 };
@@ -130,8 +130,8 @@ void KeyPage::group(WalkedKey& found) const {
 
 // `after`: the name of the version behind which the noncurrent ones begin.
 Task<Status> KeyPage::add_versions(WalkedKey found, std::string after, bool with_current) {
-  CO_ASSIGN_OR_RETURN(const KeyPaths paths, paths_of(at_.bucket, found.key));
-  const NoncurrentVersions versions(at_.client, paths.versions);
+  CO_ASSIGN_OR_RETURN(const KeyPaths paths, paths_of(request_.bucket, found.key));
+  const NoncurrentVersions versions(request_.client, paths.versions);
   bool first = !found.inode && after.empty();
   NoncurrentVersions::Reader reader(versions, std::move(after),
                                     query_.max + 1 - static_cast<std::uint32_t>(keys.size()));
@@ -161,12 +161,13 @@ Task<Status> KeyPage::add_versions(WalkedKey found, std::string after, bool with
 // that an earlier one can be current now.
 Task<Status> KeyPage::resume_versions() {
   WalkedKey found{.key = query_.after, .has_versions = true};
-  const auto paths = paths_of(at_.bucket, found.key);
+  const auto paths = paths_of(request_.bucket, found.key);
   if (!paths.ok() || !found.key.starts_with(query_.prefix)) co_return Status();
   group(found);
   if (found.prefix) co_return Status();
-  ObjectVersions versions(at_.client, *paths);
-  CO_ASSIGN_OR_RETURN(const ObjectPlace place, co_await locate_object(at_.client, *paths, SymbolicLinks::follow));
+  ObjectVersions versions(request_.client, *paths);
+  CO_ASSIGN_OR_RETURN(const ObjectLocation place,
+                      co_await locate_object(request_.client, *paths, SymbolicLinks::follow));
   if (place.file) found.inode = place.file->inode;
   if (found.inode) CO_RETURN_IF_ERROR(co_await unlabel_changed_copy(versions.noncurrent(), *found.inode));
   std::string after = query_.after_version;
@@ -211,9 +212,9 @@ struct FoundKeys {
   bool truncated = false;
 };
 
-Task<Result<FoundKeys>> find_keys(S3Request& at, std::string bucket, const ListQuery& query) {
-  BucketReader directories(at.client, std::move(bucket), at.anonymous ? kAnonymousReadsMax : SIZE_MAX);
-  KeyPage page(at, directories, query);
+Task<Result<FoundKeys>> find_keys(S3Request& request, std::string bucket, const ListQuery& query) {
+  BucketReader directories(request.client, std::move(bucket), request.anonymous ? kAnonymousReadsMax : SIZE_MAX);
+  KeyPage page(request, directories, query);
   CO_RETURN_IF_ERROR(co_await page.collect());
   FoundKeys found;
   found.keys.reserve(page.keys.size());
@@ -231,23 +232,23 @@ Task<Result<FoundKeys>> find_keys(S3Request& at, std::string bucket, const ListQ
       found.keys.push_back(std::move(key));
     }
   }
-  co_await remove_empty_prefixes(at.client.env.loop(), directories, found.prefixes, query.versions);
+  co_await remove_empty_prefixes(request.client.env.loop(), directories, found.prefixes, query.versions);
   co_return found;
 }
 
 // A prefix that leads to the snapshots of a directory lists these, if there are any.
-Task<Result<FoundKeys>> find_keys_or_snapshots(S3Request& at, std::string bucket, ListQuery query) {
+Task<Result<FoundKeys>> find_keys_or_snapshots(S3Request& request, std::string bucket, ListQuery query) {
   const std::string base = snapshots_prefix(query.prefix);
-  bool snapshots = !base.empty() && !query.versions && !at.anonymous;
+  bool snapshots = !base.empty() && !query.versions && !request.anonymous;
   if (snapshots) {
-    auto first = co_await at.client.names.list(bucket + "/" + base, std::string(), 1, at.client.timeout);
+    auto first = co_await request.client.names.list(bucket + "/" + base, std::string(), 1, request.client.timeout);
     if (!first.ok() && !is_absent(first.error())) co_return first.error();
     snapshots = first.ok() && !first->entries.empty() && (query.after < base || query.after.starts_with(base));
   }
-  if (!snapshots) co_return co_await find_keys(at, std::move(bucket), query);
+  if (!snapshots) co_return co_await find_keys(request, std::move(bucket), query);
   query.prefix.erase(0, base.size());
   query.after.erase(0, query.after < base ? std::string::npos : base.size());
-  CO_ASSIGN_OR_RETURN(FoundKeys found, co_await find_keys(at, bucket + "/" + base, query));
+  CO_ASSIGN_OR_RETURN(FoundKeys found, co_await find_keys(request, bucket + "/" + base, query));
   for (WalkedKey& key : found.keys) key.key.insert(0, base);
   for (WalkedKey& key : found.prefixes) key.key.insert(0, base);
   found.last.insert(0, base);
@@ -294,18 +295,18 @@ std::string list_xml(const std::string& bucket, const ListQuery& query, const Fo
 
 }  // namespace
 
-Task<Reply> list_objects(S3Request& at) {
-  auto path = path_of_bucket(at.bucket);
+Task<Reply> list_objects(S3Request& request) {
+  auto path = path_of_bucket(request.bucket);
   if (!path.ok()) co_return refuse(s3::kNoSuchBucket);
-  auto query = read_list_query(at.request);
+  auto query = read_list_query(request.head);
   if (!query.ok()) co_return refuse(s3::kInvalidArgument, query.error());
-  CO_ASSIGN_OR_EXPLAIN(auto found, co_await find_keys_or_snapshots(at, *path, *query), s3::kNoSuchBucket);
+  CO_ASSIGN_OR_EXPLAIN(auto found, co_await find_keys_or_snapshots(request, *path, *query), s3::kNoSuchBucket);
   if (found.keys.empty() && found.prefixes.empty()) {
-    auto bucket = co_await at.client.names.stat(*path, true, at.client.timeout);
+    auto bucket = co_await request.client.names.stat(*path, true, request.client.timeout);
     const bool missing = bucket.ok() ? bucket->type != node::FileType::directory : bucket.is(Code::not_found);
     if (missing) co_return refuse(s3::kNoSuchBucket);
   }
-  co_return xml_reply(list_xml(at.bucket, *query, found));
+  co_return xml_reply(list_xml(request.bucket, *query, found));
 }
 
 }  // namespace vnetfs::gateway

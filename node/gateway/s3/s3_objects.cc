@@ -29,8 +29,8 @@ Reply copy_result(const ContentLabels& labels, std::int64_t modified) {
 }
 
 // An empty object whose key ends with a slash is a directory, unless it replaces one with content.
-Task<bool> becomes_directory(S3Request& at, const KeyPaths& paths) {
-  auto place = co_await locate_object(at.client, paths, SymbolicLinks::refuse);
+Task<bool> becomes_directory(S3Request& request, const KeyPaths& paths) {
+  auto place = co_await locate_object(request.client, paths, SymbolicLinks::refuse);
   co_return !place.ok() || !place->file;
 }
 
@@ -65,14 +65,14 @@ void describe_source(const ObjectFile& source, HttpResponse& response) {
 
 // Content and attributes in one step; by reference unless there is `content`. Nothing if the source has changed.
 // `guarded`: the condition of the target is that it is still the source.
-Task<std::optional<Reply>> copy_file(S3Request& at, const ObjectFile& source, ObjectTarget& target, bool guarded,
+Task<std::optional<Reply>> copy_file(S3Request& request, const ObjectFile& source, ObjectTarget& target, bool guarded,
                                      std::vector<node::Xattr> metadata, HashedSource* content) {
-  node::StoreOptions options = object_options(at.client, content ? source.inode.size : 0);
+  node::StoreOptions options = object_options(request.client, content ? source.inode.size : 0);
   const std::int64_t modified = options.attributes.modified;
   options.attributes.xattrs = std::move(metadata);
   std::vector<node::SourceRange> ranges(source.inode.size > 0 ? 1 : 0, whole_range(source));
   auto labels = [&source, content] { return content ? content->labels() : labels_of(source.inode); };
-  ObjectWriter writer(at.client, at.limits.uploads, labels);
+  ObjectWriter writer(request.client, request.limits.uploads, labels);
   writer.use_target(target);
   auto copy = content ? writer.store(target.path(), *content, std::move(options))
                       : writer.join(target.path(), std::move(ranges), std::move(options));
@@ -80,7 +80,7 @@ Task<std::optional<Reply>> copy_file(S3Request& at, const ObjectFile& source, Ob
   if (copied.is(Code::stale) || (guarded && copied.is(Code::precondition_failed))) co_return std::nullopt;
   if (!copied.ok()) co_return explain_store(copied.error(), target);
   Reply reply = copy_result(labels(), modified);
-  describe_stored(at, target, *copied, reply.head);
+  describe_stored(request, target, *copied, reply.head);
   describe_source(source, reply.head);
   co_return reply;
 }
@@ -95,7 +95,7 @@ Task<Reply> without_repetition(Task<std::optional<Reply>> copy) {
 }
 
 // Reads the source, to compute a checksum that it does not have.
-Task<Reply> copy_with_checksum(S3Request& at, const ObjectFile& source, ObjectTarget& target, bool guarded,
+Task<Reply> copy_with_checksum(S3Request& request, const ObjectFile& source, ObjectTarget& target, bool guarded,
                                std::vector<node::Xattr> metadata, std::string algorithm) {
   const node::SourceRange range = whole_range(source);
   HttpResponse head;
@@ -107,40 +107,41 @@ Task<Reply> copy_with_checksum(S3Request& at, const ObjectFile& source, ObjectTa
     describe_source(source, head);
   }
   StoreCopy store = [&](HashedSource& content) {
-    return without_repetition(copy_file(at, source, target, guarded, metadata, &content));
+    return without_repetition(copy_file(request, source, target, guarded, metadata, &content));
   };
-  co_return co_await copy_content(at, range, std::move(algorithm), std::move(head), std::move(store));
+  co_return co_await copy_content(request, range, std::move(algorithm), std::move(head), std::move(store));
 }
 
-Task<std::optional<Reply>> copy_once(S3Request& at, NamedObject name, KeyPaths to) {
+Task<std::optional<Reply>> copy_once(S3Request& request, NamedObject name, KeyPaths to) {
   ObjectFile source;
-  Reply refused = co_await find_object(at, name, source);
+  Reply refused = co_await find_object(request, name, source);
   if (refused.error == &s3::kMethodNotAllowed)
     co_return refuse(s3::kInvalidRequest, "a delete marker cannot be copied");
   if (refused.error) co_return refuse(*refused.error, refused.message);
-  if (failed_condition(at.request, source.inode, "x-amz-copy-source-") != 0) co_return refuse(s3::kPreconditionFailed);
-  const bool itself = name.bucket == at.bucket && name.key == at.key && !name.version;
-  if (itself && at.request.header("x-amz-metadata-directive") != "REPLACE")
+  if (failed_condition(request.head, source.inode, "x-amz-copy-source-") != 0)
+    co_return refuse(s3::kPreconditionFailed);
+  const bool itself = name.bucket == request.bucket && name.key == request.key && !name.version;
+  if (itself && request.head.header("x-amz-metadata-directive") != "REPLACE")
     co_return refuse(s3::kInvalidRequest, "an object can be copied to itself only to replace its metadata");
-  auto metadata = copied_metadata(at.request, source.inode);
+  auto metadata = copied_metadata(request.head, source.inode);
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
   bool directory = source.inode.size == 0 && !to.directory.empty();
-  if (directory) directory = co_await becomes_directory(at, to);
-  const std::string algorithm = lower_case(at.request.header("x-amz-checksum-algorithm"));
+  if (directory) directory = co_await becomes_directory(request, to);
+  const std::string algorithm = lower_case(request.head.header("x-amz-checksum-algorithm"));
   if (!algorithm.empty() && !make_checksum("x-amz-checksum-" + algorithm)) co_return refuse(s3::kUnverifiableChecksum);
   if (directory) {
-    CO_ASSIGN_OR_EXPLAIN(auto made, co_await make_directory_key(at.client, to.directory, std::move(*metadata)),
+    CO_ASSIGN_OR_EXPLAIN(auto made, co_await make_directory_key(request.client, to.directory, std::move(*metadata)),
                          s3::kNoSuchBucket);
     co_return copy_result(labels_of(made), made.attributes.modified);
   }
-  ObjectConditions conditions = conditions_in(at.request);
+  ObjectConditions conditions = conditions_in(request.head);
   // Content that is newer than the source must not be replaced by it.
   const bool guarded = itself && !conditions.any();
   if (guarded) conditions.match = etag_of(source.inode);
-  ObjectTarget target = target_of(at, std::move(to), std::move(conditions));
+  ObjectTarget target = target_of(request, std::move(to), std::move(conditions));
   if (!algorithm.empty() && algorithm != checksum_of(source.inode).value_or(ObjectChecksum()).algorithm)
-    co_return co_await copy_with_checksum(at, source, target, guarded, std::move(*metadata), algorithm);
-  co_return co_await copy_file(at, source, target, guarded, std::move(*metadata), nullptr);
+    co_return co_await copy_with_checksum(request, source, target, guarded, std::move(*metadata), algorithm);
+  co_return co_await copy_file(request, source, target, guarded, std::move(*metadata), nullptr);
 }
 
 }  // namespace
@@ -152,9 +153,9 @@ bool demands_protection(const HttpRequest& request) {
   });
 }
 
-Result<KeyPaths> paths_of_new(const S3Request& at) {
-  if (at.key.size() > kKeyMax) return Error(Code::too_large, "a key can have at most 1024 bytes");
-  return paths_of(at.bucket, at.key);
+Result<KeyPaths> paths_of_new(const S3Request& request) {
+  if (request.key.size() > kKeyMax) return Error(Code::too_large, "a key can have at most 1024 bytes");
+  return paths_of(request.bucket, request.key);
 }
 
 ObjectConditions conditions_in(const HttpRequest& request) {
@@ -164,9 +165,9 @@ ObjectConditions conditions_in(const HttpRequest& request) {
   return conditions;
 }
 
-ObjectTarget target_of(S3Request& at, KeyPaths paths, ObjectConditions conditions) {
-  auto versioning = [&at] { return at.buckets.versioning(at.bucket); };
-  return ObjectTarget(at.client, std::move(paths), versioning, std::move(conditions));
+ObjectTarget target_of(S3Request& request, KeyPaths paths, ObjectConditions conditions) {
+  auto versioning = [&request] { return request.buckets.versioning(request.bucket); };
+  return ObjectTarget(request.client, std::move(paths), versioning, std::move(conditions));
 }
 
 Reply explain_store(const Error& error, const ObjectTarget& target) {
@@ -174,33 +175,33 @@ Reply explain_store(const Error& error, const ObjectTarget& target) {
   return explain(error, s3::kNoSuchBucket);
 }
 
-Task<Reply> put_object(S3Request& at) {
-  CO_ASSIGN_OR_EXPLAIN(auto paths, paths_of_new(at), s3::kNoSuchKey);
-  auto metadata = metadata_in(at.request);
+Task<Reply> put_object(S3Request& request) {
+  CO_ASSIGN_OR_EXPLAIN(auto paths, paths_of_new(request), s3::kNoSuchKey);
+  auto metadata = metadata_in(request.head);
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
-  ObjectBody body(at.http, at.signatures);
+  ObjectBody body(request.http, request.signatures);
   bool directory = !paths.directory.empty();
   if (directory) directory = co_await body.is_empty();
-  if (directory) directory = co_await becomes_directory(at, paths);
+  if (directory) directory = co_await becomes_directory(request, paths);
   Reply reply;
   if (directory) {
-    CO_ASSIGN_OR_EXPLAIN(auto made, co_await make_directory_key(at.client, paths.directory, std::move(*metadata)),
+    CO_ASSIGN_OR_EXPLAIN(auto made, co_await make_directory_key(request.client, paths.directory, std::move(*metadata)),
                          s3::kNoSuchBucket);
     reply.head.add("ETag", "\"" + etag_of(made) + "\"");
     co_return reply;
   }
-  ObjectTarget target = target_of(at, std::move(paths), conditions_in(at.request));
+  ObjectTarget target = target_of(request, std::move(paths), conditions_in(request.head));
   Status possible = co_await target.check();
   if (!possible.ok()) co_return explain_store(possible.error(), target);
-  node::StoreOptions options = object_options(at.client, body.size());
+  node::StoreOptions options = object_options(request.client, body.size());
   options.attributes.xattrs = std::move(*metadata);
-  ObjectWriter writer(at.client, at.limits.uploads, [&body] { return body.labels(); });
+  ObjectWriter writer(request.client, request.limits.uploads, [&body] { return body.labels(); });
   writer.use_target(target);
   auto stored = co_await writer.store(target.path(), body, std::move(options));
   if (body.refused()) co_return refuse(*body.refused());
   if (!stored.ok()) co_return explain_store(stored.error(), target);
   describe(body.labels(), reply.head);
-  describe_stored(at, target, *stored, reply.head);
+  describe_stored(request, target, *stored, reply.head);
   co_return reply;
 }
 
@@ -221,11 +222,11 @@ Result<NamedObject> copied_object(const HttpRequest& request) {
   return source;
 }
 
-Task<Reply> copy_object(S3Request& at) {
-  CO_ASSIGN_OR_EXPLAIN(const auto source, copied_object(at.request), s3::kNoSuchKey);
-  CO_ASSIGN_OR_EXPLAIN(const auto to, paths_of_new(at), s3::kNoSuchKey);
+Task<Reply> copy_object(S3Request& request) {
+  CO_ASSIGN_OR_EXPLAIN(const auto source, copied_object(request.head), s3::kNoSuchKey);
+  CO_ASSIGN_OR_EXPLAIN(const auto to, paths_of_new(request), s3::kNoSuchKey);
   for (unsigned tries = 0; tries < kCopyTries; ++tries) {
-    std::optional<Reply> reply = co_await copy_once(at, source, to);
+    std::optional<Reply> reply = co_await copy_once(request, source, to);
     if (reply) co_return std::move(*reply);
   }
   co_return refuse_changing_source();

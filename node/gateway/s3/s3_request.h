@@ -21,7 +21,7 @@ namespace vnetfs::gateway {
 
 struct S3Request {
   HttpConnection& http;
-  const HttpRequest& request;
+  const HttpRequest& head;
   node::ClientParts& client;  // with the rights of the key that signed the request
   TransferLimits& limits;
   BucketCache& buckets;
@@ -40,34 +40,34 @@ struct S3Request {
 };
 
 // Operations on buckets.
-Task<Reply> find_bucket(S3Request& at, ObjectFile& into);  // without it, the reply says why
-Task<Reply> list_buckets(S3Request& at);
-Task<Reply> create_bucket(S3Request& at);
-Task<Reply> head_bucket(S3Request& at);
-Task<Reply> delete_bucket(S3Request& at);
-Task<Reply> list_objects(S3Request& at);
-Task<Reply> delete_objects(S3Request& at);
+Task<Reply> find_bucket(S3Request& request, ObjectFile& into);  // without it, the reply says why
+Task<Reply> list_buckets(S3Request& request);
+Task<Reply> create_bucket(S3Request& request);
+Task<Reply> head_bucket(S3Request& request);
+Task<Reply> delete_bucket(S3Request& request);
+Task<Reply> list_objects(S3Request& request);
+Task<Reply> delete_objects(S3Request& request);
 // Settings of buckets and objects, such as ?versioning and ?tagging. Those that cannot be changed have their default
 // value.
 bool names_setting(const HttpRequest& request);
-Task<Reply> get_setting(S3Request& at);
+Task<Reply> get_setting(S3Request& request);
 // Makes the bucket public or private, as this access control list says.
-Task<Reply> set_bucket_acl(S3Request& at, node::Inode directory, std::string acl);
-Task<Reply> put_setting(S3Request& at);
-Task<Reply> delete_setting(S3Request& at);
+Task<Reply> set_bucket_acl(S3Request& request, node::Inode directory, std::string acl);
+Task<Reply> put_setting(S3Request& request);
+Task<Reply> delete_setting(S3Request& request);
 // Operations on objects.
-Task<Reply> get_object(S3Request& at);  // also for HEAD
-Task<Reply> get_object_attributes(S3Request& at);
-Task<Reply> put_object(S3Request& at);
-Task<Reply> copy_object(S3Request& at);
-Task<Reply> delete_object(S3Request& at);
+Task<Reply> get_object(S3Request& request);  // also for HEAD
+Task<Reply> get_object_attributes(S3Request& request);
+Task<Reply> put_object(S3Request& request);
+Task<Reply> copy_object(S3Request& request);
+Task<Reply> delete_object(S3Request& request);
 // Multipart uploads.
-Task<Reply> create_upload(S3Request& at);
-Task<Reply> put_part(S3Request& at);
-Task<Reply> complete_upload(S3Request& at);
-Task<Reply> abort_upload(S3Request& at);
-Task<Reply> list_parts(S3Request& at);
-Task<Reply> list_uploads(S3Request& at);
+Task<Reply> create_upload(S3Request& request);
+Task<Reply> put_part(S3Request& request);
+Task<Reply> complete_upload(S3Request& request);
+Task<Reply> abort_upload(S3Request& request);
+Task<Reply> list_parts(S3Request& request);
+Task<Reply> list_uploads(S3Request& request);
 
 // What the operations of S3 on objects share.
 
@@ -76,26 +76,27 @@ struct NamedObject {
   std::string bucket, key;
   std::optional<std::string> version;
 };
-NamedObject requested_object(const S3Request& at);
+NamedObject requested_object(const S3Request& request);
 // The object that x-amz-copy-source names. Fails with `invalid_argument`.
 Result<NamedObject> copied_object(const HttpRequest& request);
 // Finds its file, or the directory for a key that ends with a slash. Without one, the reply says why.
-Task<Reply> find_object(S3Request& at, NamedObject name, ObjectFile& into);
+Task<Reply> find_object(S3Request& request, NamedObject name, ObjectFile& into);
 // Fails with `unsupported` if the key leads into a snapshot that exists. Other keys with ".snapshots/" are objects.
-Task<Status> check_outside_snapshots(S3Request& at, std::string key);
+Task<Status> check_outside_snapshots(S3Request& request, std::string key);
 
 // Adds the id of the version, and when it expires.
-void describe_version(const S3Request& at, const node::Inode& file, HttpResponse& response);
+void describe_version(const S3Request& request, const node::Inode& file, HttpResponse& response);
 // The same for an object that was just stored.
-void describe_stored(const S3Request& at, const ObjectTarget& target, const node::Inode& file, HttpResponse& response);
+void describe_stored(const S3Request& request, const ObjectTarget& target, const node::Inode& file,
+                     HttpResponse& response);
 
 // Whether the request asks for encryption or a lock, on which its client would rely.
 bool demands_protection(const HttpRequest& request);
 // The paths for an object that is to be stored. `too_large` if S3 does not allow such a long key.
-Result<KeyPaths> paths_of_new(const S3Request& at);
+Result<KeyPaths> paths_of_new(const S3Request& request);
 // If-Match and If-None-Match.
 ObjectConditions conditions_in(const HttpRequest& request);
-ObjectTarget target_of(S3Request& at, KeyPaths paths, ObjectConditions conditions);
+ObjectTarget target_of(S3Request& request, KeyPaths paths, ObjectConditions conditions);
 Reply explain_store(const Error& error, const ObjectTarget& target);
 
 }  // namespace vnetfs::gateway

@@ -138,22 +138,21 @@ Task<Reply> S3Service::perform(HttpConnection& http, Caller caller, TransferLimi
   CO_ASSIGN_OR_EXPLAIN(auto client, co_await keys_.client(caller.id, caller.key.secret), s3::kInvalidAccessKeyId);
   CO_ASSIGN_OR_EXPLAIN(auto settings, co_await buckets_.find(name.bucket), s3::kNoSuchBucket);
   http.set_user(caller.id);
-  S3Request at{.http = http,
-               .request = http.request(),
-               .client = client->parts,
-               .limits = limits,
-               .buckets = buckets_,
-               .sync_metadata = sync_metadata_,
-               .settings = std::move(settings),
-               .signer = std::move(caller.id),
-               .access = std::move(caller.key),
-               .bucket = std::move(name.bucket),
-               .key = std::move(name.key)};
+  S3Request request{.http = http,
+                    .head = http.request(),
+                    .client = client->parts,
+                    .limits = limits,
+                    .buckets = buckets_,
+                    .sync_metadata = sync_metadata_,
+                    .settings = std::move(settings),
+                    .signer = std::move(caller.id),
+                    .access = std::move(caller.key),
+                    .bucket = std::move(name.bucket),
+                    .key = std::move(name.key)};
   // Deletions check each of their keys. An upload can still be aborted.
-  if (changes && http.request().method != "DELETE") {
-    CO_EXPLAIN_IF_ERROR(co_await check_outside_snapshots(at, at.key), s3::kNoSuchBucket);
-  }
-  co_return co_await handler(at);
+  if (changes && http.request().method != "DELETE")
+    CO_EXPLAIN_IF_ERROR(co_await check_outside_snapshots(request, request.key), s3::kNoSuchBucket);
+  co_return co_await handler(request);
 }
 
 Task<Reply> S3Service::answer_signed(HttpConnection& http) {
@@ -170,9 +169,9 @@ Task<Reply> S3Service::answer_signed(HttpConnection& http) {
   http.set_authenticated(signature->key, is_administrator(key));
   http.add_request_headers(headers_in_query(request));
   const Operation operation = operation_for(request, object_in(request, domain_));
-  Handler handler = [&derived, &signature, operation](S3Request& at) {
-    at.signatures = {derived.signing, signature->time, signature->scope, signature->value};
-    return operation(at);
+  Handler handler = [&derived, &signature, operation](S3Request& verified) {
+    verified.signatures = {derived.signing, signature->time, signature->scope, signature->value};
+    return operation(verified);
   };
   co_return co_await perform(http, Caller(signature->key, std::move(key)), limits_, std::move(handler));
 }
@@ -211,7 +210,7 @@ Task<Reply> S3Service::answer_form(HttpConnection& http) {
   if (valid.is(Code::unauthenticated)) co_return refuse(s3::kSignatureDoesNotMatch);
   if (!valid.ok()) co_return refuse(s3::kInvalidArgument, valid.error());
   http.set_authenticated(id, is_administrator(key));
-  Handler handler = [&form](S3Request& at) { return form.store(at); };
+  Handler handler = [&form](S3Request& request) { return form.store(request); };
   co_return co_await perform(http, Caller(id, std::move(key)), limits_, std::move(handler));
 }
 
@@ -241,10 +240,10 @@ Task<Reply> S3Service::answer_anonymous(HttpConnection& http) {
   if (!place || (anonymous_keys_.size() >= kAnonymousKeysMax && !anonymous_keys_.contains(id)))
     co_return refuse(s3::kSlowDown);
   ++anonymous_keys_[id];
-  Handler handler = [operation, kind](S3Request& at) {
-    at.anonymous = true;
-    at.only_public_objects = kind == Publication::acl;
-    return operation(at);
+  Handler handler = [operation, kind](S3Request& request) {
+    request.anonymous = true;
+    request.only_public_objects = kind == Publication::acl;
+    return operation(request);
   };
   Reply reply = co_await perform(http, std::move(*caller), anonymous_limits_, std::move(handler));
   if (--anonymous_keys_[id] == 0) anonymous_keys_.erase(id);

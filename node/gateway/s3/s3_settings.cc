@@ -73,36 +73,36 @@ const SettingName* setting_in(const HttpRequest& request) {
 }
 
 // Finds the bucket or object that the setting belongs to; without it, the reply says why.
-Task<Reply> find_holder(S3Request& at, ObjectFile& into) {
-  return at.key.empty() ? find_bucket(at, into) : find_object(at, requested_object(at), into);
+Task<Reply> find_holder(S3Request& request, ObjectFile& into) {
+  return request.key.empty() ? find_bucket(request, into) : find_object(request, requested_object(request), into);
 }
 
 // Responds when all nodes apply a changed setting of the bucket.
-Task<Reply> spread(S3Request& at, Status changed, unsigned status) {
-  if (changed.ok()) changed = co_await at.buckets.wait_for_all_nodes();
+Task<Reply> spread(S3Request& request, Status changed, unsigned status) {
+  if (changed.ok()) changed = co_await request.buckets.wait_for_all_nodes();
   co_return changed.ok() ? Reply(status) : explain(changed.error(), s3::kNoSuchBucket);
 }
 
 // Gives the holder an attribute, or removes it.
-Task<Reply> set_attribute_of(S3Request& at, ObjectFile holder, std::string_view name, std::string value,
+Task<Reply> set_attribute_of(S3Request& request, ObjectFile holder, std::string_view name, std::string value,
                              unsigned status) {
   for (unsigned tries = 0;; ++tries) {
     node::AttributeChange change;
     if (!value.empty()) change.xattrs.push_back(text_attribute(name, value));
     if (value.empty() && !text_in(holder.inode.attributes.xattrs, name).empty()) change.xattrs_gone.emplace_back(name);
-    Status set = co_await wait_to_repeat(at.client.env, tries);
+    Status set = co_await wait_to_repeat(request.client.env, tries);
     // The path may belong to another version by now.
     if (set.ok() && (!value.empty() || !change.xattrs_gone.empty()))
-      set = co_await set_unchanged(at.client, holder, std::move(change));
+      set = co_await set_unchanged(request.client, holder, std::move(change));
     if (set.is(Code::precondition_failed)) {
-      CO_RETURN_IF_REFUSED(co_await find_holder(at, holder));
+      CO_RETURN_IF_REFUSED(co_await find_holder(request, holder));
       continue;
     }
     if (set.is(Code::too_large)) co_return refuse(s3::kEntityTooLarge, "all settings together can have 68 KiB");
-    if (at.key.empty() && name != kTagsAttribute) co_return co_await spread(at, std::move(set), status);
+    if (request.key.empty() && name != kTagsAttribute) co_return co_await spread(request, std::move(set), status);
     if (!set.ok()) co_return explain(set.error(), s3::kNoSuchKey);
     Reply reply(status);
-    if (!at.key.empty()) describe_version(at, holder.inode, reply.head);
+    if (!request.key.empty()) describe_version(request, holder.inode, reply.head);
     co_return reply;
   }
 }
@@ -129,59 +129,60 @@ Reply refuse_rules(const Error& error, const S3Error& impossible) {
   return refuse(error.is(Code::invalid_argument) ? impossible : s3::kMalformedXml, error);
 }
 
-Task<Reply> put_cors(S3Request& at, ObjectFile bucket, std::string text) {
+Task<Reply> put_cors(S3Request& request, ObjectFile bucket, std::string text) {
   auto rules = read_cors_rules(text);
   if (!rules.ok()) co_return refuse_rules(rules.error(), s3::kInvalidRequest);
   std::string xml = cors_xml(*rules);
   if (xml.size() > kCorsTextMax) co_return refuse(s3::kEntityTooLarge);
-  co_return co_await set_attribute_of(at, std::move(bucket), kCorsAttribute, std::move(xml), 200);
+  co_return co_await set_attribute_of(request, std::move(bucket), kCorsAttribute, std::move(xml), 200);
 }
 
-Task<Reply> put_lifecycle(S3Request& at, ObjectFile bucket, std::string text) {
+Task<Reply> put_lifecycle(S3Request& request, ObjectFile bucket, std::string text) {
   auto rules = read_lifecycle_rules(text);
   if (!rules.ok()) co_return refuse_rules(rules.error(), s3::kInvalidArgument);
-  std::string value = join_lifecycle(at.signer, at.access.secret, bucket.inode.id, lifecycle_xml(*rules));
+  std::string value = join_lifecycle(request.signer, request.access.secret, bucket.inode.id, lifecycle_xml(*rules));
   if (value.size() > kLifecycleTextMax) co_return refuse(s3::kEntityTooLarge);
-  co_return co_await set_attribute_of(at, std::move(bucket), kLifecycleAttribute, std::move(value), 200);
+  co_return co_await set_attribute_of(request, std::move(bucket), kLifecycleAttribute, std::move(value), 200);
 }
 
-Task<Reply> put_versioning(S3Request& at, ObjectFile bucket, std::string text) {
+Task<Reply> put_versioning(S3Request& request, ObjectFile bucket, std::string text) {
   auto state = read_value(text, "VersioningConfiguration", "Status");
   if (!state.ok() || (*state != "Enabled" && *state != "Suspended")) co_return refuse(s3::kMalformedXml);
   if (*read_value(text, "VersioningConfiguration", "MfaDelete") == "Enabled") co_return refuse(s3::kNotImplemented);
-  co_return co_await set_attribute_of(at, std::move(bucket), kVersioningAttribute, std::move(*state), 200);
+  co_return co_await set_attribute_of(request, std::move(bucket), kVersioningAttribute, std::move(*state), 200);
 }
 
-Task<Reply> put_policy(S3Request& at, ObjectFile bucket, std::string text) {
-  const auto possible = read_public_policy(text, at.bucket);
+Task<Reply> put_policy(S3Request& request, ObjectFile bucket, std::string text) {
+  const auto possible = read_public_policy(text, request.bucket);
   if (possible.is(Code::unsupported)) co_return refuse(s3::kNotImplemented, possible.error());
   if (!possible.ok()) co_return refuse(s3::kMalformedPolicy, possible.error());
   // In this order, so that a failure never leaves the list public without a policy that says so.
   const bool listed = *possible == PublicAccess::objects_and_list;
   Status published;
-  if (!listed) published = co_await withdraw(at.client, at.bucket, bucket.inode, Publication::listing);
-  if (published.ok()) published = co_await publish(at.client, at.bucket, bucket.inode, Publication::policy);
-  if (published.ok() && listed) published = co_await publish(at.client, at.bucket, bucket.inode, Publication::listing);
-  co_return co_await spread(at, std::move(published), 204);
+  if (!listed) published = co_await withdraw(request.client, request.bucket, bucket.inode, Publication::listing);
+  if (published.ok()) published = co_await publish(request.client, request.bucket, bucket.inode, Publication::policy);
+  if (published.ok() && listed)
+    published = co_await publish(request.client, request.bucket, bucket.inode, Publication::listing);
+  co_return co_await spread(request, std::move(published), 204);
 }
 
-Task<Reply> put_tags(S3Request& at, ObjectFile holder, std::string text) {
+Task<Reply> put_tags(S3Request& request, ObjectFile holder, std::string text) {
   auto tags = read_tag_set(text);
   if (!tags.ok()) co_return refuse(s3::kMalformedXml);
-  Status valid = check_tags(*tags, at.key.empty() ? kBucketTagsMax : kObjectTagsMax);
+  Status valid = check_tags(*tags, request.key.empty() ? kBucketTagsMax : kObjectTagsMax);
   if (!valid.ok()) co_return refuse(s3::kInvalidTag, valid.error());
-  co_return co_await set_attribute_of(at, std::move(holder), kTagsAttribute, tags_text(*tags), 200);
+  co_return co_await set_attribute_of(request, std::move(holder), kTagsAttribute, tags_text(*tags), 200);
 }
 
-Task<Reply> put_acl(S3Request& at, ObjectFile holder, std::string) {
-  std::string acl(at.request.header("x-amz-acl"));
+Task<Reply> put_acl(S3Request& request, ObjectFile holder, std::string) {
+  std::string acl(request.head.header("x-amz-acl"));
   if (acl != "private" && acl != kPublicRead) {
     const bool known = acl.empty() || std::ranges::count(kOtherAcls, acl) > 0;
     co_return known ? refuse(s3::kNoAcls) : refuse(s3::kInvalidArgument, "there is no access control list " + acl);
   }
-  if (at.key.empty()) co_return co_await set_bucket_acl(at, std::move(holder.inode), std::move(acl));
+  if (request.key.empty()) co_return co_await set_bucket_acl(request, std::move(holder.inode), std::move(acl));
   if (acl != kPublicRead) acl.clear();
-  co_return co_await set_attribute_of(at, std::move(holder), kAclAttribute, std::move(acl), 200);
+  co_return co_await set_attribute_of(request, std::move(holder), kAclAttribute, std::move(acl), 200);
 }
 
 // Null for a setting that cannot be changed.
@@ -203,17 +204,17 @@ std::string_view attribute_for(std::string_view setting, bool object) {
   return setting == "cors" && !object ? kCorsAttribute : std::string_view();
 }
 
-Reply object_setting(const S3Request& at, std::string_view name, const node::Inode& file) {
+Reply object_setting(const S3Request& request, std::string_view name, const node::Inode& file) {
   if (name != "acl" && name != "tagging") return refuse(s3::kNotImplemented);
   const std::vector<node::Xattr>& attributes = file.attributes.xattrs;
   Reply reply = xml_reply(name == "acl" ? acl_xml(text_in(attributes, kAclAttribute) == kPublicRead)
                                         : tags_xml(tags_of(attributes)));
-  describe_version(at, file, reply.head);
+  describe_version(request, file, reply.head);
   return reply;
 }
 
 // Others can set any attribute, so rules are parsed again.
-Reply bucket_setting(const S3Request& at, const SettingName& setting, const node::Inode& directory) {
+Reply bucket_setting(const S3Request& request, const SettingName& setting, const node::Inode& directory) {
   const std::string_view name = setting.parameter;
   const std::vector<node::Xattr>& attributes = directory.attributes.xattrs;
   if (name == "acl") return xml_reply(acl_xml(!published_key(directory, Publication::acl).empty()));
@@ -230,7 +231,7 @@ Reply bucket_setting(const S3Request& at, const SettingName& setting, const node
     Reply reply;
     reply.head.add("Content-Type", "application/json");
     const bool listed = !published_key(directory, Publication::listing).empty();
-    reply.body = public_policy(at.bucket, listed ? PublicAccess::objects_and_list : PublicAccess::objects);
+    reply.body = public_policy(request.bucket, listed ? PublicAccess::objects_and_list : PublicAccess::objects);
     return reply;
   }
   // An empty location is that of us-east-1.
@@ -248,48 +249,52 @@ Reply bucket_setting(const S3Request& at, const SettingName& setting, const node
 
 bool names_setting(const HttpRequest& request) { return setting_in(request) != nullptr; }
 
-Task<Reply> get_setting(S3Request& at) {
-  const SettingName& setting = *setting_in(at.request);
-  const bool object = !at.key.empty();
-  if (object && setting.parameter == "attributes") co_return co_await get_object_attributes(at);
+Task<Reply> get_setting(S3Request& request) {
+  const SettingName& setting = *setting_in(request.head);
+  const bool object = !request.key.empty();
+  if (object && setting.parameter == "attributes") co_return co_await get_object_attributes(request);
   ObjectFile holder;
-  Reply refused = co_await find_holder(at, holder);
+  Reply refused = co_await find_holder(request, holder);
   // A key with rights for a part of the bucket can use the objects there, and has to know whether they have versions.
   const bool hidden = refused.error == &s3::kAccessDenied && !object;
   if (refused.error && !hidden) co_return refused;
-  const auto* rights = at.rights();
-  if (hidden && setting.parameter == "versioning" && rights && rights->allow_traversal("/" + at.bucket))
-    holder.inode = at.settings->directory;
-  co_return object ? object_setting(at, setting.parameter, holder.inode) : bucket_setting(at, setting, holder.inode);
+  const auto* rights = request.rights();
+  if (hidden && setting.parameter == "versioning" && rights && rights->allow_traversal("/" + request.bucket))
+    holder.inode = request.settings->directory;
+  co_return object ? object_setting(request, setting.parameter, holder.inode)
+                   : bucket_setting(request, setting, holder.inode);
 }
 
-Task<Reply> set_bucket_acl(S3Request& at, node::Inode directory, std::string acl) {
+Task<Reply> set_bucket_acl(S3Request& request, node::Inode directory, std::string acl) {
   const auto change = acl == kPublicRead ? publish : withdraw;
-  Status changed = co_await change(at.client, at.bucket, std::move(directory), Publication::acl);
-  co_return co_await spread(at, std::move(changed), 200);
+  Status changed = co_await change(request.client, request.bucket, std::move(directory), Publication::acl);
+  co_return co_await spread(request, std::move(changed), 200);
 }
 
-Task<Reply> put_setting(S3Request& at) {
-  const PutSetting setter = setter_for(setting_in(at.request)->parameter, !at.key.empty());
+Task<Reply> put_setting(S3Request& request) {
+  const PutSetting setter = setter_for(setting_in(request.head)->parameter, !request.key.empty());
   if (!setter) co_return refuse(s3::kNotImplemented);
   ObjectFile holder;
-  CO_RETURN_IF_REFUSED(co_await find_holder(at, holder));
-  ObjectBody body(at.http, at.signatures);
+  CO_RETURN_IF_REFUSED(co_await find_holder(request, holder));
+  ObjectBody body(request.http, request.signatures);
   BodyText document;
-  CO_RETURN_IF_REFUSED(co_await read_body_text(body, at.client, at.limits, kSettingMax, kSettingMax, document));
-  co_return co_await setter(at, std::move(holder), std::move(document.text));
+  CO_RETURN_IF_REFUSED(
+      co_await read_body_text(body, request.client, request.limits, kSettingMax, kSettingMax, document));
+  co_return co_await setter(request, std::move(holder), std::move(document.text));
 }
 
-Task<Reply> delete_setting(S3Request& at) {
-  const std::string_view name = setting_in(at.request)->parameter, attribute = attribute_for(name, !at.key.empty());
-  const bool policy = name == "policy" && at.key.empty();
+Task<Reply> delete_setting(S3Request& request) {
+  const std::string_view name = setting_in(request.head)->parameter,
+                         attribute = attribute_for(name, !request.key.empty());
+  const bool policy = name == "policy" && request.key.empty();
   if (attribute.empty() && !policy) co_return refuse(s3::kNotImplemented);
   ObjectFile holder;
-  CO_RETURN_IF_REFUSED(co_await find_holder(at, holder));
-  if (!policy) co_return co_await set_attribute_of(at, std::move(holder), attribute, std::string(), 204);
-  Status withdrawn = co_await withdraw(at.client, at.bucket, holder.inode, Publication::listing);
-  if (withdrawn.ok()) withdrawn = co_await withdraw(at.client, at.bucket, std::move(holder.inode), Publication::policy);
-  co_return co_await spread(at, std::move(withdrawn), 204);
+  CO_RETURN_IF_REFUSED(co_await find_holder(request, holder));
+  if (!policy) co_return co_await set_attribute_of(request, std::move(holder), attribute, std::string(), 204);
+  Status withdrawn = co_await withdraw(request.client, request.bucket, holder.inode, Publication::listing);
+  if (withdrawn.ok())
+    withdrawn = co_await withdraw(request.client, request.bucket, std::move(holder.inode), Publication::policy);
+  co_return co_await spread(request, std::move(withdrawn), 204);
 }
 
 }  // namespace vnetfs::gateway

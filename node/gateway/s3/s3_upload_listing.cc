@@ -57,23 +57,23 @@ void consider_upload(const UploadQuery& query, const node::ListedInode& upload, 
 }
 
 // The readable directories of uploads on the way to the prefix, and those that the client's own uploads are in.
-std::set<std::string> upload_directories(const S3Request& at, const UploadQuery& query) {
-  const auto* rights = at.rights();
+std::set<std::string> upload_directories(const S3Request& request, const UploadQuery& query) {
+  const auto* rights = request.rights();
   std::set<std::string> directories;
   if (!rights) return directories;
   for (const std::string& prefix : natural_prefixes(query.prefix.substr(0, kKeyMax)))
-    directories.insert(uploads_of(at.bucket, prefix));
-  const std::string bucket = "/" + at.bucket + "/";
+    directories.insert(uploads_of(request.bucket, prefix));
+  const std::string bucket = "/" + request.bucket + "/";
   for (const node::AccessRule& rule : rights->rules())
     if (rule.prefix.starts_with(bucket))
-      directories.insert(uploads_of(at.bucket, rule.prefix.substr(bucket.size()) + "/"));
+      directories.insert(uploads_of(request.bucket, rule.prefix.substr(bucket.size()) + "/"));
   std::erase_if(directories,
                 [rights](const std::string& path) { return !rights->allow(node::Permission::read, path); });
   return directories;
 }
 
-Task<Status> find_uploads(S3Request& at, const UploadQuery& query, std::string directory, ListedUploads& listed) {
-  node::DirectoryCursor cursor(at.client.names, directory, at.client.timeout);
+Task<Status> find_uploads(S3Request& request, const UploadQuery& query, std::string directory, ListedUploads& listed) {
+  node::DirectoryCursor cursor(request.client.names, directory, request.client.timeout);
   while (cursor.more()) {
     auto page = co_await cursor.next();
     if (!page.ok()) co_return is_absent(page.error()) ? Status() : page.error();
@@ -108,18 +108,18 @@ std::string uploads_xml(const std::string& bucket, const UploadQuery& query, Lis
 
 }  // namespace
 
-Task<Reply> list_uploads(S3Request& at) {
-  auto bucket = co_await head_bucket(at);
+Task<Reply> list_uploads(S3Request& request) {
+  auto bucket = co_await head_bucket(request);
   if (bucket.error && bucket.error != &s3::kAccessDenied) co_return bucket;
-  const auto query = read_upload_query(at.request);
+  const auto query = read_upload_query(request.head);
   if (!query.ok()) co_return refuse(s3::kInvalidArgument, query.error());
-  const std::set<std::string> directories = upload_directories(at, *query);
+  const std::set<std::string> directories = upload_directories(request, *query);
   if (directories.empty()) co_return refuse(s3::kAccessDenied);
   ListedUploads listed;
   for (const std::string& directory : directories) {
-    CO_EXPLAIN_IF_ERROR(co_await find_uploads(at, *query, directory, listed), s3::kNoSuchBucket);
+    CO_EXPLAIN_IF_ERROR(co_await find_uploads(request, *query, directory, listed), s3::kNoSuchBucket);
   }
-  co_return xml_reply(uploads_xml(at.bucket, *query, std::move(listed)));
+  co_return xml_reply(uploads_xml(request.bucket, *query, std::move(listed)));
 }
 
 }  // namespace vnetfs::gateway

@@ -58,53 +58,54 @@ std::string without_signature(std::string id) {
   return id.replace(id.size() - node::kUploadSignatureDigits, id.npos, node::kUploadSignatureDigits, '0');
 }
 
-Task<Result<std::string>> new_upload_id(S3Request& at, const KeyPaths& paths) {
+Task<Result<std::string>> new_upload_id(S3Request& request, const KeyPaths& paths) {
   const Error denied(Code::permission_denied, "the access key does not permit to store this object");
-  const auto* rights = at.rights();
+  const auto* rights = request.rights();
   if (!rights) co_return denied;
-  const std::vector<std::string> prefixes = natural_prefixes(at.key);
+  const std::vector<std::string> prefixes = natural_prefixes(request.key);
   for (const std::string& prefix : prefixes) {
-    const std::string uploads = uploads_of(at.bucket, prefix);
+    const std::string uploads = uploads_of(request.bucket, prefix);
     if (!rights->allow(node::Permission::write, uploads)) continue;
-    if (rights->allow(node::Permission::read, uploads)) co_return random_upload_id(at.client.env, prefix.size());
-    co_return without_signature(random_upload_id(at.client.env, prefix.size() + kPrivateUpload));
+    if (rights->allow(node::Permission::read, uploads)) co_return random_upload_id(request.client.env, prefix.size());
+    co_return without_signature(random_upload_id(request.client.env, prefix.size() + kPrivateUpload));
   }
   if (paths.natural.empty() || !rights->allow(node::Permission::write, paths.natural)) co_return denied;
   // The key is for this path alone. If that is a directory, parts beside it would escape its quota.
-  const auto file = co_await at.buckets.find_file(paths.natural);
+  const auto file = co_await request.buckets.find_file(paths.natural);
   if (!file.ok() && !file.is(Code::not_found)) co_return file.error();
   if (file.ok() && file->type == node::FileType::directory) co_return denied;
-  co_return without_signature(random_upload_id(at.client.env, prefixes.back().size() + kPrivateUpload + kGuestUpload));
+  co_return without_signature(
+      random_upload_id(request.client.env, prefixes.back().size() + kPrivateUpload + kGuestUpload));
 }
 
-Result<std::string> upload_directory(const S3Request& at, const std::string& id) {
+Result<std::string> upload_directory(const S3Request& request, const std::string& id) {
   UploadId bytes;
-  RETURN_IF_ERROR(path_of_bucket(at.bucket));
+  RETURN_IF_ERROR(path_of_bucket(request.bucket));
   if (!from_hex(id, bytes)) return Error(Code::not_found, "there is no such upload");
   const std::size_t place = std::size_t(bytes[kUploadTimeBytes]) << 8 | bytes[kUploadTimeBytes + 1];
-  const std::vector<std::string> prefixes = natural_prefixes(at.key);
+  const std::vector<std::string> prefixes = natural_prefixes(request.key);
   const auto prefix = std::ranges::find(prefixes, place % kGuestUpload, &std::string::size);
-  const auto* rights = at.rights();
+  const auto* rights = request.rights();
   if (prefix == prefixes.end() || !rights) return Error(Code::not_found, "the upload is for another key");
-  const std::string uploads = uploads_of(at.bucket, *prefix);
+  const std::string uploads = uploads_of(request.bucket, *prefix);
   if (place < kPrivateUpload) return uploads + "/" + id;
   const std::string own = node::signed_upload_id(*rights, id, (place & kGuestUpload) != 0 ? uploads : std::string());
   if (id == without_signature(id)) return uploads + "/" + own;
   // A listing shows the name of the directory, and some clients resume any upload that they find for their object.
-  if (at.request.method == "PUT" && id != own)
+  if (request.head.method == "PUT" && id != own)
     return Error(Code::permission_denied, "only the access key that began this upload can add parts to it");
   return uploads + "/" + id;
 }
 
-Task<Status> make_upload_directory(S3Request& at, std::string directory, node::Attributes attributes) {
-  node::RemoteNamespace& names = at.client.names;
+Task<Status> make_upload_directory(S3Request& request, std::string directory, node::Attributes attributes) {
+  node::RemoteNamespace& names = request.client.names;
   // A guest can create the directory of all uploads only together with its own.
-  const bool guest = node::is_in_guest_upload(dynamic_cast<const node::Rights&>(*at.access.rights), directory);
-  auto made = co_await names.make_directory(directory, guest, attributes, at.client.timeout);
+  const bool guest = node::is_in_guest_upload(dynamic_cast<const node::Rights&>(*request.access.rights), directory);
+  auto made = co_await names.make_directory(directory, guest, attributes, request.client.timeout);
   // `not_found` after an attempt without an answer is an unknown outcome. No other request uses this name.
   for (unsigned tries = 0; made.is(Code::not_found) || (made.is(Code::outcome_unknown) && tries == 0); ++tries) {
-    CO_RETURN_IF_ERROR(co_await make_directories_above(at.client, directory, tries));
-    made = co_await names.make_directory(directory, guest, attributes, at.client.timeout);
+    CO_RETURN_IF_ERROR(co_await make_directories_above(request.client, directory, tries));
+    made = co_await names.make_directory(directory, guest, attributes, request.client.timeout);
   }
   if (!made.ok() && !made.is(Code::exists)) co_return made.error();
   co_return Status();
@@ -150,10 +151,11 @@ Result<std::string> announced_checksum(const HttpRequest& request) {
 }
 
 // The upload of the request; `not_found` if it does not exist, or is for another key.
-Task<Result<Upload>> find_upload(S3Request& at) {
+Task<Result<Upload>> find_upload(S3Request& request) {
   Upload upload;
-  CO_ASSIGN_OR_RETURN(upload.directory, upload_directory(at, at.request.parameter_text("uploadId")));
-  CO_ASSIGN_OR_RETURN(node::Inode inode, co_await at.client.names.stat(upload.directory, false, at.client.timeout));
+  CO_ASSIGN_OR_RETURN(upload.directory, upload_directory(request, request.head.parameter_text("uploadId")));
+  CO_ASSIGN_OR_RETURN(node::Inode inode,
+                      co_await request.client.names.stat(upload.directory, false, request.client.timeout));
   for (node::Xattr& xattr : inode.attributes.xattrs) {
     if (xattr.name == kUploadKeyAttribute) {
       upload.key = std::string(as_text(xattr.value));
@@ -165,15 +167,15 @@ Task<Result<Upload>> find_upload(S3Request& at) {
       upload.metadata.push_back(std::move(xattr));
     }
   }
-  if (upload.key != at.key) co_return Error(Code::not_found, "the upload is for another key");
+  if (upload.key != request.key) co_return Error(Code::not_found, "the upload is for another key");
   co_return upload;
 }
 
 using Parts = std::map<unsigned, node::Inode>;
 
-Task<Result<Parts>> read_parts(S3Request& at, std::string directory) {
+Task<Result<Parts>> read_parts(S3Request& request, std::string directory) {
   Parts parts;
-  node::DirectoryCursor cursor(at.client.names, directory, at.client.timeout);
+  node::DirectoryCursor cursor(request.client.names, directory, request.client.timeout);
   while (cursor.more()) {
     CO_ASSIGN_OR_RETURN(auto page, co_await cursor.next());
     for (auto& named : page) {
@@ -250,9 +252,9 @@ Reply check_whole(const HttpRequest& request, const Parts& parts, Completion& ob
   return Reply();
 }
 
-std::string completed_xml(const S3Request& at, const ContentLabels& labels) {
+std::string completed_xml(const S3Request& request, const ContentLabels& labels) {
   XmlWriter xml("CompleteMultipartUploadResult");
-  xml.add("Location", "/" + at.bucket + "/" + at.key).add("Bucket", at.bucket).add("Key", at.key);
+  xml.add("Location", "/" + request.bucket + "/" + request.key).add("Bucket", request.bucket).add("Key", request.key);
   xml.add("ETag", "\"" + labels.etag + "\"");
   if (labels.checksum)
     xml.add(labels.checksum->element(), labels.checksum->value).add("ChecksumType", labels.checksum->type());
@@ -261,25 +263,25 @@ std::string completed_xml(const S3Request& at, const ContentLabels& labels) {
 
 // The reply when an upload or its parts are missing. A client that did not get the first response repeats the request,
 // and gets the same result again.
-Task<Reply> find_completed(S3Request& at, std::string etag, Reply otherwise) {
-  const auto paths = paths_of(at.bucket, at.key);
+Task<Reply> find_completed(S3Request& request, std::string etag, Reply otherwise) {
+  const auto paths = paths_of(request.bucket, request.key);
   if (!paths.ok()) co_return otherwise;
-  auto place = co_await locate_object(at.client, *paths, SymbolicLinks::follow);
+  auto place = co_await locate_object(request.client, *paths, SymbolicLinks::follow);
   const bool done = place.ok() && place->file && etag_of(place->file->inode) == etag;
   if (!done) co_return otherwise;
-  Reply reply = xml_reply(completed_xml(at, labels_of(place->file->inode)));
-  describe_version(at, place->file->inode, reply.head);
+  Reply reply = xml_reply(completed_xml(request, labels_of(place->file->inode)));
+  describe_version(request, place->file->inode, reply.head);
   co_return reply;
 }
 
 // Finds the parts in the client's list. Without them, the reply says why.
-Task<Reply> find_ranges(S3Request& at, Completion& object) {
+Task<Reply> find_ranges(S3Request& request, Completion& object) {
   object.ranges.clear();
-  auto parts = co_await read_parts(at, object.upload.directory);
+  auto parts = co_await read_parts(request, object.upload.directory);
   Reply refused;
   if (parts.ok()) {
     refused = check_parts(object.claims, *parts, object.upload.directory, object.ranges);
-    if (!refused.error) refused = check_whole(at.request, *parts, object);
+    if (!refused.error) refused = check_whole(request.head, *parts, object);
     // Another request to complete the upload would have had the same checksum.
     const bool final = refused.error == &s3::kBadDigest || refused.error == &s3::kInvalidRequest;
     if (final) object.ranges.clear();
@@ -289,7 +291,7 @@ Task<Reply> find_ranges(S3Request& at, Completion& object) {
   }
   if (!refused.error) co_return refused;
   object.ranges.clear();
-  co_return co_await find_completed(at, object.labels.etag, std::move(refused));
+  co_return co_await find_completed(request, object.labels.etag, std::move(refused));
 }
 
 // Requests to complete an upload with the same parts are one operation, so that the object is stored once: not again
@@ -308,45 +310,48 @@ void name_operation(const std::string& upload_id, const std::vector<PartClaim>& 
   change.is_retry = true;
 }
 
-Task<Reply> join_parts(S3Request& at, Completion object, ObjectTarget& target) {
+Task<Reply> join_parts(S3Request& request, Completion object, ObjectTarget& target) {
   auto known = [&object] { return object.labels; };
   Result<node::Inode> stored(Code::stale);
   for (unsigned tries = 0; stored.is(Code::stale) && tries < kJoinTries; ++tries) {
     if (tries > 0) {
-      Reply reply = co_await find_ranges(at, object);
+      Reply reply = co_await find_ranges(request, object);
       if (object.ranges.empty()) co_return reply;
     }
     // Hardly any bytes are stored.
-    node::StoreOptions options = object_options(at.client, 0);
+    node::StoreOptions options = object_options(request.client, 0);
     options.attributes.xattrs = object.upload.metadata;
-    name_operation(at.request.parameter_text("uploadId"), object.claims, options.change);
-    ObjectWriter writer(at.client, at.limits.uploads, known);
+    name_operation(request.head.parameter_text("uploadId"), object.claims, options.change);
+    ObjectWriter writer(request.client, request.limits.uploads, known);
     writer.use_target(target);
     stored = co_await writer.join(target.path(), object.ranges, std::move(options));
   }
-  if (stored.is(Code::not_found)) co_return co_await find_completed(at, object.labels.etag, refuse(s3::kNoSuchUpload));
+  if (stored.is(Code::not_found))
+    co_return co_await find_completed(request, object.labels.etag, refuse(s3::kNoSuchUpload));
   if (!stored.ok()) co_return explain_store(stored.error(), target);
-  (void)(co_await remove_upload(at.client, object.upload.directory)).ok();
-  Reply reply = xml_reply(completed_xml(at, object.labels));
+  (void)(co_await remove_upload(request.client, object.upload.directory)).ok();
+  Reply reply = xml_reply(completed_xml(request, object.labels));
   // Without attributes, this is the result of an earlier attempt, which may have had another id for its version.
-  if (stored->attributes.xattrs.empty()) co_return co_await find_completed(at, object.labels.etag, std::move(reply));
-  describe_stored(at, target, *stored, reply.head);
+  if (stored->attributes.xattrs.empty())
+    co_return co_await find_completed(request, object.labels.etag, std::move(reply));
+  describe_stored(request, target, *stored, reply.head);
   co_return reply;
 }
 
 // Finds the range of the object that x-amz-copy-source names, for a part. Without it, the reply says why.
-Task<Reply> find_copied_range(S3Request& at, node::SourceRange& into) {
-  auto name = copied_object(at.request);
+Task<Reply> find_copied_range(S3Request& request, node::SourceRange& into) {
+  auto name = copied_object(request.head);
   if (!name.ok()) co_return refuse(s3::kInvalidArgument, name.error());
   ObjectFile source;
-  Reply refused = co_await find_object(at, std::move(*name), source);
+  Reply refused = co_await find_object(request, std::move(*name), source);
   if (refused.error) co_return refuse(*refused.error, refused.message);
   if (source.inode.type != node::FileType::regular) co_return refuse(s3::kNoSuchKey);
-  if (failed_condition(at.request, source.inode, "x-amz-copy-source-") != 0) co_return refuse(s3::kPreconditionFailed);
+  if (failed_condition(request.head, source.inode, "x-amz-copy-source-") != 0)
+    co_return refuse(s3::kPreconditionFailed);
   into.path = source.path;
   into.version = source.inode.version;
   into.length = source.inode.size;
-  const std::string_view wanted = at.request.header("x-amz-copy-source-range");
+  const std::string_view wanted = request.head.header("x-amz-copy-source-range");
   if (wanted.empty()) co_return Reply();
   const auto ranges = read_ranges(wanted, UINT64_MAX, 1);
   if (!ranges || wanted.ends_with('-') || wanted.find("=-") != std::string_view::npos)
@@ -359,9 +364,10 @@ Task<Reply> find_copied_range(S3Request& at, node::SourceRange& into) {
   co_return Reply();
 }
 
-Task<Reply> store_copied_part(S3Request& at, std::string path, HashedSource& hashed, std::uint64_t size) {
-  ObjectWriter writer(at.client, at.limits.uploads, [&hashed] { return hashed.labels(); });
-  CO_ASSIGN_OR_EXPLAIN(auto stored, co_await writer.store(std::move(path), hashed, object_options(at.client, size)),
+Task<Reply> store_copied_part(S3Request& request, std::string path, HashedSource& hashed, std::uint64_t size) {
+  ObjectWriter writer(request.client, request.limits.uploads, [&hashed] { return hashed.labels(); });
+  CO_ASSIGN_OR_EXPLAIN(auto stored,
+                       co_await writer.store(std::move(path), hashed, object_options(request.client, size)),
                        s3::kNoSuchUpload);
   XmlWriter xml("CopyPartResult");
   xml.add("LastModified", iso_date(stored.attributes.modified)).add("ETag", "\"" + hashed.labels().etag + "\"");
@@ -369,47 +375,47 @@ Task<Reply> store_copied_part(S3Request& at, std::string path, HashedSource& has
   co_return xml_reply(xml.finish());
 }
 
-Task<Reply> copy_part(S3Request& at, std::string path, std::string algorithm) {
+Task<Reply> copy_part(S3Request& request, std::string path, std::string algorithm) {
   node::SourceRange range;
-  CO_RETURN_IF_REFUSED(co_await find_copied_range(at, range));
-  StoreCopy store = [&](HashedSource& content) { return store_copied_part(at, path, content, range.length); };
-  co_return co_await copy_content(at, range, std::move(algorithm), HttpResponse(), std::move(store));
+  CO_RETURN_IF_REFUSED(co_await find_copied_range(request, range));
+  StoreCopy store = [&](HashedSource& content) { return store_copied_part(request, path, content, range.length); };
+  co_return co_await copy_content(request, range, std::move(algorithm), HttpResponse(), std::move(store));
 }
 
 }  // namespace
 
-Task<Reply> create_upload(S3Request& at) {
-  CO_ASSIGN_OR_EXPLAIN(const auto paths, paths_of_new(at), s3::kNoSuchKey);
-  auto metadata = metadata_in(at.request);
+Task<Reply> create_upload(S3Request& request) {
+  CO_ASSIGN_OR_EXPLAIN(const auto paths, paths_of_new(request), s3::kNoSuchKey);
+  auto metadata = metadata_in(request.head);
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
-  auto checksum = announced_checksum(at.request);
+  auto checksum = announced_checksum(request.head);
   if (!checksum.ok()) co_return refuse(s3::kInvalidRequest, checksum.error());
-  set_attribute(*metadata, text_attribute(kUploadKeyAttribute, at.key));
+  set_attribute(*metadata, text_attribute(kUploadKeyAttribute, request.key));
   if (!checksum->empty()) set_attribute(*metadata, text_attribute(kAnnouncedAttribute, *checksum));
-  CO_ASSIGN_OR_EXPLAIN(const auto id, co_await new_upload_id(at, paths), s3::kNoSuchKey);
-  CO_ASSIGN_OR_EXPLAIN(const auto directory, upload_directory(at, id), s3::kNoSuchKey);
+  CO_ASSIGN_OR_EXPLAIN(const auto id, co_await new_upload_id(request, paths), s3::kNoSuchKey);
+  CO_ASSIGN_OR_EXPLAIN(const auto directory, upload_directory(request, id), s3::kNoSuchKey);
   node::Attributes attributes{.mode = 0755, .xattrs = std::move(*metadata)};
-  CO_EXPLAIN_IF_ERROR(co_await make_upload_directory(at, directory, std::move(attributes)), s3::kNoSuchBucket);
+  CO_EXPLAIN_IF_ERROR(co_await make_upload_directory(request, directory, std::move(attributes)), s3::kNoSuchBucket);
   XmlWriter xml("InitiateMultipartUploadResult");
-  xml.add("Bucket", at.bucket).add("Key", at.key).add("UploadId", id);
+  xml.add("Bucket", request.bucket).add("Key", request.key).add("UploadId", id);
   Reply reply = xml_reply(xml.finish());
   const std::size_t space = checksum->find(' ');
   if (space == std::string::npos) co_return reply;
-  reply.head.add("x-amz-checksum-algorithm", std::string(at.request.header("x-amz-checksum-algorithm")));
+  reply.head.add("x-amz-checksum-algorithm", std::string(request.head.header("x-amz-checksum-algorithm")));
   reply.head.add("x-amz-checksum-type", checksum->substr(space + 1));
   co_return reply;
 }
 
-Task<Reply> put_part(S3Request& at) {
-  const unsigned number = part_number(at.request.parameter_text("partNumber"));
+Task<Reply> put_part(S3Request& request) {
+  const unsigned number = part_number(request.head.parameter_text("partNumber"));
   if (number == 0) co_return refuse(s3::kInvalidArgument, "partNumber must be a number from 1 to 10000");
-  CO_ASSIGN_OR_EXPLAIN(auto upload, co_await find_upload(at), s3::kNoSuchUpload);
+  CO_ASSIGN_OR_EXPLAIN(auto upload, co_await find_upload(request), s3::kNoSuchUpload);
   std::string path = part_path(upload.directory, number);
-  if (!at.request.header("x-amz-copy-source").empty())
-    co_return co_await copy_part(at, std::move(path), std::move(upload.algorithm));
-  ObjectBody body(at.http, at.signatures);
-  ObjectWriter writer(at.client, at.limits.uploads, [&body] { return body.labels(); });
-  auto stored = co_await writer.store(std::move(path), body, object_options(at.client, body.size()));
+  if (!request.head.header("x-amz-copy-source").empty())
+    co_return co_await copy_part(request, std::move(path), std::move(upload.algorithm));
+  ObjectBody body(request.http, request.signatures);
+  ObjectWriter writer(request.client, request.limits.uploads, [&body] { return body.labels(); });
+  auto stored = co_await writer.store(std::move(path), body, object_options(request.client, body.size()));
   if (body.refused()) co_return refuse(*body.refused());
   if (!stored.ok()) co_return explain(stored.error(), s3::kNoSuchUpload);
   Reply reply;
@@ -417,13 +423,14 @@ Task<Reply> put_part(S3Request& at) {
   co_return reply;
 }
 
-Task<Reply> complete_upload(S3Request& at) {
-  ObjectBody body(at.http, at.signatures);
+Task<Reply> complete_upload(S3Request& request) {
+  ObjectBody body(request.http, request.signatures);
   // They describe the object.
   body.ignore_checksums();
   const std::size_t text_size = std::min<std::uint64_t>(body.size().value_or(kPartListMax), kPartListMax);
   BodyText document;
-  CO_RETURN_IF_REFUSED(co_await read_body_text(body, at.client, at.limits, text_size, kPartListMax, document));
+  CO_RETURN_IF_REFUSED(
+      co_await read_body_text(body, request.client, request.limits, text_size, kPartListMax, document));
   auto claims = read_part_list(document.text);
   if (!claims.ok()) co_return refuse(s3::kMalformedXml);
   // Joining can take long.
@@ -431,36 +438,37 @@ Task<Reply> complete_upload(S3Request& at) {
   document.memory.release();
   Completion object{.claims = std::move(*claims)};
   object.labels.etag = joined_etag(object.claims);
-  auto upload = co_await find_upload(at);
-  if (upload.is(Code::not_found)) co_return co_await find_completed(at, object.labels.etag, refuse(s3::kNoSuchUpload));
+  auto upload = co_await find_upload(request);
+  if (upload.is(Code::not_found))
+    co_return co_await find_completed(request, object.labels.etag, refuse(s3::kNoSuchUpload));
   if (!upload.ok()) co_return explain(upload.error(), s3::kNoSuchUpload);
   object.upload = std::move(*upload);
-  CO_ASSIGN_OR_EXPLAIN(auto paths, paths_of_new(at), s3::kNoSuchKey);
-  ObjectTarget target = target_of(at, std::move(paths), conditions_in(at.request));
-  Reply found = co_await find_ranges(at, object);
+  CO_ASSIGN_OR_EXPLAIN(auto paths, paths_of_new(request), s3::kNoSuchKey);
+  ObjectTarget target = target_of(request, std::move(paths), conditions_in(request.head));
+  Reply found = co_await find_ranges(request, object);
   if (object.ranges.empty()) co_return found;
   std::uint64_t size = 0;
   for (const node::SourceRange& range : object.ranges) size += range.length;
-  Task<Reply> join = join_parts(at, std::move(object), target);
+  Task<Reply> join = join_parts(request, std::move(object), target);
   if (size <= kLongJoin) co_return co_await std::move(join);
-  SlowResponse response(at.client.env, at.http);
+  SlowResponse response(request.client.env, request.http);
   co_return co_await response.send(HttpResponse(), std::move(join));
 }
 
-Task<Reply> abort_upload(S3Request& at) {
-  CO_ASSIGN_OR_EXPLAIN(auto upload, co_await find_upload(at), s3::kNoSuchUpload);
-  CO_EXPLAIN_IF_ERROR(co_await remove_upload(at.client, upload.directory), s3::kNoSuchUpload);
+Task<Reply> abort_upload(S3Request& request) {
+  CO_ASSIGN_OR_EXPLAIN(auto upload, co_await find_upload(request), s3::kNoSuchUpload);
+  CO_EXPLAIN_IF_ERROR(co_await remove_upload(request.client, upload.directory), s3::kNoSuchUpload);
   co_return Reply(204);
 }
 
-Task<Reply> list_parts(S3Request& at) {
-  CO_ASSIGN_OR_EXPLAIN(auto upload, co_await find_upload(at), s3::kNoSuchUpload);
-  CO_ASSIGN_OR_EXPLAIN(auto parts, co_await read_parts(at, upload.directory), s3::kNoSuchUpload);
-  const unsigned after = part_number(at.request.parameter_text("part-number-marker"));
-  const unsigned asked = part_number(at.request.parameter_text("max-parts"));
+Task<Reply> list_parts(S3Request& request) {
+  CO_ASSIGN_OR_EXPLAIN(auto upload, co_await find_upload(request), s3::kNoSuchUpload);
+  CO_ASSIGN_OR_EXPLAIN(auto parts, co_await read_parts(request, upload.directory), s3::kNoSuchUpload);
+  const unsigned after = part_number(request.head.parameter_text("part-number-marker"));
+  const unsigned asked = part_number(request.head.parameter_text("max-parts"));
   const unsigned most = asked == 0 ? kUploadPage : std::min<unsigned>(asked, kUploadPage);
   XmlWriter xml("ListPartsResult");
-  xml.add("Bucket", at.bucket).add("Key", at.key).add("UploadId", at.request.parameter_text("uploadId"));
+  xml.add("Bucket", request.bucket).add("Key", request.key).add("UploadId", request.head.parameter_text("uploadId"));
   unsigned count = 0, last = after;
   auto part = parts.upper_bound(after);
   for (; part != parts.end() && count < most; ++part, ++count) {

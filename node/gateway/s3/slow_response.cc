@@ -11,7 +11,7 @@ namespace vnetfs::gateway {
 namespace {
 
 // The second one after a client has closed its connection cannot be written.
-constexpr Duration kSignOfLife = milliseconds(500);
+constexpr Duration kKeepaliveInterval = milliseconds(500);
 
 constexpr std::uint64_t kCopiedContentMax = 5 * kGiB;
 // Before other requests are served again.
@@ -38,12 +38,12 @@ class CopiedContent final : public node::ByteSource {
 
 }  // namespace
 
-Task<void> SlowResponse::show_signs_of_life() {
-  Status alive = co_await sleep_for(env_, kSignOfLife);
+Task<void> SlowResponse::send_keepalives() {
+  Status alive = co_await sleep_for(env_, kKeepaliveInterval);
   while (alive.ok()) {
     alive = co_await http_.write(as_bytes(" "));
     client_gone_ = !alive.ok();
-    if (alive.ok()) alive = co_await sleep_for(env_, kSignOfLife);
+    if (alive.ok()) alive = co_await sleep_for(env_, kKeepaliveInterval);
   }
 }
 
@@ -53,9 +53,9 @@ Task<Reply> SlowResponse::send(HttpResponse head, Task<Reply> work) {
   const std::string declaration = XmlWriter::declaration();
   if (begun.ok()) begun = co_await http_.write(as_bytes(declaration));
   if (!begun.ok()) co_return already_sent();
-  signs_of_life_.spawn(show_signs_of_life());
+  keepalives_.spawn(send_keepalives());
   Reply reply = co_await std::move(work);
-  co_await signs_of_life_.stop();
+  co_await keepalives_.stop();
   if (reply.error) reply.body = error_xml(reply, http_.request().path, std::string());
   std::string_view body = reply.body;
   if (body.starts_with(declaration)) body.remove_prefix(declaration.size());
@@ -65,12 +65,12 @@ Task<Reply> SlowResponse::send(HttpResponse head, Task<Reply> work) {
   co_return already_sent();
 }
 
-Task<Reply> copy_content(S3Request& at, node::SourceRange range, std::string algorithm, HttpResponse head,
+Task<Reply> copy_content(S3Request& request, node::SourceRange range, std::string algorithm, HttpResponse head,
                          StoreCopy store) {
   if (range.length > kCopiedContentMax)
     co_return refuse(s3::kInvalidRequest, "a request can copy at most 5 GiB; copy the object in smaller parts");
-  SlowResponse response(at.client.env, at.http);
-  CopiedContent content(at.client, range, response);
+  SlowResponse response(request.client.env, request.http);
+  CopiedContent content(request.client, range, response);
   HashedSource hashed(content, {.algorithm = std::move(algorithm)});
   if (is_long_copy(range)) co_return co_await response.send(std::move(head), store(hashed));
   co_return co_await store(hashed);

@@ -15,7 +15,7 @@ namespace vnetfs::gateway {
 
 class SlowResponse {
  public:
-  SlowResponse(Env& env, HttpConnection& http) : env_(env), http_(http), signs_of_life_(env.loop()) {}
+  SlowResponse(Env& env, HttpConnection& http) : env_(env), http_(http), keepalives_(env.loop()) {}
 
   // Waits for the work, whose reply must be XML, and sends that. The work does not begin if the client is gone. The
   // response has the header fields of `head`; those of the reply come too late.
@@ -23,11 +23,11 @@ class SlowResponse {
   bool client_gone() const { return client_gone_; }
 
  private:
-  Task<void> show_signs_of_life();
+  Task<void> send_keepalives();
 
   Env& env_;
   HttpConnection& http_;
-  TaskGroup signs_of_life_;
+  TaskGroup keepalives_;
   bool client_gone_ = false;
 };
 
@@ -39,7 +39,7 @@ inline bool is_long_copy(const node::SourceRange& range) { return range.length >
 // Calls `store` with the bytes of the range, which fail to be read once the client is gone. Its reply must be XML.
 // Refuses more than 5 GiB. `algorithm`: of the checksum; may be empty. `head`: of the response to a long copy.
 using StoreCopy = std::function<Task<Reply>(HashedSource& content)>;
-Task<Reply> copy_content(S3Request& at, node::SourceRange range, std::string algorithm, HttpResponse head,
+Task<Reply> copy_content(S3Request& request, node::SourceRange range, std::string algorithm, HttpResponse head,
                          StoreCopy store);
 
 }  // namespace vnetfs::gateway

@@ -108,41 +108,45 @@ Status UploadForm::verify(const std::string& secret) const {
   return Error(Code::unauthenticated, "the signature of the policy does not match");
 }
 
-Reply UploadForm::success(const S3Request& at, const std::string& etag) const {
+Reply UploadForm::success(const S3Request& request, const std::string& etag) const {
   const std::string quoted = "\"" + etag + "\"", status = field("success_action_status");
   std::string location = field("success_action_redirect");
   Reply reply(status == "200" ? 200 : 204);
   if (!location.empty()) {
     reply.head.status = 303;
     location.append(location.find('?') == std::string::npos ? "?" : "&");
-    location.append("bucket=" + uri_encode(at.bucket, Slashes::encode) + "&key=" + uri_encode(at.key, Slashes::encode));
+    location.append("bucket=" + uri_encode(request.bucket, Slashes::encode) +
+                    "&key=" + uri_encode(request.key, Slashes::encode));
     location.append("&etag=" + uri_encode(quoted, Slashes::encode));
   } else {
-    const std::string& path = at.request.path;
-    location = uri_encode(path + (path.ends_with('/') ? "" : "/") + at.key, Slashes::keep);
+    const std::string& path = request.head.path;
+    location = uri_encode(path + (path.ends_with('/') ? "" : "/") + request.key, Slashes::keep);
   }
   if (status == "201" && reply.head.status != 303) {
     XmlWriter xml("PostResponse", std::string_view());
-    reply = xml_reply(
-        xml.add("Location", location).add("Bucket", at.bucket).add("Key", at.key).add("ETag", quoted).finish());
+    reply = xml_reply(xml.add("Location", location)
+                          .add("Bucket", request.bucket)
+                          .add("Key", request.key)
+                          .add("ETag", quoted)
+                          .finish());
     reply.head.status = 201;
   }
   reply.head.add("Location", std::move(location));
   return reply;
 }
 
-Task<Reply> UploadForm::store(S3Request& at) {
-  at.key = field("key");
-  if (const std::size_t name = at.key.find(kFileNameVariable); name != std::string::npos)
-    at.key.replace(name, kFileNameVariable.size(), parser_.file_name());
-  if (at.key.empty()) co_return refuse(s3::kInvalidArgument, "the form has no field \"key\"");
+Task<Reply> UploadForm::store(S3Request& request) {
+  request.key = field("key");
+  if (const std::size_t name = request.key.find(kFileNameVariable); name != std::string::npos)
+    request.key.replace(name, kFileNameVariable.size(), parser_.file_name());
+  if (request.key.empty()) co_return refuse(s3::kInvalidArgument, "the form has no field \"key\"");
   HttpFields fields = parser_.fields();
   std::erase_if(fields, [](const HttpField& one) { return one.name == "bucket" || one.name == "key"; });
-  fields.push_back(HttpField{"bucket", at.bucket});
-  fields.push_back(HttpField{"key", at.key});
+  fields.push_back(HttpField{"bucket", request.bucket});
+  fields.push_back(HttpField{"key", request.key});
   const ByteVector policy = from_base64(field("policy")).value_or(ByteVector());
   auto sizes =
-      check_form_policy(as_text(policy), fields, at.client.env.clock().wall_now().time_since_epoch() / seconds(1));
+      check_form_policy(as_text(policy), fields, request.client.env.clock().wall_now().time_since_epoch() / seconds(1));
   if (sizes.is(Code::bad_message)) co_return refuse(s3::kInvalidPolicyDocument, sizes.error());
   if (!sizes.ok()) co_return explain(sizes.error(), s3::kNoSuchBucket);
   sizes_ = *sizes;
@@ -151,23 +155,23 @@ Task<Reply> UploadForm::store(S3Request& at) {
   if (demands_protection(*headers)) co_return refuse(s3::kNotImplemented);
   auto metadata = metadata_in(*headers);
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
-  CO_ASSIGN_OR_EXPLAIN(auto paths, paths_of_new(at), s3::kNoSuchBucket);
-  CO_EXPLAIN_IF_ERROR(co_await check_outside_snapshots(at, at.key), s3::kNoSuchBucket);
-  node::StoreOptions options = object_options(at.client, at.request.length);
+  CO_ASSIGN_OR_EXPLAIN(auto paths, paths_of_new(request), s3::kNoSuchBucket);
+  CO_EXPLAIN_IF_ERROR(co_await check_outside_snapshots(request, request.key), s3::kNoSuchBucket);
+  node::StoreOptions options = object_options(request.client, request.head.length);
   options.attributes.xattrs = std::move(*metadata);
   const auto checksum = checksum_among(fields);
   if (!checksum) co_return refuse(s3::kUnverifiableChecksum);
   HashedSource hashed(*this, *checksum);
-  ObjectTarget target = target_of(at, std::move(paths), ObjectConditions());
-  ObjectWriter writer(at.client, at.limits.uploads, [&hashed] { return hashed.labels(); });
+  ObjectTarget target = target_of(request, std::move(paths), ObjectConditions());
+  ObjectWriter writer(request.client, request.limits.uploads, [&hashed] { return hashed.labels(); });
   writer.use_target(target);
   auto stored = co_await writer.store(target.path(), hashed, std::move(options));
   if (refused_) co_return refuse(*refused_);
   if (stored.is(Code::damaged)) co_return refuse(s3::kBadDigest);
   if (!stored.ok()) co_return explain_store(stored.error(), target);
-  Reply reply = success(at, hashed.labels().etag);
+  Reply reply = success(request, hashed.labels().etag);
   describe(hashed.labels(), reply.head);
-  describe_stored(at, target, *stored, reply.head);
+  describe_stored(request, target, *stored, reply.head);
   co_return reply;
 }
 

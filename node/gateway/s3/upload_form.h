@@ -24,14 +24,14 @@ class UploadForm final : public node::ByteSource {
   // `unauthenticated` if it is wrong.
   Status verify(const std::string& secret) const;
 
-  // Stores the object if the policy permits it. `at` gets its key from the form.
-  Task<Reply> store(S3Request& at);
+  // Stores the object if the policy permits it. `request` gets its key from the form.
+  Task<Reply> store(S3Request& request);
   Task<Result<node::Piece>> read(MutableBytes into) override;
 
  private:
   // Uses some bytes, or reads more.
   Task<Status> advance();
-  Reply success(const S3Request& at, const std::string& etag) const;
+  Reply success(const S3Request& request, const std::string& etag) const;
 
   HttpConnection& http_;
   FormParser parser_;
