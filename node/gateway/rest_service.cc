@@ -1,7 +1,6 @@
 #include "node/gateway/rest_service.h"
 
 #include <algorithm>
-#include <array>
 #include <nlohmann/json.hpp>
 #include <utility>
 

@@ -1,6 +1,5 @@
 #include "tools/console/file_api.h"
 
-#include <array>
 #include <deque>
 #include <nlohmann/json.hpp>
 #include <utility>

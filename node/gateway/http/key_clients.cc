@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "base/join_or_cancel.h"
-
 namespace vnetfs::gateway {
 
 namespace {

@@ -1,7 +1,5 @@
 #include "node/gateway/objects/object_parts.h"
 
-#include <algorithm>
-
 #include "base/limits.h"
 #include "node/gateway/http/uri.h"
 

@@ -1,7 +1,5 @@
 #include "node/gateway/objects/object_target.h"
 
-#include <algorithm>
-
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/object_metadata.h"
 

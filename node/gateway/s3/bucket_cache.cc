@@ -1,7 +1,5 @@
 #include "node/gateway/s3/bucket_cache.h"
 
-#include <algorithm>
-
 #include "node/gateway/objects/bucket_directories.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_path.h"

@@ -1,7 +1,6 @@
 #include "node/gateway/s3/lifecycle_manager.h"
 
 #include <algorithm>
-#include <functional>
 #include <string>
 
 #include "base/log.h"

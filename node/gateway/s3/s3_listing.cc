@@ -1,6 +1,5 @@
 // Listing objects and versions.
 #include <algorithm>
-#include <charconv>
 
 #include "node/gateway/http/dates.h"
 #include "node/gateway/http/uri.h"

@@ -1,7 +1,6 @@
 // A request to S3 whose signature was verified, or that a public bucket permits.
 #pragma once
 
-#include <memory>
 #include <optional>
 #include <string>
 

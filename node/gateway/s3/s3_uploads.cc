@@ -2,7 +2,6 @@
 // object that the client may write to: /BUCKET/[PREFIX/].vortex-uploads/ID/part-00001
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <map>
 
 #include "base/hash.h"
