@@ -43,6 +43,7 @@ enum class CommandKind : std::uint8_t {
   forget,  // the epoch is not needed (any more)
 };
 constexpr CommandKind max_enum_value(CommandKind) { return CommandKind::forget; }
+constexpr bool has_batch(CommandKind kind) { return kind == CommandKind::batch || kind == CommandKind::prepare; }
 constexpr bool concerns_epoch(CommandKind kind) { return kind >= CommandKind::pause; }
 
 struct Command {

@@ -77,13 +77,6 @@ void conclude(Batch& batch, SnapshotEpoch epoch) {
   concluded.value.emplace();
 }
 
-Command command_for(CommandKind kind, SnapshotEpoch epoch) {
-  Command command;
-  command.kind = kind;
-  command.epoch = epoch;
-  return command;
-}
-
 }  // namespace
 
 Key EpochCoordinator::pending_key() {
@@ -250,10 +243,9 @@ Task<Status> EpochCoordinator::reach(PartitionNumber partition, SnapshotEpoch, I
 }
 
 Task<Status> EpochCoordinator::pause(PartitionNumber partition, SnapshotEpoch epoch, Instant deadline) {
-  const Command command = command_for(CommandKind::pause, epoch);
+  const Command command{.kind = CommandKind::pause, .epoch = epoch};
   while (true) {
-    Operations::Attempts attempts;
-    CO_ASSIGN_OR_RETURN(Outcome outcome, co_await operations_.run(partition, command, attempts, deadline));
+    CO_ASSIGN_OR_RETURN(Outcome outcome, co_await operations_.run(partition, command, deadline));
     if (outcome.kind == OutcomeKind::done) co_return Status();
     if (outcome.kind != OutcomeKind::blocked)
       co_return Error(Code::busy, "partition " + std::to_string(partition) + " has ended the pause");
@@ -263,18 +255,16 @@ Task<Status> EpochCoordinator::pause(PartitionNumber partition, SnapshotEpoch ep
 }
 
 Task<Status> EpochCoordinator::keep_in(PartitionNumber partition, SnapshotEpoch epoch, Instant deadline) {
-  const Command command = command_for(CommandKind::keep, epoch);
-  Operations::Attempts attempts;
-  CO_ASSIGN_OR_RETURN(Outcome outcome, co_await operations_.run(partition, command, attempts, deadline));
+  const Command command{.kind = CommandKind::keep, .epoch = epoch};
+  CO_ASSIGN_OR_RETURN(Outcome outcome, co_await operations_.run(partition, command, deadline));
   if (outcome.kind == OutcomeKind::done) co_return Status();
   co_return Error(Code::busy, "partition " + std::to_string(partition) + " has ended the pause");
 }
 
 // Errors are ignored: the leader of the partition finds out that the epoch is not needed.
 Task<Status> EpochCoordinator::forget_in(PartitionNumber partition, SnapshotEpoch epoch, Instant deadline) {
-  const Command command = command_for(CommandKind::forget, epoch);
-  Operations::Attempts attempts;
-  auto forgotten = co_await operations_.run(partition, command, attempts, deadline);
+  const Command command{.kind = CommandKind::forget, .epoch = epoch};
+  auto forgotten = co_await operations_.run(partition, command, deadline);
   if (forgotten.is(Code::cancelled)) co_return Code::cancelled;
   co_return Status();
 }

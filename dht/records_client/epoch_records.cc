@@ -9,9 +9,8 @@ Task<Result<std::optional<Record>>> EpochRecords::get(Key key, Duration timeout)
   ByteVector end = key.name;
   end.push_back(0);
   CO_ASSIGN_OR_RETURN(Page page, co_await scan(key.partition_key, std::move(key.name), std::move(end), one, timeout));
-  std::optional<Record> record;
-  if (!page.records.empty()) record = std::move(page.records.front());
-  co_return record;
+  if (page.records.empty()) co_return std::nullopt;
+  co_return std::move(page.records.front());
 }
 
 Task<Result<Page>> EpochRecords::scan(Id partition_key, ByteVector from, ByteVector end, ScanLimits limits,
@@ -27,9 +26,7 @@ Task<Result<Page>> EpochRecords::scan(Id partition_key, ByteVector from, ByteVec
       from = std::move(page->next);
       continue;
     }
-    if (!may_retry(page.error().code())) co_return page;
-    CO_RETURN_IF_ERROR(co_await backoff.wait(page.error().retry_after_ms()));
-    if (env_.now() >= deadline) co_return Error(Code::timed_out, "last attempt: " + page.error().to_string());
+    CO_RETURN_IF_ERROR(co_await pause_before_retry(backoff, page.error()));
   }
 }
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/decrease.h"
+#include "base/join_or_cancel.h"
 #include "dht/partition/limits.h"
 
 namespace vnetfs::dht {
@@ -11,15 +11,14 @@ namespace {
 
 constexpr Duration kCleanupPollPeriod = milliseconds(5);
 
-Error too_late(const Operations::Attempts& attempts, const Error& last) {
-  Code code = attempts.unknown ? Code::outcome_unknown : Code::timed_out;
-  return Error(code, "last attempt: " + last.to_string());
+// Has no effect on a transaction that is decided already.
+Command abort_command(const TransactionId& transaction) {
+  return {.kind = CommandKind::decide, .transaction = transaction, .commit = false};
 }
 
 }  // namespace
 
-Operations::Ticket::Ticket(PartitionNumber partition, std::shared_ptr<Session> session)
-    : partition_(partition), session_(std::move(session)) {
+Operations::Ticket::Ticket(std::shared_ptr<Session> session) : session_(std::move(session)) {
   CHECK_MSG(session_->id != 0, "an operation outside a session could be executed twice");
   id_.session = session_->id;
   id_.sequence = session_->next++;
@@ -27,7 +26,6 @@ Operations::Ticket::Ticket(PartitionNumber partition, std::shared_ptr<Session> s
 }
 
 Operations::Ticket& Operations::Ticket::operator=(Ticket&& other) noexcept {
-  std::swap(partition_, other.partition_);
   std::swap(id_, other.id_);
   std::swap(session_, other.session_);
   return *this;
@@ -63,38 +61,29 @@ Operations::Operations(Env& env, PartitionClient& client, RecordsClientOptions o
                                      "Abandoned transactions of other clients that this node has finished")),
       cleaners_(env.loop()) {}
 
-Operations::~Operations() = default;
-
 Task<Status> Operations::open(PartitionNumber partition, std::shared_ptr<Session> session, Instant deadline) {
-  Command command;
-  command.kind = CommandKind::open_session;
+  const Command command{.kind = CommandKind::open_session};
   // If an attempt opens a session without a response, the unused session does no harm.
-  Attempts attempts;
-  auto opened = co_await run(partition, command, attempts, deadline);
+  auto opened = co_await run(partition, command, deadline);
   if (opened.ok() && opened->kind == OutcomeKind::done) session->id = opened->version;
   sessions_opened_.add(session->id != 0);
-  session->failed = session->id == 0;
   session->changed.notify_all();
-  if (session->failed) {
-    auto at = sessions_.find(partition);
-    if (at != sessions_.end() && at->second == session) sessions_.erase(at);
-    if (!opened.ok() && !opened.is(Code::outcome_unknown)) co_return opened.error();
-    co_return Code::timed_out;
-  }
-  co_return Status();
+  if (session->id != 0) co_return Status();
+  auto at = sessions_.find(partition);
+  if (at != sessions_.end() && at->second == session) sessions_.erase(at);
+  if (!opened.ok() && !opened.is(Code::outcome_unknown)) co_return opened.error();
+  co_return Code::timed_out;
 }
 
-Task<Result<std::shared_ptr<Operations::Session>>> Operations::session_of(PartitionNumber partition, Instant deadline) {
+Task<Result<Operations::Ticket>> Operations::begin(PartitionNumber partition, Instant deadline) {
   while (env_.now() < deadline) {
-    std::shared_ptr<Session>& entry = sessions_[partition];
-    if (!entry) {
-      entry = std::make_shared<Session>(env_.loop());
-      std::shared_ptr<Session> session = entry;
+    std::shared_ptr<Session> session = sessions_[partition];
+    if (!session) {
+      session = sessions_[partition] = std::make_shared<Session>(env_.loop());
       CO_RETURN_IF_ERROR(co_await open(partition, session, deadline));
-      co_return session;
+      co_return Ticket(std::move(session));
     }
-    std::shared_ptr<Session> session = entry;
-    if (session->id != 0 && session->next - session->acknowledged() < kSessionWindow) co_return session;
+    if (session->id != 0 && session->next - session->acknowledged() < kSessionWindow) co_return Ticket(session);
     // Another operation is opening it, or the oldest operation blocks the window.
     TimerId timer =
         env_.clock().call_at(deadline, UniqueFunction<void()>([session] { session->changed.notify_all(); }));
@@ -105,40 +94,53 @@ Task<Result<std::shared_ptr<Operations::Session>>> Operations::session_of(Partit
   co_return Error(Code::timed_out, "too many operations in progress");
 }
 
-Task<Result<Operations::Ticket>> Operations::begin(PartitionNumber partition, Instant deadline) {
-  CO_ASSIGN_OR_RETURN(std::shared_ptr<Session> session, co_await session_of(partition, deadline));
-  co_return Ticket(partition, std::move(session));
-}
-
-void Operations::forget_session(const Ticket& ticket) {
+void Operations::forget_session(PartitionNumber partition, std::uint64_t session) {
   sessions_forgotten_.add();
-  auto at = sessions_.find(ticket.partition());
-  if (at != sessions_.end() && at->second->id == ticket.id().session) sessions_.erase(at);
+  auto at = sessions_.find(partition);
+  if (at != sessions_.end() && at->second->id == session) sessions_.erase(at);
 }
 
-Task<Result<Outcome>> Operations::run(PartitionNumber partition, const Command& command, Attempts& attempts,
+Task<Result<Outcome>> Operations::run(PartitionNumber partition, Command& command, Attempts& attempts,
                                       Instant deadline) {
-  Backoff waits = backoff(deadline);
-  while (true) {
+  Backoff pauses = backoff(deadline);
+  Status retry;
+  while (retry.ok()) {
+    if (has_batch(command.kind) && !attempts.ticket) {
+      CO_ASSIGN_OR_RETURN(attempts.ticket, co_await begin(partition, deadline));
+    }
+    if (attempts.ticket) attempts.ticket.stamp(command);
     auto outcome = co_await client_.apply(partition, command, deadline);
-    if (outcome.ok() && outcome->kind != OutcomeKind::busy) co_return outcome;
-    Error last(Code::busy);
-    if (!outcome.ok()) last = std::move(outcome).error();
-    if (last.is(Code::cancelled)) co_return last;
-    if (!was_not_executed(last.code())) attempts.unknown = true;
-    if (!may_retry(last.code())) {
-      if (!attempts.unknown) co_return last;
-      unknown_.add();
-      co_return Error(Code::outcome_unknown, last.to_string());
+    if (outcome.ok() && outcome->kind == OutcomeKind::busy) outcome = Code::busy;
+    if (!outcome.ok()) {
+      if (!was_not_executed(outcome.error().code())) attempts.unknown = true;
+      retry = co_await pause_before_retry(pauses, outcome.error());
+      retries_.add(retry.ok());
+    } else if (outcome->kind == OutcomeKind::blocked && has_batch(command.kind)) {
+      retry = co_await resolve_blockers(partition, std::move(outcome->transactions), pauses);
+      if (retry.is(Code::timed_out) || (retry.ok() && pauses.expired()))
+        retry = Error(Code::timed_out, "blocked by another transaction");
+    } else {
+      const bool dropped = outcome->kind == OutcomeKind::unknown_session;
+      if (dropped) forget_session(partition, command.operation.session);
+      // Only a batch can go on under a new number. A transaction must begin again.
+      const bool needs_number = dropped || outcome->kind == OutcomeKind::without_effect;
+      if (!needs_number || command.kind != CommandKind::batch) co_return outcome;
+      if (dropped && attempts.unknown)
+        co_return Error(Code::outcome_unknown, "the partition dropped the session of an attempt without response");
+      // Nothing was changed under this number, and nothing will be.
+      attempts.unknown = false;
+      attempts.ticket.release();
     }
-    Status waited = co_await waits.wait(last.retry_after_ms());
-    if (waited.is(Code::cancelled)) co_return Code::cancelled;
-    if (!waited.ok() || env_.now() >= deadline) {
-      if (attempts.unknown) unknown_.add();
-      co_return too_late(attempts, last);
-    }
-    retries_.add();
   }
+  if (retry.is(Code::cancelled) || !attempts.unknown) co_return retry.error();
+  // An attempt without a response may still be executed.
+  unknown_.add();
+  co_return Error(Code::outcome_unknown, retry.error().to_string());
+}
+
+Task<Result<Outcome>> Operations::run(PartitionNumber partition, Command command, Instant deadline) {
+  Attempts attempts;
+  co_return co_await run(partition, command, attempts, deadline);
 }
 
 bool Operations::has_timed_out(const TransactionId& transaction) {
@@ -151,9 +153,7 @@ Task<Result<bool>> Operations::resolve_blocker(PartitionNumber partition, Transa
   CO_ASSIGN_OR_RETURN(TransactionState state, co_await client_.state_of(transaction, deadline));
   if (state == TransactionState::pending) {
     if (!has_timed_out(transaction)) co_return false;
-    Command decide;
-    decide.kind = CommandKind::decide;
-    decide.transaction = transaction;
+    const Command decide = abort_command(transaction);
     CO_ASSIGN_OR_RETURN(Outcome outcome, co_await client_.apply(transaction.home, decide, deadline));
     if (outcome.kind != OutcomeKind::transaction_state) co_return false;
     state = outcome.state;
@@ -165,8 +165,7 @@ Task<Result<bool>> Operations::resolve_blocker(PartitionNumber partition, Transa
 Task<Result<bool>> Operations::resolve(PartitionNumber partition, TransactionId transaction, TransactionState state,
                                        Instant deadline) {
   met_.erase(transaction);
-  if (transaction.home == partition) co_return true;
-  // At home, the decision has already resolved it.
+  if (transaction.home == partition) co_return true;  // the decision has resolved it
   Command command;
   command.kind = CommandKind::resolve;
   command.transaction = transaction;
@@ -176,19 +175,17 @@ Task<Result<bool>> Operations::resolve(PartitionNumber partition, TransactionId 
 }
 
 Task<Status> Operations::resolve_blockers(PartitionNumber partition, std::vector<TransactionId> transactions,
-                                          Backoff& backoff, Instant deadline) {
+                                          Backoff& backoff) {
   bool moved = false;
   blocked_.add();
   for (const TransactionId& transaction : transactions) {
-    auto pushed = co_await resolve_blocker(partition, transaction, deadline);
+    auto pushed = co_await resolve_blocker(partition, transaction, backoff.deadline());
     if (pushed.ok()) moved |= *pushed;
     if (!pushed.ok() && !may_retry(pushed.error().code())) co_return pushed.error();
   }
-  if (moved) {
-    backoff.reset();
-    co_return Status();
-  }
-  co_return co_await backoff.wait();
+  if (!moved) co_return co_await backoff.wait();
+  backoff.reset();
+  co_return Status();
 }
 
 Task<Result<bool>> Operations::resolve_decided(PartitionNumber partition, std::vector<TransactionId> writers,
@@ -205,38 +202,24 @@ Task<Result<bool>> Operations::resolve_decided(PartitionNumber partition, std::v
 }
 
 Task<Status> Operations::force_outcome(PartitionNumber partition, TransactionId transaction, Instant deadline) {
-  Command decide;
-  decide.kind = CommandKind::decide;
-  decide.transaction = transaction;
-  Attempts attempts;
-  CO_ASSIGN_OR_RETURN(Outcome outcome, co_await run(transaction.home, decide, attempts, deadline));
-  auto resolved = co_await resolve(partition, transaction, outcome.state, deadline);
-  if (!resolved.ok()) co_return resolved.error();
+  const Command decide = abort_command(transaction);
+  CO_ASSIGN_OR_RETURN(Outcome outcome, co_await run(transaction.home, decide, deadline));
+  CO_RETURN_IF_ERROR(co_await resolve(partition, transaction, outcome.state, deadline));
   co_return Status();
 }
 
 Task<Status> Operations::finish(TransactionId transaction, bool commit, std::vector<PartitionNumber> participants,
                                 Instant deadline) {
-  Command command;
-  command.kind = CommandKind::resolve;
-  command.transaction = transaction;
-  command.commit = commit;
-  for (PartitionNumber participant : participants) {
-    Attempts attempts;
-    CO_RETURN_IF_ERROR(co_await run(participant, command, attempts, deadline));
-  }
+  Command command{.kind = CommandKind::resolve, .transaction = transaction, .commit = commit};
+  for (PartitionNumber participant : participants) CO_RETURN_IF_ERROR(co_await run(participant, command, deadline));
   command.kind = CommandKind::finish;
-  Attempts attempts;
-  CO_RETURN_IF_ERROR(co_await run(transaction.home, command, attempts, deadline));
+  CO_RETURN_IF_ERROR(co_await run(transaction.home, command, deadline));
   co_return Status();
 }
 
 Task<Status> Operations::abort(TransactionId transaction, std::vector<PartitionNumber> participants, Instant deadline) {
-  Command command;
-  command.kind = CommandKind::decide;
-  command.transaction = transaction;
-  Attempts attempts;
-  CO_ASSIGN_OR_RETURN(Outcome outcome, co_await run(transaction.home, command, attempts, deadline));
+  const Command decide = abort_command(transaction);
+  CO_ASSIGN_OR_RETURN(Outcome outcome, co_await run(transaction.home, decide, deadline));
   const bool committed = outcome.state == TransactionState::committed;
   co_return co_await finish(transaction, committed, std::move(participants), deadline);
 }
@@ -247,14 +230,9 @@ bool Operations::run_in_background(Task<void> task) {
   return true;
 }
 
-Task<void> Operations::close(PartitionNumber partition, std::shared_ptr<Session> session, Instant deadline,
-                             Closing& closing) {
-  Command command;
-  command.kind = CommandKind::close_session;
-  command.operation.session = session->id;
-  Attempts attempts;
-  (void)(co_await run(partition, command, attempts, deadline)).ok();
-  if (decrease(closing.left) == 0) closing.done.wake();
+Task<void> Operations::close(PartitionNumber partition, std::uint64_t session, Instant deadline) {
+  const Command command{.kind = CommandKind::close_session, .operation = {.session = session}};
+  (void)(co_await run(partition, command, deadline)).ok();
 }
 
 Task<void> Operations::stop(Duration timeout) {
@@ -265,18 +243,11 @@ Task<void> Operations::stop(Duration timeout) {
     if (!slept.ok()) break;
   }
   co_await cleaners_.stop();
-  Closing closing(env_.loop());
-  TaskGroup group(env_.loop());
+  TaskGroup closing(env_.loop());
   for (const auto& [partition, session] : sessions_)
-    if (session->id != 0 && session->outstanding.empty()) ++closing.left;
-  for (const auto& [partition, session] : sessions_)
-    if (session->id != 0 && session->outstanding.empty()) group.spawn(close(partition, session, deadline, closing));
+    if (session->id != 0 && session->outstanding.empty()) closing.spawn(close(partition, session->id, deadline));
   sessions_.clear();
-  if (closing.left > 0) {
-    bool woken = co_await closing.done.wait();
-    if (!woken) group.cancel();
-  }
-  co_await group.join();
+  co_await join_or_cancel(closing);
 }
 
 }  // namespace vnetfs::dht

@@ -19,8 +19,6 @@ namespace vnetfs::dht {
 struct RecordsClientOptions {
   // A blocking transaction that is undecided for this long is aborted, as its coordinator is slow or dead.
   Duration abort_after = seconds(2);
-  // Time limit for cleaning up after a transaction. Later the intents are resolved by operations that they block.
-  Duration cleaning = seconds(20);
   std::size_t cleaners_max = 256;
   Duration backoff_min = milliseconds(2), backoff_max = milliseconds(300);
 
@@ -30,14 +28,12 @@ struct RecordsClientOptions {
 class Operations {
  public:
   Operations(Env& env, PartitionClient& client, RecordsClientOptions options);
-  ~Operations();
 
   struct Session {
     explicit Session(Loop& loop) : changed(loop) {}
     std::uint64_t id = 0;  // 0 while it is being opened
     std::uint64_t next = 0;
     std::set<std::uint64_t> outstanding;
-    bool failed = false;  // opening failed
     Event changed;
     std::uint64_t acknowledged() const { return outstanding.empty() ? next : *outstanding.begin(); }
   };
@@ -46,39 +42,37 @@ class Operations {
   class Ticket {
    public:
     Ticket() = default;
-    Ticket(PartitionNumber partition, std::shared_ptr<Session> session);
+    explicit Ticket(std::shared_ptr<Session> session);
     Ticket(Ticket&& other) noexcept { *this = std::move(other); }
     Ticket& operator=(Ticket&& other) noexcept;
     ~Ticket() { release(); }
     void release();
-    PartitionNumber partition() const { return partition_; }
+
+    explicit operator bool() const { return session_ != nullptr; }
     OperationId id() const { return id_; }
     // Sets the operation's number in a command.
     void stamp(Command& command) const;
 
    private:
-    friend class Operations;
-    PartitionNumber partition_ = 0;
     OperationId id_;
     std::shared_ptr<Session> session_;
   };
 
-  // Whether an earlier attempt may have taken effect although no response arrived.
+  // What the attempts of one command have in common.
   struct Attempts {
-    bool unknown = false;
+    Ticket ticket;         // for `batch` and `prepare`; run() takes one if there is none
+    bool unknown = false;  // an attempt may have taken effect although no response arrived
   };
 
   Task<Result<Ticket>> begin(PartitionNumber partition, Instant deadline);
-  // The partition has dropped the session: the next operation opens a new one.
-  void forget_session(const Ticket& ticket);
-  // Retries until the outcome is known. Errors mean that nothing was changed, except `outcome_unknown`, which includes
-  // earlier attempts.
-  Task<Result<Outcome>> run(PartitionNumber partition, const Command& command, Attempts& attempts, Instant deadline);
+  // Retries until the outcome is known. Errors mean that nothing was changed, except `outcome_unknown`. The outcome is
+  // never `busy`; that of a `batch` or `prepare` is never `blocked`. A batch gets a new number if it needs one.
+  Task<Result<Outcome>> run(PartitionNumber partition, Command& command, Attempts& attempts, Instant deadline);
+  Task<Result<Outcome>> run(PartitionNumber partition, Command command, Instant deadline);
 
   // Resolves transactions that block an operation in this partition. Decided ones are resolved at once; pending ones
-  // are aborted once they have been pending for `abort_after`. Waits for an epoch if there is nothing to do yet.
-  Task<Status> resolve_blockers(PartitionNumber partition, std::vector<TransactionId> transactions, Backoff& backoff,
-                                Instant deadline);
+  // are aborted once they have been pending for `abort_after`. Pauses if there is nothing to do yet.
+  Task<Status> resolve_blockers(PartitionNumber partition, std::vector<TransactionId> transactions, Backoff& backoff);
   // The same for readers, which are affected only by decided transactions. True if there was one: read again.
   Task<Result<bool>> resolve_decided(PartitionNumber partition, std::vector<TransactionId> writers, Instant deadline);
   // Aborts the transaction unless it is already decided, and resolves it in this partition.
@@ -95,19 +89,14 @@ class Operations {
   Task<void> stop(Duration timeout);
 
   Env& env() { return env_; }
-  PartitionClient& client() { return client_; }
-  const RecordsClientOptions& options() const { return options_; }
+
   Backoff backoff(Instant deadline) { return Backoff(env_, deadline, options_.backoff_min, options_.backoff_max); }
 
  private:
   Task<Status> open(PartitionNumber partition, std::shared_ptr<Session> session, Instant deadline);
-  Task<Result<std::shared_ptr<Session>>> session_of(PartitionNumber partition, Instant deadline);
-  struct Closing {
-    explicit Closing(Loop& loop) : done(loop) {}
-    std::size_t left = 0;
-    WaitPoint done;
-  };
-  Task<void> close(PartitionNumber partition, std::shared_ptr<Session> session, Instant deadline, Closing& closing);
+  // The partition has dropped the session: the next operation opens a new one.
+  void forget_session(PartitionNumber partition, std::uint64_t session);
+  Task<void> close(PartitionNumber partition, std::uint64_t session, Instant deadline);
   // Resolves one blocking transaction, or aborts it if due. True if it does not block any more.
   Task<Result<bool>> resolve_blocker(PartitionNumber partition, TransactionId transaction, Instant deadline);
   Task<Result<bool>> resolve(PartitionNumber partition, TransactionId transaction, TransactionState state,

@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "base/backoff.h"
 #include "base/task.h"
 #include "base/time.h"
 #include "dht/partition/command.h"
@@ -46,5 +47,7 @@ class PartitionClient {
 bool was_not_executed(Code code);
 // May a retry succeed?
 bool may_retry(Code code);
+// Pauses after a failed attempt. Returns its error if a retry cannot succeed, and `timed_out` at the deadline.
+Task<Status> pause_before_retry(Backoff& backoff, Error error);
 
 }  // namespace vnetfs::dht

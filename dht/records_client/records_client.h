@@ -3,7 +3,6 @@
 
 #include "dht/records.h"
 #include "dht/records_client/operations.h"
-#include "dht/records_client/split_batch.h"
 
 namespace vnetfs::dht {
 
@@ -22,10 +21,8 @@ class RecordsClient final : public Records {
   Operations& operations() { return operations_; }
 
  private:
-  // The number of partitions; waits until it is known.
-  Task<Result<std::uint32_t>> partitions(Instant deadline);
-  Task<Result<Commit>> commit_within(BatchPart part, std::size_t writes, Instant deadline);
-  Task<Result<Commit>> commit_across(std::vector<BatchPart> parts, std::size_t writes, Instant deadline);
+  // Waits until the number of partitions is known.
+  Task<Status> find_partitions(Instant deadline);
 
   Env& env_;
   PartitionClient& client_;

@@ -3,6 +3,7 @@
 
 #include <vector>
 
+#include "dht/partition/command.h"
 #include "dht/partition/key_space.h"
 #include "dht/records.h"
 
@@ -13,6 +14,12 @@ struct BatchPart {
   Batch batch;
   // Index of each condition and write in the original batch.
   std::vector<std::uint32_t> conditions, writes;
+
+  // The result of the original batch if a condition of this part has failed.
+  Commit refusal(Outcome outcome) const {
+    return {.failed = outcome.failed < conditions.size() ? conditions[outcome.failed] : 0,
+            .found = std::move(outcome.found)};
+  }
 };
 
 // Ordered by partition; empty for an empty batch.

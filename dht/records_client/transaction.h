@@ -23,20 +23,13 @@ class Transaction {
   Task<Result<Commit>> run(Instant deadline);
 
  private:
-  enum class Step : std::uint8_t { done, refused, again };
-  struct Prepared {
-    Step step = Step::done;
-    Version version = 0;
-    Commit refusal;
-  };
-  // One attempt under one transaction id. `again`: it was aborted without effect.
-  Task<Result<Step>> attempt(Commit& commit, Instant deadline);
-  Task<Result<Prepared>> prepare_home(Instant deadline);
-  Task<Result<Prepared>> prepare(std::size_t part, Operations::Ticket ticket, Instant deadline);
-  Task<Result<Prepared>> prepare_at(std::size_t part, const Operations::Ticket& ticket, Instant deadline);
-  Task<Result<Step>> decide(Instant deadline);
-  Prepared refused(std::size_t part, Outcome outcome) const;
-  // In the background if there is room for another task, otherwise before it returns.
+  // One attempt under one transaction id. Nothing if it was aborted without effect.
+  Task<Result<std::optional<Commit>>> attempt(Instant deadline);
+  // The outcome is `done` or `condition_failed`, or else the attempt must be aborted.
+  Task<Result<Outcome>> prepare(std::size_t part, Instant deadline);
+  // Returns whether the transaction is committed.
+  Task<Result<bool>> decide(Instant deadline);
+  // In the background if the limit of tasks allows it.
   Task<void> clean_up(bool commit, std::size_t prepared);
 
   Operations& operations_;

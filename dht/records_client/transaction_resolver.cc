@@ -16,20 +16,16 @@ void TransactionResolver::find_unfinished(PartitionNumber partition, std::set<Un
   auto view = host_.view(partition);
   auto* machine = static_cast<PartitionMachine*>(host_.machine(partition));
   if (!view || !machine || view->role != raft::Role::leader) return;
-  Unfinished unfinished;
-  unfinished.partition = partition;
   for (const auto& [operation, decision] : machine->state().transaction_records().all()) {
     if (into.size() >= kResolverSeenMax) return;
     // Decided and finished: the record only waits for its session.
     if (decision.state != TransactionState::pending && decision.participants.empty()) continue;
-    unfinished.transaction.home = partition;
-    unfinished.transaction.operation = operation;
-    into.insert(unfinished);
+    into.insert(Unfinished{partition, TransactionId{partition, operation}});
   }
   for (const auto& [transaction, prepared] : machine->state().intents().prepared()) {
     if (into.size() >= kResolverSeenMax) return;
-    unfinished.transaction = transaction;
-    if (transaction.home != partition) into.insert(unfinished);
+
+    if (transaction.home != partition) into.insert(Unfinished{partition, transaction});
   }
 }
 
@@ -73,7 +69,7 @@ Task<Status> TransactionResolver::resolve(Unfinished unfinished) {
   if (unfinished.transaction.home != unfinished.partition) {
     Backoff backoff = operations_.backoff(deadline);
     std::vector<TransactionId> one(1, unfinished.transaction);
-    co_return co_await operations_.resolve_blockers(unfinished.partition, std::move(one), backoff, deadline);
+    co_return co_await operations_.resolve_blockers(unfinished.partition, std::move(one), backoff);
   }
   auto* machine = static_cast<PartitionMachine*>(host_.machine(unfinished.partition));
   const TransactionRecords::Record* decision =

@@ -27,8 +27,6 @@ class TransactionResolver {
 
   void start() { tasks_.spawn(run()); }
   Task<void> stop();
-  // Unfinished transactions found in the latest pass.
-  std::size_t seen() const { return seen_.size(); }
 
  private:
   // An unfinished transaction, and the partition that is its home or holds its intents.
