@@ -126,7 +126,7 @@ std::vector<Id> LeaseServer::covered_keys(const Command& command) const {
 // Other commands change no records, or only those that a `prepare` has announced: no leases are granted on these keys
 // while the transaction has intents.
 bool LeaseServer::admits(PartitionNumber partition, const Command& command) {
-  if (command.kind != CommandKind::batch && command.kind != CommandKind::prepare) return true;
+  if (!has_batch(command.kind)) return true;
   const Leadership* now = leadership(partition);
   if (!now) return true;  // the proposal will fail
   const bool open = now->begun && env_.now() >= now->opens_at;
@@ -229,8 +229,7 @@ Task<void> LeaseServer::recall_from(PartitionNumber partition, std::uint64_t num
 
 Task<Status> LeaseServer::ask_back(LeaseHolder holder, net::RecallLeasesRequest request, Instant until) {
   if (local_ && holder.node == self_) co_return co_await local_->recall(std::move(request));
-  std::optional<Address> address = address_of_(holder.node);
-  net::Target target(holder.node, address ? std::move(*address) : Address());
+  net::Target target(holder.node, address_of_(holder.node).value_or(Address()));
   const net::CallOptions options(until - env_.now());
   auto reply = co_await peers_.call<net::RecallLeases>(std::move(target), std::move(request), options);
   if (!reply.ok()) co_return std::move(reply).error();
@@ -372,10 +371,8 @@ Task<void> LeaseServer::mark(PartitionNumber partition, std::uint64_t number) {
 // Only this version of the marker is removed, whenever that happens: a later one may be needed.
 Task<void> LeaseServer::unmark(PartitionNumber partition, std::uint64_t number, Version version) {
   Batch batch;
-  Condition& unchanged = batch.conditions.emplace_back();
-  unchanged.key = marker_key(partition);
-  unchanged.version = version;
-  batch.writes.emplace_back().key = unchanged.key;
+  batch.conditions.push_back(Condition{.key = marker_key(partition), .version = version});
+  batch.writes.push_back(Write{.key = marker_key(partition)});
   auto removed = co_await records_.commit(std::move(batch), kMarkerTimeout);
   Leadership& now = *leaderships_.at(partition);
   if (now.number != number) co_return;

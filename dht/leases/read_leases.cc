@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/backoff.h"
 #include "dht/leases/lease_server.h"
 
 namespace vnetfs::dht {
@@ -32,13 +33,13 @@ void ReadLeases::serve(net::Dispatcher& dispatcher) {
 
 Task<Status> ReadLeases::acquire(std::vector<Id> partition_keys, Duration timeout) {
   const Instant deadline = env_.now() + timeout;
-  Duration pause = kAskAgainMin;
+  Backoff backoff(env_, deadline, kAskAgainMin, kAskAgainMax);
   while (true) {
     std::vector<Id> missing;
     for (const Id& key : partition_keys)
       if (held(key) == 0) missing.push_back(key);
     if (missing.empty()) co_return Status();
-    if (env_.now() >= deadline) co_return Code::timed_out;
+    if (backoff.expired()) co_return Code::timed_out;
     if (leases_.size() + missing.size() > kLeasesHeldMax) co_return Error(Code::busy, "too many read leases");
     if (table_.partitions() == 0) CO_RETURN_IF_ERROR(co_await client_.find_partitions(deadline));
     for (const Id& key : missing) {
@@ -52,9 +53,7 @@ Task<Status> ReadLeases::acquire(std::vector<Id> partition_keys, Duration timeou
         if (refused.ok() && *refused) co_return Error(Code::busy, "the records are changed too often");
       }
     const bool all = std::all_of(missing.begin(), missing.end(), [this](const Id& key) { return held(key) != 0; });
-    if (all) continue;
-    CO_RETURN_IF_ERROR(co_await sleep_for(env_, pause));
-    pause = std::min(2 * pause, kAskAgainMax);
+    if (!all) CO_RETURN_IF_ERROR(co_await backoff.pause());
   }
 }
 

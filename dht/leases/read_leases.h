@@ -2,7 +2,7 @@
 // partition key since it began is current.
 //
 //   std::uint64_t lease = leases.held(key);       // not 0: remember it, then read the records and keep them
-//   if (leases.held(key) == lease) …              // later: what was kept is still current at this moment
+//   if (leases.held(key) == lease) …              // later: what was kept is still current
 #pragma once
 
 #include <functional>

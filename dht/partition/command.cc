@@ -20,11 +20,6 @@ std::size_t bytes_of(const Batch& batch) {
   return bytes;
 }
 
-Status valid_key(const Key& key) {
-  if (key.name.size() > kRecordNameMax) return Error(Code::invalid_argument, "record name too long");
-  return Status();
-}
-
 }  // namespace
 
 ByteVector encode_command(const Command& command) {
@@ -49,12 +44,12 @@ Status validate(const Batch& batch) {
   if (batch.conditions.size() > kBatchItemsMax || batch.writes.size() > kBatchItemsMax)
     return Error(Code::too_large, "too many conditions or writes in one batch");
   for (const Condition& condition : batch.conditions) {
-    RETURN_IF_ERROR(valid_key(condition.key));
+    if (condition.key.name.size() > kRecordNameMax) return Error(Code::invalid_argument, "record name too long");
     if (condition.end.size() > kRecordNameMax) return Error(Code::invalid_argument, "end of a range too long");
   }
   std::vector<const Key*> written;
   for (const Write& write : batch.writes) {
-    RETURN_IF_ERROR(valid_key(write.key));
+    if (write.key.name.size() > kRecordNameMax) return Error(Code::invalid_argument, "record name too long");
     if (write.value && write.value->size() > kRecordValueMax) return Error(Code::too_large, "record value too large");
     written.push_back(&write.key);
   }

@@ -49,18 +49,16 @@ void Intents::blocking_write(const Key& key, const TransactionId& own, std::vect
     for (const TransactionId& reader : at->second.readers) note_blocker(reader, own, into);
   }
   auto [first, last] = ranges_.equal_range(key.partition_key);
-  for (; first != last; ++first)
-    if (in_range(key.name, first->second.from, first->second.end)) note_blocker(first->second.transaction, own, into);
+  for (; first != last; ++first) {
+    const RangeLock& lock = first->second;
+    if (key.name >= lock.from && (lock.end.empty() || key.name < lock.end)) note_blocker(lock.transaction, own, into);
+  }
 }
 
 void Intents::add(const TransactionId& transaction, Prepared prepared) {
   for (const Condition& condition : prepared.batch.conditions) {
     if (is_range(condition.must)) {
-      RangeLock lock;
-      lock.from = condition.key.name;
-      lock.end = condition.end;
-      lock.transaction = transaction;
-      ranges_.emplace(condition.key.partition_key, std::move(lock));
+      ranges_.emplace(condition.key.partition_key, RangeLock{condition.key.name, condition.end, transaction});
       continue;
     }
     auto& readers = locks_[condition.key].readers;

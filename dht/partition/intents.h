@@ -56,9 +56,4 @@ class Intents {
   std::size_t footprint_ = 0;
 };
 
-// Is the name in [from, end)? An empty end: no upper bound.
-inline bool in_range(const ByteVector& name, const ByteVector& from, const ByteVector& end) {
-  return name >= from && (end.empty() || name < end);
-}
-
 }  // namespace vnetfs::dht

@@ -5,6 +5,7 @@
 #include <cstdint>
 
 #include "base/check.h"
+#include "base/endian.h"
 #include "base/hash.h"
 #include "base/id.h"
 
@@ -33,7 +34,7 @@ inline Id partition_id(PartitionNumber partition, std::uint32_t partitions) {
   const int bits = std::countr_zero(partitions);
   const std::uint64_t first = ((std::uint64_t(partition) << 1) | 1) << (63 - bits);
   Id id;
-  for (int i = 0; i < 8; ++i) id.bytes[static_cast<std::size_t>(i)] = static_cast<std::uint8_t>(first >> (56 - 8 * i));
+  store_be64(id.bytes.data(), first);
   return id;
 }
 

@@ -8,24 +8,18 @@ namespace vnetfs::dht {
 
 namespace {
 
-// Size of a record in a page without its name and value.
-constexpr std::size_t kRecordBytes = sizeof(Id) + 2 * sizeof(std::uint32_t) + sizeof(Version);
-
-Applied applied(OutcomeKind kind, Version version = 0) {
-  Applied result;
-  result.outcome.kind = kind;
-  result.outcome.version = version;
-  return result;
-}
+Applied applied(OutcomeKind kind, Version version = 0) { return {.outcome = {.kind = kind, .version = version}}; }
 
 }  // namespace
 
 Applied Partition::apply(Version index, Command command) {
   switch (command.kind) {
     case CommandKind::open_session:
-      return open_session(index);
+      for (std::uint64_t gone : sessions_.open(index)) release(gone, UINT64_MAX);
+      return applied(OutcomeKind::done, index);
     case CommandKind::close_session:
-      return close_session(command.operation.session);
+      if (sessions_.close(command.operation.session)) release(command.operation.session, UINT64_MAX);
+      return applied(OutcomeKind::done);
     case CommandKind::batch:
       return batch(index, command);
     case CommandKind::prepare:
@@ -50,43 +44,17 @@ Applied Partition::apply(Version index, Command command) {
   return applied(OutcomeKind::invalid);
 }
 
-Applied Partition::open_session(Version index) {
-  for (std::uint64_t gone : sessions_.open(index)) release(gone, UINT64_MAX);
-  return applied(OutcomeKind::done, index);
-}
-
-Applied Partition::close_session(std::uint64_t session) {
-  if (sessions_.close(session)) release(session, UINT64_MAX);
-  return applied(OutcomeKind::done);
-}
-
 std::optional<Applied> Partition::earlier_outcome(const Command& command) {
-  const Sessions::Lookup found = sessions_.lookup(command.operation, command.acknowledged);
-  if (found.state != Sessions::OperationState::unknown_session)
-    release(command.operation.session, sessions_.acknowledged(command.operation.session));
-  switch (found.state) {
-    case Sessions::OperationState::fresh:
-      return std::nullopt;
-    case Sessions::OperationState::done:
-      return applied(OutcomeKind::done, found.version);
-    case Sessions::OperationState::without_effect:
-      return applied(OutcomeKind::without_effect);
-    case Sessions::OperationState::outside_window:
-      return applied(OutcomeKind::busy);
-    case Sessions::OperationState::unknown_session:
-      break;
-  }
-  return applied(OutcomeKind::unknown_session);
+  std::optional<Outcome> earlier = sessions_.lookup(command.operation, command.acknowledged);
+  release(command.operation.session, sessions_.acknowledged(command.operation.session));
+  if (!earlier) return std::nullopt;
+  return Applied{.outcome = std::move(*earlier)};
 }
 
 Applied Partition::batch(Version index, const Command& command) {
   if (auto before = earlier_outcome(command)) return std::move(*before);
   if (epochs_.paused_for() != 0) return applied(OutcomeKind::busy);
-  if (auto rejection = check_batch(command.batch, TransactionId())) {
-    // A blocked operation may be retried under its number; a refused one is complete.
-    if (rejection->outcome.kind == OutcomeKind::condition_failed) sessions_.remember(command.operation, 0);
-    return std::move(*rejection);
-  }
+  if (auto rejection = check_batch(command, TransactionId())) return std::move(*rejection);
   write(index, command.batch.writes);
   sessions_.remember(command.operation, index);
   return applied(OutcomeKind::done, index);
@@ -100,14 +68,8 @@ Applied Partition::prepare(Version index, Command& command) {
   if (epochs_.paused_for() != 0) return applied(OutcomeKind::busy);
   if (intents_.size() >= kTransactionsMax || (home && transaction_records_.size() >= kTransactionsMax))
     return applied(OutcomeKind::busy);
-  if (auto rejection = check_batch(command.batch, command.transaction)) {
-    if (rejection->outcome.kind == OutcomeKind::condition_failed) sessions_.remember(command.operation, 0);
-    return std::move(*rejection);
-  }
-  Intents::Prepared prepared;
-  prepared.version = index;
-  prepared.batch = std::move(command.batch);
-  intents_.add(command.transaction, std::move(prepared));
+  if (auto rejection = check_batch(command, command.transaction)) return std::move(*rejection);
+  intents_.add(command.transaction, Intents::Prepared{index, std::move(command.batch)});
   if (home) transaction_records_.begin(command.operation, std::move(command.participants));
   sessions_.remember(command.operation, index);
   return applied(OutcomeKind::done, index);
@@ -162,21 +124,16 @@ Applied Partition::keep(Version index, SnapshotEpoch epoch) {
   return applied(OutcomeKind::done, index);
 }
 
-std::optional<Applied> Partition::check_batch(const Batch& batch, const TransactionId& own) {
-  std::vector<TransactionId> blockers = intents_.blocking(batch, own);
-  if (!blockers.empty()) {
-    Applied result = applied(OutcomeKind::blocked);
-    result.outcome.transactions = std::move(blockers);
-    return result;
-  }
-  for (std::size_t i = 0; i < batch.conditions.size(); ++i) {
+// A blocked operation may be retried under its number; a refused one is complete.
+std::optional<Applied> Partition::check_batch(const Command& command, const TransactionId& own) {
+  std::vector<TransactionId> blockers = intents_.blocking(command.batch, own);
+  if (!blockers.empty()) return Applied{.outcome = {.kind = OutcomeKind::blocked, .transactions = std::move(blockers)}};
+  for (std::uint32_t i = 0; i < command.batch.conditions.size(); ++i) {
     bool met = false;
-    const PackedRecord* found = find_violation(batch.conditions[i], met);
+    const PackedRecord* found = find_violation(command.batch.conditions[i], met);
     if (met) continue;
-    Applied result = applied(OutcomeKind::condition_failed);
-    result.outcome.failed = static_cast<std::uint32_t>(i);
-    result.found = PackedRecordPtr(found);
-    return result;
+    sessions_.remember(command.operation, 0);
+    return Applied{.outcome = {.kind = OutcomeKind::condition_failed, .failed = i}, .found = PackedRecordPtr(found)};
   }
   return std::nullopt;
 }
@@ -190,10 +147,7 @@ const PackedRecord* Partition::find_violation(const Condition& condition, bool& 
   }
   const PackedRecord* first = nullptr;
   auto examine = [&first, &condition](const PackedRecord& record) {
-    const KeyView key = record.key();
-    const bool beyond =
-        !condition.end.empty() && compare(key, KeyView(condition.key.partition_key, condition.end)) >= 0;
-    if (key.partition_key == condition.key.partition_key && !beyond) first = &record;
+    if (is_before(record.key(), condition.key.partition_key, condition.end)) first = &record;
     return false;
   };
   records_.visit(condition.key, examine);
@@ -220,12 +174,8 @@ void Partition::resolve_here(const TransactionId& transaction, bool commit) {
 }
 
 void Partition::release(std::uint64_t session, std::uint64_t below) {
-  for (const OperationId& operation : transaction_records_.release(session, below)) {
-    TransactionId transaction;
-    transaction.home = number_;
-    transaction.operation = operation;
-    resolve_here(transaction, false);
-  }
+  for (const OperationId& operation : transaction_records_.release(session, below))
+    resolve_here(TransactionId{number_, operation}, false);
 }
 
 ReadResult Partition::get(const Key& key) const {
@@ -239,22 +189,9 @@ ReadResult Partition::get(const Key& key) const {
 ScanResult Partition::scan(const Id& partition_key, const ByteVector& from, const ByteVector& end,
                            ScanLimits limits) const {
   ScanResult page;
-  const std::size_t records_max = std::clamp<std::size_t>(limits.records, 1, kPageRecordsMax);
-  const std::size_t bytes_max = std::min<std::size_t>(limits.bytes, kPageBytesMax);
-  std::size_t bytes = 0;
-  auto take = [&](const PackedRecord& record) {
-    const KeyView key = record.key();
-    if (key.partition_key != partition_key) return false;
-    if (!end.empty() && compare(key, KeyView(partition_key, end)) >= 0) return false;
-    if (page.records.size() >= records_max || (!page.records.empty() && bytes >= bytes_max)) {
-      page.next = to_vector(key.name);
-      return false;
-    }
-    page.records.emplace_back(&record);
-    bytes += record.size() + key.name.size() + kRecordBytes;
-    return true;
-  };
-  records_.visit(KeyView(partition_key, from), take);
+  records_.visit(KeyView(partition_key, from), [&](const PackedRecord& record) {
+    return is_before(record.key(), partition_key, end) && page.add(record, limits);
+  });
   intents_.writers(partition_key, from, page.next.empty() ? end : page.next, page.writers);
   std::erase_if(page.writers, [this](const TransactionId& writer) { return writer.home == number_; });
   return page;
@@ -287,10 +224,7 @@ void Partition::encode_tables(Encoder& out) const {
   sessions_.encode(out);
   transaction_records_.encode(out);
   out.put(static_cast<std::uint32_t>(intents_.size()));
-  for (const auto& [transaction, prepared] : intents_.prepared()) {
-    out.put(transaction);
-    out.put(prepared);
-  }
+  for (const auto& [transaction, prepared] : intents_.prepared()) out(transaction, prepared);
 }
 
 bool Partition::decode_tables(Decoder& in) {

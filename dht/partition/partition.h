@@ -28,12 +28,6 @@ struct ReadResult {
   std::optional<TransactionId> writer;
 };
 
-struct ScanResult {
-  std::vector<PackedRecordPtr> records;
-  ByteVector next;
-  std::vector<TransactionId> writers;
-};
-
 class Partition {
  public:
   explicit Partition(PartitionNumber number) : number_(number) {}
@@ -45,8 +39,8 @@ class Partition {
   ReadResult get(const Key& key) const;
   ScanResult scan(const Id& partition_key, const ByteVector& from, const ByteVector& end, ScanLimits limits) const;
   // The records at an epoch; nothing if it is not kept.
-  std::optional<EpochPage> scan_epoch(SnapshotEpoch epoch, const Id& partition_key, const ByteVector& from,
-                                      const ByteVector& end, ScanLimits limits) const {
+  std::optional<ScanResult> scan_epoch(SnapshotEpoch epoch, const Id& partition_key, const ByteVector& from,
+                                       const ByteVector& end, ScanLimits limits) const {
     return epochs_.scan(epoch, records_, partition_key, from, end, limits);
   }
   TransactionState state_of(const TransactionId& transaction) const;
@@ -76,8 +70,6 @@ class Partition {
   bool restore_record(const KeyView& key, Version version, ByteView value, bool in_file, std::size_t map = 0);
 
  private:
-  Applied open_session(Version index);
-  Applied close_session(std::uint64_t session);
   // The outcome if the operation must not be executed (again).
   std::optional<Applied> earlier_outcome(const Command& command);
   Applied batch(Version index, const Command& command);
@@ -89,7 +81,7 @@ class Partition {
   Applied keep(Version index, SnapshotEpoch epoch);
 
   // The outcome if the batch is blocked or a condition fails; none if it can be executed.
-  std::optional<Applied> check_batch(const Batch& batch, const TransactionId& own);
+  std::optional<Applied> check_batch(const Command& command, const TransactionId& own);
   const PackedRecord* find_violation(const Condition& condition, bool& met) const;
   void write(Version version, const std::vector<Write>& writes);
   void resolve_here(const TransactionId& transaction, bool commit);

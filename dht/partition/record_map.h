@@ -26,6 +26,11 @@ struct KeyView {
 std::strong_ordering compare(const KeyView& a, const KeyView& b);
 inline bool operator==(const KeyView& a, const KeyView& b) { return compare(a, b) == 0; }
 
+// Is the key in [from, end) of this partition key, given that it is not below `from`? An empty end: no upper bound.
+inline bool is_before(const KeyView& key, const Id& partition_key, const ByteVector& end) {
+  return key.partition_key == partition_key && (end.empty() || compare(key, KeyView(partition_key, end)) < 0);
+}
+
 class PackedRecord;
 using PackedRecordPtr = IntrusivePtr<const PackedRecord>;
 

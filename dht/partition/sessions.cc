@@ -31,9 +31,9 @@ std::uint64_t Sessions::acknowledged(std::uint64_t session) const {
   return at == sessions_.end() ? 0 : at->second.base;
 }
 
-Sessions::Lookup Sessions::lookup(OperationId operation, std::uint64_t acknowledged) {
+std::optional<Outcome> Sessions::lookup(OperationId operation, std::uint64_t acknowledged) {
   auto at = sessions_.find(operation.session);
-  if (at == sessions_.end()) return Lookup();
+  if (at == sessions_.end()) return Outcome{.kind = OutcomeKind::unknown_session};
   Session& session = at->second;
   by_use_.splice(by_use_.end(), by_use_, session.position);
   // Clients number operations only within the window, so they cannot have acknowledged more.
@@ -43,19 +43,12 @@ Sessions::Lookup Sessions::lookup(OperationId operation, std::uint64_t acknowled
     session.outcomes.pop_front();
     --outcomes_;
   }
-  Lookup lookup;
+  if (operation.sequence < session.base) return Outcome{.kind = OutcomeKind::without_effect};
   const std::uint64_t ahead = operation.sequence - session.base;
-  if (operation.sequence < session.base) {
-    lookup.state = OperationState::without_effect;
-  } else if (ahead >= kSessionWindow) {
-    lookup.state = OperationState::outside_window;
-  } else if (ahead >= session.outcomes.size() || session.outcomes[ahead] == kFresh) {
-    lookup.state = OperationState::fresh;
-  } else {
-    lookup.version = session.outcomes[ahead];
-    lookup.state = lookup.version == 0 ? OperationState::without_effect : OperationState::done;
-  }
-  return lookup;
+  if (ahead >= kSessionWindow) return Outcome{.kind = OutcomeKind::busy};
+  if (ahead >= session.outcomes.size() || session.outcomes[ahead] == kFresh) return std::nullopt;
+  const Version version = session.outcomes[ahead];
+  return Outcome{.kind = version == 0 ? OutcomeKind::without_effect : OutcomeKind::done, .version = version};
 }
 
 void Sessions::remember(OperationId operation, Version version) {
@@ -75,9 +68,7 @@ void Sessions::encode(Encoder& out) const {
   out.put(static_cast<std::uint32_t>(by_use_.size()));
   for (std::uint64_t number : by_use_) {
     const Session& session = sessions_.at(number);
-    out.put(number);
-    out.put(session.base);
-    out.put(static_cast<std::uint32_t>(session.outcomes.size()));
+    out(number, session.base, static_cast<std::uint32_t>(session.outcomes.size()));
     for (Version version : session.outcomes) out.put(version);
   }
 }

@@ -14,26 +14,14 @@ namespace vnetfs::dht {
 // Part of the replicated state: deterministic.
 class Sessions {
  public:
-  enum class OperationState : std::uint8_t {
-    fresh,            // not executed yet
-    done,             // executed; its version is known
-    without_effect,   // had no effect, or was acknowledged; must not be executed
-    outside_window,   // too far ahead of the acknowledged operations
-    unknown_session,  // the session does not exist
-  };
-  struct Lookup {
-    OperationState state = OperationState::unknown_session;
-    Version version = 0;
-  };
-
-  // Returns the sessions that were closed to make room.
+  // Returns the sessions that were closed to stay within the limit.
   std::vector<std::uint64_t> open(std::uint64_t session);
   bool close(std::uint64_t session);
   bool known(std::uint64_t session) const { return sessions_.contains(session); }
   // All operations below this number are acknowledged; 0 for an unknown session.
   std::uint64_t acknowledged(std::uint64_t session) const;
-  // Looks the operation up. Also records the acknowledgement and that the session was used.
-  Lookup lookup(OperationId operation, std::uint64_t acknowledged);
+  // The outcome if the operation must not be executed (again). Records the acknowledgement and the use of the session.
+  std::optional<Outcome> lookup(OperationId operation, std::uint64_t acknowledged);
   // Stores the result of a new operation: its version, or 0 if it had no effect.
   void remember(OperationId operation, Version version);
 

@@ -17,12 +17,19 @@ struct ByKey {
   bool operator()(const KeyView& a, const KeyView& b) const { return compare(a, b) < 0; }
 };
 
-// Is the key in [from, end) of this partition key, given that it is not below `from`?
-bool is_before(const KeyView& key, const Id& partition_key, const ByteVector& end) {
-  return key.partition_key == partition_key && (end.empty() || compare(key, KeyView(partition_key, end)) < 0);
-}
-
 }  // namespace
+
+bool ScanResult::add(const PackedRecord& record, ScanLimits limits) {
+  const bool full = records.size() >= std::min<std::size_t>(limits.records, kPageRecordsMax) ||
+                    bytes >= std::min<std::size_t>(limits.bytes, kPageBytesMax);
+  if (full && !records.empty()) {
+    next = to_vector(record.key().name);
+    return false;
+  }
+  records.emplace_back(&record);
+  bytes += record.size() + record.key().name.size() + sizeof(Id) + 2 * sizeof(std::uint32_t) + sizeof(Version);
+  return true;
+}
 
 const SnapshotEpochs::Kept* SnapshotEpochs::find(SnapshotEpoch epoch) const {
   auto same = [epoch](const Kept& kept) { return kept.id == epoch && !kept.forgotten; };
@@ -63,13 +70,11 @@ void SnapshotEpochs::before_change(const PackedRecord& record) {
   if (latest != kept_.rend() && record.version() <= latest->position) latest->changed.put(PackedRecordPtr(&record));
 }
 
-std::optional<EpochPage> SnapshotEpochs::scan(SnapshotEpoch epoch, const RecordMap& present, const Id& partition_key,
-                                              const ByteVector& from, const ByteVector& end, ScanLimits limits) const {
+std::optional<ScanResult> SnapshotEpochs::scan(SnapshotEpoch epoch, const RecordMap& present, const Id& partition_key,
+                                               const ByteVector& from, const ByteVector& end, ScanLimits limits) const {
   const Kept* const first = find(epoch);
   if (!first) return std::nullopt;
-  const std::size_t records_max = std::clamp<std::size_t>(limits.records, 1, kPageRecordsMax);
-  const std::size_t bytes_max = std::min<std::size_t>(limits.bytes, kPageBytesMax);
-  const std::size_t looked_at_max = std::max(records_max, kLookedAtMin);
+  const std::size_t looked_at_max = std::clamp<std::size_t>(limits.records, kLookedAtMin, kPageRecordsMax);
   // What a key had at the epoch is in the first map that contains it. Each map is read up to a limit, and the page
   // covers the names that all of them cover.
   std::map<KeyView, const PackedRecord*, ByKey> found;
@@ -92,17 +97,10 @@ std::optional<EpochPage> SnapshotEpochs::scan(SnapshotEpoch epoch, const RecordM
   for (const Kept* kept = first; kept != kept_.data() + kept_.size(); ++kept) examine(kept->changed);
   examine(present);
 
-  EpochPage page;
-  std::size_t bytes = 0;
+  ScanResult page;
   for (const auto& [key, record] : found) {
     if (!is_before(key, partition_key, covered_to)) break;
-    if (record->version() > first->position) continue;
-    if (page.records.size() >= records_max || (!page.records.empty() && bytes >= bytes_max)) {
-      page.next = to_vector(key.name);
-      return page;
-    }
-    page.records.emplace_back(record);
-    bytes += record->size() + key.name.size() + sizeof(Id) + 2 * sizeof(std::uint32_t) + sizeof(Version);
+    if (record->version() <= first->position && !page.add(*record, limits)) return page;
   }
   if (more) page.next = std::move(covered_to);
   return page;
@@ -130,9 +128,7 @@ bool SnapshotEpochs::full() const {
   return static_cast<std::size_t>(needed) >= kEpochsInPartitionMax;
 }
 
-bool SnapshotEpochs::has_forgotten() const {
-  return std::any_of(kept_.begin(), kept_.end(), [](const Kept& kept) { return kept.forgotten; });
-}
+bool SnapshotEpochs::has_forgotten() const { return std::ranges::any_of(kept_, &Kept::forgotten); }
 
 bool SnapshotEpochs::clean_up(std::size_t records_max) {
   const auto at = std::find_if(kept_.begin(), kept_.end(), [](const Kept& kept) { return kept.forgotten; });

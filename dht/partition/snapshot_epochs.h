@@ -9,13 +9,19 @@
 #include <optional>
 #include <vector>
 
+#include "dht/partition/command.h"
 #include "dht/partition/record_map.h"
 
 namespace vnetfs::dht {
 
-struct EpochPage {
+struct ScanResult {
   std::vector<PackedRecordPtr> records;
-  ByteVector next;  // the name to continue from; a page may be empty although more follows
+  ByteVector next;  // the name to continue from; a page of an epoch may be empty although more follows
+  std::vector<TransactionId> writers;
+  std::size_t bytes = 0;  // of the records in a response
+
+  // If the page is full, sets `next` instead and returns false. The first record always fits.
+  bool add(const PackedRecord& record, ScanLimits limits);
 };
 
 class SnapshotEpochs {
@@ -44,8 +50,8 @@ class SnapshotEpochs {
   void before_change(const PackedRecord& record);
 
   // The records of an epoch, with `present` as the present ones; nothing if the epoch is not kept.
-  std::optional<EpochPage> scan(SnapshotEpoch epoch, const RecordMap& present, const Id& partition_key,
-                                const ByteVector& from, const ByteVector& end, ScanLimits limits) const;
+  std::optional<ScanResult> scan(SnapshotEpoch epoch, const RecordMap& present, const Id& partition_key,
+                                 const ByteVector& from, const ByteVector& end, ScanLimits limits) const;
   // A record in the range that is not a present one, but existed at an epoch that is kept.
   const PackedRecord* find_used(const KeyView& from, const ByteVector& end) const;
 

@@ -18,10 +18,11 @@ constexpr std::size_t kTablesMax = 1 * kGiB;
 
 Error broken(const char* what) { return Error(Code::damaged, std::string("invalid partition state: ") + what); }
 
-void begin_item(Item kind, std::size_t size, ByteVector& out) {
+// Returns the encoder for the content.
+Encoder begin_item(Item kind, std::size_t size, ByteVector& out) {
   Encoder encoder(out);
-  encoder.put(static_cast<std::uint32_t>(size));
-  encoder.put(static_cast<std::uint8_t>(kind));
+  encoder(static_cast<std::uint32_t>(size), static_cast<std::uint8_t>(kind));
+  return encoder;
 }
 
 }  // namespace
@@ -29,8 +30,7 @@ void begin_item(Item kind, std::size_t size, ByteVector& out) {
 void write_tables(const ByteVector& tables, ByteVector& out) {
   for (std::size_t at = 0; at < tables.size(); at += kTablesPart) {
     ByteView part = ByteView(tables).subspan(at, std::min(kTablesPart, tables.size() - at));
-    begin_item(Item::tables, part.size(), out);
-    Encoder(out).put_raw(part);
+    begin_item(Item::tables, part.size(), out).put_raw(part);
   }
 }
 
@@ -38,30 +38,23 @@ void write_epochs(const SnapshotEpochs& epochs, ByteVector& out) {
   ByteVector content;
   Encoder encoder(content);
   epochs.encode(encoder);
-  begin_item(Item::epochs, content.size(), out);
-  Encoder(out).put_raw(content);
+  begin_item(Item::epochs, content.size(), out).put_raw(content);
 }
 
 void write_next_map(std::size_t map, ByteVector& out) {
-  begin_item(Item::next_map, sizeof(std::uint32_t), out);
-  Encoder(out).put(static_cast<std::uint32_t>(map));
+  begin_item(Item::next_map, sizeof(std::uint32_t), out).put(static_cast<std::uint32_t>(map));
 }
 
 void write_record(const KeyView& key, Version version, ByteView value, bool in_file, ByteVector& out) {
   constexpr std::size_t kFields = Id::kSize + sizeof(Version) + sizeof(std::uint16_t);
   begin_item(in_file ? Item::record_in_file : Item::record, kFields + key.name.size() + value.size(), out);
   Encoder encoder(out);
-  encoder.put(key.partition_key);
-  encoder.put(version);
-  encoder.put(static_cast<std::uint16_t>(key.name.size()));
+  encoder(key.partition_key, version, static_cast<std::uint16_t>(key.name.size()));
   encoder.put_raw(key.name);
   encoder.put_raw(value);
 }
 
-void write_end(std::uint64_t records, ByteVector& out) {
-  begin_item(Item::end, sizeof(records), out);
-  Encoder(out).put(records);
-}
+void write_end(std::uint64_t records, ByteVector& out) { begin_item(Item::end, sizeof(records), out).put(records); }
 
 Status StateReader::feed(ByteView bytes, std::size_t in_memory_max) {
   while (!bytes.empty()) {
@@ -69,10 +62,8 @@ Status StateReader::feed(ByteView bytes, std::size_t in_memory_max) {
     // Only items that arrived in parts are copied.
     ByteView item = bytes;
     if (!rest_.empty()) {
-      const std::size_t head = rest_.size() < kItemHead ? kItemHead - rest_.size() : 0;
-      std::size_t wanted = head;
-      if (head == 0) wanted = kItemHead + load_le<std::uint32_t>(rest_.data()) - rest_.size();
-      const std::size_t taken = std::min(wanted, bytes.size());
+      const std::size_t content = rest_.size() < kItemHead ? 0 : load_le<std::uint32_t>(rest_.data());
+      const std::size_t taken = std::min(kItemHead + content - rest_.size(), bytes.size());
       rest_.insert(rest_.end(), bytes.begin(), bytes.begin() + static_cast<std::ptrdiff_t>(taken));
       bytes = bytes.subspan(taken);
       item = rest_;

@@ -40,10 +40,7 @@ std::vector<OperationId> TransactionRecords::release(std::uint64_t session, std:
 
 void TransactionRecords::encode(Encoder& out) const {
   out.put(static_cast<std::uint32_t>(records_.size()));
-  for (const auto& [operation, record] : records_) {
-    out.put(operation);
-    out.put(record);
-  }
+  for (const auto& [operation, record] : records_) out(operation, record);
 }
 
 bool TransactionRecords::decode(Decoder& in) {

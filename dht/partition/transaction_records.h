@@ -27,8 +27,6 @@ class TransactionRecords {
   // records that are no longer needed; a committed transaction keeps its record until it is finished. Returns the
   // transactions that were aborted.
   std::vector<OperationId> release(std::uint64_t session, std::uint64_t below);
-  // Removes a record that is no longer needed.
-  void forget(OperationId operation) { records_.erase(operation); }
 
   const std::map<OperationId, Record>& all() const { return records_; }
   std::size_t size() const { return records_.size(); }

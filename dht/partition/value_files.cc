@@ -44,10 +44,7 @@ Task<Status> ValueFiles::load() {
   for (const DirectoryEntry& entry : entries) {
     auto number = number_of(entry.name);
     if (!number || entry.directory) continue;
-    auto file = std::make_shared<ValueFile>();
-    file->number = *number;
-    file->size = entry.size;
-    files_.emplace(*number, std::move(file));
+    files_.emplace(*number, std::make_shared<ValueFile>(ValueFile{.number = *number, .size = entry.size}));
   }
   co_return Status();
 }
@@ -80,12 +77,7 @@ Task<Result<std::vector<ValueLocation>>> ValueFiles::append(std::span<const Byte
   std::vector<ValueLocation> written;
   std::uint64_t at = file->size;
   for (ByteView value : values) {
-    ValueLocation location;
-    location.size = static_cast<std::uint32_t>(value.size());
-    location.file = file->number;
-    location.offset = at;
-    location.sum = xxh3(value);
-    written.push_back(location);
+    written.push_back(ValueLocation{static_cast<std::uint32_t>(value.size()), file->number, at, xxh3(value)});
     at += value.size();
   }
   const std::uint64_t offset = file->size;
@@ -103,30 +95,37 @@ void ValueFiles::begin_appends() {
   size_before_ = files_.empty() ? 0 : files_.rbegin()->second->size;
 }
 
-Task<void> ValueFiles::undo_appends() {
-  std::vector<std::uint32_t> added;
-  for (auto file = files_.upper_bound(last_before_); file != files_.end(); ++file) added.push_back(file->first);
-  for (std::uint32_t number : added) {
+Task<bool> ValueFiles::remove(std::vector<std::uint32_t> numbers) {
+  for (std::uint32_t number : numbers) {
     dirty_.erase(number);
     files_.erase(number);
     open_.forget(path(number));
   }
-  for (std::uint32_t number : added) {
+  for (std::uint32_t number : numbers) {
     Status removed = co_await env_.disk().remove(path(number));
-    if (removed.is(Code::cancelled)) co_return;
+    if (removed.is(Code::cancelled)) co_return false;
+    if (!removed.ok() && !removed.is(Code::not_found))
+      env_.log().warn("partition", "cannot remove a value file", Field("file", path(number)),
+                      Field("why", removed.error().to_string()));
   }
-  co_await truncate_last();
+  co_return true;
 }
 
-Task<void> ValueFiles::truncate_last() {
+Task<Status> ValueFiles::truncate(std::uint32_t number, std::uint64_t size) {
+  CO_ASSIGN_OR_RETURN(auto file, co_await open_.open(path(number), false));
+  co_return co_await file->truncate(size);
+}
+
+Task<void> ValueFiles::undo_appends() {
+  std::vector<std::uint32_t> added;
+  for (auto file = files_.upper_bound(last_before_); file != files_.end(); ++file) added.push_back(file->first);
+  const bool removed = co_await remove(std::move(added));
   auto last = files_.find(last_before_);
-  if (last == files_.end() || last->second->size <= size_before_) co_return;
+  if (!removed || last == files_.end() || last->second->size <= size_before_) co_return;
   std::shared_ptr<ValueFile> file = last->second;
   file->size = size_before_;
   file->writable = false;
-  auto handle = co_await open_.open(path(file->number), false);
-  if (!handle.ok()) co_return;
-  Status cut = co_await (*handle)->truncate(file->size);
+  Status cut = co_await truncate(file->number, file->size);
   file->writable = cut.ok();
 }
 
@@ -206,22 +205,9 @@ Task<void> ValueFiles::remove_dead() {
     last.size = 0;
     dead.pop_back();
   }
-  for (std::uint32_t number : dead) {
-    files_.erase(number);
-    open_.forget(path(number));
-  }
-  for (std::uint32_t number : dead) {
-    Status removed = co_await env_.disk().remove(path(number));
-    if (removed.is(Code::cancelled)) co_return;
-    if (!removed.ok() && !removed.is(Code::not_found))
-      env_.log().warn("partition", "cannot remove a value file", Field("file", path(number)),
-                      Field("why", removed.error().to_string()));
-  }
-  if (emptied == 0) co_return;
-  auto file = co_await open_.open(path(emptied), false);
-  Status done;
-  if (file.ok()) done = co_await (*file)->truncate(0);
-  if (!file.ok()) done = file.error();
+  const bool removed = co_await remove(std::move(dead));
+  if (!removed || emptied == 0) co_return;
+  Status done = co_await truncate(emptied, 0);
   if (!done.ok() && !done.is(Code::cancelled))
     env_.log().warn("partition", "cannot truncate a value file", Field("file", path(emptied)),
                     Field("why", done.error().to_string()));

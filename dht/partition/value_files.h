@@ -82,7 +82,9 @@ class ValueFiles {
  private:
   std::string path(std::uint32_t number) const;
   Task<Result<std::shared_ptr<ValueFile>>> writable();
-  Task<void> truncate_last();
+  // False if the task was cancelled.
+  Task<bool> remove(std::vector<std::uint32_t> numbers);
+  Task<Status> truncate(std::uint32_t number, std::uint64_t size);
 
   Env& env_;
   OpenFiles& open_;

@@ -13,7 +13,7 @@ namespace {
 constexpr std::size_t kPartitionsAtOnce = 1024;
 constexpr int kKeepTries = 3;
 constexpr Duration kRegistryTimeout = seconds(5), kForgetTimeout = seconds(2), kRegistryPollPeriod = milliseconds(50);
-// The keeper of an epoch that is neither confirmed nor given up after this time has failed.
+// The coordinator of an epoch that is neither confirmed nor given up after this time has failed.
 constexpr Duration kKeeperFailed = 2 * EpochCoordinator::kConfirmedWithin;
 
 constexpr std::string_view kPendingName = "pending", kHoldName = "hold";
@@ -44,9 +44,7 @@ Key hold_key(SnapshotEpoch epoch, const Key& owner) {
 }
 
 void write_hold(Batch& batch, const EpochHold& hold) {
-  Write& write = batch.writes.emplace_back();
-  write.key = hold_key(hold.epoch, hold.owner);
-  write.value = encode(hold);
+  batch.writes.push_back(Write{hold_key(hold.epoch, hold.owner), encode(hold)});
 }
 
 Task<Result<Page>> scan_holds(Records& records, ByteVector from, ByteVector end, std::size_t count, Duration timeout) {
@@ -60,21 +58,12 @@ Task<Result<bool>> is_held(Records& records, SnapshotEpoch epoch, Duration timeo
   co_return !page.records.empty();
 }
 
-Condition is_pending(SnapshotEpoch epoch) {
-  Condition condition;
-  condition.key = EpochCoordinator::pending_key();
-  condition.version = epoch;
-  return condition;
-}
-
-void erase(Batch& batch, Key key) { batch.writes.emplace_back().key = std::move(key); }
+Condition is_pending(SnapshotEpoch epoch) { return {.key = EpochCoordinator::pending_key(), .version = epoch}; }
 
 // From then on, no other batch can confirm the epoch.
 void conclude(Batch& batch, SnapshotEpoch epoch) {
   batch.conditions.push_back(is_pending(epoch));
-  Write& concluded = batch.writes.emplace_back();
-  concluded.key = EpochCoordinator::pending_key();
-  concluded.value.emplace();
+  batch.writes.push_back(Write{EpochCoordinator::pending_key(), ByteVector()});
 }
 
 }  // namespace
@@ -95,22 +84,15 @@ void EpochCoordinator::share(Batch& batch, const EpochHold& existing, Key owner)
   Condition& held = batch.conditions.emplace_back();
   held.key = hold_key(existing.epoch, existing.owner);
   held.must = Must::exist;
-  EpochHold hold = existing;
-  hold.owner = std::move(owner);
-  write_hold(batch, hold);
+  write_hold(batch, EpochHold{existing.epoch, std::move(owner), existing.taken});
 }
 
 void EpochCoordinator::release(Batch& batch, SnapshotEpoch epoch, const Key& owner) {
-  erase(batch, hold_key(epoch, owner));
+  batch.writes.push_back(Write{.key = hold_key(epoch, owner)});
 }
 
 Condition EpochCoordinator::is_latest(SnapshotEpoch epoch) {
-  Condition none_later;
-  none_later.key.partition_key = registry();
-  none_later.key.name = holds_begin();
-  none_later.must = Must::range_empty;
-  none_later.end = first_hold(epoch);
-  return none_later;
+  return {.key = {registry(), holds_begin()}, .must = Must::range_empty, .end = first_hold(epoch)};
 }
 
 Task<Result<std::vector<EpochHold>>> EpochCoordinator::holds(std::size_t count, Duration timeout) {
@@ -166,17 +148,6 @@ Task<Result<bool>> EpochCoordinator::end(SnapshotEpoch epoch, Duration timeout) 
   co_return !confirmed;
 }
 
-Task<Status> EpochCoordinator::remove_pending(Duration timeout) {
-  const SnapshotEpoch removed = pending_;
-  Batch batch;
-  batch.conditions.push_back(is_pending(removed));
-  erase(batch, pending_key());
-  auto committed = co_await records_.commit(std::move(batch), timeout);
-  if (!committed.ok()) co_return committed.error();
-  if (committed->done && pending_ == removed) pending_ = 0;
-  co_return Status();
-}
-
 Task<Result<SnapshotEpoch>> EpochCoordinator::read_pending(Duration timeout) {
   CO_ASSIGN_OR_RETURN(const std::optional<Record> record, co_await records_.get(pending_key(), timeout));
   const SnapshotEpoch pending = record ? record->version : 0;
@@ -186,7 +157,13 @@ Task<Result<SnapshotEpoch>> EpochCoordinator::read_pending(Duration timeout) {
     pending_since_ = env_.now();
   }
   const Duration stays = concluded ? kEpochsApart : kKeeperFailed;
-  if (pending != 0 && env_.now() - pending_since_ >= stays) CO_RETURN_IF_ERROR(co_await remove_pending(timeout));
+  if (pending != 0 && env_.now() - pending_since_ >= stays) {
+    Batch batch;
+    batch.conditions.push_back(is_pending(pending));
+    batch.writes.emplace_back().key = pending_key();
+    CO_ASSIGN_OR_RETURN(const Commit removed, co_await records_.commit(std::move(batch), timeout));
+    if (removed.done && pending_ == pending) pending_ = 0;
+  }
   co_return concluded ? 0 : pending;
 }
 
@@ -290,7 +267,7 @@ Task<Result<SnapshotEpoch>> EpochCoordinator::keep(std::vector<Condition> condit
   }
   if (kept.ok()) co_return Code::timed_out;
   // Also if the outcome of a command is unknown, it is certain that the epoch will not be used.
-  co_return Error(Code::busy, "cannot pause all changes for a moment: " + kept.error().to_string());
+  co_return Error(Code::busy, "cannot pause all changes for a snapshot: " + kept.error().to_string());
 }
 
 Task<Result<bool>> EpochCoordinator::give_up(SnapshotEpoch epoch) {

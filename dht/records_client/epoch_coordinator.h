@@ -58,10 +58,10 @@ class EpochCoordinator {
   Task<Result<std::vector<EpochHold>>> holds(std::size_t count, Duration timeout);
   // No epoch after this one has a hold.
   static Condition is_latest(SnapshotEpoch epoch);
-  // Exists from the beginning of each attempt until `kEpochsApart` after its end. If its keeper fails, needed()
+  // Exists from the beginning of each attempt until `kEpochsApart` after its end. If its coordinator fails, needed()
   // removes it, provided that it is called again and again.
   static Key pending_key();
-  // All epochs that are confirmed, or are being kept now. Gives up one whose keeper has failed.
+  // All epochs that are confirmed, or are being kept now. Gives up one whose coordinator has failed.
   Task<Result<std::set<SnapshotEpoch>>> needed(Duration timeout);
 
  private:
@@ -84,7 +84,6 @@ class EpochCoordinator {
   Task<void> forget(SnapshotEpoch epoch, Duration timeout);
   // The epoch that is being kept, or 0. Removes the record `pending` when its time is over.
   Task<Result<SnapshotEpoch>> read_pending(Duration timeout);
-  Task<Status> remove_pending(Duration timeout);
 
   Env& env_;
   PartitionClient& client_;

@@ -5,7 +5,7 @@
 namespace vnetfs::dht {
 
 namespace {
-constexpr Duration kProposeTimeout = seconds(2), kPauseLookAgain = milliseconds(50);
+constexpr Duration kProposeTimeout = seconds(2), kPausePollPeriod = milliseconds(50);
 }  // namespace
 
 void EpochWatch::start() {
@@ -25,8 +25,6 @@ const SnapshotEpochs* EpochWatch::epochs(PartitionNumber partition) const {
   return machine ? &machine->state().epochs() : nullptr;
 }
 
-bool EpochWatch::leads(PartitionNumber partition) const { return host_.leading(partition).has_value(); }
-
 Task<Status> EpochWatch::propose(PartitionNumber partition, CommandKind kind, SnapshotEpoch epoch) {
   Command command;
   command.kind = kind;
@@ -42,11 +40,11 @@ Task<void> EpochWatch::end_pause(PartitionNumber partition, SnapshotEpoch epoch)
   while (slept.ok()) {
     const SnapshotEpochs* here = epochs(partition);
     if (!here || here->paused_for() != epoch) co_return;
-    if (leads(partition)) {
+    if (host_.leading(partition)) {
       Status resumed = co_await propose(partition, CommandKind::resume, epoch);
       if (resumed.is(Code::cancelled)) co_return;
     }
-    slept = co_await sleep_for(env_, kPauseLookAgain);
+    slept = co_await sleep_for(env_, kPausePollPeriod);
   }
 }
 
@@ -86,11 +84,11 @@ Task<void> EpochWatch::run() {
     // Before the records are read: each epoch has a record before any partition keeps it.
     const auto kept = kept_here();
     if (kept.empty() && !leads_pending()) continue;
-    auto needed = co_await keeper_.needed(kEpochsPeriod);
+    auto needed = co_await coordinator_.needed(kEpochsPeriod);
     if (needed.is(Code::cancelled)) co_return;
     if (!needed.ok()) continue;
     for (const auto& [partition, epoch] : kept) {
-      if (needed->contains(epoch) || !leads(partition)) continue;
+      if (needed->contains(epoch) || !host_.leading(partition)) continue;
       Status forgotten = co_await propose(partition, CommandKind::forget, epoch);
       if (forgotten.is(Code::cancelled)) co_return;
     }

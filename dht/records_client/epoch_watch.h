@@ -18,8 +18,8 @@ inline constexpr Duration kEpochsPeriod = seconds(5);
 class EpochWatch {
  public:
   // All references must outlive this object.
-  EpochWatch(Env& env, groups::Host& host, PartitionMachineFactory& machines, EpochCoordinator& keeper)
-      : env_(env), host_(host), machines_(machines), keeper_(keeper), tasks_(env.loop()) {}
+  EpochWatch(Env& env, groups::Host& host, PartitionMachineFactory& machines, EpochCoordinator& coordinator)
+      : env_(env), host_(host), machines_(machines), coordinator_(coordinator), tasks_(env.loop()) {}
 
   // To be called before the host applies commands.
   void start();
@@ -27,7 +27,7 @@ class EpochWatch {
 
  private:
   const SnapshotEpochs* epochs(PartitionNumber partition) const;
-  bool leads(PartitionNumber partition) const;
+
   Task<void> end_pause(PartitionNumber partition, SnapshotEpoch epoch);
   // Ends the current pauses of these partitions after the usual time.
   void end_pauses(const std::vector<PartitionNumber>& partitions);
@@ -40,7 +40,7 @@ class EpochWatch {
   Env& env_;
   groups::Host& host_;
   PartitionMachineFactory& machines_;
-  EpochCoordinator& keeper_;
+  EpochCoordinator& coordinator_;
   TaskGroup tasks_;
 };
 

@@ -6,7 +6,7 @@
 namespace vnetfs::dht {
 
 bool PartitionTable::set_partitions(std::uint32_t partitions) {
-  if (partitions == 0 || !valid_partition_count(partitions)) return false;
+  if (!valid_partition_count(partitions)) return false;
   if (partitions_ == 0) partitions_ = partitions;
   return partitions_ == partitions;
 }

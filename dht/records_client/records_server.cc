@@ -1,7 +1,6 @@
 #include "dht/records_client/records_server.h"
 
 #include "dht/partition/limits.h"
-#include "dht/records_client/transaction_name.h"
 #include "net/typed_handlers.h"
 
 namespace vnetfs::dht {
@@ -22,10 +21,7 @@ Result<ScanResult> scan_state(const Partition& state, const net::ScanRecordsRequ
   if (!request.epoch) return state.scan(request.partition_key, request.from, request.end, limits);
   auto then = state.scan_epoch(*request.epoch, request.partition_key, request.from, request.end, limits);
   if (!then) return Error(Code::expired, "the records of this snapshot have been deleted");
-  ScanResult page;
-  page.records = std::move(then->records);
-  page.next = std::move(then->next);
-  return page;
+  return std::move(*then);
 }
 
 }  // namespace
@@ -61,11 +57,8 @@ std::optional<net::PartitionLocation> RecordsServer::local_location(PartitionNum
   location.commit = view->commit;
   location.leader = view->leader;
   for (const raft::Replica& replica : view->configuration.members()) {
-    net::PartitionMember member;
-    member.id = replica.node;
-    member.voter = view->configuration.is_voter(replica);
-    if (auto address = address_of_(replica.node)) member.address = std::move(*address);
-    location.members.push_back(std::move(member));
+    const bool voter = view->configuration.is_voter(replica);
+    location.members.push_back({replica.node, address_of_(replica.node).value_or(Address()), voter});
   }
   return location;
 }
@@ -78,9 +71,7 @@ std::optional<net::PartitionLocation> RecordsServer::location_of(PartitionNumber
 
 net::PartitionLocation RecordsServer::redirect(PartitionNumber partition) {
   redirects_.add();
-  net::PartitionLocation nowhere;
-  nowhere.partition = partition;
-  net::PartitionLocation location = location_of(partition).value_or(std::move(nowhere));
+  net::PartitionLocation location = location_of(partition).value_or(net::PartitionLocation{.partition = partition});
   // The table may be from when this node was a member. A client that believed it would never look elsewhere.
   if (!machine(partition)) std::erase_if(location.members, [this](const auto& member) { return member.id == self_; });
   return location;
@@ -92,8 +83,8 @@ Task<Result<net::GetRecordResponse>> RecordsServer::serve(net::GetRecordRequest 
   Key key;
   key.partition_key = request.partition_key;
   key.name = std::move(request.name);
-  net::GetRecordResponse response;
   for (int tries = 0; tries < kReadTries; ++tries) {
+    net::GetRecordResponse response;
     if (!host_.may_read_now(partition))
       CO_RETURN_IF_ERROR(co_await await_readable(partition, response.redirect, deadline));
     if (response.redirect) co_return response;
@@ -101,19 +92,15 @@ Task<Result<net::GetRecordResponse>> RecordsServer::serve(net::GetRecordRequest 
     ReadResult seen = from.state().get(key);
     if (seen.writer) response.writer = to_name(*seen.writer);
     if (!seen.record) co_return response;
+    response.version = seen.record->version();
     if (!seen.record->in_file()) {
-      response.version = seen.record->version();
       response.value = to_vector(seen.record->value());
       co_return response;
     }
     auto value = co_await from.value(seen.record);
-    if (value.ok()) {
-      response.version = seen.record->version();
-      response.value = std::move(*value);
-      co_return response;
-    }
-    if (!value.is(Code::not_found)) co_return std::move(value).error();
-    response = net::GetRecordResponse();
+    if (value.is(Code::not_found)) continue;
+    CO_ASSIGN_OR_RETURN(response.value, std::move(value));
+    co_return response;
   }
   co_return Code::busy;
 }
@@ -143,8 +130,7 @@ Task<Result<bool>> RecordsServer::read_values(PartitionNumber partition, const P
     if (!from || from != source) co_return false;
     auto value = co_await from->value(record);
     if (value.is(Code::not_found)) co_return false;
-    if (!value.ok()) co_return std::move(value).error();
-    scanned.value = std::move(*value);
+    CO_ASSIGN_OR_RETURN(scanned.value, std::move(value));
   }
   scanned_.add(records.size());
   co_return true;
@@ -178,22 +164,16 @@ Status RecordsServer::check_command(PartitionNumber partition, const Command& co
     return Error(Code::metadata_full,
                  "snapshots need too many changed metadata records: delete old snapshots ('vortex snapshot list')");
   }
-  if (command.batch.adds_data) RETURN_IF_ERROR(check_space(partition));
-  // The partition would refuse these commands as well, but then they would be in the log.
-  const bool changes = command.kind == CommandKind::batch || command.kind == CommandKind::prepare;
-  const PartitionMachine* here = changes ? machine(partition) : nullptr;
-  if (here && here->state().epochs().paused_for() != 0)
-    return Error(Code::busy, "changes are paused for a snapshot").with_retry_after(kPausedRetryMs);
-  return Status();
-}
-
-Status RecordsServer::check_space(PartitionNumber partition) {
-  if (machines_.full()) {
+  if (command.batch.adds_data && machines_.full()) {
     full_.add();
     return Code::metadata_full;
   }
-  if (!host_.has_space(partition))
+  if (command.batch.adds_data && !host_.has_space(partition))
     return Error(Code::no_space, "the disks of the nodes that would store the metadata are nearly full");
+  // The partition would refuse these commands as well, but then they would be in the log.
+  const PartitionMachine* here = has_batch(command.kind) ? machine(partition) : nullptr;
+  if (here && here->state().epochs().paused_for() != 0)
+    return Error(Code::busy, "changes are paused for a snapshot").with_retry_after(kPausedRetryMs);
   return Status();
 }
 
@@ -230,14 +210,10 @@ Task<Result<Outcome>> RecordsServer::outcome_of(PartitionNumber partition, Apply
   PartitionMachine* from = machine(partition);
   Result<ByteVector> value = Code::not_found;
   if (from) value = co_await from->value_at(location);
-  if (value.ok()) {
-    answer.outcome.found->value = std::move(*value);
-    co_return std::move(answer.outcome);
-  }
   // The record found has changed since. The operation was refused, so the client may retry it under a new number.
-  Outcome again;
-  again.kind = OutcomeKind::without_effect;
-  co_return again;
+  if (!value.ok()) co_return Outcome{.kind = OutcomeKind::without_effect};
+  answer.outcome.found->value = std::move(*value);
+  co_return std::move(answer.outcome);
 }
 
 Task<Result<net::GetTransactionStateResponse>> RecordsServer::serve(net::GetTransactionStateRequest request,

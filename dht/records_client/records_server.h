@@ -5,14 +5,34 @@
 
 #include "base/env.h"
 #include "base/metrics.h"
+#include "base/task.h"
+#include "base/time.h"
 #include "dht/groups/host.h"
+#include "dht/partition/command.h"
 #include "dht/partition/partition_machine.h"
 #include "dht/records_client/partition_table.h"
 #include "dht/records_client/remote_partition_client.h"
-#include "dht/records_client/write_admission.h"
 #include "net/dispatcher.h"
 
 namespace vnetfs::dht {
+
+// Decides when a command that changes records may be proposed: not while clients rely on the records that it changes.
+class WriteAdmission {
+ public:
+  virtual ~WriteAdmission() = default;
+  // An admitted command. Destroy it when the outcome is known, or when waiting for it was given up.
+  class Admitted {
+   public:
+    virtual ~Admitted() = default;
+  };
+
+  // Whether the command may be proposed immediately, without admit().
+  virtual bool admits(PartitionNumber partition, const Command& command) = 0;
+  // Waits until the command may be proposed; the caller must do so before its next wait. `busy`: try again. The command
+  // must remain valid during the call. Null if this node does not lead the partition, so that a proposal will fail.
+  virtual Task<Result<std::unique_ptr<Admitted>>> admit(PartitionNumber partition, const Command& command,
+                                                        Instant deadline) = 0;
+};
 
 class RecordsServer final : public RecordsService {
  public:
@@ -40,8 +60,6 @@ class RecordsServer final : public RecordsService {
   std::optional<net::PartitionLocation> location_of(PartitionNumber partition);
 
  private:
-  // Whether the partition accepts batches that add data.
-  Status check_space(PartitionNumber partition);
   // Whether the partition accepts the command now, if this node leads it.
   Status check_command(PartitionNumber partition, const Command& command);
   // Returns when the partition can be read. Sets `redirect` if that is not possible on this node.

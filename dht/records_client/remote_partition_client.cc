@@ -2,26 +2,22 @@
 
 #include <algorithm>
 
-#include "dht/records_client/transaction_name.h"
-
 namespace vnetfs::dht {
 
 namespace {
 
 // Nodes that are asked for the location of a partition.
 constexpr std::size_t kAskedMax = 4;
+// Members that one attempt may ask, and the time after which it asks the next one.
+constexpr std::size_t kHopsMax = 6;
+constexpr Duration kMemberTimeout = seconds(1);
 
-std::vector<Record> records_in(const Id& partition_key, std::vector<net::ScannedRecord> scanned) {
-  std::vector<Record> records;
-  records.reserve(scanned.size());
-  for (net::ScannedRecord& one : scanned) {
-    Record& record = records.emplace_back();
-    record.key.partition_key = partition_key;
-    record.key.name = std::move(one.name);
-    record.version = one.version;
-    record.value = std::move(one.value);
-  }
-  return records;
+Page page_of(const Id& partition_key, net::ScanRecordsResponse& response) {
+  Page page{.next = std::move(response.next)};
+  page.records.reserve(response.records.size());
+  for (net::ScannedRecord& one : response.records)
+    page.records.push_back(Record{Key{partition_key, std::move(one.name)}, one.version, std::move(one.value)});
+  return page;
 }
 
 }  // namespace
@@ -38,7 +34,7 @@ Task<Status> RemotePartitionClient::request_locations(net::Target target, std::v
                                                       Instant deadline) {
   net::FindPartitionsRequest request;
   request.partitions = std::move(partitions);
-  const net::CallOptions options(std::min(options_.attempt, deadline - env_.now()));
+  const net::CallOptions options(std::min(kMemberTimeout, deadline - env_.now()));
   auto reply = co_await peers_.call<net::FindPartitions>(std::move(target), std::move(request), options);
   if (!reply.ok()) co_return reply.error();
   if (!table_.set_partitions(reply->response.partitions_total))
@@ -103,7 +99,7 @@ Task<Result<typename Method::Response>> RemotePartitionClient::ask(PartitionNumb
   std::vector<NodeId> asked;
   bool member_responded = false;
   Error last(Code::unreachable);
-  while (asked.size() < options_.hops_max) {
+  while (asked.size() < kHopsMax) {
     if (!table_.find(partition)) {
       Status found = co_await locate(partition, deadline);
       if (found.is(Code::cancelled) || (!found.ok() && asked.empty())) co_return found.error();
@@ -111,10 +107,9 @@ Task<Result<typename Method::Response>> RemotePartitionClient::ask(PartitionNumb
     std::optional<net::Target> target = table_.next_target(partition, asked, address_of_);
     if (!target && asked.empty())
       co_return Error(Code::not_leader, "no known leader for partition " + std::to_string(partition));
-    if (!target) break;
-    if (env_.now() >= deadline) break;
+    if (!target || env_.now() >= deadline) break;
     const NodeId node = target->id;
-    const Instant until = std::min(deadline, env_.now() + options_.attempt);
+    const Instant until = std::min(deadline, env_.now() + kMemberTimeout);
     auto response = co_await ask_one<Method>(std::move(*target), request, until);
     asked.push_back(node);
     if (!response.ok()) {
@@ -145,12 +140,7 @@ Task<Result<GetAnswer>> RemotePartitionClient::get(PartitionNumber partition, Ke
   request.name = key.name;
   CO_ASSIGN_OR_RETURN(auto response, co_await ask<net::GetRecord>(partition, std::move(request), deadline));
   GetAnswer answer;
-  if (response.version != 0) {
-    Record& record = answer.record.emplace();
-    record.key = std::move(key);
-    record.version = response.version;
-    record.value = std::move(response.value);
-  }
+  if (response.version != 0) answer.record = Record{std::move(key), response.version, std::move(response.value)};
   if (response.writer) answer.writer = from_name(*response.writer);
   co_return answer;
 }
@@ -160,9 +150,7 @@ Task<Result<ScanAnswer>> RemotePartitionClient::scan(PartitionNumber partition, 
   net::ScanRecordsRequest request{partition,      partition_key, std::move(from), std::move(end),
                                   limits.records, limits.bytes,  std::nullopt};
   CO_ASSIGN_OR_RETURN(auto response, co_await ask<net::ScanRecords>(partition, std::move(request), deadline));
-  ScanAnswer answer;
-  answer.page.records = records_in(partition_key, std::move(response.records));
-  answer.page.next = std::move(response.next);
+  ScanAnswer answer{.page = page_of(partition_key, response)};
   for (const net::TransactionId& name : response.writers) answer.writers.push_back(from_name(name));
   co_return answer;
 }
@@ -173,10 +161,7 @@ Task<Result<Page>> RemotePartitionClient::scan_epoch(PartitionNumber partition, 
   net::ScanRecordsRequest request{partition,    partition_key, std::move(from), std::move(end), limits.records,
                                   limits.bytes, epoch};
   CO_ASSIGN_OR_RETURN(auto response, co_await ask<net::ScanRecords>(partition, std::move(request), deadline));
-  Page page;
-  page.records = records_in(partition_key, std::move(response.records));
-  page.next = std::move(response.next);
-  co_return page;
+  co_return page_of(partition_key, response);
 }
 
 Task<Result<Outcome>> RemotePartitionClient::apply(PartitionNumber partition, const Command& command,

@@ -5,10 +5,19 @@
 #include <vector>
 
 #include "base/env.h"
+#include "dht/partition/command.h"
 #include "dht/records_client/partition_client.h"
 #include "dht/records_client/partition_table.h"
+#include "net/messages/records.h"
 
 namespace vnetfs::dht {
+
+// Transaction ids in messages.
+inline net::TransactionId to_name(const TransactionId& transaction) {
+  return {transaction.home, transaction.operation.session, transaction.operation.sequence};
+}
+
+inline TransactionId from_name(const net::TransactionId& name) { return {name.home, {name.session, name.sequence}}; }
 
 // The partitions of this node, accessed without the network.
 class RecordsService {
@@ -28,28 +37,18 @@ class NodeLookup {
   virtual Task<Result<std::vector<net::Target>>> closest(Id id, std::size_t count, Instant deadline) = 0;
 };
 
-struct RemotePartitionClientOptions {
-  // If a member does not respond for this long, the next one is asked.
-  Duration attempt = seconds(1);
-  // Members that one attempt may ask.
-  std::size_t hops_max = 6;
-
-  RemotePartitionClientOptions() {}
-};
-
 class RemotePartitionClient final : public PartitionClient {
  public:
   // Returns nodes to ask for locations: all known ones, at least one.
   using KnownNodes = std::function<std::vector<net::Target>()>;
 
   RemotePartitionClient(Env& env, net::Peers& peers, PartitionTable& table, AddressOf address_of,
-                        KnownNodes known_nodes, RemotePartitionClientOptions options = RemotePartitionClientOptions())
+                        KnownNodes known_nodes)
       : env_(env),
         peers_(peers),
         table_(table),
         address_of_(std::move(address_of)),
-        known_nodes_(std::move(known_nodes)),
-        options_(options) {}
+        known_nodes_(std::move(known_nodes)) {}
 
   // Requests to this node are served directly.
   void set_local(NodeId self, RecordsService* local) {
@@ -71,6 +70,7 @@ class RemotePartitionClient final : public PartitionClient {
   Task<Status> locate(PartitionNumber partition, Instant deadline);
 
  private:
+  // Searches for the leader: asks each member at most once, without pauses, until one may have executed the request.
   template <class Method>
   Task<Result<typename Method::Response>> ask(PartitionNumber partition, typename Method::Request request,
                                               Instant deadline);
@@ -84,7 +84,7 @@ class RemotePartitionClient final : public PartitionClient {
   PartitionTable& table_;
   AddressOf address_of_;
   KnownNodes known_nodes_;
-  RemotePartitionClientOptions options_;
+
   NodeId self_;
   RecordsService* local_ = nullptr;
   NodeLookup* lookup_ = nullptr;
