@@ -5,9 +5,8 @@
 #include "base/endian.h"
 #include "base/hash.h"
 #include "base/limits.h"
-#include "wal/checkpoint_block.h"
+#include "wal/files.h"
 #include "wal/limits.h"
-#include "wal/sync_failure.h"
 
 namespace vnetfs::wal {
 
@@ -30,14 +29,8 @@ struct BlockHeader {
 
 void encode(const BlockHeader& header, MutableBytes block) {
   std::uint8_t* to = block.data();
-  store_le(to, kCheckpointMagic);
-  store_le(to + 4, kCheckpointVersion);
-  store_le(to + 6, header.flags);
-  store_le(to + 8, header.file_id);
-  store_le(to + 16, header.number);
-  store_le(to + 24, header.label);
-  store_le(to + 32, header.length);
-  store_le(to + 36, std::uint32_t(0));
+  store_fields(to, kCheckpointMagic, kCheckpointVersion, header.flags, header.file_id, header.number, header.label,
+               header.length, std::uint32_t(0));
   std::memset(to + kBlockHeader + header.length, 0, block.size() - kBlockHeader - header.length);
   std::uint64_t payload = xxh3(block.subspan(kBlockHeader));
   store_le(to + 40, xxh3(block.first(40)) ^ payload);
@@ -48,11 +41,7 @@ bool decode(ByteView block, BlockHeader& header) {
   const std::uint8_t* from = block.data();
   if (load_le<std::uint32_t>(from) != kCheckpointMagic) return false;
   if (load_le<std::uint64_t>(from + 40) != (xxh3(block.first(40)) ^ xxh3(block.subspan(kBlockHeader)))) return false;
-  header.flags = load_le<std::uint16_t>(from + 6);
-  header.file_id = load_le<std::uint64_t>(from + 8);
-  header.number = load_le<std::uint64_t>(from + 16);
-  header.label = load_le<std::uint64_t>(from + 24);
-  header.length = load_le<std::uint32_t>(from + 32);
+  load_fields(from + 6, header.flags, header.file_id, header.number, header.label, header.length);
   return header.length <= kPayloadMaxOfBlock && (header.flags & ~kFlagLast) == 0 &&
          load_le<std::uint32_t>(from + 36) == 0;
 }
@@ -76,8 +65,6 @@ CheckpointWriter::CheckpointWriter(Env& env, std::string directory, std::string 
       label_(label),
       file_id_(env.random().next()),
       buffer_(Buffer::allocate(kCheckpointWrite)) {}
-
-CheckpointWriter::~CheckpointWriter() = default;
 
 Task<Result<std::unique_ptr<CheckpointWriter>>> CheckpointWriter::create(Env& env, std::string directory,
                                                                          std::string name, std::uint64_t label) {
@@ -109,8 +96,7 @@ void CheckpointWriter::end_block(bool last) {
 
 Task<Status> CheckpointWriter::flush() {
   ByteView bytes = buffer_.view().first(filled_);
-  std::span<const ByteView> pieces(&bytes, 1);
-  state_ = co_await file_->write_at(written_, pieces);
+  state_ = co_await file_->write_at(written_, std::span(&bytes, 1));
   written_ += filled_;
   filled_ = 0;
   co_return state_;
@@ -167,9 +153,7 @@ Error CheckpointReader::damaged(std::uint64_t offset, const char* what) const {
 }
 
 Task<Result<std::unique_ptr<CheckpointReader>>> CheckpointReader::open(Env& env, std::string path) {
-  OpenOptions how;
-  how.read_only = true;
-  CO_ASSIGN_OR_RETURN(auto file, co_await env.disk().open(path, how));
+  CO_ASSIGN_OR_RETURN(auto file, co_await open_read_only(env.disk(), path));
   CO_ASSIGN_OR_RETURN(std::uint64_t size, co_await file->size());
   std::unique_ptr<CheckpointReader> reader(new CheckpointReader(path, std::move(file), size));
   CO_RETURN_IF_ERROR(co_await reader->fill());

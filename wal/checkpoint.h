@@ -2,9 +2,12 @@
 // written to a temporary file, synced and renamed, so that its name always refers to a complete checkpoint.
 #pragma once
 
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
+#include "base/bytes.h"
 #include "base/env.h"
 #include "base/limits.h"
 
@@ -22,7 +25,7 @@ class CheckpointWriter {
                                                                 std::uint64_t label);
   // Without a successful finish() the previous checkpoint stays. abandon() or remove_unfinished_checkpoints() remove
   // the temporary file.
-  ~CheckpointWriter();
+  ~CheckpointWriter() = default;
 
   // Appends bytes. Writes to disk only when the buffer is full.
   Task<Status> write(ByteView bytes);
@@ -78,6 +81,16 @@ class CheckpointReader {
   std::uint64_t blocks_ = 0;
   bool ended_ = false;
 };
+
+// A single block, for readers that continue after a damaged one.
+struct CheckpointBlock {
+  ByteView payload;
+  std::uint64_t label = 0;
+  bool last = false;
+};
+
+// Nothing unless `bytes` are the intact block with this number, counted from 0.
+std::optional<CheckpointBlock> decode_checkpoint_block(ByteView bytes, std::uint64_t number);
 
 // Removes the temporary files that a crash left behind.
 Task<Status> remove_unfinished_checkpoints(Env& env, std::string directory);

@@ -1,8 +1,11 @@
 #include "wal/committer.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/endian.h"
+#include "base/log.h"
+#include "base/pending_result.h"
 
 namespace vnetfs::wal {
 
@@ -73,17 +76,9 @@ std::uint64_t Committer::limit_of(SegmentId segment, Use use) {
   const std::uint64_t bytes = segments_.slot(segment).bytes;
   const std::uint64_t reserve = std::max(bytes / kReserveShare, std::uint64_t(kReserveBlocksMin * kBlock));
   if (segments_.has_spare() && !(use == Use::data && segments_.full())) return bytes;
-  switch (use) {
-    case Use::data:
-      return bytes - reserve;
-    case Use::from_reserve:
-      return bytes - reserve / 2;
-    case Use::truncation:
-      return bytes - kBlock;
-    case Use::empty_group:
-      break;
-  }
-  return bytes;
+  if (use == Use::data) return bytes - reserve;
+  if (use == Use::from_reserve) return bytes - reserve / 2;
+  return use == Use::truncation ? bytes - kBlock : bytes;
 }
 
 Status Committer::ensure_space(std::size_t bytes, std::size_t new_owners, Use use) {
@@ -143,13 +138,6 @@ Status Committer::check_batch(std::span<const Record> batch) const {
   return Status();
 }
 
-Status Committer::check(const Request& request) const {
-  if (closing_) return Error(Code::closed, "the log is closed");
-  RETURN_IF_ERROR(state_);
-  if (request.type == RecordType::data) return check_batch(request.batch);
-  return Status();
-}
-
 Committer::Effect& Committer::effect_of(Owner& owner, RecordType type) {
   if (type == RecordType::data && owner.effect_group == filling_->number) return filling_->effects[owner.effect_at];
   Effect effect;
@@ -189,12 +177,10 @@ Status Committer::stage_batch(const Request& request, BatchPosition& appended) {
 }
 
 bool Committer::too_many_owners(std::span<const Record> batch) const {
-  std::vector<OwnerId> fresh;
+  std::set<OwnerId> fresh;
   for (const Record& record : batch)
-    if (owners_.find(record.owner) == nullptr) fresh.push_back(record.owner);
-  std::sort(fresh.begin(), fresh.end());
-  auto distinct = static_cast<std::size_t>(std::unique(fresh.begin(), fresh.end()) - fresh.begin());
-  return owners_.size() + distinct > options_.owners_max();
+    if (owners_.find(record.owner) == nullptr) fresh.insert(record.owner);
+  return owners_.size() + fresh.size() > options_.owners_max();
 }
 
 Status Committer::stage_control(const Request& request, BatchPosition& appended) {
@@ -232,7 +218,9 @@ CompletionList& Committer::queue_of(const Request& request) {
 }
 
 Status Committer::submit(const Request& request, Completion& completion) {
-  RETURN_IF_ERROR(check(request));
+  if (closing_) return Error(Code::closed, "the log is closed");
+  RETURN_IF_ERROR(state_);
+  if (request.type == RecordType::data) RETURN_IF_ERROR(check_batch(request.batch));
   CompletionList& queue = queue_of(request);
   if (queue.empty()) {
     Status staged = stage(request, completion);
@@ -245,27 +233,20 @@ Status Committer::submit(const Request& request, Completion& completion) {
 }
 
 void Committer::admit() {
-  admit(control_queue_);
-  admit(reserve_queue_);
-  admit(queue_);
-}
-
-void Committer::admit(CompletionList& queue) {
-  while (!queue.empty()) {
-    Completion& first = queue.front();
-    Status staged = stage(first.request_, first);
-    if (staged.is(Code::busy)) return;
-    if (staged.ok()) continue;
-    first.unlink();
-    first.finished(staged);
-  }
+  for (CompletionList* queue : {&control_queue_, &reserve_queue_, &queue_})
+    while (!queue->empty()) {
+      Completion& first = queue->front();
+      Status staged = stage(first.request_, first);
+      if (staged.is(Code::busy)) break;
+      if (staged.ok()) continue;
+      first.unlink();
+      first.finished(staged);
+    }
 }
 
 void Committer::fail_waiting(const Error& error) {
   CompletionList refused;
-  refused.take_all(control_queue_);
-  refused.take_all(reserve_queue_);
-  refused.take_all(queue_);
+  for (CompletionList* list : {&control_queue_, &reserve_queue_, &queue_}) refused.take_all(*list);
   refused.finish(error);
 }
 
@@ -280,34 +261,151 @@ void Committer::spares_changed() {
 }
 
 // Lets a coroutine wait for one completion.
-class Committer::Waiter final : public Completion {
- public:
-  explicit Waiter(Loop& loop) : wait_point_(loop) {}
-  void finished(const Status& status) override {
-    status_ = status;
-    done_ = true;
-    wait_point_.wake();
-  }
-  // Returns `cancelled` if the outcome is not known yet: the batch may still become durable.
-  Task<Status> wait() {
-    if (!done_) {
-      bool woken = co_await wait_point_.wait();
-      if (!woken && !done_) co_return Code::cancelled;
-    }
-    co_return status_;
-  }
-
- private:
-  WaitPoint wait_point_;
-  Status status_;
-  bool done_ = false;
+struct Committer::Waiter final : Completion {
+  explicit Waiter(Loop& loop) : result(loop) {}
+  void finished(const Status& status) override { result.set(status); }
+  PendingResult<> result;
 };
 
 Task<Result<BatchPosition>> Committer::append(Request request) {
   Waiter waiter(env_.loop());
   CO_RETURN_IF_ERROR(submit(request, waiter));
-  CO_RETURN_IF_ERROR(co_await waiter.wait());
+  CO_RETURN_IF_ERROR(co_await waiter.result.wait());
   co_return waiter.appended();
+}
+
+// --- writing: one group is written while the next one fills ---
+
+Task<void> Committer::run() {
+  while (state_.ok()) {
+    auto cancellation = co_await asio::this_coro::cancellation_state;
+    if (cancellation.cancelled() != asio::cancellation_type::none) co_return;
+    if (closing_ && filling_->group.empty() && last_had_records_) request_empty_group();
+    if (!filling_->group.empty() || empty_group_requested_) {
+      auto written = co_await write_group();
+      if (!written.ok()) failed_write(written.error());
+    } else {
+      if (closing_) co_return;
+      bool woken = co_await idle_.wait();
+      if (!woken) co_return;
+    }
+  }
+}
+
+Task<Status> Committer::write_group() {
+  // An empty group, too, may need a new segment.
+  if (filling_->group.empty() && !ensure_space(0, 0, Use::empty_group).ok()) {
+    empty_group_requested_ = false;
+    last_had_records_ = false;
+    co_return Status();
+  }
+  std::swap(filling_, writing_);
+  Group& group = writing_->group;
+  if (group.opens_segment()) group.add_owner_table(owners_.table());
+  GroupHeader header;
+  header.sequence = end_.sequence + 1;
+  header.previous = end_.checksum;
+  header.synced = end_.sequence;
+  header.oldest = segments_.oldest();
+  empty_group_requested_ = false;
+  ByteView bytes = group.finish(header);
+  restart(*filling_, Lsn(header.segment, header.offset + bytes.size()));
+  admit();
+
+  File& file = *segments_.slot(header.segment).file;
+
+  Instant started = env_.now();
+  CO_RETURN_IF_ERROR(co_await file.write_durable(header.offset, std::span(&bytes, 1)));
+  write_seconds_.record(env_.now() - started);
+  if (header.opens_segment()) CO_RETURN_IF_ERROR(co_await segments_.update_marker(header.segment));
+  publish(*writing_, header);
+  co_return Status();
+}
+
+void Committer::publish(PendingGroup& written, const GroupHeader& header) {
+  groups_total_.add();
+  records_total_.add(header.records);
+  bytes_total_.add(header.bytes());
+  if (header.opens_segment()) segments_.open_next();
+  end_ = LogEnd{end_.log_id, header.end(), header.sequence, header.checksum};
+  last_had_records_ = header.records > 0;
+  apply(written);
+  if (segments_.retire(filling_->number)) request_empty_group();
+  live_segments_.set(segments_.live());
+  segments_.group_durable(written.number);
+  written.waiting.finish(Status());
+  admit();
+}
+
+void Committer::apply(PendingGroup& written) {
+  for (const Effect& effect : written.effects) {
+    if (effect.type == RecordType::data) {
+      owners_.wrote(*effect.owner, effect.at);
+    } else {
+      owners_.truncate(*effect.owner, effect.at);
+    }
+  }
+  for (const Effect& effect : written.effects)
+    if (--effect.owner->effects == 0) owners_.forget_if_unused(*effect.owner);
+}
+
+void Committer::undo(PendingGroup& group) {
+  for (auto effect = group.effects.rbegin(); effect != group.effects.rend(); ++effect) {
+    Owner& owner = *effect->owner;
+    owner.sequence = effect->sequence_before;
+    if (--owner.effects == 0) owners_.forget_if_unused(owner);
+  }
+  group.effects.clear();
+}
+
+void Committer::failed_write(const Error& error) {
+  if (!error.is(Code::no_space)) {
+    // During shutdown the error is only passed on. Otherwise unsynced data may be lost, so the process ends.
+    const bool disk_failed = !error.is(Code::cancelled);
+    fail(Error(error).with_context("the log has failed"));
+    if (!disk_failed) return;
+    env_.log().error("wal", "cannot write the log", Field("error", error));
+    env_.fail_stop("wal: cannot write the log: " + error.to_string());
+    return;
+  }
+  env_.log().warn("wal", "no space left to write the log", Field("error", error));
+  // Batches behind the failed group must not overtake it, so they fail, too.
+  undo(*filling_);
+  undo(*writing_);
+  CompletionList failed;
+  failed.take_all(writing_->waiting);
+  failed.take_all(filling_->waiting);
+  const bool group_was_empty = failed.empty();
+  failed.take_all(queue_);
+  end_.position = writing_->group.position();
+  end_.unfinished_group = true;
+  restart(*filling_, end_.position);
+  // If not even an empty group can be written, waiting callers would wait forever.
+  if (group_was_empty) fail_waiting(error);
+  // The final empty group of close() could not be written.
+  if (group_was_empty && closing_) fail(Error(error).with_context("wal: writing the final group"));
+  failed.finish(Error(error).with_context("wal: writing a group"));
+  admit();
+}
+
+void Committer::request_empty_group() {
+  empty_group_requested_ = true;
+  idle_.wake();
+}
+
+void Committer::close() {
+  closing_ = true;
+  fail_waiting(Error(Code::closed, "the log is closed"));
+  idle_.wake();
+}
+
+void Committer::fail(const Error& error) {
+  if (state_.ok()) state_ = error;
+  CompletionList failed;
+  for (CompletionList* list : {&writing_->waiting, &filling_->waiting, &control_queue_, &reserve_queue_, &queue_})
+    failed.take_all(*list);
+  failed.finish(error);
+  idle_.wake();
 }
 
 }  // namespace vnetfs::wal

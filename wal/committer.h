@@ -130,9 +130,8 @@ class Committer {
     CompletionList waiting;
     std::uint64_t number = 0;  // unique for each attempt to write a group
   };
-  class Waiter;
+  struct Waiter;
 
-  Status check(const Request& request) const;
   Status check_batch(std::span<const Record> batch) const;
   // Returns `busy` while there is no space.
   Status stage(const Request& request, Completion& completion);
@@ -155,7 +154,7 @@ class Committer {
   void publish(PendingGroup& group, const GroupHeader& header);
   // Admits waiting batches as far as there is space.
   void admit();
-  void admit(CompletionList& queue);
+
   void fail_waiting(const Error& error);
   void apply(PendingGroup& group);
   void undo(PendingGroup& group);

@@ -2,8 +2,8 @@
 
 #include <cstring>
 
-#include "base/endian.h"
 #include "base/hash.h"
+#include "wal/files.h"
 
 namespace vnetfs::wal {
 
@@ -14,8 +14,7 @@ constexpr std::size_t kRecordChecksumAt = 36;
 std::uint32_t record_checksum(ByteView header, std::uint64_t log_id, Lsn lsn) {
   std::uint8_t bound[kRecordChecksumAt + 16];
   std::memcpy(bound, header.data(), kRecordChecksumAt);
-  store_le(bound + kRecordChecksumAt, log_id);
-  store_le(bound + kRecordChecksumAt + 8, lsn.value);
+  store_fields(bound + kRecordChecksumAt, log_id, lsn.value);
   return static_cast<std::uint32_t>(xxh3(ByteView(bound)));
 }
 }  // namespace
@@ -24,19 +23,8 @@ void encode_group_header(GroupHeader& header, MutableBytes out) {
   CHECK(out.size() >= kGroupHeaderBytes);
   std::uint8_t* to = out.data();
   std::memset(to, 0, kGroupHeaderBytes);
-  store_le(to, kMagic);
-  store_le(to + 4, kFormatVersion);
-  store_le(to + 6, header.flags);
-  store_le(to + 8, header.log_id);
-  store_le(to + 16, header.sequence);
-  store_le(to + 24, header.previous);
-  store_le(to + 32, header.synced);
-  store_le(to + 40, header.digest);
-  store_le(to + 48, header.offset);
-  store_le(to + 56, header.segment);
-  store_le(to + 60, header.oldest);
-  store_le(to + 64, header.body_bytes);
-  store_le(to + 68, header.records);
+  store_fields(to, kMagic, kFormatVersion, header.flags, header.log_id, header.sequence, header.previous, header.synced,
+               header.digest, header.offset, header.segment, header.oldest, header.body_bytes, header.records);
   header.checksum = xxh3(ByteView(to, kGroupChecksumAt));
   store_le(to + kGroupChecksumAt, header.checksum);
 }
@@ -48,18 +36,10 @@ HeaderState decode_group_header(ByteView in, GroupHeader& header) {
   header.checksum = load_le<std::uint64_t>(from + kGroupChecksumAt);
   if (header.checksum != xxh3(in.first(kGroupChecksumAt))) return HeaderState::absent;
   auto version = load_le<std::uint16_t>(from + 4);
-  header.flags = load_le<std::uint16_t>(from + 6);
+
   if (version < kFormatVersionOldest || version > kFormatVersion) return HeaderState::unsupported_version;
-  header.log_id = load_le<std::uint64_t>(from + 8);
-  header.sequence = load_le<std::uint64_t>(from + 16);
-  header.previous = load_le<std::uint64_t>(from + 24);
-  header.synced = load_le<std::uint64_t>(from + 32);
-  header.digest = load_le<std::uint64_t>(from + 40);
-  header.offset = load_le<std::uint64_t>(from + 48);
-  header.segment = load_le<std::uint32_t>(from + 56);
-  header.oldest = load_le<std::uint32_t>(from + 60);
-  header.body_bytes = load_le<std::uint32_t>(from + 64);
-  header.records = load_le<std::uint32_t>(from + 68);
+  load_fields(from + 6, header.flags, header.log_id, header.sequence, header.previous, header.synced, header.digest,
+              header.offset, header.segment, header.oldest, header.body_bytes, header.records);
   bool possible = header.body_bytes <= kGroupBytesMax && (header.flags & ~kFlagsKnown) == 0 && header.segment > 0 &&
                   header.segment <= kSegmentNumberMax && header.oldest > 0 && header.oldest <= header.segment &&
                   header.offset % kBlock == 0 && header.offset < kSegmentBytesMax && header.synced < header.sequence &&
@@ -69,14 +49,8 @@ HeaderState decode_group_header(ByteView in, GroupHeader& header) {
 
 void encode_record_header(const RecordHeader& header, std::uint64_t log_id, Lsn lsn, MutableBytes out) {
   std::uint8_t* to = out.data();
-  store_le(to, header.length);
-  store_le(to + 4, header.kind);
-  to[6] = static_cast<std::uint8_t>(header.type);
-  to[7] = header.flags;
-  store_le(to + 8, header.owner);
-  store_le(to + 16, header.sequence);
-  store_le(to + 24, header.payload_checksum);
-  store_le(to + 32, std::uint32_t(0));
+  store_fields(to, header.length, header.kind, header.type, header.flags, header.owner, header.sequence,
+               header.payload_checksum, std::uint32_t(0));
   store_le(to + kRecordChecksumAt, record_checksum(out.first(kRecordChecksumAt), log_id, lsn));
 }
 
@@ -89,13 +63,8 @@ std::optional<RecordHeader> decode_record_header(ByteView in, std::uint64_t log_
     return std::nullopt;
   if ((from[7] & ~kFlagLastOfBatch) != 0 || load_le<std::uint32_t>(from + 32) != 0) return std::nullopt;
   RecordHeader header;
-  header.length = load_le<std::uint32_t>(from);
-  header.kind = load_le<std::uint16_t>(from + 4);
-  header.type = static_cast<RecordType>(type);
-  header.flags = from[7];
-  header.owner = load_le<std::uint64_t>(from + 8);
-  header.sequence = load_le<std::uint64_t>(from + 16);
-  header.payload_checksum = load_le<std::uint64_t>(from + 24);
+  load_fields(from, header.length, header.kind, header.type, header.flags, header.owner, header.sequence,
+              header.payload_checksum);
   return header;
 }
 
@@ -119,9 +88,7 @@ void encode_owner_table(const std::vector<OwnerState>& owners, MutableBytes out)
   store_le(to, static_cast<std::uint64_t>(owners.size()));
   to += kTableHeadBytes;
   for (const OwnerState& state : owners) {
-    store_le(to, state.owner);
-    store_le(to + 8, state.sequence);
-    store_le(to + 16, state.truncated.value);
+    store_fields(to, state.owner, state.sequence, state.truncated.value);
     to += kOwnerEntryBytes;
   }
 }
@@ -133,9 +100,7 @@ std::optional<std::vector<OwnerState>> decode_owner_table(ByteView in) {
   std::vector<OwnerState> owners(count);
   const std::uint8_t* from = in.data() + kTableHeadBytes;
   for (OwnerState& state : owners) {
-    state.owner = load_le<std::uint64_t>(from);
-    state.sequence = load_le<std::uint64_t>(from + 8);
-    state.truncated = Lsn(load_le<std::uint64_t>(from + 16));
+    load_fields(from, state.owner, state.sequence, state.truncated.value);
     from += kOwnerEntryBytes;
   }
   return owners;

@@ -40,6 +40,7 @@ struct GroupHeader {
 
   bool opens_segment() const { return (flags & kFlagOpensSegment) != 0; }
   Lsn lsn() const { return Lsn(segment, offset); }
+  Lsn end() const { return Lsn(segment, offset + bytes()); }
   // Size on disk, with header and padding.
   std::size_t bytes() const { return (kGroupHeaderBytes + body_bytes + kBlock - 1) / kBlock * kBlock; }
 };

@@ -4,9 +4,9 @@
 #include <functional>
 
 #include "base/log.h"
+#include "wal/files.h"
 #include "wal/reported_damage.h"
 #include "wal/scan.h"
-#include "wal/sync_parents.h"
 
 namespace vnetfs::wal {
 
@@ -76,7 +76,7 @@ Task<Status> Log::start(Recovered recovered) {
   for (const Damage& damage : report_.new_damage)
     env_.log().error("wal", "the log is damaged", Field("segment", damage.segment), Field("file", damage.file),
                      Field("offset", damage.offset), Field("length", damage.length), Field("what", damage.what));
-  if (segments_.retire(1) || recovered.last_group_had_records) committer_.request_empty_group();
+  if (segments_.retire(1) || recovered.last_group.records > 0) committer_.request_empty_group();
 
   helpers_.spawn(segments_.keep_spares(std::bind_front(&Committer::spares_changed, &committer_)));
   writer_.spawn(committer_.run());
@@ -97,10 +97,10 @@ namespace {
 constexpr int kReadsOfLastGroup = 4;
 
 Task<Status> read_group_whole(File& file, const Recovered& recovered, MutableBytes into) {
-  CO_ASSIGN_OR_RETURN(std::size_t got, co_await file.read_at(recovered.last_group.offset(), into));
+  CO_ASSIGN_OR_RETURN(std::size_t got, co_await file.read_at(recovered.last_group.offset, into));
   GroupHeader header;
   bool same = got == into.size() && decode_group_header(into, header) == HeaderState::valid &&
-              header.checksum == recovered.last_group_checksum && header.bytes() == into.size();
+              header.checksum == recovered.last_group.checksum && header.bytes() == into.size();
   Body body;
   if (same) read_group(header, into, body);
   if (!same || !body.intact || !body.padding_zero)
@@ -114,10 +114,10 @@ Task<Status> read_group_whole(File& file, const Recovered& recovered, MutableByt
 // verifying the bytes that were read.
 Task<Status> Log::rewrite_last_group(Recovered& recovered) {
   for (auto& live : recovered.live) {
-    if (live.id != recovered.last_group.segment() || live.slot.file == nullptr) continue;
+    if (live.id != recovered.last_group.segment || live.slot.file == nullptr) continue;
     // The group is damaged, which recovery has reported; rewriting it would not help.
     if (!recovered.last_group_intact) co_return co_await live.slot.file->sync();
-    Buffer bytes = Buffer::allocate(recovered.last_group_bytes);
+    Buffer bytes = Buffer::allocate(recovered.last_group.bytes());
     Status read;
     for (int attempt = 0; attempt < kReadsOfLastGroup; ++attempt) {
       read = co_await read_group_whole(*live.slot.file, recovered, bytes.writable());
@@ -125,8 +125,7 @@ Task<Status> Log::rewrite_last_group(Recovered& recovered) {
     }
     if (!read.ok()) co_return Error(read.error()).with_context("wal: the last group in " + live.slot.name);
     ByteView view = bytes;
-    CO_RETURN_IF_ERROR(
-        co_await live.slot.file->write_durable(recovered.last_group.offset(), std::span<const ByteView>(&view, 1)));
+    CO_RETURN_IF_ERROR(co_await live.slot.file->write_durable(recovered.last_group.offset, std::span(&view, 1)));
   }
   co_return Status();
 }
@@ -141,22 +140,18 @@ Task<Status> Log::begin_log(std::vector<Recovered::Spare>& spares) {
   if (slot.file == nullptr) {
     CO_ASSIGN_OR_RETURN(slot, co_await segments_.prepare());
   }
-  LogEnd end;
-  while (end.log_id == 0) end.log_id = env_.random().next();
+  std::uint64_t log_id = 0;
+  while (log_id == 0) log_id = env_.random().next();
   Group group(options_.group_bytes);
-  group.start(end.log_id, Lsn(1, 0), true);
+  group.start(log_id, Lsn(1, 0), true);
   group.add_owner_table(std::vector<OwnerState>());
   GroupHeader header;
   header.sequence = 1;
   header.oldest = 1;
   ByteView bytes = group.finish(header);
-  std::span<const ByteView> pieces(&bytes, 1);
-  CO_RETURN_IF_ERROR(co_await slot.file->write_durable(0, pieces));
-  end.position = Lsn(1, header.bytes());
-  end.sequence = 1;
-  end.checksum = header.checksum;
+  CO_RETURN_IF_ERROR(co_await slot.file->write_durable(0, std::span(&bytes, 1)));
   segments_.adopt_live(1, std::move(slot));
-  committer_.begin(end);
+  committer_.begin(LogEnd{log_id, header.end(), header.sequence, header.checksum});
   co_return Status();
 }
 
@@ -164,32 +159,24 @@ Task<Status> Log::wipe(Slot& slot) {
   Buffer zeros = Buffer::allocate(kBlock);
   std::memset(zeros.writable().data(), 0, kBlock);
   ByteView bytes = zeros;
-  std::span<const ByteView> pieces(&bytes, 1);
-  co_return co_await slot.file->write_durable(0, pieces);
-}
-
-Task<Status> Log::append_control(RecordType type, OwnerId owner, Lsn before) {
-  Request request;
-  request.type = type;
-  request.owner = owner;
-  request.before = before;
-  auto written = co_await committer_.append(request);
-  if (!written.ok()) co_return std::move(written).error();
-  co_return Status();
+  co_return co_await slot.file->write_durable(0, std::span(&bytes, 1));
 }
 
 Task<Status> Log::truncate(OwnerId id, Lsn before) {
   const Owner* owner = owners_.find(id);
   if (owner == nullptr || before <= owner->truncated) co_return committer_.state();
   if (before > end()) co_return Error(Code::invalid_argument, "cannot truncate beyond the end of the log");
-  co_return co_await append_control(RecordType::truncate, id, before);
+  const Request request{.type = RecordType::truncate, .owner = id, .before = before};
+  CO_RETURN_IF_ERROR(co_await committer_.append(request));
+  co_return Status();
 }
 
 Task<Status> Log::drop_owner(OwnerId id) {
   if (owners_.find(id) == nullptr) co_return committer_.state();
-  auto dropped = co_await append_control(RecordType::drop, id, Lsn());
-  if (dropped.is(Code::not_found)) co_return Status();
-  co_return dropped;
+  const Request request{.type = RecordType::drop, .owner = id};
+  auto dropped = co_await committer_.append(request);
+  if (dropped.ok() || dropped.is(Code::not_found)) co_return Status();
+  co_return dropped.error();
 }
 
 Task<Status> Log::close() {
@@ -204,6 +191,104 @@ Task<void> Log::stop() {
   co_await writer_.stop();
   co_await helpers_.stop();
   committer_.fail(Error(Code::cancelled, "the log was stopped"));
+}
+
+// --- replay ---
+
+namespace {
+class Pin {
+ public:
+  explicit Pin(Segments& segments) : segments_(segments) { segments_.pin(); }
+  ~Pin() { segments_.unpin(); }
+  Pin(const Pin&) = delete;
+  Pin& operator=(const Pin&) = delete;
+
+ private:
+  Segments& segments_;
+};
+}  // namespace
+
+Task<Status> Log::replay_filtered(std::optional<OwnerId> only, Lsn from, ReplayHandler& to) {
+  Pin pin(segments_);
+  SegmentReplay what;
+  what.only = only;
+  what.from = from;
+  what.stop = end();
+  std::uint64_t last = committer_.end().sequence;
+  SegmentId first = std::max(segments_.oldest(), from.segment());
+  for (SegmentId id = first; id <= what.stop.segment(); ++id) {
+    // It was truncated meanwhile, or recovery has reported it as missing.
+    if (id < segments_.oldest() || segments_.slot(id).file == nullptr) {
+      what.sequence = 0;
+      continue;
+    }
+    what.segment = id;
+    what.file = segments_.slot(id).file.get();
+    what.bytes = segments_.slot(id).bytes;
+    CO_RETURN_IF_ERROR(co_await replay_segment(what, to));
+  }
+  if (what.sequence != 0 && what.sequence != last) co_return damaged_since_start(what, what.stop.offset());
+  co_return Status();
+}
+
+bool Log::known_damage(SegmentId segment, std::uint64_t from, std::uint64_t end) const {
+  return std::any_of(report_.damaged_ranges.begin(), report_.damaged_ranges.end(), [=](const Damage& damage) {
+    return damage.segment == segment && damage.offset < end && damage.offset + damage.length >= from;
+  });
+}
+
+Error Log::damaged_since_start(const SegmentReplay& what, std::uint64_t offset) const {
+  return Error(Code::damaged, "wal: segment " + std::to_string(what.segment) +
+                                  " was damaged after recovery, at offset " + std::to_string(offset));
+}
+
+// Everything must still be there, except for damage that recovery has reported.
+Task<Status> Log::replay_segment(SegmentReplay& what, ReplayHandler& to) {
+  GroupScanner scanner(*what.file, what.bytes, report_.log_id, what.segment);
+  Body body;
+  while (true) {
+    CO_ASSIGN_OR_RETURN(ScanResult found, co_await scanner.next());
+    if (found.kind == ScanResult::Kind::end || Lsn(what.segment, found.from) >= what.stop) break;
+    bool known = known_damage(what.segment, found.from, found.to);
+    if (found.kind == ScanResult::Kind::group) {
+      read_group(found.header, found.bytes, body);
+      if (!body.intact && !known) {
+        CO_RETURN_IF_ERROR(co_await scanner.read_again(found));
+        read_group(found.header, found.bytes, body);
+      }
+      bool follows = what.sequence == 0 || found.header.sequence == what.sequence + 1;
+      bool gap_explained =
+          known || (found.from == 0 && known_damage(what.segment - 1, what.group_end, kSegmentBytesMax));
+      if ((!body.intact && !known) || (!follows && !gap_explained)) co_return damaged_since_start(what, found.from);
+      what.group_end = found.to;
+      what.sequence = found.header.sequence;
+    } else {
+      if (!known) co_return damaged_since_start(what, found.from);
+      read_gap(report_.log_id, Lsn(what.segment, found.from), found.bytes, 0, body);
+      what.sequence = 0;
+    }
+    CO_RETURN_IF_ERROR(replay_pieces(what, body, to));
+  }
+  auto lost = lost_tails_.find(what.segment);
+  if (lost == lost_tails_.end()) co_return Status();
+  auto [offset, groups] = lost->second;
+  auto length = static_cast<std::size_t>(what.bytes - offset);
+  CO_ASSIGN_OR_RETURN(ByteView rest, co_await scanner.reader().at(offset, length));
+  read_gap(report_.log_id, Lsn(what.segment, offset), rest, groups, body);
+  what.sequence = 0;
+  co_return replay_pieces(what, body, to);
+}
+
+Status Log::replay_pieces(const SegmentReplay& what, const Body& body, ReplayHandler& to) const {
+  for (const Piece& piece : body.pieces) {
+    if (piece.kind != Piece::Kind::record || piece.header.type != RecordType::data || piece.lsn < what.from) continue;
+    if (what.only && *what.only != piece.header.owner) continue;
+    const Owner* owner = owners_.find(piece.header.owner);
+    if (owner == nullptr || piece.lsn < owner->truncated) continue;
+    const bool last = (piece.header.flags & kFlagLastOfBatch) != 0;
+    RETURN_IF_ERROR(to.record(StoredRecord{piece.header.owner, piece.header.kind, piece.lsn, last, piece.payload}));
+  }
+  return Status();
 }
 
 }  // namespace vnetfs::wal

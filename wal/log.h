@@ -49,9 +49,9 @@ class Log {
 
   // Passes on all records that were not truncated, in log order, up to the end of the log at the time of the call.
   // Appends may continue meanwhile. Returns `damaged` if records are missing that recovery had found.
-  Task<Status> replay(ReplayHandler& to);
+  Task<Status> replay(ReplayHandler& to) { return replay_filtered(std::nullopt, Lsn(), to); }
   // Records of one owner, beginning at `from`.
-  Task<Status> replay_owner(OwnerId owner, Lsn from, ReplayHandler& to);
+  Task<Status> replay_owner(OwnerId owner, Lsn from, ReplayHandler& to) { return replay_filtered(owner, from, to); }
 
   // Writes the batch atomically and returns when it is durable. Waits while the log has no space. The records must stay
   // unchanged until then. Batches of one owner keep the order of these calls.
@@ -60,22 +60,20 @@ class Log {
   //   cancelled   unknown outcome: the batch may still become durable
   // After any other error all batches queued behind this one have failed, too. Until the next successful append a
   // restart may still find the failed batch, as a whole.
-  Task<Result<BatchPosition>> append(std::span<const Record> batch) { return committer_.append(data(batch)); }
+  Task<Result<BatchPosition>> append(std::span<const Record> batch) {
+    return committer_.append(Request{.batch = batch});
+  }
   // The same without a coroutine, for callers with many batches in flight. The completion is notified once.
   Status submit(std::span<const Record> batch, Completion& completion) {
-    return committer_.submit(data(batch), completion);
+    return committer_.submit(Request{.batch = batch}, completion);
   }
   // For a batch that its owner must write before it can truncate, such as a snapshot. It may use half of the space that
   // is reserved for truncation, and overtakes batches that wait for space, even those of the same owner.
   Status submit_from_reserve(std::span<const Record> batch, Completion& completion) {
-    Request request = data(batch);
-    request.from_reserve = true;
-    return committer_.submit(request, completion);
+    return committer_.submit(Request{.batch = batch, .from_reserve = true}, completion);
   }
   Task<Result<BatchPosition>> append_from_reserve(std::span<const Record> batch) {
-    Request request = data(batch);
-    request.from_reserve = true;
-    return committer_.append(request);
+    return committer_.append(Request{.batch = batch, .from_reserve = true});
   }
   // No further segment could be created, usually because the disk is full. The owners returned by retaining_owners()
   // should truncate.
@@ -112,12 +110,6 @@ class Log {
   Task<Status> wipe(Slot& slot);
   Status check_owners(std::size_t owners) const;
   Task<Status> rewrite_last_group(Recovered& recovered);
-  static Request data(std::span<const Record> batch) {
-    Request request;
-    request.batch = batch;
-    return request;
-  }
-  Task<Status> append_control(RecordType type, OwnerId owner, Lsn before);
   struct SegmentReplay {
     SegmentId segment = 0;
     File* file = nullptr;

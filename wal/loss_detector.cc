@@ -9,16 +9,16 @@ namespace vnetfs::wal {
 namespace {
 // Larger than any number of records that an owner appends while the damaged segment is in use.
 constexpr std::uint64_t kUncertainGap = std::uint64_t(1) << 40;
+
+void extend_spans(std::vector<Owner::Span>& spans, Lsn lsn) {
+  if (spans.empty() || spans.back().segment != lsn.segment()) spans.emplace_back().segment = lsn.segment();
+  spans.back().last = lsn;
+}
 }  // namespace
 
 void LossDetector::missing(OwnerId owner, bool certain, Lsn after, Lsn before, std::uint64_t count) {
-  OwnerLoss loss;
-  loss.owner = owner;
-  loss.certain = certain && count < kUncertainGap;
-  loss.after = after;
-  loss.before = before;
-  loss.missing = count < kUncertainGap ? count : 0;
-  losses_.push_back(loss);
+  const bool counted = count < kUncertainGap;
+  losses_.push_back(OwnerLoss{owner, certain && counted, after, before, counted ? count : 0});
 }
 
 void LossDetector::advance(const RecordHeader& header, Lsn lsn, Lsn confirmed) {
@@ -41,22 +41,13 @@ void LossDetector::record(const RecordHeader& header, Lsn lsn, ByteView payload)
   if (header.type == RecordType::owner_table) return table(payload, lsn);
   advance(header, lsn, lsn);
   State& state = owners_[header.owner];
-  switch (header.type) {
-    case RecordType::data:
-      if (state.spans.empty() || state.spans.back().segment != lsn.segment()) {
-        state.spans.emplace_back().segment = lsn.segment();
-      }
-      state.spans.back().last = lsn;
-      break;
-    case RecordType::truncate:
-      if (payload.size() == 8) state.truncated = std::max(state.truncated, Lsn(load_le<std::uint64_t>(payload.data())));
-      break;
-    case RecordType::drop:
-      state.truncated = lsn;
-      state.sequence = 0;
-      break;
-    case RecordType::owner_table:
-      break;
+  if (header.type == RecordType::data) {
+    extend_spans(state.spans, lsn);
+  } else if (header.type == RecordType::truncate && payload.size() == 8) {
+    state.truncated = std::max(state.truncated, Lsn(load_le<std::uint64_t>(payload.data())));
+  } else if (header.type == RecordType::drop) {
+    state.truncated = lsn;
+    state.sequence = 0;
   }
 }
 
@@ -64,18 +55,7 @@ void LossDetector::damaged(const RecordHeader& header, Lsn lsn, Lsn end) {
   if (header.type == RecordType::owner_table) return;  // it repeats what other records say
   advance(header, lsn, end);
   missing(header.owner, true, lsn, end, 1);
-  State& state = owners_[header.owner];
-  if (state.spans.empty() || state.spans.back().segment != lsn.segment()) {
-    state.spans.emplace_back().segment = lsn.segment();
-  }
-  state.spans.back().last = lsn;
-}
-
-void LossDetector::unknown(Lsn from, Lsn to) {
-  Range range;
-  range.from = from;
-  range.to = to;
-  unknown_.push_back(range);
+  extend_spans(owners_[header.owner].spans, lsn);
 }
 
 void LossDetector::table(ByteView payload, Lsn lsn) {
@@ -112,11 +92,10 @@ Lsn LossDetector::damage_end(Lsn after, Lsn before) const {
   return end == Lsn() ? before : end;
 }
 
-LossDetector::Findings LossDetector::finish() {
-  Findings findings;
+void LossDetector::finish(RecoveryReport& report) {
   if (!unknown_.empty()) {
     const Range& last = unknown_.back();
-    findings.losses_complete = last_table_ > last.to;
+    report.losses_complete = last_table_ > last.to;
     for (auto& [owner, state] : owners_) {
       if (state.sequence == 0 || state.confirmed > last.from) continue;
       missing(owner, false, state.confirmed, last.to, 0);
@@ -133,11 +112,9 @@ LossDetector::Findings LossDetector::finish() {
     if (at == owners_.end()) continue;
     // The owner has truncated its log beyond the damage.
     if (at->second.truncated >= damage_end(loss.after, loss.before)) continue;
-    findings.losses.push_back(loss);
+    report.losses.push_back(loss);
   }
-  std::stable_sort(findings.losses.begin(), findings.losses.end(),
-                   [](const OwnerLoss& a, const OwnerLoss& b) { return a.owner < b.owner; });
-  return findings;
+  std::ranges::stable_sort(report.losses, {}, &OwnerLoss::owner);
 }
 
 }  // namespace vnetfs::wal

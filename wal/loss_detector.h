@@ -25,15 +25,12 @@ class LossDetector {
   // The record's header is intact, its payload is not.
   void damaged(const RecordHeader& header, Lsn lsn, Lsn end);
   // Nothing can be recognised in [from, to).
-  void unknown(Lsn from, Lsn to);
+  void unknown(Lsn from, Lsn to) { unknown_.push_back(Range{from, to}); }
 
-  struct Findings {
-    std::vector<OwnerLoss> losses;
-    bool losses_complete = true;
-  };
-  // Call once, at the end. The sequence of an owner that may have lost records is raised, so that the gap is still
-  // visible to later recoveries.
-  Findings finish();
+  // Call once, at the end; adds the losses to the report. The sequence of an owner that may have lost records is
+  // raised,
+  // so that the gap is still visible to later recoveries.
+  void finish(RecoveryReport& report);
   // Without dropped owners.
   const std::map<OwnerId, State>& owners() const { return owners_; }
 

@@ -1,8 +1,8 @@
 #include "wal/newest_marker.h"
 
-#include "base/endian.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "wal/files.h"
 
 namespace vnetfs::wal {
 
@@ -11,14 +11,11 @@ constexpr std::uint32_t kMarkerMagic = 0x574E5756;  // "VWNW"
 constexpr std::size_t kMarkerChecksumAt = 24;
 constexpr std::size_t kMarkerBytes = 32;
 
-Buffer encode_marker(const NewestSegment& marker) {
+Buffer encode_marker(std::uint64_t log_id, SegmentId segment) {
   Buffer block = Buffer::allocate(kBlock);
   std::uint8_t* to = block.writable().data();
   std::memset(to, 0, kBlock);
-  store_le(to, kMarkerMagic);
-  store_le(to + 4, kFormatVersion);
-  store_le(to + 8, marker.log_id);
-  store_le(to + 16, marker.segment);
+  store_fields(to, kMarkerMagic, kFormatVersion, std::uint16_t(0), log_id, segment);
   store_le(to + kMarkerChecksumAt, xxh3(ByteView(to, kMarkerChecksumAt)));
   return block;
 }
@@ -33,7 +30,7 @@ NewestSegment decode_marker(ByteView block) {
   return marker;
 }
 
-std::string path_in(const std::string& directory) { return directory + "/" + std::string(kNewestMarkerName); }
+std::string path_in(const std::string& directory) { return directory + "/newest"; }
 }  // namespace
 
 Task<Result<NewestSegment>> read_newest_marker(Env& env, std::string directory) {
@@ -83,15 +80,10 @@ Task<Result<std::unique_ptr<NewestSegmentMarker>>> NewestSegmentMarker::open(Env
 }
 
 // The two blocks are written alternately, in place, so that a torn write leaves the other one valid.
-Task<Status> NewestSegmentMarker::set(SegmentId newest) { return set(newest, newest); }
-
-Task<Status> NewestSegmentMarker::set(std::uint64_t turn, SegmentId newest) {
-  NewestSegment marker;
-  marker.log_id = log_id_;
-  marker.segment = newest;
-  Buffer block = encode_marker(marker);
+Task<Status> NewestSegmentMarker::set(std::uint64_t block_number, SegmentId newest) {
+  Buffer block = encode_marker(log_id_, newest);
   ByteView bytes = block;
-  co_return co_await file_->write_durable(turn % 2 * kBlock, std::span<const ByteView>(&bytes, 1));
+  co_return co_await file_->write_durable(block_number % 2 * kBlock, std::span(&bytes, 1));
 }
 
 }  // namespace vnetfs::wal

@@ -10,8 +10,6 @@
 
 namespace vnetfs::wal {
 
-inline constexpr std::string_view kNewestMarkerName = "newest";
-
 class NewestSegmentMarker {
  public:
   // Opens or creates the marker and rewrites both of its blocks. Returns null if the disk has no space for a new one.
@@ -19,11 +17,11 @@ class NewestSegmentMarker {
                                                                  SegmentId newest, bool direct);
 
   // Call when the first group of a segment is durable, before any append in it is acknowledged. Durable on return.
-  Task<Status> set(SegmentId newest);
+  Task<Status> set(SegmentId newest) { return set(newest, newest); }
 
  private:
   NewestSegmentMarker(std::unique_ptr<File> file, std::uint64_t log_id) : file_(std::move(file)), log_id_(log_id) {}
-  Task<Status> set(std::uint64_t turn, SegmentId newest);
+  Task<Status> set(std::uint64_t block_number, SegmentId newest);
   std::unique_ptr<File> file_;
   std::uint64_t log_id_;
 };

@@ -10,12 +10,8 @@ Owner* Owners::find(OwnerId id) {
 }
 
 Owner& Owners::find_or_add(OwnerId id, Lsn end) {
-  auto [at, added] = owners_.try_emplace(id);
-  if (added) {
-    at->second.id = id;
-    at->second.truncated = end;
-  }
-  return at->second;
+  if (Owner* known = find(id)) return *known;
+  return owners_[id] = Owner{.id = id, .truncated = end};
 }
 
 void Owners::wrote(Owner& owner, Lsn last) {
@@ -23,18 +19,15 @@ void Owners::wrote(Owner& owner, Lsn last) {
     owner.spans.back().last = last;
     return;
   }
-  Owner::Span span;
-  span.segment = last.segment();
-  span.last = last;
-  owner.spans.push_back(span);
-  retention_.retain(span.segment);
+  owner.spans.push_back(Owner::Span{last.segment(), last});
+  segments_.retain(last.segment());
 }
 
 void Owners::truncate(Owner& owner, Lsn before) {
   if (before <= owner.truncated) return;
   owner.truncated = before;
   auto keep = owner.spans.begin();
-  for (; keep != owner.spans.end() && keep->last < before; ++keep) retention_.release(keep->segment);
+  for (; keep != owner.spans.end() && keep->last < before; ++keep) segments_.release(keep->segment);
   owner.spans.erase(owner.spans.begin(), keep);
 }
 
@@ -45,14 +38,8 @@ void Owners::forget_if_unused(Owner& owner) {
 std::vector<OwnerState> Owners::table() const {
   std::vector<OwnerState> states;
   states.reserve(owners_.size());
-  for (const auto& [id, owner] : owners_) {
-    if (owner.sequence == 0) continue;
-    OwnerState state;
-    state.owner = id;
-    state.sequence = owner.sequence;
-    state.truncated = owner.truncated;
-    states.push_back(state);
-  }
+  for (const auto& [id, owner] : owners_)
+    if (owner.sequence != 0) states.push_back(OwnerState{id, owner.sequence, owner.truncated});
   std::sort(states.begin(), states.end(), [](const auto& a, const auto& b) { return a.owner < b.owner; });
   return states;
 }
@@ -62,11 +49,7 @@ std::vector<RetainingOwner> Owners::retaining_owners(std::size_t count_max, Segm
   for (const auto& [id, owner] : owners_) {
     if (owner.spans.empty()) continue;
     SegmentId first = owner.spans.front().segment;
-    RetainingOwner entry;
-    entry.owner = id;
-    entry.oldest = std::max(owner.truncated, Lsn(first, 0));
-    entry.segments_retained = current - first + 1;
-    result.push_back(entry);
+    result.push_back(RetainingOwner{id, std::max(owner.truncated, Lsn(first, 0)), current - first + 1});
   }
   auto older = [](const RetainingOwner& a, const RetainingOwner& b) {
     return a.oldest != b.oldest ? a.oldest < b.oldest : a.owner < b.owner;

@@ -6,16 +6,9 @@
 
 #include "wal/format.h"
 #include "wal/options.h"
+#include "wal/segments.h"
 
 namespace vnetfs::wal {
-
-// Counts the owners that need each segment.
-class SegmentRetention {
- public:
-  virtual ~SegmentRetention() = default;
-  virtual void retain(SegmentId segment) = 0;
-  virtual void release(SegmentId segment) = 0;
-};
 
 struct Owner {
   OwnerId id = 0;
@@ -35,7 +28,7 @@ struct Owner {
 
 class Owners {
  public:
-  explicit Owners(SegmentRetention& retention) : retention_(retention) {}
+  explicit Owners(Segments& segments) : segments_(segments) {}
 
   Owner* find(OwnerId id);
   const Owner* find(OwnerId id) const { return const_cast<Owners*>(this)->find(id); }
@@ -56,7 +49,7 @@ class Owners {
   std::vector<RetainingOwner> retaining_owners(std::size_t count_max, SegmentId current) const;
 
  private:
-  SegmentRetention& retention_;
+  Segments& segments_;
   std::unordered_map<OwnerId, Owner> owners_;
 };
 

@@ -25,10 +25,6 @@ struct Candidate {
 // More than the number of groups in the missing segments.
 constexpr std::uint64_t kLostGroups = std::uint64_t(1) << 40;
 
-Status newer_version_error(const Slot& slot) {
-  return Error(Code::unsupported_version, slot.name + " was written by a newer version of this program");
-}
-
 // Returns the log id in the first block, or 0 if it is not the first block of a segment.
 Task<Result<std::uint64_t>> read_log_id(Candidate& file) {
   if (file.slot.bytes < kBlock) co_return 0;
@@ -57,7 +53,8 @@ Task<Status> identify_segment(Candidate& file, std::uint64_t log_id) {
       state = decode_group_header(block, header);
     }
     // A newer version counts only in the first block, which cannot hold user data.
-    if (at == 0 && state == HeaderState::unsupported_version) co_return newer_version_error(file.slot);
+    if (at == 0 && state == HeaderState::unsupported_version)
+      co_return Error(Code::unsupported_version, file.slot.name + " was written by a newer version of this program");
     bool valid = state == HeaderState::valid && header.offset == at;
     if (at == 0) {
       file.unreadable = reader.unreadable(0, kBlock);
@@ -151,7 +148,6 @@ class Recovery {
   bool after_damage_ = false;  // the next group may have any sequence
   bool cut_ = false;
   GroupHeader last_;
-  bool last_intact_ = false;
 };
 
 Task<Status> Recovery::list() {
@@ -237,13 +233,7 @@ Status Recovery::check_readable() {
 
 void Recovery::damage(SegmentId segment, std::string file, std::uint64_t offset, std::uint64_t length,
                       std::string what) {
-  Damage damage;
-  damage.segment = segment;
-  damage.file = std::move(file);
-  damage.offset = offset;
-  damage.length = length;
-  damage.what = std::move(what);
-  out_.report.damaged_ranges.push_back(std::move(damage));
+  out_.report.damaged_ranges.push_back(Damage{segment, std::move(file), offset, length, std::move(what)});
 }
 
 Task<Status> Recovery::read_segment(SegmentId id) {
@@ -260,19 +250,17 @@ Task<Status> Recovery::read_segment(SegmentId id) {
 
 // The newest segments are missing. The log continues behind them, so that no position is used twice.
 Task<Status> Recovery::report_missing_newest(SegmentId last) {
-  loss_detector_.unknown(Lsn(last_.segment, last_.offset + last_.bytes()), Lsn(last + 1, 0));
+  loss_detector_.unknown(last_.end(), Lsn(last + 1, 0));
   for (SegmentId id = last + 1; id <= marker_.segment; ++id) CO_RETURN_IF_ERROR(co_await read_segment(id));
-  out_.end.position = Lsn(marker_.segment + 1, 0);
-  out_.end.sequence = last_.sequence + kLostGroups;
-  out_.end.checksum = 0;
+  out_.end = LogEnd{.position = Lsn(marker_.segment + 1, 0), .sequence = last_.sequence + kLostGroups};
   co_return Status();
 }
 
 // Groups between the last one and `next` are missing, so they must have been at the end of the previous segment.
 Task<Status> Recovery::missing_groups(const GroupHeader& next) {
-  Lsn from(last_.segment, last_.offset + last_.bytes());
+  const Lsn from = last_.end();
   std::string name;
-  bool recognised = false;
+
   for (auto& live : out_.live) {
     if (live.id != from.segment() || live.slot.file == nullptr) continue;
     name = live.slot.name;
@@ -291,9 +279,9 @@ Task<Status> Recovery::missing_groups(const GroupHeader& next) {
     Lsn behind = rest.pieces.empty() ? from : rest.pieces.back().end;
     loss_detector_.unknown(behind, Lsn(next.segment, next.offset));
     out_.lost_tails[live.id] = lost;
-    recognised = true;
+    co_return Status();
   }
-  if (recognised) co_return Status();
+
   damage(from.segment(), name, from.offset(), 0, "groups are missing");
   loss_detector_.unknown(from, next.lsn());
   co_return Status();
@@ -331,17 +319,11 @@ Task<Status> Recovery::read_groups(SegmentId id, Candidate& file) {
     if ((!body_.intact || !body_.padding_zero || !follows) && header.sequence > bounds_.synced) {
       if (scanner.reader().unreadable(found.from, found.to))
         co_return Error(Code::io_error, "wal: " + file.slot.name + " cannot be read at " + std::to_string(found.from));
-      TornTail torn;
-      torn.segment = id;
-      torn.offset = found.from;
-      torn.bytes = header.bytes();
-      out_.report.torn_tail = torn;
+      out_.report.torn_tail = TornTail{.segment = id, .offset = found.from, .bytes = header.bytes()};
       // The missing groups before this one were durable. So the log continues here, behind the damage.
       if (have_group_ && header.sequence > sequence) {
         if (!after_damage_) CO_RETURN_IF_ERROR(co_await missing_groups(header));
-        out_.end.position = header.lsn();
-        out_.end.sequence = header.sequence - 1;
-        out_.end.checksum = header.previous;
+        out_.end = LogEnd{.position = header.lsn(), .sequence = header.sequence - 1, .checksum = header.previous};
       }
       cut_ = true;
       break;
@@ -380,7 +362,7 @@ void Recovery::take_group(const ScanResult& found, const std::string& file) {
     damage(found.header.segment, file, end, found.to - end, "the padding of a group is not zero");
   }
   have_group_ = true;
-  last_intact_ = body_.intact && body_.padding_zero;
+  out_.last_group_intact = body_.intact && body_.padding_zero;
   after_damage_ = false;
   last_ = found.header;
 }
@@ -437,11 +419,8 @@ void Recovery::sort_files(SegmentId last) {
 }
 
 Result<Recovered> Recovery::finish() {
-  if (out_.end.position == Lsn()) {
-    out_.end.position = Lsn(last_.segment, last_.offset + last_.bytes());
-    out_.end.sequence = last_.sequence;
-    out_.end.checksum = last_.checksum;
-  }
+  if (out_.end.position == Lsn())
+    out_.end = LogEnd{.position = last_.end(), .sequence = last_.sequence, .checksum = last_.checksum};
   while (out_.live.back().id > out_.end.position.segment()) {
     // The file claims a future segment, which may later be written to another file.
     Recovered::Spare spare;
@@ -453,18 +432,12 @@ Result<Recovered> Recovery::finish() {
     out_.report.spares.push_back(spare.slot.name);
     out_.spares.push_back(std::move(spare));
   }
-  auto findings = loss_detector_.finish();
+  loss_detector_.finish(out_.report);
   out_.owners = loss_detector_.owners();
   out_.report.owners = out_.owners.size();
-  out_.report.losses = std::move(findings.losses);
-  out_.report.losses_complete = findings.losses_complete;
   out_.report.log_id = log_id_;
   out_.end.log_id = log_id_;
-  out_.last_group_had_records = last_.records > 0;
-  out_.last_group = Lsn(last_.segment, last_.offset);
-  out_.last_group_bytes = last_.bytes();
-  out_.last_group_checksum = last_.checksum;
-  out_.last_group_intact = last_intact_;
+  out_.last_group = last_;
   out_.report.end = out_.end.position;
   out_.report.last_sequence = out_.end.sequence;
   sort_files(out_.end.position.segment());

@@ -35,11 +35,9 @@ struct Recovered {
   std::vector<std::string> leftovers;  // files to delete: unfinished ones, unreadable spares
   std::uint64_t next_slot = 0;
   LogEnd end;
-  bool last_group_had_records = false;
+
   // The last valid group. All earlier groups are known to be durable.
-  Lsn last_group;
-  std::size_t last_group_bytes = 0;
-  std::uint64_t last_group_checksum = 0;
+  GroupHeader last_group;
   bool last_group_intact = false;  // false: the damage is in the report
   std::map<OwnerId, LossDetector::State> owners;
   std::map<SegmentId, LostTail> lost_tails;

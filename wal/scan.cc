@@ -34,8 +34,7 @@ Task<Status> SegmentReader::fill(std::uint64_t from, std::size_t length) {
       if (block.ok()) continue;
       if (!block.is(Code::io_error)) co_return std::move(block).error();
       std::memset(into.data() + have, 0, piece);
-      auto position = std::lower_bound(bad_blocks_.begin(), bad_blocks_.end(), from + have);
-      if (position == bad_blocks_.end() || *position != from + have) bad_blocks_.insert(position, from + have);
+      bad_blocks_.insert(from + have);
     }
     have = std::min(have, length);
   }
@@ -45,7 +44,7 @@ Task<Status> SegmentReader::fill(std::uint64_t from, std::size_t length) {
 }
 
 bool SegmentReader::unreadable(std::uint64_t from, std::uint64_t to) const {
-  auto first = std::lower_bound(bad_blocks_.begin(), bad_blocks_.end(), from / kBlock * kBlock);
+  auto first = bad_blocks_.lower_bound(from / kBlock * kBlock);
   return first != bad_blocks_.end() && *first < to;
 }
 
@@ -54,9 +53,9 @@ Task<Result<bool>> GroupScanner::group_at(std::uint64_t offset, GroupHeader& hea
   HeaderState state = decode_group_header(bytes, header);
   if (state == HeaderState::unsupported_version && offset == 0)
     co_return Error(Code::unsupported_version, "the log was written by a newer version");
-  co_return state == HeaderState::valid&& header.log_id == log_id_&& header.segment == segment_&& header.offset ==
-          offset&& offset + header.bytes() <= reader_.bytes() &&
-      header.sequence > sequence_;
+  if (state != HeaderState::valid || header.log_id != log_id_ || header.segment != segment_) co_return false;
+  if (header.offset != offset || offset + header.bytes() > reader_.bytes()) co_return false;
+  co_return header.sequence > sequence_;
 }
 
 Task<Result<ScanResult>> GroupScanner::next() {

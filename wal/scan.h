@@ -1,6 +1,7 @@
 // Reads the groups of a segment and finds damaged ranges between them.
 #pragma once
 
+#include <set>
 #include <vector>
 
 #include "base/disk.h"
@@ -27,7 +28,7 @@ class SegmentReader {
   Buffer window_;
   std::uint64_t window_at_ = 0;
   std::size_t window_bytes_ = 0;
-  std::vector<std::uint64_t> bad_blocks_;  // offsets, ascending
+  std::set<std::uint64_t> bad_blocks_;  // offsets
 };
 
 struct ScanResult {

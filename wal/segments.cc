@@ -59,10 +59,8 @@ Slot& Segments::slot(SegmentId id) {
 }
 
 void Segments::open_next() {
-  SegmentId id = current() + 1;
-  Slot slot = std::move(spares_.front());
+  adopt_live(current() + 1, std::move(spares_.front()));
   spares_.pop_front();
-  adopt_live(id, std::move(slot));
   releasing_spares_ = false;
   request_spare();
 }
@@ -187,9 +185,7 @@ Task<Result<Slot>> Segments::prepare() {
   // The file has one of the two names. If it cannot be deleted, the next start deletes or reuses it.
   auto removed = co_await env_.disk().remove(unfinished);
   if (!removed.ok()) removed = co_await env_.disk().remove(path);
-  static_cast<void>(removed);
-  Error error = std::move(made).error();
-  co_return std::move(error).with_context("wal: creating a segment");
+  co_return std::move(made).error().with_context("wal: creating a segment");
 }
 
 Task<Status> Segments::fill(std::string path, Slot& slot) {
@@ -204,8 +200,7 @@ Task<Status> Segments::fill(std::string path, Slot& slot) {
   for (std::size_t at = 0; at < options_.segment_bytes; at += zeros.size()) {
     if (co_await task_cancelled()) co_return Code::cancelled;
     ByteView piece = zeros.view().first(std::min(zeros.size(), options_.segment_bytes - at));
-    std::span<const ByteView> pieces(&piece, 1);
-    CO_RETURN_IF_ERROR(co_await slot.file->write_at(at, pieces));
+    CO_RETURN_IF_ERROR(co_await slot.file->write_at(at, std::span(&piece, 1)));
   }
   co_return co_await slot.file->sync();
 }

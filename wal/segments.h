@@ -10,7 +10,6 @@
 #include "base/env.h"
 #include "wal/newest_marker.h"
 #include "wal/options.h"
-#include "wal/owners.h"
 
 namespace vnetfs::wal {
 
@@ -26,7 +25,7 @@ std::string slot_name(std::uint64_t number);
 std::optional<std::uint64_t> slot_number(std::string_view name);
 inline constexpr std::string_view kUnfinishedSuffix = ".new";
 
-class Segments final : public SegmentRetention {
+class Segments {
  public:
   Segments(Env& env, std::string directory, const Options& options);
 
@@ -54,8 +53,9 @@ class Segments final : public SegmentRetention {
   // Makes the first spare the current segment.
   void open_next();
 
-  void retain(SegmentId segment) override { ++at(segment).owners; }
-  void release(SegmentId segment) override;
+  // Count the owners that need a segment.
+  void retain(SegmentId segment) { ++at(segment).owners; }
+  void release(SegmentId segment);
   // Takes the oldest segments out of use if no owner needs them. They become spares when group `recorded_by`, which
   // records the new oldest segment, is durable. Returns whether there were any.
   bool retire(std::uint64_t recorded_by);

@@ -3,7 +3,7 @@
 #include "base/checked_file.h"
 #include "base/limits.h"
 #include "base/log.h"
-#include "wal/sync_parents.h"
+#include "wal/files.h"
 
 namespace vnetfs::dht {
 

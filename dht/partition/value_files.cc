@@ -5,7 +5,7 @@
 
 #include "base/hash.h"
 #include "base/log.h"
-#include "wal/sync_failure.h"
+#include "wal/files.h"
 
 namespace vnetfs::dht {
 

@@ -4,7 +4,6 @@
 
 #include "dht/partition/state_stream.h"
 #include "wal/checkpoint.h"
-#include "wal/checkpoint_block.h"
 
 namespace vnetfs::salvage {
 namespace {

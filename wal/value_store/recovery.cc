@@ -29,7 +29,7 @@ class Run {
   Task<Status> write(File& file) {
     if (bytes_.empty()) co_return Status();
     const ByteView piece(bytes_);
-    CO_RETURN_IF_ERROR(co_await file.write_at(begin_, std::span<const ByteView>(&piece, 1)));
+    CO_RETURN_IF_ERROR(co_await file.write_at(begin_, std::span(&piece, 1)));
     bytes_.clear();
     co_return Status();
   }
@@ -267,7 +267,7 @@ Task<Status> Recovery::rewrite_header(Segment& segment, File& file) {
   if (!header) co_return Status();
   ByteVector bytes = encode_segment_header(*header);
   const ByteView piece(bytes);
-  co_return co_await file.write_at(0, std::span<const ByteView>(&piece, 1));
+  co_return co_await file.write_at(0, std::span(&piece, 1));
 }
 
 // Deletes files that a crash left without any record.

@@ -1,8 +1,14 @@
-#include "wal/sync_parents.h"
+#include "wal/files.h"
 
 #include <algorithm>
 
 namespace vnetfs::wal {
+
+Task<Result<std::unique_ptr<File>>> open_read_only(Disk& disk, std::string path) {
+  OpenOptions options;
+  options.read_only = true;
+  return disk.open(std::move(path), options);
+}
 
 Task<Status> sync_parents(Disk& disk, std::string directory) {
   while (true) {

@@ -1,12 +1,27 @@
-// Handling of failed syncs.
+// Opening and syncing files, and the fixed layouts of their headers.
 #pragma once
 
 #include <string>
 #include <utility>
 
+#include <cstring>
+#include "base/disk.h"
+#include "base/endian.h"
 #include "base/env.h"
 
 namespace vnetfs::wal {
+
+// Copy fields to or from consecutive bytes, each with the size of its type and little-endian.
+template <class... Fields>
+void store_fields(std::uint8_t* to, const Fields&... fields) {
+  ((std::memcpy(to, &fields, sizeof fields), to += sizeof fields), ...);
+}
+template <class... Fields>
+void load_fields(const std::uint8_t* from, Fields&... fields) {
+  ((std::memcpy(&fields, from, sizeof fields), from += sizeof fields), ...);
+}
+
+Task<Result<std::unique_ptr<File>>> open_read_only(Disk& disk, std::string path);
 
 // Returns `outcome`. If the sync failed, ends the process: the kernel may have dropped the unsynced pages, and a later
 // successful sync would not bring them back. During shutdown (`cancelled`) the outcome is only returned.
@@ -20,5 +35,8 @@ inline Status check_sync(Env& env, Status outcome, const std::string& path) {
 inline Status check_first_sync(Env& env, Status outcome, const std::string& path) {
   return outcome.is(Code::no_space) ? outcome : check_sync(env, std::move(outcome), path);
 }
+
+// Syncs all parent directories of `directory`: the name of a new directory is durable only when its parent was synced.
+Task<Status> sync_parents(Disk& disk, std::string directory);
 
 }  // namespace vnetfs::wal
