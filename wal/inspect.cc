@@ -1,6 +1,7 @@
 #include "wal/inspect.h"
 
 #include <cinttypes>
+#include <cstdarg>
 #include <cstdio>
 
 #include "wal/recovery.h"
@@ -8,12 +9,6 @@
 namespace vnetfs::wal {
 
 namespace {
-template <class... Values>
-void add_line(std::string& text, const char* format, Values... values) {
-  char line[400];
-  std::snprintf(line, sizeof line, format, values...);
-  text.append(line).append("\n");
-}
 
 void add_damage(std::string& text, const RecoveryReport& report) {
   for (const Damage& damage : report.damaged_ranges)
@@ -27,6 +22,16 @@ void add_damage(std::string& text, const RecoveryReport& report) {
   if (!report.losses_complete) text.append("further owners may have lost all of their records\n");
 }
 }  // namespace
+
+void add_line(std::string& text, const char* format, ...) {
+  char line[512];
+  va_list values;
+  va_start(values, format);
+  std::vsnprintf(line, sizeof line, format, values);
+  va_end(values);
+  text += line;
+  text += '\n';
+}
 
 Task<Result<RecoveryReport>> inspect(Env& env, std::string directory) {
   CO_ASSIGN_OR_RETURN(Recovered recovered, co_await recover(env, directory, false, true));

@@ -12,6 +12,9 @@ namespace vnetfs::wal {
 // it. Returns `damaged` if the directory holds no recognisable log.
 Task<Result<RecoveryReport>> inspect(Env& env, std::string directory);
 
+// Appends a line in the format of printf.
+[[gnu::format(printf, 2, 3)]] void add_line(std::string& text, const char* format, ...);
+
 // Human-readable text: a summary, a line for each segment, and all damage with its position and the owners affected.
 std::string to_text(const RecoveryReport& report);
 

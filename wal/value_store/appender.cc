@@ -2,6 +2,8 @@
 
 #include <limits>
 
+#include "wal/value_store/core.h"
+
 namespace vnetfs::wal::values {
 
 namespace {
@@ -71,27 +73,19 @@ class BatchLayout {
 // --- SegmentWriter ---
 
 Task<Status> SegmentWriter::open_segment() {
-  WriteContext& context = context_;
-  if (context.next_segment == std::numeric_limits<std::uint32_t>::max())
+  if (core_.next_segment == std::numeric_limits<std::uint32_t>::max())
     co_return Error(Code::failed, "the value store has run out of segment numbers");
-  auto segment = context.catalog.add_segment(context.next_segment++);
-  segment->path = context.path(segment_name(segment->number));
-  segment->checksum_seed = segment_checksum_seed(context.store, segment->number);
-  segment->epoch = context.epoch;
-  Status created = co_await context.files.create(segment);
+  auto segment = core_.catalog.add_segment(core_.next_segment++);
+  segment->path = core_.path(segment_name(segment->number));
+  segment->checksum_seed = segment_checksum_seed(core_.store, segment->number);
+  segment->epoch = core_.epoch;
+  Status created = co_await core_.files.create(segment);
+  // The name must be durable first, so that a segment number is never used twice: records refer to segments by number.
+  if (created.ok()) created = co_await core_.sync_directory();
   if (!created.ok()) {
     segment->sealed = true;
-    context.catalog.remove_segment(segment->number);
+    core_.remove_segment(*segment);
     co_return created;
-  }
-  // The name must be durable first, so that a segment number is never used twice: records refer to segments by number.
-  Status named = co_await context.env.disk().sync_directory(context.directory);
-  if (!named.ok()) {
-    segment->sealed = true;
-    context.files.close(*segment);
-    context.catalog.remove_segment(segment->number);
-    context.on_failed_sync(named.error());
-    co_return named;
   }
   segment_ = std::move(segment);
   co_return Status();
@@ -106,16 +100,15 @@ void SegmentWriter::seal() {
 
 Task<Status> SegmentWriter::undo_write(std::shared_ptr<Segment> segment, bool file_is_new) {
   if (file_is_new) {
-    Status removed = co_await context_.env.disk().remove(segment->path);
+    Status removed = co_await core_.env.disk().remove(segment->path);
     if (!removed.ok()) co_return removed;
-    context_.syncer.directory_changed();
-    context_.files.close(*segment);
-    context_.catalog.remove_segment(segment->number);
+    core_.syncer.directory_changed();
+    core_.remove_segment(*segment);
     co_return Status();
   }
   Status cut = co_await segment->file->truncate(segment->end);
   if (!cut.ok()) co_return cut;
-  context_.syncer.written(segment);
+  core_.syncer.written(segment);
   co_return Status();
 }
 
@@ -127,7 +120,7 @@ Task<Status> SegmentWriter::write(std::span<PendingRecord* const> batch) {
   if (status.ok()) {
     auto segment = segment_;
     status = co_await write_to(segment, batch);
-    seal_now = status.ok() ? segment->end >= context_.options.segment_bytes : !status.is(Code::no_space);
+    seal_now = status.ok() ? segment->end >= core_.options.segment_bytes : !status.is(Code::no_space);
     if (segment->end == 0) seal_now = true;  // the file was deleted again
   }
   writing_ = false;
@@ -138,13 +131,8 @@ Task<Status> SegmentWriter::write(std::span<PendingRecord* const> batch) {
 Task<Status> SegmentWriter::write_to(std::shared_ptr<Segment> segment, std::span<PendingRecord* const> batch) {
   const bool first = segment->end == 0;
   ByteVector segment_header;
-  if (first) {
-    SegmentHeader header;
-    header.number = segment->number;
-    header.store = context_.store;
-    header.epoch = segment->epoch;
-    segment_header = encode_segment_header(header);
-  }
+  if (first)
+    segment_header = encode_segment_header({.number = segment->number, .store = core_.store, .epoch = segment->epoch});
   const auto durable_to = static_cast<std::uint32_t>(segment->durable / kRecordAlignment);
   for (PendingRecord* record : batch) record->header.durable_to = durable_to;
   const std::uint64_t begin = segment->end;
@@ -155,28 +143,30 @@ Task<Status> SegmentWriter::write_to(std::shared_ptr<Segment> segment, std::span
   Status written = co_await file->write_at(begin, layout.pieces());
   if (!written.ok()) {
     Status undone = co_await undo_write(segment, first);
-    if (!undone.ok()) context_.on_failed_undo(undone.error());
+    // Memory and disk disagree now.
+    if (!undone.ok() && core_.broken.ok())
+      core_.broken = Error(undone.error()).with_context("value store: cannot undo a failed write; restart to recover");
     co_return written;
   }
-  context_.catalog.grow(*segment, begin + layout.bytes());
+  core_.catalog.grow(*segment, begin + layout.bytes());
   for (PendingRecord* record : batch) {
-    context_.catalog.apply(record->header, *segment, at);
+    core_.catalog.apply(record->header, *segment, at);
     at += record->header.record_bytes();
   }
   CHECK(at == segment->end);
-  context_.space.wrote(layout.bytes());
-  context_.syncer.written(segment);
-  context_.tail_records += batch.size();
-  context_.tail_bytes += layout.bytes();
-  context_.on_tail_growth();
+  core_.space.wrote(layout.bytes());
+  core_.syncer.written(segment);
+  core_.tail_records += batch.size();
+  core_.tail_bytes += layout.bytes();
+  core_.on_tail_growth();
   co_return Status();
 }
 
 // --- Appender ---
 
-Appender::Appender(WriteContext& context) : work_(context.env.loop()), group_(context.env.loop()) {
-  for (unsigned i = 0; i < std::max(1u, context.options.writers); ++i) {
-    writers_.push_back(std::make_unique<SegmentWriter>(context));
+Appender::Appender(StoreCore& core) : work_(core.env.loop()), group_(core.env.loop()) {
+  for (unsigned i = 0; i < std::max(1u, core.options.writers); ++i) {
+    writers_.push_back(std::make_unique<SegmentWriter>(core));
     group_.spawn(run(*writers_.back()));
   }
 }
@@ -186,8 +176,7 @@ Task<Status> Appender::append(PendingRecord& record) {
   queue_.push_back(&record);
   queued_bytes_ += record.value.size() + kRecordHeaderBytes;
   if (idle_ > 0 && (quick_ == 0 || queued_bytes_ >= kQuickBytes)) work_.notify_one();
-  while (!record.outcome) co_await record.wait_point.wait_uncancellable();
-  co_return *record.outcome;
+  co_return co_await record.outcome.wait_uncancellable();
 }
 
 std::vector<PendingRecord*> Appender::take() {
@@ -222,26 +211,16 @@ Task<void> Appender::run(SegmentWriter& writer) {
     if (idle_ > 0 && !queue_.empty()) work_.notify_one();
     Status status = co_await writer.write(batch);
     if (quick) --quick_;
-    for (PendingRecord* record : batch) {
-      record->outcome = status;
-      record->wait_point.wake();
-    }
+    for (PendingRecord* record : batch) record->outcome.set(status);
   }
   writer.seal();
-}
-
-void Appender::fail_queue() {
-  for (PendingRecord* record : std::exchange(queue_, {})) {
-    record->outcome = Status(Code::closed);
-    record->wait_point.wake();
-  }
-  queued_bytes_ = 0;
 }
 
 Task<void> Appender::stop() {
   stopping_ = true;
   co_await group_.stop();
-  fail_queue();
+  for (PendingRecord* record : std::exchange(queue_, {})) record->outcome.set(Code::closed);
+  queued_bytes_ = 0;
 }
 
 void Appender::seal_all() {

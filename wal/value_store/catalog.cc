@@ -30,15 +30,11 @@ void Catalog::remove_segment(std::uint32_t number) {
   for (auto& [other, ordinal] : by_number_) {
     Segment& segment = *segments_[ordinal];
     segment.copied_from.erase(number);
-    for (auto entry = segment.tombstones.begin(); entry != segment.tombstones.end();) {
-      auto [first_holder, second_holder] = entry->first;
-      if (needs_tombstone(segment, first_holder, second_holder)) {
-        ++entry;
-      } else {
-        segment.tombstone_count -= entry->second;
-        entry = segment.tombstones.erase(entry);
-      }
-    }
+    std::erase_if(segment.tombstones, [&](const auto& entry) {
+      const bool needed = needs_tombstone(segment, entry.first.first, entry.first.second);
+      if (!needed) segment.tombstone_count -= entry.second;
+      return !needed;
+    });
   }
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/endian.h"
 #include "base/hash.h"
+#include "wal/files.h"
 
 namespace vnetfs::wal::values {
 
@@ -19,34 +20,46 @@ constexpr std::size_t kListMax = 128 * 1024;
 static_assert(kBlockBytesWanted + kListMax * (4 + 16 + 12) + 64 <= kBlockBytesMax);
 
 // checksum 8 | magic 4 | kind 4 | count 4 | bytes 4 | index 4 | zero 4 | payload
+struct BlockHeader {
+  std::uint32_t kind = 0, count = 0, bytes = 0, index = 0;
+};
+
+std::uint64_t block_sum(ByteView header, ByteView payload) {
+  return xxh3(payload, xxh3(header.first(kBlockHeaderBytes).subspan(8)));
+}
+
 class BlockWriter {
  public:
   explicit BlockWriter(File& file) : file_(file) {}
 
-  Encoder begin_item(BlockKind kind) {
-    CHECK(kind_ == 0 || kind_ == kind);
+  // A block holds items of one kind.
+  template <class Item>
+  Task<Status> add(BlockKind kind, std::span<Item> items) {
+    CHECK(count_ == 0 || kind_ == kind);
     kind_ = kind;
-    ++count_;
-    return Encoder(payload_);
+    for (const Item& item : items) {
+      Encoder(payload_).put(item);
+      ++count_;
+      if (payload_.size() >= kBlockBytesWanted) CO_RETURN_IF_ERROR(co_await flush());
+    }
+    co_return Status();
   }
-  Task<Status> flush_when_long() {
-    if (payload_.size() < kBlockBytesWanted) co_return Status();
+  // The same, and ends the block.
+  template <class Item>
+  Task<Status> write(BlockKind kind, std::span<Item> items) {
+    CO_RETURN_IF_ERROR(co_await add(kind, items));
     co_return co_await flush();
   }
   Task<Status> flush() {
     if (count_ == 0) co_return Status();
     ByteVector header(kBlockHeaderBytes);
-    store_le(header.data() + 8, kBlockMagic);
-    store_le(header.data() + 12, kind_);
-    store_le(header.data() + 16, count_);
-    store_le(header.data() + 20, static_cast<std::uint32_t>(payload_.size()));
-    store_le(header.data() + 24, index_++);
-    store_le(header.data(), xxh3(payload_, xxh3(ByteView(header).subspan(8))));
+    store_fields(header.data() + 8, kBlockMagic, kind_, count_, static_cast<std::uint32_t>(payload_.size()), index_++);
+    store_le(header.data(), block_sum(header, payload_));
     const ByteView pieces[] = {ByteView(header), ByteView(payload_)};
     CO_RETURN_IF_ERROR(co_await file_.write_at(offset_, pieces));
     offset_ += header.size() + payload_.size();
     payload_.clear();
-    kind_ = count_ = 0;
+    count_ = 0;
     co_return Status();
   }
 
@@ -67,19 +80,64 @@ CheckpointSegment describe(const Segment& from) {
                                        (from.pinned ? CheckpointSegment::kPinned : 0));
   to.copied_from.assign(from.copied_from.begin(), from.copied_from.end());
   to.torn = from.torn;
-  for (auto& [holders, records] : from.tombstones) {
-    CheckpointTombstones entry;
-    entry.first_holder = holders.first;
-    entry.second_holder = holders.second;
-    entry.records = records;
-    to.tombstones.push_back(entry);
-  }
+  for (auto& [holders, records] : from.tombstones) to.tombstones.push_back({holders.first, holders.second, records});
   return to;
 }
+Result<BlockHeader> decode_block_header(ByteView header) {
+  if (load_le<std::uint32_t>(header.data() + 8) != kBlockMagic || load_le<std::uint32_t>(header.data() + 28) != 0)
+    return Error(Code::damaged, "index checkpoint: missing block");
+  BlockHeader block;
+  load_fields(header.data() + 12, block.kind, block.count, block.bytes, block.index);
+  if (block.kind < kHead || block.kind > kEnd || block.bytes > kBlockBytesMax || block.count == 0)
+    return Error(Code::damaged, "index checkpoint: invalid block header");
+  return block;
+}
+
+Status visit_items(const BlockHeader& header, ByteView payload, CheckpointVisitor& visitor, CheckpointEnd& seen) {
+  const Error malformed(Code::damaged, "index checkpoint: malformed block");
+  if (header.kind == kEntries) {
+    if (payload.size() != std::size_t(header.count) * sizeof(ValueIndex::Entry)) return malformed;
+    std::vector<ValueIndex::Entry> entries(header.count);
+    std::memcpy(static_cast<void*>(entries.data()), payload.data(), payload.size());
+    seen.entries += header.count;
+    return visitor.entries(entries);
+  }
+  Decoder decoder(payload);
+  for (std::uint32_t i = 0; i < header.count; ++i) {
+    if (header.kind == kHead) {
+      CheckpointHead head;
+      decoder.get(head);
+      if (!decoder.ok() || header.count != 1) return malformed;
+      if (head.version < kStoreVersionOldest || head.version > kStoreVersion)
+        return Error(Code::unsupported_version,
+                     "the index checkpoint has format version " + std::to_string(head.version));
+      RETURN_IF_ERROR(visitor.head(head));
+    } else if (header.kind == kSegments) {
+      CheckpointSegment segment;
+      decoder.get(segment);
+      if (!decoder.ok() || segment.flags > (CheckpointSegment::kSealed | CheckpointSegment::kPinned)) return malformed;
+      ++seen.segments;
+      RETURN_IF_ERROR(visitor.segment(segment));
+    } else if (header.kind == kTouches) {
+      CheckpointTouch touch;
+      decoder.get(touch);
+      if (!decoder.ok()) return malformed;
+      ++seen.touches;
+      RETURN_IF_ERROR(visitor.touch(touch));
+    } else {
+      CheckpointEnd end;
+      decoder.get(end);
+      if (!decoder.ok() || end.entries != seen.entries || end.touches != seen.touches || end.segments != seen.segments)
+        return malformed;
+    }
+  }
+  return decoder.finished() ? Status() : Status(malformed);
+}
+
 }  // namespace
 
 Task<Status> write_checkpoint(File& file, const CheckpointHead& head, const Catalog& catalog) {
-  // The ends are recorded first, at one moment; everything that follows is at least as new.
+  // The ends are recorded first, without a wait; everything that follows is at least as new.
   std::vector<CheckpointSegment> segments;
   std::set<std::uint32_t> described_numbers;
   for (auto& segment : catalog.segments()) {
@@ -91,131 +149,41 @@ Task<Status> write_checkpoint(File& file, const CheckpointHead& head, const Cata
     segments.push_back(std::move(described));
   }
   BlockWriter out(file);
-  out.begin_item(kHead).put(head);
-  CO_RETURN_IF_ERROR(co_await out.flush());
+  CO_RETURN_IF_ERROR(co_await out.write(kHead, std::span(&head, 1)));
+  CO_RETURN_IF_ERROR(co_await out.write(kSegments, std::span(segments)));
+
   CheckpointEnd end;
-  for (const CheckpointSegment& segment : segments) {
-    out.begin_item(kSegments).put(segment);
-    ++end.segments;
-    CO_RETURN_IF_ERROR(co_await out.flush_when_long());
-  }
-  CO_RETURN_IF_ERROR(co_await out.flush());
   std::vector<ValueIndex::Entry> entries;
   for (std::size_t shard = 0; shard < ValueIndex::kShards; ++shard) {
     entries.clear();
     catalog.index().copy_shard(shard, entries);
     end.entries += entries.size();
-    for (const ValueIndex::Entry& entry : entries) {
-      out.begin_item(kEntries)(entry.id, entry.location);
-      CO_RETURN_IF_ERROR(co_await out.flush_when_long());
-    }
+    CO_RETURN_IF_ERROR(co_await out.add(kEntries, std::span(entries)));
   }
   CO_RETURN_IF_ERROR(co_await out.flush());
   std::vector<CheckpointTouch> touches;
   touches.reserve(catalog.touches().size());
-  for (auto& [id, touch] : catalog.touches()) {
-    CheckpointTouch& item = touches.emplace_back();
-    item.id = id;
-    item.number = touch.number;
-    item.ordinal = touch.ordinal;
-    item.location = catalog.find(id).bits();
-  }
+  for (auto& [id, touch] : catalog.touches())
+    touches.push_back(CheckpointTouch{id, touch.number, touch.ordinal, catalog.find(id).bits()});
   std::sort(touches.begin(), touches.end(), [](auto& a, auto& b) { return a.id < b.id; });
-  for (const CheckpointTouch& touch : touches) {
-    out.begin_item(kTouches).put(touch);
-    ++end.touches;
-    CO_RETURN_IF_ERROR(co_await out.flush_when_long());
-  }
-  CO_RETURN_IF_ERROR(co_await out.flush());
+  CO_RETURN_IF_ERROR(co_await out.write(kTouches, std::span(touches)));
   // Entries may refer to segments that were created meanwhile. Those are read completely by a restart, so nothing else
   // is recorded.
-  for (auto& segment : catalog.segments()) {
-    if (described_numbers.count(segment->number) != 0) continue;
-    CheckpointSegment fresh;
-    fresh.number = segment->number;
-    fresh.ordinal = segment->ordinal;
-    fresh.epoch = segment->epoch;
-    out.begin_item(kSegments).put(fresh);
-    ++end.segments;
-    CO_RETURN_IF_ERROR(co_await out.flush_when_long());
-  }
-  CO_RETURN_IF_ERROR(co_await out.flush());
-  out.begin_item(kEnd).put(end);
-  co_return co_await out.flush();
-}
+  std::vector<CheckpointSegment> created;
+  for (auto& segment : catalog.segments())
+    if (!described_numbers.contains(segment->number))
+      created.push_back({.number = segment->number, .ordinal = segment->ordinal, .epoch = segment->epoch});
+  CO_RETURN_IF_ERROR(co_await out.write(kSegments, std::span(created)));
 
-Result<BlockHeader> decode_block_header(ByteView header) {
-  if (header.size() < kBlockHeaderBytes) return Error(Code::damaged, "the index checkpoint is truncated");
-  if (load_le<std::uint32_t>(header.data() + 8) != kBlockMagic || load_le<std::uint32_t>(header.data() + 28) != 0)
-    return Error(Code::damaged, "index checkpoint: missing block");
-  BlockHeader block;
-  block.kind = load_le<std::uint32_t>(header.data() + 12);
-  block.count = load_le<std::uint32_t>(header.data() + 16);
-  block.bytes = load_le<std::uint32_t>(header.data() + 20);
-  block.index = load_le<std::uint32_t>(header.data() + 24);
-  if (block.kind < kHead || block.kind > kEnd || block.bytes > kBlockBytesMax || block.count == 0)
-    return Error(Code::damaged, "index checkpoint: invalid block header");
-  return block;
-}
-
-Result<bool> CheckpointParser::block(ByteView header, ByteView payload) {
-  ASSIGN_OR_RETURN(BlockHeader block, decode_block_header(header));
-  std::uint64_t sum = xxh3(payload, xxh3(header.first(kBlockHeaderBytes).subspan(8)));
-  if (payload.size() != block.bytes || load_le<std::uint64_t>(header.data()) != sum)
-    return Error(Code::damaged, "index checkpoint: wrong checksum in block " + std::to_string(next_index_));
-  if (block.index != next_index_ || (block.index == 0) != (block.kind == kHead))
-    return Error(Code::damaged, "index checkpoint: a block is missing");
-  ++next_index_;
-  RETURN_IF_ERROR(items(block, payload));
-  return block.kind == kEnd;
-}
-
-Status CheckpointParser::items(const BlockHeader& header, ByteView payload) {
-  const Error malformed(Code::damaged, "index checkpoint: malformed block");
-  if (header.kind == kEntries) {
-    if (payload.size() != std::size_t(header.count) * sizeof(ValueIndex::Entry)) return malformed;
-    std::vector<ValueIndex::Entry> entries(header.count);
-    std::memcpy(static_cast<void*>(entries.data()), payload.data(), payload.size());
-    seen_.entries += header.count;
-    return visitor_.entries(entries);
-  }
-  Decoder decoder(payload);
-  for (std::uint32_t i = 0; i < header.count; ++i) {
-    if (header.kind == kHead) {
-      CheckpointHead head;
-      decoder.get(head);
-      if (!decoder.ok() || header.count != 1) return malformed;
-      if (head.version < kStoreVersionOldest || head.version > kStoreVersion)
-        return Error(Code::unsupported_version,
-                     "the index checkpoint has format version " + std::to_string(head.version));
-      RETURN_IF_ERROR(visitor_.head(head));
-    } else if (header.kind == kSegments) {
-      CheckpointSegment segment;
-      decoder.get(segment);
-      if (!decoder.ok() || segment.flags > (CheckpointSegment::kSealed | CheckpointSegment::kPinned)) return malformed;
-      ++seen_.segments;
-      RETURN_IF_ERROR(visitor_.segment(segment));
-    } else if (header.kind == kTouches) {
-      CheckpointTouch touch;
-      decoder.get(touch);
-      if (!decoder.ok()) return malformed;
-      ++seen_.touches;
-      RETURN_IF_ERROR(visitor_.touch(touch));
-    } else {
-      CheckpointEnd end;
-      decoder.get(end);
-      if (!decoder.ok() || end.entries != seen_.entries || end.touches != seen_.touches ||
-          end.segments != seen_.segments)
-        return malformed;
-    }
-  }
-  return decoder.finished() ? Status() : Status(malformed);
+  end.touches = touches.size();
+  end.segments = segments.size() + created.size();
+  co_return co_await out.write(kEnd, std::span(&end, 1));
 }
 
 Task<Status> read_checkpoint(File& file, CheckpointVisitor& visitor) {
-  CheckpointParser parser(visitor);
+  CheckpointEnd seen;
   ByteVector block;
-  for (std::uint64_t offset = 0;;) {
+  for (std::uint64_t offset = 0, index = 0;; ++index) {
     block.resize(kBlockHeaderBytes);
     MutableBytes head(block);
     CO_ASSIGN_OR_RETURN(std::size_t got, co_await file.read_at(offset, head));
@@ -225,8 +193,12 @@ Task<Status> read_checkpoint(File& file, CheckpointVisitor& visitor) {
     MutableBytes payload = MutableBytes(block).subspan(kBlockHeaderBytes);
     CO_ASSIGN_OR_RETURN(std::size_t more, co_await file.read_at(offset + kBlockHeaderBytes, payload));
     if (more < header.bytes) co_return Error(Code::damaged, "the index checkpoint is truncated");
-    CO_ASSIGN_OR_RETURN(bool last, parser.block(ByteView(block).first(kBlockHeaderBytes), payload));
-    if (last) co_return Status();
+    if (load_le<std::uint64_t>(block.data()) != block_sum(block, payload))
+      co_return Error(Code::damaged, "index checkpoint: wrong checksum in block " + std::to_string(index));
+    if (header.index != index || (index == 0) != (header.kind == kHead))
+      co_return Error(Code::damaged, "index checkpoint: a block is missing");
+    CO_RETURN_IF_ERROR(visit_items(header, payload, visitor, seen));
+    if (header.kind == kEnd) co_return Status();
     offset += kBlockHeaderBytes + header.bytes;
   }
 }

@@ -63,32 +63,15 @@ class CheckpointVisitor {
  public:
   virtual ~CheckpointVisitor() = default;
   // Any error rejects the whole checkpoint.
-  virtual Status head(const CheckpointHead& head) = 0;
-  virtual Status segment(const CheckpointSegment& segment) = 0;
-  virtual Status entries(std::span<const ValueIndex::Entry> entries) = 0;
-  virtual Status touch(const CheckpointTouch& touch) = 0;
+  virtual Status head(const CheckpointHead&) { return Status(); }
+  virtual Status segment(const CheckpointSegment&) { return Status(); }
+  virtual Status entries(std::span<const ValueIndex::Entry>) { return Status(); }
+  virtual Status touch(const CheckpointTouch&) { return Status(); }
 };
 // Reads a complete checkpoint. Returns `damaged`, with details, if it is damaged or incomplete.
 Task<Status> read_checkpoint(File& file, CheckpointVisitor& visitor);
 
-// Parts of the reader, exposed for the fuzzer.
 inline constexpr std::size_t kBlockHeaderBytes = 32;
 inline constexpr std::size_t kBlockBytesMax = 8 * kMiB;
-struct BlockHeader {
-  std::uint32_t kind = 0, count = 0, bytes = 0, index = 0;
-};
-Result<BlockHeader> decode_block_header(ByteView header);
-// Verifies a block and passes its items to the visitor. Returns true for the last block.
-class CheckpointParser {
- public:
-  explicit CheckpointParser(CheckpointVisitor& visitor) : visitor_(visitor) {}
-  Result<bool> block(ByteView header, ByteView payload);
-
- private:
-  Status items(const BlockHeader& header, ByteView payload);
-  CheckpointVisitor& visitor_;
-  CheckpointEnd seen_;
-  std::uint32_t next_index_ = 0;
-};
 
 }  // namespace vnetfs::wal::values

@@ -1,5 +1,6 @@
 #include "wal/value_store/core.h"
 
+#include "base/hash.h"
 #include "base/log.h"
 #include "wal/value_store/checkpoint.h"
 
@@ -16,19 +17,12 @@ StoreCore::StoreCore(Env& e, std::string directory_path, ValueStoreOptions o)
       options(std::move(o)),
       directory(std::move(directory_path)),
       catalog(e.random().next()),
-      files(e, catalog, directory, options.open_files_max),
+      files(e, catalog, options.open_files_max),
       syncer(e, directory, [this](const Error& error) { fail(error); }),
-      space(e, directory, options),
+      space(e, directory, options, catalog),
       locks(e.loop()),
-      context(e, options, directory, catalog, files, syncer, space),
       writing(e.loop(), kWritingBytesMax),
-      checkpoint_done(e.loop()) {
-  context.on_tail_growth = [] {};
-  context.on_failed_sync = [this](const Error& error) { fail(error); };
-  context.on_failed_undo = [this](const Error& error) {
-    if (broken.ok()) broken = Error(error).with_context("value store: cannot undo a failed write; restart to recover");
-  };
-}
+      checkpoint_done(e.loop()) {}
 
 void StoreCore::fail(const Error& error) {
   if (!broken.ok()) return;
@@ -40,6 +34,17 @@ void StoreCore::fail(const Error& error) {
   env.fail_stop("value store: cannot sync " + directory + ": " + error.to_string());
 }
 
+Task<Status> StoreCore::sync_directory() {
+  Status synced = co_await env.disk().sync_directory(directory);
+  if (!synced.ok()) fail(synced.error());
+  co_return synced;
+}
+
+void StoreCore::remove_segment(Segment& segment) {
+  files.close(segment);
+  catalog.remove_segment(segment.number);
+}
+
 Status StoreCore::usable() const {
   if (!broken.ok()) return broken;
   if (stopping) return Error(Code::closed, "the value store is stopped");
@@ -48,19 +53,17 @@ Status StoreCore::usable() const {
 
 CopyNumber StoreCore::next_number() {
   CHECK_MSG(last_sequence < CopyNumber::kSequenceMax, "no copy numbers are left in this epoch");
-  return CopyNumber(context.epoch, ++last_sequence);
+  return CopyNumber(epoch, ++last_sequence);
 }
 
 void StoreCore::report(const Damage& damage) {
+  Metrics& metrics = env.metrics();
   if (damage.torn) {
-    env.metrics()
-        .counter("vortex_value_store_incomplete_values_total", "Values found incomplete after a crash", labels())
+    metrics.counter("vortex_value_store_incomplete_values_total", "Values found incomplete after a crash", labels())
         .add();
   } else {
     ++damage_count;
-    env.metrics()
-        .counter("vortex_value_store_damaged_total", "Damaged values or segment regions found", labels())
-        .add();
+    metrics.counter("vortex_value_store_damaged_total", "Damaged values or segment regions found", labels()).add();
   }
   const Field fields[] = {Field("value", damage.id ? damage.id->hex() : std::string("unknown")),
                           Field("segment", damage.segment),
@@ -76,20 +79,18 @@ void StoreCore::report(const Damage& damage) {
 namespace {
 Task<Status> publish(StoreCore& core, std::uint32_t number) {
   Disk& disk = core.env.disk();
-  const std::string path = core.context.path(index_name(number)), temporary = path + ".tmp";
+  const std::string path = core.path(index_name(number)), temporary = path + ".tmp";
   CheckpointHead head;
   head.number = number;
-  head.store = core.context.store;
-  head.epoch = core.context.epoch;
-  head.next_segment = core.context.next_segment;
+  head.store = core.store;
+  head.epoch = core.epoch;
+  head.next_segment = core.next_segment;
   OpenOptions options;
   options.create = true;
   options.truncate = true;
-  auto opening = co_await disk.open(temporary, options);
-  if (!opening.ok()) co_return std::move(opening).error();
-  auto file = std::move(opening).value();
+  CO_ASSIGN_OR_RETURN(auto file, co_await disk.open(temporary, options));
   // Later records may be missing in the checkpoint; a restart reads them from the segments.
-  const std::uint64_t records = core.context.tail_records, bytes = core.context.tail_bytes;
+  const std::uint64_t records = core.tail_records, bytes = core.tail_bytes;
   core.catalog.hold_ordinals(true);
   Status status = co_await write_checkpoint(*file, head, core.catalog);
   core.catalog.hold_ordinals(false);
@@ -107,13 +108,9 @@ Task<Status> publish(StoreCore& core, std::uint32_t number) {
     (void)removed;  // the next start deletes it
     co_return status;
   }
-  Status synced = co_await disk.sync_directory(core.directory);
-  if (!synced.ok()) {
-    core.fail(synced.error());
-    co_return synced;
-  }
-  core.context.tail_records -= records;
-  core.context.tail_bytes -= bytes;
+  CO_RETURN_IF_ERROR(co_await core.sync_directory());
+  core.tail_records -= records;
+  core.tail_bytes -= bytes;
   core.index_number = number;
   core.indexes.push_back(number);
   core.space.set_index_bytes(core.catalog.checkpoint_bytes());
@@ -127,7 +124,7 @@ Task<void> StoreCore::drop_indexes_before(std::uint32_t number) {
   std::vector<std::uint32_t> left;
   for (std::uint32_t one : std::exchange(indexes, {})) {
     if (one < number) {
-      Status removed = co_await env.disk().remove(context.path(index_name(one)));
+      Status removed = co_await env.disk().remove(path(index_name(one)));
       if (removed.ok() || removed.is(Code::not_found)) continue;
     }
     left.push_back(one);
@@ -146,6 +143,118 @@ Task<Status> StoreCore::checkpoint() {
   checkpointing = false;
   checkpoint_done.notify_all();
   co_return status;
+}
+
+// --- reading records ---
+
+namespace {
+// Ranges of longer records are read separately. Shorter records are read as a whole, which is as fast.
+constexpr std::uint32_t kWholeBytes = 128 * kKiB;
+// Larger values are verified on the pool.
+constexpr std::size_t kPoolBytes = 512 * kKiB;
+
+Error damage(const char* what) { return Error(Code::damaged, what); }
+
+Task<bool> verify(StoreCore& core, ByteView prefix, ByteView value) {
+  if (value.size() < kPoolBytes) co_return value_intact(prefix, value);
+  auto work = [prefix, value] { return value_intact(prefix, value); };
+  co_return co_await core.env.pool().run(work);
+}
+
+std::optional<RecordHeader> decode_value_of(const Segment& segment, const Id& id, ByteView prefix) {
+  std::optional<RecordHeader> header = decode_record(prefix, segment.checksum_seed);
+  if (!header || header->kind != RecordKind::value || header->id != id) return std::nullopt;
+  return header;
+}
+
+Status clamp_range(std::uint64_t& offset, std::uint64_t& length, std::uint32_t size) {
+  if (offset > size) return Error(Code::invalid_argument, "the range begins beyond the end of the value");
+  length = std::min<std::uint64_t>(length, size - offset);
+  return Status();
+}
+
+Task<Result<StoredValue>> read_whole(StoreCore& core, std::shared_ptr<Segment> segment, std::shared_ptr<File> file,
+                                     Id id, Location location, std::uint64_t offset, std::uint64_t length) {
+  std::uint64_t most = std::min(value_record_bytes(location.length_hint()), segment->end - location.offset());
+  Buffer buffer = Buffer::allocate(static_cast<std::size_t>(most));
+  CO_ASSIGN_OR_RETURN(std::size_t got, co_await file->read_at(location.offset(), buffer.writable()));
+  ByteView view = buffer.view().first(got);
+  std::optional<RecordHeader> header = decode_value_of(*segment, id, view);
+  if (!header) co_return damage("the record header is damaged");
+  if (header->prefix_bytes() + header->length > got) co_return damage("the record is truncated");
+  ByteView value = view.subspan(header->prefix_bytes(), header->length);
+  bool good = co_await verify(core, view, value);
+  if (!good) co_return damage("the value does not match its checksum");
+  CO_RETURN_IF_ERROR(clamp_range(offset, length, header->length));
+  co_return StoredValue{*header, buffer.slice(header->prefix_bytes() + offset, length)};
+}
+
+Task<Result<StoredValue>> read_range(std::shared_ptr<Segment> segment, std::shared_ptr<File> file, Id id,
+                                     Location location, std::uint64_t offset, std::uint64_t length) {
+  ByteVector prefix(value_prefix_bytes(location.length_hint()));
+  CO_ASSIGN_OR_RETURN(std::size_t got, co_await file->read_at(location.offset(), MutableBytes(prefix)));
+  std::optional<RecordHeader> header = decode_value_of(*segment, id, ByteView(prefix).first(got));
+  if (!header) co_return damage("the record header is damaged");
+  CO_RETURN_IF_ERROR(clamp_range(offset, length, header->length));
+  const std::uint64_t first = offset / kChunkCheckBlock * kChunkCheckBlock;
+  std::uint64_t last = (offset + length + kChunkCheckBlock - 1) / kChunkCheckBlock * kChunkCheckBlock;
+  last = std::min<std::uint64_t>(last, header->length);
+  Buffer buffer = Buffer::allocate(static_cast<std::size_t>(last - first));
+  if (!buffer.empty()) {
+    std::uint64_t at = location.offset() + header->prefix_bytes() + first;
+    CO_ASSIGN_OR_RETURN(got, co_await file->read_at(at, buffer.writable()));
+    if (got < buffer.size()) co_return damage("the record is truncated");
+  }
+  ByteView rest = buffer.view();
+  for (auto block = static_cast<std::uint32_t>(first / kChunkCheckBlock); !rest.empty(); ++block) {
+    std::size_t size = std::min(rest.size(), kChunkCheckBlock);
+    if (!block_intact(prefix, block, rest.first(size))) co_return damage("the value does not match its checksum");
+    rest = rest.subspan(size);
+  }
+  co_return StoredValue{*header, buffer.slice(offset - first, length)};
+}
+}  // namespace
+
+std::optional<StoredValue> read_cached_value(StoreCore& core, Segment& segment, const Id& id, Location location,
+                                             std::uint64_t offset, std::uint64_t length) {
+  if (location.length_hint() > kWholeBytes) return std::nullopt;
+  std::shared_ptr<File> file = core.files.opened(segment);
+  if (!file) return std::nullopt;
+  const std::uint64_t most = std::min(value_record_bytes(location.length_hint()), segment.end - location.offset());
+  Buffer buffer = Buffer::allocate(static_cast<std::size_t>(most));
+  auto got = file->read_cached(location.offset(), buffer.writable());
+  if (!got.ok()) return std::nullopt;
+  ByteView view = buffer.view().first(*got);
+  std::optional<RecordHeader> header = decode_value_of(segment, id, view);
+  if (!header || !record_intact(*header, view)) return std::nullopt;
+  if (!clamp_range(offset, length, header->length).ok()) return std::nullopt;
+  return StoredValue{*header, buffer.slice(header->prefix_bytes() + offset, length)};
+}
+
+Task<Result<StoredValue>> read_value(StoreCore& core, std::shared_ptr<Segment> segment, Id id, Location location,
+                                     std::uint64_t offset, std::uint64_t length) {
+  std::shared_ptr<File> file = core.files.opened(*segment);
+  if (!file) {
+    CO_ASSIGN_OR_RETURN(file, co_await core.files.open(segment));
+  }
+  const std::uint32_t hint = location.length_hint();
+  if (hint <= kWholeBytes || (offset == 0 && length >= hint))
+    co_return co_await read_whole(core, std::move(segment), std::move(file), id, location, offset, length);
+  co_return co_await read_range(std::move(segment), std::move(file), id, location, offset, length);
+}
+
+Task<Result<RecordHeader>> read_header(StoreCore& core, std::shared_ptr<Segment> segment, Id id, Location location) {
+  CO_ASSIGN_OR_RETURN(std::shared_ptr<File> file, co_await core.files.open(segment));
+  ByteVector prefix(value_prefix_bytes(location.length_hint()));
+  // Retry once, since the read error may be transient.
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    auto got = co_await file->read_at(location.offset(), MutableBytes(prefix));
+    if (got.is(Code::io_error) && attempt == 0) continue;
+    if (!got.ok()) co_return std::move(got).error();
+    std::optional<RecordHeader> header = decode_value_of(*segment, id, ByteView(prefix).first(*got));
+    if (header) co_return *header;
+  }
+  co_return damage("the record header is damaged");
 }
 
 }  // namespace vnetfs::wal::values

@@ -9,11 +9,15 @@
 #include <vector>
 
 #include "base/env.h"
+#include "base/lru_cache.h"
 #include "base/metrics.h"
 #include "base/semaphore.h"
 #include "wal/value_store/appender.h"
 #include "wal/value_store/key_locks.h"
-#include "wal/value_store/recently_verified.h"
+#include "wal/value_store/options.h"
+#include "wal/value_store/segment_files.h"
+#include "wal/value_store/space.h"
+#include "wal/value_store/syncer.h"
 
 namespace vnetfs::wal::values {
 
@@ -23,8 +27,13 @@ struct StoreCore {
   // Marks the store as failed after a failed sync, and ends the process.
   void fail(const Error& error);
   Status usable() const;
+  std::string path(const std::string& name) const { return directory + "/" + name; }
+  // Calls fail() after an error.
+  Task<Status> sync_directory();
+  // Running reads keep the file open.
+  void remove_segment(Segment& segment);
   CopyNumber next_number();
-  CopyNumber last_number() const { return CopyNumber(context.epoch, last_sequence); }
+  CopyNumber last_number() const { return CopyNumber(epoch, last_sequence); }
   // Counts and logs the damage, and calls options.on_damage.
   void report(const Damage& damage);
 
@@ -43,12 +52,18 @@ struct StoreCore {
   Syncer syncer;
   Space space;
   KeyLocks locks;
-  WriteContext context;
+
   Semaphore writing;  // bytes of puts in flight
-  RecentlyVerified verified;
+  // Values that were recently verified against their ids. Changes need the lock of the id.
+  LruCache<Id, bool> verified{16 * 1024};
   std::unique_ptr<Appender> appender;
   std::unique_ptr<FileLock> lock;
-  std::uint64_t last_sequence = 0;
+  StoreId store{};
+  std::uint64_t epoch = 0, last_sequence = 0;
+  std::uint32_t next_segment = 1;
+  // Written since the last index checkpoint, so that a restart would have to read it.
+  std::uint64_t tail_records = 0, tail_bytes = 0;
+  std::function<void()> on_tail_growth;
   std::uint32_t index_number = 0;      // of the newest index checkpoint, 0: none
   std::vector<std::uint32_t> indexes;  // numbers of existing index checkpoint files
   std::uint64_t quarantine_bytes = 0;  // size of the quarantine directory
@@ -59,7 +74,7 @@ struct StoreCore {
   };
   std::unordered_map<Id, Unrecorded> unrecorded;
   std::uint64_t foreground = 0;  // running client operations
-  std::uint64_t damage_count = 0, quarantined = 0, reclaimed_segments = 0, reclaimed_bytes = 0, checkpoints = 0;
+  std::uint64_t damage_count = 0, quarantined = 0, reclaimed_segments = 0, checkpoints = 0;
   Status broken;
   bool stopping = false;
   Event checkpoint_done;
@@ -67,6 +82,12 @@ struct StoreCore {
 };
 
 // --- reading records ---
+
+// The copy may be damaged, or the error was transient.
+template <class T>
+bool maybe_damaged(const Result<T>& result) {
+  return result.is(Code::damaged) || result.is(Code::io_error);
+}
 
 struct StoredValue {
   RecordHeader header;

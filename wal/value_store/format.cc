@@ -5,6 +5,7 @@
 
 #include "base/endian.h"
 #include "base/hash.h"
+#include "wal/files.h"
 
 namespace vnetfs::wal::values {
 
@@ -43,9 +44,7 @@ std::optional<std::uint32_t> parse_numbered(std::string_view name, std::string_v
 
 ByteVector encode_epoch_slot(std::uint64_t epoch, std::uint32_t next_segment) {
   ByteVector sector(kStoreSectorBytes);
-  store_le(sector.data() + 8, kSlotMagic);
-  store_le(sector.data() + 16, epoch);
-  store_le(sector.data() + 24, next_segment);
+  store_fields(sector.data() + 8, kSlotMagic, epoch, next_segment);
   set_checksum(sector);
   return sector;
 }
@@ -53,9 +52,7 @@ ByteVector encode_epoch_slot(std::uint64_t epoch, std::uint32_t next_segment) {
 ByteVector encode_store_file(const StoreFile& file) {
   ByteVector bytes(kStoreFileBytes);
   MutableBytes sector(bytes.data(), kStoreSectorBytes);
-  store_le(sector.data() + 8, kStoreMagic);
-  store_le(sector.data() + 16, file.version);
-  std::memcpy(sector.data() + 24, file.store.data(), file.store.size());
+  store_fields(sector.data() + 8, kStoreMagic, file.version, std::uint32_t(0), file.store);
   set_checksum(sector);
   for (int slot = 0; slot < 2; ++slot) {
     ByteVector epoch = slot == file.slot ? encode_epoch_slot(file.epoch, file.next_segment) : encode_epoch_slot(0, 1);
@@ -90,11 +87,7 @@ Result<StoreFile> decode_store_file(ByteView bytes) {
 
 ByteVector encode_segment_header(const SegmentHeader& header) {
   ByteVector bytes(kSegmentHeaderBytes);
-  store_le(bytes.data() + 8, kSegmentMagic);
-  store_le(bytes.data() + 16, header.version);
-  store_le(bytes.data() + 20, header.number);
-  std::memcpy(bytes.data() + 24, header.store.data(), header.store.size());
-  store_le(bytes.data() + 40, header.epoch);
+  store_fields(bytes.data() + 8, kSegmentMagic, header.version, header.number, header.store, header.epoch);
   set_checksum(bytes);
   return bytes;
 }
@@ -105,11 +98,8 @@ Result<SegmentHeader> decode_segment_header(ByteView bytes) {
   if (load_le<std::uint64_t>(bytes.data() + 8) != kSegmentMagic || !checksum_matches(bytes))
     return Error(Code::damaged, "the segment header is damaged");
   SegmentHeader header;
-  header.version = load_le<std::uint32_t>(bytes.data() + 16);
+  load_fields(bytes.data() + 16, header.version, header.number, header.store, header.epoch);
   RETURN_IF_ERROR(check_version(header.version));
-  header.number = load_le<std::uint32_t>(bytes.data() + 20);
-  std::memcpy(header.store.data(), bytes.data() + 24, header.store.size());
-  header.epoch = load_le<std::uint64_t>(bytes.data() + 40);
   return header;
 }
 
@@ -119,20 +109,6 @@ std::optional<std::uint32_t> parse_segment_name(std::string_view name) { return 
 std::optional<std::uint32_t> parse_index_name(std::string_view name) { return parse_numbered(name, "index."); }
 
 // --- records ---
-
-std::string_view to_string(RecordKind kind) {
-  switch (kind) {
-    case RecordKind::value:
-      return "value";
-    case RecordKind::touch:
-      return "touch";
-    case RecordKind::tombstone:
-      return "tombstone";
-    case RecordKind::quarantine:
-      return "quarantine";
-  }
-  return "unknown";
-}
 
 std::vector<std::uint64_t> value_checksums(ByteView value) {
   std::vector<std::uint64_t> checksums;
@@ -150,16 +126,8 @@ void encode_record(const RecordHeader& header, std::span<const std::uint64_t> ch
                    MutableBytes out) {
   CHECK(out.size() == header.prefix_bytes() && out.size() == kRecordHeaderBytes + kChecksumBytes * checksums.size());
   std::uint8_t* at = out.data();
-  store_le(at + 8, kRecordMagic);
-  at[12] = static_cast<std::uint8_t>(header.kind);
-  at[13] = 0;
-  store_le(at + 14, header.form);
-  store_le(at + 16, header.number);
-  std::memcpy(at + 24, header.id.bytes.data(), Id::kSize);
-  store_le(at + 56, header.length);
-  store_le(at + 60, header.durable_to);
-  store_le(at + 64, header.old_segment);
-  store_le(at + 68, header.old_offset);
+  store_fields(at + 8, kRecordMagic, header.kind, std::uint8_t(0), header.form, header.number, header.id.bytes,
+               header.length, header.durable_to, header.old_segment, header.old_offset);
   if (!checksums.empty()) std::memcpy(at + kRecordHeaderBytes, checksums.data(), checksums.size_bytes());
   store_le(at, xxh3(ByteView(out).subspan(8), checksum_seed));
 }
@@ -182,13 +150,8 @@ std::optional<RecordHeader> decode_record(ByteView prefix, std::uint64_t checksu
   if (load_le<std::uint64_t>(at) != xxh3(prefix.first(*bytes).subspan(8), checksum_seed)) return std::nullopt;
   RecordHeader header;
   header.kind = static_cast<RecordKind>(at[12]);
-  header.form = load_le<std::uint16_t>(at + 14);
-  header.number = load_le<std::uint64_t>(at + 16);
-  std::memcpy(header.id.bytes.data(), at + 24, Id::kSize);
-  header.length = load_le<std::uint32_t>(at + 56);
-  header.durable_to = load_le<std::uint32_t>(at + 60);
-  header.old_segment = load_le<std::uint32_t>(at + 64);
-  header.old_offset = load_le<std::uint32_t>(at + 68);
+  load_fields(at + 14, header.form, header.number, header.id.bytes, header.length, header.durable_to,
+              header.old_segment, header.old_offset);
   return header;
 }
 
@@ -205,6 +168,11 @@ bool value_intact(ByteView prefix, ByteView value) {
     value = value.subspan(size);
   }
   return true;
+}
+
+bool record_intact(const RecordHeader& header, ByteView record) {
+  const std::size_t prefix = header.prefix_bytes();
+  return record.size() >= prefix + header.length && value_intact(record, record.subspan(prefix, header.length));
 }
 
 std::optional<ByteVector> repair_record(ByteView bytes, std::uint64_t checksum_seed) {

@@ -90,7 +90,7 @@ enum class RecordKind : std::uint8_t {
   tombstone = 3,   // all copies up to `number` are erased
   quarantine = 4,  // the same, because the copy was damaged and has been quarantined
 };
-std::string_view to_string(RecordKind kind);
+
 // Flag of a quarantine record: the damaged bytes could not be saved elsewhere, so their segment must be kept.
 inline constexpr std::uint16_t kKeepSegment = 1;
 
@@ -112,6 +112,10 @@ struct RecordHeader {
   }
   std::uint64_t record_bytes() const {
     return kind == RecordKind::value ? value_record_bytes(length) : kRecordHeaderBytes;
+  }
+  void refer_to(std::uint32_t segment, std::uint64_t offset) {
+    old_segment = segment;
+    old_offset = static_cast<std::uint32_t>(offset / kRecordAlignment);
   }
   bool erases() const { return kind == RecordKind::tombstone || kind == RecordKind::quarantine; }
 };
@@ -135,6 +139,9 @@ std::uint64_t record_checksum(ByteView prefix, std::uint32_t block);
 bool block_intact(ByteView prefix, std::uint32_t block, ByteView bytes);
 // Checks the whole value against the checksums in the valid `prefix`.
 bool value_intact(ByteView prefix, ByteView value);
+
+// The same for the bytes of a whole record, which may be truncated.
+bool record_intact(const RecordHeader& header, ByteView record);
 
 // Tries to correct a single-bit error in the header or the checksums, the most frequent damage on disks. Returns the
 // corrected bytes, or nothing.

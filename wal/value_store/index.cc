@@ -99,12 +99,8 @@ void ValueIndex::resize(Shard& shard, std::size_t slots) {
     if (shard.at(i).location != 0) entries.push_back(shard.at(i));
   for (;;) {
     CHECK(slots > entries.size());
-    if (slots > kPageSlots) {
-      slots = (slots + kPageSlots - 1) / kPageSlots * kPageSlots;
-      if (shard.slots < kPageSlots) shard.pages.clear();
-    } else {
-      shard.pages.clear();
-    }
+    if (slots <= kPageSlots || shard.slots < kPageSlots) shard.pages.clear();
+    if (slots > kPageSlots) slots = (slots + kPageSlots - 1) / kPageSlots * kPageSlots;
     std::size_t pages = (slots + kPageSlots - 1) / kPageSlots;
     if (shard.pages.size() > pages) shard.pages.resize(pages);
     for (auto& page : shard.pages) std::fill_n(page.get(), kPageSlots, Entry());
@@ -116,10 +112,8 @@ void ValueIndex::resize(Shard& shard, std::size_t slots) {
     bool fits = true;
     for (const Entry& entry : entries) {
       next = std::max(next, home(shard, hash(entry.id)));
-      if (next >= slots) {
-        fits = false;
-        break;
-      }
+      fits = next < slots;
+      if (!fits) break;
       shard.at(next++) = entry;
     }
     if (fits) return;

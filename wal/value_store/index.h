@@ -7,6 +7,7 @@
 #include <optional>
 #include <vector>
 
+#include "base/fields.h"
 #include "base/id.h"
 #include "wal/value_store/location.h"
 
@@ -22,6 +23,7 @@ class ValueIndex {
   struct Entry {
     Id id;
     std::uint64_t location = 0;  // 0: empty
+    VORTEX_FIELDS(id, location)
   };
   static_assert(sizeof(Entry) == 40);
 

@@ -1,11 +1,11 @@
 #include "wal/value_store/inspect.h"
 
 #include <algorithm>
-#include <cstdarg>
-#include <cstdio>
 #include <map>
 #include <unordered_map>
 
+#include "wal/files.h"
+#include "wal/inspect.h"
 #include "wal/value_store/checkpoint.h"
 #include "wal/value_store/copy_number.h"
 #include "wal/value_store/scanner.h"
@@ -15,9 +15,7 @@ namespace vnetfs::wal::values {
 namespace {
 class Inspector final : private CheckpointVisitor {
  public:
-  Inspector(Env& env, std::string directory, InspectOptions options) : env_(env), options_(options) {
-    result_.directory = std::move(directory);
-  }
+  Inspector(Env& env, std::string directory) : env_(env) { result_.directory = std::move(directory); }
 
   Task<Result<StoreInspection>> run() {
     auto listing = co_await env_.disk().list(result_.directory);
@@ -54,18 +52,11 @@ class Inspector final : private CheckpointVisitor {
   std::string path(const std::string& name) const { return result_.directory + "/" + name; }
   void finding(std::uint32_t segment, std::uint64_t offset, std::uint64_t length, std::optional<Id> id,
                std::string what) {
-    Damage& damage = result_.findings.emplace_back();
-    damage.segment = segment;
-    damage.offset = offset;
-    damage.length = length;
-    damage.id = id;
-    damage.what = std::move(what);
+    result_.findings.push_back(Damage{id, segment, offset, length, std::move(what)});
   }
 
   Task<Status> read_segment(std::uint32_t number, std::uint64_t size) {
-    OpenOptions read_only;
-    read_only.read_only = true;
-    CO_ASSIGN_OR_RETURN(auto file, co_await env_.disk().open(path(segment_name(number)), read_only));
+    CO_ASSIGN_OR_RETURN(auto file, co_await open_read_only(env_.disk(), path(segment_name(number))));
     SegmentInspection segment;
     segment.number = number;
     segment.bytes = size;
@@ -90,12 +81,9 @@ class Inspector final : private CheckpointVisitor {
       if (item.repaired)
         finding(number, item.offset, item.length, item.record->id, "single-bit error in the record header");
       bool intact = !item.truncated;
-      if (intact && options_.verify && item.record->kind == RecordKind::value) {
+      if (intact && item.record->kind == RecordKind::value) {
         CO_ASSIGN_OR_RETURN(ByteView bytes, co_await scanner.bytes(item));
-        std::size_t prefix = item.record->prefix_bytes();
-        // The file may have been truncated meanwhile.
-        intact = bytes.size() >= prefix + item.record->length &&
-                 value_intact(bytes, bytes.subspan(prefix, item.record->length));
+        intact = record_intact(*item.record, bytes);
       }
       if (!intact) finding(number, item.offset, item.length, item.record->id, "the value does not match its checksum");
       take(segment, item);
@@ -127,14 +115,7 @@ class Inspector final : private CheckpointVisitor {
   }
 
   static ValueInspection described(const RecordHeader& header, std::uint32_t segment, std::uint64_t offset) {
-    ValueInspection value;
-    value.id = header.id;
-    value.number = header.number;
-    value.length = header.length;
-    value.form = header.form;
-    value.segment = segment;
-    value.offset = offset;
-    return value;
+    return {header.id, header.number, header.length, header.form, segment, offset};
   }
 
   void gather() {
@@ -158,9 +139,7 @@ class Inspector final : private CheckpointVisitor {
   }
 
   Task<Status> read_index() {
-    OpenOptions read_only;
-    read_only.read_only = true;
-    auto opening = co_await env_.disk().open(path(index_name(result_.index_number)), read_only);
+    auto opening = co_await open_read_only(env_.disk(), path(index_name(result_.index_number)));
     if (!opening.ok()) co_return std::move(opening).error();
     Status status = co_await read_checkpoint(**opening, *this);
     if (status.is(Code::damaged))
@@ -168,35 +147,23 @@ class Inspector final : private CheckpointVisitor {
     if (!status.ok() && !status.is(Code::damaged)) co_return status;
     co_return Status();
   }
-  Status head(const CheckpointHead&) override { return Status(); }
-  Status segment(const CheckpointSegment&) override { return Status(); }
   Status entries(std::span<const ValueIndex::Entry> entries) override {
     result_.index_entries += entries.size();
     return Status();
   }
-  Status touch(const CheckpointTouch&) override { return Status(); }
 
   Env& env_;
-  InspectOptions options_;
+
   StoreId store_{};
   StoreInspection result_;
   std::unordered_map<Id, State> states_;
 };
 
-[[gnu::format(printf, 2, 3)]] void add_line(std::string& text, const char* format, ...) {
-  char line[512];
-  va_list values;
-  va_start(values, format);
-  std::vsnprintf(line, sizeof line, format, values);
-  va_end(values);
-  text += line;
-  text += '\n';
-}
 unsigned long long wide(std::uint64_t value) { return value; }
 }  // namespace
 
-Task<Result<StoreInspection>> inspect(Env& env, std::string directory, InspectOptions options) {
-  Inspector inspector(env, std::move(directory), options);
+Task<Result<StoreInspection>> inspect(Env& env, std::string directory) {
+  Inspector inspector(env, std::move(directory));
   co_return co_await inspector.run();
 }
 

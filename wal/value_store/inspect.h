@@ -42,13 +42,8 @@ struct StoreInspection {
   std::vector<Damage> findings;  // damaged records and unreadable regions
 };
 
-struct InspectOptions {
-  bool verify = true;  // verify the checksums of the values, too
-  InspectOptions() {}
-};
-
 // Returns `not_found` if the directory is no value store. Damage is part of the result.
-Task<Result<StoreInspection>> inspect(Env& env, std::string directory, InspectOptions options = InspectOptions());
+Task<Result<StoreInspection>> inspect(Env& env, std::string directory);
 // Human-readable text: a table of segments, totals, and all damage.
 std::string to_text(const StoreInspection& inspection);
 

@@ -25,6 +25,7 @@ class KeyLock {
   }
   ~KeyLock() { release(); }
   void release();
+  explicit operator bool() const { return locks_ != nullptr; }
 
  private:
   KeyLocks* locks_ = nullptr;
@@ -36,12 +37,11 @@ class KeyLocks {
  public:
   explicit KeyLocks(Loop& loop) : loop_(loop) {}
 
-  bool try_acquire(const Id& id) { return held_.try_emplace(id).second; }
-  // Wraps a lock that try_acquire() has acquired.
-  KeyLock adopt(const Id& id) { return KeyLock(this, id); }
+  // Returns an empty lock instead of waiting.
+  KeyLock try_acquire(const Id& id) { return KeyLock(held_.try_emplace(id).second ? this : nullptr, id); }
   // Returns an error only if the task is cancelled.
   Task<Result<KeyLock>> acquire(Id id) {
-    if (try_acquire(id)) co_return KeyLock(this, id);
+    if (held_.try_emplace(id).second) co_return KeyLock(this, id);
     Waiter waiter(loop_);
     auto& line = held_[id];
     auto position = line.insert(line.end(), &waiter);
@@ -54,7 +54,6 @@ class KeyLocks {
     held_[id].erase(position);
     co_return Code::cancelled;
   }
-  std::size_t held() const { return held_.size(); }
 
  private:
   friend class KeyLock;

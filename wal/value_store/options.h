@@ -24,6 +24,9 @@ struct Damage {
   bool torn = false;
 };
 
+// True if the disk reported a read error; false if it returned wrong data.
+bool unreadable(const Damage& damage);
+
 struct ValueStoreOptions {
   // Name in logs and metrics; a process may have several stores.
   std::string name = "values";

@@ -1,7 +1,7 @@
 #include "base/log.h"
 #include "wal/value_store/core.h"
+#include "wal/value_store/options.h"
 #include "wal/value_store/scanner.h"
-#include "wal/value_store/unreadable.h"
 
 namespace vnetfs::wal::values {
 
@@ -23,7 +23,7 @@ Task<Status> save_to_quarantine(StoreCore& core, std::shared_ptr<Segment> segmen
   WindowReader reader(*file, segment->end, static_cast<std::size_t>(bytes));
   CO_ASSIGN_OR_RETURN(ByteView found, co_await reader.at(offset, static_cast<std::size_t>(bytes)));
   ByteVector raw = to_vector(found.first(std::min(found.size(), static_cast<std::size_t>(bytes))));
-  const std::string folder = core.context.path("quarantine");
+  const std::string folder = core.path("quarantine");
   CO_RETURN_IF_ERROR(co_await core.env.disk().make_directories(folder));
   std::string name = segment_name(segment->number) + "-" + std::to_string(offset) + suffix;
   CO_RETURN_IF_ERROR(co_await replace_file(core.env.disk(), folder + "/" + name, std::move(raw)));
@@ -36,7 +36,7 @@ Task<bool> disk_answers(StoreCore& core) {
   OpenOptions options;
   options.read_only = true;
   options.direct = true;
-  auto file = co_await core.env.disk().open(core.context.path("STORE"), options);
+  auto file = co_await core.env.disk().open(core.path("STORE"), options);
   if (!file.ok()) co_return false;
   Buffer block = Buffer::allocate(Buffer::kAlignment);
   auto got = co_await (*file)->read_at(0, block.writable());
@@ -57,13 +57,10 @@ Task<Status> quarantine(StoreCore& core, Id id, Location location, std::string w
   // If the bytes could not be saved, their segment is kept.
   if (!kept) segment->pinned = segment->quarantine_failed = true;
   PendingRecord note(core.env.loop());
-  note.header.kind = RecordKind::quarantine;
-  note.header.id = id;
-  note.header.form = kept ? 0 : kKeepSegment;
   // At least the copy's own number, since no newer copy can exist while its lock is held.
-  note.header.number = core.last_number().packed();
-  note.header.old_segment = segment->number;
-  note.header.old_offset = static_cast<std::uint32_t>(location.offset() / kRecordAlignment);
+  note.header = RecordHeader{.kind = RecordKind::quarantine, .number = core.last_number().packed(), .id = id};
+  note.header.form = kept ? 0 : kKeepSegment;
+  note.header.refer_to(segment->number, location.offset());
   auto header = co_await read_header(core, segment, id, location);
   if (header.ok() && core.catalog.exists(header->old_segment)) note.header.length = header->old_segment;
   Status noted = co_await core.appender->append(note);
@@ -73,19 +70,10 @@ Task<Status> quarantine(StoreCore& core, Id id, Location location, std::string w
   } else {
     core.env.log().warn(core.options.name, "cannot write a quarantine record", Field("value", id),
                         Field("error", noted.error()));
-    StoreCore::Unrecorded& left = core.unrecorded[id];
-    left.location = location;
-    left.kept = kept;
+    core.unrecorded[id] = StoreCore::Unrecorded{location, kept};
   }
-  if (reported) co_return noted;
-  Damage damage;
-  damage.id = id;
-  damage.segment = segment->number;
-  damage.offset = location.offset();
-  damage.length = location.record_bytes();
-  damage.what = std::move(what);
-  damage.kept = kept;
-  core.report(damage);
+  if (!reported)
+    core.report(Damage{id, segment->number, location.offset(), location.record_bytes(), std::move(what), kept});
   co_return noted;
 }
 
@@ -101,7 +89,7 @@ Task<Result<bool>> quarantine_if_damaged(StoreCore& core, Id id, Location locati
     if (!answers) co_return false;
     again = co_await read_value(core, segment, id, location, 0, kValueBytesMax);
   }
-  if (!again.is(Code::damaged) && !again.is(Code::io_error)) co_return false;
+  if (!maybe_damaged(again)) co_return false;
   std::string what(again.error().message());
   if (again.is(Code::io_error)) what = std::string(kReadError) + ": " + what;
   CO_RETURN_IF_ERROR(co_await quarantine(core, id, location, std::move(what)));
@@ -141,14 +129,8 @@ Task<bool> quarantine_region(StoreCore& core, std::shared_ptr<Segment> segment, 
       inside.emplace_back(entry.id, location);
   });
   for (auto& [id, location] : inside) co_await recheck(core, id, location);
-  if (!inside.empty()) co_return kept;
-  Damage damage;
-  damage.segment = segment->number;
-  damage.offset = offset;
-  damage.length = length;
-  damage.what = std::string(kReadError) + ": no readable records";
-  damage.kept = kept;
-  core.report(damage);
+  const std::string what = std::string(kReadError) + ": no readable records";
+  if (inside.empty()) core.report(Damage{std::nullopt, segment->number, offset, length, what, kept});
   co_return kept;
 }
 

@@ -37,7 +37,7 @@ struct Reclaimer::Move {
 
 Reclaimer::Reclaimer(StoreCore& core)
     : core_(core),
-      writer_(core.context),
+      writer_(core),
       rate_(core.env, core.options.reclaim_bytes_per_second, burst_of(core.options.reclaim_bytes_per_second)) {}
 
 void Reclaimer::set_rate(double bytes_per_second) { rate_.set_rate(bytes_per_second, burst_of(bytes_per_second)); }
@@ -50,12 +50,12 @@ bool Reclaimer::eligible(const Segment& segment) const {
 
 double Reclaimer::dead_share_wanted() const {
   const double share = core_.options.reclaim_dead_share;
-  if (core_.space.full(core_.catalog)) return std::min(share, kDeadShareWhenFull);
-  return core_.space.scarce(core_.catalog) ? share / 2 : share;
+  if (core_.space.full()) return std::min(share, kDeadShareWhenFull);
+  return core_.space.scarce() ? share / 2 : share;
 }
 
 bool Reclaimer::should_seal() const {
-  if (!core_.space.scarce(core_.catalog) && !core_.space.full(core_.catalog)) return false;
+  if (!core_.space.scarce()) return false;
   const double share = dead_share_wanted(), bytes = static_cast<double>(core_.options.segment_bytes / kDeadPartToSeal);
   auto worth = [share, bytes](const auto& segment) {
     const double dead = segment->dead_share();
@@ -103,9 +103,8 @@ Task<Result<ReclaimReport>> Reclaimer::step() {
   if (group.empty()) co_return report;
   std::vector<std::shared_ptr<Segment>> emptied;
   for (auto& segment : group) {
-    segment->retiring = true;
     Status status = co_await evacuate(segment, report);
-    segment->retiring = false;
+
     if (!status.ok() && !status.is(Code::damaged)) {
       writer_.seal();
       co_return std::move(status).error();
@@ -173,10 +172,7 @@ Task<Status> Reclaimer::evacuate(std::shared_ptr<Segment> segment, ReclaimReport
     }
     auto move = std::make_unique<Move>(core_.env.loop());
     CO_ASSIGN_OR_RETURN(bool needed, co_await still_needed(segment, scanner, item, move->lock, moves, report));
-    if (!needed && segment->pinned) {
-      CO_ASSIGN_OR_RETURN(needed, co_await save_if_damaged(segment, scanner, item));
-      continue;
-    }
+    if (!needed && segment->pinned) CO_RETURN_IF_ERROR(co_await save_if_damaged(segment, scanner, item));
     if (!needed) continue;
     RecordHeader& header = move->record.header;
     header = *item.record;
@@ -188,8 +184,7 @@ Task<Status> Reclaimer::evacuate(std::shared_ptr<Segment> segment, ReclaimReport
       for (std::uint32_t block = 0; block < check_blocks(header.length); ++block)
         move->record.checksums.push_back(record_checksum(record, block));
       header.number = std::max(header.number, core_.catalog.touch_number(header.id));
-      header.old_segment = segment->number;
-      header.old_offset = static_cast<std::uint32_t>(item.offset / kRecordAlignment);
+      header.refer_to(segment->number, item.offset);
     }
     bytes += static_cast<std::size_t>(item.length);
     moves.push_back(std::move(move));
@@ -217,10 +212,7 @@ Task<Result<bool>> Reclaimer::save_if_damaged(std::shared_ptr<Segment> segment, 
                                               const ScanItem& item) {
   bool saved = true;
   if (!item.record) {
-    bool torn = std::any_of(segment->torn.begin(), segment->torn.end(), [&](const TornRegion& gap) {
-      return item.offset >= gap.offset && item.offset < gap.offset + gap.length;
-    });
-    if (torn) co_return false;
+    if (segment->torn_at(item.offset)) co_return false;
     saved = co_await quarantine_region(core_, segment, item.offset, item.length, true);
   } else if (item.record->kind == RecordKind::value) {
     CO_ASSIGN_OR_RETURN(std::optional<ByteView> intact, co_await scanner.intact_value(item));
@@ -242,11 +234,8 @@ Task<Status> Reclaimer::rewrite_touches(std::shared_ptr<Segment> segment, Reclai
     Location location = core_.catalog.find(id);
     if (touch == core_.catalog.touches().end() || touch->second.ordinal != segment->ordinal || !location) continue;
     RecordHeader& header = move->record.header;
-    header.kind = RecordKind::touch;
-    header.id = id;
-    header.number = touch->second.number;
-    header.old_segment = core_.catalog.at(location.ordinal())->number;
-    header.old_offset = static_cast<std::uint32_t>(location.offset() / kRecordAlignment);
+    header = RecordHeader{.kind = RecordKind::touch, .number = touch->second.number, .id = id};
+    header.refer_to(core_.catalog.at(location.ordinal())->number, location.offset());
     Moves moves;
     moves.push_back(std::move(move));
     CO_RETURN_IF_ERROR(co_await flush(moves, report));
@@ -270,9 +259,8 @@ Task<Result<bool>> Reclaimer::still_needed(std::shared_ptr<Segment> segment, Seg
     return location && location.ordinal() == segment->ordinal && location.offset() == item.offset;
   };
   if (!lives()) co_return false;
-  if (core_.locks.try_acquire(header.id)) {
-    lock = core_.locks.adopt(header.id);
-  } else {
+  lock = core_.locks.try_acquire(header.id);
+  if (!lock) {
     // The current batch may hold the lock: a segment can contain a value and its touch.
     CO_RETURN_IF_ERROR(co_await flush(moves, report));
     CO_ASSIGN_OR_RETURN(lock, co_await core_.locks.acquire(header.id));
@@ -283,9 +271,7 @@ Task<Result<bool>> Reclaimer::still_needed(std::shared_ptr<Segment> segment, Seg
   }
   if (header.kind == RecordKind::touch) co_return true;
   CO_ASSIGN_OR_RETURN(ByteView bytes, co_await scanner.bytes(item));
-  bool intact = !item.repaired && !item.truncated && bytes.size() >= header.prefix_bytes() + header.length &&
-                value_intact(bytes, bytes.subspan(header.prefix_bytes(), header.length));
-  if (intact) co_return true;
+  if (!item.repaired && !item.truncated && record_intact(header, bytes)) co_return true;
   auto damaged = co_await quarantine_if_damaged(core_, header.id, catalog.find(header.id));
   lock.release();
   if (!damaged.ok()) co_return std::move(damaged).error();
@@ -308,13 +294,11 @@ void Reclaimer::forget(Segment& segment, ReclaimReport& report) {
   ++report.segments;
   report.bytes_freed += segment.end;
   ++core_.reclaimed_segments;
-  core_.reclaimed_bytes += segment.end;
+
   core_.env.metrics()
       .counter("vortex_value_store_reclaimed_bytes_total", "Disk space reclaimed from deleted values", core_.labels())
       .add(segment.end);
-  // Running reads keep the file open.
-  core_.files.close(segment);
-  core_.catalog.remove_segment(segment.number);
+  core_.remove_segment(segment);
 }
 
 }  // namespace vnetfs::wal::values

@@ -1,9 +1,13 @@
+
 #include "wal/value_store/recovery.h"
 
+#include <algorithm>
+#include <array>
 #include <limits>
+#include <set>
 
 #include "base/log.h"
-#include "wal/value_store/recovery_run.h"
+#include "wal/files.h"
 
 namespace vnetfs::wal::values {
 
@@ -44,7 +48,7 @@ Task<Result<OpenReport>> Recovery::run() {
   CO_RETURN_IF_ERROR(co_await read_directory());
   CO_RETURN_IF_ERROR(co_await read_store_file());
   CO_RETURN_IF_ERROR(co_await load_index());
-  CO_RETURN_IF_ERROR(co_await open_segments());
+  open_segments();
   std::uint64_t records = 0;
   for (auto& segment : core_.catalog.segments()) {
     CO_ASSIGN_OR_RETURN(std::uint64_t more, co_await measure_tail(segment));
@@ -58,20 +62,12 @@ Task<Result<OpenReport>> Recovery::run() {
   co_return std::move(report_);
 }
 
-void Recovery::note(std::vector<Damage>& list, const Segment& segment, std::uint64_t offset, std::uint64_t length,
+void Recovery::note(std::vector<Damage>& list, std::uint32_t segment, std::uint64_t offset, std::uint64_t length,
                     std::optional<Id> id, std::string what) {
-  if (list.size() >= kDamagesNamedMax) {
-    if (&list == &report_.damaged) ++report_.more_damaged;
-    return;
-  }
-  Damage damage;
-  damage.id = id;
-  damage.segment = segment.number;
-  damage.offset = offset;
-  damage.length = length;
-  damage.what = std::move(what);
-  damage.torn = &list == &report_.torn;
-  list.push_back(std::move(damage));
+  const bool torn = &list == &report_.torn;
+  if (list.size() < kDamagesNamedMax)
+    list.push_back(
+        {.id = id, .segment = segment, .offset = offset, .length = length, .what = std::move(what), .torn = torn});
 }
 
 Task<Status> Recovery::read_directory() {
@@ -90,11 +86,11 @@ Task<Status> Recovery::read_directory() {
     } else if (entry.name == "STORE") {
       store_file_found_ = true;
     } else if (entry.name.ends_with(".tmp") || entry.name.ends_with(".new")) {
-      Status removed = co_await disk.remove(core_.context.path(entry.name));
+      Status removed = co_await disk.remove(core_.path(entry.name));
       if (removed.is(Code::cancelled)) co_return removed;
     }
   }
-  auto quarantined = co_await disk.list(core_.context.path("quarantine"));
+  auto quarantined = co_await disk.list(core_.path("quarantine"));
   if (quarantined.ok())
     for (const DirectoryEntry& entry : *quarantined) core_.quarantine_bytes += entry.size;
   if (quarantined.is(Code::cancelled)) co_return Code::cancelled;
@@ -105,17 +101,17 @@ Task<Status> Recovery::read_store_file() {
   if (store_file_found_) {
     Result<StoreFile> file = Code::damaged;
     for (int attempt = 0; attempt < 2; ++attempt) {
-      auto bytes = co_await read_file(core_.env.disk(), core_.context.path("STORE"), kStoreFileBytes * 2);
+      auto bytes = co_await read_file(core_.env.disk(), core_.path("STORE"), kStoreFileBytes * 2);
       if (!bytes.ok() && !bytes.is(Code::io_error)) co_return std::move(bytes).error();
       if (!bytes.ok()) continue;
       file = decode_store_file(*bytes);
       if (file.ok() && !file->slot_damaged) break;
     }
     if (file.ok()) {
-      core_.context.store = file->store;
+      core_.store = file->store;
       epoch_seen_ = file->epoch;
       epoch_doubtful_ = file->slot_damaged;
-      core_.context.next_segment = std::max(core_.context.next_segment, file->next_segment);
+      core_.next_segment = std::max(core_.next_segment, file->next_segment);
       epoch_slot_ = 1 - file->slot;
       co_return Status();
     }
@@ -135,19 +131,14 @@ class HeadOnly final : public CheckpointVisitor {
     store = it.store;
     return Error(Code::cancelled, "the rest is not needed");
   }
-  Status segment(const CheckpointSegment&) override { return Status(); }
-  Status entries(std::span<const ValueIndex::Entry>) override { return Status(); }
-  Status touch(const CheckpointTouch&) override { return Status(); }
   std::optional<StoreId> store;
 };
 }  // namespace
 
 // The segments and index checkpoints contain the store id, too.
 Task<Status> Recovery::find_store_id() {
-  OpenOptions options;
-  options.read_only = true;
   for (std::uint32_t number : segment_numbers_) {
-    auto opening = co_await core_.env.disk().open(core_.context.path(segment_name(number)), options);
+    auto opening = co_await open_read_only(core_.env.disk(), core_.path(segment_name(number)));
     if (!opening.ok()) co_return std::move(opening).error();
     ByteVector bytes(kSegmentHeaderBytes);
     auto got = co_await (*opening)->read_at(0, MutableBytes(bytes));
@@ -155,17 +146,17 @@ Task<Status> Recovery::find_store_id() {
     auto header = decode_segment_header(ByteView(bytes).first(got.ok() ? *got : 0));
     if (header.is(Code::unsupported_version)) co_return std::move(header).error();
     if (!header.ok()) continue;
-    core_.context.store = header->store;
+    core_.store = header->store;
     co_return Status();
   }
   for (std::uint32_t number : index_numbers_) {
-    auto opening = co_await core_.env.disk().open(core_.context.path(index_name(number)), options);
+    auto opening = co_await open_read_only(core_.env.disk(), core_.path(index_name(number)));
     if (!opening.ok()) co_return std::move(opening).error();
     HeadOnly visitor;
     Status read = co_await read_checkpoint(**opening, visitor);
     if (read.is(Code::unsupported_version)) co_return read;
     if (!visitor.store) continue;
-    core_.context.store = *visitor.store;
+    core_.store = *visitor.store;
     co_return Status();
   }
   // With a new id no existing file would be readable, and all data would be lost.
@@ -174,7 +165,140 @@ Task<Status> Recovery::find_store_id() {
         Code::damaged,
         core_.directory + ": the STORE file is missing or damaged, and no other file contains the store id");
   report_.created = true;
-  core_.env.random().fill(core_.context.store);
+  core_.env.random().fill(core_.store);
+  co_return Status();
+}
+
+// --- loading the newest valid index checkpoint ---
+
+Status Recovery::head(const CheckpointHead& head) {
+  if (head.store != core_.store) return Error(Code::damaged, "the index checkpoint belongs to another store");
+  core_.next_segment = std::max(core_.next_segment, head.next_segment);
+  epoch_seen_ = std::max(epoch_seen_, head.epoch);
+  return Status();
+}
+
+Status Recovery::segment(const CheckpointSegment& described) {
+  if (described.end > kSegmentBytesMax || !number_of_.emplace(described.ordinal, described.number).second ||
+      !described_.emplace(described.number, described).second)
+    return Error(Code::damaged, "index checkpoint: invalid segment");
+  auto segment = core_.catalog.add_segment(described.number);
+  core_.catalog.grow(*segment, described.end);
+  segment->epoch = described.epoch;
+  segment->torn = described.torn;
+  segment->pinned = described.pinned();
+  segment->copied_from = std::set<std::uint32_t>(described.copied_from.begin(), described.copied_from.end());
+  return Status();
+}
+
+Status Recovery::entries(std::span<const ValueIndex::Entry> entries) {
+  // Grow the shards once for all of these entries.
+  std::array<std::uint32_t, ValueIndex::kShards> coming{};
+  for (const ValueIndex::Entry& entry : entries) ++coming[entry.id.bytes[0]];
+  for (std::size_t shard = 0; shard < coming.size(); ++shard)
+    if (coming[shard] > 1) core_.catalog.index().reserve_more(shard, coming[shard]);
+  std::shared_ptr<Segment> segment;  // of the last entry: adjacent entries are often in the same segment
+  std::uint32_t ordinal = 0;
+  for (const ValueIndex::Entry& entry : entries) {
+    Location location = Location::from_bits(entry.location);
+    if (location.length_hint() > kLengthHintMax)
+      return Error(Code::damaged, "index checkpoint: invalid length of a value");
+    if (location.ordinal() != ordinal || !segment) {
+      ordinal = location.ordinal();
+      auto number = number_of_.find(ordinal);
+      segment = number == number_of_.end() ? nullptr : core_.catalog.find_segment(number->second);
+    }
+    if (!segment) {
+      if (index_read_ || ordinal == 0)
+        return Error(Code::damaged, "index checkpoint: an entry refers to an unknown segment");
+      deferred_entries_.push_back(entry);
+      continue;
+    }
+    location = Location(segment->ordinal, location.offset(), location.length_hint());
+    if (location.offset() >= segment->end) {
+      unresolved_.push_back({entry.id, RecordPosition{segment->number, location.offset()}, location.record_bytes()});
+      std::uint64_t& durable = tails_[segment->number].durable;
+      durable = std::max(durable, location.offset() + kRecordAlignment);  // in a checkpoint, so it was synced
+    } else {
+      core_.catalog.set_location(entry.id, location);
+    }
+  }
+  return Status();
+}
+
+Status Recovery::touch(const CheckpointTouch& touch) {
+  auto number = number_of_.find(touch.ordinal);
+  Location value = Location::from_bits(touch.location);
+  auto value_number = number_of_.find(value.ordinal());
+  if (index_read_ && number == number_of_.end())
+    return Error(Code::damaged, "index checkpoint: a touch is in an unknown segment");
+  if (number == number_of_.end() || value_number == number_of_.end()) {
+    if (index_read_) return Error(Code::damaged, "index checkpoint: a touch refers to an unknown segment");
+    deferred_touches_.push_back(touch);
+    return Status();
+  }
+  auto segment = core_.catalog.find_segment(number->second);
+  if (core_.catalog.find(touch.id)) {
+    core_.catalog.set_touch(touch.id, touch.number, *segment);
+    return Status();
+  }
+  // Its value is in a segment tail, which is read later.
+  const RecordPosition position{value_number->second, value.offset()};
+  tail_[touch.id].touches.push_back({touch.number, position, segment->ordinal});
+  return Status();
+}
+
+void Recovery::forget_index() {
+  core_.catalog.clear();
+  tails_.clear();
+  deferred_entries_.clear();
+  deferred_touches_.clear();
+  described_.clear();
+  number_of_.clear();
+  unresolved_.clear();
+  tail_.clear();
+}
+
+// Entries and touches that came before the description of their segment.
+Status Recovery::apply_deferred_items() {
+  index_read_ = true;
+  auto entries_left = std::exchange(deferred_entries_, {});
+  RETURN_IF_ERROR(entries(entries_left));
+  for (const CheckpointTouch& item : std::exchange(deferred_touches_, {})) RETURN_IF_ERROR(touch(item));
+  return Status();
+}
+
+Task<Status> Recovery::load_index() {
+  std::sort(index_numbers_.rbegin(), index_numbers_.rend());
+  for (std::uint32_t number : index_numbers_) {
+    const std::string path = core_.path(index_name(number));
+    auto opening = co_await open_read_only(core_.env.disk(), path);
+    if (!opening.ok()) co_return std::move(opening).error();
+    Status read;
+    for (int attempt = 0; attempt < 2; ++attempt) {
+      index_read_ = false;
+      read = co_await read_checkpoint(**opening, *this);
+      if (read.ok()) read = apply_deferred_items();
+      if (!maybe_damaged(read)) break;
+      forget_index();
+    }
+    // Numbers are never reused, not even those of damaged checkpoints.
+    core_.index_number = std::max(core_.index_number, number);
+    core_.indexes = index_numbers_;
+    if (read.ok()) {
+      report_.index_number = number;
+      core_.space.set_index_bytes(core_.catalog.checkpoint_bytes());
+      co_return Status();
+    }
+    if (!maybe_damaged(read)) co_return read;
+    core_.env.log().error(core_.options.name,
+                          "the index checkpoint is damaged; trying an older one or reading all segments",
+                          Field("path", path), Field("error", read.error()));
+    report_.index_damaged = true;
+    Damage damage;
+    damage.what = index_name(number) + ": " + std::string(read.error().message());
+    report_.damaged.push_back(std::move(damage));
+  }
   co_return Status();
 }
 
@@ -187,25 +311,21 @@ Task<Status> Recovery::raise_epoch() {
     co_return Error(Code::bad_config, "the value store was already opened in epoch " + std::to_string(epoch_seen_) +
                                           "; the epoch must be higher, not " + std::to_string(epoch));
   if (epoch > CopyNumber::kEpochMax) co_return Error(Code::bad_config, "the epoch exceeds its maximum");
-  core.context.epoch = epoch;
-  const std::string path = core.context.path("STORE");
+  core.epoch = epoch;
+  const std::string path = core.path("STORE");
   if (!store_file_found_) {
     // The directory and its parents may be new.
-    for (std::string above = core.directory; above != "." && above != "/";) {
-      std::size_t slash = above.rfind('/');
-      above = slash == std::string::npos ? "." : slash == 0 ? "/" : above.substr(0, slash);
-      CO_RETURN_IF_ERROR(co_await core.env.disk().sync_directory(above));
-    }
+    CO_RETURN_IF_ERROR(co_await sync_parents(core.env.disk(), core.directory));
     StoreFile file;
-    file.store = core.context.store;
+    file.store = core.store;
     file.epoch = epoch;
-    file.next_segment = core.context.next_segment;
+    file.next_segment = core.next_segment;
     co_return co_await replace_file(core.env.disk(), path, encode_store_file(file));
   }
   // Written in place, so that it works on a full disk. The other slot keeps the previous epoch in case of a torn write.
   auto opening = co_await core.env.disk().open(path, OpenOptions());
   if (!opening.ok()) co_return std::move(opening).error();
-  ByteVector sector = encode_epoch_slot(epoch, core.context.next_segment);
+  ByteVector sector = encode_epoch_slot(epoch, core.next_segment);
   const ByteView piece(sector);
   const std::uint64_t offset = kStoreSectorBytes * static_cast<std::size_t>(1 + epoch_slot_);
   co_return co_await (*opening)->write_durable(offset, std::span(&piece, 1));
@@ -228,9 +348,7 @@ Task<Status> Recovery::make_durable() {
     segment->durable = segment->end;
   }
   if (segment_numbers_.empty()) co_return Status();
-  Status synced = co_await core_.env.disk().sync_directory(core_.directory);
-  if (!synced.ok()) core_.fail(synced.error());
-  co_return synced;
+  co_return co_await core_.sync_directory();
 }
 
 // After a failed sync the kernel considers the unsynced pages clean and never writes them. So every record that may not

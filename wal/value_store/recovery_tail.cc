@@ -1,10 +1,10 @@
-// Recovery, part 2: reads the segment tails, which the index checkpoint does not cover.
+// Recovery reads the segment tails, which the index checkpoint does not cover.
 #include <algorithm>
 #include <array>
 #include <set>
 #include <unordered_set>
 
-#include "wal/value_store/recovery_run.h"
+#include "wal/value_store/recovery.h"
 
 namespace vnetfs::wal::values {
 
@@ -12,15 +12,12 @@ namespace {
 // Passes are selected by the first two bytes of an id.
 constexpr std::uint64_t kPassesMax = 64 * kKiB;
 
-RecordPosition old_partition_key(const RecordHeader& header) {
-  RecordPosition position;
-  position.segment = header.old_segment;
-  position.offset = std::uint64_t(header.old_offset) * kRecordAlignment;
-  return position;
+RecordPosition old_position(const RecordHeader& header) {
+  return {header.old_segment, std::uint64_t(header.old_offset) * kRecordAlignment};
 }
 }  // namespace
 
-Task<Status> Recovery::open_segments() {
+void Recovery::open_segments() {
   for (auto& [number, described] : described_)
     for (const CheckpointTombstones& entry : described.tombstones)
       core_.catalog.keep_tombstones(*core_.catalog.find_segment(number), entry.first_holder, entry.second_holder,
@@ -28,9 +25,9 @@ Task<Status> Recovery::open_segments() {
   for (std::uint32_t number : segment_numbers_) {
     auto segment = core_.catalog.find_segment(number);
     if (!segment) segment = core_.catalog.add_segment(number);
-    segment->path = core_.context.path(segment_name(number));
-    segment->checksum_seed = segment_checksum_seed(core_.context.store, number);
-    core_.context.next_segment = std::max(core_.context.next_segment, number + 1);
+    segment->path = core_.path(segment_name(number));
+    segment->checksum_seed = segment_checksum_seed(core_.store, number);
+    core_.next_segment = std::max(core_.next_segment, number + 1);
   }
   // Values whose file is missing or too short are lost, unless a tail has another copy.
   std::vector<Id> gone;
@@ -39,12 +36,8 @@ Task<Status> Recovery::open_segments() {
     const std::uint32_t number = core_.catalog.at(location.ordinal())->number;
     auto size = sizes_.find(number);
     if (size != sizes_.end() && location.offset() + kRecordHeaderBytes <= size->second) return;
-    UnresolvedEntry& unresolved = unresolved_.emplace_back();
-    unresolved.id = entry.id;
-    unresolved.position.segment = number;
-    unresolved.position.offset = location.offset();
-    unresolved.length = location.record_bytes();
-    unresolved.file_gone = true;
+    const RecordPosition position{number, location.offset()};
+    unresolved_.push_back({.id = entry.id, .position = position, .length = location.record_bytes(), .file_gone = true});
     gone.push_back(entry.id);
   });
   for (const Id& id : gone) core_.catalog.forget(id);
@@ -56,7 +49,6 @@ Task<Status> Recovery::open_segments() {
   // Missing files without live values were reclaimed after the checkpoint.
   for (auto& segment : core_.catalog.segments())
     if (segment->path.empty()) core_.catalog.remove_segment(segment->number);
-  co_return Status();
 }
 
 // The index checkpoint has the copy numbers of touches whose files are missing. They are kept as if the touch records
@@ -86,8 +78,7 @@ void Recovery::relocate_missing_touches() {
     auto home = core_.catalog.at(core_.catalog.find(id).ordinal());
     core_.catalog.set_touch(id, number, *home);
   }
-  for (std::uint32_t number : missing)
-    note(report_.damaged, *core_.catalog.find_segment(number), 0, 0, std::nullopt, "the segment file is missing");
+  for (std::uint32_t number : missing) note(report_.damaged, number, 0, 0, std::nullopt, "the segment file is missing");
 }
 
 Task<Result<std::uint64_t>> Recovery::find_durable_end(std::shared_ptr<Segment> segment, std::shared_ptr<File> file) {
@@ -125,7 +116,7 @@ Task<Result<std::uint64_t>> Recovery::measure_tail(std::shared_ptr<Segment> segm
     segment->sealed = true;
     segment->durable = segment->end;
     if (size < segment->end)
-      note(report_.damaged, *segment, size, segment->end - size, std::nullopt, "the segment file is too short");
+      note(report_.damaged, segment->number, size, segment->end - size, std::nullopt, "the segment file is too short");
     co_return 0;
   }
   CO_ASSIGN_OR_RETURN(std::shared_ptr<File> file, co_await core_.files.open(segment));
@@ -134,7 +125,7 @@ Task<Result<std::uint64_t>> Recovery::measure_tail(std::shared_ptr<Segment> segm
   bool header_damaged = false;
   if (segment->end == 0) {
     CO_ASSIGN_OR_RETURN(std::optional<SegmentHeader> header, co_await read_segment_header(*file, size));
-    if (header && (header->store != core_.context.store || header->number != segment->number))
+    if (header && (header->store != core_.store || header->number != segment->number))
       co_return Error(Code::damaged, segment->path + " belongs to another store, or was renamed");
     if (header) segment->epoch = header->epoch;
     range.begin = kSegmentHeaderBytes;
@@ -143,7 +134,7 @@ Task<Result<std::uint64_t>> Recovery::measure_tail(std::shared_ptr<Segment> segm
   epoch_seen_ = std::max(epoch_seen_, segment->epoch);
   CO_ASSIGN_OR_RETURN(std::uint64_t records, co_await find_durable_end(segment, file));
   if (header_damaged && range.durable > 0)
-    note(report_.damaged, *segment, 0, kSegmentHeaderBytes, std::nullopt, "segment header damaged");
+    note(report_.damaged, segment->number, 0, kSegmentHeaderBytes, std::nullopt, "segment header damaged");
   co_return records;
 }
 
@@ -197,7 +188,7 @@ Task<Status> Recovery::read_tail(std::shared_ptr<Segment> segment) {
 
 void Recovery::take_gap(Segment& segment, const ScanItem& item) {
   const bool damaged = item.unreadable || item.offset < tails_[segment.number].durable;
-  note(damaged ? report_.damaged : report_.torn, segment, item.offset, item.length, std::nullopt,
+  note(damaged ? report_.damaged : report_.torn, segment.number, item.offset, item.length, std::nullopt,
        item.unreadable ? "disk read error" : "no readable records");
   if (damaged) {
     segment.pinned = true;
@@ -214,8 +205,8 @@ Task<Status> Recovery::take_record(Segment& segment, SegmentScanner& scanner, co
   if (pass_ == 0) {
     ++report_.records_read;
     if (item.repaired) ++report_.repaired;
-    core_.context.tail_records++;
-    core_.context.tail_bytes += item.length;
+    core_.tail_records++;
+    core_.tail_bytes += item.length;
     // Never reuse an epoch that occurs in a record, even if the STORE file is outdated.
     epoch_seen_ = std::max(epoch_seen_, CopyNumber::unpack(header.number).epoch);
     if (header.erases()) take_erasure(segment, header);
@@ -226,11 +217,11 @@ Task<Status> Recovery::take_record(Segment& segment, SegmentScanner& scanner, co
   if (header.kind == RecordKind::touch) {
     TailState::TouchSeen& seen = state.touches.emplace_back();
     seen.number = header.number;
-    seen.value = old_partition_key(header);
+    seen.value = old_position(header);
     seen.ordinal = segment.ordinal;
   } else if (header.number >= state.erased_to) {
     state.erased_to = header.number;
-    state.erased = old_partition_key(header);
+    state.erased = old_position(header);
   }
   co_return Status();
 }
@@ -251,7 +242,7 @@ Task<Status> Recovery::take_value(Segment& segment, SegmentScanner& scanner, con
     unreadable = scanner.unreadable(item);
   }
   if (!intact) {
-    note(synced || unreadable ? report_.damaged : report_.torn, segment, item.offset, item.length, header.id,
+    note(synced || unreadable ? report_.damaged : report_.torn, segment.number, item.offset, item.length, header.id,
          unreadable ? "disk read error" : "the value does not match its checksum");
     co_return Status();
   }
@@ -260,7 +251,7 @@ Task<Status> Recovery::take_value(Segment& segment, SegmentScanner& scanner, con
   TailState::Value& value = tail_[header.id].values.emplace_back();
   value.number = header.number;
   value.location = Location(segment.ordinal, item.offset, header.length);
-  value.old = old_partition_key(header);
+  value.old = old_position(header);
   // It enters the index and is then quarantined like any other damaged copy.
   if (item.repaired) report_.to_quarantine.emplace_back(header.id, value.location);
   co_return Status();
@@ -276,9 +267,7 @@ void Recovery::report_lost_entries() {
     auto state = tail_.find(it.id);
     if (state != tail_.end() && (!state->second.values.empty() || state->second.erased_to != 0)) return true;
     if (told.count(it.id) != 0) return true;
-    Segment segment;
-    segment.number = it.position.segment;
-    note(report_.damaged, segment, it.position.offset, it.length, it.id,
+    note(report_.damaged, it.position.segment, it.position.offset, it.length, it.id,
          it.file_gone ? "the segment file is missing or too short" : "no readable records");
     return true;
   };
@@ -289,7 +278,7 @@ Task<Result<std::optional<std::uint64_t>>> Recovery::number_at(Id id, Location l
   auto segment = core_.catalog.at(location.ordinal());
   auto header = co_await read_header(core_, segment, id, location);
   if (header.ok()) co_return std::optional<std::uint64_t>(header->number);
-  if (!header.is(Code::damaged) && !header.is(Code::io_error)) co_return std::move(header).error();
+  if (!maybe_damaged(header)) co_return std::move(header).error();
   co_return std::optional<std::uint64_t>();
 }
 
@@ -367,7 +356,7 @@ Task<Status> Recovery::merge(Id id, TailState state) {
         co_return Status();
       }
       if (!written && number < best_number)
-        note(report_.damaged, *catalog.at(indexed.ordinal()), position.offset, indexed.record_bytes(), std::nullopt,
+        note(report_.damaged, position.segment, position.offset, indexed.record_bytes(), std::nullopt,
              "the record header is damaged; another copy exists");
       number = std::max(number, written.value_or(0));
     }

@@ -10,8 +10,7 @@
 
 namespace vnetfs::wal::values {
 
-// Maximum number of damage reports that are listed individually; further ones are only counted. The inventory of the
-// store's user finds them all.
+// Maximum number of damage reports that are listed. The inventory of the store's user finds all lost values.
 inline constexpr std::size_t kDamagesNamedMax = 64 * kKiB;
 
 // The result of opening a store.
@@ -24,7 +23,6 @@ struct OpenReport {
   std::uint64_t records_held = 0;                      // maximum number of values held in memory
   std::uint64_t repaired = 0;                          // headers in which a single-bit error was corrected
   std::vector<Damage> damaged;                         // was synced once and is damaged now
-  std::uint64_t more_damaged = 0;                      // beyond kDamagesNamedMax
   std::vector<std::pair<Id, Location>> to_quarantine;  // values with corrected headers
   std::vector<Damage> torn;                            // written at the end of the last run, possibly never synced
 };

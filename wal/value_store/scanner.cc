@@ -22,7 +22,7 @@ Task<Result<std::size_t>> WindowReader::fill(std::uint64_t offset, std::size_t w
   MutableBytes into = MutableBytes(buffer_).first(wanted);
   auto whole = co_await file_.read_at(offset, into);
   if (whole.ok()) readable(offset, offset + *whole);
-  if (whole.ok() || !whole.is(Code::io_error)) co_return whole;
+  if (!whole.is(Code::io_error)) co_return whole;
   std::size_t have = 0;
   while (have < wanted) {
     const std::uint64_t at = offset + have, block = at / kReadBlock * kReadBlock;
@@ -123,12 +123,9 @@ Task<Result<ByteView>> SegmentScanner::bytes(const ScanItem& item) {
 }
 
 Task<Result<std::optional<ByteView>>> SegmentScanner::intact_value(const ScanItem& item) {
-  const RecordHeader& header = *item.record;
   for (int attempt = 0; attempt < kReads; ++attempt) {
     CO_ASSIGN_OR_RETURN(ByteView all, co_await bytes(item));
-    if (all.size() >= header.prefix_bytes() + header.length && decode_record(all, checksum_seed_) &&
-        value_intact(all, all.subspan(header.prefix_bytes(), header.length)))
-      co_return std::optional<ByteView>(all);
+    if (decode_record(all, checksum_seed_) && record_intact(*item.record, all)) co_return all;
     reader_.discard();
   }
   co_return std::optional<ByteView>();

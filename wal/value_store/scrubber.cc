@@ -19,14 +19,11 @@ class Scrub {
 
   Task<Result<ScrubReport>> run() {
     const std::uint64_t damage_count = core_.damage_count;
-    std::uint32_t next = options_.from.segment;
-    for (;;) {
-      std::shared_ptr<Segment> segment = first_from(next);
-      if (!segment) break;
+
+    for (auto segment = first_from(options_.from.segment); segment; segment = first_from(segment->number + 1)) {
       std::uint64_t begin = segment->number == options_.from.segment ? options_.from.offset : 0;
       CO_RETURN_IF_ERROR(co_await read_segment(segment, std::max<std::uint64_t>(begin, kSegmentHeaderBytes)));
       ++report_.segments;
-      next = segment->number + 1;
     }
     report_.damaged = core_.damage_count - damage_count;
     co_return report_;
@@ -39,7 +36,7 @@ class Scrub {
     return nullptr;
   }
   Task<Status> read_segment(std::shared_ptr<Segment> segment, std::uint64_t begin);
-  Task<Status> look_at(std::shared_ptr<Segment> segment, SegmentScanner& scanner, const ScanItem& item);
+  Task<Status> verify_record(std::shared_ptr<Segment> segment, SegmentScanner& scanner, const ScanItem& item);
   Task<bool> still_unreadable(std::shared_ptr<Segment> segment, std::shared_ptr<File> file, ScanItem item);
 
   StoreCore& core_;
@@ -52,8 +49,7 @@ Task<Status> Scrub::read_segment(std::shared_ptr<Segment> segment, std::uint64_t
   auto opening = co_await core_.files.open(segment);
   // Reclaimed meanwhile.
   if (opening.is(Code::not_found)) co_return Status();
-  if (!opening.ok()) co_return std::move(opening).error();
-  std::shared_ptr<File> file = std::move(opening).value();
+  CO_ASSIGN_OR_RETURN(std::shared_ptr<File> file, std::move(opening));
   SegmentScanner scanner(*file, segment->checksum_seed, begin, segment->durable, kWindowBytes);
   std::uint64_t paid = 0;
   ScanItem item;
@@ -61,21 +57,15 @@ Task<Status> Scrub::read_segment(std::shared_ptr<Segment> segment, std::uint64_t
     CO_ASSIGN_OR_RETURN(bool more, co_await scanner.next(item));
     if (!more) break;
     if (item.record) {
-      CO_RETURN_IF_ERROR(co_await look_at(segment, scanner, item));
+      CO_RETURN_IF_ERROR(co_await verify_record(segment, scanner, item));
     } else {
       bool unreadable = co_await still_unreadable(segment, file, item);
       if (!unreadable) continue;
-      bool saved = co_await quarantine_region(core_, segment, item.offset, item.length, false);
-      static_cast<void>(saved);
+      co_await quarantine_region(core_, segment, item.offset, item.length, false);
     }
     if (std::uint64_t due = scanner.bytes_read() - paid; due >= kWindowBytes) {
       paid += due;
-      if (options_.on_position) {
-        ScrubPosition position;
-        position.segment = segment->number;
-        position.offset = scanner.position();
-        options_.on_position(position);
-      }
+      if (options_.on_position) options_.on_position(ScrubPosition{segment->number, scanner.position()});
       CO_RETURN_IF_ERROR(co_await rate_.take(static_cast<double>(due)));
     }
   }
@@ -83,20 +73,19 @@ Task<Status> Scrub::read_segment(std::shared_ptr<Segment> segment, std::uint64_t
   co_return co_await rate_.take(static_cast<double>(scanner.bytes_read() - paid));
 }
 
-Task<Status> Scrub::look_at(std::shared_ptr<Segment> segment, SegmentScanner& scanner, const ScanItem& item) {
+Task<Status> Scrub::verify_record(std::shared_ptr<Segment> segment, SegmentScanner& scanner, const ScanItem& item) {
   const RecordHeader header = *item.record;
   if (header.kind != RecordKind::value) co_return Status();
   Location location = core_.catalog.find(header.id);
   if (!location || location.ordinal() != segment->ordinal || location.offset() != item.offset) co_return Status();
   CO_ASSIGN_OR_RETURN(ByteView bytes, co_await scanner.bytes(item));
   ++report_.values;
-  const bool whole = !item.repaired && bytes.size() >= header.prefix_bytes() + header.length;
-  ByteView value = whole ? bytes.subspan(header.prefix_bytes(), header.length) : ByteView();
-  if (!whole || !value_intact(bytes, value)) {
+  if (item.repaired || !record_intact(header, bytes)) {
     co_await recheck(core_, header.id, location);
     co_return Status();
   }
   if (!options_.matches_id) co_return Status();
+  const ByteView value = bytes.subspan(header.prefix_bytes(), header.length);
   auto work = [this, &header, value] { return options_.matches_id(header.id, header.form, value); };
   bool right = co_await core_.env.pool().run(work);
   if (right) co_return Status();
@@ -109,8 +98,7 @@ Task<Status> Scrub::look_at(std::shared_ptr<Segment> segment, SegmentScanner& sc
 }
 
 Task<bool> Scrub::still_unreadable(std::shared_ptr<Segment> segment, std::shared_ptr<File> file, ScanItem item) {
-  for (const TornRegion& gap : segment->torn)
-    if (item.offset >= gap.offset && item.offset < gap.offset + gap.length) co_return false;
+  if (segment->torn_at(item.offset)) co_return false;
   SegmentScanner again(*file, segment->checksum_seed, item.offset, item.offset + item.length, kWindowBytes);
   ScanItem second;
   auto more = co_await again.next(second);

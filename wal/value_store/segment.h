@@ -1,6 +1,7 @@
 // The state of one segment file.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -34,7 +35,6 @@ struct Segment {
   std::uint64_t durable = 0;       // end of the synced part
   bool dirty = false;              // has unsynced changes, so the file stays open
   bool sealed = false;             // immutable: nothing more is written to it
-  bool retiring = false;           // being reclaimed
   bool pinned = false;             // holds damaged bytes that are not in quarantine yet, so it must be kept
   bool quarantine_failed = false;  // quarantining them has failed since the last start
   bool open_failed = false;        // reclaiming could not open it since the last start
@@ -50,6 +50,10 @@ struct Segment {
   std::set<std::uint32_t> copied_from;
   std::vector<TornRegion> torn;
 
+  bool torn_at(std::uint64_t offset) const {
+    return std::ranges::any_of(torn,
+                               [=](auto& gap) { return offset >= gap.offset && offset < gap.offset + gap.length; });
+  }
   bool empty() const { return values == 0 && touches == 0 && tombstone_count == 0; }
   std::uint64_t live_total() const { return live_bytes + tombstone_count * kRecordHeaderBytes; }
   // Share of dead bytes among the records. 0 for a segment that reclaiming has just filled.

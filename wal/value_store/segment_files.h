@@ -11,8 +11,7 @@ namespace vnetfs::wal::values {
 
 class SegmentFiles {
  public:
-  SegmentFiles(Env& env, Catalog& catalog, std::string directory, std::size_t open_max)
-      : env_(env), catalog_(catalog), directory_(std::move(directory)), open_max_(open_max) {}
+  SegmentFiles(Env& env, Catalog& catalog, std::size_t open_max) : env_(env), catalog_(catalog), open_max_(open_max) {}
 
   // Returns null if the file must be opened first.
   std::shared_ptr<File> opened(Segment& segment) {
@@ -29,7 +28,7 @@ class SegmentFiles {
 
   Env& env_;
   Catalog& catalog_;
-  std::string directory_;
+
   std::size_t open_max_;
   std::size_t open_ = 0;
   std::uint64_t ticks_ = 0;

@@ -14,8 +14,8 @@ namespace vnetfs::wal::values {
 
 class Space {
  public:
-  Space(Env& env, std::string directory, const ValueStoreOptions& options)
-      : env_(env), directory_(std::move(directory)), options_(options) {}
+  Space(Env& env, std::string directory, const ValueStoreOptions& options, const Catalog& catalog)
+      : env_(env), directory_(std::move(directory)), options_(options), catalog_(catalog) {}
 
   // Space reserved for a write that has not reached the disk; released on destruction.
   class Claim {
@@ -45,22 +45,22 @@ class Space {
   // Reserves space. Returns `no_space` if the free space would fall below the reserve, or the store would exceed its
   // capacity. The reserve includes the next index checkpoint, without which nothing could be reclaimed. Asks the disk
   // from time to time.
-  Task<Result<Claim>> claim(std::uint64_t bytes, const Catalog& catalog);
+  Task<Result<Claim>> claim(std::uint64_t bytes);
   // The same without asking the disk. Returns an empty claim unless there is certainly enough space.
-  Claim try_claim(std::uint64_t bytes, const Catalog& catalog);
+  Claim try_claim(std::uint64_t bytes);
   void wrote(std::uint64_t bytes) { written_ += bytes; }
   // Size of the current index checkpoint.
   void set_index_bytes(std::uint64_t bytes) { index_file_bytes_ = bytes; }
   // Estimated free space.
   std::uint64_t left() const { return last_.available > taken() ? last_.available - taken() : 0; }
   // Space is scarce: the disk is nearly full, or the store has nearly reached its capacity.
-  bool scarce(const Catalog& catalog) const {
+  bool scarce() const {
     const std::uint64_t margin = 2 * options_.reserve_bytes;
     const bool disk_scarce = left() < margin + needed_by_others();
-    return known_ && (disk_scarce || over_capacity(std::min(options_.capacity_bytes / 8, margin), catalog));
+    return known_ && (disk_scarce || over_capacity(std::min(options_.capacity_bytes / 8, margin)));
   }
   // Values were refused, and space is still scarce.
-  bool full(const Catalog& catalog) const { return refused_ && scarce(catalog); }
+  bool full() const { return refused_ && scarce(); }
   DiskSpace last() const { return last_; }
 
  private:
@@ -73,18 +73,19 @@ class Space {
   std::uint64_t unseen() const { return written_ - seen_; }
   std::uint64_t taken() const { return unseen() + claimed_; }
   // The new index checkpoint is written before the old one is deleted.
-  bool fits(std::uint64_t bytes, const Catalog& catalog) const {
-    const std::uint64_t next = catalog.checkpoint_bytes();
+  bool fits(std::uint64_t bytes) const {
+    const std::uint64_t next = catalog_.checkpoint_bytes();
     const std::uint64_t reserve = options_.reserve_bytes + needed_by_others();
     return left() >= reserve + next + (next - std::min(next, index_file_bytes_)) + bytes;
   }
-  bool over_capacity(std::uint64_t bytes, const Catalog& catalog) const {
-    return options_.capacity_bytes != 0 && catalog.stored_bytes() + claimed_ + bytes > options_.capacity_bytes;
+  bool over_capacity(std::uint64_t bytes) const {
+    return options_.capacity_bytes != 0 && catalog_.stored_bytes() + claimed_ + bytes > options_.capacity_bytes;
   }
 
   Env& env_;
   std::string directory_;
   const ValueStoreOptions& options_;
+  const Catalog& catalog_;
   DiskSpace last_;
   std::uint64_t written_ = 0;  // since the store was opened
   std::uint64_t seen_ = 0;     // included in the last answer of the disk

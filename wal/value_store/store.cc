@@ -23,30 +23,21 @@ constexpr Duration kAfterError = seconds(5);
 // Write a checkpoint when the new records reach this share of the store, since the index takes 40 bytes for each value.
 constexpr std::uint64_t kCheckpointRecordShare = 4;
 constexpr std::uint64_t kCheckpointByteShare = 8;
-// Bytes to read from the page cache before other tasks get their turn.
+// Bytes to read from the page cache before other tasks run.
 constexpr std::uint64_t kQuickBytesMax = 256 * kKiB;
 
 Value value_of(StoredValue&& stored, std::uint64_t touched) {
-  Value value;
-  value.bytes = std::move(stored.bytes);
-  value.length = stored.header.length;
-  value.form = stored.header.form;
-  value.number = CopyNumber::unpack(std::max(stored.header.number, touched));
-  return value;
+  const CopyNumber number = CopyNumber::unpack(std::max(stored.header.number, touched));
+  return Value{std::move(stored.bytes), stored.header.length, stored.header.form, number};
 }
 
 // Reserves space for a write. If there is none, wakes the maintenance task to reclaim some.
 Task<Result<Space::Claim>> admit(StoreCore& core, Event& maintenance, std::uint64_t bytes) {
-  auto claim = co_await core.space.claim(bytes, core.catalog);
+  auto claim = co_await core.space.claim(bytes);
   if (claim.is(Code::no_space) && core.options.background) maintenance.notify_all();
   co_return claim;
 }
 
-// The value may be damaged and must be checked.
-template <class T>
-bool maybe_damaged(const Result<T>& result) {
-  return result.is(Code::damaged) || result.is(Code::io_error);
-}
 }  // namespace
 
 // Counts running client operations, for which stop() waits.
@@ -75,7 +66,7 @@ void ValueStore::operation_ended() {
 
 ValueStore::ValueStore(Env& env, std::string directory, ValueStoreOptions options)
     : core_(std::make_unique<StoreCore>(env, std::move(directory), std::move(options))),
-      report_(std::make_unique<OpenReport>()),
+
       drained_(env.loop()),
       maintenance_(env.loop()),
       group_(env.loop()) {}
@@ -100,25 +91,23 @@ Task<Status> ValueStore::start() {
   StoreCore& core = *core_;
   Disk& disk = core.env.disk();
   CO_RETURN_IF_ERROR(co_await disk.make_directories(core.directory));
-  CO_ASSIGN_OR_RETURN(core.lock, co_await disk.lock(core.context.path("LOCK")));
-  CO_ASSIGN_OR_RETURN(*report_, co_await recover(core));
+  CO_ASSIGN_OR_RETURN(core.lock, co_await disk.lock(core.path("LOCK")));
+  CO_ASSIGN_OR_RETURN(report_, co_await recover(core));
   CO_RETURN_IF_ERROR(co_await core.space.refresh());
-  core.appender = std::make_unique<Appender>(core.context);
+  core.appender = std::make_unique<Appender>(core);
   reclaimer_ = std::make_unique<Reclaimer>(core);
-  core.context.on_tail_growth = [this] {
+  core.on_tail_growth = [this] {
     if (core_->options.background && checkpoint_due()) maintenance_.notify_all();
   };
-  for (const Damage& damage : report_->damaged) core.report(damage);
+  for (const Damage& damage : report_.damaged) core.report(damage);
   // Some of these values may have been synced just before the last process ended; only the user of the store can tell.
-  for (const Damage& damage : report_->torn)
+  for (const Damage& damage : report_.torn)
     if (damage.id && !core.catalog.find(*damage.id)) core.report(damage);
-  for (auto& [id, location] : report_->to_quarantine) {
-    co_await values::recheck(core, id, location);
-  }
-  core.env.log().info(core.options.name, "open", Field("directory", core.directory), Field("epoch", core.context.epoch),
+  for (auto& [id, location] : report_.to_quarantine) co_await values::recheck(core, id, location);
+  core.env.log().info(core.options.name, "open", Field("directory", core.directory), Field("epoch", core.epoch),
                       Field("values", core.catalog.index().size()), Field("segments", core.catalog.segment_count()),
-                      Field("tail_records", report_->records_read), Field("damaged", report_->damaged.size()),
-                      Field("torn", report_->torn.size()));
+                      Field("tail_records", report_.records_read), Field("damaged", report_.damaged.size()),
+                      Field("torn", report_.torn.size()));
   if (core.options.background) group_.spawn(maintain());
   co_return core.usable();
 }
@@ -132,7 +121,7 @@ Task<Status> ValueStore::stop() {
   co_await group_.join();  // started by the last operations
   co_await core.appender->stop();
   Status status = co_await core.syncer.sync();
-  if (status.ok() && core.context.tail_records > 0) status = co_await core.checkpoint();
+  if (status.ok() && core.tail_records > 0) status = co_await core.checkpoint();
   co_await core.syncer.stop();
   for (auto& segment : core.catalog.segments()) core.files.close(*segment);
   core.lock.reset();
@@ -151,12 +140,11 @@ Task<Result<PutResult>> ValueStore::put(Id id, Buffer bytes, std::uint16_t form,
     if (core_->writing.waiting() >= kWaitingPutsMax) co_return Error(Code::busy).with_retry_after(kBusyRetryMs);
     CO_ASSIGN_OR_RETURN(permit, co_await core_->writing.acquire(bytes.size() + kRecordHeaderBytes));
   }
-  if (core_->locks.try_acquire(id)) {
-    KeyLock lock = core_->locks.adopt(id);
-    co_return co_await put_locked(id, std::move(bytes), form, matches);
+  KeyLock lock = core_->locks.try_acquire(id);
+  if (!lock) {
+    CO_ASSIGN_OR_RETURN(lock, co_await core_->locks.acquire(id));
+    CO_RETURN_IF_ERROR(core_->usable());
   }
-  CO_ASSIGN_OR_RETURN(KeyLock lock, co_await core_->locks.acquire(id));
-  CO_RETURN_IF_ERROR(core_->usable());
   co_return co_await put_locked(id, std::move(bytes), form, matches);
 }
 
@@ -169,7 +157,7 @@ Task<Result<PutResult>> ValueStore::put_locked(Id id, Buffer bytes, std::uint16_
     if (touched) co_return *touched;
   }
   const std::uint64_t size = value_record_bytes(static_cast<std::uint32_t>(bytes.size()));
-  Space::Claim claim = core.space.try_claim(size, core.catalog);
+  Space::Claim claim = core.space.try_claim(size);
   if (!claim) {
     CO_ASSIGN_OR_RETURN(claim, co_await admit(core, maintenance_, size));
   }
@@ -185,13 +173,10 @@ Task<Result<PutResult>> ValueStore::put_locked(Id id, Buffer bytes, std::uint16_
   result.number = core.next_number();
   result.length = static_cast<std::uint32_t>(bytes.size());
   result.form = form;
-  record.header.id = id;
-  record.header.form = form;
-  record.header.length = result.length;
-  record.header.number = result.number.packed();
-  core.verified.forget(id);
+  record.header = RecordHeader{.form = form, .number = result.number.packed(), .id = id, .length = result.length};
+  core.verified.erase(id);
   CO_RETURN_IF_ERROR(co_await core.appender->append(record));
-  if (matches) core.verified.add(id);
+  if (matches) core.verified.put(id, true);
   co_return result;
 }
 
@@ -210,7 +195,7 @@ Task<Result<std::optional<PutResult>>> ValueStore::touch_locked(Id id, Buffer kn
     co_return Error(Code::io_error, "transient read error");
   }
   if (!stored.ok()) co_return std::move(stored).error();
-  if (core.options.matches_id && !core.verified.has(id)) {
+  if (core.options.matches_id && !core.verified.contains(id)) {
     // Comparing bytes is much faster than computing an id.
     auto work = [&core, &id, &known, form = stored->header.form, value = stored->bytes] {
       return (!known.empty() && equal(known.view(), value.view())) || core.options.matches_id(id, form, value);
@@ -220,7 +205,7 @@ Task<Result<std::optional<PutResult>>> ValueStore::touch_locked(Id id, Buffer kn
       CO_RETURN_IF_ERROR(co_await quarantine(core, id, location, "content does not match its id"));
       co_return none;
     }
-    core.verified.add(id);
+    core.verified.put(id, true);
   }
   CO_ASSIGN_OR_RETURN(Space::Claim claim, co_await admit(core, maintenance_, kRecordHeaderBytes));
   PutResult result;
@@ -229,11 +214,8 @@ Task<Result<std::optional<PutResult>>> ValueStore::touch_locked(Id id, Buffer kn
   result.length = stored->header.length;
   result.form = stored->header.form;
   PendingRecord record(core.env.loop());
-  record.header.kind = RecordKind::touch;
-  record.header.id = id;
-  record.header.number = result.number.packed();
-  record.header.old_segment = segment->number;
-  record.header.old_offset = static_cast<std::uint32_t>(location.offset() / kRecordAlignment);
+  record.header = RecordHeader{.kind = RecordKind::touch, .number = result.number.packed(), .id = id};
+  record.header.refer_to(segment->number, location.offset());
   CO_RETURN_IF_ERROR(co_await core.appender->append(record));
   co_return std::optional<PutResult>(result);
 }
@@ -248,7 +230,7 @@ Task<Result<PutResult>> ValueStore::touch(Id id) {
 }
 
 Task<Status> ValueStore::sync(std::uint64_t epoch, std::vector<std::uint64_t> sequences) {
-  if (epoch != core_->context.epoch)
+  if (epoch != core_->epoch)
     co_return Error(Code::forgotten, "the copies were put before the last restart; put them again");
   for (std::uint64_t sequence : sequences)
     if (sequence == 0 || sequence > core_->last_sequence)
@@ -304,16 +286,15 @@ Task<Result<ValueInfo>> ValueStore::stat(Id id) {
   auto header = co_await read_header(core, core.catalog.at(location.ordinal()), id, location);
   if (maybe_damaged(header)) group_.spawn(values::recheck(core, id, location));
   if (!header.ok()) co_return std::move(header).error();
-  ValueInfo info;
-  info.length = header->length;
-  info.form = header->form;
-  info.number = CopyNumber::unpack(std::max(header->number, core.catalog.touch_number(id)));
-  co_return info;
+  const CopyNumber number = CopyNumber::unpack(std::max(header->number, core.catalog.touch_number(id)));
+  co_return ValueInfo{header->length, header->form, number};
 }
 
 bool ValueStore::has(const Id& id) const { return static_cast<bool>(core_->catalog.find(id)); }
 
-bool ValueStore::recently_verified(const Id& id) const { return !core_->options.matches_id || core_->verified.has(id); }
+bool ValueStore::recently_verified(const Id& id) const {
+  return !core_->options.matches_id || core_->verified.contains(id);
+}
 
 std::vector<Id> ValueStore::list(const std::optional<Id>& after, std::size_t max) const {
   return core_->catalog.index().list(after, max);
@@ -324,8 +305,7 @@ std::vector<Id> ValueStore::list(const std::optional<Id>& after, std::size_t max
 Task<Result<Erased>> ValueStore::erase(Id id, CopyNumber up_to) {
   StoreCore& core = *core_;
   CO_RETURN_IF_ERROR(core.usable());
-  if (up_to.epoch > CopyNumber::kEpochMax || up_to.sequence > CopyNumber::kSequenceMax)
-    co_return Error(Code::invalid_argument, "invalid copy number");
+  if (!up_to.valid()) co_return Error(Code::invalid_argument, "invalid copy number");
   Operation operation(*this);
   CO_ASSIGN_OR_RETURN(KeyLock lock, co_await core.locks.acquire(id));
   CO_ASSIGN_OR_RETURN(Erased erased, co_await erase_locked(id, up_to));
@@ -350,11 +330,8 @@ Task<Result<Erased>> ValueStore::erase_locked(Id id, CopyNumber up_to) {
   const std::uint64_t number = std::max(header->number, core.catalog.touch_number(id));
   if (number > up_to.packed()) co_return Erased::newer;
   PendingRecord record(core.env.loop());
-  record.header.kind = RecordKind::tombstone;
-  record.header.id = id;
-  record.header.number = number;
-  record.header.old_segment = segment->number;
-  record.header.old_offset = static_cast<std::uint32_t>(location.offset() / kRecordAlignment);
+  record.header = RecordHeader{.kind = RecordKind::tombstone, .number = number, .id = id};
+  record.header.refer_to(segment->number, location.offset());
   // The segment from which the value was copied may still hold it.
   if (core.catalog.exists(header->old_segment)) record.header.length = header->old_segment;
   CO_RETURN_IF_ERROR(co_await core.appender->append(record));
@@ -366,10 +343,7 @@ Task<Result<Erased>> ValueStore::erase_locked(Id id, CopyNumber up_to) {
 
 Task<Result<ScrubReport>> ValueStore::scrub(ScrubOptions options) {
   CO_RETURN_IF_ERROR(core_->usable());
-  ++operations_;
-  auto report = co_await in_group(values::scrub(*core_, std::move(options)));
-  operation_ended();
-  co_return report;
+  co_return co_await in_group(values::scrub(*core_, std::move(options)));
 }
 
 // Runs long operations in the store's task group, so that stop() can cancel them.
@@ -380,21 +354,22 @@ Task<Result<T>> ValueStore::in_group(Task<Result<T>> work) {
     auto result = co_await std::move(inner);
     out.set(std::move(result));
   };
+  ++operations_;
   TaskGroup::Handle handle;
   group_.spawn(body(std::move(work), done), handle);
   auto result = co_await done.wait();
-  if (done.is_set()) co_return result;
-  group_.cancel(handle);
-  co_return co_await done.wait_uncancellable();
+  if (!done.is_set()) {
+    group_.cancel(handle);
+    result = co_await done.wait_uncancellable();
+  }
+  operation_ended();
+  co_return result;
 }
 
 Task<Result<ReclaimReport>> ValueStore::reclaim() {
   CO_RETURN_IF_ERROR(core_->usable());
   if (reclaiming_) co_return Error(Code::busy, "reclaiming is already running");
-  ++operations_;
-  auto report = co_await in_group(reclaim_all());
-  operation_ended();
-  co_return report;
+  co_return co_await in_group(reclaim_all());
 }
 
 Task<Result<ReclaimReport>> ValueStore::reclaim_all() {
@@ -432,16 +407,16 @@ void ValueStore::seal_segments() { core_->appender->seal_all(); }
 bool ValueStore::checkpoint_due() const {
   const StoreCore& core = *core_;
   const std::uint64_t index_bytes = core.catalog.index().size() * sizeof(ValueIndex::Entry);
-  return core.context.tail_records >=
+  return core.tail_records >=
              std::max(core.options.checkpoint_records_min, core.catalog.index().size() / kCheckpointRecordShare) ||
-         core.context.tail_bytes >= std::max(core.options.checkpoint_bytes_min, kCheckpointByteShare * index_bytes);
+         core.tail_bytes >= std::max(core.options.checkpoint_bytes_min, kCheckpointByteShare * index_bytes);
 }
 
 // Background task: writes index checkpoints and reclaims space when needed.
 Task<void> ValueStore::maintain() {
   StoreCore& core = *core_;
   // So that the next start does not have to read the last run's segment tails again.
-  bool checkpoint_wanted = core.context.tail_records > 0;
+  bool checkpoint_wanted = core.tail_records > 0;
   for (;;) {
     Status status;
     bool idle = true;
@@ -474,7 +449,7 @@ Task<void> ValueStore::maintain() {
 
 // --- status ---
 
-std::uint64_t ValueStore::epoch() const { return core_->context.epoch; }
+std::uint64_t ValueStore::epoch() const { return core_->epoch; }
 
 Status ValueStore::state() const { return core_->broken; }
 
@@ -487,17 +462,13 @@ ValueStoreStats ValueStore::stats() const {
   stats.stored_bytes = core.catalog.stored_bytes();
   stats.segments = core.catalog.segment_count();
   stats.index_bytes = core.catalog.index().bytes();
-  stats.disk_total = core.space.last().total;
   stats.disk_available = core.space.last().available;
   stats.damaged = core.damage_count;
   stats.quarantined = core.quarantined;
   stats.quarantine_bytes = core.quarantine_bytes;
   stats.reclaimed_segments = core.reclaimed_segments;
-  stats.reclaimed_bytes = core.reclaimed_bytes;
   stats.checkpoints = core.checkpoints;
   stats.syncs = core.syncer.rounds();
-  stats.tail_records = core.context.tail_records;
-  stats.tail_bytes = core.context.tail_bytes;
   return stats;
 }
 

@@ -16,7 +16,6 @@
 
 namespace vnetfs::wal::values {
 
-struct StoreCore;
 class Reclaimer;
 
 struct PutResult {
@@ -49,10 +48,9 @@ struct ValueStoreStats {
   std::uint64_t values = 0, touched = 0;
   std::uint64_t live_bytes = 0, stored_bytes = 0;  // of live records; of all segments
   std::uint64_t segments = 0, index_bytes = 0;
-  std::uint64_t disk_total = 0, disk_available = 0;
+  std::uint64_t disk_available = 0;
   std::uint64_t damaged = 0, quarantined = 0, quarantine_bytes = 0;
-  std::uint64_t reclaimed_segments = 0, reclaimed_bytes = 0, checkpoints = 0, syncs = 0;
-  std::uint64_t tail_records = 0, tail_bytes = 0;  // to be read by the next start
+  std::uint64_t reclaimed_segments = 0, checkpoints = 0, syncs = 0;
 };
 
 // Loop thread only. Ids should be uniformly distributed, like hashes. The value of an id never changes.
@@ -107,7 +105,7 @@ class ValueStore {
   std::uint64_t epoch() const;
   // An error if a failed write could not be undone: then all operations fail until the store is opened again.
   Status state() const;
-  const OpenReport& open_report() const { return *report_; }
+  const OpenReport& open_report() const { return report_; }
   ValueStoreStats stats() const;
 
  private:
@@ -127,7 +125,7 @@ class ValueStore {
 
   std::unique_ptr<StoreCore> core_;
   std::unique_ptr<Reclaimer> reclaimer_;
-  std::unique_ptr<OpenReport> report_;
+  OpenReport report_;
   std::uint64_t operations_ = 0;
   std::uint64_t quick_bytes_ = 0;
   bool stopped_ = false;

@@ -26,8 +26,6 @@ class Syncer {
   }
   // A file was created or deleted in the directory.
   void directory_changed() { directory_dirty_ = true; }
-  // The segment is being deleted, so there is nothing to sync.
-  void forget(std::uint32_t number) { dirty_.erase(number); }
 
   // On success everything that was written before the call is durable.
   Task<Status> sync();

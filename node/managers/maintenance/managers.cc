@@ -13,7 +13,7 @@
 #include "node/server/admin/ask_members.h"
 #include "node/server/disks/chunk_store.h"
 #include "node/server/scan/tolerance.h"
-#include "wal/value_store/unreadable.h"
+#include "wal/value_store/options.h"
 
 namespace vnetfs::node {
 namespace {

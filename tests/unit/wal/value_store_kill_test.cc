@@ -10,7 +10,6 @@
 #include "base/real/runner.h"
 #include "tests/unit/test.h"
 #include "tests/unit/wal/value_store_model.h"
-#include "wal/value_store/recovery.h"
 
 using namespace vnetfs;
 using namespace vnetfs::wal::values;

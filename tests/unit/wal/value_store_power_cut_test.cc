@@ -2,7 +2,6 @@
 #include "tests/sim/world.h"
 #include "tests/unit/test.h"
 #include "tests/unit/wal/value_store_model.h"
-#include "wal/value_store/recovery.h"
 
 using namespace vnetfs;
 using namespace vnetfs::wal::values;

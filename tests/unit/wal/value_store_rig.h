@@ -11,7 +11,6 @@
 #include "tests/sim/world.h"
 #include "tests/unit/test.h"
 #include "wal/value_store/reclaimer.h"
-#include "wal/value_store/recovery.h"
 #include "wal/value_store/store.h"
 
 namespace vnetfs::wal::values {
