@@ -84,12 +84,11 @@ void CheckpointWriter::begin_block() {
 }
 
 void CheckpointWriter::end_block(bool last) {
-  BlockHeader header;
-  header.flags = last ? kFlagLast : 0;
-  header.file_id = file_id_;
-  header.number = blocks_++;
-  header.label = label_;
-  header.length = static_cast<std::uint32_t>(filled_ - block_at_ - kBlockHeader);
+  BlockHeader header{.flags = last ? kFlagLast : std::uint16_t(0),
+                     .file_id = file_id_,
+                     .number = blocks_++,
+                     .label = label_,
+                     .length = static_cast<std::uint32_t>(filled_ - block_at_ - kBlockHeader)};
   encode(header, buffer_.writable().subspan(block_at_, kCheckpointBlock));
   filled_ = block_at_ + kCheckpointBlock;
 }

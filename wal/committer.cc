@@ -140,10 +140,7 @@ Status Committer::check_batch(std::span<const Record> batch) const {
 
 Committer::Effect& Committer::effect_of(Owner& owner, RecordType type) {
   if (type == RecordType::data && owner.effect_group == filling_->number) return filling_->effects[owner.effect_at];
-  Effect effect;
-  effect.type = type;
-  effect.owner = &owner;
-  effect.sequence_before = owner.sequence;
+  Effect effect{.type = type, .owner = &owner, .sequence_before = owner.sequence};
   owner.effect_group = type == RecordType::data ? filling_->number : 0;
   owner.effect_at = filling_->effects.size();
   ++owner.effects;
@@ -153,11 +150,10 @@ Committer::Effect& Committer::effect_of(Owner& owner, RecordType type) {
 Lsn Committer::add(const Record& record, bool last) {
   Owner& owner = owners_.find_or_add(record.owner, end_.position);
   Effect& effect = effect_of(owner, RecordType::data);
-  RecordHeader header;
-  header.kind = record.kind;
-  header.flags = last ? kFlagLastOfBatch : 0;
-  header.owner = record.owner;
-  header.sequence = ++owner.sequence;
+  RecordHeader header{.kind = record.kind,
+                      .flags = last ? kFlagLastOfBatch : std::uint8_t(0),
+                      .owner = record.owner,
+                      .sequence = ++owner.sequence};
   return effect.at = filling_->group.add(header, record.prefix, record.payload);
 }
 
@@ -192,11 +188,8 @@ Status Committer::stage_control(const Request& request, BatchPosition& appended)
   ByteView body = drop ? ByteView() : ByteView(payload);
   RETURN_IF_ERROR(ensure_space(record_bytes(body.size()), 0, Use::truncation));
   Effect& effect = effect_of(*owner, request.type);
-  RecordHeader header;
-  header.type = request.type;
-  header.flags = kFlagLastOfBatch;
-  header.owner = request.owner;
-  header.sequence = ++owner->sequence;
+  RecordHeader header{
+      .type = request.type, .flags = kFlagLastOfBatch, .owner = request.owner, .sequence = ++owner->sequence};
   Lsn lsn = filling_->group.add(header, ByteView(), body);
   effect.at = drop ? lsn : request.before;
   if (drop) owner->sequence = 0;
@@ -302,11 +295,8 @@ Task<Status> Committer::write_group() {
   std::swap(filling_, writing_);
   Group& group = writing_->group;
   if (group.opens_segment()) group.add_owner_table(owners_.table());
-  GroupHeader header;
-  header.sequence = end_.sequence + 1;
-  header.previous = end_.checksum;
-  header.synced = end_.sequence;
-  header.oldest = segments_.oldest();
+  GroupHeader header{
+      .sequence = end_.sequence + 1, .previous = end_.checksum, .synced = end_.sequence, .oldest = segments_.oldest()};
   empty_group_requested_ = false;
   ByteView bytes = group.finish(header);
   restart(*filling_, Lsn(header.segment, header.offset + bytes.size()));

@@ -26,9 +26,7 @@ void Group::add_owner_table(const std::vector<OwnerState>& owners) {
   std::size_t bytes = table_payload_bytes(owners.size());
   CHECK(used_ + record_bytes(bytes) <= capacity());
   encode_owner_table(owners, memory_.writable().subspan(used_ + kRecordHeaderBytes, bytes));
-  RecordHeader header;
-  header.type = RecordType::owner_table;
-  header.flags = kFlagLastOfBatch;
+  RecordHeader header{.type = RecordType::owner_table, .flags = kFlagLastOfBatch};
   finish_record(header, bytes);
 }
 

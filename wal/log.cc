@@ -145,9 +145,7 @@ Task<Status> Log::begin_log(std::vector<Recovered::Spare>& spares) {
   Group group(options_.group_bytes);
   group.start(log_id, Lsn(1, 0), true);
   group.add_owner_table(std::vector<OwnerState>());
-  GroupHeader header;
-  header.sequence = 1;
-  header.oldest = 1;
+  GroupHeader header{.sequence = 1, .oldest = 1};
   ByteView bytes = group.finish(header);
   CO_RETURN_IF_ERROR(co_await slot.file->write_durable(0, std::span(&bytes, 1)));
   segments_.adopt_live(1, std::move(slot));
@@ -210,10 +208,7 @@ class Pin {
 
 Task<Status> Log::replay_filtered(std::optional<OwnerId> only, Lsn from, ReplayHandler& to) {
   Pin pin(segments_);
-  SegmentReplay what;
-  what.only = only;
-  what.from = from;
-  what.stop = end();
+  SegmentReplay what{.only = only, .from = from, .stop = end()};
   std::uint64_t last = committer_.end().sequence;
   SegmentId first = std::max(segments_.oldest(), from.segment());
   for (SegmentId id = first; id <= what.stop.segment(); ++id) {

@@ -242,9 +242,7 @@ Task<Status> Recovery::read_segment(SegmentId id) {
   damage(id, std::string(), 0, 0, "the segment is missing");
   loss_detector_.unknown(Lsn(id, 0), Lsn(id + 1, 0));
   after_damage_ = true;
-  Recovered::LiveSlot live;
-  live.id = id;
-  out_.live.push_back(std::move(live));
+  out_.live.push_back({.id = id});
   co_return Status();
 }
 
@@ -266,9 +264,7 @@ Task<Status> Recovery::missing_groups(const GroupHeader& next) {
     name = live.slot.name;
     if (from.offset() + kBlock > live.slot.bytes || next.segment == live.id || next.sequence <= last_.sequence)
       continue;
-    LostTail lost;
-    lost.offset = from.offset();
-    lost.groups = next.sequence - last_.sequence - 1;
+    LostTail lost{.offset = from.offset(), .groups = next.sequence - last_.sequence - 1};
     SegmentReader reader(*live.slot.file, live.slot.bytes);
     auto length = static_cast<std::size_t>(live.slot.bytes - lost.offset);
     damage(live.id, name, lost.offset, length, "groups at the end of the segment are missing");
@@ -288,10 +284,7 @@ Task<Status> Recovery::missing_groups(const GroupHeader& next) {
 }
 
 Task<Status> Recovery::read_groups(SegmentId id, Candidate& file) {
-  SegmentSummary summary;
-  summary.segment = id;
-  summary.file = file.slot.name;
-  summary.bytes = file.slot.bytes;
+  SegmentSummary summary{.segment = id, .file = file.slot.name, .bytes = file.slot.bytes};
   GroupScanner scanner(*file.slot.file, file.slot.bytes, log_id_, id);
   while (!cut_) {
     CO_ASSIGN_OR_RETURN(ScanResult found, co_await scanner.next());
@@ -340,10 +333,7 @@ Task<Status> Recovery::read_groups(SegmentId id, Candidate& file) {
   }
   if (summary.groups == 0 && cut_ && out_.end.position <= Lsn(id, 0)) co_return Status();
   out_.report.segments.push_back(summary);
-  Recovered::LiveSlot live;
-  live.id = id;
-  live.slot = std::move(file.slot);
-  out_.live.push_back(std::move(live));
+  out_.live.push_back({.id = id, .slot = std::move(file.slot)});
   co_return Status();
 }
 
@@ -423,9 +413,7 @@ Result<Recovered> Recovery::finish() {
     out_.end = LogEnd{.position = last_.end(), .sequence = last_.sequence, .checksum = last_.checksum};
   while (out_.live.back().id > out_.end.position.segment()) {
     // The file claims a future segment, which may later be written to another file.
-    Recovered::Spare spare;
-    spare.slot = std::move(out_.live.back().slot);
-    spare.wipe = true;
+    Recovered::Spare spare{.slot = std::move(out_.live.back().slot), .wipe = true};
     out_.live.pop_back();
     if (spare.slot.file == nullptr) continue;
     std::erase_if(out_.report.segments, [&](const SegmentSummary& it) { return it.file == spare.slot.name; });

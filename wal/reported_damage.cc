@@ -43,10 +43,7 @@ Task<std::vector<Damage>> take_new_damage(Env& env, std::string directory, std::
   now.log_id = log_id;
   for (const Damage& damage : found) {
     if (now.ranges.size() == kRangesMax) break;
-    ReportedDamage::Range& range = now.ranges.emplace_back();
-    range.segment = damage.segment;
-    range.offset = damage.offset;
-    range.length = damage.length;
+    now.ranges.push_back({.segment = damage.segment, .offset = damage.offset, .length = damage.length});
   }
   if (now != before) {
     ByteVector bytes = encode_reported(now);

@@ -99,11 +99,10 @@ bool add_record(std::uint64_t log_id, Lsn lsn, ByteView rest, Body& body, std::s
   if (!header || header->length > rest.size() - kRecordHeaderBytes) return false;
   bytes = record_bytes(header->length);
   if (bytes > rest.size()) return false;
-  Piece piece;
-  piece.header = *header;
-  piece.lsn = lsn;
-  piece.end = Lsn(lsn.value + bytes);
-  piece.payload = rest.subspan(kRecordHeaderBytes, header->length);
+  Piece piece{.header = *header,
+              .lsn = lsn,
+              .end = Lsn(lsn.value + bytes),
+              .payload = rest.subspan(kRecordHeaderBytes, header->length)};
   bool intact =
       payload_checksum(piece.payload) == header->payload_checksum &&
       all_zero(rest.subspan(kRecordHeaderBytes + header->length, bytes - kRecordHeaderBytes - header->length));
@@ -128,11 +127,7 @@ void read_records(std::uint64_t log_id, Lsn at, ByteView bytes, bool lenient_tai
              !decode_record_header(bytes.subspan(offset), log_id, Lsn(at.value + offset)).has_value());
     ByteView unknown = bytes.subspan(from, offset - from);
     if (lenient_tail && offset == bytes.size() && unknown.size() < kBlock && all_zero(unknown)) return;
-    Piece piece;
-    piece.kind = Piece::Kind::unknown;
-    piece.lsn = Lsn(at.value + from);
-    piece.end = Lsn(at.value + offset);
-    body.pieces.push_back(piece);
+    body.pieces.push_back({.kind = Piece::Kind::unknown, .lsn = Lsn(at.value + from), .end = Lsn(at.value + offset)});
   }
 }
 }  // namespace

@@ -36,10 +36,7 @@ Segments::Segments(Env& env, std::string directory, const Options& options)
 
 void Segments::adopt_live(SegmentId id, Slot slot) {
   CHECK(live_.empty() || live_.back().id + 1 == id);
-  Live live;
-  live.id = id;
-  live.slot = std::move(slot);
-  live_.push_back(std::move(live));
+  live_.push_back({.id = id, .slot = std::move(slot)});
 }
 
 void Segments::adopt_spare(Slot slot) {
@@ -82,10 +79,7 @@ void Segments::release(SegmentId segment) {
 bool Segments::retire(std::uint64_t recorded_by) {
   bool any = false;
   while (live_.size() > 1 && live_.front().owners == 0) {
-    Retired retired;
-    retired.slot = std::move(live_.front().slot);
-    retired.recorded_by = recorded_by;
-    retired_.push_back(std::move(retired));
+    retired_.push_back({.slot = std::move(live_.front().slot), .recorded_by = recorded_by});
     live_.pop_front();
     any = true;
   }
@@ -172,9 +166,7 @@ Task<Result<Slot>> Segments::prepare_spare() {
 }
 
 Task<Result<Slot>> Segments::prepare() {
-  Slot slot;
-  slot.name = slot_name(next_slot_++);
-  slot.bytes = options_.segment_bytes;
+  Slot slot{.name = slot_name(next_slot_++), .bytes = options_.segment_bytes};
   std::string path = directory_ + "/" + slot.name;
   std::string unfinished = path + std::string(kUnfinishedSuffix);
   auto made = co_await fill(unfinished, slot);

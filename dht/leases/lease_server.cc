@@ -202,8 +202,7 @@ void LeaseServer::recall(PartitionNumber partition, Leadership& leadership, cons
 
 Task<void> LeaseServer::recall_from(PartitionNumber partition, std::uint64_t number, LeaseHolder holder,
                                     std::vector<LeaseTable::Recall> recalls) {
-  net::RecallLeasesRequest request;
-  request.holder = holder.process;
+  net::RecallLeasesRequest request{.holder = holder.process};
   Instant until;
   for (const LeaseTable::Recall& recall : recalls) {
     request.partition_keys.push_back(recall.key);
@@ -231,8 +230,7 @@ Task<Status> LeaseServer::ask_back(LeaseHolder holder, net::RecallLeasesRequest 
   if (local_ && holder.node == self_) co_return co_await local_->recall(std::move(request));
   net::Target target(holder.node, address_of_(holder.node).value_or(Address()));
   const net::CallOptions options(until - env_.now());
-  auto reply = co_await peers_.call<net::RecallLeases>(std::move(target), std::move(request), options);
-  if (!reply.ok()) co_return std::move(reply).error();
+  CO_RETURN_IF_ERROR(co_await peers_.call<net::RecallLeases>(std::move(target), std::move(request), options));
   co_return Status();
 }
 
@@ -276,9 +274,7 @@ Result<net::AcquireLeasesResponse> LeaseServer::acquire(const NodeId& node, cons
   if (request.partition_keys.size() > kLeaseKeysMax) return Error(Code::too_large, "too many leases in one request");
   if (server_.partitions() == 0) return Code::busy;
   net::AcquireLeasesResponse response;
-  LeaseHolder holder;
-  holder.node = node;
-  holder.process = request.holder;
+  LeaseHolder holder{.node = node, .process = request.holder};
   std::set<PartitionNumber> elsewhere;
   for (const Id& key : request.partition_keys) {
     const PartitionNumber partition = partition_of(key, server_.partitions());
@@ -334,10 +330,8 @@ Key LeaseServer::marker_key(PartitionNumber partition) {
       --missing;
     }
   }
-  Key key;
-  key.partition_key = marker_partition_key(marker_numbers_.at(partition));
-  key.name = to_vector(as_bytes(kMarkerName));
-  return key;
+  return Key{.partition_key = marker_partition_key(marker_numbers_.at(partition)),
+             .name = to_vector(as_bytes(kMarkerName))};
 }
 
 PackedRecordPtr LeaseServer::marker(PartitionNumber partition) {
@@ -359,9 +353,7 @@ Task<void> LeaseServer::mark(PartitionNumber partition, std::uint64_t number) {
   Leadership& now = *leaderships_.at(partition);
   if (begun.ok() && now.number == number && now.begun && !marked(partition, now)) {
     Batch batch;
-    Write& write = batch.writes.emplace_back();
-    write.key = marker_key(partition);
-    write.value = encode(now.term);
+    batch.writes.push_back({.key = marker_key(partition), .value = encode(now.term)});
     auto written = co_await records_.commit(std::move(batch), kMarkerTimeout);
     if (now.number == number && written.ok()) now.marker_doubtful = false;
   }

@@ -53,11 +53,7 @@ void LeaseTable::recall(const Id& key, Instant now, std::vector<Recall>& into) {
   for (auto& [holder, lease] : leased.leases) {
     if (lease.recalled) continue;
     lease.recalled = true;
-    Recall& recall = into.emplace_back();
-    recall.key = key;
-    recall.holder = holder;
-    recall.lease = lease.number;
-    recall.until = lease.until;
+    into.push_back({.key = key, .holder = holder, .lease = lease.number, .until = lease.until});
   }
   if (into.size() == before) return;
   const bool soon = now < leased.paused_until + leased.pause;

@@ -73,9 +73,9 @@ Task<Result<net::AcquireLeasesResponse>> ReadLeases::send(net::Target leader, ne
                                                           Instant deadline) {
   if (local_ && leader.id == self_) co_return local_->acquire(self_, request);
   const net::CallOptions options(std::min(kAskTimeout, deadline - env_.now()));
-  auto reply = co_await peers_.call<net::AcquireLeases>(std::move(leader), std::move(request), options);
-  if (!reply.ok()) co_return std::move(reply).error();
-  co_return std::move(reply->response);
+  CO_ASSIGN_OR_RETURN(auto reply,
+                      co_await peers_.call<net::AcquireLeases>(std::move(leader), std::move(request), options));
+  co_return std::move(reply.response);
 }
 
 Task<Result<bool>> ReadLeases::ask(Asked asked, Instant deadline) {
@@ -83,9 +83,7 @@ Task<Result<bool>> ReadLeases::ask(Asked asked, Instant deadline) {
   // The leader grants the lease later than this.
   const Instant sent = env_.now();
   const NodeId node = asked.leader.id;
-  net::AcquireLeasesRequest request;
-  request.holder = process_;
-  request.partition_keys = asked.keys;
+  net::AcquireLeasesRequest request{.holder = process_, .partition_keys = asked.keys};
   auto response = co_await send(std::move(asked.leader), std::move(request), deadline);
   if (!response.ok()) {
     if (may_retry(response.error().code()) && !response.is(Code::busy))

@@ -105,9 +105,7 @@ std::optional<TransactionId> Intents::writer(const Key& key) const {
 void Intents::writers(const Id& partition_key, const ByteVector& from, const ByteVector& end,
                       std::vector<TransactionId>& into) const {
   if (locks_.empty()) return;
-  Key first;
-  first.partition_key = partition_key;
-  first.name = from;
+  Key first{.partition_key = partition_key, .name = from};
   for (auto at = locks_.lower_bound(first); at != locks_.end() && at->first.partition_key == partition_key; ++at) {
     if (!end.empty() && at->first.name >= end) return;
     if (!at->second.writer) continue;

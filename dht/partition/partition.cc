@@ -179,9 +179,7 @@ void Partition::release(std::uint64_t session, std::uint64_t below) {
 }
 
 ReadResult Partition::get(const Key& key) const {
-  ReadResult seen;
-  seen.record = PackedRecordPtr(records_.find(key));
-  seen.writer = intents_.writer(key);
+  ReadResult seen{.record = PackedRecordPtr(records_.find(key)), .writer = intents_.writer(key)};
   if (seen.writer && seen.writer->home == number_) seen.writer.reset();
   return seen;
 }

@@ -243,8 +243,7 @@ ByteVector PartitionMachine::apply(groups::Index index, ByteView command) {
   Applied applied = state_.apply(index, std::move(*decoded));
   account();
   if (state_.epochs().used()) follow_epochs();
-  ApplyResult answer;
-  answer.outcome = std::move(applied.outcome);
+  ApplyResult answer{.outcome = std::move(applied.outcome)};
   if (applied.found) {
     const PackedRecord& found = *applied.found;
     answer.outcome.found = Record{found.key().copy(), found.version(), to_vector(found.value())};

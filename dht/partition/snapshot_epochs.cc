@@ -50,9 +50,7 @@ bool SnapshotEpochs::keep(SnapshotEpoch epoch, Version index) {
   if (find(epoch)) return true;
   if (epoch == 0 || paused_for_ != epoch) return false;
   paused_for_ = 0;
-  Kept& kept = kept_.emplace_back();
-  kept.id = epoch;
-  kept.position = index;
+  kept_.push_back({.id = epoch, .position = index});
   return true;
 }
 

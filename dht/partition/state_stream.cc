@@ -146,12 +146,7 @@ Status StateReader::take_record(ByteView item, std::size_t in_memory_max) {
   last_ = key.copy();
   ++records_;
   if (!in_file && value.size() > in_memory_max) {
-    LargeRecord large;
-    large.key = *last_;
-    large.version = version;
-    large.value = to_vector(value);
-    large.map = map_;
-    large_.push_back(std::move(large));
+    large_.push_back({.key = *last_, .version = version, .value = to_vector(value), .map = map_});
     return Status();
   }
   if (!partition_.restore_record(key, version, value, in_file, map_)) return broken("record of another epoch");

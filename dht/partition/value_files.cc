@@ -30,9 +30,8 @@ Task<Result<std::shared_ptr<File>>> OpenFiles::open(std::string path, bool creat
   if (const std::shared_ptr<File>* file = files_.find(path)) co_return *file;
   OpenOptions options;
   options.create = create;
-  auto opened = co_await env_.disk().open(path, options);
-  if (!opened.ok()) co_return std::move(opened).error();
-  co_return files_.put(std::move(path), std::move(*opened));
+  CO_ASSIGN_OR_RETURN(auto file, co_await env_.disk().open(path, options));
+  co_return files_.put(std::move(path), std::move(file));
 }
 
 std::string ValueFiles::path(std::uint32_t number) const {

@@ -61,8 +61,7 @@ void Announcer::announce_round() {
 }
 
 Task<void> Announcer::announce_to(net::Target target, std::vector<net::PartitionLocation> locations) {
-  net::AnnouncePartitionsRequest request;
-  request.locations = std::move(locations);
+  net::AnnouncePartitionsRequest request{.locations = std::move(locations)};
   const net::CallOptions options(kAnnounceTimeout);
   auto told = co_await peers_.call<net::AnnouncePartitions>(std::move(target), std::move(request), options);
   (void)told.ok();  // other members pass it on, or the recipient asks

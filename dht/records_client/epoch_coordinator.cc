@@ -35,9 +35,7 @@ ByteVector holds_begin() { return first_hold(std::numeric_limits<SnapshotEpoch>:
 ByteVector holds_end() { return first_hold(0); }
 
 Key hold_key(SnapshotEpoch epoch, const Key& owner) {
-  Key key;
-  key.partition_key = registry();
-  key.name = first_hold(epoch);
+  Key key{.partition_key = registry(), .name = first_hold(epoch)};
   const Id hash = sha256(encode(owner));
   key.name.insert(key.name.end(), hash.bytes.begin(), hash.bytes.end());
   return key;
@@ -69,10 +67,7 @@ void conclude(Batch& batch, SnapshotEpoch epoch) {
 }  // namespace
 
 Key EpochCoordinator::pending_key() {
-  Key key;
-  key.partition_key = registry();
-  key.name = to_vector(as_bytes(kPendingName));
-  return key;
+  return Key{.partition_key = registry(), .name = to_vector(as_bytes(kPendingName))};
 }
 
 void EpochCoordinator::confirm(Batch& batch, const EpochHold& hold) {
@@ -81,9 +76,7 @@ void EpochCoordinator::confirm(Batch& batch, const EpochHold& hold) {
 }
 
 void EpochCoordinator::share(Batch& batch, const EpochHold& existing, Key owner) {
-  Condition& held = batch.conditions.emplace_back();
-  held.key = hold_key(existing.epoch, existing.owner);
-  held.must = Must::exist;
+  batch.conditions.push_back({.key = hold_key(existing.epoch, existing.owner), .must = Must::exist});
   write_hold(batch, EpochHold{existing.epoch, std::move(owner), existing.taken});
 }
 
@@ -119,12 +112,9 @@ Task<Result<SnapshotEpoch>> EpochCoordinator::begin(const std::vector<Condition>
         co_return Error(Code::failed,
                         "there are snapshots of " + std::to_string(kEpochsMax) +
                             " points in time already, which is the most that a cluster keeps; delete some");
-      Batch batch;
-      batch.conditions = conditions;
+      Batch batch{.conditions = conditions};
       batch.conditions.push_back(is_pending(0));
-      Write& write = batch.writes.emplace_back();
-      write.key = pending_key();
-      write.value = mine;
+      batch.writes.push_back({.key = pending_key(), .value = mine});
       auto begun = co_await records_.commit(std::move(batch), deadline - env_.now());
       if (begun.ok() && begun->done) co_return begun->versions.front();
       if (begun.ok() && begun->failed < conditions.size()) co_return Code::precondition_failed;
@@ -141,9 +131,8 @@ Task<Result<SnapshotEpoch>> EpochCoordinator::begin(const std::vector<Condition>
 Task<Result<bool>> EpochCoordinator::end(SnapshotEpoch epoch, Duration timeout) {
   Batch batch;
   conclude(batch, epoch);
-  auto ended = co_await records_.commit(std::move(batch), timeout);
-  if (!ended.ok()) co_return ended.error();
-  if (ended->done) co_return true;
+  CO_ASSIGN_OR_RETURN(auto ended, co_await records_.commit(std::move(batch), timeout));
+  if (ended.done) co_return true;
   CO_ASSIGN_OR_RETURN(const bool confirmed, co_await is_held(records_, epoch, timeout));
   co_return !confirmed;
 }
@@ -206,8 +195,7 @@ Task<Status> EpochCoordinator::in_all_partitions(Step step, SnapshotEpoch epoch,
 
 // Finds the leader of the partition, so that a partition without one does not cost the clients a pause.
 Task<Status> EpochCoordinator::reach(PartitionNumber partition, SnapshotEpoch, Instant deadline) {
-  TransactionId none;
-  none.home = partition;
+  TransactionId none{.home = partition};
   Backoff backoff = operations_.backoff(deadline);
   while (true) {
     auto reached = co_await client_.state_of(none, deadline);

@@ -3,8 +3,7 @@
 namespace vnetfs::dht {
 
 Task<Result<std::optional<Record>>> EpochRecords::get(Key key, Duration timeout) {
-  ScanLimits one;
-  one.records = 1;
+  ScanLimits one{.records = 1};
   // The least greater name.
   ByteVector end = key.name;
   end.push_back(0);

@@ -26,11 +26,8 @@ const SnapshotEpochs* EpochWatch::epochs(PartitionNumber partition) const {
 }
 
 Task<Status> EpochWatch::propose(PartitionNumber partition, CommandKind kind, SnapshotEpoch epoch) {
-  Command command;
-  command.kind = kind;
-  command.epoch = epoch;
-  auto done = co_await host_.propose(partition, encode_command(command), env_.now() + kProposeTimeout);
-  if (!done.ok()) co_return done.error();
+  Command command{.kind = kind, .epoch = epoch};
+  CO_RETURN_IF_ERROR(co_await host_.propose(partition, encode_command(command), env_.now() + kProposeTimeout));
   co_return Status();
 }
 

@@ -166,10 +166,8 @@ Task<Result<bool>> Operations::resolve(PartitionNumber partition, TransactionId 
                                        Instant deadline) {
   met_.erase(transaction);
   if (transaction.home == partition) co_return true;  // the decision has resolved it
-  Command command;
-  command.kind = CommandKind::resolve;
-  command.transaction = transaction;
-  command.commit = state == TransactionState::committed;
+  Command command{
+      .kind = CommandKind::resolve, .transaction = transaction, .commit = state == TransactionState::committed};
   CO_ASSIGN_OR_RETURN(Outcome resolved, co_await client_.apply(partition, command, deadline));
   co_return resolved.kind == OutcomeKind::done;
 }

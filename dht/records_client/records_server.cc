@@ -15,9 +15,7 @@ constexpr std::uint32_t kPausedRetryMs = 5;
 bool led_elsewhere(const Error& error) { return error.is(Code::not_leader) || error.is(Code::not_found); }
 
 Result<ScanResult> scan_state(const Partition& state, const net::ScanRecordsRequest& request) {
-  ScanLimits limits;
-  limits.records = request.records_max;
-  limits.bytes = request.bytes_max;
+  ScanLimits limits{.records = request.records_max, .bytes = request.bytes_max};
   if (!request.epoch) return state.scan(request.partition_key, request.from, request.end, limits);
   auto then = state.scan_epoch(*request.epoch, request.partition_key, request.from, request.end, limits);
   if (!then) return Error(Code::expired, "the records of this snapshot have been deleted");
@@ -50,12 +48,11 @@ PartitionMachine* RecordsServer::machine(PartitionNumber partition) {
 std::optional<net::PartitionLocation> RecordsServer::local_location(PartitionNumber partition) {
   auto view = host_.view(partition);
   if (!view || view->damaged) return std::nullopt;
-  net::PartitionLocation location;
-  location.partition = partition;
-  location.group_epoch = view->group_epoch;
-  location.term = view->term;
-  location.commit = view->commit;
-  location.leader = view->leader;
+  net::PartitionLocation location{.partition = partition,
+                                  .group_epoch = view->group_epoch,
+                                  .term = view->term,
+                                  .commit = view->commit,
+                                  .leader = view->leader};
   for (const raft::Replica& replica : view->configuration.members()) {
     const bool voter = view->configuration.is_voter(replica);
     location.members.push_back({replica.node, address_of_(replica.node).value_or(Address()), voter});
@@ -80,9 +77,7 @@ net::PartitionLocation RecordsServer::redirect(PartitionNumber partition) {
 Task<Result<net::GetRecordResponse>> RecordsServer::serve(net::GetRecordRequest request, Instant deadline) {
   const PartitionNumber partition = request.partition;
   gets_.add();
-  Key key;
-  key.partition_key = request.partition_key;
-  key.name = std::move(request.name);
+  Key key{.partition_key = request.partition_key, .name = std::move(request.name)};
   for (int tries = 0; tries < kReadTries; ++tries) {
     net::GetRecordResponse response;
     if (!host_.may_read_now(partition))
@@ -227,8 +222,7 @@ Task<Result<net::GetTransactionStateResponse>> RecordsServer::serve(net::GetTran
 }
 
 net::FindPartitionsResponse RecordsServer::find(const net::FindPartitionsRequest& request) {
-  net::FindPartitionsResponse response;
-  response.partitions_total = table_.partitions();
+  net::FindPartitionsResponse response{.partitions_total = table_.partitions()};
   if (request.partitions.empty()) {
     for (groups::GroupId group : host_.groups()) (void)location_of(group);
     response.locations = table_.all();

@@ -32,14 +32,13 @@ std::vector<net::Target> RemotePartitionClient::some_nodes() {
 
 Task<Status> RemotePartitionClient::request_locations(net::Target target, std::vector<std::uint32_t> partitions,
                                                       Instant deadline) {
-  net::FindPartitionsRequest request;
-  request.partitions = std::move(partitions);
+  net::FindPartitionsRequest request{.partitions = std::move(partitions)};
   const net::CallOptions options(std::min(kMemberTimeout, deadline - env_.now()));
-  auto reply = co_await peers_.call<net::FindPartitions>(std::move(target), std::move(request), options);
-  if (!reply.ok()) co_return reply.error();
-  if (!table_.set_partitions(reply->response.partitions_total))
+  CO_ASSIGN_OR_RETURN(auto reply,
+                      co_await peers_.call<net::FindPartitions>(std::move(target), std::move(request), options));
+  if (!table_.set_partitions(reply.response.partitions_total))
     co_return Error(Code::wrong_cluster, "the node uses a different number of partitions");
-  for (const net::PartitionLocation& location : reply->response.locations) table_.learn(location);
+  for (const net::PartitionLocation& location : reply.response.locations) table_.learn(location);
   co_return Status();
 }
 
@@ -88,9 +87,8 @@ Task<Result<typename Method::Response>> RemotePartitionClient::ask_one(net::Targ
     channel = *made;
   }
   const net::CallOptions options(until - env_.now());
-  auto reply = co_await channel->template call<Method>(std::move(request), options);
-  if (!reply.ok()) co_return std::move(reply).error();
-  co_return std::move(reply->response);
+  CO_ASSIGN_OR_RETURN(auto reply, co_await channel->template call<Method>(std::move(request), options));
+  co_return std::move(reply.response);
 }
 
 template <class Method>
@@ -134,10 +132,7 @@ Task<Result<typename Method::Response>> RemotePartitionClient::ask(PartitionNumb
 }
 
 Task<Result<GetAnswer>> RemotePartitionClient::get(PartitionNumber partition, Key key, Instant deadline) {
-  net::GetRecordRequest request;
-  request.partition = partition;
-  request.partition_key = key.partition_key;
-  request.name = key.name;
+  net::GetRecordRequest request{.partition = partition, .partition_key = key.partition_key, .name = key.name};
   CO_ASSIGN_OR_RETURN(auto response, co_await ask<net::GetRecord>(partition, std::move(request), deadline));
   GetAnswer answer;
   if (response.version != 0) answer.record = Record{std::move(key), response.version, std::move(response.value)};
@@ -166,9 +161,7 @@ Task<Result<Page>> RemotePartitionClient::scan_epoch(PartitionNumber partition, 
 
 Task<Result<Outcome>> RemotePartitionClient::apply(PartitionNumber partition, const Command& command,
                                                    Instant deadline) {
-  net::ApplyCommandRequest request;
-  request.partition = partition;
-  request.command = encode_command(command);
+  net::ApplyCommandRequest request{.partition = partition, .command = encode_command(command)};
   CO_ASSIGN_OR_RETURN(auto response, co_await ask<net::ApplyCommand>(partition, std::move(request), deadline));
   auto outcome = decode<Outcome>(response.outcome);
   if (!outcome.ok()) co_return Error(Code::outcome_unknown, "invalid outcome in a response");
@@ -176,8 +169,7 @@ Task<Result<Outcome>> RemotePartitionClient::apply(PartitionNumber partition, co
 }
 
 Task<Result<TransactionState>> RemotePartitionClient::state_of(TransactionId transaction, Instant deadline) {
-  net::GetTransactionStateRequest request;
-  request.transaction = to_name(transaction);
+  net::GetTransactionStateRequest request{.transaction = to_name(transaction)};
   CO_ASSIGN_OR_RETURN(auto response, co_await ask<net::GetTransactionState>(transaction.home, request, deadline));
   if (response.state > static_cast<std::uint8_t>(max_enum_value(TransactionState())))
     co_return Error(Code::bad_message, "invalid transaction state in a response");

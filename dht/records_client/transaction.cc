@@ -77,19 +77,15 @@ Task<Result<Outcome>> Transaction::prepare(std::size_t part, Instant deadline) {
 
 Task<Result<bool>> Transaction::decide(Instant deadline) {
   CHECK_MSG(id_.operation.session != 0, "only a prepared transaction is decided");
-  Command command;
-  command.kind = CommandKind::decide;
-  command.transaction = id_;
-  command.commit = true;
+  Command command{.kind = CommandKind::decide, .transaction = id_, .commit = true};
   Operations::Attempts attempts;
-  auto outcome = co_await operations_.run(id_.home, command, attempts, deadline);
-  if (!outcome.ok()) co_return std::move(outcome).error();
-  if (outcome->kind != OutcomeKind::transaction_state)
+  CO_ASSIGN_OR_RETURN(auto outcome, co_await operations_.run(id_.home, command, attempts, deadline));
+  if (outcome.kind != OutcomeKind::transaction_state)
     co_return Error(Code::internal, "partition returned an unexpected outcome for a decide command");
-  if (outcome->state == TransactionState::committed) co_return true;
+  if (outcome.state == TransactionState::committed) co_return true;
   // An attempt without a response may have committed the transaction; others may have finished it and the session may
   // have been dropped since, which removed the record.
-  if (outcome->state == TransactionState::absent && attempts.unknown)
+  if (outcome.state == TransactionState::absent && attempts.unknown)
     co_return Error(Code::outcome_unknown, "transaction record removed after an attempt without response");
   co_return false;
 }

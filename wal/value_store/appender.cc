@@ -100,14 +100,12 @@ void SegmentWriter::seal() {
 
 Task<Status> SegmentWriter::undo_write(std::shared_ptr<Segment> segment, bool file_is_new) {
   if (file_is_new) {
-    Status removed = co_await core_.env.disk().remove(segment->path);
-    if (!removed.ok()) co_return removed;
+    CO_RETURN_IF_ERROR(co_await core_.env.disk().remove(segment->path));
     core_.syncer.directory_changed();
     core_.remove_segment(*segment);
     co_return Status();
   }
-  Status cut = co_await segment->file->truncate(segment->end);
-  if (!cut.ok()) co_return cut;
+  CO_RETURN_IF_ERROR(co_await segment->file->truncate(segment->end));
   core_.syncer.written(segment);
   co_return Status();
 }

@@ -71,13 +71,12 @@ class BlockWriter {
 };
 
 CheckpointSegment describe(const Segment& from) {
-  CheckpointSegment to;
-  to.number = from.number;
-  to.ordinal = from.ordinal;
-  to.epoch = from.epoch;
-  to.end = from.end;
-  to.flags = static_cast<std::uint8_t>((from.sealed ? CheckpointSegment::kSealed : 0) |
-                                       (from.pinned ? CheckpointSegment::kPinned : 0));
+  CheckpointSegment to{.number = from.number,
+                       .ordinal = from.ordinal,
+                       .epoch = from.epoch,
+                       .end = from.end,
+                       .flags = static_cast<std::uint8_t>((from.sealed ? CheckpointSegment::kSealed : 0) |
+                                                          (from.pinned ? CheckpointSegment::kPinned : 0))};
   to.copied_from.assign(from.copied_from.begin(), from.copied_from.end());
   to.torn = from.torn;
   for (auto& [holders, records] : from.tombstones) to.tombstones.push_back({holders.first, holders.second, records});

@@ -80,11 +80,7 @@ namespace {
 Task<Status> publish(StoreCore& core, std::uint32_t number) {
   Disk& disk = core.env.disk();
   const std::string path = core.path(index_name(number)), temporary = path + ".tmp";
-  CheckpointHead head;
-  head.number = number;
-  head.store = core.store;
-  head.epoch = core.epoch;
-  head.next_segment = core.next_segment;
+  CheckpointHead head{.number = number, .store = core.store, .epoch = core.epoch, .next_segment = core.next_segment};
   OpenOptions options;
   options.create = true;
   options.truncate = true;

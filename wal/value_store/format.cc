@@ -66,8 +66,7 @@ Result<StoreFile> decode_store_file(ByteView bytes) {
   ByteView sector = bytes.first(kStoreSectorBytes);
   if (load_le<std::uint64_t>(sector.data() + 8) != kStoreMagic || !checksum_matches(sector))
     return Error(Code::damaged, "the STORE file is damaged");
-  StoreFile file;
-  file.version = load_le<std::uint32_t>(sector.data() + 16);
+  StoreFile file{.version = load_le<std::uint32_t>(sector.data() + 16)};
   RETURN_IF_ERROR(check_version(file.version));
   std::memcpy(file.store.data(), sector.data() + 24, file.store.size());
   for (int slot = 0; slot < 2; ++slot) {
@@ -148,8 +147,7 @@ std::optional<RecordHeader> decode_record(ByteView prefix, std::uint64_t checksu
   if (!bytes || *bytes > prefix.size()) return std::nullopt;
   const std::uint8_t* at = prefix.data();
   if (load_le<std::uint64_t>(at) != xxh3(prefix.first(*bytes).subspan(8), checksum_seed)) return std::nullopt;
-  RecordHeader header;
-  header.kind = static_cast<RecordKind>(at[12]);
+  RecordHeader header{.kind = static_cast<RecordKind>(at[12])};
   load_fields(at + 14, header.form, header.number, header.id.bytes, header.length, header.durable_to,
               header.old_segment, header.old_offset);
   return header;

@@ -18,20 +18,18 @@ class Inspector final : private CheckpointVisitor {
   Inspector(Env& env, std::string directory) : env_(env) { result_.directory = std::move(directory); }
 
   Task<Result<StoreInspection>> run() {
-    auto listing = co_await env_.disk().list(result_.directory);
-    if (!listing.ok()) co_return std::move(listing).error();
+    CO_ASSIGN_OR_RETURN(auto listing, co_await env_.disk().list(result_.directory));
     auto bytes = co_await read_file(env_.disk(), path("STORE"), 2 * kStoreFileBytes);
     if (bytes.is(Code::not_found))
       co_return Error(Code::not_found, result_.directory + " is not a value store: there is no file STORE");
     if (!bytes.ok()) co_return std::move(bytes).error();
-    auto file = decode_store_file(*bytes);
-    if (!file.ok()) co_return std::move(file).error();
-    store_ = file->store;
-    result_.store = to_hex(file->store);
-    result_.epoch = file->epoch;
-    result_.version = file->version;
-    if (file->slot_damaged) finding(0, 0, kStoreFileBytes, std::nullopt, "an epoch slot in STORE is damaged");
-    for (const DirectoryEntry& entry : *listing) {
+    CO_ASSIGN_OR_RETURN(auto file, decode_store_file(*bytes));
+    store_ = file.store;
+    result_.store = to_hex(file.store);
+    result_.epoch = file.epoch;
+    result_.version = file.version;
+    if (file.slot_damaged) finding(0, 0, kStoreFileBytes, std::nullopt, "an epoch slot in STORE is damaged");
+    for (const DirectoryEntry& entry : listing) {
       if (auto number = parse_segment_name(entry.name)) CO_RETURN_IF_ERROR(co_await read_segment(*number, entry.size));
       if (auto number = parse_index_name(entry.name)) result_.index_number = std::max(result_.index_number, *number);
     }
@@ -57,9 +55,7 @@ class Inspector final : private CheckpointVisitor {
 
   Task<Status> read_segment(std::uint32_t number, std::uint64_t size) {
     CO_ASSIGN_OR_RETURN(auto file, co_await open_read_only(env_.disk(), path(segment_name(number))));
-    SegmentInspection segment;
-    segment.number = number;
-    segment.bytes = size;
+    SegmentInspection segment{.number = number, .bytes = size};
     ByteVector head(kSegmentHeaderBytes);
     CO_ASSIGN_OR_RETURN(std::size_t got, co_await file->read_at(0, MutableBytes(head)));
     auto header = decode_segment_header(ByteView(head).first(got));
@@ -139,9 +135,8 @@ class Inspector final : private CheckpointVisitor {
   }
 
   Task<Status> read_index() {
-    auto opening = co_await open_read_only(env_.disk(), path(index_name(result_.index_number)));
-    if (!opening.ok()) co_return std::move(opening).error();
-    Status status = co_await read_checkpoint(**opening, *this);
+    CO_ASSIGN_OR_RETURN(auto file, co_await open_read_only(env_.disk(), path(index_name(result_.index_number))));
+    Status status = co_await read_checkpoint(*file, *this);
     if (status.is(Code::damaged))
       finding(0, 0, 0, std::nullopt, index_name(result_.index_number) + ": " + std::string(status.error().message()));
     if (!status.ok() && !status.is(Code::damaged)) co_return status;

@@ -72,9 +72,8 @@ void Recovery::note(std::vector<Damage>& list, std::uint32_t segment, std::uint6
 
 Task<Status> Recovery::read_directory() {
   Disk& disk = core_.env.disk();
-  auto listing = co_await disk.list(core_.directory);
-  if (!listing.ok()) co_return std::move(listing).error();
-  for (const DirectoryEntry& entry : *listing) {
+  CO_ASSIGN_OR_RETURN(auto listing, co_await disk.list(core_.directory));
+  for (const DirectoryEntry& entry : listing) {
     if (entry.directory) continue;
     if (auto number = parse_segment_name(entry.name)) {
       if (*number == std::numeric_limits<std::uint32_t>::max())
@@ -138,10 +137,9 @@ class HeadOnly final : public CheckpointVisitor {
 // The segments and index checkpoints contain the store id, too.
 Task<Status> Recovery::find_store_id() {
   for (std::uint32_t number : segment_numbers_) {
-    auto opening = co_await open_read_only(core_.env.disk(), core_.path(segment_name(number)));
-    if (!opening.ok()) co_return std::move(opening).error();
+    CO_ASSIGN_OR_RETURN(auto file, co_await open_read_only(core_.env.disk(), core_.path(segment_name(number))));
     ByteVector bytes(kSegmentHeaderBytes);
-    auto got = co_await (*opening)->read_at(0, MutableBytes(bytes));
+    auto got = co_await file->read_at(0, MutableBytes(bytes));
     if (!got.ok() && !got.is(Code::io_error)) co_return std::move(got).error();
     auto header = decode_segment_header(ByteView(bytes).first(got.ok() ? *got : 0));
     if (header.is(Code::unsupported_version)) co_return std::move(header).error();
@@ -150,10 +148,9 @@ Task<Status> Recovery::find_store_id() {
     co_return Status();
   }
   for (std::uint32_t number : index_numbers_) {
-    auto opening = co_await open_read_only(core_.env.disk(), core_.path(index_name(number)));
-    if (!opening.ok()) co_return std::move(opening).error();
+    CO_ASSIGN_OR_RETURN(auto file, co_await open_read_only(core_.env.disk(), core_.path(index_name(number))));
     HeadOnly visitor;
-    Status read = co_await read_checkpoint(**opening, visitor);
+    Status read = co_await read_checkpoint(*file, visitor);
     if (read.is(Code::unsupported_version)) co_return read;
     if (!visitor.store) continue;
     core_.store = *visitor.store;
@@ -272,12 +269,11 @@ Task<Status> Recovery::load_index() {
   std::sort(index_numbers_.rbegin(), index_numbers_.rend());
   for (std::uint32_t number : index_numbers_) {
     const std::string path = core_.path(index_name(number));
-    auto opening = co_await open_read_only(core_.env.disk(), path);
-    if (!opening.ok()) co_return std::move(opening).error();
+    CO_ASSIGN_OR_RETURN(auto file, co_await open_read_only(core_.env.disk(), path));
     Status read;
     for (int attempt = 0; attempt < 2; ++attempt) {
       index_read_ = false;
-      read = co_await read_checkpoint(**opening, *this);
+      read = co_await read_checkpoint(*file, *this);
       if (read.ok()) read = apply_deferred_items();
       if (!maybe_damaged(read)) break;
       forget_index();
@@ -295,9 +291,7 @@ Task<Status> Recovery::load_index() {
                           "the index checkpoint is damaged; trying an older one or reading all segments",
                           Field("path", path), Field("error", read.error()));
     report_.index_damaged = true;
-    Damage damage;
-    damage.what = index_name(number) + ": " + std::string(read.error().message());
-    report_.damaged.push_back(std::move(damage));
+    report_.damaged.push_back({.what = index_name(number) + ": " + std::string(read.error().message())});
   }
   co_return Status();
 }
@@ -316,19 +310,15 @@ Task<Status> Recovery::raise_epoch() {
   if (!store_file_found_) {
     // The directory and its parents may be new.
     CO_RETURN_IF_ERROR(co_await sync_parents(core.env.disk(), core.directory));
-    StoreFile file;
-    file.store = core.store;
-    file.epoch = epoch;
-    file.next_segment = core.next_segment;
+    StoreFile file{.store = core.store, .epoch = epoch, .next_segment = core.next_segment};
     co_return co_await replace_file(core.env.disk(), path, encode_store_file(file));
   }
   // Written in place, so that it works on a full disk. The other slot keeps the previous epoch in case of a torn write.
-  auto opening = co_await core.env.disk().open(path, OpenOptions());
-  if (!opening.ok()) co_return std::move(opening).error();
+  CO_ASSIGN_OR_RETURN(auto file, co_await core.env.disk().open(path, OpenOptions()));
   ByteVector sector = encode_epoch_slot(epoch, core.next_segment);
   const ByteView piece(sector);
   const std::uint64_t offset = kStoreSectorBytes * static_cast<std::size_t>(1 + epoch_slot_);
-  co_return co_await (*opening)->write_durable(offset, std::span(&piece, 1));
+  co_return co_await file->write_durable(offset, std::span(&piece, 1));
 }
 
 // The last process may not have synced its data.

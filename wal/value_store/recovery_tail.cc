@@ -194,10 +194,7 @@ void Recovery::take_gap(Segment& segment, const ScanItem& item) {
     segment.pinned = true;
     return;
   }
-  TornRegion gap;
-  gap.offset = item.offset;
-  gap.length = item.length;
-  segment.torn.push_back(gap);
+  segment.torn.push_back({.offset = item.offset, .length = item.length});
 }
 
 Task<Status> Recovery::take_record(Segment& segment, SegmentScanner& scanner, const ScanItem& item) {
@@ -215,10 +212,7 @@ Task<Status> Recovery::take_record(Segment& segment, SegmentScanner& scanner, co
   if (header.kind == RecordKind::value) co_return co_await take_value(segment, scanner, item);
   TailState& state = tail_[header.id];
   if (header.kind == RecordKind::touch) {
-    TailState::TouchSeen& seen = state.touches.emplace_back();
-    seen.number = header.number;
-    seen.value = old_position(header);
-    seen.ordinal = segment.ordinal;
+    state.touches.push_back({.number = header.number, .value = old_position(header), .ordinal = segment.ordinal});
   } else if (header.number >= state.erased_to) {
     state.erased_to = header.number;
     state.erased = old_position(header);
@@ -317,10 +311,7 @@ bool Recovery::merge_new(const Id& id, const TailState& state) {
 Task<Status> Recovery::merge(Id id, TailState state) {
   Catalog& catalog = core_.catalog;
   auto position_of = [&](Location location) {
-    RecordPosition position;
-    position.segment = catalog.at(location.ordinal())->number;
-    position.offset = location.offset();
-    return position;
+    return RecordPosition{.segment = catalog.at(location.ordinal())->number, .offset = location.offset()};
   };
   auto touched_to = [&](const RecordPosition& position) {
     const TailState::TouchSeen* touch = state.touch_of(position);
@@ -328,10 +319,7 @@ Task<Status> Recovery::merge(Id id, TailState state) {
   };
   if (Location indexed = catalog.find(id); indexed && indexed.touched()) {
     const Touch& told = catalog.touches().at(id);
-    TailState::TouchSeen& seen = state.touches.emplace_back();
-    seen.number = told.number;
-    seen.value = position_of(indexed);
-    seen.ordinal = told.ordinal;
+    state.touches.push_back({.number = told.number, .value = position_of(indexed), .ordinal = told.ordinal});
   }
   const TailState::Value* best = nullptr;
   std::uint64_t best_number = 0;

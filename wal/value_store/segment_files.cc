@@ -6,13 +6,12 @@ Task<Result<std::shared_ptr<File>>> SegmentFiles::open(std::shared_ptr<Segment> 
   if (segment->file) co_return opened(*segment);
   OpenOptions options;
   options.read_only = segment->sealed;
-  auto opening = co_await env_.disk().open(segment->path, options);
-  if (!opening.ok()) co_return std::move(opening).error();
+  CO_ASSIGN_OR_RETURN(auto file, co_await env_.disk().open(segment->path, options));
   // The segment was deleted meanwhile, so this file serves a single read and is not counted.
-  if (!catalog_.exists(segment->number)) co_return std::shared_ptr<File>(std::move(opening).value());
+  if (!catalog_.exists(segment->number)) co_return std::shared_ptr<File>(std::move(file));
   if (!segment->file) {  // unless a concurrent call has opened it
     make_space();
-    segment->file = std::move(opening).value();
+    segment->file = std::move(file);
     ++open_;
   }
   co_return opened(*segment);
@@ -22,10 +21,9 @@ Task<Status> SegmentFiles::create(std::shared_ptr<Segment> segment) {
   OpenOptions options;
   options.create = true;
   options.exclusive = true;
-  auto opening = co_await env_.disk().open(segment->path, options);
-  if (!opening.ok()) co_return std::move(opening).error();
+  CO_ASSIGN_OR_RETURN(auto file, co_await env_.disk().open(segment->path, options));
   make_space();
-  segment->file = std::move(opening).value();
+  segment->file = std::move(file);
   ++open_;
   segment->used_at = ++ticks_;
   co_return Status();

@@ -169,10 +169,7 @@ Task<Result<PutResult>> ValueStore::put_locked(Id id, Buffer bytes, std::uint16_
     auto work = [value = record.value] { return value_checksums(value); };
     record.checksums = co_await core.env.pool().run(work);
   }
-  PutResult result;
-  result.number = core.next_number();
-  result.length = static_cast<std::uint32_t>(bytes.size());
-  result.form = form;
+  PutResult result{.number = core.next_number(), .length = static_cast<std::uint32_t>(bytes.size()), .form = form};
   record.header = RecordHeader{.form = form, .number = result.number.packed(), .id = id, .length = result.length};
   core.verified.erase(id);
   CO_RETURN_IF_ERROR(co_await core.appender->append(record));
@@ -208,11 +205,8 @@ Task<Result<std::optional<PutResult>>> ValueStore::touch_locked(Id id, Buffer kn
     core.verified.put(id, true);
   }
   CO_ASSIGN_OR_RETURN(Space::Claim claim, co_await admit(core, maintenance_, kRecordHeaderBytes));
-  PutResult result;
-  result.number = core.next_number();
-  result.existed = true;
-  result.length = stored->header.length;
-  result.form = stored->header.form;
+  PutResult result{
+      .number = core.next_number(), .existed = true, .length = stored->header.length, .form = stored->header.form};
   PendingRecord record(core.env.loop());
   record.header = RecordHeader{.kind = RecordKind::touch, .number = result.number.packed(), .id = id};
   record.header.refer_to(segment->number, location.offset());
@@ -455,21 +449,19 @@ Status ValueStore::state() const { return core_->broken; }
 
 ValueStoreStats ValueStore::stats() const {
   const StoreCore& core = *core_;
-  ValueStoreStats stats;
-  stats.values = core.catalog.index().size();
-  stats.touched = core.catalog.touches().size();
-  stats.live_bytes = core.catalog.live_bytes();
-  stats.stored_bytes = core.catalog.stored_bytes();
-  stats.segments = core.catalog.segment_count();
-  stats.index_bytes = core.catalog.index().bytes();
-  stats.disk_available = core.space.last().available;
-  stats.damaged = core.damage_count;
-  stats.quarantined = core.quarantined;
-  stats.quarantine_bytes = core.quarantine_bytes;
-  stats.reclaimed_segments = core.reclaimed_segments;
-  stats.checkpoints = core.checkpoints;
-  stats.syncs = core.syncer.rounds();
-  return stats;
+  return ValueStoreStats{.values = core.catalog.index().size(),
+                         .touched = core.catalog.touches().size(),
+                         .live_bytes = core.catalog.live_bytes(),
+                         .stored_bytes = core.catalog.stored_bytes(),
+                         .segments = core.catalog.segment_count(),
+                         .index_bytes = core.catalog.index().bytes(),
+                         .disk_available = core.space.last().available,
+                         .damaged = core.damage_count,
+                         .quarantined = core.quarantined,
+                         .quarantine_bytes = core.quarantine_bytes,
+                         .reclaimed_segments = core.reclaimed_segments,
+                         .checkpoints = core.checkpoints,
+                         .syncs = core.syncer.rounds()};
 }
 
 }  // namespace vnetfs::wal::values

@@ -119,8 +119,8 @@ TEST_CASE("after a failed sync every call is refused and the process ends") {
 
 TEST_CASE("with a full disk appends are refused, truncations still work, and then the log continues") {
   Rig rig;
-  std::uint64_t room = 5 * kSegmentBytesMin + 2 * kBlock;
-  rig.machine.drive().set_capacity(room);
+  std::uint64_t space = 5 * kSegmentBytesMin + 2 * kBlock;
+  rig.machine.drive().set_capacity(space);
   auto body = [](Env&, wal::Log& log) -> Task<Result<int>> {
     Result<BatchPosition> last = Code::internal;
     int written = 0;
@@ -168,7 +168,7 @@ TEST_CASE("a log on a full disk stays usable after restarts") {
   }
   auto release = [](Env&, wal::Log& log) -> Task<Result<int>> {
     CO_RETURN_IF_ERROR(co_await log.truncate(2, log.end()));
-    CO_RETURN_IF_ERROR(co_await append_text(log, 2, "room again"));
+    CO_RETURN_IF_ERROR(co_await append_text(log, 2, "space again"));
     co_return 0;
   };
   auto released = rig.with_log<int>(release);

@@ -117,7 +117,7 @@ TEST_CASE("two stores in one process are independent") {
   EXPECT(equal(rig.get(model_id(1))->bytes, filled(100, 1)));
 }
 
-TEST_CASE("a full store makes room after deletions that are spread over all segments") {
+TEST_CASE("a full store frees space after deletions that are spread over all segments") {
   StoreRig rig;
   rig.options.reserve_bytes = 256 * kKiB;
   rig.machine.drive().set_capacity(4 * kMiB);
