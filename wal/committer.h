@@ -154,7 +154,6 @@ class Committer {
   void publish(PendingGroup& group, const GroupHeader& header);
   // Admits waiting batches as far as there is space.
   void admit();
-
   void fail_waiting(const Error& error);
   void apply(PendingGroup& group);
   void undo(PendingGroup& group);

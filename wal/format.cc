@@ -36,7 +36,6 @@ HeaderState decode_group_header(ByteView in, GroupHeader& header) {
   header.checksum = load_le<std::uint64_t>(from + kGroupChecksumAt);
   if (header.checksum != xxh3(in.first(kGroupChecksumAt))) return HeaderState::absent;
   auto version = load_le<std::uint16_t>(from + 4);
-
   if (version < kFormatVersionOldest || version > kFormatVersion) return HeaderState::unsupported_version;
   load_fields(from + 6, header.flags, header.log_id, header.sequence, header.previous, header.synced, header.digest,
               header.offset, header.segment, header.oldest, header.body_bytes, header.records);

@@ -17,7 +17,6 @@ class Group {
   bool opens_segment() const { return opens_segment_; }
   std::size_t used() const { return used_; }
   std::size_t capacity() const { return memory_.size(); }
-
   Lsn next_lsn() const { return Lsn(position_.segment(), position_.offset() + used_); }
 
   // Appends a record. The caller has checked that it fits. `header` needs neither length nor checksums.

@@ -28,8 +28,7 @@ class LossDetector {
   void unknown(Lsn from, Lsn to) { unknown_.push_back(Range{from, to}); }
 
   // Call once, at the end; adds the losses to the report. The sequence of an owner that may have lost records is
-  // raised,
-  // so that the gap is still visible to later recoveries.
+  // raised, so that the gap is still visible to later recoveries.
   void finish(RecoveryReport& report);
   // Without dropped owners.
   const std::map<OwnerId, State>& owners() const { return owners_; }

@@ -258,7 +258,6 @@ Task<Status> Recovery::report_missing_newest(SegmentId last) {
 Task<Status> Recovery::missing_groups(const GroupHeader& next) {
   const Lsn from = last_.end();
   std::string name;
-
   for (auto& live : out_.live) {
     if (live.id != from.segment() || live.slot.file == nullptr) continue;
     name = live.slot.name;
@@ -277,7 +276,6 @@ Task<Status> Recovery::missing_groups(const GroupHeader& next) {
     out_.lost_tails[live.id] = lost;
     co_return Status();
   }
-
   damage(from.segment(), name, from.offset(), 0, "groups are missing");
   loss_detector_.unknown(from, next.lsn());
   co_return Status();

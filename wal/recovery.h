@@ -35,7 +35,6 @@ struct Recovered {
   std::vector<std::string> leftovers;  // files to delete: unfinished ones, unreadable spares
   std::uint64_t next_slot = 0;
   LogEnd end;
-
   // The last valid group. All earlier groups are known to be durable.
   GroupHeader last_group;
   bool last_group_intact = false;  // false: the damage is in the report

@@ -27,7 +27,6 @@ class EpochWatch {
 
  private:
   const SnapshotEpochs* epochs(PartitionNumber partition) const;
-
   Task<void> end_pause(PartitionNumber partition, SnapshotEpoch epoch);
   // Ends the current pauses of these partitions after the usual time.
   void end_pauses(const std::vector<PartitionNumber>& partitions);

@@ -47,7 +47,6 @@ class Operations {
     Ticket& operator=(Ticket&& other) noexcept;
     ~Ticket() { release(); }
     void release();
-
     explicit operator bool() const { return session_ != nullptr; }
     OperationId id() const { return id_; }
     // Sets the operation's number in a command.
@@ -89,7 +88,6 @@ class Operations {
   Task<void> stop(Duration timeout);
 
   Env& env() { return env_; }
-
   Backoff backoff(Instant deadline) { return Backoff(env_, deadline, options_.backoff_min, options_.backoff_max); }
 
  private:

@@ -43,7 +43,6 @@ Task<Result<Page>> RecordsClient::scan(Id partition_key, ByteVector from, ByteVe
   Backoff backoff = operations_.backoff(deadline);
   while (true) {
     auto answer = co_await client_.scan(partition, partition_key, from, end, limits, deadline);
-
     if (answer.ok()) {
       if (answer->writers.empty()) co_return std::move(answer->page);
       auto decided = co_await operations_.resolve_decided(partition, std::move(answer->writers), deadline);

@@ -84,7 +84,6 @@ class RemotePartitionClient final : public PartitionClient {
   PartitionTable& table_;
   AddressOf address_of_;
   KnownNodes known_nodes_;
-
   NodeId self_;
   RecordsService* local_ = nullptr;
   NodeLookup* lookup_ = nullptr;

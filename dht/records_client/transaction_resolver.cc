@@ -24,7 +24,6 @@ void TransactionResolver::find_unfinished(PartitionNumber partition, std::set<Un
   }
   for (const auto& [transaction, prepared] : machine->state().intents().prepared()) {
     if (into.size() >= kResolverSeenMax) return;
-
     if (transaction.home != partition) into.insert(Unfinished{partition, transaction});
   }
 }

@@ -141,7 +141,7 @@ Task<Status> SegmentWriter::write_to(std::shared_ptr<Segment> segment, std::span
   Status written = co_await file->write_at(begin, layout.pieces());
   if (!written.ok()) {
     Status undone = co_await undo_write(segment, first);
-    // Memory and disk disagree now.
+    // If the write cannot be undone, memory and disk disagree.
     if (!undone.ok() && core_.broken.ok())
       core_.broken = Error(undone.error()).with_context("value store: cannot undo a failed write; restart to recover");
     co_return written;

@@ -52,7 +52,6 @@ struct StoreCore {
   Syncer syncer;
   Space space;
   KeyLocks locks;
-
   Semaphore writing;  // bytes of puts in flight
   // Values that were recently verified against their ids. Changes need the lock of the id.
   LruCache<Id, bool> verified{16 * 1024};

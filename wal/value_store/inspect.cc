@@ -148,7 +148,6 @@ class Inspector final : private CheckpointVisitor {
   }
 
   Env& env_;
-
   StoreId store_{};
   StoreInspection result_;
   std::unordered_map<Id, State> states_;

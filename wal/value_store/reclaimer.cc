@@ -104,7 +104,6 @@ Task<Result<ReclaimReport>> Reclaimer::step() {
   std::vector<std::shared_ptr<Segment>> emptied;
   for (auto& segment : group) {
     Status status = co_await evacuate(segment, report);
-
     if (!status.ok() && !status.is(Code::damaged)) {
       writer_.seal();
       co_return std::move(status).error();
@@ -294,7 +293,6 @@ void Reclaimer::forget(Segment& segment, ReclaimReport& report) {
   ++report.segments;
   report.bytes_freed += segment.end;
   ++core_.reclaimed_segments;
-
   core_.env.metrics()
       .counter("vortex_value_store_reclaimed_bytes_total", "Disk space reclaimed from deleted values", core_.labels())
       .add(segment.end);

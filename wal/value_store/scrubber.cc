@@ -19,7 +19,6 @@ class Scrub {
 
   Task<Result<ScrubReport>> run() {
     const std::uint64_t damage_count = core_.damage_count;
-
     for (auto segment = first_from(options_.from.segment); segment; segment = first_from(segment->number + 1)) {
       std::uint64_t begin = segment->number == options_.from.segment ? options_.from.offset : 0;
       CO_RETURN_IF_ERROR(co_await read_segment(segment, std::max<std::uint64_t>(begin, kSegmentHeaderBytes)));

@@ -28,7 +28,6 @@ class SegmentFiles {
 
   Env& env_;
   Catalog& catalog_;
-
   std::size_t open_max_;
   std::size_t open_ = 0;
   std::uint64_t ticks_ = 0;

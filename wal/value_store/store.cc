@@ -66,7 +66,6 @@ void ValueStore::operation_ended() {
 
 ValueStore::ValueStore(Env& env, std::string directory, ValueStoreOptions options)
     : core_(std::make_unique<StoreCore>(env, std::move(directory), std::move(options))),
-
       drained_(env.loop()),
       maintenance_(env.loop()),
       group_(env.loop()) {}
