@@ -27,7 +27,7 @@ Task<Status> purge_piece(Tree& tree, std::vector<dht::Record> records, std::vect
     CO_ASSIGN_OR_RETURN(auto record, co_await tree.records().get(std::move(key), kPurgeTimeout));
     if (record) records.push_back(std::move(*record));
   }
-  CO_RETURN_IF_ERROR(co_await tree.purge(std::move(records), kPurgeTimeout));
+  CO_RETURN_IF_ERROR(co_await tree.purge(ChangeTarget::of_member(kRootDirectory), std::move(records), kPurgeTimeout));
   co_return Status();
 }
 

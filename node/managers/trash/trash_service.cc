@@ -156,6 +156,7 @@ Task<Result<net::EmptyTrashResponse>> TrashService::answer(Caller caller, net::E
   CO_ASSIGN_OR_RETURN(Path path, Path::parse(request.path));
   if (!caller.may(Permission::read, path)) co_return caller.denied("read", path);
   if (!caller.may(Permission::write, path)) co_return caller.denied("write", path);
+  const ChangeTarget above{.caller = caller, .path = path};
   const Instant until = env_.now() + timeout / 2;
   CO_ASSIGN_OR_RETURN(Found found, co_await find(std::move(path), true, std::move(request.after), timeout / 2));
   net::EmptyTrashResponse response{.next = std::move(found.listed.next)};
@@ -167,7 +168,7 @@ Task<Result<net::EmptyTrashResponse>> TrashService::answer(Caller caller, net::E
     std::vector<dht::Record> piece;
     while (at < items.size() && items[at].key.partition == partition && piece.size() < kPiece)
       piece.push_back(std::move(found.records[at++]));
-    CO_ASSIGN_OR_RETURN(std::size_t purged, co_await tree_.purge(std::move(piece), timeout / 2));
+    CO_ASSIGN_OR_RETURN(std::size_t purged, co_await tree_.purge(above, std::move(piece), timeout / 2));
     response.purged += purged;
     if (env_.now() < until) continue;
     response.next = items[at - 1].key;

@@ -121,6 +121,7 @@ Task<Result<AddedEntries>> WriteLeaseService::add_entries(Caller caller, std::st
   CO_ASSIGN_OR_RETURN(const Resolved at,
                       co_await names.resolve(caller, path, Permission::write, FollowSymlinks::no, left()));
   if (!at.root()) co_return Error(Code::invalid_argument, "not the handle of a directory");
+  addition.directory = at;
   for (NewEntry& entry : addition.entries) {
     if (entry.type != FileType::symlink) continue;
     CO_RETURN_IF_ERROR(check_link_target(*caller.rights, as_text(entry.content)));

@@ -44,8 +44,8 @@ Status apply(const AttributeChange& change, Attributes& attributes, FileTime now
 
 // The operation is recorded at the name it was requested for, where a retry looks for it. Without a name, the directory
 // itself was found by its id.
-Task<Attempt> set_directory_at(TreeTransaction& tx, Id id, EntryLocation location, const Change& change,
-                               const AttributeChange& attributes) {
+Task<Attempt> set_directory_at(TreeTransaction& tx, const ChangeTarget& at, Id id, EntryLocation location,
+                               const Change& change, const AttributeChange& attributes) {
   if (is_access_by_reading(attributes)) co_return Code::is_directory;
   auto loaded = co_await tx.load_header(id);
   if (loaded.is(Code::stale)) co_return Error(Code::not_found, "the directory has been removed");
@@ -57,7 +57,7 @@ Task<Attempt> set_directory_at(TreeTransaction& tx, Id id, EntryLocation locatio
   CO_RETURN_IF_ERROR(check(change.only_if, to_inode(header)));
   if (attributes.policy) CO_RETURN_IF_ERROR(validate(*attributes.policy));
   FileTime now = tx.now();
-  NamespacePlan plan;
+  NamespacePlan plan(at);
   if (!attributes.xattrs.empty()) plan.adds_data();
   header.version = next_version(header.version, now);
   CO_RETURN_IF_ERROR(apply(attributes, header.attributes, now));
@@ -82,12 +82,12 @@ Task<Attempt> set_directory_at(TreeTransaction& tx, Id id, EntryLocation locatio
   co_return to_inode(header);
 }
 
-Task<Attempt> try_set(TreeTransaction& tx, const FoundDirectory& directory, std::string name, const Change& change,
+Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change& change,
                       const AttributeChange& attributes) {
-  CO_ASSIGN_OR_RETURN(Slot slot, co_await tx.find_file_to_change(directory, name, change.only_if.inode));
+  CO_ASSIGN_OR_RETURN(Slot slot, co_await tx.find_file_to_change(at.directory, at.name, change.only_if.inode));
   if (!slot.exists()) co_return Code::not_found;
   if (slot.entry.kind == EntryKind::directory)
-    co_return co_await set_directory_at(tx, slot.entry.id, std::move(slot.location), change, attributes);
+    co_return co_await set_directory_at(tx, at, slot.entry.id, std::move(slot.location), change, attributes);
   if (attributes.policy) co_return Error(Code::not_directory, "only directories have a policy");
   auto loaded = co_await tx.load_inode(slot);
   if (loaded.is(Code::stale)) co_return std::nullopt;
@@ -106,7 +106,7 @@ Task<Attempt> try_set(TreeTransaction& tx, const FoundDirectory& directory, std:
     CO_RETURN_IF_ERROR(apply(attributes, inode.attributes, now));
     inode.version = next_version(inode.version, now);
   }
-  NamespacePlan plan;
+  NamespacePlan plan(at);
   if (!attributes.xattrs.empty()) plan.adds_data();
   plan.unchanged(slot);
   if (change.only_if.lock_hold) plan.locked_by(inode.id, *change.only_if.lock_hold);
@@ -125,18 +125,13 @@ Task<Attempt> try_set(TreeTransaction& tx, const FoundDirectory& directory, std:
 
 }  // namespace
 
-Task<Result<Inode>> Tree::set(FoundDirectory directory, std::string name, AttributeChange attributes, Change change) {
-  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_set(tx, directory, name, change, attributes); };
-  co_return co_await run_with_retries(*this, directory.id, name, change, attempt);
-}
-
-Task<Result<Inode>> Tree::set_directory(Id id, AttributeChange attributes, Change change) {
-  EntryLocation location;
-  location.directory = location.partition_key = id;
+Task<Result<Inode>> Tree::set(ChangeTarget at, AttributeChange attributes, Change change) {
   const AttemptFunction attempt = [&](TreeTransaction& tx) {
-    return set_directory_at(tx, id, location, change, attributes);
+    if (!at.name.empty()) return try_set(tx, at, change, attributes);
+    const Id& id = at.directory.id;
+    return set_directory_at(tx, at, id, {.directory = id, .partition_key = id}, change, attributes);
   };
-  co_return co_await run_with_retries(*this, id, std::string(), change, attempt);
+  co_return co_await run_with_retries(*this, at, change, attempt);
 }
 
 }  // namespace vnetfs::node

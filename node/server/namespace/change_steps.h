@@ -11,7 +11,7 @@ using Attempt = Result<std::optional<Inode>>;
 using AttemptFunction = std::function<Task<Attempt>(TreeTransaction&)>;
 
 // Makes attempts until one has a result. If the operation was executed on this name before, returns that result.
-Task<Result<Inode>> run_with_retries(Tree& tree, Id directory, std::string name, const Change& change,
+Task<Result<Inode>> run_with_retries(Tree& tree, const ChangeTarget& at, const Change& change,
                                      const AttemptFunction& attempt);
 
 // Adds a new entry to the plan, and commits it.

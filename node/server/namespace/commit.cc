@@ -41,6 +41,9 @@ Task<Status> write_modified_before(dht::Records& records, dht::Batch& batch, Ins
 }  // namespace
 
 Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, CommitOutcome& outcome) {
+  // Resolving a path checks this too, so that a caller learns nothing about names that it may not change.
+  for (const ChangeTarget* target : plan.targets())
+    if (!target->caller.may(Permission::write, target->path)) co_return target->caller.denied("write", target->path);
   dht::Batch batch = plan.take();
   // Without conditions, it would overwrite what other members have committed since its records were read.
   CHECK(!batch.conditions.empty());

@@ -111,8 +111,8 @@ Task<Status> plan_copied(TreeTransaction& tx, NamespacePlan& plan, const CopiedF
   co_return Status();
 }
 
-Task<Attempt> try_replace(TreeTransaction& tx, Slot slot, const Change& change, const NewContent& content,
-                          const Attributes& attributes) {
+Task<Attempt> try_replace(TreeTransaction& tx, const ChangeTarget& at, Slot slot, const Change& change,
+                          const NewContent& content, const Attributes& attributes) {
   if (change.only_if.absent) co_return Code::exists;
   if (slot.entry.type == FileType::directory) co_return Code::is_directory;
   if (slot.entry.type == FileType::symlink) co_return Error(Code::exists, "the name is a symbolic link");
@@ -142,7 +142,7 @@ Task<Attempt> try_replace(TreeTransaction& tx, Slot slot, const Change& change, 
     if (content.attributes) set_mode_owner_and_times(inode.attributes, *content.attributes);
     CO_RETURN_IF_ERROR(update_xattrs(inode, loaded->inode.etag, content.copied.has_value(), attributes.xattrs));
   }
-  NamespacePlan plan;
+  NamespacePlan plan(at);
   // Changes that free space are possible on a full disk.
   if (content.upload || (content.size > 0 && content.size >= loaded->inode.size)) plan.adds_data();
   plan.growth = growth_by_content(slot, loaded->inode, inode);
@@ -179,21 +179,21 @@ Task<Attempt> try_replace(TreeTransaction& tx, Slot slot, const Change& change, 
   co_return inode;
 }
 
-Task<Attempt> try_put(TreeTransaction& tx, const FoundDirectory& directory, std::string name, const Change& change,
-                      const NewContent& content, const Attributes& attributes) {
+Task<Attempt> try_put(TreeTransaction& tx, const ChangeTarget& at, const Change& change, const NewContent& content,
+                      const Attributes& attributes) {
   Slot slot;
   bool may_be_new = !change.only_if.version && !change.only_if.etag && !change.only_if.inode;
   if (tx.seen) {
     slot = std::move(*tx.seen);
     tx.seen.reset();
   } else if (may_be_new && tx.retries() == 0) {
-    CO_ASSIGN_OR_RETURN(slot.location, co_await tx.location_to_change(directory, name));
+    CO_ASSIGN_OR_RETURN(slot.location, co_await tx.location_to_change(at.directory, at.name));
   } else {
-    CO_ASSIGN_OR_RETURN(slot, co_await tx.find_file_to_change(directory, name, change.only_if.inode));
+    CO_ASSIGN_OR_RETURN(slot, co_await tx.find_file_to_change(at.directory, at.name, change.only_if.inode));
   }
-  if (slot.exists()) co_return co_await try_replace(tx, std::move(slot), change, content, attributes);
+  if (slot.exists()) co_return co_await try_replace(tx, at, std::move(slot), change, content, attributes);
   if (!may_be_new) co_return Code::not_found;
-  NamespacePlan plan;
+  NamespacePlan plan(at);
   Inode inode;
   inode.id = tx.tree().env().random().id();
   inode.version = tx.tree().first_version();
@@ -201,7 +201,7 @@ Task<Attempt> try_put(TreeTransaction& tx, const FoundDirectory& directory, std:
   stamp(inode.attributes, tx.now());
   fill(inode, content);
   if (!change.only_if.other_name.empty()) {
-    Status planned = co_await plan_other_name(tx.tree(), plan, directory.id, change.only_if.other_name, tx.left());
+    Status planned = co_await plan_other_name(tx.tree(), plan, at.directory.id, change.only_if.other_name, tx.left());
     if (planned.is(Code::not_found) || planned.is(Code::stale)) co_return std::nullopt;
     CO_RETURN_IF_ERROR(std::move(planned));
   }
@@ -215,34 +215,33 @@ Task<Attempt> try_put(TreeTransaction& tx, const FoundDirectory& directory, std:
 }
 
 // For a file that is all in its inode: a symbolic link or a special file.
-Task<Attempt> try_make_inode(TreeTransaction& tx, const FoundDirectory& directory, std::string name,
-                             const Change& change, Inode inode) {
+Task<Attempt> try_make_inode(TreeTransaction& tx, const ChangeTarget& at, const Change& change, Inode inode) {
   if (tx.seen) co_return Code::exists;
-  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await tx.location_to_change(directory, name));
+  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await tx.location_to_change(at.directory, at.name));
   inode.id = tx.tree().env().random().id();
   inode.version = tx.tree().first_version();
   stamp(inode.attributes, tx.now());
-  NamespacePlan plan;
+  NamespacePlan plan(at);
   Entry entry = entry_with(inode);
   co_return co_await try_make(tx, std::move(plan), std::move(location), std::move(entry), std::move(inode), change);
 }
 
-Task<Attempt> try_mkdir(TreeTransaction& tx, const FoundDirectory& directory, std::string name, const Change& change,
+Task<Attempt> try_mkdir(TreeTransaction& tx, const ChangeTarget& at, const Change& change,
                         const Attributes& attributes) {
   if (tx.seen) co_return Code::exists;
-  auto parent = co_await tx.load_header(directory.id);
-  if (parent.is(Code::stale)) co_return tx.removed(directory);
+  auto parent = co_await tx.load_header(at.directory.id);
+  if (parent.is(Code::stale)) co_return tx.removed(at.directory);
   if (!parent.ok()) co_return parent.error();
-  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await tx.location_to_change(directory, name));
+  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await tx.location_to_change(at.directory, at.name));
   DirectoryHeader header;
   header.id = tx.tree().new_directory(location, tx.tree().env().random().id());
-  header.parent = directory.id;
-  header.name = name;
+  header.parent = at.directory.id;
+  header.name = at.name;
   header.version = tx.tree().first_version();
   header.attributes = attributes;
   stamp(header.attributes, tx.now());
   header.policy = parent->header.policy;
-  NamespacePlan plan;
+  NamespacePlan plan(at);
   plan.write_directory(header);
   Entry entry = entry_of(EntryKind::directory, header.id, FileType::directory);
   Inode inode = to_inode(std::move(header));
@@ -294,22 +293,18 @@ Id Tree::new_directory(const EntryLocation& entry, Id id) {
   return id;
 }
 
-Task<Result<Inode>> Tree::put(FoundDirectory directory, std::string name, const NewContent& content,
-                              Attributes attributes, Change change) {
-  CO_RETURN_IF_ERROR(check_name(name));
+Task<Result<Inode>> Tree::put(ChangeTarget at, const NewContent& content, Attributes attributes, Change change) {
+  CO_RETURN_IF_ERROR(check_name(at.name));
   CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
   CO_RETURN_IF_ERROR(check_content(content));
   if (content.keeps_uploads && !change.only_if.etag)
     co_return Error(Code::invalid_argument, "an edit must name the ETag of the content that it changes");
-  const AttemptFunction attempt = [&](TreeTransaction& tx) {
-    return try_put(tx, directory, name, change, content, attributes);
-  };
-  co_return co_await run_with_retries(*this, directory.id, name, change, attempt);
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_put(tx, at, change, content, attributes); };
+  co_return co_await run_with_retries(*this, at, change, attempt);
 }
 
-Task<Result<Inode>> Tree::symlink(FoundDirectory directory, std::string name, std::string target, Attributes attributes,
-                                  Change change) {
-  CO_RETURN_IF_ERROR(check_name(name));
+Task<Result<Inode>> Tree::symlink(ChangeTarget at, std::string target, Attributes attributes, Change change) {
+  CO_RETURN_IF_ERROR(check_name(at.name));
   CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
   // Any text will do: a target that is no valid path leads nowhere.
   if (target.empty() || target.size() > kPathMax || target.find('\0') != std::string::npos)
@@ -322,34 +317,27 @@ Task<Result<Inode>> Tree::symlink(FoundDirectory directory, std::string name, st
   inode.size = target.size();
   inode.etag = chunker::etag_of_inline(as_bytes(target));
   inode.target = std::move(target);
-  const AttemptFunction attempt = [&](TreeTransaction& tx) {
-    return try_make_inode(tx, directory, name, change, inode);
-  };
-  co_return co_await run_with_retries(*this, directory.id, name, change, attempt);
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_make_inode(tx, at, change, inode); };
+  co_return co_await run_with_retries(*this, at, change, attempt);
 }
 
-Task<Result<Inode>> Tree::make_special(FoundDirectory directory, std::string name, SpecialFile file,
-                                       Attributes attributes, Change change) {
-  CO_RETURN_IF_ERROR(check_name(name));
+Task<Result<Inode>> Tree::make_special(ChangeTarget at, SpecialFile file, Attributes attributes, Change change) {
+  CO_RETURN_IF_ERROR(check_name(at.name));
   CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
   if (!is_special(file.type)) co_return Error(Code::invalid_argument, "not the type of a special file");
   Inode inode;
   inode.type = file.type;
   inode.device = file.device;
   inode.attributes = std::move(attributes);
-  const AttemptFunction attempt = [&](TreeTransaction& tx) {
-    return try_make_inode(tx, directory, name, change, inode);
-  };
-  co_return co_await run_with_retries(*this, directory.id, name, change, attempt);
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_make_inode(tx, at, change, inode); };
+  co_return co_await run_with_retries(*this, at, change, attempt);
 }
 
-Task<Result<Inode>> Tree::mkdir(FoundDirectory directory, std::string name, Attributes attributes, Change change) {
-  CO_RETURN_IF_ERROR(check_name(name));
+Task<Result<Inode>> Tree::mkdir(ChangeTarget at, Attributes attributes, Change change) {
+  CO_RETURN_IF_ERROR(check_name(at.name));
   CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
-  const AttemptFunction attempt = [&](TreeTransaction& tx) {
-    return try_mkdir(tx, directory, name, change, attributes);
-  };
-  co_return co_await run_with_retries(*this, directory.id, name, change, attempt);
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_mkdir(tx, at, change, attributes); };
+  co_return co_await run_with_retries(*this, at, change, attempt);
 }
 
 }  // namespace vnetfs::node

@@ -10,6 +10,7 @@
 #include "node/model/protocol/change.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/upload.h"
+#include "node/server/namespace/caller.h"
 #include "node/server/namespace/lease_guard.h"
 
 namespace vnetfs::node {
@@ -25,6 +26,19 @@ struct FoundDirectory {
   FoundDirectory(const Id& directory) : id(directory) {}  // NOLINT(google-explicit-constructor)
   FoundDirectory(const Id& directory, const Id& above, std::string its_name)
       : id(directory), parent(above), name(std::move(its_name)) {}
+};
+
+// An entry that is to be changed, and for whom. A commit is refused unless the caller may write the path.
+struct ChangeTarget {
+  Caller caller;
+  Path path;                 // without symbolic links
+  FoundDirectory directory;  // contains the name
+  std::string name;          // empty for `directory` itself: the root, or the directory of a handle
+
+  // For the member's own work, which knows no path.
+  static ChangeTarget of_member(const FoundDirectory& in, std::string entry = std::string()) {
+    return {Caller::root(), Path(), in, std::move(entry)};
+  }
 };
 
 struct EntryLocation {

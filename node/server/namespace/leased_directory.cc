@@ -105,7 +105,7 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
     CO_RETURN_IF_ERROR(co_await tx_.await_lease(id_, lease));
     co_return Outcome::again;
   }
-  NamespacePlan plan;
+  NamespacePlan plan(addition.directory);
   plan.adds_data();
   const EntryLocation here = location_in(id_, std::string());
   plan.operation(here, addition.change, id_, 0, tree_.wall_now());

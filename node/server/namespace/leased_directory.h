@@ -24,6 +24,7 @@ class LeasedDirectory {
   Task<Result<Inode>> inode() { return tree_.directory(id_, tx_.left()); }
 
   struct Addition {
+    ChangeTarget directory;
     std::vector<NewEntry> entries;  // valid, and with different names
     std::uint64_t salt = 0;
     FileTime modified = 0;  // of the directory; 0: it stays

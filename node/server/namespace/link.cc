@@ -8,11 +8,10 @@ namespace vnetfs::node {
 
 namespace {
 
-Task<Attempt> try_link(TreeTransaction& tx, const FoundDirectory& directory, std::string name, const Change& change,
-                       const FoundDirectory& from_directory, const std::string& from_name, const MoverRights& mover) {
-  CO_ASSIGN_OR_RETURN(Slot from, co_await tx.find_to_change(from_directory, from_name));
+Task<Attempt> try_link(TreeTransaction& tx, const ChangeTarget& at, const Change& change, const ChangeTarget& source) {
+  CO_ASSIGN_OR_RETURN(Slot from, co_await tx.find_to_change(source.directory, source.name));
   if (!from.exists()) co_return Code::not_found;
-  CO_ASSIGN_OR_RETURN(Slot to, co_await tx.find_to_change(directory, name));
+  CO_ASSIGN_OR_RETURN(Slot to, co_await tx.find_to_change(at.directory, at.name));
   if (to.exists()) {
     // `exists` would be wrong if the source was gone before the target was created.
     CO_ASSIGN_OR_RETURN(bool both, co_await tx.unchanged(from));
@@ -28,10 +27,12 @@ Task<Attempt> try_link(TreeTransaction& tx, const FoundDirectory& directory, std
   Inode inode = loaded->inode;
   if (inode.links >= kLinksMax) co_return Error(Code::too_large, "the file has the maximum number of hard links");
   ++inode.links;
-  if (mover && inode.type == FileType::symlink) narrow_link_rights(inode.attributes.xattrs, *mover);
+  if (at.caller.rights && inode.type == FileType::symlink)
+    narrow_link_rights(inode.attributes.xattrs, *at.caller.rights);
   inode.attributes.changed = now;
   inode.version = next_version(inode.version, now);
-  NamespacePlan plan;
+  NamespacePlan plan(at);
+  plan.add_target(source);
   plan.growth = growth_by_link(from, to, inode);
   plan.in_part(from.location);
   plan.require_version(from.location.key(), from.version);
@@ -50,14 +51,11 @@ Task<Attempt> try_link(TreeTransaction& tx, const FoundDirectory& directory, std
 
 }  // namespace
 
-Task<Result<Inode>> Tree::link(FoundDirectory directory, std::string name, FoundDirectory to_directory,
-                               std::string to_name, Change change, MoverRights mover) {
-  CO_RETURN_IF_ERROR(check_name(name));
-  CO_RETURN_IF_ERROR(check_name(to_name));
-  const AttemptFunction attempt = [&](TreeTransaction& tx) {
-    return try_link(tx, to_directory, to_name, change, directory, name, mover);
-  };
-  co_return co_await run_with_retries(*this, to_directory.id, to_name, change, attempt);
+Task<Result<Inode>> Tree::link(ChangeTarget source, ChangeTarget at, Change change) {
+  CO_RETURN_IF_ERROR(check_name(source.name));
+  CO_RETURN_IF_ERROR(check_name(at.name));
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_link(tx, at, change, source); };
+  co_return co_await run_with_retries(*this, at, change, attempt);
 }
 
 }  // namespace vnetfs::node

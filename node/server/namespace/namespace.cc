@@ -171,7 +171,8 @@ Task<void> Namespace::enter(std::optional<FoundDirectory>& directory, std::strin
 }
 
 Task<Result<Inode>> Namespace::mkdir_in(const Caller& caller, std::optional<FoundDirectory>& directory,
-                                        const Path& path, const Attributes& attributes, Change change) {
+                                        const Path& path, const Path& permitted, const Attributes& attributes,
+                                        Change change) {
   const std::string& name = path.names.back();
   if (name == kSnapshotsName) directory.reset();
   if (directory) {
@@ -179,7 +180,10 @@ Task<Result<Inode>> Namespace::mkdir_in(const Caller& caller, std::optional<Foun
     std::optional<FoundDirectory> next = directory;
     co_await enter(next, name, change.timeout);
     Result<Inode> made = Code::exists;
-    if (!next) made = co_await tree_.mkdir(*directory, name, attributes, change);
+    if (!next) {
+      ChangeTarget at{caller, permitted, *directory, name};
+      made = co_await tree_.mkdir(std::move(at), attributes, change);
+    }
     if (made.ok()) next = FoundDirectory(made->id, directory->id, name);
     if (!next && made.is(Code::exists)) {
       // Created by another client meanwhile, or not a directory.
@@ -218,7 +222,8 @@ Task<Result<Inode>> Namespace::mkdir_all(Caller caller, std::string path, Attrib
     each.operation.reset();
     Attributes usual = attributes;
     usual.xattrs.clear();
-    auto made = co_await mkdir_in(caller, directory, upper, usual, std::move(each));
+    const Path& permitted = of_uploads ? parsed : upper;
+    auto made = co_await mkdir_in(caller, directory, upper, permitted, usual, std::move(each));
     if (made.ok()) unmade = false;
     if (made.is(Code::not_found) && unmade) co_return caller.denied("create the directories above", upper);
     // An existing name may be a link or a file: the next step finds out.

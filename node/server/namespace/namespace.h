@@ -18,10 +18,7 @@
 namespace vnetfs::node {
 
 // A path with all symbolic links resolved, or a handle.
-struct Resolved {
-  Path path;                 // without symbolic links; permissions are checked for this path, too
-  FoundDirectory directory;  // contains the name
-  std::string name;          // empty if the path names `directory` itself: the root, or the directory of a handle
+struct Resolved : ChangeTarget {
   bool wants_directory = false;
   std::optional<Slot> slot;         // the entry, if it was read on the way
   std::optional<LinkRights> links;  // if symbolic links were followed
@@ -130,8 +127,7 @@ class Namespace {
  private:
   Task<Result<Inode>> try_put(const Caller& caller, std::string path, const Change& change, const NewContent& content,
                               const Attributes& attributes, std::optional<Resolved>& known);
-  Task<Result<Inode>> put_at(const Caller& caller, Resolved at, const NewContent& content, const Attributes& attributes,
-                             Change change);
+  Task<Result<Inode>> put_at(Resolved at, const NewContent& content, const Attributes& attributes, Change change);
 
   Task<Status> try_remove_tree(const Caller& caller, std::string path, const Change& change, std::uint64_t max,
                                RemovedTree& removed);
@@ -151,9 +147,10 @@ class Namespace {
   Task<Status> check_reserved(const Resolved& at, Duration timeout);
   // Sets `directory` to the one that has this name in it, or to nothing if there is none.
   Task<void> enter(std::optional<FoundDirectory>& directory, std::string name, Duration timeout);
-  // Creates the last directory of the path in `directory`, if that is known, and enters it.
+  // Creates the last directory of the path in `directory`, if that is known, and enters it. `permitted`: the path
+  // whose write permission allows that.
   Task<Result<Inode>> mkdir_in(const Caller& caller, std::optional<FoundDirectory>& directory, const Path& path,
-                               const Attributes& attributes, Change change);
+                               const Path& permitted, const Attributes& attributes, Change change);
   Task<Result<Inode>> mkdir_last(Caller caller, std::string path, Attributes attributes, Change change, bool unmade);
 
   Tree& tree_;

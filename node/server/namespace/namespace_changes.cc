@@ -43,7 +43,7 @@ Task<Result<Inode>> resolve_and_mkdir(Namespace& names, const Caller& caller, st
                                       const Attributes& attributes) {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, std::move(path), change.timeout));
   if (at.root()) co_return Code::exists;
-  co_return co_await names.tree().mkdir(at.directory, at.name, attributes, change);
+  co_return co_await names.tree().mkdir(std::move(at), attributes, change);
 }
 
 Task<Result<Inode>> resolve_and_symlink(Namespace& names, const Caller& caller, std::string path, const Change& change,
@@ -51,7 +51,7 @@ Task<Result<Inode>> resolve_and_symlink(Namespace& names, const Caller& caller, 
   CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, std::move(path), change.timeout));
   if (at.root()) co_return Code::exists;
   if (at.wants_directory) co_return co_await missing(names, at, change.timeout);
-  co_return co_await names.tree().symlink(at.directory, at.name, target, attributes, change);
+  co_return co_await names.tree().symlink(std::move(at), target, attributes, change);
 }
 
 Task<Result<Inode>> resolve_and_make_special(Namespace& names, const Caller& caller, std::string path,
@@ -60,7 +60,7 @@ Task<Result<Inode>> resolve_and_make_special(Namespace& names, const Caller& cal
   CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, std::move(path), change.timeout));
   if (at.root()) co_return Code::exists;
   if (at.wants_directory) co_return co_await missing(names, at, change.timeout);
-  co_return co_await names.tree().make_special(at.directory, at.name, file, attributes, change);
+  co_return co_await names.tree().make_special(std::move(at), file, attributes, change);
 }
 
 Task<Result<Inode>> resolve_and_link(Namespace& names, const Caller& caller, std::string path, const Change& change,
@@ -81,7 +81,7 @@ Task<Result<Inode>> resolve_and_link(Namespace& names, const Caller& caller, std
   CO_RETURN_IF_ERROR(caller.check_exposure(from.path, at.path));
   if (at.wants_directory) co_return co_await missing(names, at, change.timeout);
   if (from.root()) co_return Error(Code::is_directory, "directories cannot have hard links");
-  auto linked = co_await names.tree().link(from.directory, from.name, at.directory, at.name, change, caller.rights);
+  auto linked = co_await names.tree().link(from, std::move(at), change);
   if (linked.ok()) hide_content(caller, from.path, *linked);
   co_return linked;
 }
@@ -90,7 +90,7 @@ Task<Result<Inode>> resolve_and_set(Namespace& names, const Caller& caller, std:
                                     FollowSymlinks follow, const AttributeChange& attributes) {
   CO_ASSIGN_OR_RETURN(Resolved at,
                       co_await names.resolve(caller, std::move(path), Permission::write, follow, change.timeout));
-  if (at.root()) co_return co_await names.tree().set_directory(at.directory.id, attributes, change);
+  if (at.root()) co_return co_await names.tree().set(std::move(at), attributes, change);
   if (at.wants_directory) {
     CO_ASSIGN_OR_RETURN(std::optional<Entry> entry,
                         co_await names.tree().entry(at.directory.id, at.name, change.timeout));
@@ -99,7 +99,7 @@ Task<Result<Inode>> resolve_and_set(Namespace& names, const Caller& caller, std:
   }
   Change same_file = change;
   at.restrict(same_file);
-  auto set = co_await names.tree().set(at.directory, at.name, attributes, std::move(same_file));
+  auto set = co_await names.tree().set(at, attributes, std::move(same_file));
   if (set.ok()) hide_content(caller, at.path, *set);
   co_return set;
 }
@@ -116,7 +116,7 @@ Task<Status> resolve_and_unlink(Namespace& names, const Caller& caller, std::str
   }
   CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await names.trash_for(at, change.timeout));
   if (use == UseTrash::no) trash.reset();
-  co_return co_await names.tree().unlink(at.directory, at.name, change, std::move(trash));
+  co_return co_await names.tree().unlink(std::move(at), change, std::move(trash));
 }
 
 Task<Status> resolve_and_rmdir(Namespace& names, const Caller& caller, std::string path, const Change& change) {
@@ -124,7 +124,7 @@ Task<Status> resolve_and_rmdir(Namespace& names, const Caller& caller, std::stri
   if (at.root()) co_return Error(Code::in_use, "the root directory cannot be removed");
   CO_RETURN_IF_ERROR(co_await check_quota_stays(names.tree(), caller, at, change.timeout));
   CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await names.trash_for(at, change.timeout));
-  co_return co_await names.tree().rmdir(at.directory, at.name, change, std::move(trash));
+  co_return co_await names.tree().rmdir(std::move(at), change, std::move(trash));
 }
 
 Task<Status> resolve_and_rmdir_plain(Namespace& names, const Caller& caller, std::string path, const Change& change) {
@@ -163,8 +163,7 @@ Task<Result<Inode>> resolve_and_restore(Namespace& names, const Caller& caller, 
   CO_ASSIGN_OR_RETURN(Path from, Path::parse(trashed.path));
   if (!caller.may(Permission::read, from)) co_return missing;
   if (!caller.may(Permission::write, from)) co_return caller.denied("write", from);
-  co_return co_await tree.restore(std::move(*record), std::move(at.directory), std::move(at.name), change,
-                                  caller.rights);
+  co_return co_await tree.restore(std::move(*record), std::move(at), change);
 }
 
 Task<Status> resolve_and_rename(Namespace& names, const Caller& caller, std::string path, const Change& change,
@@ -189,20 +188,20 @@ Task<Status> resolve_and_rename(Namespace& names, const Caller& caller, std::str
     if (!entry) co_return Code::not_found;
     if (entry->type != FileType::directory) co_return Code::not_directory;
   }
-  co_return co_await names.tree().rename(from.directory, from.name, at.directory, at.name, options, change);
+  co_return co_await names.tree().rename(std::move(from), std::move(at), options, change);
 }
 
 }  // namespace
 
-Task<Result<Inode>> Namespace::put_at(const Caller& caller, Resolved at, const NewContent& content,
-                                      const Attributes& attributes, Change change) {
+Task<Result<Inode>> Namespace::put_at(Resolved at, const NewContent& content, const Attributes& attributes,
+                                      Change change) {
   if (!content.manifest && inline_limits_) {
     CO_ASSIGN_OR_RETURN(const std::uint32_t max,
                         co_await inline_limits_->max(at.directory.id, at.name, change.timeout));
     if (content.size > max) co_return Code::too_large;
   }
-  if (!permits_other_name(caller, at.path, change.only_if.other_name)) change.only_if.other_name.clear();
-  co_return co_await tree_.put(std::move(at.directory), std::move(at.name), content, attributes, std::move(change));
+  if (!permits_other_name(at.caller, at.path, change.only_if.other_name)) change.only_if.other_name.clear();
+  co_return co_await tree_.put(std::move(at), content, attributes, std::move(change));
 }
 
 // The name is rarely a symbolic link, so the first attempt saves reading it.
@@ -215,11 +214,11 @@ Task<Result<Inode>> Namespace::try_put(const Caller& caller, std::string path, c
   }
   Change same_file = change;
   at->restrict(same_file);
-  auto made = co_await put_at(caller, std::move(*at), content, attributes, std::move(same_file));
+  auto made = co_await put_at(std::move(*at), content, attributes, std::move(same_file));
   const bool is_link = made.is(Code::exists) && !change.only_if.absent;
   if (!is_link) co_return made;
   CO_ASSIGN_OR_RETURN(at, co_await resolve_file(caller, std::move(path), FollowSymlinks::yes, change.timeout));
-  co_return co_await put_at(caller, std::move(*at), content, attributes, change);
+  co_return co_await put_at(std::move(*at), content, attributes, change);
 }
 
 Task<Result<Inode>> Namespace::put(Caller caller, std::string path, NewContent content, Attributes attributes,

@@ -116,6 +116,7 @@ void NamespacePlan::steps(const EntryLocation& location, const std::vector<Chang
   CHECK_MSG(result.version >= all.size(), "each step of a change raises the version");
   std::uint64_t version = result.version - all.size();
   for (const ChangeStep& step : all) {
+    add_target(*step.target);
     OperationRecord record;
     record.at = now;
     record.id = result.id;

@@ -14,6 +14,11 @@ namespace vnetfs::node {
 
 class NamespacePlan : public BatchPlan {
  public:
+  // Targets must outlive the plan. A change of several entries, or for several callers, adds the others.
+  explicit NamespacePlan(const ChangeTarget& target) : targets_{&target} {}
+  void add_target(const ChangeTarget& target) { targets_.push_back(&target); }
+  const std::vector<const ChangeTarget*>& targets() const { return targets_; }
+
   // What the change adds, for quotas.
   std::optional<Growth> growth;
 
@@ -67,6 +72,7 @@ class NamespacePlan : public BatchPlan {
  private:
   void operation(const EntryLocation& location, const Change& change, const OperationRecord& record);
 
+  std::vector<const ChangeTarget*> targets_;  // never empty
   std::vector<std::pair<std::size_t, EntryLocation>> parts_;
   std::vector<dht::Key> releases_;
   std::vector<Id> unleased_;

@@ -11,6 +11,8 @@
 
 namespace vnetfs::node {
 
+struct ChangeTarget;
+
 // The file whose content was copied, as it was when it was read.
 struct CopiedFile {
   Id directory;
@@ -21,6 +23,7 @@ struct CopiedFile {
 
 // One of several changes of a file's content that are committed together.
 struct ChangeStep {
+  const ChangeTarget* target = nullptr;  // of its request
   OperationId operation{};
   std::uint64_t size = 0;  // of the file after this change
   chunker::Etag etag{};

@@ -13,9 +13,9 @@ namespace vnetfs::node {
 
 namespace {
 
-Task<Attempt> try_pin_open(TreeTransaction& tx, const FoundDirectory& directory, std::string name, const Change& change,
-                           const Id& session, bool read_only) {
-  CO_ASSIGN_OR_RETURN(Slot slot, co_await tx.find_file_to_change(directory, name, change.only_if.inode));
+Task<Attempt> try_pin_open(TreeTransaction& tx, const ChangeTarget& at, const Change& change, const Id& session,
+                           bool read_only) {
+  CO_ASSIGN_OR_RETURN(Slot slot, co_await tx.find_file_to_change(at.directory, at.name, change.only_if.inode));
   if (!slot.exists()) co_return Code::not_found;
   if (slot.entry.kind == EntryKind::directory) co_return Code::is_directory;
   auto loaded = co_await tx.load_inode(slot);
@@ -24,7 +24,7 @@ Task<Attempt> try_pin_open(TreeTransaction& tx, const FoundDirectory& directory,
   CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
   const Inode& inode = loaded->inode;
   const bool linked = slot.entry.kind == EntryKind::linked;
-  NamespacePlan plan;
+  NamespacePlan plan(at);
   if (linked) {
     plan.require_exists(loaded->key);
   } else {
@@ -109,16 +109,17 @@ Task<Status> Namespace::check_in_reach(const Caller& caller, Resolved& file, Dur
 }
 
 Task<Status> Tree::pin_open(FoundDirectory directory, std::string name, Id session, Change change, bool read_only) {
-  const AttemptFunction attempt = [&](TreeTransaction& tx) {
-    return try_pin_open(tx, directory, name, change, session, read_only);
-  };
-  CO_RETURN_IF_ERROR(co_await run_with_retries(*this, directory.id, name, change, attempt));
+  // Readers may ask for this: it moves records, but changes nothing that a client can see.
+  const ChangeTarget at = ChangeTarget::of_member(directory, std::move(name));
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_pin_open(tx, at, change, session, read_only); };
+  CO_RETURN_IF_ERROR(co_await run_with_retries(*this, at, change, attempt));
   co_return Status();
 }
 
 Task<Status> Tree::release_open(Id file, std::vector<Id> sessions, Duration timeout, std::optional<Id> attempt) {
   const dht::Key open_key = key_of(file, RecordKind::open_file), inode_key = key_of(file, RecordKind::header);
   auto released = [&sessions](const Id& session) { return std::ranges::find(sessions, session) != sessions.end(); };
+  const ChangeTarget at = ChangeTarget::of_member(kRootDirectory);
   const Change change;
   TreeTransaction tx(*this, timeout);
   while (true) {
@@ -126,7 +127,7 @@ Task<Status> Tree::release_open(Id file, std::vector<Id> sessions, Duration time
     if (!found) co_return Status();
     CO_ASSIGN_OR_RETURN(OpenFileRecord open, decode_record<OpenFileRecord>(found->value));
     if (std::erase_if(open.sessions, released) == 0) co_return Status();
-    NamespacePlan plan;
+    NamespacePlan plan(at);
     plan.require_version(open_key, found->version);
     const std::optional<std::size_t> if_cancelled = require_not_cancelled(plan, file, attempt);
     if (!open.sessions.empty()) {

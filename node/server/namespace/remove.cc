@@ -9,13 +9,13 @@ namespace vnetfs::node {
 namespace {
 constexpr std::size_t kLeftOperationsMax = 10'000;
 
-Task<Attempt> try_remove(TreeTransaction& tx, const FoundDirectory& directory, std::string name, const Change& change,
-                         const Tree::Trash& trash, bool is_rmdir) {
-  CO_ASSIGN_OR_RETURN(Slot slot, co_await tx.find_to_change(directory, name));
+Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Change& change, const Tree::Trash& trash,
+                         bool is_rmdir) {
+  CO_ASSIGN_OR_RETURN(Slot slot, co_await tx.find_to_change(at.directory, at.name));
   if (!slot.exists()) co_return Code::not_found;
   if ((slot.entry.kind == EntryKind::directory) != is_rmdir)
     co_return is_rmdir ? Code::not_directory : Code::is_directory;
-  NamespacePlan plan;
+  NamespacePlan plan(at);
   plan.in_part(slot.location);
   Status planned = co_await plan_removal(tx, plan, slot, change.only_if, change.pinned_by, trash);
   if (planned.is(Code::stale)) co_return std::nullopt;
@@ -85,19 +85,15 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, c
   co_return co_await plan_content_move(tx, plan, inode, loaded.key.partition_key, inode.id);
 }
 
-Task<Status> Tree::unlink(FoundDirectory directory, std::string name, Change change, Trash trash) {
-  const AttemptFunction attempt = [&](TreeTransaction& tx) {
-    return try_remove(tx, directory, name, change, trash, false);
-  };
-  CO_RETURN_IF_ERROR(co_await run_with_retries(*this, directory.id, name, change, attempt));
+Task<Status> Tree::unlink(ChangeTarget at, Change change, Trash trash) {
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_remove(tx, at, change, trash, false); };
+  CO_RETURN_IF_ERROR(co_await run_with_retries(*this, at, change, attempt));
   co_return Status();
 }
 
-Task<Status> Tree::rmdir(FoundDirectory directory, std::string name, Change change, Trash trash) {
-  const AttemptFunction attempt = [&](TreeTransaction& tx) {
-    return try_remove(tx, directory, name, change, trash, true);
-  };
-  CO_RETURN_IF_ERROR(co_await run_with_retries(*this, directory.id, name, change, attempt));
+Task<Status> Tree::rmdir(ChangeTarget at, Change change, Trash trash) {
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_remove(tx, at, change, trash, true); };
+  CO_RETURN_IF_ERROR(co_await run_with_retries(*this, at, change, attempt));
   co_return Status();
 }
 

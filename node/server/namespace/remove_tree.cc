@@ -19,8 +19,9 @@ constexpr std::size_t kBranchesAtOnce = 96;
 // Removes what is below a directory, up to `max` entries, in several directories at once.
 class TreeRemoval {
  public:
-  TreeRemoval(Tree& tree, std::uint64_t max, RemovedTree& removed, Duration timeout)
+  TreeRemoval(Tree& tree, const Caller& caller, std::uint64_t max, RemovedTree& removed, Duration timeout)
       : tree_(tree),
+        caller_(caller),
         max_(max),
         removed_(removed),
         timeout_(timeout),
@@ -41,11 +42,12 @@ class TreeRemoval {
   }
   Task<Status> empty(Id directory, Path path);
   Task<void> remove_entries(Id directory, const Path& path, const Listing& listing, const Tree::Trash& trash);
-  Task<void> remove_branch(Id directory, Path path, const Listed& listed, const Tree::Trash& trash, Permit);
+  Task<void> remove_branch(Id directory, const Path& path, const Listed& listed, const Tree::Trash& trash, Permit);
   // Removes a file, or an empty directory.
-  Task<void> remove(Id directory, const Listed& listed, const Tree::Trash& trash, Permit);
+  Task<void> remove(Id directory, const Path& path, const Listed& listed, const Tree::Trash& trash, Permit);
 
   Tree& tree_;
+  const Caller& caller_;
   const std::uint64_t max_;
   RemovedTree& removed_;
   const Duration timeout_;
@@ -54,16 +56,18 @@ class TreeRemoval {
   Semaphore removals_, branches_;
 };
 
-Task<void> TreeRemoval::remove(Id directory, const Listed& listed, const Tree::Trash& trash, Permit) {
+Task<void> TreeRemoval::remove(Id directory, const Path& path, const Listed& listed, const Tree::Trash& trash, Permit) {
   if (!goes_on()) co_return;
   Change change;
   change.timeout = timeout_;
+  ChangeTarget at{caller_, path, directory, listed.name};
+  at.path.names.push_back(listed.name);
   Status gone;
   ++removing_;
   if (listed.entry.kind == EntryKind::directory) {
-    gone = co_await tree_.rmdir(directory, listed.name, std::move(change), trash);
+    gone = co_await tree_.rmdir(std::move(at), std::move(change), trash);
   } else {
-    gone = co_await tree_.unlink(directory, listed.name, std::move(change), trash);
+    gone = co_await tree_.unlink(std::move(at), std::move(change), trash);
   }
   decrease(removing_);
   if (gone.ok()) ++removed_.entries;
@@ -73,11 +77,13 @@ Task<void> TreeRemoval::remove(Id directory, const Listed& listed, const Tree::T
   if (!changed) note(std::move(gone));
 }
 
-Task<void> TreeRemoval::remove_branch(Id directory, Path path, const Listed& listed, const Tree::Trash& trash, Permit) {
-  path.names.push_back(listed.name);
-  Status emptied = co_await empty(listed.entry.id, std::move(path));
+Task<void> TreeRemoval::remove_branch(Id directory, const Path& path, const Listed& listed, const Tree::Trash& trash,
+                                      Permit) {
+  Path below = path;
+  below.names.push_back(listed.name);
+  Status emptied = co_await empty(listed.entry.id, std::move(below));
   note(std::move(emptied));
-  co_await remove(directory, listed, trash, Permit());
+  co_await remove(directory, path, listed, trash, Permit());
 }
 
 Task<void> TreeRemoval::remove_entries(Id directory, const Path& path, const Listing& listing,
@@ -88,7 +94,7 @@ Task<void> TreeRemoval::remove_entries(Id directory, const Path& path, const Lis
     if (listed.entry.kind != EntryKind::directory) {
       auto permit = co_await removals_.acquire(1);
       if (!permit.ok()) note(permit.error());
-      if (permit.ok()) group.spawn(remove(directory, listed, trash, std::move(*permit)));
+      if (permit.ok()) group.spawn(remove(directory, path, listed, trash, std::move(*permit)));
     } else if (std::optional<Permit> own = branches_.try_acquire(1)) {
       group.spawn(remove_branch(directory, path, listed, trash, std::move(*own)));
     } else {
@@ -141,16 +147,12 @@ Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, 
   CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(at, timeout));
   Status gone;
   if (entry->kind == EntryKind::directory) {
-    if (trash) {
-      at.path = trash->directory;
-      at.path.names.push_back(at.name);
-    }
-    TreeRemoval removal(tree_, max, removed, timeout);
+    TreeRemoval removal(tree_, caller, max, removed, timeout);
     CO_RETURN_IF_ERROR(co_await removal.run(entry->id, at.path));
     if (removed.entries >= max) co_return Status();
-    gone = co_await tree_.rmdir(at.directory, at.name, change, trash);
+    gone = co_await tree_.rmdir(std::move(at), change, trash);
   } else {
-    gone = co_await tree_.unlink(at.directory, at.name, change, trash);
+    gone = co_await tree_.unlink(std::move(at), change, trash);
   }
   // Something was created in the directory, or in its place, meanwhile.
   if (gone.is(Code::not_empty) || gone.is(Code::is_directory) || gone.is(Code::not_directory)) co_return Code::stale;

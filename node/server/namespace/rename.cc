@@ -163,9 +163,8 @@ Task<Status> plan_rename(TreeTransaction& tx, NamespacePlan& plan, const Slot& f
   co_return Status();
 }
 
-Task<Attempt> commit_rename(TreeTransaction& tx, Slot from, Slot to, const MovePaths& paths, const Change& change,
-                            RenameOptions options) {
-  NamespacePlan plan;
+Task<Attempt> commit_rename(TreeTransaction& tx, NamespacePlan plan, Slot from, Slot to, const MovePaths& paths,
+                            const Change& change, RenameOptions options) {
   // A condition on the version concerns the file that is moved.
   if (change.only_if.version) {
     if (is_directory(from)) co_return Code::is_directory;
@@ -208,29 +207,32 @@ Task<Attempt> commit_rename(TreeTransaction& tx, Slot from, Slot to, const MoveP
   co_return result;
 }
 
-Task<Attempt> try_rename(TreeTransaction& tx, const FoundDirectory& directory, std::string name, const Change& change,
-                         const FoundDirectory& to_directory, const std::string& to_name, const RenameOptions& options) {
-  CO_ASSIGN_OR_RETURN(Slot from, co_await tx.find_to_change(directory, name));
+Task<Attempt> try_rename(TreeTransaction& tx, const ChangeTarget& at, const Change& change, const ChangeTarget& target,
+                         const RenameOptions& options) {
+  CO_ASSIGN_OR_RETURN(Slot from, co_await tx.find_to_change(at.directory, at.name));
   if (!from.exists()) co_return Code::not_found;
-  CO_ASSIGN_OR_RETURN(Slot to, co_await tx.find_to_change(to_directory, to_name));
+  CO_ASSIGN_OR_RETURN(Slot to, co_await tx.find_to_change(target.directory, target.name));
   Inode result;
   result.id = from.entry.id;
-  const bool other_parent = directory.id != to_directory.id;
-  const bool same_name = !other_parent && name == to_name;
+  const bool other_parent = at.directory.id != target.directory.id;
+  const bool same_name = !other_parent && at.name == target.name;
   if (same_name && options.no_replace) co_return Code::exists;
   if (same_name) co_return result;
   // Two names of one file: nothing is to be done.
   const bool same_file = to.exists() && to.entry.id == from.entry.id && !options.no_replace;
   MovePaths paths;
   if (other_parent && (is_directory(from) || is_directory(to))) {
-    auto read = co_await move_paths(tx, directory.id, to_directory.id);
+    auto read = co_await move_paths(tx, at.directory.id, target.directory.id);
     if (read.is(Code::stale)) co_return std::nullopt;
     if (!read.ok()) co_return read.error();
     paths = std::move(*read);
   }
   Status allowed;
   if (!same_file) allowed = check_rename(from, to, paths, options);
-  if (allowed.ok() && !same_file) co_return co_await commit_rename(tx, from, to, paths, change, options);
+  NamespacePlan plan(at);
+  plan.add_target(target);
+  if (allowed.ok() && !same_file)
+    co_return co_await commit_rename(tx, std::move(plan), from, to, paths, change, options);
   // The names were read one after the other, and a file that was renamed in between is found twice. If the source is
   // still the same, the verdict was true when the target was read.
   CO_ASSIGN_OR_RETURN(bool valid, co_await tx.unchanged(from));
@@ -244,16 +246,13 @@ Task<Attempt> try_rename(TreeTransaction& tx, const FoundDirectory& directory, s
 
 }  // namespace
 
-Task<Status> Tree::rename(FoundDirectory directory, std::string name, FoundDirectory to_directory, std::string to_name,
-                          RenameOptions options, Change change) {
-  CO_RETURN_IF_ERROR(check_name(name));
-  CO_RETURN_IF_ERROR(check_name(to_name));
+Task<Status> Tree::rename(ChangeTarget at, ChangeTarget target, RenameOptions options, Change change) {
+  CO_RETURN_IF_ERROR(check_name(at.name));
+  CO_RETURN_IF_ERROR(check_name(target.name));
   if (options.exchange && options.no_replace)
     co_return Error(Code::invalid_argument, "an exchange always replaces the target");
-  const AttemptFunction attempt = [&](TreeTransaction& tx) {
-    return try_rename(tx, directory, name, change, to_directory, to_name, options);
-  };
-  CO_RETURN_IF_ERROR(co_await run_with_retries(*this, directory.id, name, change, attempt));
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_rename(tx, at, change, target, options); };
+  CO_RETURN_IF_ERROR(co_await run_with_retries(*this, at, change, attempt));
   co_return Status();
 }
 

@@ -200,6 +200,7 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
       file.lock_hold = handle.lock_hold;
       file.expires = expires;
       if (!caller.has_same_rights_everywhere()) CO_RETURN_IF_ERROR(co_await check_in_reach(caller, file, timeout));
+      file.caller = std::move(caller);
       co_return file;
     }
     if (rest.empty()) rest = "/";
@@ -233,8 +234,9 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
   resolved.expires = expires;
   if (right == Permission::write) resolved.above = walk.ids_from_root();
   if (resolved.links && !resolved.links->permit(right, resolved.path)) co_return LinkRights::denied(whole);
-  if (!caller.may(right, resolved.path)) co_return denied(whole);
+  if (resolved.path.names != whole.names && !caller.may(right, resolved.path)) co_return denied(whole);
   if (walk.links > 0 && leads_into_upload(whole, resolved.path)) co_return denied(whole);
+  resolved.caller = std::move(caller);
   co_return resolved;
 }
 

@@ -22,17 +22,17 @@ dht::Key trashed_quota_key(Tree& tree, const Id& entry_partition_key, const Id& 
   return key;
 }
 
-Task<Attempt> try_restore(TreeTransaction& tx, const FoundDirectory& directory, std::string name, const Change& change,
-                          const dht::Record& trashed, const MoverRights& mover) {
+Task<Attempt> try_restore(TreeTransaction& tx, const ChangeTarget& at, const Change& change,
+                          const dht::Record& trashed) {
   if (tx.seen) co_return Code::exists;
   CO_ASSIGN_OR_RETURN(const TrashRecord record, decode_record<TrashRecord>(trashed.value));
   CO_ASSIGN_OR_RETURN(Entry entry, decode_entry(record.entry));
-  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await tx.location_to_change(directory, name));
-  NamespacePlan plan;
+  CO_ASSIGN_OR_RETURN(EntryLocation location, co_await tx.location_to_change(at.directory, at.name));
+  NamespacePlan plan(at);
   plan.require_version(trashed.key, trashed.version);
   plan.erase(trashed.key);
   TrashChanges changes(tx, plan);
-  auto inode = co_await changes.restore(record, entry, location, mover);
+  auto inode = co_await changes.restore(record, entry, location, at.caller.rights);
   if (tx.retries() > 0 || inode.is(Code::stale)) {
     CO_ASSIGN_OR_RETURN(dht::Version version, co_await tx.version_of(trashed.key));
     if (version != trashed.version) co_return Error(Code::expired, "it is not in the trash any more");
@@ -179,11 +179,12 @@ Task<Status> TrashChanges::purge(const dht::Record& trashed) {
   co_return Status();
 }
 
-Task<Result<std::size_t>> TrashChanges::purge_all(Tree& tree, std::vector<dht::Record> batch, Duration timeout) {
+Task<Result<std::size_t>> TrashChanges::purge_all(Tree& tree, const ChangeTarget& above, std::vector<dht::Record> batch,
+                                                  Duration timeout) {
   const Change change;
   TreeTransaction tx(tree, timeout);
   while (!batch.empty()) {
-    NamespacePlan plan;
+    NamespacePlan plan(above);
     TrashChanges changes(tx, plan);
     for (const dht::Record& trashed : batch) CO_RETURN_IF_ERROR(co_await changes.purge(trashed));
     auto outcome = co_await tx.commit(std::move(plan), change);
@@ -200,16 +201,13 @@ Task<Result<std::size_t>> TrashChanges::purge_all(Tree& tree, std::vector<dht::R
   co_return batch.size();
 }
 
-Task<Result<Inode>> Tree::restore(dht::Record trashed, FoundDirectory directory, std::string name, Change change,
-                                  MoverRights mover) {
-  CO_RETURN_IF_ERROR(check_name(name));
-  const AttemptFunction attempt = [&](TreeTransaction& tx) {
-    return try_restore(tx, directory, name, change, trashed, mover);
-  };
-  co_return co_await run_with_retries(*this, directory.id, name, change, attempt);
+Task<Result<Inode>> Tree::restore(dht::Record trashed, ChangeTarget at, Change change) {
+  CO_RETURN_IF_ERROR(check_name(at.name));
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_restore(tx, at, change, trashed); };
+  co_return co_await run_with_retries(*this, at, change, attempt);
 }
 
-Task<Result<std::size_t>> Tree::purge(std::vector<dht::Record> trashed, Duration timeout) {
+Task<Result<std::size_t>> Tree::purge(ChangeTarget above, std::vector<dht::Record> trashed, Duration timeout) {
   // An inode with a record of its own needs a batch of its own: a transaction, with a count that others may share.
   std::vector<std::vector<dht::Record>> batches, alone;
   std::size_t bytes = 0;
@@ -231,7 +229,7 @@ Task<Result<std::size_t>> Tree::purge(std::vector<dht::Record> trashed, Duration
   std::ranges::move(alone, std::back_inserter(batches));
   std::size_t purged = 0;
   for (std::vector<dht::Record>& batch : batches) {
-    CO_ASSIGN_OR_RETURN(std::size_t count, co_await TrashChanges::purge_all(*this, std::move(batch), timeout));
+    CO_ASSIGN_OR_RETURN(std::size_t count, co_await TrashChanges::purge_all(*this, above, std::move(batch), timeout));
     purged += count;
   }
   co_return purged;

@@ -25,7 +25,8 @@ class TrashChanges {
                               const MoverRights& mover);
   Task<Status> purge(const dht::Record& trashed);
   // Purges them in one batch. Returns how many were still there.
-  static Task<Result<std::size_t>> purge_all(Tree& tree, std::vector<dht::Record> batch, Duration timeout);
+  static Task<Result<std::size_t>> purge_all(Tree& tree, const ChangeTarget& above, std::vector<dht::Record> batch,
+                                             Duration timeout);
 
  private:
   bool keep(const EntryLocation& from, TrashRecord record, std::uint64_t size, const TrashTarget& target);

@@ -47,14 +47,14 @@ Task<Inode> earlier_result(Tree& tree, Id directory, std::string name, Operation
 
 }  // namespace
 
-Task<Result<Inode>> run_with_retries(Tree& tree, Id directory, std::string name, const Change& change,
+Task<Result<Inode>> run_with_retries(Tree& tree, const ChangeTarget& at, const Change& change,
                                      const AttemptFunction& attempt) {
   TreeTransaction tx(tree, change.timeout);
   while (true) {
     std::optional<OperationRecord> before;
     bool named = change.operation.has_value();
     if (named && (change.is_retry || tx.unknown)) {
-      CO_ASSIGN_OR_RETURN(before, co_await tx.executed(directory, name, change));
+      CO_ASSIGN_OR_RETURN(before, co_await tx.executed(at.directory.id, at.name, change));
     }
     if (!before) {
       auto outcome = co_await attempt(tx);
@@ -62,7 +62,7 @@ Task<Result<Inode>> run_with_retries(Tree& tree, Id directory, std::string name,
       // An error may be caused by an earlier attempt that succeeded: look for its record.
       bool doubtful = !outcome.ok() && named && (change.is_retry || tx.unknown);
       if (doubtful) {
-        auto looked = co_await tx.executed(directory, name, change);
+        auto looked = co_await tx.executed(at.directory.id, at.name, change);
         if (looked.ok()) before = *looked;
         // An earlier attempt may also still be executed. If the directory was renamed, it cannot: it required that the
         // directory has its old place.
@@ -71,7 +71,7 @@ Task<Result<Inode>> run_with_retries(Tree& tree, Id directory, std::string name,
       }
       if (!before && !outcome.ok()) co_return std::move(outcome).error();
     }
-    if (before) co_return co_await earlier_result(tree, directory, std::move(name), *before, tx.left());
+    if (before) co_return co_await earlier_result(tree, at.directory.id, at.name, *before, tx.left());
     CO_RETURN_IF_ERROR(co_await tx.back_off());
   }
 }

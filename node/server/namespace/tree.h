@@ -69,27 +69,21 @@ class Tree {
 
   // Creates or replaces a file, which takes the modification time (0: now) and, unless it is a copy, any xattrs. Other
   // attributes are for new files. `exists` without such a condition: it is a link. `content` must outlive the call.
-  Task<Result<Inode>> put(FoundDirectory directory, std::string name, const NewContent& content, Attributes attributes,
-                          Change change);
-  Task<Result<Inode>> symlink(FoundDirectory directory, std::string name, std::string target, Attributes attributes,
-                              Change change);
-  Task<Result<Inode>> make_special(FoundDirectory directory, std::string name, SpecialFile file, Attributes attributes,
-                                   Change change);
-  Task<Result<Inode>> mkdir(FoundDirectory directory, std::string name, Attributes attributes, Change change);
-  Task<Result<Inode>> set(FoundDirectory directory, std::string name, AttributeChange attributes, Change change);
-  Task<Result<Inode>> set_directory(Id id, AttributeChange attributes, Change change);
+  Task<Result<Inode>> put(ChangeTarget at, const NewContent& content, Attributes attributes, Change change);
+  Task<Result<Inode>> symlink(ChangeTarget at, std::string target, Attributes attributes, Change change);
+  Task<Result<Inode>> make_special(ChangeTarget at, SpecialFile file, Attributes attributes, Change change);
+  Task<Result<Inode>> mkdir(ChangeTarget at, Attributes attributes, Change change);
+  Task<Result<Inode>> set(ChangeTarget at, AttributeChange attributes, Change change);
   using Trash = std::optional<TrashTarget>;  // none: the name is not kept in the trash
-  Task<Status> unlink(FoundDirectory directory, std::string name, Change change, Trash trash = std::nullopt);
-  Task<Status> rmdir(FoundDirectory directory, std::string name, Change change, Trash trash = std::nullopt);
+  Task<Status> unlink(ChangeTarget at, Change change, Trash trash = std::nullopt);
+  Task<Status> rmdir(ChangeTarget at, Change change, Trash trash = std::nullopt);
   // Gives what this record of the trash has a new name. `expired` when the record is gone.
-  Task<Result<Inode>> restore(dht::Record trashed, FoundDirectory directory, std::string name, Change change,
-                              MoverRights mover = nullptr);
+  Task<Result<Inode>> restore(dht::Record trashed, ChangeTarget at, Change change);
   // Removes records of the trash for good, and returns how many were still there. `timeout` is for each batch.
-  Task<Result<std::size_t>> purge(std::vector<dht::Record> trashed, Duration timeout);
-  Task<Result<Inode>> link(FoundDirectory directory, std::string name, FoundDirectory to_directory, std::string to_name,
-                           Change change, MoverRights mover = nullptr);
-  Task<Status> rename(FoundDirectory directory, std::string name, FoundDirectory to_directory, std::string to_name,
-                      RenameOptions options, Change change);
+  // The path of `above` must cover theirs.
+  Task<Result<std::size_t>> purge(ChangeTarget above, std::vector<dht::Record> trashed, Duration timeout);
+  Task<Result<Inode>> link(ChangeTarget source, ChangeTarget at, Change change);
+  Task<Status> rename(ChangeTarget at, ChangeTarget target, RenameOptions options, Change change);
 
   // Keeps the file for a client session that has it open: it stays when its last name is removed. This gives it an
   // inode record of its own. `read_only`: the client may not change the file. Such clients leave half of the list of

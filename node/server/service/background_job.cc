@@ -51,7 +51,8 @@ Task<Result<Inode>> FileService::BackgroundJob::commit(const Inode& before, NewC
   change.only_if.version = before.version;
   change.only_if.etag = before.etag;
   service_.env_.random().fill(change.operation.emplace());
-  auto stored = co_await service_.names_.tree().put(directory_, name_, content, Attributes(), std::move(change));
+  ChangeTarget at = ChangeTarget::of_member(directory_, name_);
+  auto stored = co_await service_.names_.tree().put(std::move(at), content, Attributes(), std::move(change));
   if (stored.ok()) service_.follow(*content.upload);
   co_return stored;
 }

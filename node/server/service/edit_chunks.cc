@@ -180,7 +180,7 @@ Task<Result<UploadRun*>> FileService::Edit::uploading() {
   OpenedUpload opened;
   if (order_.upload) {
     CO_ASSIGN_OR_RETURN(Upload upload_record, co_await service_.chunks_.open_upload_record(*order_.upload, left()));
-    CO_ASSIGN_OR_RETURN(opened.policy, co_await policy_in(service_.names().tree(), directory_.id, left()));
+    CO_ASSIGN_OR_RETURN(opened.policy, co_await policy_in(service_.names().tree(), target_.directory.id, left()));
     opened.upload = *order_.upload;
     opened.policy.replicas = upload_record.replicas;
     opened.copies_min = upload_record.copies_min;

@@ -100,7 +100,7 @@ class FileService::Edit::Offer {
 
 Task<Result<Inode>> FileService::Edit::run() {
   auto stored = co_await repeat();
-  if (stored.ok()) hide_content(caller_, found_, *stored);
+  if (stored.ok()) hide_content(caller_, target_.path, *stored);
   co_return stored;
 }
 
@@ -110,9 +110,9 @@ Task<Result<Inode>> FileService::Edit::repeat() {
     release_memory();
     const Wait waits = std::exchange(waits_, Wait::nothing);
     if (!stored.ok() && waits != Wait::nothing) {
-      std::shared_ptr<BackgroundJob> running = waits == Wait::compaction
-                                                   ? service_.compact(directory_.id, name_, file_, caller_.key)
-                                                   : service_.consolidate(directory_.id, name_, file_, caller_.key);
+      std::shared_ptr<BackgroundJob> running =
+          waits == Wait::compaction ? service_.compact(target_.directory.id, target_.name, file_, caller_.key)
+                                    : service_.consolidate(target_.directory.id, target_.name, file_, caller_.key);
       if (!running) co_return Error(Code::busy, "the chunks of many files are being reorganized; try again");
       Status done = co_await running->wait(left());
       if (!done.ok() && !done.is(Code::not_found)) co_return done.error();
@@ -136,16 +136,14 @@ Task<void> FileService::Edit::stop(bool committed) {
 
 Task<FileService::Edit::Attempt> FileService::Edit::attempt() {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await service_.names_.resolve_file(caller_, path_, FollowSymlinks::yes, left()));
-  directory_ = at.directory;
-  name_ = at.name;
-  found_ = at.path;
+  target_ = at;
   if (small_) {
     small_->file = at.file;
     small_->lock_hold = at.lock_hold;
-    small_->directory = at.directory;
+    small_->target = at;
   }
-  const Offer offer(service_, NameInDirectory(directory_.id, name_), small_);
-  FileMutexes::User user(service_.file_mutexes_, NameInDirectory(directory_.id, name_));
+  const Offer offer(service_, NameInDirectory(target_.directory.id, target_.name), small_);
+  FileMutexes::User user(service_.file_mutexes_, NameInDirectory(target_.directory.id, target_.name));
   std::optional<Permit> permit = user.mutex().try_acquire(1);
   if (!permit) {
     CO_ASSIGN_OR_RETURN(permit, co_await user.mutex().acquire(1));
@@ -158,12 +156,12 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt() {
   // An earlier request may have been executed although its response was lost.
   std::optional<Inode> before;
   if (change_.is_retry) {
-    CO_ASSIGN_OR_RETURN(before, co_await tree_.result_of(directory_.id, name_, change_));
+    CO_ASSIGN_OR_RETURN(before, co_await tree_.result_of(target_.directory.id, target_.name, change_));
   }
   if (before) co_return before;
   auto stored = co_await attempt_at(std::move(at));
   if (stored.ok() || !change_.is_retry) co_return stored;
-  auto executed = co_await tree_.result_of(directory_.id, name_, change_);
+  auto executed = co_await tree_.result_of(target_.directory.id, target_.name, change_);
   if (!executed.ok()) co_return Code::outcome_unknown;
   if (*executed) co_return executed;
   co_return stored;
@@ -172,7 +170,8 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt() {
 Task<Result<std::optional<OpenedFile>>> FileService::Edit::read(Resolved at) {
   std::optional<OpenedFile> file;
   if (at.slot && at.slot->entry.inode && at.slot->entry.inode->uses_content_record()) {
-    auto small = co_await tree_.read_small(directory_.id, name_, left(), std::exchange(at.slot, std::nullopt));
+    auto small =
+        co_await tree_.read_small(target_.directory.id, target_.name, left(), std::exchange(at.slot, std::nullopt));
     if (small.ok()) {
       file.emplace();
       file->inode = std::move(small->inode);
@@ -181,13 +180,14 @@ Task<Result<std::optional<OpenedFile>>> FileService::Edit::read(Resolved at) {
     }
   }
   while (true) {
-    auto inode = co_await tree_.lookup(directory_.id, name_, left(), std::exchange(at.slot, std::nullopt), at.file);
+    auto inode = co_await tree_.lookup(target_.directory.id, target_.name, left(), std::exchange(at.slot, std::nullopt),
+                                       at.file);
     if (inode.is(Code::not_found)) co_return std::nullopt;
     if (!inode.ok()) co_return inode.error();
     file.emplace();
     file->inode = std::move(*inode);
     if (!file->inode.uses_content_record()) co_return file;
-    auto small = co_await tree_.read_small(directory_.id, name_, left(), std::nullopt, at.file);
+    auto small = co_await tree_.read_small(target_.directory.id, target_.name, left(), std::nullopt, at.file);
     if (small.ok()) {
       file->inode = std::move(small->inode);
       file->content = std::move(small->bytes);
@@ -242,7 +242,7 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
     now.operation.reset();
   }
   kill_point(env_, kill_points::kCommitting);
-  auto stored = co_await tree_.put(directory_, name_, *content, std::move(attributes), std::move(now));
+  auto stored = co_await tree_.put(target_, *content, std::move(attributes), std::move(now));
   // A quota may have room for this change, but not for the others.
   if ((stored.is(Code::stale) || stored.is(Code::no_space)) && !steps_.empty()) {
     alone_ = true;
@@ -259,8 +259,8 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
   if (!stored.ok()) co_return stored.error();
   kill_point(env_, kill_points::kCommitted);
   if (content->upload) service_.follow(*content->upload);
-  service_.consolidate_early(directory_.id, name_, *stored, caller_.key);
-  if (logged_) (void)service_.compact(directory_.id, name_, stored->id, caller_.key);
+  service_.consolidate_early(target_.directory.id, target_.name, *stored, caller_.key);
+  if (logged_) (void)service_.compact(target_.directory.id, target_.name, stored->id, caller_.key);
   if (!steps_.empty()) stored = end_steps(*stored);
   // It must not be committed again by another request.
   if (small_) small_->result.emplace(stored);
@@ -277,7 +277,7 @@ Task<Result<NewContent>> FileService::Edit::apply(OpenedFile file) {
   std::uint64_t end = place_ranges(ranges_, order_.append, size);
   if (end > chunker::kFileSizeMax) co_return Error(Code::too_large, "the file would exceed the maximum file size");
   CO_ASSIGN_OR_RETURN(const std::uint32_t small_max,
-                      co_await service_.inline_limits().max(directory_.id, name_, left()));
+                      co_await service_.inline_limits().max(target_.directory.id, target_.name, left()));
   // A file in chunks becomes a small one only when it is truncated.
   const bool small = end <= small_max && !order_.manifest && (!file.inode.manifest || end < old_size);
   if (small) co_return co_await apply_small(std::move(file), size, end);
@@ -316,14 +316,13 @@ NewContent FileService::Edit::apply_patches(OpenedFile file, const Patches& patc
 }
 
 std::uint64_t FileService::Edit::take_others(const Inode& inode, Patches& patches, std::uint64_t end) {
-  ChangeStep& own = steps_.emplace_back();
-  own.operation = small_->operation;
-  own.size = end;
-  own.etag = etag_after(inode.etag, ranges_, order_.bytes, end);
+  steps_.push_back({&target_, small_->operation, end, etag_after(inode.etag, ranges_, order_.bytes, end)});
   std::size_t bytes = 0, range_count = 0;
-  for (const std::shared_ptr<SmallEdit>& other : service_.small_edits_.at(NameInDirectory(directory_.id, name_))) {
+  for (const std::shared_ptr<SmallEdit>& other :
+       service_.small_edits_.at(NameInDirectory(target_.directory.id, target_.name))) {
     // Found in the same way: the commit requires that the path still leads there.
-    const bool same_path = other->directory.parent == directory_.parent && other->directory.name == directory_.name;
+    const FoundDirectory& found = other->target.directory;
+    const bool same_path = found.parent == target_.directory.parent && found.name == target_.directory.name;
     const bool same_file = same_path && other->file == small_->file && other->lock_hold == small_->lock_hold;
     if (other == small_ || other->result || !same_file) continue;
     std::vector<FileRange> ranges = other->ranges;
@@ -333,11 +332,9 @@ std::uint64_t FileService::Edit::take_others(const Inode& inode, Patches& patche
     const bool full = steps_.size() == kStepsMax || bytes > kStepsBytesMax || range_count > kStepsRangesMax;
     if (size > chunker::kFileSizeMax || full) break;
     write_into(patches, ranges, other->bytes);
-    ChangeStep step;
-    step.operation = other->operation;
-    step.size = end = size;
-    step.etag = etag_after(steps_.back().etag, ranges, other->bytes, size);
-    steps_.push_back(step);
+    end = size;
+    steps_.push_back(
+        {&other->target, other->operation, size, etag_after(steps_.back().etag, ranges, other->bytes, size)});
     others_.push_back(other);
   }
   if (others_.empty()) steps_.clear();

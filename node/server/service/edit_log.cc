@@ -74,7 +74,8 @@ bool FileService::Edit::begins_log(const Inode& inode, const Patches& patches) {
 Task<Result<UploadRun*>> FileService::Edit::uploading_in_series(const Inode& inode) {
   co_await stop_series(false);
   const Id id = next_in_series(inode.uploads, env_.random());
-  CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await service_.open_own_upload(directory_.id, name_, id, left()));
+  CO_ASSIGN_OR_RETURN(OpenedUpload opened,
+                      co_await service_.open_own_upload(target_.directory.id, target_.name, id, left()));
   // Its chunks are read in small parts.
   opened.policy.chunks.compression = chunker::Compression::none;
   CO_RETURN_IF_ERROR(storable(opened.policy));

@@ -24,7 +24,7 @@ struct FileService::SmallEdit {
   std::uint64_t size_min = 0;
   ByteVector bytes;
   OperationId operation{};
-  FoundDirectory directory;
+  ChangeTarget target;
   std::optional<Id> file;               // if it was named by its handle
   std::optional<Id> lock_hold;          // as in the handle
   std::optional<Result<Inode>> result;  // once it was committed
@@ -93,9 +93,7 @@ class FileService::Edit {
   EditRequest order_;
   const Change change_;
   const Instant deadline_;
-  FoundDirectory directory_;  // where the file was found, and its name there
-  std::string name_;
-  Path found_;                     // without symbolic links
+  ChangeTarget target_;            // where the file was found
   std::vector<FileRange> ranges_;  // of this attempt
   std::optional<Extents> new_extents_;
   bool manifest_checked_ = false;  // that of the new bytes

@@ -21,7 +21,8 @@ std::string stays(std::uint64_t number) { return "stays-" + std::to_string(numbe
 Task<Status> fill(Tree* tree, std::uint64_t count) {
   for (std::uint64_t i = 0; i < count; ++i) {
     ByteView none;
-    auto made = co_await tree->put(kRootDirectory, stays(i), NewContent::of(none), Attributes(), Change());
+    auto made = co_await tree->put(ChangeTarget::of_member(kRootDirectory, stays(i)), NewContent::of(none),
+                                   Attributes(), Change());
     if (!made.ok()) co_return made.error();
   }
   co_return Status();
@@ -31,11 +32,12 @@ Task<void> change(Env& env, Tree* tree, int client, const bool* over, std::uint6
   while (!*over) {
     std::string name = "comes-" + std::to_string(client) + "-" + std::to_string(env.random().below(1000));
     ByteView none;
-    auto made = co_await tree->put(kRootDirectory, name, NewContent::of(none), Attributes(), Change());
+    auto made =
+        co_await tree->put(ChangeTarget::of_member(kRootDirectory, name), NewContent::of(none), Attributes(), Change());
     Status slept = co_await sleep_for(env, microseconds(env.random().below(500)));
     if (!slept.ok()) co_return;
     if (made.ok() && env.random().chance(0.7))
-      (void)(co_await tree->unlink(kRootDirectory, std::move(name), Change())).ok();
+      (void)(co_await tree->unlink(ChangeTarget::of_member(kRootDirectory, std::move(name)), Change())).ok();
     ++*changes;
   }
 }

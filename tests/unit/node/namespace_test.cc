@@ -341,6 +341,21 @@ Caller with_rules(std::vector<AccessRule> rules) {
 
 }  // namespace
 
+TEST_CASE("the commit refuses a change whose path was not resolved for writing") {
+  TreeRig rig;
+  REQUIRE(rig.put("/f", "kept").ok());
+  const Caller reader = with_rules({*parse_access_rule("r:/")});
+  auto at =
+      rig.run([&](Env&) { return rig.names.resolve(reader, "/f", Permission::read, FollowSymlinks::no, seconds(1)); });
+  REQUIRE(at.ok());
+  EXPECT(rig.run([&](Env&) { return rig.tree.unlink(*at, Change()); }).is(Code::permission_denied));
+  // Both names of a rename count, and a target without a caller has no rights.
+  const ChangeTarget from = ChangeTarget::of_member(kRootDirectory, "f"), to{.directory = kRootDirectory, .name = "g"};
+  EXPECT(
+      rig.run([&](Env&) { return rig.tree.rename(from, to, RenameOptions(), Change()); }).is(Code::permission_denied));
+  EXPECT_EQ(rig.list("/"), "f");
+}
+
 TEST_CASE("files in a write-only directory cannot be read through a link or a rename") {
   TreeRig rig;
   for (const char* directory : {"/inbox", "/inbox/d", "/mine", "/inbox/open"}) REQUIRE(rig.mkdir(directory).ok());

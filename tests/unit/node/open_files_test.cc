@@ -24,20 +24,21 @@ Task<void> use_file(SessionRig& rig, Id file, sim::Dice dice, int count) {
         done = co_await rig.tree.pin_open(kRootDirectory, name, session, change);
         break;
       case 1:
-        done = co_await rig.tree.unlink(kRootDirectory, name, change);
+        done = co_await rig.tree.unlink(ChangeTarget::of_member(kRootDirectory, name), change);
         break;
       case 2:
         done = co_await rig.tree.release_open(file, std::move(these), change.timeout);
         break;
       case 3: {
         const RenameOptions options;
-        done = co_await rig.tree.rename(kRootDirectory, "other", kRootDirectory, name, options, change);
+        done = co_await rig.tree.rename(ChangeTarget::of_member(kRootDirectory, "other"),
+                                        ChangeTarget::of_member(kRootDirectory, name), options, change);
         break;
       }
       default: {
         const NewContent content = NewContent::of(random_bytes(20, 1));
         change.pinned_by.reset();
-        auto put = co_await rig.tree.put(kRootDirectory, name, content, Attributes(), change);
+        auto put = co_await rig.tree.put(ChangeTarget::of_member(kRootDirectory, name), content, Attributes(), change);
         if (!put.ok()) done = put.error();
       }
     }

@@ -34,10 +34,10 @@ struct TrashRig : TreeRig {
     return all.front();
   }
   Result<Inode> restore(const dht::Record& record, const std::string& name) {
-    return run([&](Env&) { return tree.restore(record, kRootDirectory, name, Change()); });
+    return run([&](Env&) { return tree.restore(record, ChangeTarget::of_member(kRootDirectory, name), Change()); });
   }
   std::size_t purge(const std::vector<dht::Record>& all) {
-    return *run([&](Env&) { return tree.purge(all, seconds(5)); });
+    return *run([&](Env&) { return tree.purge(ChangeTarget::of_member(kRootDirectory), all, seconds(5)); });
   }
   AuditReport audit() {
     AllRecords all(partitions);
@@ -53,10 +53,13 @@ struct TrashRig : TreeRig {
 Task<void> race_for_file(TrashRig& rig, std::vector<dht::Record> trashed, Id file, int role) {
   const std::vector<Id> sessions(1, kRootDirectory);
   const Change change;
-  if (role < 2) (void)(co_await rig.tree.restore(trashed[role], kRootDirectory, std::to_string(role), change)).ok();
+  if (role < 2)
+    (void)(co_await rig.tree.restore(trashed[role], ChangeTarget::of_member(kRootDirectory, std::to_string(role)),
+                                     change))
+        .ok();
   if (role == 2) EXPECT((co_await rig.tree.release_open(file, sessions, seconds(5))).ok());
   if (role == 3) std::ranges::reverse(trashed);
-  if (role >= 3) EXPECT((co_await rig.tree.purge(trashed, seconds(5))).ok());
+  if (role >= 3) EXPECT((co_await rig.tree.purge(ChangeTarget::of_member(kRootDirectory), trashed, seconds(5))).ok());
 }
 
 Task<Status> race_all_for_file(Env& env, TrashRig* rig, std::vector<dht::Record> trashed, Id file) {
@@ -101,8 +104,11 @@ TEST_CASE("a file follows the trash policy of the place to which another member 
   REQUIRE(
       (rig.put("/scratch/d/a", "one").ok() && rig.put("/scratch/d/b", "two").ok() && rig.unlink("/scratch/d/a").ok()));
   Tree other(rig.machine.env(), rig.records, TrashRig::with_trash());
-  REQUIRE(
-      rig.run([&](Env&) { return other.rename(scratch, "d", kRootDirectory, "d", RenameOptions(), Change()); }).ok());
+  REQUIRE(rig.run([&](Env&) {
+               return other.rename(ChangeTarget::of_member(scratch, "d"), ChangeTarget::of_member(kRootDirectory, "d"),
+                                   RenameOptions(), Change());
+             })
+              .ok());
   SUBCASE("by its path") {
     REQUIRE(rig.unlink("/d/b").ok());
     EXPECT_EQ(rig.trashed("/").size(), 1);
@@ -110,10 +116,17 @@ TEST_CASE("a file follows the trash policy of the place to which another member 
   SUBCASE("by its former path, below another directory") {
     const Change change;
     const RenameOptions usual;
-    REQUIRE(rig.run([&](Env&) { return other.rename(kRootDirectory, "scratch", kRootDirectory, "old", usual, change); })
+    REQUIRE(rig.run([&](Env&) {
+                 return other.rename(ChangeTarget::of_member(kRootDirectory, "scratch"),
+                                     ChangeTarget::of_member(kRootDirectory, "old"), usual, change);
+               })
                 .ok());
     const Id fresh = rig.mkdir("/scratch")->id;
-    REQUIRE(rig.run([&](Env&) { return other.rename(kRootDirectory, "d", fresh, "d", usual, change); }).ok());
+    REQUIRE(rig.run([&](Env&) {
+                 return other.rename(ChangeTarget::of_member(kRootDirectory, "d"), ChangeTarget::of_member(fresh, "d"),
+                                     usual, change);
+               })
+                .ok());
     REQUIRE(rig.unlink("/scratch/d/b").ok());
     EXPECT_EQ(rig.trashed("/").size(), 1);
   }
