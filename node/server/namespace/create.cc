@@ -11,6 +11,7 @@
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/quota_checks.h"
+#include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
 
@@ -85,16 +86,12 @@ void write_content(NamespacePlan& plan, const Id& partition_key, const Inode& in
 
 // Adds to the plan that the upload is committed, on condition that it is open.
 Task<Status> plan_upload(TreeTransaction& tx, NamespacePlan& plan, const NewContent& content, Inode& inode) {
-  dht::Key key = key_of(content.upload->partition_key, RecordKind::upload, content.upload->id.bytes);
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tx.records().get(key, tx.left()));
-  if (!record) co_return Error(Code::expired, "the upload has expired; store the file again");
-  CO_ASSIGN_OR_RETURN(Upload upload, decode_record<Upload>(record->value));
-  if (upload.state != UploadState::open) co_return Error(Code::expired, "the upload has expired; store the file again");
-  upload.state = UploadState::committed;
-  upload.inode = inode.id;
-  upload.manifest = content.added ? content.added : content.manifest;
-  plan.require_version(key, record->version);
-  plan.write(std::move(key), encode_record(upload));
+  CO_ASSIGN_OR_RETURN(auto upload, co_await read_open_upload(tx.records(), *content.upload, tx.left()));
+  upload.value.state = UploadState::committed;
+  upload.value.inode = inode.id;
+  upload.value.manifest = content.added ? content.added : content.manifest;
+  plan.require_version(upload_key(*content.upload), upload.version);
+  plan.write(upload_key(*content.upload), encode_record(upload.value));
   co_return add_upload(inode.uploads, content.upload->id);
 }
 

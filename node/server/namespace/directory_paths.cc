@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "node/server/references/stored_record.h"
+
 namespace vnetfs::node {
 
 namespace {
@@ -38,28 +40,16 @@ Task<Result<Path>> DirectoryPaths::path_of(Id directory, Source source, Duration
     if (path.names.size() == kDirectoriesAboveMax) co_return Code::stale;
     const Known* known = known_.find(directory);
     if (source == Source::records || !known || known->until <= tree_.env().now()) {
-      auto found = co_await read(directory, timeout);
-      if (found.is(Code::not_found) && !path.names.empty()) co_return Code::stale;
-      if (!found.ok()) co_return found.error();
-      known = &known_.put(directory, std::move(*found));
+      const Instant until = tree_.env().now() + kKnownFor;
+      CO_ASSIGN_OR_RETURN(auto header, co_await read_directory_header(tree_.records(), directory, timeout));
+      if (!header.exists()) co_return path.names.empty() ? Code::not_found : Code::stale;
+      known = &known_.put(directory, {header.value.parent, std::move(header.value.name), until});
     }
     path.names.push_back(known->name);
     directory = known->parent;
   }
   std::ranges::reverse(path.names);
   co_return path;
-}
-
-Task<Result<DirectoryPaths::Known>> DirectoryPaths::read(Id directory, Duration timeout) {
-  Known known;
-  known.until = tree_.env().now() + kKnownFor;
-  const dht::Key key = key_of(directory, RecordKind::header);
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tree_.records().get(key, timeout));
-  if (!record) co_return Code::not_found;
-  CO_ASSIGN_OR_RETURN(DirectoryHeader header, decode_record<DirectoryHeader>(record->value));
-  known.parent = header.parent;
-  known.name = std::move(header.name);
-  co_return known;
 }
 
 }  // namespace vnetfs::node

@@ -32,7 +32,6 @@ class DirectoryPaths {
   enum class Source { cache, records };
   // `not_found` if the directory has been removed, `stale` if the directories above it do not lead to the root.
   Task<Result<Path>> path_of(Id directory, Source source, Duration timeout);
-  Task<Result<Known>> read(Id directory, Duration timeout);
 
   Tree& tree_;
   static constexpr std::size_t kKnownDirectoriesMax = 16 * 1024;

@@ -124,8 +124,7 @@ Task<Status> DirectoryParts::move_name(EntryLocation location, Duration timeout)
   if (!record) co_return Status();
   std::span<const dht::Record> one(&*record, 1);
   // The caller reads the entry again, so it does not matter whether this move or a concurrent change succeeded.
-  auto moved = co_await move_entries(one, location.directory, location.part.parent(), timeout);
-  if (!moved.ok()) co_return moved.error();
+  CO_RETURN_IF_ERROR(co_await move_entries(one, location.directory, location.part.parent(), timeout));
   co_return Status();
 }
 
@@ -176,8 +175,7 @@ Task<Status> DirectoryParts::finish_split(Id directory, Part part, Duration time
     plan.require_version(fork, state.fork);
     plan.require_empty(key_of(state.partition_key, RecordKind::entry), end_of(RecordKind::entry));
     plan.write(std::move(fork), marker_of<PartFork>(directory, part, false));
-    auto done = co_await records_.commit(plan.take(), timeout);
-    if (!done.ok()) co_return done.error();
+    CO_RETURN_IF_ERROR(co_await records_.commit(plan.take(), timeout));
   }
 }
 

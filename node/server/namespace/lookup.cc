@@ -3,6 +3,7 @@
 
 #include "node/server/namespace/tree.h"
 #include "node/server/namespace/tree_transaction.h"
+#include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
 
@@ -68,11 +69,9 @@ Task<Result<Inode>> Tree::directory(Id id, Duration timeout) {
 }
 
 Task<Result<Id>> Tree::parent(Id directory, Duration timeout) {
-  dht::Key key = key_of(directory, RecordKind::header);
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
-  if (!record) co_return Error(Code::not_found, "the directory has been removed");
-  CO_ASSIGN_OR_RETURN(DirectoryHeader header, decode_record<DirectoryHeader>(record->value));
-  co_return header.parent;
+  CO_ASSIGN_OR_RETURN(auto header, co_await read_directory_header(records_, directory, timeout));
+  if (!header.exists()) co_return Error(Code::not_found, "the directory has been removed");
+  co_return header.value.parent;
 }
 
 Task<Result<SmallFile>> Tree::read_small(Id directory, std::string name, Duration timeout, std::optional<Slot> known,

@@ -8,6 +8,7 @@
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/namespace.h"
 #include "node/server/namespace/trash_changes.h"
+#include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
 
@@ -35,8 +36,7 @@ Task<Attempt> try_pin_open(TreeTransaction& tx, const ChangeTarget& at, const Ch
     if (moved.is(Code::stale)) co_return std::nullopt;
     CO_RETURN_IF_ERROR(std::move(moved));
   }
-  auto open = co_await plan_open(tx, plan, inode.id, linked, session, read_only);
-  if (!open.ok()) co_return open.error();
+  CO_RETURN_IF_ERROR(co_await plan_open(tx, plan, inode.id, linked, session, read_only));
   const std::optional<std::size_t> if_cancelled = require_not_cancelled(plan, inode.id, change.attempt);
   CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(std::move(plan), change));
   if (outcome.kind != CommitOutcome::Kind::retry) co_return inode;
@@ -49,17 +49,13 @@ Task<Attempt> try_pin_open(TreeTransaction& tx, const ChangeTarget& at, const Ch
 Task<Result<bool>> plan_open(TreeTransaction& tx, NamespacePlan& plan, Id file, bool own_record,
                              const std::optional<Id>& session, bool read_only) {
   const dht::Key key = key_of(file, RecordKind::open_file);
-  OpenFileRecord open;
-  dht::Version version = 0;
+  StoredRecord<OpenFileRecord> stored;
   // Files without an inode record of their own are not kept for any session.
   if (own_record) {
-    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tx.records().get(key, tx.left()));
-    if (record) {
-      version = record->version;
-      CO_ASSIGN_OR_RETURN(open, decode_record<OpenFileRecord>(record->value));
-    }
+    CO_ASSIGN_OR_RETURN(stored, co_await read_stored<OpenFileRecord>(tx.records(), key, tx.left()));
   }
-  plan.require_version(key, version);
+  OpenFileRecord& open = stored.value;
+  plan.require_version(key, stored.version);
   if (session) {
     const bool listed = std::ranges::find(open.sessions, *session) != open.sessions.end();
     const std::size_t sessions_max = OpenFileRecord::kSessionsMax / (read_only ? 2 : 1);
@@ -94,15 +90,11 @@ Task<Status> Namespace::check_in_reach(const Caller& caller, Resolved& file, Dur
   }
   dht::Records& records = tree_.records();
   const dht::Key key = key_of(*file.file, RecordKind::open_file);
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records.get(key, timeout));
-  OpenFileRecord open;
-  if (record) {
-    CO_ASSIGN_OR_RETURN(open, decode_record<OpenFileRecord>(record->value));
-  }
+  CO_ASSIGN_OR_RETURN(auto open, co_await read_stored<OpenFileRecord>(records, key, timeout));
   const KeyTag own = key_tag(caller.key);
-  for (const Id& session : open.sessions) {
+  for (const Id& session : open.value.sessions) {
     if (key_tag(session) != own) continue;
-    CO_ASSIGN_OR_RETURN(record, co_await records.get(session_key(session), timeout));
+    CO_ASSIGN_OR_RETURN(const auto record, co_await records.get(session_key(session), timeout));
     if (record) co_return Status();
   }
   co_return Error(Code::not_found, "the file was moved, removed or replaced");
@@ -134,21 +126,17 @@ Task<Status> Tree::release_open(Id file, std::vector<Id> sessions, Duration time
       plan.write(open_key, encode_record(open));
     } else {
       plan.erase(open_key);
-      CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(inode_key, tx.left()));
-      Inode inode;
-      if (record) {
-        // The last name may be removed at the same time.
-        plan.require_version(inode_key, record->version);
-        CO_ASSIGN_OR_RETURN(inode, decode_record<Inode>(record->value));
-      }
-      bool stays = !record || inode.links > 0;
+      CO_ASSIGN_OR_RETURN(auto inode, co_await read_stored<Inode>(records_, inode_key, tx.left()));
+      // The last name may be removed at the same time.
+      if (inode.exists()) plan.require_version(inode_key, inode.version);
+      bool stays = !inode.exists() || inode.value.links > 0;
       if (!stays) {
         TrashChanges trashing(tx, plan);
         CO_ASSIGN_OR_RETURN(stays, co_await trashing.count_names(file, 0));
       }
       if (!stays) {
         plan.erase(inode_key);
-        plan.release_content(file, inode, std::nullopt, wall_now(), env_.random().id());
+        plan.release_content(file, inode.value, std::nullopt, wall_now(), env_.random().id());
       }
     }
     auto outcome = co_await tx.commit(std::move(plan), change);

@@ -8,6 +8,7 @@
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/quota_checks.h"
+#include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
 
@@ -48,15 +49,10 @@ Task<Result<std::vector<Ancestor>>> ancestors(TreeTransaction& tx, Id from, cons
   while (from != kRootDirectory && !contains(below, from)) {
     if (found.size() == kDepthMax)
       co_return Error(Code::damaged, "directory " + from.short_hex() + " does not lead to the root");
-    const dht::Key key = key_of(from, RecordKind::header);
-    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tx.records().get(key, tx.left()));
-    if (!record) co_return Error(Code::stale, "a directory above was removed meanwhile");
-    CO_ASSIGN_OR_RETURN(DirectoryHeader header, decode_record<DirectoryHeader>(record->value));
-    Ancestor& one = found.emplace_back();
-    one.id = from;
-    one.parent = header.parent;
-    one.version = record->version;
-    from = header.parent;
+    CO_ASSIGN_OR_RETURN(auto header, co_await read_directory_header(tx.records(), from, tx.left()));
+    if (!header.exists()) co_return Error(Code::stale, "a directory above was removed meanwhile");
+    found.push_back({from, header.value.parent, header.version});
+    from = header.value.parent;
   }
   co_return found;
 }

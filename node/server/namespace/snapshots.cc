@@ -49,15 +49,14 @@ Task<Result<std::optional<Snapshots::Location>>> Snapshots::find(Caller caller, 
   co_return std::optional<Location>(std::move(place));
 }
 
-Task<Result<std::optional<dht::Record>>> Snapshots::read(const Location& place, Duration timeout) {
-  return names_.tree().records().get(snapshot_key(place.directory.id, place.name), timeout);
+Task<Result<StoredRecord<SnapshotRecord>>> Snapshots::read(const Location& place, Duration timeout) {
+  return read_stored<SnapshotRecord>(records_, snapshot_key(place.directory.id, place.name), timeout);
 }
 
 Task<Result<std::optional<SnapshotRecord>>> Snapshots::created_before(const Location& place, const Change& change) {
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> there, co_await read(place, change.timeout));
-  if (!there) co_return std::optional<SnapshotRecord>();
-  CO_ASSIGN_OR_RETURN(SnapshotRecord existing, decode_record<SnapshotRecord>(there->value));
-  if (change.operation && existing.operation == change.operation) co_return std::optional<SnapshotRecord>(existing);
+  CO_ASSIGN_OR_RETURN(const auto there, co_await read(place, change.timeout));
+  if (!there.exists()) co_return std::optional<SnapshotRecord>();
+  if (change.operation && there.value.operation == change.operation) co_return there.value;
   co_return Error(Code::exists, "the directory has a snapshot named " + place.name + " already");
 }
 
@@ -98,8 +97,7 @@ Task<Result<SnapshotRecord>> Snapshots::keep_and_name(Location place, Change cha
   snapshot.created = env_.clock().wall_now().time_since_epoch().count();
   snapshot.operation = change.operation;
   snapshot.unconfirmed = !confirmed;
-  auto named = co_await name(place, std::move(snapshot));
-  co_return named;
+  co_return co_await name(place, std::move(snapshot));
 }
 
 // The snapshot exists from this commit on. If that fails, the epoch is given up.
@@ -110,7 +108,7 @@ Task<Result<SnapshotRecord>> Snapshots::name(const Location& place, SnapshotReco
   hold.owner = snapshot_key(place.directory.id, place.name);
   hold.taken = snapshot.created;
   dht::EpochCoordinator::confirm(batch, hold);
-  auto committed = co_await names_.tree().records().commit(std::move(batch), kNamedWithin);
+  auto committed = co_await records_.commit(std::move(batch), kNamedWithin);
   if (committed.ok() && committed->done) co_return snapshot;
   CO_ASSIGN_OR_RETURN(bool given_up, co_await epochs_.give_up(snapshot.epoch));
   // The commit has taken effect although no response arrived.
@@ -122,18 +120,11 @@ Task<Result<SnapshotRecord>> Snapshots::name(const Location& place, SnapshotReco
 }
 
 Task<Result<SnapshotRecord>> Snapshots::share(Location place, dht::EpochHold existing) {
-  CO_ASSIGN_OR_RETURN(const auto owner, co_await names_.tree().records().get(existing.owner, kNamedWithin));
-  SnapshotRecord snapshot;
-  snapshot.epoch = existing.epoch;
-  snapshot.created = existing.taken;
-  if (owner) {
-    CO_ASSIGN_OR_RETURN(const SnapshotRecord first, decode_record<SnapshotRecord>(owner->value));
-    snapshot.unconfirmed = first.unconfirmed;
-  }
+  CO_ASSIGN_OR_RETURN(auto first, co_await read_stored<SnapshotRecord>(records_, existing.owner, kNamedWithin));
+  SnapshotRecord snapshot{.epoch = existing.epoch, .created = existing.taken, .unconfirmed = first.value.unconfirmed};
   dht::Batch batch = naming_batch(place, snapshot);
   dht::EpochCoordinator::share(batch, existing, snapshot_key(place.directory.id, place.name));
-  CO_ASSIGN_OR_RETURN(const dht::Commit commit,
-                      co_await names_.tree().records().commit(std::move(batch), kNamedWithin));
+  CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await records_.commit(std::move(batch), kNamedWithin));
   if (commit.done) co_return snapshot;
   if (commit.failed == kDirectoryExists) co_return directory_removed();
   if (commit.failed == kNameIsFree) co_return Code::exists;
@@ -163,12 +154,12 @@ Task<Status> Snapshots::removed_before(const Location& place, Change change) {
 }
 
 Task<Status> Snapshots::remove(Location place, Change change) {
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> there, co_await read(place, change.timeout));
-  if (!there) co_return co_await removed_before(place, std::move(change));
-  CO_ASSIGN_OR_RETURN(SnapshotRecord snapshot, decode_record<SnapshotRecord>(there->value));
+  CO_ASSIGN_OR_RETURN(const auto there, co_await read(place, change.timeout));
+  if (!there.exists()) co_return co_await removed_before(place, std::move(change));
+  const dht::Key owner = snapshot_key(place.directory.id, place.name);
   BatchPlan plan;
-  plan.require_version(there->key, there->version);
-  plan.erase(there->key);
+  plan.require_version(owner, there.version);
+  plan.erase(owner);
   if (change.operation) {
     OperationRecord operation;
     operation.at = env_.clock().wall_now().time_since_epoch().count();
@@ -177,11 +168,11 @@ Task<Status> Snapshots::remove(Location place, Change change) {
     plan.write(std::move(key), encode_record(operation));
   }
   dht::Batch batch = plan.take();
-  dht::EpochCoordinator::release(batch, snapshot.epoch, there->key);
-  auto removed = co_await names_.tree().records().commit(std::move(batch), change.timeout);
+  dht::EpochCoordinator::release(batch, there.value.epoch, owner);
+  auto removed = co_await records_.commit(std::move(batch), change.timeout);
   if (!removed.ok()) co_return removed.error();
   if (!removed->done) co_return co_await removed_before(place, std::move(change));
-  tasks_.spawn(epochs_.forget_if_released(snapshot.epoch, kForgottenWithin));
+  tasks_.spawn(epochs_.forget_if_released(there.value.epoch, kForgottenWithin));
   co_return Status();
 }
 
@@ -189,8 +180,8 @@ Task<Result<std::vector<Snapshots::Named>>> Snapshots::list(Id directory, Durati
   std::vector<Named> all;
   ByteVector from = begin_of(RecordKind::snapshot);
   while (!from.empty()) {
-    CO_ASSIGN_OR_RETURN(dht::Page page, co_await names_.tree().records().scan(
-                                            directory, from, end_of(RecordKind::snapshot), dht::ScanLimits(), timeout));
+    CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(directory, from, end_of(RecordKind::snapshot),
+                                                               dht::ScanLimits(), timeout));
     for (const dht::Record& record : page.records) {
       Named& named = all.emplace_back();
       named.name = as_text(ByteView(record.key.name).subspan(1));
@@ -202,10 +193,9 @@ Task<Result<std::vector<Snapshots::Named>>> Snapshots::list(Id directory, Durati
 }
 
 Task<Result<std::unique_ptr<SnapshotView>>> Snapshots::open(Location place, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> there, co_await read(place, timeout));
-  if (!there) co_return missing(place);
-  CO_ASSIGN_OR_RETURN(SnapshotRecord snapshot, decode_record<SnapshotRecord>(there->value));
-  co_return std::make_unique<SnapshotView>(env_, partitions_, snapshot.epoch, std::move(place.directory));
+  CO_ASSIGN_OR_RETURN(const auto there, co_await read(place, timeout));
+  if (!there.exists()) co_return missing(place);
+  co_return std::make_unique<SnapshotView>(env_, partitions_, there.value.epoch, std::move(place.directory));
 }
 
 }  // namespace vnetfs::node

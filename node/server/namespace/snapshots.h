@@ -14,6 +14,7 @@
 #include "dht/records_client/epoch_records.h"
 #include "node/model/schema/snapshot.h"
 #include "node/server/namespace/namespace.h"
+#include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
 
@@ -34,7 +35,12 @@ class Snapshots {
  public:
   // All references must outlive this object. `names`: the present ones.
   Snapshots(Env& env, Namespace& names, dht::PartitionClient& partitions, dht::EpochCoordinator& epochs)
-      : env_(env), names_(names), partitions_(partitions), epochs_(epochs), tasks_(env.loop()) {}
+      : env_(env),
+        names_(names),
+        records_(names.tree().records()),
+        partitions_(partitions),
+        epochs_(epochs),
+        tasks_(env.loop()) {}
   Task<void> stop() { return tasks_.stop(); }
   // Awaited before a snapshot is taken: has clients store the files that they have closed, and returns whether all
   // have confirmed that. May be empty.
@@ -69,7 +75,7 @@ class Snapshots {
   Task<Result<std::unique_ptr<SnapshotView>>> open(Location place, Duration timeout);
 
  private:
-  Task<Result<std::optional<dht::Record>>> read(const Location& place, Duration timeout);
+  Task<Result<StoredRecord<SnapshotRecord>>> read(const Location& place, Duration timeout);
   // The snapshot with this name if the same operation has created it, nothing if there is none, otherwise `exists`.
   Task<Result<std::optional<SnapshotRecord>>> created_before(const Location& place, const Change& change);
   Task<Status> removed_before(const Location& place, Change change);
@@ -80,6 +86,7 @@ class Snapshots {
 
   Env& env_;
   Namespace& names_;
+  dht::Records& records_;
   dht::PartitionClient& partitions_;
   dht::EpochCoordinator& epochs_;
   TaskGroup tasks_;

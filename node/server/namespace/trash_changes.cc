@@ -7,6 +7,7 @@
 #include "node/model/access/link_rights.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/server/namespace/change_steps.h"
+#include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
 
@@ -89,12 +90,9 @@ Task<Status> TrashChanges::keep_directory(EntryLocation from, DirectoryHeader he
 Task<Result<bool>> TrashChanges::count_names(Id file, int added) {
   if (tree_.trash().bins().empty()) co_return false;
   const dht::Key key = key_of(file, RecordKind::trashed_names);
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tree_.records().get(key, tx_.left()));
-  TrashedNames names;
-  if (record) {
-    CO_ASSIGN_OR_RETURN(names, decode_record<TrashedNames>(record->value));
-  }
-  plan_.require_version(key, record ? record->version : 0);
+  CO_ASSIGN_OR_RETURN(auto stored, co_await read_stored<TrashedNames>(tree_.records(), key, tx_.left()));
+  TrashedNames& names = stored.value;
+  plan_.require_version(key, stored.version);
   if (added > 0) ++names.count;
   if (added < 0 && names.count > 0) --names.count;
   if (added != 0 && names.count > 0) plan_.write(key, encode_record(names));
@@ -146,8 +144,7 @@ Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, Entry& entr
   ++inode.links;
   plan_.require_version(loaded.key, loaded.version);
   plan_.write(loaded.key, encode_record(inode));
-  auto counted = co_await count_names(inode.id, -1);
-  if (!counted.ok()) co_return counted.error();
+  CO_RETURN_IF_ERROR(co_await count_names(inode.id, -1));
   co_return std::move(inode);
 }
 

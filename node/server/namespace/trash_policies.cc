@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/model/access/unfinished_uploads.h"
+#include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
 
@@ -47,13 +48,11 @@ Task<Result<Ancestors>> TrashPolicies::try_ascend(Id directory, Duration timeout
   Ancestors above;
   above.ids.push_back(directory);
   for (std::size_t length = 0; above.ids.back() != kRootDirectory;) {
-    const dht::Key key = key_of(above.ids.back(), RecordKind::header);
-    CO_ASSIGN_OR_RETURN(const std::optional<dht::Record> record, co_await records_.get(key, timeout));
-    if (!record || length > kPathMax) co_return Error(Code::not_found, "the directory has been removed");
-    CO_ASSIGN_OR_RETURN(DirectoryHeader header, decode_record<DirectoryHeader>(record->value));
-    length += header.name.size() + 1;
-    above.path.names.push_back(std::move(header.name));
-    above.ids.push_back(header.parent);
+    CO_ASSIGN_OR_RETURN(auto header, co_await read_directory_header(records_, above.ids.back(), timeout));
+    if (!header.exists() || length > kPathMax) co_return Error(Code::not_found, "the directory has been removed");
+    length += header.value.name.size() + 1;
+    above.path.names.push_back(std::move(header.value.name));
+    above.ids.push_back(header.value.parent);
   }
   std::ranges::reverse(above.path.names);
   std::ranges::reverse(above.ids);

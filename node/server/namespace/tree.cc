@@ -146,8 +146,7 @@ Task<Status> Tree::create_root(Attributes attributes, FilePolicy policy, Duratio
   plan.require_absent(key);
   plan.write(std::move(key), encode_record(header));
   plan.write(key_of(kRootDirectory, RecordKind::part), encode_record(part));
-  auto made = co_await records_.commit(plan.take(), timeout);
-  if (!made.ok()) co_return made.error();
+  CO_RETURN_IF_ERROR(co_await records_.commit(plan.take(), timeout));
   co_return Status();
 }
 
@@ -164,8 +163,7 @@ Task<Status> Tree::forget_operations(Id partition_key, std::size_t max) {
       plan.erase(record.key);
     }
     if (!page.records.empty()) {
-      auto erased = co_await records_.commit(plan.take(), kMaintenanceTimeout);
-      if (!erased.ok()) co_return erased.error();
+      CO_RETURN_IF_ERROR(co_await records_.commit(plan.take(), kMaintenanceTimeout));
     }
     seen += page.records.size();
     from = std::move(page.next);

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include "node/model/schema/patches.h"
 #include "node/model/schema/snapshot.h"
+#include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
 
@@ -232,12 +233,11 @@ Task<Result<Slot>> TreeTransaction::or_nameless(Result<Slot> found, Id directory
   if (!file || (!found.ok() && !no_directory)) co_return found;
   if (found.ok() && found->exists() && found->entry.id == *file) co_return found;
   const dht::Key key = key_of(*file, RecordKind::header);
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, left()));
-  if (!record) co_return found;
-  CO_ASSIGN_OR_RETURN(Inode inode, decode_record<Inode>(record->value));
+  CO_ASSIGN_OR_RETURN(auto inode, co_await read_stored<Inode>(records_, key, left()));
+  if (!inode.exists()) co_return found;
   Slot slot;
   slot.location = no_directory ? parts_.locate(directory, name) : found->location;
-  slot.entry = entry_of(EntryKind::linked, *file, inode.type);
+  slot.entry = entry_of(EntryKind::linked, *file, inode.value.type);
   slot.nameless = true;
   co_return slot;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/model/schema/keys.h"
+#include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
 
@@ -17,13 +18,10 @@ Error too_many_ancestors() { return Error(Code::busy, "the directories above are
 
 Task<Result<std::optional<DirectoryHeader>>> Ancestry::header_of(Id directory, Duration timeout) {
   const Instant asked = env_.now();
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record,
-                      co_await records_.get(key_of(directory, RecordKind::header), timeout));
-  std::optional<DirectoryHeader> header;
-  if (!record) co_return header;
-  CO_ASSIGN_OR_RETURN(header, decode_record<DirectoryHeader>(record->value));
-  parents_[directory] = Parent{header->parent, asked + kParentValid};
-  co_return header;
+  CO_ASSIGN_OR_RETURN(auto header, co_await read_directory_header(records_, directory, timeout));
+  if (!header.exists()) co_return std::nullopt;
+  parents_[directory] = Parent{header.value.parent, asked + kParentValid};
+  co_return std::move(header.value);
 }
 
 Task<Result<std::vector<Id>>> Ancestry::of(Id directory, Read read, Duration timeout) {

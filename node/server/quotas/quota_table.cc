@@ -5,6 +5,7 @@
 
 #include "node/model/schema/batch_plan.h"
 #include "node/model/schema/keys.h"
+#include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
 
@@ -62,8 +63,7 @@ Task<Status> QuotaTable::sweep() {
                       co_await records_.get(key_of(swept_, RecordKind::header), kTableTimeout));
   if (header) co_return Status();
   // The ids of directories are never used again.
-  auto removed = co_await change(swept_, kUnlimited, kUnlimited, kTableTimeout);
-  if (!removed.ok()) co_return removed.error();
+  CO_RETURN_IF_ERROR(co_await change(swept_, kUnlimited, kUnlimited, kTableTimeout));
   co_return Status();
 }
 
@@ -73,19 +73,16 @@ Task<Result<QuotaTable::Changed>> QuotaTable::change(Id directory, std::optional
   const dht::Key key = quota_key(directory);
   const TreeUsage none{kUnlimited, kUnlimited};
   while (env_.now() < deadline) {
-    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, deadline - env_.now()));
-    QuotaRecord quota;
-    quota.limit = none;
-    if (record) {
-      CO_ASSIGN_OR_RETURN(quota, decode_record<QuotaRecord>(record->value));
-    }
+    CO_ASSIGN_OR_RETURN(auto stored, co_await read_stored<QuotaRecord>(records_, key, deadline - env_.now()));
+    QuotaRecord& quota = stored.value;
+    if (!stored.exists()) quota.limit = none;
     quota.limit = TreeUsage{bytes.value_or(quota.limit.bytes), files.value_or(quota.limit.files)};
-    const Changed changed{record.has_value(), quota.limit};
-    if (!record && quota.limit == none) co_return changed;
-    if (!record && limits_.size() >= kQuotasMax)
+    const Changed changed{stored.exists(), quota.limit};
+    if (!stored.exists() && quota.limit == none) co_return changed;
+    if (!stored.exists() && limits_.size() >= kQuotasMax)
       co_return Error(Code::too_large, "a cluster can have at most " + std::to_string(kQuotasMax) + " quotas");
     BatchPlan plan;
-    plan.require_version(key, record ? record->version : 0);
+    plan.require_version(key, stored.version);
     plan.write(key, encode_record(quota));
     if (quota.limit == none) plan.erase(key);
     plan.write(quotas_changed_key(), ByteVector());

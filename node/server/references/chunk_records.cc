@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/bounded_tasks.h"
+#include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
 
@@ -10,10 +11,6 @@ namespace {
 
 constexpr std::uint32_t kReferencesRead = 64;
 constexpr std::size_t kFoundAtOnce = 32;
-
-dht::Key upload_key(const UploadKey& upload) {
-  return key_of(upload.partition_key, RecordKind::upload, upload.id.bytes);
-}
 
 Task<Status> find_one(ChunkRecords& chunks, ChunkId chunk, std::optional<ChunkRecord>& out, Duration timeout) {
   CO_ASSIGN_OR_RETURN(out, co_await chunks.get(chunk, timeout));
@@ -27,9 +24,20 @@ Error contended() { return Error(Code::busy, "too many concurrent changes of the
 FileTime ChunkRecords::wall_now() const { return env_.clock().wall_now().time_since_epoch().count(); }
 
 Task<Result<bool>> ChunkRecords::commit(BatchPlan plan, Duration timeout) {
-  auto committed = co_await records_.commit(plan.take(), timeout);
-  if (!committed.ok()) co_return committed.error();
-  co_return committed->done;
+  CO_ASSIGN_OR_RETURN(const dht::Commit committed, co_await records_.commit(plan.take(), timeout));
+  co_return committed.done;
+}
+
+Task<Result<bool>> ChunkRecords::replace(dht::Key key, dht::Version version, std::optional<ByteVector> value,
+                                         Duration timeout) {
+  BatchPlan batch;
+  batch.require_version(key, version);
+  if (value) {
+    batch.write(std::move(key), std::move(*value));
+  } else {
+    batch.erase(std::move(key));
+  }
+  return commit(std::move(batch), timeout);
 }
 
 Task<Result<ChunkRecords::Versioned>> ChunkRecords::read(ChunkId chunk, Duration timeout) {
@@ -57,10 +65,8 @@ Task<Result<std::vector<std::optional<ChunkRecord>>>> ChunkRecords::find(std::ve
 }
 
 Task<Result<bool>> ChunkRecords::refers(ChunkId chunk, Id upload, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(reference_key(chunk, upload), timeout));
-  if (!found) co_return false;
-  CO_ASSIGN_OR_RETURN(Reference reference, decode_record<Reference>(found->value));
-  co_return reference.stored_by != 0;
+  CO_ASSIGN_OR_RETURN(auto reference, co_await read_stored<Reference>(records_, reference_key(chunk, upload), timeout));
+  co_return reference.value.stored_by != 0;
 }
 
 Task<Result<bool>> ChunkRecords::used_by(ChunkId chunk, Id stored_by, Duration timeout) {
@@ -100,53 +106,37 @@ Task<Status> ChunkRecords::open_upload_as(UploadKey name, Upload upload_record, 
 }
 
 Task<Result<Upload>> ChunkRecords::open_upload_record(UploadKey name, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(upload_key(name), timeout));
-  if (!record) co_return Error(Code::expired, "the upload has expired; store the file again");
-  CO_ASSIGN_OR_RETURN(Upload upload, decode_record<Upload>(record->value));
-  if (upload.state != UploadState::open) co_return Error(Code::expired, "the upload has expired; store the file again");
-  co_return upload;
+  CO_ASSIGN_OR_RETURN(auto upload, co_await read_open_upload(records_, name, timeout));
+  co_return std::move(upload.value);
 }
 
 Task<Status> ChunkRecords::renew_upload(UploadKey name, Duration timeout) {
-  dht::Key key = upload_key(name);
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
-    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
-    if (!record) co_return Error(Code::expired, "the upload has expired; store the file again");
-    CO_ASSIGN_OR_RETURN(Upload upload, decode_record<Upload>(record->value));
-    if (upload.state != UploadState::open)
-      co_return Error(Code::expired, "the upload has expired; store the file again");
-    upload.renewed = wall_now();
-    BatchPlan plan;
-    plan.require_version(key, record->version);
-    plan.write(key, encode_record(upload));
-    CO_ASSIGN_OR_RETURN(bool done, co_await commit(std::move(plan), timeout));
+    CO_ASSIGN_OR_RETURN(auto upload, co_await read_open_upload(records_, name, timeout));
+    upload.value.renewed = wall_now();
+    CO_ASSIGN_OR_RETURN(bool done,
+                        co_await replace(upload_key(name), upload.version, encode_record(upload.value), timeout));
     if (done) co_return Status();
   }
   co_return contended();
 }
 
 Task<Status> ChunkRecords::abort_upload(UploadKey name, Duration timeout) {
-  dht::Key key = upload_key(name);
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
-    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
-    if (!record) co_return Status();
-    CO_ASSIGN_OR_RETURN(Upload upload, decode_record<Upload>(record->value));
-    if (upload.state == UploadState::aborted) co_return Status();
-    if (upload.state == UploadState::committed)
-      co_return Error(Code::precondition_failed, "the upload is already committed");
-    upload.state = UploadState::aborted;
-    BatchPlan plan;
-    plan.require_version(key, record->version);
-    plan.write(key, encode_record(upload));
-    CO_ASSIGN_OR_RETURN(bool done, co_await commit(std::move(plan), timeout));
+    CO_ASSIGN_OR_RETURN(auto upload, co_await read_stored<Upload>(records_, upload_key(name), timeout));
+    const UploadState before = std::exchange(upload.value.state, UploadState::aborted);
+    if (!upload.exists() || before == UploadState::aborted) co_return Status();
+    if (before == UploadState::committed) co_return Error(Code::precondition_failed, "the upload is already committed");
+    CO_ASSIGN_OR_RETURN(bool done,
+                        co_await replace(upload_key(name), upload.version, encode_record(upload.value), timeout));
     if (done) co_return Status();
   }
   co_return contended();
 }
 
 // Assumes first that chunk and reference are new, which takes a single commit.
-Task<Status> ChunkRecords::refer(ChunkId chunk, UploadKey upload, StoredCopies stored, std::size_t copies_min,
-                                 Duration timeout) {
+Task<Status> ChunkRecords::add_copies(StoredCopies stored, UploadKey upload, std::size_t copies_min, Duration timeout) {
+  const ChunkId chunk = stored.chunk;
   Versioned known;
   dht::Version referred = 0;
   dht::Key key = chunk_key(chunk), reference = reference_key(chunk, upload.id);
@@ -168,15 +158,9 @@ Task<Status> ChunkRecords::refer(ChunkId chunk, UploadKey upload, StoredCopies s
     if (committed.ok() && committed->done) co_return Status();
     CO_ASSIGN_OR_RETURN(known, co_await read(chunk, timeout));
     CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(reference, timeout));
-    referred = 0;
-    if (found) referred = found->version;
+    referred = found ? found->version : 0;
   }
   co_return contended();
-}
-
-Task<Status> ChunkRecords::add_copies(StoredCopies stored, UploadKey upload, std::size_t copies_min, Duration timeout) {
-  ChunkId chunk = stored.chunk;
-  co_return co_await refer(chunk, upload, std::move(stored), copies_min, timeout);
 }
 
 Task<Status> ChunkRecords::add_reference(ChunkId chunk, UploadKey upload, std::uint8_t replicas, Id stored_by,

@@ -111,7 +111,8 @@ class ChunkRecords {
   using Change = std::function<Result<bool>(std::optional<ChunkRecord>&)>;
   Task<Status> change(ChunkId chunk, Change change, Duration timeout);
   Task<Result<bool>> commit(BatchPlan plan, Duration timeout);
-  Task<Status> refer(ChunkId chunk, UploadKey upload, StoredCopies stored, std::size_t copies_min, Duration timeout);
+  // Writes or erases a record. False if it does not have this version any more.
+  Task<Result<bool>> replace(dht::Key key, dht::Version version, std::optional<ByteVector> value, Duration timeout);
   Task<Status> confirm(UploadKey upload, chunker::NodeSource& nodes, bool overdue, Duration timeout);
   Task<Status> confirm_reference(ChunkId chunk, UploadKey upload, Id inode, Duration timeout);
   Task<Status> drop_references(ChunkId chunk, std::vector<Id> uploads, Duration timeout);

@@ -11,8 +11,6 @@ constexpr unsigned kChangeTriesMax = 20;
 // Chunks with more references keep their number of replicas. Each reference is a condition of the batch.
 constexpr std::size_t kReferencesComparedMax = 1000;
 
-dht::Key record_key(const ChunkId& chunk) { return key_of(chunk, RecordKind::header); }
-
 }  // namespace
 
 Task<Status> ChunkRecords::change(ChunkId chunk, Change change, Duration timeout) {
@@ -20,10 +18,8 @@ Task<Status> ChunkRecords::change(ChunkId chunk, Change change, Duration timeout
     CO_ASSIGN_OR_RETURN(Versioned known, co_await read(chunk, timeout));
     CO_ASSIGN_OR_RETURN(bool wanted, change(known.record));
     if (!wanted) co_return Status();
-    BatchPlan plan;
-    plan.require_version(record_key(chunk), known.version);
-    plan.write(record_key(chunk), encode_record(*known.record));
-    CO_ASSIGN_OR_RETURN(bool done, co_await commit(std::move(plan), timeout));
+    CO_ASSIGN_OR_RETURN(bool done,
+                        co_await replace(chunk_key(chunk), known.version, encode_record(*known.record), timeout));
     if (done) co_return Status();
   }
   co_return Error(Code::busy, "too many concurrent changes of the same chunk");
@@ -52,10 +48,7 @@ Task<Result<bool>> ChunkRecords::begin_drops(ChunkId chunk, dht::Version version
   CO_ASSIGN_OR_RETURN(Versioned known, co_await read(chunk, timeout));
   if (!known.record || known.version != version) co_return false;
   for (const NodeId& node : nodes) begin_drop(*known.record, node);
-  BatchPlan plan;
-  plan.require_version(record_key(chunk), version);
-  plan.write(record_key(chunk), encode_record(*known.record));
-  co_return co_await commit(std::move(plan), timeout);
+  co_return co_await replace(chunk_key(chunk), version, encode_record(*known.record), timeout);
 }
 
 Task<Status> ChunkRecords::forget_nodes(ChunkId chunk, std::vector<NodeId> nodes, Duration timeout) {
@@ -77,12 +70,8 @@ Task<Status> ChunkRecords::drop_orphan(ChunkId chunk, Versioned known, NodeId no
     known.record->unreferenced_since = std::max<FileTime>(wall_now(), 1);
   }
   if (!begin_orphan_drop(*known.record, node, up_to)) co_return Status();
-  BatchPlan plan;
-  plan.require_version(record_key(chunk), known.version);
-  plan.write(record_key(chunk), encode_record(*known.record));
   // If the condition fails, the record has changed, and the copy is assessed again when it is reported next.
-  auto done = co_await commit(std::move(plan), timeout);
-  if (!done.ok()) co_return done.error();
+  CO_RETURN_IF_ERROR(co_await replace(chunk_key(chunk), known.version, encode_record(*known.record), timeout));
   co_return Status();
 }
 
@@ -92,7 +81,7 @@ Task<Status> ChunkRecords::lower_replicas(ChunkId chunk, Duration timeout) {
   // A new reference changes the chunk record as well, so the version check below detects it. Snapshots may need
   // references that were removed since: there must be none before, between and behind the present ones.
   BatchPlan plan;
-  plan.require_version(record_key(chunk), known.version);
+  plan.require_version(chunk_key(chunk), known.version);
   dht::Key unused;
   unused.partition_key = chunk;
   unused.name = begin_of(RecordKind::reference);
@@ -117,9 +106,8 @@ Task<Status> ChunkRecords::lower_replicas(ChunkId chunk, Duration timeout) {
   if (most == 0 || most >= known.record->replicas) co_return Status();
   known.record->replicas = most;
   plan.require_unused(std::move(unused), end_of(RecordKind::reference));
-  plan.write(record_key(chunk), encode_record(*known.record));
-  auto done = co_await commit(std::move(plan), timeout);
-  if (!done.ok()) co_return done.error();
+  plan.write(chunk_key(chunk), encode_record(*known.record));
+  CO_RETURN_IF_ERROR(co_await commit(std::move(plan), timeout));
   co_return Status();
 }
 

@@ -1,6 +1,7 @@
 // Completing committed uploads, and reclaiming what aborted uploads, replaced files and removed files leave behind.
 #include "node/model/schema/upload_series.h"
 #include "node/server/references/chunk_records.h"
+#include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
 
@@ -24,47 +25,33 @@ Task<Status> ChunkRecords::confirm_reference(ChunkId chunk, UploadKey upload, Id
     if (reference.confirmed) co_return Status();
     reference.confirmed = true;
     reference.inode = inode;
-    BatchPlan plan;
-    plan.require_version(key, record->version);
-    plan.write(key, encode_record(reference));
-    CO_ASSIGN_OR_RETURN(bool done, co_await commit(std::move(plan), timeout));
+    CO_ASSIGN_OR_RETURN(bool done, co_await replace(key, record->version, encode_record(reference), timeout));
     if (done) co_return Status();
   }
   co_return Code::busy;
 }
 
 Task<Status> ChunkRecords::confirm(UploadKey name, chunker::NodeSource& nodes, bool overdue, Duration timeout) {
-  dht::Key key = key_of(name.partition_key, RecordKind::upload, name.id.bytes);
+  dht::Key key = upload_key(name);
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
   if (!record) co_return Status();
   CO_ASSIGN_OR_RETURN(Upload upload, decode_record<Upload>(record->value));
   if (upload.state != UploadState::committed) co_return Error(Code::precondition_failed, "the upload is not committed");
   if (upload.manifest) {
-    Id inode = upload.inode;
-    ChunkRecords* self = this;
-    ManifestWalk walk(env_, nodes, [self, name, inode, timeout](ChunkId chunk) {
-      return self->confirm_reference(chunk, name, inode, timeout);
-    });
+    ManifestWalk walk(env_, nodes,
+                      [&](ChunkId chunk) { return confirm_reference(chunk, name, upload.inode, timeout); });
     CO_RETURN_IF_ERROR(co_await walk.run(*upload.manifest));
     // A later edit may have removed a manifest node while chunks below it are still in use. Keep the upload record:
     // references that are found later are confirmed by it, and `overdue` says that enough time has passed since.
     if (walk.missing() > 0 && !(overdue && upload.scattered)) {
       if (upload.scattered) co_return Status();
       upload.scattered = true;
-      BatchPlan marked;
-      marked.require_version(key, record->version);
-      marked.write(key, encode_record(upload));
-      auto written = co_await commit(std::move(marked), timeout);
-      if (!written.ok()) co_return written.error();
+      CO_RETURN_IF_ERROR(co_await replace(key, record->version, encode_record(upload), timeout));
       co_return Status();
     }
   }
   // All references in use name the inode now. A pending reference without an upload record is garbage.
-  BatchPlan plan;
-  plan.require_version(key, record->version);
-  plan.erase(key);
-  auto erased = co_await commit(std::move(plan), timeout);
-  if (!erased.ok()) co_return erased.error();
+  CO_RETURN_IF_ERROR(co_await replace(key, record->version, std::nullopt, timeout));
   co_return Status();
 }
 
@@ -74,47 +61,33 @@ Task<Status> ChunkRecords::resolve_reference(ChunkId chunk, Id upload_id, Durati
   if (!record) co_return Status();
   CO_ASSIGN_OR_RETURN(Reference reference, decode_record<Reference>(record->value));
   if (reference.confirmed) co_return Status();
-  dht::Key upload_key = key_of(reference.upload.partition_key, RecordKind::upload, upload_id.bytes);
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(upload_key, timeout));
-  Upload upload;
-  upload.state = UploadState::aborted;
-  if (found) {
-    CO_ASSIGN_OR_RETURN(upload, decode_record<Upload>(found->value));
-  }
-  if (upload.state == UploadState::open) co_return Status();
+  const UploadKey name{reference.upload.partition_key, upload_id};
+  CO_ASSIGN_OR_RETURN(auto upload, co_await read_stored<Upload>(records_, upload_key(name), timeout));
+  const UploadState state = upload.exists() ? upload.value.state : UploadState::aborted;
+  if (state == UploadState::open) co_return Status();
   // The references of a committed upload are confirmed by its manifest. What is left after that is garbage: manifest
   // nodes of changes that had to be applied again.
-  if (upload.state == UploadState::committed && !upload.scattered) co_return Status();
-  if (upload.state == UploadState::committed)
-    co_return co_await confirm_reference(chunk, reference.upload, upload.inode, timeout);
+  if (state == UploadState::committed && !upload.value.scattered) co_return Status();
+  if (state == UploadState::committed)
+    co_return co_await confirm_reference(chunk, reference.upload, upload.value.inode, timeout);
   // On condition that the reference has not changed since before the upload was read: a concurrent confirmation wins.
-  BatchPlan plan;
-  plan.require_version(key, record->version);
-  plan.erase(key);
-  CO_ASSIGN_OR_RETURN(bool done, co_await commit(std::move(plan), timeout));
+  CO_ASSIGN_OR_RETURN(bool done, co_await replace(key, record->version, std::nullopt, timeout));
   if (!done) co_return Status();
   co_return co_await mark_unreferenced(chunk, timeout);
 }
 
 Task<Status> ChunkRecords::resolve_upload(UploadKey name, dht::Version version, bool overdue,
                                           chunker::NodeSource& nodes, Duration timeout) {
-  dht::Key key = key_of(name.partition_key, RecordKind::upload, name.id.bytes);
+  dht::Key key = upload_key(name);
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
   if (!record) co_return Status();
   CO_ASSIGN_OR_RETURN(Upload upload, decode_record<Upload>(record->value));
   if (upload.state == UploadState::committed)
     co_return co_await confirm(name, nodes, overdue && record->version == version, timeout);
   if (upload.state == UploadState::open && record->version != version) co_return Status();
-  BatchPlan plan;
-  plan.require_version(key, record->version);
-  if (upload.state == UploadState::open) {
-    upload.state = UploadState::aborted;
-    plan.write(key, encode_record(upload));
-  } else {
-    plan.erase(key);
-  }
-  auto done = co_await commit(std::move(plan), timeout);
-  if (!done.ok()) co_return done.error();
+  std::optional<ByteVector> next;
+  if (std::exchange(upload.state, UploadState::aborted) == UploadState::open) next = encode_record(upload);
+  CO_RETURN_IF_ERROR(co_await replace(key, record->version, std::move(next), timeout));
   co_return Status();
 }
 
@@ -131,8 +104,7 @@ Task<Status> ChunkRecords::drop_references(ChunkId chunk, std::vector<Id> upload
   for (std::size_t at = 0; at < keys.size(); at += kErasedAtOnce) {
     BatchPlan plan;
     for (std::size_t i = at; i < std::min(at + kErasedAtOnce, keys.size()); ++i) plan.erase(std::move(keys[i]));
-    auto done = co_await commit(std::move(plan), timeout);
-    if (!done.ok()) co_return done.error();
+    CO_RETURN_IF_ERROR(co_await commit(std::move(plan), timeout));
   }
   co_return co_await mark_unreferenced(chunk, timeout);
 }
@@ -151,10 +123,7 @@ Task<Status> ChunkRecords::process_release(dht::Key key, chunker::NodeSource& no
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
   if (!record) co_return Status();
   CO_ASSIGN_OR_RETURN(Release release, decode_record<Release>(record->value));
-  ChunkRecords* self = this;
-  std::vector<Id> uploads = release.uploads;
-  ManifestWalk walk(env_, nodes,
-                    [self, uploads, timeout](ChunkId chunk) { return self->drop_references(chunk, uploads, timeout); });
+  ManifestWalk walk(env_, nodes, [&](ChunkId chunk) { return drop_references(chunk, release.uploads, timeout); });
   if (!release.kept) {
     CO_RETURN_IF_ERROR(co_await walk.run(std::move(release.manifest)));
   } else {
@@ -164,11 +133,7 @@ Task<Status> ChunkRecords::process_release(dht::Key key, chunker::NodeSource& no
     if (!gone.ok() && !gone.is(Code::stale)) co_return gone.error();
     if (gone.ok()) CO_RETURN_IF_ERROR(co_await walk.visit_all(std::move(*gone)));
   }
-  BatchPlan plan;
-  plan.require_version(key, record->version);
-  plan.erase(key);
-  auto done = co_await commit(std::move(plan), timeout);
-  if (!done.ok()) co_return done.error();
+  CO_RETURN_IF_ERROR(co_await replace(key, record->version, std::nullopt, timeout));
   co_return Status();
 }
 

@@ -136,8 +136,7 @@ Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore&
 
 Task<Status> erase(ChunkStore& store, net::EraseChunkRequest request) {
   if (!request.up_to.valid()) co_return Error(Code::invalid_argument, "invalid copy number");
-  auto erased = co_await store.erase(request.id, request.up_to);
-  if (!erased.ok()) co_return erased.error();
+  CO_RETURN_IF_ERROR(co_await store.erase(request.id, request.up_to));
   co_return Status();
 }
 

@@ -33,8 +33,7 @@ Task<Status> FileService::Consolidation::commit_under(OpenedFile file, UploadKey
   content.manifest = file.inode.manifest;
   if (file.inode.patched) content.patches = std::move(*file.content);
   content.upload = upload;
-  auto stored = co_await commit(file.inode, std::move(content));
-  if (!stored.ok()) co_return stored.error();
+  CO_RETURN_IF_ERROR(co_await commit(file.inode, std::move(content)));
   co_return Status();
 }
 

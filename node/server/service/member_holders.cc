@@ -38,8 +38,7 @@ Task<Result<HeldBytes>> MemberHolders::get_to_copy(NodeId node, ChunkId chunk, D
 
 Task<Status> MemberHolders::erase(NodeId node, ChunkId chunk, CopyNumber up_to, Duration timeout) {
   if (node != self_) co_return co_await others_.erase(node, chunk, up_to, timeout);
-  auto erased = co_await store_.erase(chunk, up_to);
-  if (!erased.ok()) co_return erased.error();
+  CO_RETURN_IF_ERROR(co_await store_.erase(chunk, up_to));
   co_return Status();
 }
 

@@ -47,26 +47,21 @@ LockManager::LockManager(Env& env, dht::Records& records, SessionRegistry& sessi
 
 Task<Result<std::size_t>> LockManager::read_count(Id file, Id session, Duration timeout) {
   CO_ASSIGN_OR_RETURN(const Known known, co_await read(file, env_.now() + timeout));
-  co_return counts_by_session(known.locks)[session];
+  co_return counts_by_session(known.value)[session];
 }
 
 Task<Result<LockManager::Known>> LockManager::read(Id file, Instant deadline) {
   const Duration left = deadline - env_.now();
   if (left <= Duration(0)) co_return Code::timed_out;
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key_of(file, RecordKind::locks), left));
-  Known known;
-  if (!record) co_return known;
-  known.version = record->version;
-  CO_ASSIGN_OR_RETURN(known.locks, decode_record<FileLocks>(record->value));
-  co_return known;
+  co_return co_await read_stored<FileLocks>(records_, key_of(file, RecordKind::locks), left);
 }
 
 Task<Result<bool>> LockManager::replace(Id file, Known before, FileLocks after, Instant deadline,
                                         std::optional<Id> attempt) {
-  const std::vector<LockCount> counts = changed_counts(before.locks, after);
+  const std::vector<LockCount> counts = changed_counts(before.value, after);
   for (const LockCount& now : counts) {
     if (!now.raised) continue;
-    if (exceeds_share(before.locks, after, key_tag(now.session)))
+    if (exceeds_share(before.value, after, key_tag(now.session)))
       co_return Error(Code::too_large, "this access key has too many shared locks on the file");
     CO_RETURN_IF_ERROR(co_await limit_.raise(file, now.session, now.count, deadline - env_.now()));
   }
@@ -75,7 +70,7 @@ Task<Result<bool>> LockManager::replace(Id file, Known before, FileLocks after, 
   plan.require_version(key, before.version);
   const std::optional<std::size_t> if_cancelled = require_not_cancelled(plan, file, attempt);
   plan.write(std::move(key), encode_record(after));
-  const std::set<Id> old_holds = holds(before.locks), new_holds = holds(after);
+  const std::set<Id> old_holds = holds(before.value), new_holds = holds(after);
   for (const Id& hold : old_holds)
     if (!new_holds.contains(hold)) plan.erase(lock_hold_key(file, hold));
   for (const Id& hold : new_holds)
@@ -88,7 +83,7 @@ Task<Result<bool>> LockManager::replace(Id file, Known before, FileLocks after, 
   if (!committed->done && committed->failed == if_cancelled) co_return attempt_cancelled();
   if (!committed->done) co_return false;
   for (const LockCount& now : counts) limit_.set(file, now.session, now.count);
-  wake_waiting(file, before.locks, after);
+  wake_waiting(file, before.value, after);
   co_return true;
 }
 
@@ -97,7 +92,7 @@ Task<Status> LockManager::change(Id file, Edit edit, Duration timeout, std::opti
   bool done = false;
   while (!done) {
     CO_ASSIGN_OR_RETURN(Known known, co_await read(file, deadline));
-    FileLocks locks = known.locks;
+    FileLocks locks = known.value;
     if (!edit(locks)) co_return Status();
     CO_ASSIGN_OR_RETURN(done, co_await replace(file, std::move(known), std::move(locks), deadline, attempt));
   }
@@ -127,7 +122,7 @@ Task<Result<LockAnswer>> LockManager::lock(Id file, AdvisoryLock wanted, std::ui
   dht::Version checked = 0;  // of the locks, when a deadlock was last searched
   while (true) {
     CO_ASSIGN_OR_RETURN(Known known, co_await read(file, deadline));
-    FileLocks locks = known.locks;
+    FileLocks locks = known.value;
     const bool listed = ticket != 0 && waits(locks, wanted.session, ticket);
     LockAnswer answer;
     if (registered && !listed) {
@@ -173,7 +168,7 @@ Task<Result<LockAnswer>> LockManager::test(Id file, AdvisoryLock wanted, Duratio
   const Instant deadline = env_.now() + timeout;
   CO_ASSIGN_OR_RETURN(Known known, co_await read(file, deadline));
   LockAnswer answer;
-  CO_ASSIGN_OR_RETURN(answer.blocked_by, co_await blocker_now(known.locks, wanted, deadline));
+  CO_ASSIGN_OR_RETURN(answer.blocked_by, co_await blocker_now(known.value, wanted, deadline));
   if (answer.blocked_by) answer.outcome = net::LockOutcome::blocked;
   co_return answer;
 }

@@ -8,6 +8,7 @@
 #include "base/env.h"
 #include "base/lru_cache.h"
 #include "node/model/protocol/lock_answer.h"
+#include "node/server/references/stored_record.h"
 #include "node/server/sessions/key_limit.h"
 #include "node/server/sessions/session_registry.h"
 
@@ -38,10 +39,7 @@ class LockManager {
   Task<Status> release_sessions(Id file, std::vector<Id> sessions, Duration timeout);
 
  private:
-  struct Known {
-    dht::Version version = 0;  // 0: no record
-    FileLocks locks;
-  };
+  using Known = StoredRecord<FileLocks>;
   Task<Result<Known>> read(Id file, Instant deadline);
   Task<Result<std::size_t>> read_count(Id file, Id session, Duration timeout);
   // Replaces the locks unless they have changed. Returns whether it did. `too_large` if a key would have too many.

@@ -56,8 +56,7 @@ Task<Status> SessionRegistry::may_open(Id session, std::string access_key, Durat
 Task<Status> SessionRegistry::end(Id session, Duration timeout) {
   BatchPlan plan;
   plan.erase(session_key(session));
-  auto committed = co_await records_.commit(plan.take(), timeout);
-  if (!committed.ok()) co_return committed.error();
+  CO_RETURN_IF_ERROR(co_await records_.commit(plan.take(), timeout));
   co_return Status();
 }
 

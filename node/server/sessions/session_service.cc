@@ -8,6 +8,7 @@
 #include "node/model/schema/batch_plan.h"
 #include "node/model/schema/snapshot.h"
 #include "node/server/namespace/lease_guard.h"
+#include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
 
@@ -29,11 +30,9 @@ Task<Status> delete_temporary_snapshot(dht::Records& records, dht::Key key) {
 }
 
 Task<Result<std::size_t>> times_open(dht::Records& records, Id file, Id session, Duration timeout) {
-  const dht::Key key = key_of(file, RecordKind::open_file);
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records.get(key, timeout));
-  if (!record) co_return std::size_t(0);
-  CO_ASSIGN_OR_RETURN(const OpenFileRecord open, decode_record<OpenFileRecord>(record->value));
-  co_return std::size_t(std::ranges::count(open.sessions, session));
+  CO_ASSIGN_OR_RETURN(auto open,
+                      co_await read_stored<OpenFileRecord>(records, key_of(file, RecordKind::open_file), timeout));
+  co_return std::size_t(std::ranges::count(open.value.sessions, session));
 }
 
 Task<Result<std::size_t>> times_cancelled(dht::Records& records, Id file, Id attempt, Duration timeout) {
