@@ -52,12 +52,9 @@ ClientLeases::ClientLeases(FileService& files, dht::ReadLeases& leases)
 }
 
 void ClientLeases::serve(net::Dispatcher& dispatcher) {
-  auto on_watch = [](ClientLeases* self, net::RequestContext context,
-                     net::WatchLeasesRequest request) -> Task<Result<net::WatchLeasesResponse>> {
-    Caller caller = self->files_.caller_of(context);
-    co_return co_await self->watch(std::move(caller), std::move(request));
-  };
-  dispatcher.on<net::WatchLeases>(on_watch, this);
+  dispatcher.on<net::WatchLeases>([this](net::RequestContext context, net::WatchLeasesRequest request) {
+    return watch(files_.caller_of(context), std::move(request));
+  });
   auto on_cache = [](ClientLeases* self, std::shared_ptr<ResponseMemory> memory, net::RequestContext context,
                      net::CacheDirectoryRequest request) -> Task<Result<net::CacheDirectoryResponse>> {
     Caller caller = self->files_.caller_of(context);
@@ -281,9 +278,7 @@ bool ClientLeases::may_cache(Client& client, const Id& directory, std::uint64_t 
   if (!held || leases_.held_until(directory) < client.relies_until) return false;
   // A directory that the client has read again stays.
   if (known == client.directories.end() && !has_space(client)) return false;
-  Cached& cached = client.directories[directory];
-  cached.lease = lease;
-  cached.until = env_.now() + kDirectoryCacheTtl * 3 / 2;
+  client.directories[directory] = {lease, env_.now() + kDirectoryCacheTtl * 3 / 2};
   return true;
 }
 

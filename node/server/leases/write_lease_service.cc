@@ -78,10 +78,7 @@ Task<Status> WriteLeaseService::count(ClientPtr client, net::LeasedFile lease, D
 
 Task<Result<WriteLeaseService::ClientPtr>> WriteLeaseService::admit(Id session, std::string key, net::LeasedFile lease,
                                                                     Duration timeout) {
-  std::vector<Id> sessions(1, session);
-  CO_ASSIGN_OR_RETURN(const std::vector<Id> ended, co_await sessions_.ended(std::move(sessions), timeout));
-  if (!ended.empty())
-    co_return Error(Code::expired, "the client session has ended, because it was not renewed in time");
+  CO_RETURN_IF_ERROR(co_await sessions_.require(session, timeout));
   CO_ASSIGN_OR_RETURN(ClientPtr client, find_or_add(session, key));
   CO_RETURN_IF_ERROR(co_await count(client, lease, timeout));
   co_return client;
@@ -178,10 +175,7 @@ Task<Status> WriteLeaseService::handle(net::RequestContext, net::RecallWriteLeas
 }
 
 Task<void> WriteLeaseService::notify(Id file, WriteLease lease) {
-  net::RecallWriteLeaseRequest request;
-  request.session_id = lease.session;
-  request.lease.file = file;
-  request.lease.hold = lease.hold;
+  const net::RecallWriteLeaseRequest request{lease.session, {file, lease.hold}};
   if (lease.member == membership_.id()) co_return pass_on(request);
   auto member = membership_.directory().find(lease.member);
   if (!member) co_return;

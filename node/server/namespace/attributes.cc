@@ -73,7 +73,7 @@ Task<Attempt> set_directory_at(TreeTransaction& tx, const ChangeTarget& at, Id i
   plan.require_version(loaded->key, loaded->version);
   plan.write(loaded->key, encode_record(header));
   plan.operation(location, change, id, header.version, now);
-  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(std::move(plan), change));
+  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
   if (!attributes.modified) {
     auto with_times = co_await tx.tree().directory(id, tx.left());
@@ -90,8 +90,7 @@ Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change&
     co_return co_await set_directory_at(tx, at, slot.entry.id, std::move(slot.location), change, attributes);
   if (attributes.policy) co_return Error(Code::not_directory, "only directories have a policy");
   auto loaded = co_await tx.load_inode(slot);
-  if (loaded.is(Code::stale)) co_return std::nullopt;
-  if (!loaded.ok()) co_return loaded.error();
+  if (!loaded.ok()) co_return retry_if_stale(loaded.error());
   const bool read = is_access_by_reading(attributes);
   if (!read) CO_RETURN_IF_ERROR(check_lease(tx.tree().options().leases, *loaded, change.only_if));
   CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
@@ -118,7 +117,7 @@ Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change&
   }
   // Repeating it does no harm.
   if (!read) plan.operation(slot.location, change, inode.id, inode.version, now);
-  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(std::move(plan), change));
+  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
   co_return inode;
 }

@@ -4,6 +4,7 @@
 
 #include "node/model/schema/patches.h"
 #include "node/model/schema/snapshot.h"
+#include "node/model/schema/trash.h"
 #include "node/model/schema/upload_series.h"
 
 namespace vnetfs::node {
@@ -47,7 +48,12 @@ bool valid_patches(ByteView bytes, const Inode& inode) {
   return patches.ok() && inode.manifest && (!patches->log || validate(*patches->log, *inode.manifest).ok());
 }
 
-std::string quoted(const std::string& name) { return "\"" + name + "\""; }
+Task<Status> note_chunk(std::set<ChunkId>& chunks, ChunkId chunk) {
+  chunks.insert(chunk);
+  co_return Status();
+}
+
+std::string quoted_name(const std::string& name) { return "\"" + name + "\""; }
 
 }  // namespace
 
@@ -146,35 +152,36 @@ void Audit::check_entries() {
     ++report_.entries;
     auto part = parts_.find(named.partition_key);
     if (part == parts_.end()) {
-      report_.defect("the entry " + quoted(named.name) + " belongs to no directory");
+      report_.defect("the entry " + quoted_name(named.name) + " belongs to no directory");
       continue;
     }
     const PlacedPart& in = part->second;
-    if (!in.header && !in.moving) report_.defect("the entry " + quoted(named.name) + " was left behind by a split");
+    if (!in.header && !in.moving)
+      report_.defect("the entry " + quoted_name(named.name) + " was left behind by a split");
     std::uint32_t hash = hash_of(named.name);
     if (in.part.depth > 0 && hash >> (32 - in.part.depth) != in.part.prefix)
-      report_.defect("the entry " + quoted(named.name) + " is in the wrong part");
+      report_.defect("the entry " + quoted_name(named.name) + " is in the wrong part");
     if (!seen.emplace(in.directory, named.name).second)
-      report_.defect("the name " + quoted(named.name) + " exists twice");
+      report_.defect("the name " + quoted_name(named.name) + " exists twice");
     if (named.entry.kind == EntryKind::directory) {
       ++directory_entries_[named.entry.id];
       auto header = directories_.find(named.entry.id);
       if (header == directories_.end()) {
-        report_.defect("the entry " + quoted(named.name) + " refers to a missing directory");
+        report_.defect("the entry " + quoted_name(named.name) + " refers to a missing directory");
       } else if (header->second.parent != in.directory) {
-        report_.defect("the directory " + quoted(named.name) +
+        report_.defect("the directory " + quoted_name(named.name) +
                        " does not name the directory of its entry as its parent");
       }
     } else if (named.entry.kind == EntryKind::linked) {
       auto file = files_.find(named.entry.id);
       if (file == files_.end()) {
-        report_.defect("the name " + quoted(named.name) + " refers to a missing file");
+        report_.defect("the name " + quoted_name(named.name) + " refers to a missing file");
       } else {
         ++file->second.names;
       }
     } else {
       File& file = files_[named.entry.id];
-      if (file.names > 0 || file.linked) report_.defect("the file of " + quoted(named.name) + " exists twice");
+      if (file.names > 0 || file.linked) report_.defect("the file of " + quoted_name(named.name) + " exists twice");
       ++file.names;
       file.partition_key = named.partition_key;
       file.inode = std::move(*named.entry.inode);
@@ -235,30 +242,62 @@ void Audit::check_files() {
     report_.defect("the content of file " + key.second.short_hex() + " still exists, but the file does not");
 }
 
-namespace {
-
-struct ChunkList {
-  std::set<ChunkId> chunks;
-};
-Task<Status> note_chunk(ChunkList* list, ChunkId chunk) {
-  list->chunks.insert(chunk);
-  co_return Status();
+void Audit::take_trash(const dht::Record& record) {
+  if (name_in(record.key, RecordKind::trashed_names)) {
+    auto names = decode_record<TrashedNames>(record.value);
+    if (!names.ok()) return report_.defect("a count of names in the trash cannot be read");
+    trashed_names_[record.key.partition_key] = names->count;
+  }
+  if (name_in(record.key, RecordKind::retention) && !decode_record<RetentionPolicy>(record.value).ok())
+    report_.defect("a retention policy cannot be read");
+  if (!name_in(record.key, RecordKind::trash)) return;
+  auto trashed = decode_record<TrashRecord>(record.value);
+  auto entry = trashed.ok() ? decode_entry(trashed->entry) : Result<Entry>(trashed.error());
+  if (!entry.ok()) return report_.defect("a record of the trash cannot be read: " + entry.error().to_string());
+  const std::optional<TrashLabel> label = trash_label_in(record.key.name);
+  if (!label || trash_key(record.key.partition_key, trashed->path, *label) != record.key)
+    report_.defect(trashed->path + " is in the trash under the wrong key");
+  if (entry->kind == EntryKind::directory && !decode_record<DirectoryHeader>(trashed->header).ok())
+    report_.defect("the header of " + trashed->path + " in the trash cannot be read");
+  Named& named = trash_.emplace_back();
+  named.partition_key = trashed->partition_key;
+  named.name = std::move(trashed->path);
+  named.entry = std::move(*entry);
 }
 
-}  // namespace
+// Adds the files in the trash to those whose contents and references are checked.
+void Audit::check_trash() {
+  report_.trash = trash_.size();
+  std::map<Id, std::uint64_t> counted;
+  for (Named& named : trash_) {
+    const bool known = files_.contains(named.entry.id);
+    if (named.entry.kind == EntryKind::linked) {
+      ++counted[named.entry.id];
+      if (!known) report_.defect(named.name + " in the trash refers to a missing file");
+    } else if (named.entry.kind == EntryKind::inode && known) {
+      report_.defect("the file of " + named.name + " in the trash exists twice");
+    } else if (named.entry.kind == EntryKind::inode) {
+      File& file = files_[named.entry.id];
+      file.partition_key = named.partition_key;
+      file.inode = std::move(*named.entry.inode);
+      file.inode.links = 0;
+    }
+    if (auto file = files_.find(named.entry.id); file != files_.end()) file->second.trashed = true;
+  }
+  if (counted != trashed_names_) report_.defect("the recorded numbers of names in the trash differ from the trash");
+}
 
 Task<Status> Audit::check_chunks() {
   for (const auto& [id, file] : files_) {
     if (!file.inode.manifest) continue;
-    ChunkList list;
-    ChunkList* noted = &list;
-    ManifestWalk walk(env_, nodes_, [noted](ChunkId chunk) { return note_chunk(noted, chunk); });
+    std::set<ChunkId> chunks;
+    ManifestWalk walk(env_, nodes_, std::bind_front(note_chunk, std::ref(chunks)));
     Status walked = co_await walk.run(*file.inode.manifest);
     if (walked.is(Code::cancelled)) co_return walked;
     std::string which = "file " + id.short_hex();
     if (!walked.ok()) report_.defect(which + ": its manifest cannot be read: " + walked.error().to_string());
     if (walk.missing() > 0) report_.defect(which + " has missing manifest nodes");
-    for (const ChunkId& chunk : list.chunks) {
+    for (const ChunkId& chunk : chunks) {
       auto record = chunks_.find(chunk);
       if (record == chunks_.end() || record->second.holders.empty())
         report_.defect(which + ": its chunk " + chunk.short_hex() + " has no recorded holder");

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "node/model/access/unfinished_uploads.h"
+#include "node/model/schema/content_attributes.h"
 
 namespace vnetfs::node {
 
@@ -49,6 +50,14 @@ Error Caller::denied(std::string_view action, const Path& path) const {
 void Caller::own(Attributes& attributes) const {
   if (attributes.uid == 0) attributes.uid = uid;
   if (attributes.gid == 0) attributes.gid = gid;
+}
+
+void Caller::hide_content(const Path& path, Inode& inode) const {
+  if (may(Permission::read, path)) return;
+  inode.manifest.reset();
+  inode.etag = chunker::Etag();
+  inode.uploads.clear();
+  std::erase_if(inode.attributes.xattrs, describes_content);
 }
 
 Id Caller::handle_key() const {

@@ -33,6 +33,9 @@ struct Caller {
   Error denied(std::string_view action, const Path& path) const;
   // Sets the owner of a new file, unless the request names one.
   void own(Attributes& attributes) const;
+  // Removes what would identify the content, unless the caller may read the path: the response to a change must not
+  // tell what the file contains.
+  void hide_content(const Path& path, Inode& inode) const;
   // Signs and verifies its file handles.
   Id handle_key() const;
 };

@@ -10,13 +10,16 @@ namespace vnetfs::node {
 using Attempt = Result<std::optional<Inode>>;
 using AttemptFunction = std::function<Task<Attempt>(TreeTransaction&)>;
 
+// For the error of a step: the attempt is repeated if a record has changed since it was read.
+inline Attempt retry_if_stale(const Error& error) { return error.is(Code::stale) ? Attempt(std::nullopt) : error; }
+
 // Makes attempts until one has a result. If the operation was executed on this name before, returns that result.
 Task<Result<Inode>> run_with_retries(Tree& tree, const ChangeTarget& at, const Change& change,
                                      const AttemptFunction& attempt);
 
-// Adds a new entry to the plan, and commits it.
-Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan plan, EntryLocation location, Entry entry, Inode inode,
-                       const Change& change);
+// Adds a new entry to the plan, and commits it. The result is moved from `inode`.
+Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan& plan, const EntryLocation& location, const Entry& entry,
+                       Inode& inode, const Change& change);
 // Adds the removal of a name to the plan, on condition that the slot's version is unchanged. `stale` when the inode
 // was removed meanwhile.
 Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, const Precondition& only_if,

@@ -66,7 +66,7 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   co_return tested;
 }
 
-Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan plan, const Change& change) {
+Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const Change& change) {
   CommitOutcome outcome;
   // After a split, the new part may not know about an operation that was recorded in the old one: look there first.
   if (asked_ && plan.operation_part().depth > asked_->depth) co_return outcome;

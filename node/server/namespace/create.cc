@@ -115,8 +115,7 @@ Task<Attempt> try_replace(TreeTransaction& tx, const ChangeTarget& at, Slot slot
   if (slot.entry.type == FileType::symlink) co_return Error(Code::exists, "the name is a symbolic link");
   if (is_special(slot.entry.type)) co_return Error(Code::invalid_argument, "not a regular file");
   auto loaded = co_await tx.load_inode(slot);
-  if (loaded.is(Code::stale)) co_return std::nullopt;
-  if (!loaded.ok()) co_return loaded.error();
+  if (!loaded.ok()) co_return retry_if_stale(loaded.error());
   if (!content.same) CO_RETURN_IF_ERROR(check_lease(tx.tree().options().leases, *loaded, change.only_if));
   CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
   if (content.replaces && (!loaded->inode.manifest || loaded->inode.manifest->etag != *content.replaces))
@@ -155,8 +154,7 @@ Task<Attempt> try_replace(TreeTransaction& tx, const ChangeTarget& at, Slot slot
     const Tree::Trash not_kept;
     plan.growth = Growth::of(slot.location.directory, inode.size, 0);
     Status removed = co_await plan_removal(tx, plan, slot, none, std::nullopt, not_kept);
-    if (removed.is(Code::stale)) co_return std::nullopt;
-    CO_RETURN_IF_ERROR(std::move(removed));
+    if (!removed.ok()) co_return retry_if_stale(removed.error());
     plan.modified(slot.location, now);
   } else {
     plan.release_content(partition_key, loaded->inode, kept, now, tx.tree().env().random().id());
@@ -169,7 +167,7 @@ Task<Attempt> try_replace(TreeTransaction& tx, const ChangeTarget& at, Slot slot
   }
   plan.operation(slot.location, change, inode, now);
   plan.steps(slot.location, content.steps, inode, now);
-  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(std::move(plan), change));
+  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));
   if (outcome.step_known) co_return Error(Code::stale, "one of the changes was executed before");
   if (outcome.kind == CommitOutcome::Kind::already_executed) take_result(inode, outcome.operation);
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
@@ -207,8 +205,7 @@ Task<Attempt> try_put(TreeTransaction& tx, const ChangeTarget& at, const Change&
   if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(tx, plan, content, inode));
   write_content(plan, slot.location.partition_key, inode, content);
   Entry entry = entry_with(inode);
-  co_return co_await try_make(tx, std::move(plan), std::move(slot.location), std::move(entry), std::move(inode),
-                              change);
+  co_return co_await try_make(tx, plan, slot.location, entry, inode, change);
 }
 
 // For a file that is all in its inode: a symbolic link or a special file.
@@ -220,7 +217,7 @@ Task<Attempt> try_make_inode(TreeTransaction& tx, const ChangeTarget& at, const 
   stamp(inode.attributes, tx.now());
   NamespacePlan plan(at);
   Entry entry = entry_with(inode);
-  co_return co_await try_make(tx, std::move(plan), std::move(location), std::move(entry), std::move(inode), change);
+  co_return co_await try_make(tx, plan, location, entry, inode, change);
 }
 
 Task<Attempt> try_mkdir(TreeTransaction& tx, const ChangeTarget& at, const Change& change,
@@ -242,13 +239,13 @@ Task<Attempt> try_mkdir(TreeTransaction& tx, const ChangeTarget& at, const Chang
   plan.write_directory(header);
   Entry entry = entry_of(EntryKind::directory, header.id, FileType::directory);
   Inode inode = to_inode(std::move(header));
-  co_return co_await try_make(tx, std::move(plan), std::move(location), std::move(entry), std::move(inode), change);
+  co_return co_await try_make(tx, plan, location, entry, inode, change);
 }
 
 }  // namespace
 
-Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan plan, EntryLocation location, Entry entry, Inode inode,
-                       const Change& change) {
+Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan& plan, const EntryLocation& location, const Entry& entry,
+                       Inode& inode, const Change& change) {
   FileTime now = tx.now();
   plan.adds_data();
   if (!plan.growth) plan.growth = Growth::of(location.directory, inode.size, 1);
@@ -257,18 +254,15 @@ Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan plan, EntryLocation lo
   plan.write(location.key(), encode_record(entry));
   plan.modified(location, now);
   plan.operation(location, change, inode, now);
-  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(std::move(plan), change));
+  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));
   if (outcome.kind == CommitOutcome::Kind::already_executed) take_result(inode, outcome.operation);
   if (outcome.kind != CommitOutcome::Kind::retry) {
     tx.tree().entry_made(location);
-    co_return inode;
+    co_return std::move(inode);
   }
   if (outcome.failed == free && outcome.found) {
-    Slot seen;
-    seen.location = location;
-    seen.version = outcome.found->version;
-    CO_ASSIGN_OR_RETURN(seen.entry, decode_entry(outcome.found->value));
-    tx.seen = std::move(seen);
+    CO_ASSIGN_OR_RETURN(Entry found, decode_entry(outcome.found->value));
+    tx.seen = Slot{location, outcome.found->version, std::move(found)};
   }
   co_return std::nullopt;
 }

@@ -28,9 +28,7 @@ dht::Version DirectoryParts::version_at(const Id& partition_key, const FoundDire
 void DirectoryParts::note_parent(const Id& partition_key, const FoundDirectory& place, dht::Version header) {
   Place& known = places_[partition_key];
   if (header < known.header) return;  // results may arrive out of order
-  known.header = header;
-  known.parent = *place.parent;
-  known.name = place.name;
+  known = {header, *place.parent, place.name};
 }
 
 Status DirectoryParts::read_markers(const std::vector<dht::Record>& records, PartState& state) {
@@ -56,9 +54,8 @@ Task<Result<PartState>> DirectoryParts::read_part(Id directory, Part part, Durat
   PartState state;
   state.part = part;
   state.partition_key = partition_key_of(directory, part);
-  dht::ScanLimits limits;
   CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(state.partition_key, begin_of(kWriteLeaseKind),
-                                                             end_of(RecordKind::modified), limits, timeout));
+                                                             end_of(RecordKind::modified), dht::ScanLimits(), timeout));
   CO_RETURN_IF_ERROR(read_markers(page.records, state));
   co_return state;
 }
@@ -95,16 +92,11 @@ Task<Result<std::vector<PartState>>> DirectoryParts::all(Id directory, Duration 
   co_return found;
 }
 
-void DirectoryParts::collect(const Forks* forks, const Id& directory, Part part, std::vector<PartState>& out) const {
-  auto fork = forks->find(part);
-  bool forked = fork != forks->end();
-  if (!forked || fork->second) {
-    PartState state;
-    state.part = part;
-    state.partition_key = partition_key_of(directory, part);
-    state.moving = forked;
-    out.push_back(state);
-  }
+void DirectoryParts::collect(const Forks& forks, const Id& directory, Part part, std::vector<PartState>& out) const {
+  auto fork = forks.find(part);
+  bool forked = fork != forks.end();
+  if (!forked || fork->second)
+    out.push_back({.part = part, .partition_key = partition_key_of(directory, part), .moving = forked});
   if (!forked) return;
   collect(forks, directory, part.child_of(0), out);
   collect(forks, directory, part.child_of(1), out);
@@ -113,9 +105,8 @@ void DirectoryParts::collect(const Forks* forks, const Id& directory, Part part,
 std::vector<PartState> DirectoryParts::cached(const Id& directory) const {
   static const Forks kNone;
   const Forks* hints = hints_.find(directory);
-  const Forks* forks = hints ? hints : &kNone;
   std::vector<PartState> out;
-  collect(forks, directory, Part(), out);
+  collect(hints ? *hints : kNone, directory, Part(), out);
   return out;
 }
 

@@ -80,7 +80,7 @@ class DirectoryParts {
   };
 
   void cache(const Id& directory, const PartState& state);
-  void collect(const Forks* forks, const Id& directory, Part part, std::vector<PartState>& out) const;
+  void collect(const Forks& forks, const Id& directory, Part part, std::vector<PartState>& out) const;
   Task<Result<bool>> too_large(Id partition_key, Duration timeout);
   Task<Status> finish_split(Id directory, Part part, Duration timeout);
   enum class Moved : std::uint8_t { all, some, none };  // all: no entries were left
@@ -88,7 +88,6 @@ class DirectoryParts {
   Task<Status> move_batch(std::span<const dht::Record> records, Id directory, Part part, Duration timeout,
                           std::size_t& batches);
   Task<Result<bool>> move_entries(std::span<const dht::Record> records, Id directory, Part part, Duration timeout);
-  Task<void> read_content(dht::Key key, Duration timeout, std::optional<dht::Record>& content, Status& status);
 
   Env& env_;
   dht::Records& records_;

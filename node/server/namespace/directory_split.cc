@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "base/bounded_tasks.h"
-#include "base/join_or_cancel.h"
+
 #include "node/model/schema/batch_plan.h"
 #include "node/model/schema/patches.h"
 #include "node/server/namespace/directory_parts.h"
@@ -23,15 +23,6 @@ constexpr Duration kMoveTimeout = seconds(3);
 // later.
 constexpr Duration kMovePause = milliseconds(100);
 constexpr unsigned kPagesWithoutProgressMax = 10;
-
-template <class Marker>
-ByteVector marker_of(const Id& directory, Part part, bool moving = false) {
-  Marker marker;
-  marker.directory = directory;
-  marker.part = part;
-  if constexpr (std::is_same_v<Marker, PartFork>) marker.moving = moving;
-  return encode_record(marker);
-}
 
 // The size including the content record that moves with the entry; the maximum if unknown.
 std::size_t size_with_content(const dht::Record& record) {
@@ -62,6 +53,11 @@ std::size_t batch_of(std::span<const dht::Record> records) {
   return count;
 }
 
+Task<Status> read_content(dht::Records& records, dht::Key key, Duration timeout, std::optional<dht::Record>& content) {
+  CO_ASSIGN_OR_RETURN(content, co_await records.get(std::move(key), timeout));
+  co_return Status();
+}
+
 // The key of the entry's content record, if it has one.
 std::optional<dht::Key> content_of(const dht::Record& record, const Entry& entry) {
   if (!entry.inode || !entry.inode->has_content_record()) return std::nullopt;
@@ -69,16 +65,6 @@ std::optional<dht::Key> content_of(const dht::Record& record, const Entry& entry
 }
 
 }  // namespace
-
-Task<void> DirectoryParts::read_content(dht::Key key, Duration timeout, std::optional<dht::Record>& content,
-                                        Status& status) {
-  auto read = co_await records_.get(std::move(key), timeout);
-  if (read.ok()) {
-    content = std::move(*read);
-  } else if (status.ok()) {
-    status = read.error();
-  }
-}
 
 // Moves these entries in one transaction. False when one of them has changed meanwhile.
 Task<Result<bool>> DirectoryParts::move_entries(std::span<const dht::Record> records, Id directory, Part part,
@@ -89,13 +75,11 @@ Task<Result<bool>> DirectoryParts::move_entries(std::span<const dht::Record> rec
     entries.push_back(std::move(entry));
   }
   std::vector<std::optional<dht::Record>> contents(records.size());
-  Status read;
-  TaskGroup group(env_.loop());
+  BoundedTasks reads(env_.loop(), kMoveEntries);
   for (std::size_t i = 0; i < records.size(); ++i)
     if (auto key = content_of(records[i], entries[i]))
-      group.spawn(read_content(std::move(*key), timeout, contents[i], read));
-  co_await join_or_cancel(group);
-  CO_RETURN_IF_ERROR(std::move(read));
+      co_await reads.start(read_content(records_, std::move(*key), timeout, contents[i]));
+  CO_RETURN_IF_ERROR(co_await reads.join());
   BatchPlan plan;
   for (std::size_t i = 0; i < records.size(); ++i) {
     const dht::Record& record = records[i];
@@ -174,7 +158,7 @@ Task<Status> DirectoryParts::finish_split(Id directory, Part part, Duration time
     dht::Key fork = key_of(state.partition_key, RecordKind::fork);
     plan.require_version(fork, state.fork);
     plan.require_empty(key_of(state.partition_key, RecordKind::entry), end_of(RecordKind::entry));
-    plan.write(std::move(fork), marker_of<PartFork>(directory, part, false));
+    plan.write(std::move(fork), encode_record(PartFork{directory, part, false}));
     CO_RETURN_IF_ERROR(co_await records_.commit(plan.take(), timeout));
   }
 }
@@ -199,10 +183,11 @@ Task<Status> DirectoryParts::split(Id directory, Part part, Duration timeout) {
   plan.require_version(header, state.header);
   plan.require_absent(fork);
   plan.erase(std::move(header));
-  plan.write(std::move(fork), marker_of<PartFork>(directory, part, true));
+  plan.write(std::move(fork), encode_record(PartFork{directory, part, true}));
   for (int side = 0; side < 2; ++side) {
     Part child = part.child_of(side);
-    plan.write(key_of(partition_key_of(directory, child), RecordKind::part), marker_of<PartHeader>(directory, child));
+    plan.write(key_of(partition_key_of(directory, child), RecordKind::part),
+               encode_record(PartHeader{directory, child}));
   }
   auto begun = co_await records_.commit(plan.take(), timeout);
   if (!begun.ok()) co_return begun.error();

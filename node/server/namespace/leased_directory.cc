@@ -16,10 +16,7 @@ void write_lease(BatchPlan& plan, const Id& directory, const WriteLease& lease) 
 
 // A directory with a lease has a single part.
 EntryLocation location_in(const Id& directory, std::string name) {
-  EntryLocation location;
-  location.directory = location.partition_key = directory;
-  location.name = std::move(name);
-  return location;
+  return {.directory = directory, .name = std::move(name), .partition_key = directory};
 }
 
 Error too_many_names() { return Error(Code::too_large, "the directory has too many names for a write lease"); }
@@ -128,7 +125,7 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
   plan.write(batch_key, batch);
   if (addition.modified != 0) plan.write_modified(id_, addition.modified);
   plan.growth = std::move(growth);
-  CO_ASSIGN_OR_RETURN(const CommitOutcome commit, co_await tx_.commit(std::move(plan), addition.change));
+  CO_ASSIGN_OR_RETURN(const CommitOutcome commit, co_await tx_.commit(plan, addition.change));
   added.limited = commit.under_quota;
   if (commit.kind == CommitOutcome::Kind::committed) co_return Outcome::committed;
   if (commit.kind == CommitOutcome::Kind::already_executed) co_return Outcome::executed_before;

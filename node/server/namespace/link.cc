@@ -21,8 +21,7 @@ Task<Attempt> try_link(TreeTransaction& tx, const ChangeTarget& at, const Change
   if (from.entry.kind == EntryKind::directory)
     co_return Error(Code::is_directory, "directories cannot have hard links");
   auto loaded = co_await tx.load_inode(from);
-  if (loaded.is(Code::stale)) co_return std::nullopt;
-  if (!loaded.ok()) co_return loaded.error();
+  if (!loaded.ok()) co_return retry_if_stale(loaded.error());
   FileTime now = tx.now();
   Inode inode = loaded->inode;
   if (inode.links >= kLinksMax) co_return Error(Code::too_large, "the file has the maximum number of hard links");
@@ -40,13 +39,12 @@ Task<Attempt> try_link(TreeTransaction& tx, const ChangeTarget& at, const Change
   if (from.entry.kind == EntryKind::inode) {
     plan.write(from.location.key(), encode_record(entry));
     Status moved = co_await plan_content_move(tx, plan, inode, from.location.partition_key, inode.id);
-    if (moved.is(Code::stale)) co_return std::nullopt;
-    CO_RETURN_IF_ERROR(std::move(moved));
+    if (!moved.ok()) co_return retry_if_stale(moved.error());
   } else {
     plan.require_version(loaded->key, loaded->version);
   }
   plan.write(key_of(inode.id, RecordKind::header), encode_record(inode));
-  co_return co_await try_make(tx, std::move(plan), to.location, std::move(entry), std::move(inode), change);
+  co_return co_await try_make(tx, plan, to.location, entry, inode, change);
 }
 
 }  // namespace

@@ -108,11 +108,7 @@ Listing merge(std::vector<PartPage>& pages, std::size_t max) {
 
 Task<Result<Listing>> list_page(TreeTransaction& tx, Id directory, std::string after, std::size_t max, bool& recalled) {
   std::vector<PartPage> pages;
-  for (PartState& state : tx.tree().parts().cached(directory)) {
-    PartPage page;
-    page.state = state;
-    pages.push_back(std::move(page));
-  }
+  for (PartState& state : tx.tree().parts().cached(directory)) pages.push_back({.state = state});
   dht::ScanLimits limits;
   std::size_t share = max + 5;
   if (pages.size() > 1) share = std::max<std::size_t>(kPartPageMin, max * 5 / 4 / pages.size());

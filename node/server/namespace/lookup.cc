@@ -10,9 +10,8 @@ namespace vnetfs::node {
 Task<Result<std::optional<Entry>>> Tree::entry(Id directory, std::string name, Duration timeout) {
   TreeTransaction tx(*this, timeout);
   CO_ASSIGN_OR_RETURN(Slot slot, co_await tx.find(directory, std::move(name)));
-  std::optional<Entry> entry;
-  if (slot.exists()) entry = std::move(slot.entry);
-  co_return entry;
+  if (!slot.exists()) co_return std::nullopt;
+  co_return std::move(slot.entry);
 }
 
 Task<Result<Slot>> Tree::slot(Id directory, std::string name, Duration timeout) {
@@ -28,11 +27,8 @@ Task<Result<std::vector<Slot>>> Tree::slots(Id directory, std::vector<std::strin
     std::vector<PathStep> steps = co_await options_.paths->read_path(directory, names, timeout);
     Id at = directory;
     for (std::size_t i = 0; i < std::min(steps.size(), names.size()); ++i) {
-      Slot& slot = slots.emplace_back();
-      slot.location = parts_.locate(at, names[i]);
-      slot.version = steps[i].version;
-      slot.entry = std::move(steps[i].entry);
-      const Id next = slot.entry.id;
+      const Id next = steps[i].entry.id;
+      slots.push_back({parts_.locate(at, names[i]), steps[i].version, std::move(steps[i].entry)});
       if (steps[i].part_version != 0)
         parts_.note_parent(next, FoundDirectory(next, at, names[i]), steps[i].part_version);
       at = next;
@@ -85,14 +81,9 @@ Task<Result<SmallFile>> Tree::read_small(Id directory, std::string name, Duratio
     auto loaded = co_await tx.load_inode(slot);
     if (!loaded.ok() && !loaded.is(Code::stale)) co_return loaded.error();
     if (loaded.ok()) {
-      SmallFile small;
-      small.inode = loaded->inode;
-      if (!small.inode.uses_content_record()) co_return Error(Code::stale, "the file has no content record");
-      auto bytes = co_await tx.content_of(loaded->key.partition_key, small.inode);
-      if (bytes.ok()) {
-        small.bytes = std::move(*bytes);
-        co_return small;
-      }
+      if (!loaded->inode.uses_content_record()) co_return Error(Code::stale, "the file has no content record");
+      auto bytes = co_await tx.content_of(loaded->key.partition_key, loaded->inode);
+      if (bytes.ok()) co_return SmallFile{std::move(loaded->inode), std::move(*bytes)};
       if (!bytes.is(Code::stale)) co_return bytes.error();
     }
     CO_RETURN_IF_ERROR(co_await tx.back_off());

@@ -108,12 +108,6 @@ Status Namespace::check_found(const Resolved& at, const Inode& inode) {
   return Status();
 }
 
-Task<Result<std::string>> Namespace::readlink(Caller caller, std::string path, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(Inode inode, co_await stat(std::move(caller), std::move(path), FollowSymlinks::no, timeout));
-  if (inode.type != FileType::symlink) co_return Error(Code::invalid_argument, "not a symbolic link");
-  co_return std::move(inode.target);
-}
-
 Task<Result<SmallFile>> Namespace::read_small(Caller caller, std::string path, Duration timeout) {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve(std::move(caller), std::move(path), Permission::read,
                                                     FollowSymlinks::yes, timeout));
@@ -152,12 +146,6 @@ Task<Result<DetailedListing>> Namespace::list_details(Caller caller, std::string
         out.entries.push_back({std::move(name), std::move(*entry.inode), entry.kind == EntryKind::inode});
   } while (out.more && out.entries.empty());
   co_return out;
-}
-
-Task<Result<FilePolicy>> Namespace::policy(Caller caller, std::string path, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(Inode inode, co_await stat(std::move(caller), std::move(path), FollowSymlinks::yes, timeout));
-  if (inode.type != FileType::directory) co_return Code::not_directory;
-  co_return inode.policy.value_or(FilePolicy());
 }
 
 Task<void> Namespace::enter(std::optional<FoundDirectory>& directory, std::string name, Duration timeout) {

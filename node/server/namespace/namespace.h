@@ -89,13 +89,10 @@ class Namespace {
   // Keeps a file for a client session that has it open: it stays when its last name is removed.
   Task<Status> pin_open(Caller caller, std::string handle, Id session, Duration timeout,
                         std::optional<Id> attempt = std::nullopt);
-  Task<Result<std::string>> readlink(Caller caller, std::string path, Duration timeout);
   Task<Result<SmallFile>> read_small(Caller caller, std::string path, Duration timeout);
   Task<Result<Listing>> list(Caller caller, std::string path, std::string after, std::size_t max, Duration timeout);
   Task<Result<DetailedListing>> list_details(Caller caller, std::string path, std::string after, std::size_t max,
                                              Duration timeout);
-  // The policy that new files and directories in this directory inherit.
-  Task<Result<FilePolicy>> policy(Caller caller, std::string path, Duration timeout);
 
   // `known`: what the path was resolved to a moment ago, for this caller and for writing. The commit verifies it.
   Task<Result<Inode>> put(Caller caller, std::string path, NewContent content, Attributes attributes, Change change,

@@ -2,18 +2,36 @@
 #include <algorithm>
 #include <functional>
 
+#include "base/backoff.h"
 #include "node/model/access/private_uploads.h"
 #include "node/model/schema/object_names.h"
 #include "node/model/schema/quota.h"
 #include "node/model/schema/xattrs.h"
-#include "node/server/namespace/hide_content.h"
+#include "node/server/namespace/namespace.h"
 #include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/quota_checks.h"
-#include "node/server/namespace/repeat_if_moved.h"
 
 namespace vnetfs::node {
 
 namespace {
+
+// Pause between attempts, since a directory is rarely renamed twice in a row.
+constexpr Duration kMovedPause = milliseconds(1);
+
+// Repeats a change until its path leads to the same directory from its resolution to the commit.
+// `attempt` receives the namespace, and references to the other arguments in this coroutine's frame.
+template <class Function, class... Args>
+std::invoke_result_t<Function, Namespace&, Caller&, std::string&, Change&, Args&...> repeat_if_moved(
+    Namespace& names, Function attempt, Caller caller, std::string path, Change change, Args... args) {
+  Backoff backoff(names.tree().env(), names.tree().env().now() + change.timeout, kMovedPause, kMovedPause);
+  while (true) {
+    auto answer = co_await std::invoke(attempt, names, caller, path, change, args...);
+    if (!answer.is(Code::stale)) co_return answer;
+    CO_RETURN_IF_ERROR(co_await backoff.pause());
+    if (backoff.expired()) co_return Error(Code::busy, "the directory is being renamed all the time");
+    change.timeout = backoff.left();
+  }
+}
 
 // The S3 gateway moves the versions of one key to and from these directories.
 bool is_place_of_gateway(const Path& path) {
@@ -21,14 +39,24 @@ bool is_place_of_gateway(const Path& path) {
   return std::ranges::any_of(path.names, reserved);
 }
 
-Task<Result<bool>> has_own_settings(Tree& tree, Id parent, Id directory, Duration timeout) {
+Task<Result<bool>> has_own_settings(Tree& tree, const Resolved& at, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const std::optional<Entry> entry, co_await tree.entry(at.directory.id, at.name, timeout));
+  if (!entry || entry->kind != EntryKind::directory) co_return false;
+  const Id directory = entry->id;
   CO_ASSIGN_OR_RETURN(const Inode own, co_await tree.directory(directory, timeout));
-  CO_ASSIGN_OR_RETURN(const Inode above, co_await tree.directory(parent, timeout));
+  CO_ASSIGN_OR_RETURN(const Inode above, co_await tree.directory(at.directory.id, timeout));
   if (own.policy != above.policy) co_return true;
   CO_ASSIGN_OR_RETURN(const auto quota, co_await tree.records().get(quota_key(directory), timeout));
   if (quota || tree.trash().bins().empty()) co_return quota.has_value();
   CO_ASSIGN_OR_RETURN(const RetentionPolicy retention, co_await tree.trash().read(directory, timeout));
   co_return retention.trash_s || !retention.snapshots.empty();
+}
+
+// For a name with a trailing slash.
+Task<Status> require_directory(Tree& tree, const Resolved& at, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const std::optional<Entry> entry, co_await tree.entry(at.directory.id, at.name, timeout));
+  if (!entry) co_return Code::not_found;
+  co_return entry->type == FileType::directory ? Status() : Code::not_directory;
 }
 
 // The error for a name with a trailing slash that is to become something other than a directory.
@@ -82,7 +110,7 @@ Task<Result<Inode>> resolve_and_link(Namespace& names, const Caller& caller, std
   if (at.wants_directory) co_return co_await missing(names, at, change.timeout);
   if (from.root()) co_return Error(Code::is_directory, "directories cannot have hard links");
   auto linked = co_await names.tree().link(from, std::move(at), change);
-  if (linked.ok()) hide_content(caller, from.path, *linked);
+  if (linked.ok()) caller.hide_content(from.path, *linked);
   co_return linked;
 }
 
@@ -91,16 +119,11 @@ Task<Result<Inode>> resolve_and_set(Namespace& names, const Caller& caller, std:
   CO_ASSIGN_OR_RETURN(Resolved at,
                       co_await names.resolve(caller, std::move(path), Permission::write, follow, change.timeout));
   if (at.root()) co_return co_await names.tree().set(std::move(at), attributes, change);
-  if (at.wants_directory) {
-    CO_ASSIGN_OR_RETURN(std::optional<Entry> entry,
-                        co_await names.tree().entry(at.directory.id, at.name, change.timeout));
-    if (!entry) co_return Code::not_found;
-    if (entry->type != FileType::directory) co_return Code::not_directory;
-  }
+  if (at.wants_directory) CO_RETURN_IF_ERROR(co_await require_directory(names.tree(), at, change.timeout));
   Change same_file = change;
   at.restrict(same_file);
   auto set = co_await names.tree().set(at, attributes, std::move(same_file));
-  if (set.ok()) hide_content(caller, at.path, *set);
+  if (set.ok()) caller.hide_content(at.path, *set);
   co_return set;
 }
 
@@ -108,37 +131,23 @@ Task<Status> resolve_and_unlink(Namespace& names, const Caller& caller, std::str
                                 UseTrash use) {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, std::move(path), change.timeout));
   if (at.root()) co_return Code::is_directory;
-  if (at.wants_directory) {
-    CO_ASSIGN_OR_RETURN(std::optional<Entry> entry,
-                        co_await names.tree().entry(at.directory.id, at.name, change.timeout));
-    if (!entry) co_return Code::not_found;
-    if (entry->type != FileType::directory) co_return Code::not_directory;
-  }
+  if (at.wants_directory) CO_RETURN_IF_ERROR(co_await require_directory(names.tree(), at, change.timeout));
   CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await names.trash_for(at, change.timeout));
   if (use == UseTrash::no) trash.reset();
   co_return co_await names.tree().unlink(std::move(at), change, std::move(trash));
 }
 
-Task<Status> resolve_and_rmdir(Namespace& names, const Caller& caller, std::string path, const Change& change) {
+Task<Status> resolve_and_rmdir(Namespace& names, const Caller& caller, std::string path, const Change& change,
+                               bool only_plain) {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, std::move(path), change.timeout));
   if (at.root()) co_return Error(Code::in_use, "the root directory cannot be removed");
+  if (only_plain) {
+    CO_ASSIGN_OR_RETURN(const bool own, co_await has_own_settings(names.tree(), at, change.timeout));
+    if (own) co_return Error(Code::in_use, "the directory has a quota or policies");
+  }
   CO_RETURN_IF_ERROR(co_await check_quota_stays(names.tree(), caller, at, change.timeout));
   CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await names.trash_for(at, change.timeout));
   co_return co_await names.tree().rmdir(std::move(at), change, std::move(trash));
-}
-
-Task<Status> resolve_and_rmdir_plain(Namespace& names, const Caller& caller, std::string path, const Change& change) {
-  CO_ASSIGN_OR_RETURN(const Resolved at, co_await names.resolve_name(caller, path, change.timeout));
-  std::optional<Entry> entry;
-  if (!at.root()) {
-    CO_ASSIGN_OR_RETURN(entry, co_await names.tree().entry(at.directory.id, at.name, change.timeout));
-  }
-  if (entry && entry->kind == EntryKind::directory) {
-    CO_ASSIGN_OR_RETURN(const bool own,
-                        co_await has_own_settings(names.tree(), at.directory.id, entry->id, change.timeout));
-    if (own) co_return Error(Code::in_use, "the directory has a quota or policies");
-  }
-  co_return co_await resolve_and_rmdir(names, caller, std::move(path), change);
 }
 
 Task<Result<Inode>> resolve_and_restore(Namespace& names, const Caller& caller, std::string path, const Change& change,
@@ -182,12 +191,8 @@ Task<Status> resolve_and_rename(Namespace& names, const Caller& caller, std::str
   options.files_only = !exposed.ok();
   if (permits_other_name(caller, at.path, change.only_if.other_name)) options.other_name = change.only_if.other_name;
   if (options.exchange) CO_RETURN_IF_ERROR(exposed);
-  if (from.wants_directory || at.wants_directory) {
-    CO_ASSIGN_OR_RETURN(std::optional<Entry> entry,
-                        co_await names.tree().entry(from.directory.id, from.name, change.timeout));
-    if (!entry) co_return Code::not_found;
-    if (entry->type != FileType::directory) co_return Code::not_directory;
-  }
+  if (from.wants_directory || at.wants_directory)
+    CO_RETURN_IF_ERROR(co_await require_directory(names.tree(), from, change.timeout));
   co_return co_await names.tree().rename(std::move(from), std::move(at), options, change);
 }
 
@@ -290,11 +295,11 @@ Task<Result<Inode>> Namespace::restore(Caller caller, TrashKey item, std::string
 }
 
 Task<Status> Namespace::rmdir(Caller caller, std::string path, Change change) {
-  return repeat_if_moved(*this, resolve_and_rmdir, std::move(caller), std::move(path), std::move(change));
+  return repeat_if_moved(*this, resolve_and_rmdir, std::move(caller), std::move(path), std::move(change), false);
 }
 
 Task<Status> Namespace::rmdir_plain(Caller caller, std::string path, Change change) {
-  return repeat_if_moved(*this, resolve_and_rmdir_plain, std::move(caller), std::move(path), std::move(change));
+  return repeat_if_moved(*this, resolve_and_rmdir, std::move(caller), std::move(path), std::move(change), true);
 }
 
 Task<Status> Namespace::rename(Caller caller, std::string path, std::string to, RenameOptions options, Change change) {

@@ -50,16 +50,12 @@ void NamespacePlan::modified(const EntryLocation& location, FileTime now) {
 }
 
 void NamespacePlan::write_modified(const Id& partition_key, FileTime at) {
-  PartModified part_time;
-  part_time.at = at;
-  write(key_of(partition_key, RecordKind::modified), encode_record(part_time));
+  write(key_of(partition_key, RecordKind::modified), encode_record(PartModified{at}));
 }
 
 void NamespacePlan::write_directory(const DirectoryHeader& header) {
-  PartHeader part;
-  part.directory = header.id;
   write(key_of(header.id, RecordKind::header), encode_record(header));
-  write(key_of(header.id, RecordKind::part), encode_record(part));
+  write(key_of(header.id, RecordKind::part), encode_record(PartHeader{.directory = header.id}));
 }
 
 void NamespacePlan::write_content(const Id& partition_key, const Inode& inode, const ByteVector& bytes) {
@@ -74,21 +70,11 @@ void NamespacePlan::write_content(const Id& partition_key, const Inode& inode, c
 
 void NamespacePlan::operation(const EntryLocation& location, const Change& change, const Id& id, std::uint64_t version,
                               FileTime now) {
-  OperationRecord record;
-  record.at = now;
-  record.id = id;
-  record.version = version;
-  operation(location, change, record);
+  operation(location, change, OperationRecord{.at = now, .id = id, .version = version});
 }
 
 void NamespacePlan::operation(const EntryLocation& location, const Change& change, const Inode& result, FileTime now) {
-  OperationRecord record;
-  record.at = now;
-  record.id = result.id;
-  record.version = result.version;
-  record.size = result.size;
-  record.etag = result.etag;
-  operation(location, change, record);
+  operation(location, change, OperationRecord{now, result.id, result.version, result.size, result.etag});
 }
 
 void NamespacePlan::operation(const EntryLocation& location, const Change& change, const OperationRecord& record) {
@@ -102,12 +88,9 @@ void NamespacePlan::operation(const EntryLocation& location, const Change& chang
 void NamespacePlan::renew_parts(const Id& directory, const std::vector<PartState>& parts) {
   for (const PartState& part : parts) {
     if (part.header == 0) continue;
-    PartHeader header;
-    header.directory = directory;
-    header.part = part.part;
     dht::Key key = key_of(part.partition_key, RecordKind::part);
     require_version(key, part.header);
-    write(std::move(key), encode_record(header));
+    write(std::move(key), encode_record(PartHeader{directory, part.part}));
   }
 }
 

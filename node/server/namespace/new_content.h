@@ -57,7 +57,7 @@ struct NewContent {
   // If set, a file that is replaced also gets this mode, owner and these times.
   std::optional<AttributeChange> attributes;
 
-  NewContent() {}
+  static NewContent in_chunks(chunker::Manifest manifest, std::optional<UploadKey> upload);
   static NewContent of(ByteVector bytes);
   static NewContent of(ByteView bytes) { return of(to_vector(bytes)); }
 };

@@ -20,8 +20,7 @@ Task<Attempt> try_pin_open(TreeTransaction& tx, const ChangeTarget& at, const Ch
   if (!slot.exists()) co_return Code::not_found;
   if (slot.entry.kind == EntryKind::directory) co_return Code::is_directory;
   auto loaded = co_await tx.load_inode(slot);
-  if (loaded.is(Code::stale)) co_return std::nullopt;
-  if (!loaded.ok()) co_return loaded.error();
+  if (!loaded.ok()) co_return retry_if_stale(loaded.error());
   CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
   const Inode& inode = loaded->inode;
   const bool linked = slot.entry.kind == EntryKind::linked;
@@ -33,12 +32,11 @@ Task<Attempt> try_pin_open(TreeTransaction& tx, const ChangeTarget& at, const Ch
     plan.write(loaded->key, encode_record(entry_of(EntryKind::linked, inode.id, inode.type)));
     plan.write(key_of(inode.id, RecordKind::header), encode_record(inode));
     Status moved = co_await plan_content_move(tx, plan, inode, loaded->key.partition_key, inode.id);
-    if (moved.is(Code::stale)) co_return std::nullopt;
-    CO_RETURN_IF_ERROR(std::move(moved));
+    if (!moved.ok()) co_return retry_if_stale(moved.error());
   }
   CO_RETURN_IF_ERROR(co_await plan_open(tx, plan, inode.id, linked, session, read_only));
   const std::optional<std::size_t> if_cancelled = require_not_cancelled(plan, inode.id, change.attempt);
-  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(std::move(plan), change));
+  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));
   if (outcome.kind != CommitOutcome::Kind::retry) co_return inode;
   if (outcome.failed == if_cancelled) co_return attempt_cancelled();
   co_return std::nullopt;
@@ -139,7 +137,7 @@ Task<Status> Tree::release_open(Id file, std::vector<Id> sessions, Duration time
         plan.release_content(file, inode.value, std::nullopt, wall_now(), env_.random().id());
       }
     }
-    auto outcome = co_await tx.commit(std::move(plan), change);
+    auto outcome = co_await tx.commit(plan, change);
     if (!outcome.ok() && !outcome.is(Code::outcome_unknown)) co_return outcome.error();
     if (outcome.ok() && outcome->kind != CommitOutcome::Kind::retry) co_return Status();
     if (outcome.ok() && outcome->failed == if_cancelled) co_return attempt_cancelled();

@@ -39,7 +39,7 @@ struct Growth {
 
 class QuotaGuard {
  public:
-  // Room for a change. Keep it until the change is committed or has failed.
+  // The quota reserved for a change. Keep it until the change is committed or has failed.
   class Reservation {
    public:
     virtual ~Reservation() = default;

@@ -18,12 +18,11 @@ Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Chan
   NamespacePlan plan(at);
   plan.in_part(slot.location);
   Status planned = co_await plan_removal(tx, plan, slot, change.only_if, change.pinned_by, trash);
-  if (planned.is(Code::stale)) co_return std::nullopt;
-  CO_RETURN_IF_ERROR(std::move(planned));
+  if (!planned.ok()) co_return retry_if_stale(planned.error());
   FileTime now = tx.now();
   plan.modified(slot.location, now);
   plan.operation(slot.location, change, slot.entry.id, 0, now);
-  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(std::move(plan), change));
+  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));
   if (outcome.not_empty) {
     // It may have been renamed before it was filled.
     CO_ASSIGN_OR_RETURN(bool here, co_await tx.unchanged(slot));
@@ -34,9 +33,7 @@ Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Chan
     tx.tree().parts().forget(slot.entry.id);
     (void)(co_await tx.tree().forget_operations(slot.entry.id, kLeftOperationsMax)).ok();
   }
-  Inode gone;
-  gone.id = slot.entry.id;
-  co_return gone;
+  co_return Inode();
 }
 
 }  // namespace

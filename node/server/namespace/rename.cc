@@ -165,8 +165,7 @@ Task<Attempt> commit_rename(TreeTransaction& tx, NamespacePlan plan, Slot from, 
   if (change.only_if.version) {
     if (is_directory(from)) co_return Code::is_directory;
     auto loaded = co_await tx.load_inode(from);
-    if (loaded.is(Code::stale)) co_return std::nullopt;
-    if (!loaded.ok()) co_return loaded.error();
+    if (!loaded.ok()) co_return retry_if_stale(loaded.error());
     CO_RETURN_IF_ERROR(check_lease(tx.tree().options().leases, *loaded, change.only_if));
     CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
     if (from.entry.kind == EntryKind::linked) plan.require_version(loaded->key, loaded->version);
@@ -177,8 +176,7 @@ Task<Attempt> commit_rename(TreeTransaction& tx, NamespacePlan plan, Slot from, 
     CO_RETURN_IF_ERROR(std::move(free));
   }
   Status planned = co_await plan_rename(tx, plan, from, to, options, change.pinned_by);
-  if (planned.is(Code::stale)) co_return std::nullopt;
-  CO_RETURN_IF_ERROR(std::move(planned));
+  if (!planned.ok()) co_return retry_if_stale(planned.error());
   const FileTime now = tx.now();
   for (const std::vector<Ancestor>* path : {&paths.from, &paths.to})
     for (const Ancestor& directory : *path)
@@ -187,7 +185,7 @@ Task<Attempt> commit_rename(TreeTransaction& tx, NamespacePlan plan, Slot from, 
   plan.modified(from.location, now);
   plan.modified(to.location, now);
   plan.operation(from.location, change, from.entry.id, 0, now);
-  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(std::move(plan), change));
+  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));
   if (outcome.not_empty) {
     // Both names must have been the same when the target directory had entries.
     CO_ASSIGN_OR_RETURN(bool source, co_await tx.unchanged(from));
@@ -198,9 +196,7 @@ Task<Attempt> commit_rename(TreeTransaction& tx, NamespacePlan plan, Slot from, 
   if (is_directory(from)) tx.tree().parts().forget_parent(from.entry.id);
   if (is_directory(to)) tx.tree().parts().forget_parent(to.entry.id);
   tx.tree().entry_made(to.location);
-  Inode result;
-  result.id = from.entry.id;
-  co_return result;
+  co_return Inode();
 }
 
 Task<Attempt> try_rename(TreeTransaction& tx, const ChangeTarget& at, const Change& change, const ChangeTarget& target,
@@ -208,19 +204,16 @@ Task<Attempt> try_rename(TreeTransaction& tx, const ChangeTarget& at, const Chan
   CO_ASSIGN_OR_RETURN(Slot from, co_await tx.find_to_change(at.directory, at.name));
   if (!from.exists()) co_return Code::not_found;
   CO_ASSIGN_OR_RETURN(Slot to, co_await tx.find_to_change(target.directory, target.name));
-  Inode result;
-  result.id = from.entry.id;
   const bool other_parent = at.directory.id != target.directory.id;
   const bool same_name = !other_parent && at.name == target.name;
   if (same_name && options.no_replace) co_return Code::exists;
-  if (same_name) co_return result;
+  if (same_name) co_return Inode();
   // Two names of one file: nothing is to be done.
   const bool same_file = to.exists() && to.entry.id == from.entry.id && !options.no_replace;
   MovePaths paths;
   if (other_parent && (is_directory(from) || is_directory(to))) {
     auto read = co_await move_paths(tx, at.directory.id, target.directory.id);
-    if (read.is(Code::stale)) co_return std::nullopt;
-    if (!read.ok()) co_return read.error();
+    if (!read.ok()) co_return retry_if_stale(read.error());
     paths = std::move(*read);
   }
   Status allowed;
@@ -237,7 +230,7 @@ Task<Attempt> try_rename(TreeTransaction& tx, const ChangeTarget& at, const Chan
   }
   if (!valid) co_return std::nullopt;
   CO_RETURN_IF_ERROR(std::move(allowed));
-  co_return result;
+  co_return Inode();
 }
 
 }  // namespace

@@ -51,16 +51,8 @@ struct Namespace::Walk {
            ahead.back().location.name == name;
   }
   void begin_at(const Id& id, Path path) {
-    Directory first;
-    first.id = id;
-    directories.assign(1, first);
+    directories.assign(1, Directory{.id = id});
     base = std::move(path);
-  }
-  void enter(const Id& id, std::string name) {
-    Directory directory;
-    directory.id = id;
-    directory.name = std::move(name);
-    directories.push_back(std::move(directory));
   }
   Path path() const {
     Path entered = base;
@@ -156,7 +148,7 @@ Task<Status> Namespace::step(Walk& walk, std::string name, bool last, FollowSyml
   CO_ASSIGN_OR_RETURN(Slot slot, co_await next_slot(walk, name, timeout));
   const Entry& entry = slot.entry;
   if (slot.exists() && entry.type == FileType::directory) {
-    walk.enter(entry.id, std::move(name));
+    walk.directories.push_back({entry.id, std::move(name)});
     walk.slot = std::move(slot);
     co_return Status();
   }

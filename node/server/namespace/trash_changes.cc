@@ -40,7 +40,7 @@ Task<Attempt> try_restore(TreeTransaction& tx, const ChangeTarget& at, const Cha
   }
   if (inode.is(Code::stale)) co_return Error(Code::damaged, "a record of the file is missing");
   if (!inode.ok()) co_return inode.error();
-  co_return co_await try_make(tx, std::move(plan), std::move(location), std::move(entry), std::move(*inode), change);
+  co_return co_await try_make(tx, plan, location, entry, *inode, change);
 }
 
 }  // namespace
@@ -184,7 +184,7 @@ Task<Result<std::size_t>> TrashChanges::purge_all(Tree& tree, const ChangeTarget
     NamespacePlan plan(above);
     TrashChanges changes(tx, plan);
     for (const dht::Record& trashed : batch) CO_RETURN_IF_ERROR(co_await changes.purge(trashed));
-    auto outcome = co_await tx.commit(std::move(plan), change);
+    auto outcome = co_await tx.commit(plan, change);
     if (!outcome.ok() && !outcome.is(Code::outcome_unknown)) co_return outcome.error();
     if (outcome.ok() && outcome->kind == CommitOutcome::Kind::committed) break;
     CO_RETURN_IF_ERROR(co_await tx.back_off());

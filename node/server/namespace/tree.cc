@@ -76,6 +76,10 @@ Task<Result<Inode>> run_with_retries(Tree& tree, const ChangeTarget& at, const C
   }
 }
 
+NewContent NewContent::in_chunks(chunker::Manifest manifest, std::optional<UploadKey> upload) {
+  return {.size = manifest.size, .etag = manifest.etag, .manifest = std::move(manifest), .upload = upload};
+}
+
 NewContent NewContent::of(ByteVector bytes) {
   NewContent content;
   content.size = bytes.size();
@@ -139,13 +143,10 @@ Task<Status> Tree::create_root(Attributes attributes, FilePolicy policy, Duratio
   header.version = first_version();
   header.attributes = std::move(attributes);
   header.policy = policy;
-  PartHeader part;
-  part.directory = kRootDirectory;
-  BatchPlan plan;
-  dht::Key key = key_of(kRootDirectory, RecordKind::header);
-  plan.require_absent(key);
-  plan.write(std::move(key), encode_record(header));
-  plan.write(key_of(kRootDirectory, RecordKind::part), encode_record(part));
+  const ChangeTarget root = ChangeTarget::of_member(kRootDirectory);
+  NamespacePlan plan(root);
+  plan.require_absent(key_of(kRootDirectory, RecordKind::header));
+  plan.write_directory(header);
   CO_RETURN_IF_ERROR(co_await records_.commit(plan.take(), timeout));
   co_return Status();
 }
@@ -162,9 +163,7 @@ Task<Status> Tree::forget_operations(Id partition_key, std::size_t max) {
       plan.require_version(record.key, record.version);
       plan.erase(record.key);
     }
-    if (!page.records.empty()) {
-      CO_RETURN_IF_ERROR(co_await records_.commit(plan.take(), kMaintenanceTimeout));
-    }
+    if (!page.records.empty()) CO_RETURN_IF_ERROR(co_await records_.commit(plan.take(), kMaintenanceTimeout));
     seen += page.records.size();
     from = std::move(page.next);
   }

@@ -58,10 +58,7 @@ class TreeLister {
 Task<Status> TreeLister::resume(Id directory, std::vector<std::string> after) {
   if (after.empty()) after.emplace_back();
   for (std::size_t depth = 0; depth < after.size(); ++depth) {
-    Item& rest = next_.emplace_front();
-    rest.depth = static_cast<std::uint32_t>(depth);
-    rest.directory = directory;
-    rest.name = after[depth];
+    next_.push_front({static_cast<std::uint32_t>(depth), directory, after[depth]});
     if (depth + 1 == after.size()) break;
     auto entry = co_await tree_.entry(directory, after[depth], left());
     if (!entry.ok() && !entry.is(Code::not_found)) co_return entry.error();
@@ -77,15 +74,9 @@ Task<Status> TreeLister::read_rest(Items::iterator rest, std::size_t max) {
   if (!listing.ok()) listing = Listing();
   for (Listed& listed : listing->entries) {
     rest->name = listed.name;
-    Item& item = *next_.emplace(rest);
-    item.depth = rest->depth;
-    item.directory = rest->directory;
-    item.name = std::move(listed.name);
-    item.entry = std::move(listed.entry);
-    if (item.entry->kind != EntryKind::directory) continue;
-    Item& below = *next_.emplace(rest);
-    below.depth = rest->depth + 1;
-    below.directory = item.entry->id;
+    const Item& item =
+        *next_.insert(rest, Item{rest->depth, rest->directory, std::move(listed.name), std::move(listed.entry)});
+    if (item.entry->kind == EntryKind::directory) next_.insert(rest, Item{rest->depth + 1, item.entry->id});
   }
   if (!listing->more) next_.erase(rest);
   co_return Status();

@@ -71,9 +71,7 @@ Task<Result<Slot>> TreeTransaction::known_or_found(std::optional<Slot>& known, c
     if (!file) co_return found;
     co_return co_await or_nameless(std::move(found), directory, name, file);
   }
-  Slot slot = std::move(*known);
-  known.reset();
-  co_return slot;
+  co_return *std::exchange(known, std::nullopt);
 }
 
 Task<Result<Slot>> TreeTransaction::find_to_change(const FoundDirectory& directory, std::string name) {
@@ -132,14 +130,9 @@ Task<Result<bool>> TreeTransaction::unchanged(const Slot& slot) {
 }
 
 Task<Result<LoadedInode>> TreeTransaction::load_inode(Slot slot) {
-  LoadedInode loaded;
-  if (slot.entry.kind == EntryKind::inode) {
-    loaded.key = slot.location.key();
-    loaded.version = slot.version;
-    loaded.inode = std::move(*slot.entry.inode);
-    co_return loaded;
-  }
-  CO_ASSIGN_OR_RETURN(loaded, co_await load_own_inode(records_, slot.entry.id, left()));
+  if (slot.entry.kind == EntryKind::inode)
+    co_return LoadedInode{slot.location.key(), slot.version, std::move(*slot.entry.inode)};
+  CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await load_own_inode(records_, slot.entry.id, left()));
   if (!loaded.lease || !reader || tree_.options().leases == nullptr || loaded.lease->hold == reader->hold)
     co_return loaded;
   const Instant until = std::min(deadline(), reader->gives_up.value_or(deadline()));

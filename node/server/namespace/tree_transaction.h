@@ -60,8 +60,8 @@ class TreeTransaction {
   Task<Result<ByteVector>> content_of(Id partition_key, Inode inode);
   Task<Result<std::optional<OperationRecord>>> executed(Id directory, std::string name, const Change& change);
 
-  // Every change of names, attributes and contents takes effect here (commit.cc).
-  Task<Result<CommitOutcome>> commit(NamespacePlan plan, const Change& change);
+  // Every change of names, attributes and contents takes effect here (commit.cc). Uses up the plan.
+  Task<Result<CommitOutcome>> commit(NamespacePlan& plan, const Change& change);
 
   bool unknown = false;               // an earlier attempt may have been executed
   bool directory_gone = false;        // it was removed, and its records of operations with it

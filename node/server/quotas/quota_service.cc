@@ -101,8 +101,7 @@ Task<Result<net::CountUsageResponse>> QuotaService::answer(net::RequestContext c
 }
 
 Task<Status> QuotaService::answer(net::RequestContext context, net::AnnounceQuotasRequest) {
-  CO_RETURN_IF_ERROR(co_await quotas_.table().refresh(time_left(env_, context)));
-  co_return Status();
+  return quotas_.table().refresh(time_left(env_, context));
 }
 
 void QuotaService::serve(net::Dispatcher& dispatcher) {

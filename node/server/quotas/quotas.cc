@@ -127,11 +127,8 @@ Task<Result<std::vector<Quotas::Demand>>> Quotas::demands_of(const Growth& growt
   std::vector<Demand> demands;
   auto add = [this, &demands](const Id& directory, const TreeUsage& added) {
     if (added.empty()) return;
-    Demand& demand = demands.emplace_back();
-    demand.account = account_of(directory);
-    demand.request.added = added;
-    demand.request.nodes = nodes_();
-    demand.request.arrived = demand.account->state.counts_begun();
+    const std::shared_ptr<Account> account = account_of(directory);
+    demands.push_back({account, {.added = added, .nodes = nodes_(), .arrived = account->state.counts_begun()}});
   };
   for (const Id& id : quotas.to) add(id, is_entered(id) ? growth.added + (moved - replaced) : growth.added);
   for (const Id& id : quotas.from)

@@ -18,13 +18,6 @@ constexpr std::size_t kSourcesAtOnce = 512;
 // Longer than an election takes. A leader that has not responded after a part of it is replaced by this node.
 constexpr Duration kStepTimeout = seconds(10), kLeaderTimeout = seconds(1);
 
-net::UsageSource source_at(const Id& partition_key, ByteVector from = ByteVector()) {
-  net::UsageSource source;
-  source.partition_key = partition_key;
-  source.from = std::move(from);
-  return source;
-}
-
 // Adds the records of a page to the sums, and returns the directories and parts that they name. A record that cannot be
 // decoded must not prevent all changes below a quota.
 std::vector<Id> count_page(const dht::Page& page, net::CountUsageResponse& sums) {
@@ -73,10 +66,10 @@ Task<Result<net::CountUsageResponse>> UsageCounter::step(net::CountUsageRequest 
     CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(source.partition_key, std::move(source.from),
                                                                end_of(RecordKind::entry), dht::ScanLimits(), left));
     // Depth first, which limits the number of sources that wait.
-    if (!page.next.empty()) here.push_back(source_at(source.partition_key, page.next));
+    if (!page.next.empty()) here.push_back(net::UsageSource{source.partition_key, page.next});
     const std::optional<NodeId> leader = leader_of(source.partition_key);
     for (const Id& key : count_page(page, sums))
-      (leader_of(key) == leader ? here : elsewhere).push_back(source_at(key));
+      (leader_of(key) == leader ? here : elsewhere).push_back(net::UsageSource{key});
   }
   sums.rest = std::move(here);
   std::ranges::move(elsewhere, std::back_inserter(sums.rest));
@@ -95,7 +88,7 @@ Task<void> UsageCounter::step_at(std::optional<NodeId> leader, net::CountUsageRe
 Task<Result<CountedUsage>> UsageCounter::count(Id id, Instant deadline) {
   CountedUsage counted;
   std::unordered_set<Id> linked;
-  std::vector<net::UsageSource> waiting(1, source_at(id));
+  std::vector<net::UsageSource> waiting(1, net::UsageSource{id});
   while (!waiting.empty()) {
     if (env_.now() >= deadline) co_return Code::timed_out;
     const Duration timeout = std::min(deadline - env_.now(), kStepTimeout);
@@ -117,7 +110,7 @@ Task<Result<CountedUsage>> UsageCounter::count(Id id, Instant deadline) {
       for (const Id& file : sums->linked) {
         if (linked.contains(file)) continue;
         if (linked.size() < kLinkedMax) linked.insert(file);
-        waiting.push_back(source_at(file));
+        waiting.push_back(net::UsageSource{file});
       }
     }
     // Steps on this node may not have waited for anything.

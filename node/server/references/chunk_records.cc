@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/bounded_tasks.h"
+#include "node/model/protocol/refer_time.h"
 #include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
@@ -119,6 +120,13 @@ Task<Status> ChunkRecords::renew_upload(UploadKey name, Duration timeout) {
     if (done) co_return Status();
   }
   co_return contended();
+}
+
+Task<Status> ChunkRecords::renew_if_due(UploadKey upload, Instant& renewed, Duration timeout) {
+  if (env_.now() - renewed <= kRenewUploadEvery) co_return Status();
+  renewed = env_.now();
+  const Status done = co_await renew_upload(upload, timeout);
+  co_return done.is(Code::expired) || done.is(Code::cancelled) ? done : Status();
 }
 
 Task<Status> ChunkRecords::abort_upload(UploadKey name, Duration timeout) {

@@ -35,6 +35,8 @@ class ChunkRecords {
   Task<Result<Upload>> open_upload_record(UploadKey upload, Duration timeout);
   // Tells the garbage collector that the writer is alive. `expired` when the upload was aborted.
   Task<Status> renew_upload(UploadKey upload, Duration timeout);
+  // The same during long work, if the last renewal is old. Fails only with `expired` or `cancelled`.
+  Task<Status> renew_if_due(UploadKey upload, Instant& renewed, Duration timeout);
   // Records the copies, and a reference of the upload to the chunk.
   Task<Status> add_copies(StoredCopies stored, UploadKey upload, std::size_t copies_min, Duration timeout);
   // Adds a reference to a chunk that has one already. `not_found` when the chunk is gone or unreferenced. `stored_by`:

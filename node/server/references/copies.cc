@@ -89,9 +89,8 @@ Task<Status> ChunkRecords::lower_replicas(ChunkId chunk, Duration timeout) {
   std::uint8_t most = 0;
   ByteVector from = begin_of(RecordKind::reference);
   while (!from.empty()) {
-    dht::ScanLimits limits;
     CO_ASSIGN_OR_RETURN(dht::Page page,
-                        co_await records_.scan(chunk, from, end_of(RecordKind::reference), limits, timeout));
+                        co_await records_.scan(chunk, from, end_of(RecordKind::reference), dht::ScanLimits(), timeout));
     for (const dht::Record& record : page.records) {
       CO_ASSIGN_OR_RETURN(Reference reference, decode_record<Reference>(record.value));
       most = std::max(most, reference.replicas);

@@ -29,11 +29,8 @@ Task<Result<OpenedFile>> FileService::BackgroundJob::read() {
     if (file.inode.id != file_) co_return Code::not_found;
     if (!file.inode.patched) co_return file;
     auto patches = co_await tree.read_small(directory_, name_, kStepTimeout, std::nullopt, file_);
-    if (patches.ok() && patches->inode.id == file_) {
-      file.inode = std::move(patches->inode);
-      file.content = std::move(patches->bytes);
-      co_return file;
-    }
+    if (patches.ok() && patches->inode.id == file_)
+      co_return OpenedFile{std::move(patches->inode), std::move(patches->bytes)};
     // Look again if the patches were written to chunks meanwhile.
     if (patches.ok()) co_return Code::not_found;
     if (!patches.is(Code::stale)) co_return patches.error();
@@ -64,21 +61,19 @@ Task<void> FileService::BackgroundJob::run(std::shared_ptr<BackgroundJob> self, 
   self->ended_.notify_all();
 }
 
-Task<Result<bool>> FileService::BackgroundJob::wait() {
+Task<Status> FileService::BackgroundJob::wait() {
   while (!result_) {
     bool woken = co_await ended_.wait();
     if (!woken) co_return Code::cancelled;
   }
-  if (!result_->ok()) co_return result_->error();
-  co_return true;
+  co_return *result_;
 }
 
 Task<Status> FileService::BackgroundJob::wait(Duration timeout) {
-  auto ended = co_await with_timeout<bool>(service_.env_, timeout, wait());
+  auto ended = co_await with_timeout<void>(service_.env_, timeout, wait());
   if (ended.is(Code::timed_out))
     co_return Error(Code::busy, "the file has had many changes, and its chunks are being reorganized; try again");
-  if (!ended.ok()) co_return ended.error();
-  co_return Status();
+  co_return ended;
 }
 
 std::shared_ptr<FileService::BackgroundJob> FileService::BackgroundJob::begin(std::shared_ptr<BackgroundJob> work,

@@ -6,6 +6,11 @@
 
 namespace vnetfs::node {
 
+struct WriteLog;
+
+// How much of its limits a write log uses, in percent. Changes wait for a compaction from 100 on.
+std::uint64_t log_fill(const WriteLog& log, const Inode& inode);
+
 class FileService::BackgroundJob {
  public:
   static constexpr Duration kStepTimeout = seconds(30);
@@ -44,7 +49,7 @@ class FileService::BackgroundJob {
 
  private:
   static Task<void> run(std::shared_ptr<BackgroundJob> self, BackgroundJobs& running);
-  Task<Result<bool>> wait();
+  Task<Status> wait();
 
   std::optional<Status> result_;
   Event ended_;

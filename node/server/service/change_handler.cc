@@ -89,13 +89,16 @@ Task<Status> ChangeExecutor::operator()(op::Store& store, std::optional<Resolved
 }
 
 Task<Status> ChangeExecutor::operator()(op::MakeDirectory& directory) {
-  CO_ASSIGN_OR_RETURN(std::optional<Inode> snapshot, co_await service_.make_snapshot(caller_, path_, options_));
-  if (snapshot) {
-    result_.inode = std::move(*snapshot);
-    co_return Status();
+  std::optional<Inode> made;
+  if (service_.may_be_snapshot(path_)) {
+    CO_ASSIGN_OR_RETURN(made, co_await service_.make_snapshot(caller_, path_, options_));
   }
-  if (directory.parents) co_return co_await take(names_.mkdir_all(caller_, path_, directory.attributes, options_));
-  co_return co_await take(names_.mkdir(caller_, path_, directory.attributes, options_));
+  if (!made) {
+    const auto make = directory.parents ? &Namespace::mkdir_all : &Namespace::mkdir;
+    CO_ASSIGN_OR_RETURN(made, co_await std::invoke(make, names_, caller_, path_, directory.attributes, options_));
+  }
+  result_.inode = std::move(*made);
+  co_return Status();
 }
 
 Task<Status> ChangeExecutor::make_new_directory(op::MakeDirectory& directory) {

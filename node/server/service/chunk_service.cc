@@ -89,7 +89,7 @@ Task<Result<net::Reply<net::ReadChunk>>> get(ChunkService& service, ChunkStore& 
   } else {
     CO_ASSIGN_OR_RETURN(chunk, co_await store.get(request.id, request.offset, request.length));
   }
-  service.step(kill_points::kChunkRead);
+  kill_point(service.env(), kill_points::kChunkRead);
   timed.sent(chunk.bytes.size());
   co_return reply_with(std::move(chunk), net::ChunkTokens());
 }
@@ -122,7 +122,7 @@ Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore&
   const std::size_t bytes_max = std::clamp<std::uint64_t>(request.length, 1, kChunkStoredMax);
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(key, bytes_max));
   CO_ASSIGN_OR_RETURN(Chunk chunk, co_await store.get(request.id, request.offset, request.length));
-  service.step(kill_points::kChunkRead);
+  kill_point(service.env(), kill_points::kChunkRead);
   if (grant.plain_size != 0) CO_RETURN_IF_ERROR(check_plain_size(grant, chunk.bytes));
   net::ChunkTokens tokens;
   if (token.level > 0 && chunk.bytes.size() == chunk.length) {

@@ -53,7 +53,6 @@ class ChunkService {
 
   const ChunkAccess& access() const { return access_; }
   CopyThrottle& throttle() { return throttle_; }
-  void step(std::string_view name) { kill_point(env_, name); }
   Env& env() { return env_; }
 
   // PutChunk, TouchChunk, SyncChunks, EraseChunk and ReadChunk.

@@ -1,9 +1,14 @@
-#include "node/server/service/compaction.h"
-
+// Puts what the write log of a file contains into its place. Changes go on meanwhile: those that were appended to the
+// log since the compaction began remain in it.
 #include <algorithm>
+#include <set>
 
 #include "base/log.h"
+#include "node/client/transfer/file_reader.h"
 #include "node/client/transfer/manifest_changes.h"
+#include "node/client/transfer/storer.h"
+#include "node/model/schema/patches.h"
+#include "node/server/service/background_job.h"
 #include "node/server/service/local_metadata_client.h"
 
 namespace vnetfs::node {
@@ -38,6 +43,29 @@ std::uint64_t log_fill(const WriteLog& log, const Inode& inode) {
   const std::uint64_t bytes_max = std::max(inode.size / 2, kLogBytesMin);
   return std::max((inode.manifest->size - log.base) / (bytes_max / 100), 100 * log.entries() / kLogEntriesMax);
 }
+
+class FileService::Compaction final : public BackgroundJob {
+ public:
+  using BackgroundJob::BackgroundJob;
+
+ private:
+  // A state of a file whose log is not empty.
+  struct Logged {
+    OpenedFile file;
+    Patches patches;
+  };
+  class Rewrite;
+
+  Task<Status> work() override;
+  // `stale` when the file has no such log.
+  Task<Result<Logged>> read_logged();
+  // Returns when the log is half full or old, when the file is not being changed any more, or when a change waits.
+  Task<Status> wait_until_due();
+  Task<Status> compact();
+  // `base` has the content of `compacted`. Commits it with the rest of the present log.
+  Task<Status> commit_with_rest(const Logged& compacted, const chunker::Manifest& base, UploadRun& run);
+  Task<Status> try_commit(const Logged& compacted, const chunker::Manifest& base, UploadRun& run);
+};
 
 // Makes a manifest without a log that has the content of a file. It refers to the file's chunks, except in blocks that
 // it writes anew.

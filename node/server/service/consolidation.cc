@@ -1,6 +1,9 @@
-#include "node/server/service/consolidation.h"
-
+// Replaces the uploads that refer to the chunks of a file by a single one: changes of a file in chunks add uploads to
+// its inode, unless they continue a series, and their number is limited. This visits all chunks of the file.
 #include "node/client/transfer/storer.h"
+#include "node/server/service/background_job.h"
+
+#include <set>
 
 namespace vnetfs::node {
 
@@ -14,13 +17,24 @@ constexpr Duration kTryAgain = milliseconds(100);
 
 }  // namespace
 
+class FileService::Consolidation final : public BackgroundJob {
+ public:
+  using BackgroundJob::BackgroundJob;
+
+ private:
+  Task<Status> work() override;
+  Task<Status> consolidate(const OpenedUpload& upload);
+  // Adds a reference of the upload to each chunk that has none.
+  Task<Status> refer(chunker::Manifest manifest, const OpenedUpload& upload);
+  Task<Status> commit_under(OpenedFile file, UploadKey upload);
+
+  std::set<ChunkId> referred_;  // nodes of an earlier manifest, below which the upload refers to everything
+  Instant renewed_{};
+};
+
 Task<Status> FileService::Consolidation::refer(chunker::Manifest manifest, const OpenedUpload& upload) {
-  FileService* service = &service_;
-  const OpenedUpload* to = &upload;
-  Instant* renewed = &renewed_;
-  ManifestWalk walk(service_.env_, service_.edited_nodes_, [service, to, renewed](ChunkId chunk) {
-    return service->refer_to_copied(chunk, to, renewed, kStepTimeout);
-  });
+  ManifestWalk walk(service_.env_, service_.edited_nodes_,
+                    [&](ChunkId chunk) { return service_.refer_to_copied(chunk, upload, renewed_, kStepTimeout); });
   walk.skip(referred_);
   CO_RETURN_IF_ERROR(co_await walk.run(manifest));
   if (walk.missing() > 0) co_return Code::not_found;

@@ -1,7 +1,6 @@
 // Copying files by reference.
 #include "base/backoff.h"
 #include "node/client/transfer/storer.h"
-#include "node/model/protocol/refer_time.h"
 #include "node/model/schema/content_attributes.h"
 #include "node/model/schema/patches.h"
 #include "node/server/namespace/snapshots.h"
@@ -12,14 +11,10 @@ namespace vnetfs::node {
 
 // References a chunk of a file that is being copied. Renews the upload from time to time, so that the garbage collector
 // does not abort it.
-Task<Status> FileService::refer_to_copied(ChunkId chunk, const OpenedUpload* upload, Instant* renewed,
+Task<Status> FileService::refer_to_copied(ChunkId chunk, const OpenedUpload& upload, Instant& renewed,
                                           Duration timeout) {
-  if (env_.now() - *renewed > kRenewUploadEvery) {
-    *renewed = env_.now();
-    Status heard = co_await chunks_.renew_upload(upload->upload, timeout);
-    if (heard.is(Code::expired) || heard.is(Code::cancelled)) co_return heard;
-  }
-  co_return co_await chunks_.add_reference(chunk, upload->upload, upload->policy.replicas, Id(), timeout);
+  CO_RETURN_IF_ERROR(co_await chunks_.renew_if_due(upload.upload, renewed, timeout));
+  co_return co_await chunks_.add_reference(chunk, upload.upload, upload.policy.replicas, Id(), timeout);
 }
 
 Task<Result<FileService::CopySource>> FileService::read_to_copy(const Caller& caller, std::string path,
@@ -47,12 +42,8 @@ Task<Result<FileService::CopySource>> FileService::read_to_copy(const Caller& ca
   if (source.inode.type != FileType::regular) co_return Error(Code::invalid_argument, "not a regular file");
   // It has been given a content record since.
   if (!small.ok() && source.inode.uses_content_record()) co_return Code::stale;
-  if (place.snapshot) co_return source;
-  CopiedFile& copied = source.copied.emplace();
-  copied.directory = at.directory.id;
-  copied.name = std::move(at.name);
-  copied.inode = source.inode.id;
-  copied.version = source.inode.version;
+  if (!place.snapshot)
+    source.copied = CopiedFile{at.directory.id, std::move(at.name), source.inode.id, source.inode.version};
   co_return source;
 }
 
@@ -61,11 +52,7 @@ Task<Result<chunker::Manifest>> FileService::upload_copied(const OpenedUpload& u
                                                            Duration timeout) {
   if (source.inode.manifest) {
     Instant renewed = env_.now();
-    const OpenedUpload* to_copy = &upload;
-    Instant* last = &renewed;
-    ManifestWalk walk(env_, nodes_, [this, to_copy, last, timeout](ChunkId chunk) {
-      return refer_to_copied(chunk, to_copy, last, timeout);
-    });
+    ManifestWalk walk(env_, nodes_, [&](ChunkId chunk) { return refer_to_copied(chunk, upload, renewed, timeout); });
     Status referred = co_await walk.run(*source.inode.manifest);
     if (referred.is(Code::not_found) || (referred.ok() && walk.missing() > 0))
       co_return Error(Code::stale, "the source was replaced during the copy");
@@ -115,16 +102,13 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
   auto manifest = co_await upload_copied(upload, source, change.timeout);
   Result<Inode> copied = Code::internal;
   if (manifest.ok()) {
-    NewContent content;
-    content.size = manifest->size;
-    content.etag = manifest->etag;
-    content.manifest = std::move(*manifest);
+    NewContent content = NewContent::in_chunks(std::move(*manifest), upload.upload);
     if (source.inode.patched) {
       content.size = source.inode.size;
       content.etag = source.inode.etag;
       content.patches = std::move(source.content);
     }
-    content.upload = upload.upload;
+
     content.copied = std::move(source.copied);
     copied = co_await commit_content(caller, std::move(to), std::move(content), std::move(attributes), change);
     if (copied.ok() || copied.is(Code::outcome_unknown)) co_return copied;

@@ -72,11 +72,7 @@ Task<Result<NewContent>> FileService::Edit::apply_in_chunks(OpenedFile file, Pat
     CO_RETURN_IF_ERROR(co_await run->add_nodes(std::move(nodes)));
   }
   if (run_) CO_RETURN_IF_ERROR(co_await run_->finish());
-  NewContent content;
-  content.manifest = changes.manifest();
-  content.size = content.manifest->size;
-  content.etag = content.manifest->etag;
-  content.upload = order_.upload;
+  NewContent content = NewContent::in_chunks(changes.manifest(), request_.upload);
   if (run_) content.upload = run_->opened().upload;
   content.keeps_uploads = edits;
   co_return content;
@@ -161,7 +157,7 @@ Task<Status> FileService::Edit::resize(ManifestChanges& changes, std::uint64_t s
 Task<Status> FileService::Edit::change_manifest(ManifestChanges& changes, std::uint64_t size) {
   CO_RETURN_IF_ERROR(co_await find_new_extents());
   CO_RETURN_IF_ERROR(co_await resize(changes, size));
-  for (const FileRange& hole : order_.holes) {
+  for (const FileRange& hole : request_.holes) {
     const std::uint64_t end = end_of_hole(hole, size);
     if (end <= hole.offset) continue;
     Extents punched(1, chunker::Extent::hole(end - hole.offset));
@@ -178,10 +174,10 @@ Task<Status> FileService::Edit::change_manifest(ManifestChanges& changes, std::u
 Task<Result<UploadRun*>> FileService::Edit::uploading() {
   if (run_) co_return run_.get();
   OpenedUpload opened;
-  if (order_.upload) {
-    CO_ASSIGN_OR_RETURN(Upload upload_record, co_await service_.chunks_.open_upload_record(*order_.upload, left()));
+  if (request_.upload) {
+    CO_ASSIGN_OR_RETURN(Upload upload_record, co_await service_.chunks_.open_upload_record(*request_.upload, left()));
     CO_ASSIGN_OR_RETURN(opened.policy, co_await policy_in(service_.names().tree(), target_.directory.id, left()));
-    opened.upload = *order_.upload;
+    opened.upload = *request_.upload;
     opened.policy.replicas = upload_record.replicas;
     opened.copies_min = upload_record.copies_min;
   } else {
@@ -196,7 +192,7 @@ Task<Result<UploadRun*>> FileService::Edit::uploading() {
 
 void FileService::Edit::release_memory() {
   // The extents of bytes in the request are few.
-  if (order_.manifest) new_extents_.reset();
+  if (request_.manifest) new_extents_.reset();
   extents_bytes_ = blocks_bytes_ = 0;
   memory_.release();
 }
@@ -205,19 +201,19 @@ void FileService::Edit::release_memory() {
 Task<Status> FileService::Edit::find_new_extents() {
   if (new_extents_) co_return Status();
   Extents extents;
-  if (!order_.bytes.empty()) {
+  if (!request_.bytes.empty()) {
     CO_ASSIGN_OR_RETURN(UploadRun * run, co_await uploading());
     MemorySource nothing((ByteView()));
     const std::uint64_t offset = ranges_.size() == 1 ? ranges_.front().offset : 0;
-    CO_RETURN_IF_ERROR(co_await run->add_stream(order_.bytes, 0, nothing, offset, &extents, nullptr));
+    CO_RETURN_IF_ERROR(co_await run->add_stream(request_.bytes, 0, nothing, offset, &extents, nullptr));
   }
-  if (order_.manifest) {
+  if (request_.manifest) {
     if (!manifest_checked_)
-      CO_RETURN_IF_ERROR(co_await service_.check_manifest(caller_, *order_.manifest, *order_.upload, left()));
+      CO_RETURN_IF_ERROR(co_await service_.check_manifest(caller_, *request_.manifest, *request_.upload, left()));
     manifest_checked_ = true;
-    chunker::ManifestReader reader(service_.edited_nodes_, *order_.manifest);
-    for (std::uint64_t at = 0; at < order_.manifest->size;) {
-      const std::uint64_t rest = order_.manifest->size - at;
+    chunker::ManifestReader reader(service_.edited_nodes_, *request_.manifest);
+    for (std::uint64_t at = 0; at < request_.manifest->size;) {
+      const std::uint64_t rest = request_.manifest->size - at;
       CO_ASSIGN_OR_RETURN(chunker::ExtentLookup found, co_await reader.find(at, rest, kExtentsPerStep));
       extents_bytes_ = (extents.size() + found.extents.size()) * kExtentMemory;
       CO_RETURN_IF_ERROR(memory_.resize(extents_bytes_ + blocks_bytes_));

@@ -2,10 +2,10 @@
 // condition that this content is still there. If it is not, the change is applied again, without sending data again.
 #include <algorithm>
 
+#include "base/backoff.h"
 #include "base/hash.h"
 #include "node/client/transfer/file_reader.h"
 #include "node/model/protocol/kill_points.h"
-#include "node/server/namespace/hide_content.h"
 #include "node/server/service/background_job.h"
 #include "node/server/service/file_edit.h"
 
@@ -13,7 +13,7 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr Duration kBackoffMax = milliseconds(50);
+constexpr Duration kBackoffMax = milliseconds(35);
 // Changes up to this size are collected beside the inode until there are enough for a chunk.
 constexpr std::size_t kPatchMax = 32 * kKiB;
 // How many small changes are committed together.
@@ -54,27 +54,23 @@ Status check_editable(const Precondition& only_if, const Inode& inode) {
 
 }  // namespace
 
-FileService::Edit::Edit(FileService& service, Caller caller, std::string path, EditRequest order, Change change)
+FileService::Edit::Edit(FileService& service, Caller caller, std::string path, EditRequest request, Change change)
     : service_(service),
       env_(service.env_),
       tree_(service.names_.tree()),
       files_(service, caller, true),
       caller_(std::move(caller)),
       path_(std::move(path)),
-      order_(std::move(order)),
+      request_(std::move(request)),
       change_(std::move(change)),
       deadline_(env_.now() + change_.timeout),
       memory_(service.edit_memory_, caller_.key, caller_.rights && caller_.rights->administrator()) {
-  const bool little = !order_.manifest && !order_.bytes.empty() && order_.bytes.size() <= kPatchMax;
-  const bool simple = !order_.size && order_.holes.empty() && !change_.only_if.any();
+  const bool little = !request_.manifest && !request_.bytes.empty() && request_.bytes.size() <= kPatchMax;
+  const bool simple = !request_.size && request_.holes.empty() && !change_.only_if.any();
   // A repeated request may have been executed already.
   if (!little || !simple || !change_.operation || change_.is_retry) return;
-  small_ = std::make_shared<SmallEdit>();
-  small_->ranges = order_.ranges;
-  small_->append = order_.append;
-  small_->size_min = order_.size_min;
-  small_->bytes = order_.bytes;
-  small_->operation = *change_.operation;
+  small_ = std::make_shared<SmallEdit>(
+      SmallEdit{request_.ranges, request_.append, request_.size_min, request_.bytes, *change_.operation});
 }
 
 class FileService::Edit::Offer {
@@ -99,13 +95,8 @@ class FileService::Edit::Offer {
 };
 
 Task<Result<Inode>> FileService::Edit::run() {
-  auto stored = co_await repeat();
-  if (stored.ok()) hide_content(caller_, target_.path, *stored);
-  co_return stored;
-}
-
-Task<Result<Inode>> FileService::Edit::repeat() {
-  for (unsigned tries = 0;; ++tries) {
+  Backoff backoff(env_, deadline_, milliseconds(1), kBackoffMax);
+  while (true) {
     auto stored = co_await attempt();
     release_memory();
     const Wait waits = std::exchange(waits_, Wait::nothing);
@@ -119,11 +110,12 @@ Task<Result<Inode>> FileService::Edit::repeat() {
       continue;
     }
     if (!stored.ok()) co_return stored.error();
-    if (*stored) co_return std::move(**stored);
-    if (env_.now() >= deadline_) co_return Error(Code::busy, "too many concurrent changes of the same file");
-    const Duration limit = std::min<Duration>(kBackoffMax, milliseconds(1) * (1 << std::min(tries, 6u)));
-    const Duration wait(static_cast<Duration::rep>(env_.random().below(static_cast<std::uint64_t>(limit.count()))));
-    CO_RETURN_IF_ERROR(co_await sleep_for(env_, wait));
+    if (*stored) {
+      caller_.hide_content(target_.path, **stored);
+      co_return std::move(**stored);
+    }
+    if (backoff.expired()) co_return Error(Code::busy, "too many concurrent changes of the same file");
+    CO_RETURN_IF_ERROR(co_await backoff.pause());
   }
 }
 
@@ -131,7 +123,7 @@ Task<void> FileService::Edit::stop(bool committed) {
   co_await stop_series(committed);
   if (!run_) co_return;
   co_await run_->stop();
-  if (!committed && !order_.upload) (void)(co_await files_.abort_upload(run_->opened().upload, kAbortTimeout)).ok();
+  if (!committed && !request_.upload) (void)(co_await files_.abort_upload(run_->opened().upload, kAbortTimeout)).ok();
 }
 
 Task<FileService::Edit::Attempt> FileService::Edit::attempt() {
@@ -168,31 +160,19 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt() {
 }
 
 Task<Result<std::optional<OpenedFile>>> FileService::Edit::read(Resolved at) {
-  std::optional<OpenedFile> file;
   if (at.slot && at.slot->entry.inode && at.slot->entry.inode->uses_content_record()) {
     auto small =
         co_await tree_.read_small(target_.directory.id, target_.name, left(), std::exchange(at.slot, std::nullopt));
-    if (small.ok()) {
-      file.emplace();
-      file->inode = std::move(small->inode);
-      file->content = std::move(small->bytes);
-      co_return file;
-    }
+    if (small.ok()) co_return OpenedFile{std::move(small->inode), std::move(small->bytes)};
   }
   while (true) {
     auto inode = co_await tree_.lookup(target_.directory.id, target_.name, left(), std::exchange(at.slot, std::nullopt),
                                        at.file);
     if (inode.is(Code::not_found)) co_return std::nullopt;
     if (!inode.ok()) co_return inode.error();
-    file.emplace();
-    file->inode = std::move(*inode);
-    if (!file->inode.uses_content_record()) co_return file;
+    if (!inode->uses_content_record()) co_return OpenedFile{.inode = std::move(*inode)};
     auto small = co_await tree_.read_small(target_.directory.id, target_.name, left(), std::nullopt, at.file);
-    if (small.ok()) {
-      file->inode = std::move(small->inode);
-      file->content = std::move(small->bytes);
-      co_return file;
-    }
+    if (small.ok()) co_return OpenedFile{std::move(small->inode), std::move(small->bytes)};
     // It has no content record any more, or was removed: look again.
     if (!small.is(Code::stale) && !small.is(Code::not_found)) co_return small.error();
   }
@@ -216,9 +196,9 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
     now.only_if.etag = inode.etag;
     now.only_if.inode = inode.id;
   } else {
-    if (!order_.create || only_if.version || only_if.etag || only_if.inode) co_return Code::not_found;
+    if (!request_.create || only_if.version || only_if.etag || only_if.inode) co_return Code::not_found;
     now.only_if.absent = true;
-    attributes = *order_.create;
+    attributes = *request_.create;
     caller_.own(attributes);
     file.emplace();
     file->content.emplace();
@@ -243,7 +223,7 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
   }
   kill_point(env_, kill_points::kCommitting);
   auto stored = co_await tree_.put(target_, *content, std::move(attributes), std::move(now));
-  // A quota may have room for this change, but not for the others.
+  // A quota may allow this change, but not the others.
   if ((stored.is(Code::stale) || stored.is(Code::no_space)) && !steps_.empty()) {
     alone_ = true;
     co_return std::nullopt;
@@ -269,28 +249,28 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
 
 Task<Result<NewContent>> FileService::Edit::apply(OpenedFile file) {
   const std::uint64_t old_size = file.inode.size;
-  const std::uint64_t size = std::max(order_.size.value_or(old_size), order_.size_min);
+  const std::uint64_t size = std::max(request_.size.value_or(old_size), request_.size_min);
   others_.clear();
   steps_.clear();
   logged_ = false;
-  ranges_ = order_.ranges;
-  std::uint64_t end = place_ranges(ranges_, order_.append, size);
+  ranges_ = request_.ranges;
+  std::uint64_t end = place_ranges(ranges_, request_.append, size);
   if (end > chunker::kFileSizeMax) co_return Error(Code::too_large, "the file would exceed the maximum file size");
   CO_ASSIGN_OR_RETURN(const std::uint32_t small_max,
                       co_await service_.inline_limits().max(target_.directory.id, target_.name, left()));
   // A file in chunks becomes a small one only when it is truncated.
-  const bool small = end <= small_max && !order_.manifest && (!file.inode.manifest || end < old_size);
+  const bool small = end <= small_max && !request_.manifest && (!file.inode.manifest || end < old_size);
   if (small) co_return co_await apply_small(std::move(file), size, end);
   Patches patches;
   if (file.inode.patched) {
     CO_ASSIGN_OR_RETURN(patches, Patches::decode(*file.content));
   }
-  const bool writes_little = !order_.manifest && !order_.bytes.empty() && order_.bytes.size() <= kPatchMax;
+  const bool writes_little = !request_.manifest && !request_.bytes.empty() && request_.bytes.size() <= kPatchMax;
   const bool collected =
-      writes_little && file.inode.manifest && small_max > 0 && order_.holes.empty() && size >= old_size;
+      writes_little && file.inode.manifest && small_max > 0 && request_.holes.empty() && size >= old_size;
   const bool early = collected && service_.options_.holders && env_.buggify("edit: append to the write log");
   if (collected) {
-    write_into(patches, ranges_, order_.bytes);
+    write_into(patches, ranges_, request_.bytes);
     if (small_ && !alone_) end = take_others(file.inode, patches, end);
     if (patches.encoded_size() <= kPatchesMax && !early) co_return apply_patches(std::move(file), patches, end);
   }
@@ -308,7 +288,7 @@ Task<Result<NewContent>> FileService::Edit::apply(OpenedFile file) {
 NewContent FileService::Edit::apply_patches(OpenedFile file, const Patches& patches, std::uint64_t end) const {
   NewContent content;
   content.size = end;
-  content.etag = steps_.empty() ? etag_after(file.inode.etag, ranges_, order_.bytes, end) : steps_.back().etag;
+  content.etag = steps_.empty() ? etag_after(file.inode.etag, ranges_, request_.bytes, end) : steps_.back().etag;
   content.manifest = std::move(file.inode.manifest);
   content.patches = patches.encode();
   content.keeps_uploads = true;
@@ -316,7 +296,7 @@ NewContent FileService::Edit::apply_patches(OpenedFile file, const Patches& patc
 }
 
 std::uint64_t FileService::Edit::take_others(const Inode& inode, Patches& patches, std::uint64_t end) {
-  steps_.push_back({&target_, small_->operation, end, etag_after(inode.etag, ranges_, order_.bytes, end)});
+  steps_.push_back({&target_, small_->operation, end, etag_after(inode.etag, ranges_, request_.bytes, end)});
   std::size_t bytes = 0, range_count = 0;
   for (const std::shared_ptr<SmallEdit>& other :
        service_.small_edits_.at(NameInDirectory(target_.directory.id, target_.name))) {
@@ -364,10 +344,10 @@ Task<Result<NewContent>> FileService::Edit::apply_small(OpenedFile file, std::ui
     bytes = to_vector(kept.view());
   }
   bytes.resize(size);
-  for (const FileRange& hole : order_.holes)
+  for (const FileRange& hole : request_.holes)
     for (std::uint64_t at = hole.offset; at < end_of_hole(hole, size); ++at) bytes[at] = 0;
   bytes.resize(end);
-  ByteView rest(order_.bytes);
+  ByteView rest(request_.bytes);
   for (const FileRange& range : ranges_) {
     std::copy_n(rest.begin(), range.length, bytes.begin() + static_cast<std::ptrdiff_t>(range.offset));
     rest = rest.subspan(range.length);
@@ -375,9 +355,9 @@ Task<Result<NewContent>> FileService::Edit::apply_small(OpenedFile file, std::ui
   co_return NewContent::of(std::move(bytes));
 }
 
-Task<Result<Inode>> FileService::edit(Caller caller, std::string path, EditRequest order, Change change) {
-  CO_RETURN_IF_ERROR(validate(order));
-  Edit edit(*this, std::move(caller), std::move(path), std::move(order), std::move(change));
+Task<Result<Inode>> FileService::edit(Caller caller, std::string path, EditRequest request, Change change) {
+  CO_RETURN_IF_ERROR(validate(request));
+  Edit edit(*this, std::move(caller), std::move(path), std::move(request), std::move(change));
   auto stored = co_await edit.run();
   co_await edit.stop(stored.ok() || stored.is(Code::outcome_unknown));
   co_return stored;

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "node/model/schema/upload_series.h"
-#include "node/server/service/compaction.h"
+#include "node/server/service/background_job.h"
 #include "node/server/service/file_edit.h"
 
 namespace vnetfs::node {
@@ -98,7 +98,7 @@ Task<Status> FileService::Edit::log_change(LogAppend& append, UploadRun& run, st
   CO_RETURN_IF_ERROR(co_await append.store_bytes(run));
   CO_RETURN_IF_ERROR(co_await find_new_extents());
   if (size < old_size) append.add_entry(size, old_size - size, true);
-  for (const FileRange& hole : order_.holes)
+  for (const FileRange& hole : request_.holes)
     if (hole.offset < size) append.add_entry(hole.offset, end_of_hole(hole, size) - hole.offset, true);
   for (const FileRange& range : ranges_) append.add_entry(range.offset, range.length, false);
   append.extents.insert(append.extents.end(), new_extents_->begin(), new_extents_->end());

@@ -32,7 +32,7 @@ struct FileService::SmallEdit {
 
 class FileService::Edit {
  public:
-  Edit(FileService& service, Caller caller, std::string path, EditRequest order, Change change);
+  Edit(FileService& service, Caller caller, std::string path, EditRequest request, Change change);
 
   // Without what identifies the content, unless the caller may read the file.
   Task<Result<Inode>> run();
@@ -48,7 +48,7 @@ class FileService::Edit {
   struct LogAppend;
   // What an attempt has to wait for.
   enum class Wait { nothing, consolidation, compaction };
-  Task<Result<Inode>> repeat();
+
   Task<Attempt> attempt();
   Task<Attempt> attempt_at(Resolved at);
   Task<Result<std::optional<OpenedFile>>> read(Resolved at);
@@ -90,7 +90,7 @@ class FileService::Edit {
   LocalMetadataClient files_;
   const Caller caller_;
   const std::string path_;
-  EditRequest order_;
+  EditRequest request_;
   const Change change_;
   const Instant deadline_;
   ChangeTarget target_;            // where the file was found

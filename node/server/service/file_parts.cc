@@ -1,10 +1,10 @@
-#include "node/server/service/file_parts.h"
+// Chunks of which only a part belongs to a file. Clients that may not read everything get that part from a member.
 
-#include <deque>
-
+#include "base/lru_cache.h"
 #include "chunker/form.h"
 #include "net/channel.h"
 #include "node/client/transfer/file_extents.h"
+#include "node/server/service/handlers.h"
 #include "node/server/service/record_locator.h"
 #include "node/server/service/response_memory.h"
 
@@ -25,29 +25,21 @@ class LoggedLayouts {
     CO_ASSIGN_OR_RETURN(FileLayout layout, decode<FileLayout>(encoded));
     if (!layout.log) co_return std::make_shared<const FileLayout>(std::move(layout));
     const Id id = FileLayout::id_of(encoded);
-    if (Layout known = find(id)) co_return known;
+    if (const Layout* known = cache_.find(id)) co_return *known;
     // One index at a time for each key, so that its requests do not delay those of others.
     CO_ASSIGN_OR_RETURN(const auto permit, co_await loading_.reserve(access_key, ResponseMemory::kKeyBytesMax));
-    if (Layout known = find(id)) co_return known;
+    if (const Layout* known = cache_.find(id)) co_return *known;
     FileExtents extents(service_.env().loop(), reader, service_.cached_nodes(), layout.manifest, layout.log);
     CO_ASSIGN_OR_RETURN(const LogIndex* index, co_await extents.index());
-    if (kept_.size() == kKeptMax) kept_.pop_back();
-    kept_.emplace_front(id, std::make_shared<const FileLayout>(layout.without_log(*index)));
-    co_return kept_.front().second;
+    co_return cache_.put(id, std::make_shared<const FileLayout>(layout.without_log(*index)));
   }
 
  private:
-  static constexpr std::size_t kKeptMax = 8;  // of a few MiB at most
-
-  Layout find(const Id& id) const {
-    for (const auto& [known, layout] : kept_)
-      if (known == id) return layout;
-    return nullptr;
-  }
+  static constexpr std::size_t kCachedMax = 8;  // of a few MiB at most
 
   FileService& service_;
   ResponseMemory loading_;
-  std::deque<std::pair<Id, Layout>> kept_;
+  LruCache<Id, Layout> cache_{kCachedMax};
 };
 
 // The extent that contains the whole range.
@@ -92,12 +84,11 @@ Task<Result<net::Reply<net::ReadFilePart>>> read_file_part(FileService& service,
 }  // namespace
 
 void serve_file_parts(net::Dispatcher& dispatcher, FileService& service) {
-  FileService* self = &service;
   auto memory = std::make_shared<ResponseMemory>(service.env().loop());
   auto layouts = std::make_shared<LoggedLayouts>(service);
   dispatcher.on<net::ReadFilePart>(
-      [self, memory, layouts](net::RequestContext context, net::ReadFilePartRequest request) {
-        return read_file_part(*self, *memory, *layouts, std::move(context), std::move(request));
+      [&service, memory, layouts](net::RequestContext context, net::ReadFilePartRequest request) {
+        return read_file_part(service, *memory, *layouts, std::move(context), std::move(request));
       });
 }
 

@@ -6,9 +6,7 @@
 #include "base/hash.h"
 #include "node/model/protocol/kill_points.h"
 #include "node/server/namespace/snapshots.h"
-#include "node/server/service/file_parts.h"
 #include "node/server/service/handlers.h"
-#include "node/server/service/manifest_check.h"
 
 namespace vnetfs::node {
 
@@ -91,21 +89,15 @@ Task<void> FileService::work() {
   while (true) {
     auto next = co_await follow_ups_.pop();
     if (!next.ok()) co_return;
-    (void)(co_await with_timeout<bool>(env_, options_.follow_up_timeout, complete(std::move(*next)))).ok();
+    (void)(co_await with_timeout<void>(env_, options_.follow_up_timeout, complete(std::move(*next)))).ok();
   }
 }
 
-Task<Result<bool>> FileService::complete(FollowUp work) {
-  Status done;
-  if (auto* upload = std::get_if<UploadKey>(&work)) {
-    kill_point(env_, kill_points::kConfirming);
-    done = co_await chunks_.confirm(*upload, edited_nodes_, options_.follow_up_timeout);
-  } else {
-    dht::Key key = std::get<dht::Key>(work);
-    done = co_await chunks_.process_release(std::move(key), edited_nodes_, options_.follow_up_timeout);
-  }
-  if (!done.ok()) co_return done.error();
-  co_return true;
+Task<Status> FileService::complete(FollowUp work) {
+  if (auto* release = std::get_if<dht::Key>(&work))
+    return chunks_.process_release(std::move(*release), edited_nodes_, options_.follow_up_timeout);
+  kill_point(env_, kill_points::kConfirming);
+  return chunks_.confirm(std::get<UploadKey>(work), edited_nodes_, options_.follow_up_timeout);
 }
 
 Task<Result<OpenedFile>> FileService::open(Caller caller, std::string path, FollowSymlinks follow_link, bool content,
@@ -189,36 +181,20 @@ Task<Result<OpenedUpload>> FileService::open_upload(Caller caller, std::string p
   co_return opened;
 }
 
-Task<Status> FileService::check_manifest(const Caller& caller, chunker::Manifest manifest, UploadKey upload,
-                                         Duration timeout) {
-  const Path everything;
-  if (caller.may(Permission::read, everything)) co_return Status();
-  co_return co_await check_stored(env_, chunks_, edited_nodes_, std::move(manifest), upload, timeout);
-}
-
-Task<Result<std::optional<Inode>>> FileService::executed(const Caller& caller, std::string path, const Change& change) {
-  if (!change.is_retry) co_return std::nullopt;
-  CO_ASSIGN_OR_RETURN(Resolved at,
-                      co_await names_.resolve_file(caller, std::move(path), FollowSymlinks::yes, change.timeout));
-  co_return co_await names_.tree().result_of(at.directory.id, at.name, change);
-}
-
-Task<Result<Inode>> FileService::commit(Caller caller, std::string path, CommitRequest order, Change change) {
-  Status checked = co_await check_manifest(caller, order.manifest, order.upload, change.timeout);
-  if (checked.is(Code::permission_denied)) {
+Task<Result<Inode>> FileService::commit(Caller caller, std::string path, CommitRequest request, Change change) {
+  Status checked = co_await check_manifest(caller, request.manifest, request.upload, change.timeout);
+  if (checked.is(Code::permission_denied) && change.is_retry) {
     // The file may have been stored by this change, and replaced since: then the references are gone.
-    CO_ASSIGN_OR_RETURN(std::optional<Inode> stored, co_await executed(caller, std::move(path), change));
+    CO_ASSIGN_OR_RETURN(Resolved at, co_await names_.resolve_file(caller, path, FollowSymlinks::yes, change.timeout));
+    CO_ASSIGN_OR_RETURN(std::optional<Inode> stored,
+                        co_await names_.tree().result_of(at.directory.id, at.name, change));
     if (stored) co_return std::move(*stored);
   }
   CO_RETURN_IF_ERROR(std::move(checked));
-  NewContent content;
-  content.size = order.manifest.size;
-  content.etag = order.manifest.etag;
-  content.manifest = std::move(order.manifest);
-  content.upload = order.upload;
-  content.keeps_uploads = order.keeps_uploads;
-  co_return co_await commit_content(std::move(caller), std::move(path), std::move(content), std::move(order.attributes),
-                                    std::move(change));
+  NewContent content = NewContent::in_chunks(std::move(request.manifest), request.upload);
+  content.keeps_uploads = request.keeps_uploads;
+  co_return co_await commit_content(std::move(caller), std::move(path), std::move(content),
+                                    std::move(request.attributes), std::move(change));
 }
 
 Task<Result<Inode>> FileService::commit_content(Caller caller, std::string path, NewContent content,

@@ -51,6 +51,7 @@ class FileService {
                                              Duration timeout);
   // A page of everything below a directory (node/server/namespace/tree_listing.h), also in snapshots.
   Task<Result<TreePage>> list_tree(Caller caller, std::string path, TreeQuery query, Duration timeout);
+  bool may_be_snapshot(const std::string& path) const;
   // Creates a snapshot if the path is that of one, as a new directory; otherwise returns nothing.
   Task<Result<std::optional<Inode>>> make_snapshot(Caller caller, std::string path, const Change& change);
   // Deletes a snapshot if the path is that of one; otherwise returns false. `directory`: as a directory.
@@ -65,9 +66,9 @@ class FileService {
   Task<Result<OpenedUpload>> open_upload(Caller caller, std::string path, std::uint8_t replicas, Duration timeout);
   // `permission_denied` when the manifest names chunks that were not stored with the upload, unless the caller may read
   // everything anyway.
-  Task<Result<Inode>> commit(Caller caller, std::string path, CommitRequest order, Change change);
+  Task<Result<Inode>> commit(Caller caller, std::string path, CommitRequest request, Change change);
   // Changes a part of the file's content, as of the moment of the commit.
-  Task<Result<Inode>> edit(Caller caller, std::string path, EditRequest order, Change change);
+  Task<Result<Inode>> edit(Caller caller, std::string path, EditRequest request, Change change);
   // The partition key of the name's entry. Requires read permission.
   Task<Result<net::LocateFileResponse>> locate(Caller caller, std::string path, Duration timeout);
   // Copies a file by reference, without transferring its data. The target gets the content that the source has at that
@@ -92,16 +93,12 @@ class FileService {
  private:
   // Where a path is read: among the present names, or in a snapshot.
   struct ReadAt {
-    ReadAt();
-    ReadAt(ReadAt&&) noexcept;
-    ReadAt& operator=(ReadAt&&) noexcept;
-    ~ReadAt();
     Namespace* names = nullptr;
     std::string path;
-    std::unique_ptr<SnapshotView> snapshot;
-    std::optional<Id> list_of;  // the path is the list of the snapshots of this directory
+    std::shared_ptr<SnapshotView> snapshot;  // shared, so that the type may be incomplete
+    std::optional<Id> list_of;               // the path is the list of the snapshots of this directory
   };
-  bool may_be_snapshot(const std::string& path) const;
+
   Task<Result<ReadAt>> read_at(Caller caller, std::string path, Duration timeout);
   Task<Result<DetailedListing>> list_snapshots(Id directory, std::string after, std::size_t max, Duration timeout);
   Task<Result<OpenedFile>> open_snapshot_path(Caller caller, std::string path, FollowSymlinks follow, bool content,
@@ -118,8 +115,6 @@ class FileService {
   using NameInDirectory = FileMutexes::Name;
   bool is_durable(const Id& partition_key, std::size_t copies) const;
   Task<Status> check_manifest(const Caller& caller, chunker::Manifest manifest, UploadKey upload, Duration timeout);
-  // The result of a change that was executed before, if it was.
-  Task<Result<std::optional<Inode>>> executed(const Caller& caller, std::string path, const Change& change);
   Task<Result<Inode>> commit_content(Caller caller, std::string path, NewContent content, Attributes attributes,
                                      Change change);
   struct CopySource {
@@ -147,8 +142,8 @@ class FileService {
   using FollowUp = std::variant<UploadKey, dht::Key>;
   void follow(FollowUp work);
   Task<void> work();
-  Task<Result<bool>> complete(FollowUp work);
-  Task<Status> refer_to_copied(ChunkId chunk, const OpenedUpload* upload, Instant* renewed, Duration timeout);
+  Task<Status> complete(FollowUp work);
+  Task<Status> refer_to_copied(ChunkId chunk, const OpenedUpload& upload, Instant& renewed, Duration timeout);
 
   Env& env_;
   Namespace& names_;
@@ -157,7 +152,7 @@ class FileService {
   const FileServiceOptions options_;
   InlineLimits inline_limits_;
   CopyRecorder copies_;
-  // Small changes that wait for their turn, by file: whichever comes first commits the others, too.
+  // Small changes that wait for the mutex, by file: whichever comes first commits the others, too.
   std::map<NameInDirectory, std::vector<std::shared_ptr<SmallEdit>>> small_edits_;
   CachedNodes edited_nodes_;  // manifest nodes of files that are being changed
   FileMutexes file_mutexes_;  // this member changes a file in one place at a time

@@ -4,6 +4,7 @@
 #include <functional>
 #include <optional>
 #include "net/channel.h"
+#include "node/model/protocol/chunk_read_messages.h"
 #include "node/server/service/file_service.h"
 
 namespace vnetfs::node {
@@ -11,6 +12,10 @@ namespace vnetfs::node {
 void serve_changes(net::Dispatcher& dispatcher, FileService& service);
 void serve_lookups(net::Dispatcher& dispatcher, FileService& service);
 void serve_uploads(net::Dispatcher& dispatcher, FileService& service);
+void serve_file_parts(net::Dispatcher& dispatcher, FileService& service);
+
+// `permission_denied` unless the valid token is known to open the whole chunk.
+Task<Status> check_whole(FileService& service, ChunkId chunk, net::ChunkToken token);
 
 // The leader of the partition with this key, if one is known.
 using LeaderOfKey = std::function<std::optional<NodeId>(const Id& partition_key)>;

@@ -79,14 +79,7 @@ Task<Result<TreePage>> serve_tree_listing(FileService& service, ResponseMemory& 
 
 Task<Result<net::LocateFileResponse>> locate_file(FileService& service, net::RequestContext context,
                                                   net::LocateFileRequest request) {
-  Caller caller = service.caller_of(context);
-  Duration timeout = time_left(service.env(), context);
-  co_return co_await service.locate(std::move(caller), std::move(request.path), timeout);
-}
-
-Result<std::string> path_of_name(const std::string& directory, const std::string& name) {
-  RETURN_IF_ERROR(check_name(name));
-  return directory == "/" ? "/" + name : directory + "/" + name;
+  return service.locate(service.caller_of(context), std::move(request.path), time_left(service.env(), context));
 }
 
 // One request for several files.
@@ -104,10 +97,10 @@ Task<void> read_next_small_files(FileService& service, SmallFilesRead& read) {
   while (!read.ended && read.next < read.request.names.size() && service.env().now() < read.deadline) {
     net::ReadSmallFile file;
     file.name = std::move(read.request.names[read.next++]);
-    auto path = path_of_name(read.request.directory, file.name);
-    if (!path.ok()) continue;
+    if (!check_name(file.name).ok()) continue;
+    std::string path = (read.request.directory == "/" ? "" : read.request.directory) + "/" + file.name;
     const Duration timeout = read.deadline - service.env().now();
-    auto small = co_await service.names().read_small(read.caller, std::move(*path), timeout);
+    auto small = co_await service.names().read_small(read.caller, std::move(path), timeout);
     if (small.is(Code::cancelled)) co_return;
     if (!small.ok() || small->inode.manifest) continue;
     file.inode = std::move(small->inode);

@@ -21,11 +21,6 @@ Status may_create(const Caller& caller) {
 
 }  // namespace
 
-FileService::ReadAt::ReadAt() = default;
-FileService::ReadAt::ReadAt(ReadAt&&) noexcept = default;
-FileService::ReadAt& FileService::ReadAt::operator=(ReadAt&&) noexcept = default;
-FileService::ReadAt::~ReadAt() = default;
-
 bool FileService::may_be_snapshot(const std::string& path) const {
   return options_.snapshots != nullptr && path.find(kSnapshotsName) != std::string::npos;
 }

@@ -5,7 +5,6 @@
 #include "node/model/access/may_write.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/protocol/upload_messages.h"
-#include "node/server/service/file_parts.h"
 #include "node/server/service/handlers.h"
 
 namespace vnetfs::node {
@@ -17,9 +16,8 @@ constexpr std::size_t kAddChunksMax = 1024;
 
 Task<Result<OpenedUpload>> serve_open_upload(FileService& service, net::RequestContext context,
                                              net::OpenUploadRequest request) {
-  Caller caller = service.caller_of(context);
-  Duration timeout = time_left(service.env(), context);
-  co_return co_await service.open_upload(std::move(caller), std::move(request.path), request.replicas, timeout);
+  const Duration timeout = time_left(service.env(), context);
+  return service.open_upload(service.caller_of(context), std::move(request.path), request.replicas, timeout);
 }
 
 Task<Status> serve_renew_upload(FileService& service, net::RequestContext context, net::UploadRequest request) {

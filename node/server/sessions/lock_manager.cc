@@ -42,8 +42,7 @@ LockManager::LockManager(Env& env, dht::Records& records, SessionRegistry& sessi
     : env_(env),
       records_(records),
       sessions_(sessions),
-      limit_("locks", of_key_max,
-             [this](Id file, Id session, Duration timeout) { return read_count(file, session, timeout); }) {}
+      limit_("locks", of_key_max, std::bind_front(&LockManager::read_count, this)) {}
 
 Task<Result<std::size_t>> LockManager::read_count(Id file, Id session, Duration timeout) {
   CO_ASSIGN_OR_RETURN(const Known known, co_await read(file, env_.now() + timeout));
@@ -238,9 +237,8 @@ Task<Status> LockManager::release_sessions(Id file, std::vector<Id> sessions, Du
 Task<Status> LockManager::wait_for_release(Id file, Duration limit) {
   WaitPoint point(env_.loop());
   auto entry = waiting_.emplace(file, &point);
-  WaitPoint* to_wake = &point;
-  const TimerId timer =
-      env_.clock().call_at(env_.now() + limit, UniqueFunction<void()>([to_wake] { to_wake->wake(); }));
+
+  const TimerId timer = env_.clock().call_at(env_.now() + limit, UniqueFunction<void()>([&point] { point.wake(); }));
   const bool woken = co_await point.wait();
   env_.clock().cancel(timer);
   waiting_.erase(entry);

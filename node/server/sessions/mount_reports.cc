@@ -17,8 +17,7 @@ constexpr Duration kExpiryPeriod = seconds(1);
 Task<Status> take_report(MountReports& reports, FileService& files, net::RequestContext context,
                          net::ReportMountRequest request) {
   const Caller caller = files.caller_of(context);
-  CO_RETURN_IF_ERROR(reports.add(caller.key, session_id(caller.key, request.session), std::move(request.activity)));
-  co_return Status();
+  co_return reports.add(caller.key, session_id(caller.key, request.session), std::move(request.activity));
 }
 
 Task<Result<net::ListMountReportsResponse>> list_reports(MountReports& reports, FileService& files,
@@ -61,10 +60,7 @@ Status MountReports::add(const std::string& access_key, const Id& session, net::
   bytes_written_.add(activity.recent.bytes_written);
   errors_.add(activity.recent.errors);
   losses_.add(activity.recent.losses);
-  Reported& report = reports_[session];
-  report.access_key = access_key;
-  report.activity = std::move(activity);
-  report.at = env_.now();
+  reports_[session] = {access_key, std::move(activity), env_.now()};
   if (!tasks_.cancelled() && !std::exchange(expiring_, true)) tasks_.spawn(expire());
   return Status();
 }

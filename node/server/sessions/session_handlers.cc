@@ -57,35 +57,27 @@ Task<Result<net::ListSessionsResponse>> serve(SessionService& service, Caller ca
   co_return response;
 }
 
-// Only sessions that exist may keep files and locks.
-Task<Status> must_exist(SessionService& service, Id session, Duration timeout) {
-  std::vector<Id> one(1, session);
-  CO_ASSIGN_OR_RETURN(std::vector<Id> ended, co_await service.registry().ended(std::move(one), timeout));
-  if (ended.empty()) co_return Status();
-  co_return Error(Code::expired, "the client session has ended, because it was not renewed in time");
-}
-
 Task<Status> serve(SessionService& service, Caller caller, net::PinOpenFileRequest request, Duration timeout) {
   const Id session = session_id(caller.key, request.session);
   const Id attempt = attempt_id(session, request.attempt);
   if (request.handle.empty()) co_return co_await service.release_open(request.file, session, timeout, attempt);
-  CO_RETURN_IF_ERROR(co_await must_exist(service, session, timeout));
+  CO_RETURN_IF_ERROR(co_await service.registry().require(session, timeout));
   co_return co_await service.pin_open(std::move(caller), session, std::move(request.handle), timeout, attempt);
 }
 
 Task<Result<net::LockFileResponse>> serve(SessionService& service, Caller caller, net::LockFileRequest request,
                                           Duration timeout) {
-  SessionService::LockRequest order;
-  order.session = session_id(caller.key, request.session);
-  order.handle = std::move(request.handle);
-  order.lock = request.lock;
-  order.test = request.test;
-  order.ticket = request.ticket;
-  order.wait = std::min<Duration>(milliseconds(request.wait_ms), kWaitMax);
-  order.attempt = attempt_id(order.session, request.attempt);
-  const Id session = order.session;
-  if (!order.test) CO_RETURN_IF_ERROR(co_await must_exist(service, session, timeout));
-  CO_ASSIGN_OR_RETURN(LockAnswer locked, co_await service.lock(std::move(caller), std::move(order), timeout));
+  SessionService::LockRequest wanted;
+  wanted.session = session_id(caller.key, request.session);
+  wanted.handle = std::move(request.handle);
+  wanted.lock = request.lock;
+  wanted.test = request.test;
+  wanted.ticket = request.ticket;
+  wanted.wait = std::min<Duration>(milliseconds(request.wait_ms), kWaitMax);
+  wanted.attempt = attempt_id(wanted.session, request.attempt);
+  const Id session = wanted.session;
+  if (!wanted.test) CO_RETURN_IF_ERROR(co_await service.registry().require(session, timeout));
+  CO_ASSIGN_OR_RETURN(LockAnswer locked, co_await service.lock(std::move(caller), std::move(wanted), timeout));
   net::LockFileResponse response;
   response.outcome = locked.outcome;
   response.handle = std::move(locked.handle);

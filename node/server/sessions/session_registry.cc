@@ -92,6 +92,12 @@ Task<Result<std::vector<Id>>> SessionRegistry::ended(std::vector<Id> sessions, D
   co_return ended;
 }
 
+Task<Status> SessionRegistry::require(Id session, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const std::vector<Id> gone, co_await ended(std::vector<Id>(1, session), timeout));
+  if (gone.empty()) co_return Status();
+  co_return Error(Code::expired, "the client session has ended, because it was not renewed in time");
+}
+
 Task<Result<std::vector<SessionRegistry::Listed>>> SessionRegistry::list(std::optional<Id> after, std::size_t max,
                                                                          Duration timeout) {
   std::vector<Listed> found;

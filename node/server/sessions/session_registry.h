@@ -28,6 +28,8 @@ class SessionRegistry {
   Task<Result<dht::Version>> version(Id session, Duration timeout);
   // Those of the sessions that have ended, except for the last `kKnownFor`.
   Task<Result<std::vector<Id>>> ended(std::vector<Id> sessions, Duration timeout);
+  // `expired` if ended() returns it: only sessions that exist may get open files, locks and leases.
+  Task<Status> require(Id session, Duration timeout);
   static constexpr Duration kKnownFor = seconds(2);
 
   struct Listed {

@@ -46,12 +46,8 @@ SessionService::SessionService(FileService& files, dht::Records& records, std::s
       records_(records),
       registry_(files.env(), records),
       locks_(files.env(), records, registry_, of_key_max),
-      open_files_(
-          "open files", of_key_max,
-          [&records](Id file, Id session, Duration timeout) { return times_open(records, file, session, timeout); }),
-      cancelled_("cancelled requests", of_key_max, [&records](Id file, Id attempt, Duration timeout) {
-        return times_cancelled(records, file, attempt, timeout);
-      }) {}
+      open_files_("open files", of_key_max, std::bind_front(times_open, std::ref(records))),
+      cancelled_("cancelled requests", of_key_max, std::bind_front(times_cancelled, std::ref(records))) {}
 
 Task<Status> SessionService::pin_open(Caller caller, Id session, std::string handle, Duration timeout,
                                       std::optional<Id> attempt) {
@@ -73,20 +69,22 @@ Task<Status> SessionService::release_open(Id file, Id session, Duration timeout,
   co_return Status();
 }
 
-Task<Result<LockAnswer>> SessionService::lock(Caller caller, LockRequest order, Duration timeout) {
-  AdvisoryLock& wanted = order.lock;
-  wanted.session = order.session;
+Task<Result<LockAnswer>> SessionService::lock(Caller caller, LockRequest request, Duration timeout) {
+  AdvisoryLock& wanted = request.lock;
+  wanted.session = request.session;
   CO_RETURN_IF_ERROR(complete(wanted));
   const Permission right = wanted.exclusive ? Permission::write : Permission::read;
-  CO_ASSIGN_OR_RETURN(Id file, co_await files_.names().file_id(caller, order.handle, right, timeout));
+  CO_ASSIGN_OR_RETURN(Id file, co_await files_.names().file_id(caller, request.handle, right, timeout));
   LockAnswer answer;
-  if (order.test || order.ticket == 0) {
-    CO_ASSIGN_OR_RETURN(answer, co_await locks_.try_lock(file, wanted, order.test, order.wait, timeout, order.attempt));
+  if (request.test || request.ticket == 0) {
+    CO_ASSIGN_OR_RETURN(answer,
+                        co_await locks_.try_lock(file, wanted, request.test, request.wait, timeout, request.attempt));
   } else {
-    CO_ASSIGN_OR_RETURN(answer, co_await locks_.lock(file, wanted, order.ticket, order.wait, timeout, order.attempt));
+    CO_ASSIGN_OR_RETURN(answer,
+                        co_await locks_.lock(file, wanted, request.ticket, request.wait, timeout, request.attempt));
   }
-  if (answer.granted() && !order.test)
-    answer.handle = files_.names().handle_under_lock(caller, order.handle, answer.hold);
+  if (answer.granted() && !request.test)
+    answer.handle = files_.names().handle_under_lock(caller, request.handle, answer.hold);
   co_return answer;
 }
 

@@ -31,7 +31,7 @@ class SessionService {
     std::optional<Id> attempt;
   };
   // Shared locks require read permission, exclusive ones write permission.
-  Task<Result<LockAnswer>> lock(Caller caller, LockRequest order, Duration timeout);
+  Task<Result<LockAnswer>> lock(Caller caller, LockRequest request, Duration timeout);
   // Afterwards, the changes above fail if they belong to this attempt. `busy` if its access key has cancelled too many.
   Task<Status> cancel_attempt(Id file, Id attempt, Duration timeout);
 

@@ -56,11 +56,11 @@ struct SessionRig : FileRig {
   }
   Result<LockAnswer> lock(const std::string& handle, const Id& session, bool exclusive = true,
                           const Caller& caller = Caller::root()) {
-    SessionService::LockRequest order;
-    order.session = session;
-    order.handle = handle;
-    order.lock.exclusive = exclusive;
-    return run([&](Env&) { return sessions.lock(caller, order, seconds(1)); });
+    SessionService::LockRequest request;
+    request.session = session;
+    request.handle = handle;
+    request.lock.exclusive = exclusive;
+    return run([&](Env&) { return sessions.lock(caller, request, seconds(1)); });
   }
   // Nothing is left of files, chunks and sessions.
   void expect_empty() {
