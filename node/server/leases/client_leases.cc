@@ -120,10 +120,7 @@ void ClientLeases::confirm(Client& client, std::uint64_t last) {
 
 void ClientLeases::recall(Client& client, const Id& directory) {
   client.directories.erase(directory);
-  Recall& recall = client.recalls.emplace_back();
-  recall.number = ++client.last;
-  recall.directory = directory;
-  recall.relied_until = client.relies_until;
+  client.recalls.push_back({.number = ++client.last, .directory = directory, .relied_until = client.relies_until});
   client.changed.notify_all();
 }
 
@@ -191,8 +188,7 @@ Task<bool> ClientLeases::wait(ClientPtr client, Instant until) {
 Task<Result<net::WatchLeasesResponse>> ClientLeases::watch(Caller caller, net::WatchLeasesRequest request) {
   const Instant arrived = env_.now();
   Instant answer_at = arrived + kWatchTime;
-  net::WatchLeasesResponse response;
-  response.client = request.client;
+  net::WatchLeasesResponse response{.client = request.client};
   ClientPtr client = find(request.client, caller);
   if (!client) {
     if (stopping_) co_return Error(Code::closed, "the node is stopping");
@@ -298,10 +294,7 @@ Task<Status> ClientLeases::recall(std::vector<Id> directories) {
     for (Recall& recalled : client->recalls) {
       if (!std::ranges::binary_search(directories, recalled.directory)) continue;
       if (!recalled.awaited) recalled.awaited = began;
-      Waiting& one = all.emplace_back();
-      one.client = client;
-      one.number = recalled.number;
-      one.until = recalled.relied_until;
+      all.push_back({.client = client, .number = recalled.number, .until = recalled.relied_until});
     }
   }
   for (const Waiting& one : all) {

@@ -81,9 +81,7 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
   if (!caller.may(Permission::read, found.path)) co_return caller.denied("read", found.path);
   net::LeaseDirectoryResponse response;
   CO_ASSIGN_OR_RETURN(response.defaults, co_await defaults_for(caller, found.id, timeout));
-  net::LeasedFile leased;
-  leased.file = found.id;
-  leased.hold = request.hold;
+  net::LeasedFile leased{.file = found.id, .hold = request.hold};
   const WriteLease lease = lease_of(caller, request.session, request.hold);
   CO_ASSIGN_OR_RETURN(const ClientPtr client, co_await admit(lease.session, caller.key, leased, timeout));
   client->directories = true;
@@ -130,8 +128,7 @@ Task<Result<AddedEntries>> WriteLeaseService::add_entries(Caller caller, std::st
   const WriteLease lease = lease_of(caller, request.session, request.hold);
   LeasedDirectory directory(names.tree(), at.directory.id, lease, left());
   CO_ASSIGN_OR_RETURN(const LeasedDirectory::Added added, co_await directory.add(addition));
-  AddedEntries response;
-  response.go_on = added.held && !added.limited && has_space_();
+  AddedEntries response{.go_on = added.held && !added.limited && has_space_()};
   // The metadata may have too few replicas for contents by now.
   if (std::ranges::any_of(addition.entries, [](const NewEntry& entry) {
         return entry.type == FileType::regular && !entry.content.empty();
@@ -159,8 +156,7 @@ Task<Result<net::RecallDirectoriesResponse>> WriteLeaseService::handle(net::Requ
 
 Task<bool> WriteLeaseService::recall_directories(Instant deadline, bool pause) {
   const Instant until = env_.now() + std::min(kSlowClientsAwaited, (deadline - env_.now()) / 2);
-  net::RecallDirectoriesRequest request;
-  request.pause = pause;
+  net::RecallDirectoriesRequest request{.pause = pause};
   bool storing = false;
   std::size_t silent = 0;
   auto take = [&storing](net::RecallDirectoriesResponse response) { storing = storing || response.storing; };

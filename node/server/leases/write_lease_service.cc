@@ -85,11 +85,7 @@ Task<Result<WriteLeaseService::ClientPtr>> WriteLeaseService::admit(Id session, 
 }
 
 WriteLease WriteLeaseService::lease_of(const Caller& caller, const Id& secret, const Id& hold) const {
-  WriteLease lease;
-  lease.session = session_id(caller.key, secret);
-  lease.hold = hold;
-  lease.member = membership_.id();
-  return lease;
+  return {.session = session_id(caller.key, secret), .hold = hold, .member = membership_.id()};
 }
 
 Task<Result<std::uint64_t>> WriteLeaseService::grant(Id file, WriteLease lease, Duration timeout) {
@@ -120,11 +116,9 @@ Task<Result<net::AcquireWriteLeaseResponse>> WriteLeaseService::handle(net::Requ
   const Caller caller = files_->caller_of(context);
   const Duration timeout = time_left(env_, context);
   Namespace& names = files_->names();
-  net::LeasedFile leased;
-  leased.hold = request.hold;
+  net::LeasedFile leased{.hold = request.hold};
   CO_ASSIGN_OR_RETURN(leased.file, co_await names.file_id(caller, request.handle, Permission::write, timeout));
-  net::AcquireWriteLeaseResponse response;
-  response.handle = names.handle_under_lock(caller, request.handle, request.hold);
+  net::AcquireWriteLeaseResponse response{.handle = names.handle_under_lock(caller, request.handle, request.hold)};
   if (response.handle.empty()) co_return Error(Code::invalid_argument, "not the handle of a file");
   const WriteLease lease = lease_of(caller, request.session, request.hold);
   CO_ASSIGN_OR_RETURN(const ClientPtr client, co_await admit(lease.session, caller.key, leased, timeout));

@@ -68,10 +68,7 @@ void Audit::take(const dht::Record& record) {
     if (header.ok() && header->id == partition_key) {
       directories_[partition_key] = std::move(*header);
     } else if (inode.ok() && inode->id == partition_key) {
-      File& file = files_[partition_key];
-      file.partition_key = partition_key;
-      file.inode = std::move(*inode);
-      file.linked = true;
+      files_[partition_key] = {.partition_key = partition_key, .inode = std::move(*inode), .linked = true};
     } else if (chunk.ok()) {
       chunks_[partition_key] = std::move(*chunk);
     } else {
@@ -96,11 +93,8 @@ void Audit::take(const dht::Record& record) {
   } else if (auto name = name_in(record.key, RecordKind::entry)) {
     auto entry = decode_entry(record.value);
     if (!entry.ok()) return report_.defect("an entry cannot be read: " + entry.error().to_string());
-    Named named;
-    named.partition_key = partition_key;
-    named.name = std::string(as_text(*name));
-    named.entry = std::move(*entry);
-    entries_.push_back(std::move(named));
+    entries_.push_back(
+        {.partition_key = partition_key, .name = std::string(as_text(*name)), .entry = std::move(*entry)});
   } else if (auto inode = name_in(record.key, RecordKind::content)) {
     SmallContent content;
     if (read(record, content)) contents_[{partition_key, id_in(*inode)}] = std::move(content);
@@ -259,10 +253,8 @@ void Audit::take_trash(const dht::Record& record) {
     report_.defect(trashed->path + " is in the trash under the wrong key");
   if (entry->kind == EntryKind::directory && !decode_record<DirectoryHeader>(trashed->header).ok())
     report_.defect("the header of " + trashed->path + " in the trash cannot be read");
-  Named& named = trash_.emplace_back();
-  named.partition_key = trashed->partition_key;
-  named.name = std::move(trashed->path);
-  named.entry = std::move(*entry);
+  trash_.push_back(
+      {.partition_key = trashed->partition_key, .name = std::move(trashed->path), .entry = std::move(*entry)});
 }
 
 // Adds the files in the trash to those whose contents and references are checked.

@@ -9,12 +9,7 @@
 
 namespace vnetfs::node {
 
-Caller Caller::root() {
-  Caller caller;
-  caller.name = "a member";
-  caller.rights = std::make_shared<const Rights>(Rights::everything());
-  return caller;
-}
+Caller Caller::root() { return {.name = "a member", .rights = std::make_shared<const Rights>(Rights::everything())}; }
 
 bool Caller::may(Permission permission, const Path& path) const {
   return rights && rights->allow(permission, path.to_string());

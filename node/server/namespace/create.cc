@@ -189,10 +189,7 @@ Task<Attempt> try_put(TreeTransaction& tx, const ChangeTarget& at, const Change&
   if (slot.exists()) co_return co_await try_replace(tx, at, std::move(slot), change, content, attributes);
   if (!may_be_new) co_return Code::not_found;
   NamespacePlan plan(at);
-  Inode inode;
-  inode.id = tx.tree().env().random().id();
-  inode.version = tx.tree().first_version();
-  inode.attributes = attributes;
+  Inode inode{.id = tx.tree().env().random().id(), .version = tx.tree().first_version(), .attributes = attributes};
   stamp(inode.attributes, tx.now());
   fill(inode, content);
   if (!change.only_if.other_name.empty()) {
@@ -227,12 +224,11 @@ Task<Attempt> try_mkdir(TreeTransaction& tx, const ChangeTarget& at, const Chang
   if (parent.is(Code::stale)) co_return tx.removed(at.directory);
   if (!parent.ok()) co_return parent.error();
   CO_ASSIGN_OR_RETURN(EntryLocation location, co_await tx.location_to_change(at.directory, at.name));
-  DirectoryHeader header;
-  header.id = tx.tree().new_directory(location, tx.tree().env().random().id());
-  header.parent = at.directory.id;
-  header.name = at.name;
-  header.version = tx.tree().first_version();
-  header.attributes = attributes;
+  DirectoryHeader header{.id = tx.tree().new_directory(location, tx.tree().env().random().id()),
+                         .parent = at.directory.id,
+                         .version = tx.tree().first_version(),
+                         .attributes = attributes,
+                         .name = at.name};
   stamp(header.attributes, tx.now());
   header.policy = parent->header.policy;
   NamespacePlan plan(at);
@@ -301,9 +297,7 @@ Task<Result<Inode>> Tree::symlink(ChangeTarget at, std::string target, Attribute
   if (target.empty() || target.size() > kPathMax || target.find('\0') != std::string::npos)
     co_return Error(Code::invalid_path,
                     "the target of a symbolic link must have 1 to " + std::to_string(kPathMax) + " bytes and no NUL");
-  Inode inode;
-  inode.type = FileType::symlink;
-  inode.attributes = std::move(attributes);
+  Inode inode{.type = FileType::symlink, .attributes = std::move(attributes)};
   inode.attributes.mode = 0777;
   inode.size = target.size();
   inode.etag = chunker::etag_of_inline(as_bytes(target));
@@ -316,10 +310,7 @@ Task<Result<Inode>> Tree::make_special(ChangeTarget at, SpecialFile file, Attrib
   CO_RETURN_IF_ERROR(check_name(at.name));
   CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
   if (!is_special(file.type)) co_return Error(Code::invalid_argument, "not the type of a special file");
-  Inode inode;
-  inode.type = file.type;
-  inode.device = file.device;
-  inode.attributes = std::move(attributes);
+  Inode inode{.type = file.type, .attributes = std::move(attributes), .device = file.device};
   const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_make_inode(tx, at, change, inode); };
   co_return co_await run_with_retries(*this, at, change, attempt);
 }

@@ -3,10 +3,7 @@
 namespace vnetfs::node {
 
 EntryLocation DirectoryParts::locate(const Id& directory, const std::string& name) const {
-  EntryLocation location;
-  location.directory = directory;
-  location.name = name;
-  location.partition_key = directory;
+  EntryLocation location{.directory = directory, .name = name, .partition_key = directory};
   const Forks* hints = hints_.find(directory);
   if (!hints) return location;
   std::uint32_t hash = hash_of(name);
@@ -51,9 +48,7 @@ Status DirectoryParts::read_markers(const std::vector<dht::Record>& records, Par
 }
 
 Task<Result<PartState>> DirectoryParts::read_part(Id directory, Part part, Duration timeout) {
-  PartState state;
-  state.part = part;
-  state.partition_key = partition_key_of(directory, part);
+  PartState state{.part = part, .partition_key = partition_key_of(directory, part)};
   CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(state.partition_key, begin_of(kWriteLeaseKind),
                                                              end_of(RecordKind::modified), dht::ScanLimits(), timeout));
   CO_RETURN_IF_ERROR(read_markers(page.records, state));

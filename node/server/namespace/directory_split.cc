@@ -36,8 +36,7 @@ std::size_t size_with_content(const dht::Record& record) {
 
 // The first entry's name; empty when there is none.
 Task<Result<ByteVector>> first_entry(dht::Records& records, Id partition_key, Duration timeout) {
-  dht::ScanLimits limits;
-  limits.records = 1;
+  dht::ScanLimits limits{.records = 1};
   CO_ASSIGN_OR_RETURN(dht::Page page, co_await records.scan(partition_key, begin_of(RecordKind::entry),
                                                             end_of(RecordKind::entry), limits, timeout));
   ByteVector name;
@@ -121,8 +120,7 @@ Task<Status> DirectoryParts::move_batch(std::span<const dht::Record> records, Id
 }
 
 Task<Result<DirectoryParts::Moved>> DirectoryParts::move_some(Id directory, Part part, Duration timeout) {
-  dht::ScanLimits limits;
-  limits.records = kMovePage;
+  dht::ScanLimits limits{.records = kMovePage};
   CO_ASSIGN_OR_RETURN(dht::Page page,
                       co_await records_.scan(partition_key_of(directory, part), begin_of(RecordKind::entry),
                                              end_of(RecordKind::entry), limits, timeout));
@@ -198,8 +196,7 @@ Task<Status> DirectoryParts::split(Id directory, Part part, Duration timeout) {
 Task<Result<bool>> DirectoryParts::too_large(Id partition_key, Duration timeout) {
   std::size_t count = 0;
   ByteVector from = begin_of(RecordKind::entry);
-  dht::ScanLimits limits;
-  limits.records = kCountPage;
+  dht::ScanLimits limits{.records = kCountPage};
   while (!from.empty() && count <= options_.entries_max) {
     CO_ASSIGN_OR_RETURN(dht::Page page,
                         co_await records_.scan(partition_key, from, end_of(RecordKind::entry), limits, timeout));

@@ -18,8 +18,7 @@ LeaseReader LeaseReader::for_listing(Instant now, Duration timeout) {
 Error file_is_leased() { return Error(Code::busy, "another client has not stored its changes of the file yet"); }
 
 Task<Result<LoadedInode>> load_own_inode(dht::Records& records, Id file, Duration timeout) {
-  LoadedInode loaded;
-  loaded.key = key_of(file, RecordKind::header);
+  LoadedInode loaded{.key = key_of(file, RecordKind::header)};
   CO_ASSIGN_OR_RETURN(dht::Page page, co_await records.scan(file, begin_of(kWriteLeaseKind), end_of(RecordKind::header),
                                                             dht::ScanLimits(), timeout));
   if (page.records.empty() || page.records.back().key != loaded.key)

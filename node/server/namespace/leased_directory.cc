@@ -74,13 +74,9 @@ LeasedDirectory::Made LeasedDirectory::plan_entry(NamespacePlan& plan, const Loa
     plan.write(location.key(), encode_record(entry_with(std::move(inode))));
     return made;
   }
-  DirectoryHeader header;
-  made.id = header.id = tree_.new_directory(location, made.id);
-  header.parent = id_;
-  header.name = entry.name;
-  header.version = made.version;
-  header.attributes = std::move(inode.attributes);
-  header.policy = parent.header.policy;
+  made.id = tree_.new_directory(location, made.id);
+  const DirectoryHeader header{made.id,   id_, made.version, std::move(inode.attributes), parent.header.policy,
+                               entry.name};
   plan.write_directory(header);
   plan.write(location.key(), encode_record(entry_of(EntryKind::directory, header.id, FileType::directory)));
   if (parent.root.lease) write_lease(plan, header.id, *parent.root.lease);

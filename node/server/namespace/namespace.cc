@@ -32,11 +32,8 @@ Task<Result<Namespace::Found>> Namespace::look_up(Caller caller, std::string pat
                                                   Duration timeout) {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve(caller, std::move(path), Permission::read, follow, timeout));
   Found found;
-  FileHandle handle;
-  handle.parent = at.directory.id;
-  handle.path = at.path.to_string();
-  handle.lock_hold = at.lock_hold;
-  handle.expires = at.expires;
+  FileHandle handle{
+      .parent = at.directory.id, .path = at.path.to_string(), .expires = at.expires, .lock_hold = at.lock_hold};
   if (at.root()) {
     CO_ASSIGN_OR_RETURN(found.inode, co_await tree_.directory(at.directory.id, timeout));
   } else {
@@ -80,12 +77,8 @@ std::string Namespace::handle_below(const Caller& caller, const Resolved& parent
                                     const Id& id) const {
   Path path = parent.path;
   path.names.push_back(name);
-  FileHandle handle;
-  handle.id = id;
-  handle.parent = parent.directory.id;
-  handle.directory = true;
-  handle.path = path.to_string();
-  handle.expires = parent.expires;
+  FileHandle handle{
+      .id = id, .parent = parent.directory.id, .directory = true, .path = path.to_string(), .expires = parent.expires};
   return handles_.issue(std::move(handle), caller.handle_key());
 }
 

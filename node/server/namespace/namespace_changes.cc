@@ -159,9 +159,7 @@ Task<Result<Inode>> resolve_and_restore(Namespace& names, const Caller& caller, 
   if (item.partition >= tree.trash().bins().size() || !trash_label_in(item.name)) co_return missing;
   CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_file(caller, path, FollowSymlinks::no, change.timeout));
   if (at.file) co_return Code::exists;
-  dht::Key key;
-  key.partition_key = tree.trash().bins()[item.partition];
-  key.name = item.name;
+  dht::Key key{.partition_key = tree.trash().bins()[item.partition], .name = item.name};
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tree.records().get(key, change.timeout));
   if (!record) {
     CO_ASSIGN_OR_RETURN(std::optional<Inode> before, co_await tree.result_of(at.directory.id, at.name, change));

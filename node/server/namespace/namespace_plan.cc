@@ -100,12 +100,7 @@ void NamespacePlan::steps(const EntryLocation& location, const std::vector<Chang
   std::uint64_t version = result.version - all.size();
   for (const ChangeStep& step : all) {
     add_target(*step.target);
-    OperationRecord record;
-    record.at = now;
-    record.id = result.id;
-    record.version = ++version;
-    record.size = step.size;
-    record.etag = step.etag;
+    OperationRecord record{.at = now, .id = result.id, .version = ++version, .size = step.size, .etag = step.etag};
     dht::Key key = key_of(location.partition_key, RecordKind::operation, step.operation);
     steps_.push_back(require_absent(key));
     write(std::move(key), encode_record(record));
@@ -136,12 +131,7 @@ void NamespacePlan::release_content(const Id& partition_key, const Inode& inode,
                                     const std::optional<chunker::Manifest>& kept, FileTime now, const Id& release_id) {
   if (inode.has_content_record()) erase(key_of(partition_key, RecordKind::content, inode.id.bytes));
   if (!inode.manifest || kept == inode.manifest) return;
-  Release release;
-  release.at = now;
-  release.inode = inode.id;
-  release.uploads = inode.uploads;
-  release.manifest = *inode.manifest;
-  release.kept = kept;
+  Release release{.at = now, .inode = inode.id, .uploads = inode.uploads, .manifest = *inode.manifest, .kept = kept};
   dht::Key key = key_of(partition_key, RecordKind::release, release_id.bytes);
   releases_.push_back(key);
   write(std::move(key), encode_record(release));

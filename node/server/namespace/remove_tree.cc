@@ -106,8 +106,7 @@ Task<void> TreeRemoval::remove_entries(Id directory, const Path& path, const Lis
 
 Task<Status> TreeRemoval::empty(Id directory, Path path) {
   // The directory could not be removed in the end.
-  dht::ScanLimits one;
-  one.records = 1;
+  dht::ScanLimits one{.records = 1};
   CO_ASSIGN_OR_RETURN(dht::Page snapshots, co_await tree_.records().scan(directory, begin_of(RecordKind::snapshot),
                                                                          end_of(RecordKind::snapshot), one, timeout_));
   if (!snapshots.records.empty())

@@ -272,9 +272,7 @@ Task<Result<Namespace::Base>> Namespace::find_directory(Caller caller, std::stri
                                                         Duration timeout) {
   CO_ASSIGN_OR_RETURN(Resolved resolved,
                       co_await resolve(std::move(caller), std::move(path), right, FollowSymlinks::yes, timeout));
-  Base found;
-  found.path = std::move(resolved.path);
-  found.id = resolved.directory.id;
+  Base found{.id = resolved.directory.id, .path = std::move(resolved.path)};
   if (resolved.root()) co_return found;
   if (resolved.file) co_return Code::not_directory;
   if (!resolved.slot) {

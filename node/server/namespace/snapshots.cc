@@ -92,21 +92,18 @@ Task<Result<SnapshotRecord>> Snapshots::keep_and_name(Location place, Change cha
     co_return directory_removed();
   }
   if (!epoch.ok()) co_return epoch.error();
-  SnapshotRecord snapshot;
-  snapshot.epoch = *epoch;
-  snapshot.created = env_.clock().wall_now().time_since_epoch().count();
-  snapshot.operation = change.operation;
-  snapshot.unconfirmed = !confirmed;
+  SnapshotRecord snapshot{.epoch = *epoch,
+                          .created = env_.clock().wall_now().time_since_epoch().count(),
+                          .operation = change.operation,
+                          .unconfirmed = !confirmed};
   co_return co_await name(place, std::move(snapshot));
 }
 
 // The snapshot exists from this commit on. If that fails, the epoch is given up.
 Task<Result<SnapshotRecord>> Snapshots::name(const Location& place, SnapshotRecord snapshot) {
   dht::Batch batch = naming_batch(place, snapshot);
-  dht::EpochHold hold;
-  hold.epoch = snapshot.epoch;
-  hold.owner = snapshot_key(place.directory.id, place.name);
-  hold.taken = snapshot.created;
+  dht::EpochHold hold{
+      .epoch = snapshot.epoch, .owner = snapshot_key(place.directory.id, place.name), .taken = snapshot.created};
   dht::EpochCoordinator::confirm(batch, hold);
   auto committed = co_await records_.commit(std::move(batch), kNamedWithin);
   if (committed.ok() && committed->done) co_return snapshot;
@@ -161,8 +158,7 @@ Task<Status> Snapshots::remove(Location place, Change change) {
   plan.require_version(owner, there.version);
   plan.erase(owner);
   if (change.operation) {
-    OperationRecord operation;
-    operation.at = env_.clock().wall_now().time_since_epoch().count();
+    OperationRecord operation{.at = env_.clock().wall_now().time_since_epoch().count()};
     dht::Key key = key_of(place.directory.id, RecordKind::operation, *change.operation);
     plan.require_absent(key);
     plan.write(std::move(key), encode_record(operation));

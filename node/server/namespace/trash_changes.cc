@@ -63,8 +63,7 @@ bool TrashChanges::keep(const EntryLocation& from, TrashRecord record, std::uint
 bool TrashChanges::keep_file(const EntryLocation& from, const Entry& entry, std::uint64_t size,
                              const Tree::Trash& target) {
   if (!target || target->retention_s == 0) return false;
-  TrashRecord record;
-  record.entry = encode_record(entry);
+  TrashRecord record{.entry = encode_record(entry)};
   return keep(from, std::move(record), size, *target);
 }
 
@@ -74,10 +73,9 @@ Task<Status> TrashChanges::keep_directory(EntryLocation from, DirectoryHeader he
   // Nothing in the directory of unfinished uploads is kept either.
   if (!target || from.name == kUploadsDirectory) co_return Status();
   CO_ASSIGN_OR_RETURN(RetentionPolicy own, co_await tree_.trash().read(header.id, tx_.left()));
-  TrashRecord record;
-  record.entry = encode_record(entry_of(EntryKind::directory, header.id, FileType::directory));
-  record.header = encode_record(header);
-  record.trash_s = own.trash_s;
+  TrashRecord record{.entry = encode_record(entry_of(EntryKind::directory, header.id, FileType::directory)),
+                     .header = encode_record(header),
+                     .trash_s = own.trash_s};
   QuotaGuard* quotas = tree_.quotas();
   if (!keep(from, std::move(record), 0, *target) || quotas == nullptr) co_return Status();
   CO_ASSIGN_OR_RETURN(const bool limited, co_await quotas->has_quota(header.id, tx_.left()));
@@ -109,8 +107,7 @@ Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, Entry& 
   header.version = tree_.first_version();
   header.attributes.changed = tree_.wall_now();
   plan_.write_directory(header);
-  RetentionPolicy policy;
-  policy.trash_s = record.trash_s;
+  RetentionPolicy policy{.trash_s = record.trash_s};
   if (policy.trash_s) plan_.write(tree_.trash().retention_key(header.id), encode_record(policy));
   return to_inode(std::move(header));
 }
@@ -128,8 +125,7 @@ Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, Entry& entr
     co_return directory;
   }
   const FileTime now = tree_.wall_now();
-  Slot slot;
-  slot.entry = entry;
+  Slot slot{.entry = entry};
   CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await tx_.load_inode(std::move(slot)));
   Inode& inode = loaded.inode;
   inode.attributes.changed = now;

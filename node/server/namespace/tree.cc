@@ -81,11 +81,7 @@ NewContent NewContent::in_chunks(chunker::Manifest manifest, std::optional<Uploa
 }
 
 NewContent NewContent::of(ByteVector bytes) {
-  NewContent content;
-  content.size = bytes.size();
-  content.etag = chunker::etag_of_inline(bytes);
-  content.small = std::move(bytes);
-  return content;
+  return {.size = bytes.size(), .etag = chunker::etag_of_inline(bytes), .small = std::move(bytes)};
 }
 
 Tree::Tree(Env& env, dht::Records& records, TreeOptions options)
@@ -138,11 +134,7 @@ Task<Result<bool>> Tree::was_executed(Id directory, std::string name, Change cha
 
 Task<Status> Tree::create_root(Attributes attributes, FilePolicy policy, Duration timeout) {
   CO_RETURN_IF_ERROR(validate(policy));
-  DirectoryHeader header;
-  header.id = header.parent = kRootDirectory;
-  header.version = first_version();
-  header.attributes = std::move(attributes);
-  header.policy = policy;
+  const DirectoryHeader header{kRootDirectory, kRootDirectory, first_version(), std::move(attributes), policy};
   const ChangeTarget root = ChangeTarget::of_member(kRootDirectory);
   NamespacePlan plan(root);
   plan.require_absent(key_of(kRootDirectory, RecordKind::header));
@@ -154,8 +146,7 @@ Task<Status> Tree::create_root(Attributes attributes, FilePolicy policy, Duratio
 Task<Status> Tree::forget_operations(Id partition_key, std::size_t max) {
   ByteVector from = begin_of(RecordKind::operation);
   for (std::size_t seen = 0; seen < max && !from.empty();) {
-    dht::ScanLimits limits;
-    limits.records = 100;
+    dht::ScanLimits limits{.records = 100};
     CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(partition_key, from, end_of(RecordKind::operation),
                                                                limits, kMaintenanceTimeout));
     BatchPlan plan;

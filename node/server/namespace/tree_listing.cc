@@ -118,10 +118,8 @@ Task<Status> TreeLister::describe(Item& item, std::optional<TreeListed>& out) {
     // What is below it was not listed, but the caller would continue there.
     if (inode.ok() && inode->type == FileType::directory) co_return Status();
   } else if (content_ && entry.inode->small()) {
-    Slot slot;
-    slot.location = tree_.parts().locate(item.directory, item.name);
-    slot.version = 1;  // it exists; reading needs no version
-    slot.entry = entry;
+    // Any version says that it exists; reading does not compare it.
+    Slot slot{.location = tree_.parts().locate(item.directory, item.name), .version = 1, .entry = entry};
     auto small = co_await tree_.read_small(item.directory, item.name, left(), std::move(slot));
     const bool read = small.ok() && small->inode.small();
     if (read) listed.content = std::move(small->bytes);
@@ -144,8 +142,7 @@ Task<Result<TreePage>> TreeLister::describe_all() {
   BoundedTasks tasks(tree_.env().loop(), kInodesAtOnce);
   for (std::size_t i = 0; i < page_.size(); ++i) co_await tasks.start(describe(page_[i], described[i]));
   CO_RETURN_IF_ERROR(co_await tasks.join());
-  TreePage page;
-  page.more = !next_.empty();
+  TreePage page{.more = !next_.empty()};
   std::uint32_t depth_max = UINT32_MAX;  // what is below a removed directory is left out, too
   for (std::size_t i = 0; i < page_.size(); ++i) {
     if (page_[i].depth > depth_max) continue;

@@ -28,8 +28,7 @@ Task<Result<Slot>> TreeTransaction::find(Id directory, std::string name) {
   // What clients had buffered when this call began is stored, or cannot have this name.
   bool recalled = tree_.options().leases == nullptr || name == kSnapshotsName;
   while (true) {
-    Slot slot;
-    slot.location = parts_.locate(directory, name);
+    Slot slot{.location = parts_.locate(directory, name)};
     std::optional<dht::Record> record;
     // Read the old part first, since entries only move from there to the new one.
     if (slot.location.old_partition_key) {
@@ -143,8 +142,7 @@ Task<Result<LoadedInode>> TreeTransaction::load_inode(Slot slot) {
 }
 
 Task<Result<LoadedHeader>> TreeTransaction::load_header(Id id) {
-  LoadedHeader loaded;
-  loaded.key = key_of(id, RecordKind::header);
+  LoadedHeader loaded{.key = key_of(id, RecordKind::header)};
   CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(id, begin_of(kWriteLeaseKind),
                                                              end_of(RecordKind::modified), dht::ScanLimits(), left()));
   const auto header = std::ranges::find(page.records, loaded.key, &dht::Record::key);
@@ -228,11 +226,8 @@ Task<Result<Slot>> TreeTransaction::or_nameless(Result<Slot> found, Id directory
   const dht::Key key = key_of(*file, RecordKind::header);
   CO_ASSIGN_OR_RETURN(auto inode, co_await read_stored<Inode>(records_, key, left()));
   if (!inode.exists()) co_return found;
-  Slot slot;
-  slot.location = no_directory ? parts_.locate(directory, name) : found->location;
-  slot.entry = entry_of(EntryKind::linked, *file, inode.value.type);
-  slot.nameless = true;
-  co_return slot;
+  const EntryLocation location = no_directory ? parts_.locate(directory, name) : found->location;
+  co_return Slot{.location = location, .entry = entry_of(EntryKind::linked, *file, inode.value.type), .nameless = true};
 }
 
 Task<Status> TreeTransaction::require_parent(EntryLocation& location, const FoundDirectory& directory) {

@@ -24,11 +24,8 @@ Task<Result<net::SetQuotaResponse>> QuotaService::answer(net::RequestContext con
   const net::AnnounceQuotasRequest announcement;
   auto ignore = [](net::Empty) {};
   co_await ask_members<net::AnnounceQuotas>(env_, membership_, announcement, context.deadline, ignore);
-  net::SetQuotaResponse response;
-  response.existed = changed.existed;
-  response.bytes_max = changed.limit.bytes;
-  response.files_max = changed.limit.files;
-  co_return response;
+  co_return net::SetQuotaResponse{
+      .existed = changed.existed, .bytes_max = changed.limit.bytes, .files_max = changed.limit.files};
 }
 
 Task<Result<std::optional<net::QuotaReport>>> QuotaService::report(const Caller& caller, Id directory, bool recent,
@@ -81,8 +78,7 @@ Task<Result<net::ListQuotasResponse>> QuotaService::answer(net::RequestContext c
   const Instant deadline = env_.now() + timeout, enough = env_.now() + timeout / 4;
   const Caller caller = files_.caller_of(context);
   CO_RETURN_IF_ERROR(co_await quotas_.table().refresh(timeout));
-  net::ListQuotasResponse response;
-  response.next = request.after;
+  net::ListQuotasResponse response{.next = request.after};
   for (std::size_t seen = 0; seen == 0 || (seen < kQuotasListed && env_.now() < enough); ++seen) {
     const std::map<Id, TreeUsage>& limits = quotas_.table().limits();
     const auto next = response.next ? limits.upper_bound(*response.next) : limits.begin();

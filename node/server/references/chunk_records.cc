@@ -71,8 +71,7 @@ Task<Result<bool>> ChunkRecords::refers(ChunkId chunk, Id upload, Duration timeo
 }
 
 Task<Result<bool>> ChunkRecords::used_by(ChunkId chunk, Id stored_by, Duration timeout) {
-  dht::ScanLimits limits;
-  limits.records = kReferencesRead;
+  dht::ScanLimits limits{.records = kReferencesRead};
   CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(chunk, begin_of(RecordKind::reference),
                                                              end_of(RecordKind::reference), limits, timeout));
   for (const dht::Record& record : page.records) {
@@ -83,9 +82,7 @@ Task<Result<bool>> ChunkRecords::used_by(ChunkId chunk, Id stored_by, Duration t
 }
 
 Task<Result<UploadKey>> ChunkRecords::open_upload(Id partition_key, Upload upload_record, Duration timeout) {
-  UploadKey name;
-  name.partition_key = partition_key;
-  name.id = env_.random().id();
+  UploadKey name{.partition_key = partition_key, .id = env_.random().id()};
   CO_RETURN_IF_ERROR(co_await open_upload_as(name, std::move(upload_record), timeout));
   co_return name;
 }
@@ -148,9 +145,7 @@ Task<Status> ChunkRecords::add_copies(StoredCopies stored, UploadKey upload, std
   Versioned known;
   dht::Version referred = 0;
   dht::Key key = chunk_key(chunk), reference = reference_key(chunk, upload.id);
-  Reference pending;
-  pending.upload = upload;
-  pending.replicas = stored.replicas;
+  Reference pending{.upload = upload, .replicas = stored.replicas};
   if (!stored.by_member) pending.stored_by = stored.stored_by.prefix();
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     CO_ASSIGN_OR_RETURN(ChunkRecord record, with_copies(known.record, stored, copies_min));
@@ -174,10 +169,7 @@ Task<Status> ChunkRecords::add_copies(StoredCopies stored, UploadKey upload, std
 Task<Status> ChunkRecords::add_reference(ChunkId chunk, UploadKey upload, std::uint8_t replicas, Id stored_by,
                                          Duration timeout) {
   dht::Key key = chunk_key(chunk), reference = reference_key(chunk, upload.id);
-  Reference pending;
-  pending.upload = upload;
-  pending.replicas = replicas;
-  pending.stored_by = stored_by.prefix();
+  Reference pending{.upload = upload, .replicas = replicas, .stored_by = stored_by.prefix()};
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     CO_ASSIGN_OR_RETURN(Versioned known, co_await read(chunk, timeout));
     // An unreferenced chunk may lose its copies, so its bytes must be sent again.

@@ -82,9 +82,7 @@ Task<Status> ChunkRecords::lower_replicas(ChunkId chunk, Duration timeout) {
   // references that were removed since: there must be none before, between and behind the present ones.
   BatchPlan plan;
   plan.require_version(chunk_key(chunk), known.version);
-  dht::Key unused;
-  unused.partition_key = chunk;
-  unused.name = begin_of(RecordKind::reference);
+  dht::Key unused{.partition_key = chunk, .name = begin_of(RecordKind::reference)};
   std::size_t references = 0;
   std::uint8_t most = 0;
   ByteVector from = begin_of(RecordKind::reference);

@@ -110,8 +110,7 @@ Task<Status> ChunkRecords::drop_references(ChunkId chunk, std::vector<Id> upload
 }
 
 Task<Result<std::vector<dht::Key>>> ChunkRecords::releases(Id partition_key, std::size_t max, Duration timeout) {
-  dht::ScanLimits limits;
-  limits.records = static_cast<std::uint32_t>(max);
+  dht::ScanLimits limits{.records = static_cast<std::uint32_t>(max)};
   CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(partition_key, begin_of(RecordKind::release),
                                                              end_of(RecordKind::release), limits, timeout));
   std::vector<dht::Key> keys;

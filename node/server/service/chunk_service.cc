@@ -143,13 +143,12 @@ Task<Status> erase(ChunkStore& store, net::EraseChunkRequest request) {
 }  // namespace
 
 Receipt ChunkService::receipt(const ChunkId& chunk, const PutResult& result) const {
-  Receipt receipt;
-  receipt.node = self_;
-  receipt.chunk = chunk;
-  receipt.copy = result.number;
-  receipt.length = result.length;
-  receipt.form = result.form;
-  receipt.checked = result.existed;
+  Receipt receipt{.node = self_,
+                  .chunk = chunk,
+                  .copy = result.number,
+                  .length = result.length,
+                  .form = result.form,
+                  .checked = result.existed};
   sealer_.seal(receipt);
   return receipt;
 }

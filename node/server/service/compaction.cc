@@ -217,11 +217,10 @@ Task<Status> FileService::Compaction::try_commit(const Logged& compacted, const 
   log.manifest = changes.manifest().etag;
   std::erase_if(log.blocks, [&log](const IndexBlock& block) { return block.position < log.first; });
   std::erase_if(log.recent, [&log](const LogEntry& entry) { return entry.position < log.first; });
-  NewContent content;
-  content.manifest = changes.manifest();
-  content.patches = now.patches.encode();
-  content.upload = run.opened().upload;
-  content.keeps_uploads = true;
+  NewContent content{.manifest = changes.manifest(),
+                     .patches = now.patches.encode(),
+                     .upload = run.opened().upload,
+                     .keeps_uploads = true};
   CO_ASSIGN_OR_RETURN(const Inode stored, co_await commit(inode, std::move(content)));
   service_.consolidate_early(directory_, name_, stored, access_key);
   co_return Status();

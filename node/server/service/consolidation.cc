@@ -43,8 +43,7 @@ Task<Status> FileService::Consolidation::refer(chunker::Manifest manifest, const
 }
 
 Task<Status> FileService::Consolidation::commit_under(OpenedFile file, UploadKey upload) {
-  NewContent content;
-  content.manifest = file.inode.manifest;
+  NewContent content{.manifest = file.inode.manifest};
   if (file.inode.patched) content.patches = std::move(*file.content);
   content.upload = upload;
   CO_RETURN_IF_ERROR(co_await commit(file.inode, std::move(content)));

@@ -64,8 +64,7 @@ Task<Result<chunker::Manifest>> FileService::upload_copied(const OpenedUpload& u
   const StoreOptions options;
   UploadRun run(env_, files, *options_.holders, upload, options);
   MemorySource nothing((ByteView()));
-  StreamPrefix all;
-  all.bytes = std::move(source.content);
+  StreamPrefix all{.bytes = std::move(source.content)};
   auto manifest = co_await run.add_all(std::move(all), nothing, 0);
   co_await run.stop();
   co_return manifest;

@@ -111,9 +111,7 @@ Task<Status> FileService::Edit::write_patches(ManifestChanges& changes, Patches 
   ByteVector joined;
   for (const auto& [offset, bytes] : patches.all()) {
     if (bytes.size() <= kPatchesMax) {
-      FileRange& range = together.emplace_back();
-      range.offset = offset;
-      range.length = bytes.size();
+      together.push_back({.offset = offset, .length = bytes.size()});
       joined.insert(joined.end(), bytes.begin(), bytes.end());
       continue;
     }
@@ -228,8 +226,7 @@ Task<Status> FileService::Edit::find_new_extents() {
 Task<Result<chunker::Manifest>> FileService::Edit::in_chunks(ByteVector content) {
   CO_ASSIGN_OR_RETURN(UploadRun * run, co_await uploading());
   MemorySource nothing((ByteView()));
-  StreamPrefix all;
-  all.bytes = std::move(content);
+  StreamPrefix all{.bytes = std::move(content)};
   co_return co_await run->add_all(std::move(all), nothing, 0);
 }
 

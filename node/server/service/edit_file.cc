@@ -286,13 +286,11 @@ Task<Result<NewContent>> FileService::Edit::apply(OpenedFile file) {
 
 // The manifest stays as it is.
 NewContent FileService::Edit::apply_patches(OpenedFile file, const Patches& patches, std::uint64_t end) const {
-  NewContent content;
-  content.size = end;
-  content.etag = steps_.empty() ? etag_after(file.inode.etag, ranges_, request_.bytes, end) : steps_.back().etag;
-  content.manifest = std::move(file.inode.manifest);
-  content.patches = patches.encode();
-  content.keeps_uploads = true;
-  return content;
+  return {.size = end,
+          .etag = steps_.empty() ? etag_after(file.inode.etag, ranges_, request_.bytes, end) : steps_.back().etag,
+          .manifest = std::move(file.inode.manifest),
+          .patches = patches.encode(),
+          .keeps_uploads = true};
 }
 
 std::uint64_t FileService::Edit::take_others(const Inode& inode, Patches& patches, std::uint64_t end) {

@@ -20,10 +20,9 @@ std::optional<chunker::Manifest> list_of_chunks(const std::vector<chunker::Exten
   chunker::ManifestBuilder builder;
   for (const chunker::Extent& extent : extents) builder.add(extent);
   for (const chunker::ManifestNode& node : nodes) {
-    chunker::Extent whole;
-    whole.chunk = node.id;
-    whole.length = node.bytes.size();
-    whole.stored_size = static_cast<std::uint32_t>(chunker::kHeaderSize + node.bytes.size());
+    chunker::Extent whole{.chunk = node.id,
+                          .length = node.bytes.size(),
+                          .stored_size = static_cast<std::uint32_t>(chunker::kHeaderSize + node.bytes.size())};
     builder.add(whole);
   }
   return builder.finish();

@@ -65,9 +65,7 @@ Task<Result<net::Reply<net::ReadFilePart>>> read_file_part(FileService& service,
   RecordLocator locator(service.chunks());
   ChunkReader reader(service.env(), locator, *service.holders());
   CO_ASSIGN_OR_RETURN(const LoggedLayouts::Layout layout, co_await layouts.resolve(request.layout, key, reader));
-  FileRange range;
-  range.offset = request.offset;
-  range.length = request.length;
+  FileRange range{.offset = request.offset, .length = request.length};
   CO_ASSIGN_OR_RETURN(const chunker::FileExtent placed, co_await extent_with(service, layout->manifest, range));
   const std::size_t unpacked = placed.extent.compressed ? kChunkStoredMax : range.length;
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(key, unpacked + range.length));

@@ -72,10 +72,9 @@ bool FileService::is_durable(const Id& partition_key, std::size_t copies) const 
 
 Caller FileService::caller_of(const net::RequestContext& context) const {
   if (context.peer->role == net::Role::member) return Caller::root();
-  Caller caller;
-  caller.key = context.peer->credential;
-  caller.name = key_name(*context.peer);
-  caller.rights = std::dynamic_pointer_cast<const Rights>(context.peer->rights);
+  Caller caller{.name = key_name(*context.peer),
+                .key = context.peer->credential,
+                .rights = std::dynamic_pointer_cast<const Rights>(context.peer->rights)};
   if (!caller.rights) caller.rights = std::make_shared<Rights>(std::vector<AccessRule>());
   // A node can only be drained if enough others remain for all copies.
   if (!caller.rights->administer() && options_.replicas) caller.replicas_max = options_.replicas();

@@ -95,8 +95,7 @@ struct SmallFilesRead {
 // Files that are left out are requested by themselves, which shows their errors.
 Task<void> read_next_small_files(FileService& service, SmallFilesRead& read) {
   while (!read.ended && read.next < read.request.names.size() && service.env().now() < read.deadline) {
-    net::ReadSmallFile file;
-    file.name = std::move(read.request.names[read.next++]);
+    net::ReadSmallFile file{.name = std::move(read.request.names[read.next++])};
     if (!check_name(file.name).ok()) continue;
     std::string path = (read.request.directory == "/" ? "" : read.request.directory) + "/" + file.name;
     const Duration timeout = read.deadline - service.env().now();
@@ -115,8 +114,7 @@ Task<Result<net::ReadSmallFilesResponse>> read_small_files(FileService& service,
                                                            net::RequestContext context,
                                                            net::ReadSmallFilesRequest request) {
   CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::read_name, context);
-  SmallFilesRead read;
-  read.caller = service.caller_of(context);
+  SmallFilesRead read{.caller = service.caller_of(context)};
   if (request.names.size() > net::kSmallFilesMax) co_return Code::too_large;
   const std::size_t bytes_max = net::kSmallFilesBytesMax + kSmallFilesAtOnce * kInlineMax;
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(read.caller.key, bytes_max));
@@ -134,8 +132,7 @@ Task<Result<net::IdentifyFileResponse>> identify_file(Namespace* names, LeaderOf
   CO_ASSIGN_OR_RETURN(const Resolved at, co_await names->resolve(std::move(caller), std::move(request.path),
                                                                  Permission::read, FollowSymlinks::no, timeout));
   if (at.file) co_return Error(Code::invalid_argument, "a file handle is not a name");
-  net::IdentifyFileResponse response;
-  response.file = at.directory.id;
+  net::IdentifyFileResponse response{.file = at.directory.id};
   if (!at.root()) {
     CO_ASSIGN_OR_RETURN(const auto entry, co_await names->tree().entry(at.directory.id, at.name, timeout));
     if (!entry) co_return Code::not_found;

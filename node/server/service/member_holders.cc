@@ -23,12 +23,8 @@ Task<Result<HeldBytes>> MemberHolders::get(NodeId node, ChunkId chunk, std::uint
                                            Duration timeout) {
   if (node != self_) co_return co_await others_.get(node, chunk, offset, length, timeout);
   CO_ASSIGN_OR_RETURN(Chunk value, co_await store_.get(chunk, offset, length));
-  HeldBytes held;
-  held.bytes = std::move(value.bytes);
-  held.length = value.length;
-  held.form = value.form;
-  held.number = value.number;
-  co_return held;
+  co_return HeldBytes{
+      .bytes = std::move(value.bytes), .length = value.length, .form = value.form, .number = value.number};
 }
 
 Task<Result<HeldBytes>> MemberHolders::get_to_copy(NodeId node, ChunkId chunk, Duration timeout) {

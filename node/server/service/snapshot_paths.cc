@@ -26,8 +26,7 @@ bool FileService::may_be_snapshot(const std::string& path) const {
 }
 
 Task<Result<FileService::ReadAt>> FileService::read_at(Caller caller, std::string path, Duration timeout) {
-  ReadAt at;
-  at.names = &names_;
+  ReadAt at{.names = &names_};
   if (may_be_snapshot(path)) {
     CO_ASSIGN_OR_RETURN(auto place, co_await options_.snapshots->find(caller, path, Permission::read, timeout));
     if (place && place->name.empty()) {
@@ -52,9 +51,7 @@ Task<Result<DetailedListing>> FileService::list_snapshots(Id directory, std::str
     if (named.name <= after) continue;
     listing.more = listing.entries.size() == std::max<std::size_t>(max, 1);
     if (listing.more) break;
-    ListedInode& entry = listing.entries.emplace_back();
-    entry.inode = snapshot_inode(directory, named.name, named.snapshot);
-    entry.name = std::move(named.name);
+    listing.entries.push_back({.name = named.name, .inode = snapshot_inode(directory, named.name, named.snapshot)});
   }
   co_return listing;
 }
@@ -91,9 +88,8 @@ Task<Result<TreePage>> FileService::list_tree(Caller caller, std::string path, T
   CO_ASSIGN_OR_RETURN(DetailedListing next, co_await list_snapshots(*at.list_of, snapshot, 1, timeout));
   page.more = !next.entries.empty();
   if (!page.more) co_return page;
-  TreeListed& listed = page.entries.emplace_back();
-  listed.name = std::move(next.entries.front().name);
-  listed.inode = std::move(next.entries.front().inode);
+  page.entries.push_back(
+      {.name = std::move(next.entries.front().name), .inode = std::move(next.entries.front().inode)});
   co_return page;
 }
 
@@ -101,9 +97,7 @@ Task<Result<OpenedFile>> FileService::open_snapshot_path(Caller caller, std::str
                                                          bool content, Duration timeout) {
   CO_ASSIGN_OR_RETURN(ReadAt at, co_await read_at(caller, std::move(path), timeout));
   if (at.list_of) {
-    OpenedFile list;
-    list.inode = snapshot_inode(*at.list_of, kSnapshotsName, SnapshotRecord());
-    co_return list;
+    co_return OpenedFile{.inode = snapshot_inode(*at.list_of, kSnapshotsName, SnapshotRecord())};
   }
   co_return co_await open_in(*at.names, std::move(caller), std::move(at.path), follow_link, content, timeout);
 }

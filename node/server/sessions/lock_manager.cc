@@ -150,9 +150,7 @@ Task<Result<LockAnswer>> LockManager::lock(Id file, AdvisoryLock wanted, std::ui
     }
     if (!listed) {
       if (locks.waiting.size() >= FileLocks::kLocksMax) co_return too_many();
-      WaitingLock& waiting = locks.waiting.emplace_back();
-      waiting.lock = wanted;
-      waiting.ticket = ticket;
+      locks.waiting.push_back({.lock = wanted, .ticket = ticket});
       CO_ASSIGN_OR_RETURN(registered, co_await replace(file, std::move(known), std::move(locks), deadline, attempt));
       if (!registered) continue;
     }

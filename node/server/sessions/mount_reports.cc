@@ -72,10 +72,9 @@ net::ListMountReportsResponse MountReports::list(const std::optional<std::string
     if (access_key && at->second.access_key != *access_key) continue;
     response.more = response.reports.size() == kReportsListedMax;
     if (response.more) break;
-    net::MountReport& listed = response.reports.emplace_back();
-    listed.session = at->first;
-    listed.age_ms = static_cast<std::uint64_t>(to_ms(env_.now() - at->second.at));
-    listed.activity = at->second.activity;
+    response.reports.push_back({.session = at->first,
+                                .age_ms = static_cast<std::uint64_t>(to_ms(env_.now() - at->second.at)),
+                                .activity = at->second.activity});
   }
   return response;
 }

@@ -19,15 +19,14 @@ constexpr Duration kWaitMax = seconds(10);
 Task<Status> serve(SessionService& service, Caller caller, net::RenewSessionRequest request, Duration timeout) {
   for (const std::string* text : {&request.program, &request.host, &request.mount_point})
     if (text->size() > SessionRecord::kTextMax) co_return Code::too_large;
-  SessionRecord record;
-  record.access_key = caller.key;
-  record.key_name = caller.name.substr(0, SessionRecord::kTextMax);
-  record.program = std::move(request.program);
-  record.host = std::move(request.host);
-  record.mount_point = std::move(request.mount_point);
-  record.process = request.process;
-  record.opened = request.opened_ns;
-  record.renewals = request.renewals;
+  SessionRecord record{.access_key = caller.key,
+                       .key_name = caller.name.substr(0, SessionRecord::kTextMax),
+                       .program = std::move(request.program),
+                       .host = std::move(request.host),
+                       .mount_point = std::move(request.mount_point),
+                       .process = request.process,
+                       .opened = request.opened_ns,
+                       .renewals = request.renewals};
   const Id session = session_id(caller.key, request.session);
   co_return co_await service.registry().renew(session, std::move(record), timeout);
 }
@@ -45,14 +44,13 @@ Task<Result<net::ListSessionsResponse>> serve(SessionService& service, Caller ca
   if (found.size() == kListedMax) response.next = found.back().id;
   for (SessionRegistry::Listed& session : found) {
     if (!all && session.record.access_key != caller.key) continue;
-    net::ListedSession& listed = response.sessions.emplace_back();
-    listed.id = session.id;
-    listed.key = std::move(session.record.key_name);
-    listed.program = std::move(session.record.program);
-    listed.host = std::move(session.record.host);
-    listed.mount_point = std::move(session.record.mount_point);
-    listed.process = session.record.process;
-    listed.opened_ns = session.record.opened;
+    response.sessions.push_back({.id = session.id,
+                                 .key = std::move(session.record.key_name),
+                                 .program = std::move(session.record.program),
+                                 .host = std::move(session.record.host),
+                                 .mount_point = std::move(session.record.mount_point),
+                                 .process = session.record.process,
+                                 .opened_ns = session.record.opened});
   }
   co_return response;
 }
@@ -67,13 +65,12 @@ Task<Status> serve(SessionService& service, Caller caller, net::PinOpenFileReque
 
 Task<Result<net::LockFileResponse>> serve(SessionService& service, Caller caller, net::LockFileRequest request,
                                           Duration timeout) {
-  SessionService::LockRequest wanted;
-  wanted.session = session_id(caller.key, request.session);
-  wanted.handle = std::move(request.handle);
-  wanted.lock = request.lock;
-  wanted.test = request.test;
-  wanted.ticket = request.ticket;
-  wanted.wait = std::min<Duration>(milliseconds(request.wait_ms), kWaitMax);
+  SessionService::LockRequest wanted{.session = session_id(caller.key, request.session),
+                                     .handle = std::move(request.handle),
+                                     .lock = request.lock,
+                                     .test = request.test,
+                                     .ticket = request.ticket,
+                                     .wait = std::min<Duration>(milliseconds(request.wait_ms), kWaitMax)};
   wanted.attempt = attempt_id(wanted.session, request.attempt);
   const Id session = wanted.session;
   if (!wanted.test) CO_RETURN_IF_ERROR(co_await service.registry().require(session, timeout));

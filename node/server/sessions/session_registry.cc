@@ -109,8 +109,7 @@ Task<Result<std::vector<SessionRegistry::Listed>>> SessionRegistry::list(std::op
     from.push_back(0);
   }
   while (group < kSessionGroups && found.size() < max) {
-    dht::ScanLimits limits;
-    limits.records = static_cast<std::uint32_t>(max - found.size());
+    dht::ScanLimits limits{.records = static_cast<std::uint32_t>(max - found.size())};
     CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(session_partition_key(group), from,
                                                                end_of(RecordKind::session), limits, timeout));
     for (const dht::Record& record : page.records) {

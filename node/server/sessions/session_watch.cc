@@ -29,8 +29,7 @@ void SessionWatch::check_sessions() {
   std::array<bool, kSessionGroups> leads{}, visited{};
   const std::uint32_t partitions = partitions_();
   for (std::uint8_t group = 0; group < kSessionGroups && partitions > 0; ++group) {
-    dht::Key from;
-    from.partition_key = session_partition_key(group);
+    dht::Key from{.partition_key = session_partition_key(group)};
     const dht::PartitionNumber partition = dht::partition_of(from.partition_key, partitions);
     const dht::Partition* led = records_.state(partition);
     const dht::Partition* state = led ? led : records_.followed(partition);
