@@ -1,6 +1,5 @@
 // Creating files, directories and symbolic links, and replacing the contents of files.
 #include <algorithm>
-#include <functional>
 
 #include "dht/partition/key_space.h"
 #include "node/model/schema/content_attributes.h"

@@ -1,7 +1,5 @@
 #include "node/server/namespace/leased_directory.h"
 
-#include <algorithm>
-
 #include "node/model/schema/last_batch.h"
 #include "node/model/schema/session.h"
 

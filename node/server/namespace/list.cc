@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "base/join_or_cancel.h"
-#include "base/suggest.h"
 #include "node/server/namespace/tree.h"
 #include "node/server/namespace/tree_transaction.h"
 

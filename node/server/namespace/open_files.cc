@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "node/model/schema/attempt.h"
-#include "node/model/schema/path.h"
 #include "node/model/schema/session.h"
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/namespace.h"

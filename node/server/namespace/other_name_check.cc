@@ -1,7 +1,5 @@
 #include "node/server/namespace/other_name_check.h"
 
-#include <algorithm>
-
 namespace vnetfs::node {
 
 namespace {

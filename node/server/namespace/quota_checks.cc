@@ -1,7 +1,5 @@
 #include "node/server/namespace/quota_checks.h"
 
-#include <algorithm>
-
 namespace vnetfs::node {
 
 std::optional<Growth> growth_by_rename(const Slot& from, const Slot& to, bool exchange) {

@@ -1,5 +1,4 @@
 // Removing directory trees.
-#include <algorithm>
 
 #include "base/decrease.h"
 #include "base/join_or_cancel.h"

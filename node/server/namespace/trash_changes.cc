@@ -1,7 +1,6 @@
 #include "node/server/namespace/trash_changes.h"
 
 #include <algorithm>
-#include <functional>
 #include <iterator>
 
 #include "node/model/access/link_rights.h"

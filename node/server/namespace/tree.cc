@@ -1,7 +1,6 @@
 #include "node/server/namespace/tree.h"
 
 #include <algorithm>
-#include <functional>
 #include <iterator>
 
 #include "node/server/namespace/change_steps.h"

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "node/model/schema/keys.h"
 #include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {

@@ -1,6 +1,5 @@
 #include "node/server/quotas/quota_service.h"
 
-#include "net/typed_handlers.h"
 #include "node/server/admin/ask_members.h"
 
 namespace vnetfs::node {

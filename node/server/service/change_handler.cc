@@ -1,5 +1,4 @@
 // Serves ChangeFiles, the request with which clients change files and directories.
-#include <algorithm>
 #include <map>
 #include "base/bounded_tasks.h"
 #include "node/model/protocol/change_messages.h"

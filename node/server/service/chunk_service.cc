@@ -3,9 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/pool.h"
 #include "chunker/unpack.h"
-#include "net/channel.h"
 #include "node/model/access/may_write.h"
 #include "node/model/protocol/chunk_messages.h"
 #include "node/model/protocol/chunk_read_messages.h"

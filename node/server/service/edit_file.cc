@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/backoff.h"
-#include "base/hash.h"
 #include "node/client/transfer/file_reader.h"
 #include "node/model/protocol/kill_points.h"
 #include "node/server/service/background_job.h"

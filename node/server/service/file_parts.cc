@@ -2,7 +2,6 @@
 
 #include "base/lru_cache.h"
 #include "chunker/form.h"
-#include "net/channel.h"
 #include "node/client/transfer/file_extents.h"
 #include "node/server/service/handlers.h"
 #include "node/server/service/record_locator.h"

@@ -1,7 +1,5 @@
 // Message handlers for uploads and chunk records.
-#include <algorithm>
 
-#include "net/channel.h"
 #include "node/model/access/may_write.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/protocol/upload_messages.h"

@@ -1,7 +1,6 @@
 // Message handlers for client sessions, open files and locks.
 #include <algorithm>
 
-#include "net/channel.h"
 #include "node/model/protocol/lock_rules.h"
 #include "node/model/protocol/session_messages.h"
 #include "node/model/schema/attempt.h"
