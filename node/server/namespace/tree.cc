@@ -138,7 +138,9 @@ Task<Status> Tree::create_root(Attributes attributes, FilePolicy policy, Duratio
   NamespacePlan plan(root);
   plan.require_absent(key_of(kRootDirectory, RecordKind::header));
   plan.write_directory(header);
-  CO_RETURN_IF_ERROR(co_await records_.commit(plan.take(), timeout));
+  const Change change;
+  TreeTransaction tx(*this, timeout);
+  CO_RETURN_IF_ERROR(co_await tx.commit(plan, change));
   co_return Status();
 }
 
