@@ -1,9 +1,8 @@
 #include "node/server/namespace/caller.h"
 
-#include "base/hash.h"
-
 #include <algorithm>
 
+#include "base/hash.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/content_attributes.h"
 

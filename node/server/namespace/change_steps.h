@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+
 #include "node/server/namespace/tree_transaction.h"
 
 namespace vnetfs::node {

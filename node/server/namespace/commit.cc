@@ -1,5 +1,6 @@
 // The commit of a change of the namespace. A rule that holds for all changes belongs into commit_batch().
 #include <algorithm>
+
 #include "dht/partition/key_space.h"
 #include "node/server/namespace/tree_transaction.h"
 

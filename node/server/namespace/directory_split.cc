@@ -2,7 +2,6 @@
 #include <utility>
 
 #include "base/bounded_tasks.h"
-
 #include "node/model/schema/batch_plan.h"
 #include "node/model/schema/patches.h"
 #include "node/server/namespace/directory_parts.h"

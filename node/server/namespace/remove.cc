@@ -1,5 +1,4 @@
 // Removing names.
-
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/trash_changes.h"
 

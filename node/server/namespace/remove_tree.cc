@@ -1,5 +1,4 @@
 // Removing directory trees.
-
 #include "base/decrease.h"
 #include "base/join_or_cancel.h"
 #include "base/semaphore.h"

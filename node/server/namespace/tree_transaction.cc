@@ -1,5 +1,7 @@
 #include "node/server/namespace/tree_transaction.h"
+
 #include <algorithm>
+
 #include "node/model/schema/patches.h"
 #include "node/model/schema/snapshot.h"
 #include "node/server/references/stored_record.h"

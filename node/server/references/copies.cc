@@ -1,7 +1,7 @@
 // Changes that the replication and rebalance managers make to chunk records: copies added, lost and dropped.
-#include "node/server/references/chunk_records.h"
-
 #include <algorithm>
+
+#include "node/server/references/chunk_records.h"
 
 namespace vnetfs::node {
 

@@ -1,5 +1,6 @@
 // Serves ChangeFiles, the request with which clients change files and directories.
 #include <map>
+
 #include "base/bounded_tasks.h"
 #include "node/model/protocol/change_messages.h"
 #include "node/model/protocol/kill_points.h"

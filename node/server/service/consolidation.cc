@@ -1,9 +1,9 @@
 // Replaces the uploads that refer to the chunks of a file by a single one: changes of a file in chunks add uploads to
 // its inode, unless they continue a series, and their number is limited. This visits all chunks of the file.
+#include <set>
+
 #include "node/client/transfer/storer.h"
 #include "node/server/service/background_job.h"
-
-#include <set>
 
 namespace vnetfs::node {
 

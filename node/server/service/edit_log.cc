@@ -1,5 +1,4 @@
 // Changing a file by appending to its write log.
-
 #include "node/model/schema/upload_series.h"
 #include "node/server/service/background_job.h"
 #include "node/server/service/file_edit.h"

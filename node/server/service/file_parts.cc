@@ -1,5 +1,4 @@
 // Chunks of which only a part belongs to a file. Clients that may not read everything get that part from a member.
-
 #include "base/lru_cache.h"
 #include "chunker/form.h"
 #include "node/client/transfer/file_extents.h"

@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <optional>
+
 #include "net/channel.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/server/service/file_service.h"

@@ -1,5 +1,6 @@
 // Handlers of the requests that read names and attributes.
 #include <algorithm>
+
 #include "base/join_or_cancel.h"
 #include "node/model/access/file_layout.h"
 #include "node/model/protocol/chunk_read_messages.h"

@@ -1,5 +1,4 @@
 // Message handlers for uploads and chunk records.
-
 #include "node/model/access/may_write.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/protocol/upload_messages.h"
