@@ -34,6 +34,7 @@ class RemoteHolders final : public ChunkHolders {
 
   std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override;
   bool dead(const NodeId& node) override { return view_.dead(node); }
+  std::optional<std::string> zone(const NodeId& node) override;
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
   Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) override;
   Task<Result<std::vector<Receipt>>> sync(NodeId node, std::vector<Receipt> staged, Duration timeout) override;

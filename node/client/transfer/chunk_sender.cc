@@ -21,8 +21,7 @@ bool for_now(const Error& error) {
 }
 
 bool has_node(const std::vector<Receipt>& receipts, const NodeId& node) {
-  auto same = [&node](const Receipt& receipt) { return receipt.node == node; };
-  return std::any_of(receipts.begin(), receipts.end(), same);
+  return std::ranges::count(receipts, node, &Receipt::node) > 0;
 }
 
 }  // namespace
@@ -35,6 +34,7 @@ struct ChunkSender::Race {
   std::size_t late = 0;     // those of them that have exceeded `slow_after`
   unsigned wave = 0;        // 1: substitutes for late nodes have been started
   bool repeated = false;    // earlier attempts have taken longer than `slow_after`
+  std::vector<NodeId> busy;
   Error last{Code::too_few_nodes};
   Event changed;
 };
@@ -62,7 +62,16 @@ Task<void> ChunkSender::send_to(Race& race, NodeId node) {
   bool matches = receipt.ok() && receipt->node == node && receipt->chunk == race.pending->chunk;
   if (matches) race.pending->staged.push_back(std::move(*receipt));
   if (!receipt.ok()) race.last = receipt.error();
+  if (receipt.is(Code::busy)) race.busy.push_back(node);
   race.changed.notify_all();
+}
+
+std::optional<std::string> ChunkSender::only_zone(const PendingChunk& pending) {
+  if (options_.copies_min < 2 || pending.copies() < options_.copies_min) return std::nullopt;
+  const auto zone = holders_.zone((pending.staged.empty() ? pending.durable : pending.staged).front().node);
+  auto there = [&](const Receipt& receipt) { return holders_.zone(receipt.node) == zone; };
+  return std::ranges::all_of(pending.staged, there) && std::ranges::all_of(pending.durable, there) ? zone
+                                                                                                   : std::nullopt;
 }
 
 Task<Status> ChunkSender::stage(PendingChunk& pending) {
@@ -72,17 +81,20 @@ Task<Status> ChunkSender::stage(PendingChunk& pending) {
     race.pending = &pending;
     race.repeated = env_.now() > begun + options_.slow_after;
     CO_RETURN_IF_ERROR(co_await ask_owners(race));
-    const std::size_t copies = pending.staged.size() + pending.durable.size();
-    if (copies >= options_.copies_min) co_return Status();
-    if (race.last.is(Code::no_space) || race.last.is(Code::permission_denied)) co_return race.last;
-    if (!for_now(race.last) || env_.now() >= retry_until)
+    if (pending.copies() >= options_.copies_min) {
+      const std::optional<std::string> zone = only_zone(pending);
+      pending.staged_in_one_zone = zone.has_value();
+      auto elsewhere = [&](const NodeId& node) { return holders_.zone(node) != zone; };
+      const bool in_time = env_.now() < std::min(retry_until, begun + 2 * options_.slow_after);
+      if (!zone || !in_time || std::ranges::none_of(race.busy, elsewhere)) co_return Status();
+    } else if (race.last.is(Code::no_space) || race.last.is(Code::permission_denied)) {
+      co_return race.last;
+    } else if (!for_now(race.last) || env_.now() >= retry_until) {
       co_return Error(Code::too_few_nodes,
-                      "only " + std::to_string(copies) + " of " + std::to_string(options_.copies_min) +
+                      "only " + std::to_string(pending.copies()) + " of " + std::to_string(options_.copies_min) +
                           " required copies of a chunk could be stored (last error: " + race.last.to_string() + ")");
+    }
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kAskOwnersAgain));
-    pending.tried.clear();
-    for (const Receipt& receipt : pending.durable) pending.tried.push_back(receipt.node);
-    for (const Receipt& receipt : pending.staged) pending.tried.push_back(receipt.node);
   }
 }
 
@@ -98,7 +110,7 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
       static_cast<std::size_t>(std::stable_partition(owners.begin(), owners.end(), is_alive) - owners.begin());
   const std::size_t copies = std::min(options_.copies, std::max(alive, options_.copies_min));
   const std::size_t wanted = copies - std::min(copies, pending.durable.size());
-  auto enough = [&] { return pending.staged.size() + pending.durable.size() >= options_.copies_min; };
+  auto enough = [&] { return pending.copies() >= options_.copies_min; };
   auto last_resort = [&] {
     // If a live node has failed, the other copies may all be in one zone.
     if (enough()) return race.running == 0;
@@ -109,8 +121,7 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
     for (; next < owners.size() && count > 0; ++next) {
       if (next >= alive && !last_resort()) break;
       NodeId node = owners[next];
-      if (std::find(pending.tried.begin(), pending.tried.end(), node) != pending.tried.end()) continue;
-      pending.tried.push_back(node);
+      if (has_node(pending.staged, node) || has_node(pending.durable, node)) continue;
       ++race.running;
       --count;
       group.spawn(send_to(race, node));
@@ -126,8 +137,16 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
   };
   TimerId timer = env_.clock().call_at(env_.now() + options_.slow_after, UniqueFunction<void()>(expire));
   bool cancelled = false;
-  while (pending.staged.size() < wanted && !cancelled) {
-    std::size_t missing = wanted - pending.staged.size();
+  while (!cancelled) {
+    std::size_t missing = wanted - std::min(wanted, pending.staged.size());
+    const std::optional<std::string> zone = only_zone(pending);
+    if (missing == 0 && !zone) break;
+    if (zone && next < alive) {
+      // Other zones come first, even for a surplus copy. Not before there are enough copies: those zones may be dying.
+      auto elsewhere = [&](const NodeId& node) { return holders_.zone(node) != zone; };
+      std::stable_partition(owners.data() + next, owners.data() + alive, elsewhere);
+      if (missing == 0 && elsewhere(owners[next])) missing = 1;
+    }
     std::size_t before = next;
     if (timeouts > 0 && race.wave == 0) {
       race.wave = 1;
@@ -138,6 +157,7 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
     std::size_t on_time = race.running - race.late;
     if (on_time < missing) launch(missing - on_time);
     if (next != before) ++stats_.substituted;
+    if (next != before && only_zone(pending)) continue;  // the substitute may have failed at once
     if (race.running == 0 || (timeouts > 1 && enough())) break;
     cancelled = !co_await race.changed.wait();
   }
@@ -186,12 +206,10 @@ Task<Status> ChunkSender::make_durable(std::vector<std::unique_ptr<PendingChunk>
     co_await sync_round(pending_chunks);
     bool lacking = false;
     for (auto& pending : pending_chunks) {
-      if (pending->durable.size() >= options_.copies_min) continue;
+      // Only once for a second zone, whose loss must not fail the store.
+      const bool lost_zone = round == 0 && !pending->staged_in_one_zone && only_zone(*pending);
+      if (pending->durable.size() >= options_.copies_min && !lost_zone) continue;
       lacking = true;
-      ++stats_.resent;
-      // Nodes that were tried before may be used again: a node that has restarted accepts copies.
-      pending->tried.clear();
-      for (const Receipt& receipt : pending->durable) pending->tried.push_back(receipt.node);
       CO_RETURN_IF_ERROR(co_await stage(*pending));
     }
     if (!lacking) {

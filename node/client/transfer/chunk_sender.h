@@ -37,11 +37,13 @@ struct PendingChunk {
   Buffer stored;
   std::vector<Receipt> staged;
   std::vector<Receipt> durable;
-  std::vector<NodeId> tried;
+  bool staged_in_one_zone = false;  // no other zone took a copy
+
+  std::size_t copies() const { return staged.size() + durable.size(); }
 };
 
 struct SendStats {
-  std::uint64_t chunks = 0, bytes_sent = 0, copies_sent = 0, copies_found = 0, substituted = 0, resent = 0;
+  std::uint64_t bytes_sent = 0, copies_sent = 0, copies_found = 0, substituted = 0;
 };
 
 class ChunkSender {
@@ -49,7 +51,7 @@ class ChunkSender {
   ChunkSender(Env& env, ChunkHolders& holders, SendOptions options) : env_(env), holders_(holders), options_(options) {}
 
   // Stages the chunk on `copies` nodes, or at least on `copies_min`. `too_few_nodes` when that fails until `retry_for`
-  // is over.
+  // is over. All copies are in one zone only if no candidate in another zone takes one within twice `slow_after`.
   Task<Status> stage(PendingChunk& pending);
   // Makes all copies durable, with one sync per node. Copies that were lost by a restart are staged and synced again.
   Task<Status> make_durable(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks);
@@ -57,7 +59,9 @@ class ChunkSender {
 
  private:
   struct Race;
-  // Sends the chunk to owners that were not tried yet, until enough have it. Fails only when cancelled.
+  // The zone of the copies, if there are enough of them, but all in one of several zones.
+  std::optional<std::string> only_zone(const PendingChunk& pending);
+  // Sends the chunk to owners that do not have it, until enough have it. Fails only when cancelled.
   Task<Status> ask_owners(Race& race);
   Task<void> send_to(Race& race, NodeId node);
   Task<Result<Receipt>> send_one(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored);

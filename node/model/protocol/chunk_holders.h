@@ -25,6 +25,8 @@ class ChunkHolders {
   virtual std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) = 0;
   // As far as the caller knows; it may have returned.
   virtual bool dead(const NodeId&) { return false; }
+  // Nothing if it is unknown, or if all nodes are in one zone.
+  virtual std::optional<std::string> zone(const NodeId&) { return std::nullopt; }
 
   // Receipts for staged copies. touch() fails with `not_found` when the node does not have the bytes; they must be put
   // then.
