@@ -180,7 +180,7 @@ if(VORTEX_SANITIZE STREQUAL "thread")
   target_link_libraries(test_api PRIVATE vortex_test_main vortex_node)
 
   set(released ${CMAKE_SOURCE_DIR}/build/release)
-  foreach(source client connect convert engine file_client operations program_session quota_client session_client sparse_client stream_client streams)
+  foreach(source client convert engine file_client program_session quota_client session_client stream_client)
     list(APPEND client_sources ${CMAKE_SOURCE_DIR}/node/api/${source}.cc)
   endforeach()
   set(client_libraries)

@@ -1,127 +1,113 @@
+// The operations of Client on files and directories.
 #include "node/api/core.h"
-#include "node/api/operations.h"
+#include "node/client/transfer/file_editor.h"
+#include "node/client/transfer/file_reader.h"
 
 namespace vortex {
-
 namespace {
 
 using node::ClientParts;
 using node::Inode;
-template <class T>
-using Make = node::Engine::Make<T>;
+using Offset = std::optional<std::uint64_t>;
 
-Make<Inode> to_store(std::string path, ByteView bytes, StoreOptions options) {
-  return [path = std::move(path), bytes, settings = settings_of(options)](ClientParts& parts) {
-    return node::store_bytes(parts, path, bytes, settings);
-  };
+constexpr std::uint64_t kInMemoryMax = 16 * kGiB;
+
+vnetfs::Result<node::SessionOptions> session_options(const ConnectOptions& options) {
+  node::SessionOptions session;
+  for (const std::string& text : options.addresses) {
+    ASSIGN_OR_RETURN(Address address, Address::parse(text));
+    session.addresses.push_back(std::move(address));
+  }
+  if (session.addresses.empty())
+    return vnetfs::Error(vnetfs::Code::bad_config, "`addresses` must contain the address of at least one node");
+  if (options.key.empty() == options.key_file.empty())
+    return vnetfs::Error(vnetfs::Code::bad_config, "set either `key` or `key_file`");
+  if (!options.key.empty()) {
+    ASSIGN_OR_RETURN(session.key, node::AccessKeyText::parse(options.key));
+  }
+  if (options.transport == Transport::plain) session.transport = net::Transport::plain;
+  if (options.timeout <= std::chrono::milliseconds(0))
+    return vnetfs::Error(vnetfs::Code::bad_config, "`timeout` must be positive");
+  return session;
 }
-Make<Inode> to_write(std::string path, std::uint64_t offset, ByteView bytes) {
-  return [path = std::move(path), offset, bytes](ClientParts& parts) {
-    return node::write_bytes(parts, path, offset, bytes);
-  };
+
+// `bytes` must outlive the task.
+Task<vnetfs::Result<Inode>> store_bytes(ClientParts& parts, std::string path, ByteView bytes, StoreOptions options) {
+  node::MemorySource source(bytes);
+  node::Storer storer(parts.env, parts.files, parts.holders);
+  co_return co_await storer.store(std::move(path), source, store_options(parts, options));
 }
-Make<Inode> to_append(std::string path, ByteView bytes) {
-  return [path = std::move(path), bytes](ClientParts& parts) { return node::append_bytes(parts, path, bytes); };
+
+Task<vnetfs::Result<Inode>> write_bytes(ClientParts& parts, std::string path, std::uint64_t offset, ByteView bytes) {
+  node::MemorySource source(bytes);
+  node::Storer storer(parts.env, parts.files, parts.holders);
+  const StoreOptions defaults;
+  co_return co_await storer.write(std::move(path), offset, source, store_options(parts, defaults));
 }
-Make<Bytes> to_fetch(std::string path, FetchOptions options) {
-  return [path = std::move(path), options](ClientParts& parts) {
-    return node::fetch_bytes(parts, path, options.offset, options.length);
-  };
+
+Task<vnetfs::Result<Inode>> apply_edit(ClientParts& parts, std::string path, node::FileEdit edit) {
+  node::FileEditor editor(parts.env, parts.files, parts.holders);
+  const StoreOptions defaults;
+  co_return co_await editor.apply(std::move(path), std::move(edit), store_options(parts, defaults));
 }
-Make<Inode> to_stat(std::string path, bool follow) {
-  return [path = std::move(path), follow](ClientParts& parts) { return parts.names.stat(path, follow, parts.timeout); };
+
+class VectorSink final : public node::ByteSink {
+ public:
+  explicit VectorSink(std::size_t size) { bytes_.reserve(size); }
+  Task<vnetfs::Status> write(std::uint64_t, Buffer bytes) override {
+    auto view = std::as_bytes(std::span(bytes.data(), bytes.size()));
+    bytes_.insert(bytes_.end(), view.begin(), view.end());
+    co_return vnetfs::Status();
+  }
+  Task<vnetfs::Status> hole(std::uint64_t, std::uint64_t length) override {
+    bytes_.resize(bytes_.size() + length);
+    co_return vnetfs::Status();
+  }
+  Bytes take() { return std::move(bytes_); }
+
+ private:
+  Bytes bytes_;
+};
+
+Task<vnetfs::Result<Bytes>> fetch_bytes(ClientParts& parts, std::string path, FetchOptions range) {
+  CO_ASSIGN_OR_RETURN(node::OpenedFile file, co_await parts.files.open(std::move(path), parts.timeout));
+  const std::uint64_t size = std::min(range.length, file.inode.size - std::min(file.inode.size, range.offset));
+  if (size > kInMemoryMax)
+    co_return vnetfs::Error(vnetfs::Code::too_large,
+                            std::to_string(size) + " bytes are too large for a single fetch; use a Reader");
+  VectorSink sink(size);
+  node::Fetcher fetcher(parts.env, parts.files, parts.holders);
+  CO_RETURN_IF_ERROR(co_await fetcher.fetch(std::move(file), sink, fetch_options(parts, range)));
+  co_return sink.take();
 }
-Make<node::DetailedListing> to_list(std::string path, std::string after, std::uint32_t max) {
-  return [path = std::move(path), after = std::move(after), max](ClientParts& parts) {
-    return parts.names.list(path, after, max, parts.timeout);
-  };
-}
-Make<Inode> to_set(std::string path, AttributeChange change) {
-  return [path = std::move(path), change = change_of(std::move(change))](ClientParts& parts) {
-    return parts.names.set(path, true, change, parts.timeout);
-  };
-}
-Make<Inode> to_make_directory(std::string path, bool parents) {
-  return [path = std::move(path), parents](ClientParts& parts) { return node::make_directory(parts, path, parents); };
-}
-Make<Inode> to_make_symlink(std::string target, std::string path) {
-  return [target = std::move(target), path = std::move(path)](ClientParts& parts) {
-    return node::make_symlink(parts, target, path);
-  };
-}
-Make<Inode> to_make_special(std::string path, SpecialFile file) {
-  node::StoreSettings settings;
-  settings.mode = file.mode;
-  settings.uid = file.uid;
-  settings.gid = file.gid;
-  return [path = std::move(path), file, settings](ClientParts& parts) {
-    return node::make_special(parts, path, static_cast<node::FileType>(file.type), file.device, settings);
-  };
-}
-Make<Inode> to_link(std::string path, std::string to) {
-  return [path = std::move(path), to = std::move(to)](ClientParts& parts) {
-    return parts.names.link(path, to, parts.timeout);
-  };
-}
-Make<Inode> to_copy(std::string path, std::string to) {
-  return [path = std::move(path), to = std::move(to)](ClientParts& parts) {
-    return parts.names.copy(path, to, parts.timeout);
-  };
-}
-Make<void> to_rename(std::string path, std::string to, bool no_replace) {
-  return [path = std::move(path), to = std::move(to), no_replace](ClientParts& parts) {
-    return parts.names.rename(path, to, no_replace, parts.timeout);
-  };
-}
-Make<void> to_exchange(std::string path, std::string to) {
-  return [path = std::move(path), to = std::move(to)](ClientParts& parts) {
-    return parts.names.exchange(path, to, parts.timeout);
-  };
-}
-Make<void> to_remove(std::string path, node::RemoveWhat what) {
-  return [path = std::move(path), what](ClientParts& parts) { return parts.names.remove(path, what, parts.timeout); };
-}
-Make<std::uint64_t> to_remove_tree(std::string path) {
-  return [path = std::move(path)](ClientParts& parts) { return parts.names.remove_tree(path, parts.timeout); };
+
+Task<vnetfs::Result<Offset>> seek_in(node::ClientParts& parts, std::string path, std::uint64_t offset, Seek what) {
+  CO_ASSIGN_OR_RETURN(node::OpenedFile file, co_await parts.files.open(std::move(path), parts.timeout));
+  if (file.inode.type == node::FileType::directory) co_return vnetfs::Code::is_directory;
+  node::FileReader reader(parts.env, parts.files, parts.holders, std::move(file));
+  auto seeking = what == Seek::hole ? reader.find_hole(offset) : reader.find_data(offset);
+  auto found = co_await std::move(seeking);
+  if (found.is(vnetfs::Code::not_found)) co_return Offset();
+  if (!found.ok()) co_return found.error();
+  co_return Offset(*found);
 }
 
 Listing listing_of(node::DetailedListing found) {
-  Listing listing;
-  listing.more = found.more;
-  for (node::ListedInode& named : found.entries) {
-    DirectoryEntry& entry = listing.entries.emplace_back();
-    entry.name = std::move(named.name);
-    entry.info = info_of(named.inode);
-  }
+  Listing listing{.more = found.more};
+  for (node::ListedInode& named : found.entries)
+    listing.entries.push_back({std::move(named.name), info_of(named.inode)});
   return listing;
 }
 
-// Results that need no conversion.
-Bytes same_bytes(Bytes bytes) { return bytes; }
-std::uint64_t same_number(std::uint64_t number) { return number; }
-
-std::function<void(vnetfs::Result<Inode>)> done_without_value(Done<void> done) {
-  return [done = std::move(done)](vnetfs::Result<Inode> result) {
-    done(result.ok() ? Status() : Status(to_public(result.error())));
-  };
-}
-std::function<void(vnetfs::Result<void>)> done_with_status(Done<void> done) {
-  return [done = std::move(done)](vnetfs::Result<void> result) {
-    done(result.ok() ? Status() : Status(to_public(result.error())));
-  };
-}
-template <class T>
-Status status_of(const vnetfs::Result<T>& result) {
-  return result.ok() ? Status() : Status(to_public(result.error()));
-}
-
-// Keeps the bytes alive as long as the task that uses them.
-template <class T>
-Make<T> keeping(std::shared_ptr<Bytes> bytes, Make<T> make) {
-  return [bytes = std::move(bytes), make = std::move(make)](ClientParts& parts) { return make(parts); };
-}
-
 }  // namespace
+
+Result<Client> Client::connect(ConnectOptions options) {
+  auto session = session_options(options);
+  if (!session.ok()) return to_public(session.error());
+  auto engine = node::Engine::connect(std::move(*session), options.key_file, options.timeout);
+  if (!engine.ok()) return to_public(engine.error());
+  return Client(std::make_shared<Core>(std::move(*engine)));
+}
 
 Client::Client(std::shared_ptr<Core> core) : core_(std::move(core)) {}
 
@@ -135,125 +121,177 @@ Client::~Client() {
   if (core_) core_->engine->stop();
 }
 
+// The blocking calls that take bytes do not use the asynchronous ones, which would need a copy.
 Result<Version> Client::store(std::string path, std::span<const std::byte> bytes, StoreOptions options) {
-  return core_->run<Version>(to_store(std::move(path), view_of(bytes), std::move(options)), version_of);
+  auto make = [=](ClientParts& parts) { return store_bytes(parts, path, view_of(bytes), options); };
+  return public_result<Version>(core_->engine->run<Inode>(make), version_of);
 }
 Result<Version> Client::store(std::string path, std::string_view text, StoreOptions options) {
   return store(std::move(path), as_bytes(text), std::move(options));
 }
 void Client::store_async(std::string path, Bytes bytes, StoreOptions options, Done<Version> done) {
-  auto kept = std::make_shared<Bytes>(std::move(bytes));
-  core_->engine->start<Inode>(keeping(kept, to_store(std::move(path), view_of(*kept), std::move(options))),
-                              answer_to<Version, Inode>(std::move(done), version_of));
-}
-
-Result<Bytes> Client::fetch(std::string path, FetchOptions options) {
-  return core_->run<Bytes>(to_fetch(std::move(path), options), same_bytes);
-}
-void Client::fetch_async(std::string path, FetchOptions options, Done<Bytes> done) {
-  core_->engine->start<Bytes>(to_fetch(std::move(path), options), answer_to<Bytes, Bytes>(std::move(done), same_bytes));
+  auto shared = std::make_shared<Bytes>(std::move(bytes));
+  auto make = [=](ClientParts& parts) { return store_bytes(parts, path, view_of(*shared), options); };
+  core_->start(std::move(done), make, version_of);
 }
 
 Result<Version> Client::write_at(std::string path, std::uint64_t offset, std::span<const std::byte> bytes) {
-  return core_->run<Version>(to_write(std::move(path), offset, view_of(bytes)), version_of);
+  auto make = [=](ClientParts& parts) { return write_bytes(parts, path, offset, view_of(bytes)); };
+  return public_result<Version>(core_->engine->run<Inode>(make), version_of);
 }
 void Client::write_at_async(std::string path, std::uint64_t offset, Bytes bytes, Done<Version> done) {
-  auto kept = std::make_shared<Bytes>(std::move(bytes));
-  core_->engine->start<Inode>(keeping(kept, to_write(std::move(path), offset, view_of(*kept))),
-                              answer_to<Version, Inode>(std::move(done), version_of));
+  auto shared = std::make_shared<Bytes>(std::move(bytes));
+  auto make = [=](ClientParts& parts) { return write_bytes(parts, path, offset, view_of(*shared)); };
+  core_->start(std::move(done), make, version_of);
 }
+
 Result<Version> Client::append(std::string path, std::span<const std::byte> bytes) {
-  return core_->run<Version>(to_append(std::move(path), view_of(bytes)), version_of);
+  return write_at(std::move(path), node::Storer::kAtEnd, bytes);
 }
 void Client::append_async(std::string path, Bytes bytes, Done<Version> done) {
-  auto kept = std::make_shared<Bytes>(std::move(bytes));
-  core_->engine->start<Inode>(keeping(kept, to_append(std::move(path), view_of(*kept))),
-                              answer_to<Version, Inode>(std::move(done), version_of));
+  write_at_async(std::move(path), node::Storer::kAtEnd, std::move(bytes), std::move(done));
+}
+
+Result<Bytes> Client::fetch(std::string path, FetchOptions options) {
+  return core_->wait<Bytes>([&](auto done) { fetch_async(path, options, done); });
+}
+void Client::fetch_async(std::string path, FetchOptions options, Done<Bytes> done) {
+  core_->start(std::move(done), [=](ClientParts& parts) { return fetch_bytes(parts, path, options); });
+}
+
+Result<Version> Client::resize(std::string path, std::uint64_t size, bool only_extend) {
+  return core_->wait<Version>([&](auto done) { resize_async(path, size, only_extend, done); });
+}
+void Client::resize_async(std::string path, std::uint64_t size, bool only_extend, Done<Version> done) {
+  node::FileEdit edit{.size_min = size};
+  if (!only_extend) edit.size = size;
+  core_->start(
+      std::move(done), [=](ClientParts& parts) { return apply_edit(parts, path, edit); }, version_of);
+}
+
+Result<Version> Client::punch_hole(std::string path, std::uint64_t offset, std::uint64_t length) {
+  return core_->wait<Version>([&](auto done) { punch_hole_async(path, offset, length, done); });
+}
+void Client::punch_hole_async(std::string path, std::uint64_t offset, std::uint64_t length, Done<Version> done) {
+  node::FileEdit edit;
+  if (length > 0) edit.holes.push_back({offset, length});
+  core_->start(
+      std::move(done), [=](ClientParts& parts) { return apply_edit(parts, path, edit); }, version_of);
+}
+
+Result<Offset> Client::seek(std::string path, std::uint64_t offset, Seek what) {
+  return core_->wait<Offset>([&](auto done) { seek_async(path, offset, what, done); });
+}
+void Client::seek_async(std::string path, std::uint64_t offset, Seek what, Done<Offset> done) {
+  core_->start(std::move(done), [=](ClientParts& parts) { return seek_in(parts, path, offset, what); });
 }
 
 Result<FileInfo> Client::stat(std::string path, bool follow) {
-  return core_->run<FileInfo>(to_stat(std::move(path), follow), info_of);
+  return core_->wait<FileInfo>([&](auto done) { stat_async(path, follow, done); });
 }
 void Client::stat_async(std::string path, bool follow, Done<FileInfo> done) {
-  core_->engine->start<Inode>(to_stat(std::move(path), follow), answer_to<FileInfo, Inode>(std::move(done), info_of));
+  auto make = [=](ClientParts& parts) { return parts.names.stat(path, follow, parts.timeout); };
+  core_->start(std::move(done), make, info_of);
 }
+
 Result<Listing> Client::list(std::string path, std::string after, std::uint32_t max) {
-  return core_->run<Listing>(to_list(std::move(path), std::move(after), max), listing_of);
+  return core_->wait<Listing>([&](auto done) { list_async(path, after, max, done); });
 }
 void Client::list_async(std::string path, std::string after, std::uint32_t max, Done<Listing> done) {
-  using Found = node::DetailedListing;
-  core_->engine->start<Found>(to_list(std::move(path), std::move(after), max),
-                              answer_to<Listing, Found>(std::move(done), listing_of));
+  auto make = [=](ClientParts& parts) { return parts.names.list(path, after, max, parts.timeout); };
+  core_->start(std::move(done), make, listing_of);
 }
+
 Status Client::set_attributes(std::string path, AttributeChange change) {
-  return status_of(core_->engine->run<Inode>(to_set(std::move(path), std::move(change))));
+  return core_->wait<void>([&](auto done) { set_attributes_async(path, change, done); });
 }
 void Client::set_attributes_async(std::string path, AttributeChange change, Done<void> done) {
-  core_->engine->start<Inode>(to_set(std::move(path), std::move(change)), done_without_value(std::move(done)));
+  auto make = [=](ClientParts& parts) { return parts.names.set(path, true, change_of(change), parts.timeout); };
+  core_->start(std::move(done), make);
 }
 
 Status Client::make_directory(std::string path, bool parents) {
-  return status_of(core_->engine->run<Inode>(to_make_directory(std::move(path), parents)));
+  return core_->wait<void>([&](auto done) { make_directory_async(path, parents, done); });
 }
 void Client::make_directory_async(std::string path, bool parents, Done<void> done) {
-  core_->engine->start<Inode>(to_make_directory(std::move(path), parents), done_without_value(std::move(done)));
+  auto make = [=](ClientParts& parts) {
+    return parts.names.make_directory(path, parents, new_attributes(parts.env, 0755), parts.timeout);
+  };
+  core_->start(std::move(done), make);
 }
+
 Status Client::make_symlink(std::string target, std::string path) {
-  return status_of(core_->engine->run<Inode>(to_make_symlink(std::move(target), std::move(path))));
+  return core_->wait<void>([&](auto done) { make_symlink_async(target, path, done); });
 }
 void Client::make_symlink_async(std::string target, std::string path, Done<void> done) {
-  core_->engine->start<Inode>(to_make_symlink(std::move(target), std::move(path)), done_without_value(std::move(done)));
+  auto make = [=](ClientParts& parts) {
+    return parts.names.make_symlink(target, path, new_attributes(parts.env, 0777), parts.timeout);
+  };
+  core_->start(std::move(done), make);
 }
+
 Status Client::make_special(std::string path, SpecialFile file) {
-  return status_of(core_->engine->run<Inode>(to_make_special(std::move(path), file)));
+  return core_->wait<void>([&](auto done) { make_special_async(path, file, done); });
 }
 void Client::make_special_async(std::string path, SpecialFile file, Done<void> done) {
-  core_->engine->start<Inode>(to_make_special(std::move(path), file), done_without_value(std::move(done)));
+  auto make = [=](ClientParts& parts) {
+    return parts.names.make_special(path, static_cast<node::FileType>(file.type), file.device,
+                                    new_attributes(parts.env, file.mode, file.uid, file.gid), parts.timeout);
+  };
+  core_->start(std::move(done), make);
 }
+
 Status Client::link(std::string path, std::string to) {
-  return status_of(core_->engine->run<Inode>(to_link(std::move(path), std::move(to))));
+  return core_->wait<void>([&](auto done) { link_async(path, to, done); });
 }
 void Client::link_async(std::string path, std::string to, Done<void> done) {
-  core_->engine->start<Inode>(to_link(std::move(path), std::move(to)), done_without_value(std::move(done)));
+  core_->start(std::move(done), [=](ClientParts& parts) { return parts.names.link(path, to, parts.timeout); });
 }
+
 Result<Version> Client::copy(std::string path, std::string to) {
-  return core_->run<Version>(to_copy(std::move(path), std::move(to)), version_of);
+  return core_->wait<Version>([&](auto done) { copy_async(path, to, done); });
 }
 void Client::copy_async(std::string path, std::string to, Done<Version> done) {
-  core_->engine->start<Inode>(to_copy(std::move(path), std::move(to)),
-                              answer_to<Version, Inode>(std::move(done), version_of));
+  auto make = [=](ClientParts& parts) { return parts.names.copy(path, to, parts.timeout); };
+  core_->start(std::move(done), make, version_of);
 }
+
 Status Client::rename(std::string path, std::string to, bool no_replace) {
-  return status_of(core_->engine->run<void>(to_rename(std::move(path), std::move(to), no_replace)));
+  return core_->wait<void>([&](auto done) { rename_async(path, to, no_replace, done); });
 }
 void Client::rename_async(std::string path, std::string to, bool no_replace, Done<void> done) {
-  core_->engine->start<void>(to_rename(std::move(path), std::move(to), no_replace), done_with_status(std::move(done)));
+  auto make = [=](ClientParts& parts) { return parts.names.rename(path, to, no_replace, parts.timeout); };
+  core_->start(std::move(done), make);
 }
+
 Status Client::exchange(std::string path, std::string to) {
-  return status_of(core_->engine->run<void>(to_exchange(std::move(path), std::move(to))));
+  return core_->wait<void>([&](auto done) { exchange_async(path, to, done); });
 }
 void Client::exchange_async(std::string path, std::string to, Done<void> done) {
-  core_->engine->start<void>(to_exchange(std::move(path), std::move(to)), done_with_status(std::move(done)));
+  core_->start(std::move(done), [=](ClientParts& parts) { return parts.names.exchange(path, to, parts.timeout); });
 }
+
 Status Client::remove(std::string path) {
-  return status_of(core_->engine->run<void>(to_remove(std::move(path), node::RemoveWhat::file)));
+  return core_->wait<void>([&](auto done) { remove_async(path, done); });
 }
 void Client::remove_async(std::string path, Done<void> done) {
-  core_->engine->start<void>(to_remove(std::move(path), node::RemoveWhat::file), done_with_status(std::move(done)));
+  auto make = [=](ClientParts& parts) { return parts.names.remove(path, node::RemoveWhat::file, parts.timeout); };
+  core_->start(std::move(done), make);
 }
+
 Status Client::remove_directory(std::string path) {
-  return status_of(core_->engine->run<void>(to_remove(std::move(path), node::RemoveWhat::directory)));
+  return core_->wait<void>([&](auto done) { remove_directory_async(path, done); });
 }
 void Client::remove_directory_async(std::string path, Done<void> done) {
-  core_->engine->start<void>(to_remove(std::move(path), node::RemoveWhat::directory),
-                             done_with_status(std::move(done)));
+  auto make = [=](ClientParts& parts) { return parts.names.remove(path, node::RemoveWhat::directory, parts.timeout); };
+  core_->start(std::move(done), make);
 }
+
 Result<std::uint64_t> Client::remove_tree(std::string path) {
-  return core_->run<std::uint64_t>(to_remove_tree(std::move(path)), same_number);
+  return core_->wait<std::uint64_t>([&](auto done) { remove_tree_async(path, done); });
 }
 void Client::remove_tree_async(std::string path, Done<std::uint64_t> done) {
-  core_->engine->start<std::uint64_t>(to_remove_tree(std::move(path)),
-                                      answer_to<std::uint64_t, std::uint64_t>(std::move(done), same_number));
+  core_->start(std::move(done), [=](ClientParts& parts) { return parts.names.remove_tree(path, parts.timeout); });
 }
 
 }  // namespace vortex

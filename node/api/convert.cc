@@ -21,12 +21,7 @@ Error to_public(const vnetfs::Error& error) {
   return out;
 }
 
-Version version_of(const node::Inode& inode) {
-  Version version;
-  version.number = inode.version;
-  version.etag = to_hex(inode.etag);
-  return version;
-}
+Version version_of(const node::Inode& inode) { return {.number = inode.version, .etag = to_hex(inode.etag)}; }
 
 static_assert(static_cast<int>(FileType::block_device) == static_cast<int>(node::FileType::block_device));
 
@@ -49,17 +44,29 @@ FileInfo info_of(const node::Inode& inode) {
   return info;
 }
 
-node::FileTime file_time(Time time) { return time.time_since_epoch().count(); }
+node::Attributes new_attributes(Env& env, std::uint32_t mode, std::uint32_t uid, std::uint32_t gid) {
+  node::Attributes made{.mode = mode & node::kModeMask, .uid = uid, .gid = gid};
+  made.accessed = made.modified = made.changed = made.born = env.clock().wall_now().time_since_epoch().count();
+  return made;
+}
 
-node::StoreSettings settings_of(const StoreOptions& options) {
-  node::StoreSettings settings;
-  settings.only_if.absent = options.if_absent;
-  settings.only_if.version = options.if_version;
-  settings.mode = options.mode;
-  settings.uid = options.uid;
-  settings.gid = options.gid;
-  if (options.modified) settings.modified = file_time(*options.modified);
-  return settings;
+node::StoreOptions store_options(node::ClientParts& parts, const StoreOptions& options) {
+  node::StoreOptions out;
+  out.attributes = new_attributes(parts.env, options.mode, options.uid, options.gid);
+  if (options.modified) out.attributes.modified = options.modified->time_since_epoch().count();
+  out.change = parts.names.change(parts.timeout);
+  out.change.only_if.absent = options.if_absent;
+  out.change.only_if.version = options.if_version;
+  out.record_timeout = parts.timeout;
+  return out;
+}
+
+node::FetchOptions fetch_options(node::ClientParts& parts, const FetchOptions& range) {
+  node::FetchOptions out;
+  out.offset = range.offset;
+  out.length = range.length;
+  out.record_timeout = parts.timeout;
+  return out;
 }
 
 node::AttributeChange change_of(AttributeChange change) {
@@ -67,12 +74,8 @@ node::AttributeChange change_of(AttributeChange change) {
   out.mode = change.mode;
   out.uid = change.uid;
   out.gid = change.gid;
-  if (change.modified) out.modified = file_time(*change.modified);
-  for (auto& [name, value] : change.set_xattrs) {
-    node::Xattr& xattr = out.xattrs.emplace_back();
-    xattr.name = name;
-    xattr.value = to_vector(view_of(value));
-  }
+  if (change.modified) out.modified = change.modified->time_since_epoch().count();
+  for (auto& [name, value] : change.set_xattrs) out.xattrs.push_back({name, to_vector(view_of(value))});
   out.xattrs_gone = std::move(change.remove_xattrs);
   return out;
 }

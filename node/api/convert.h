@@ -2,9 +2,10 @@
 #pragma once
 
 #include "base/result.h"
-#include "node/api/operations.h"
 #include "node/api/vortex.h"
-#include "node/client/remote/remote_namespace.h"
+#include "node/client/remote/client_parts.h"
+#include "node/client/transfer/fetcher.h"
+#include "node/client/transfer/storer.h"
 
 namespace vortex {
 
@@ -13,21 +14,26 @@ using namespace vnetfs;  // the names of the public API take precedence
 Error to_public(const vnetfs::Error& error);
 Version version_of(const node::Inode& inode);
 FileInfo info_of(const node::Inode& inode);
-node::FileTime file_time(Time time);
-node::StoreSettings settings_of(const StoreOptions& options);
+
+// Of a file that is created now.
+node::Attributes new_attributes(Env& env, std::uint32_t mode, std::uint32_t uid = 0, std::uint32_t gid = 0);
+node::StoreOptions store_options(node::ClientParts& parts, const StoreOptions& options);
+node::FetchOptions fetch_options(node::ClientParts& parts, const FetchOptions& range);
 node::AttributeChange change_of(AttributeChange change);
 
 inline ByteView view_of(std::span<const std::byte> bytes) {
   return {reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size()};
 }
 
-// Wraps a callback of the public API; `convert` maps the internal result to the public one.
-template <class T, class U, class Convert>
-std::function<void(vnetfs::Result<U>)> answer_to(Done<T> done, Convert convert) {
-  return [done = std::move(done), convert](vnetfs::Result<U> result) {
-    if (!result.ok()) return done(to_public(result.error()));
-    done(convert(std::move(*result)));
-  };
+// `convert` maps the internal value to the public one. A Status drops the value.
+template <class T, class U, class Convert = std::identity>
+Result<T> public_result(vnetfs::Result<U> result, [[maybe_unused]] Convert convert = Convert()) {
+  if (!result.ok()) return to_public(result.error());
+  if constexpr (std::is_void_v<T>) {
+    return Status();
+  } else {
+    return convert(std::move(*result));
+  }
 }
 
 }  // namespace vortex

@@ -28,13 +28,18 @@ class Engine {
   void start(Make<T> make, std::function<void(Result<T>)> done);
   // Runs the task and waits for its result. Fails with `failed` on the loop thread, where it would deadlock.
   template <class T>
-  Result<T> run(Make<T> make);
+  Result<T> run(Make<T> make) {
+    return begin<T>(std::move(make)).get();
+  }
   // Starts the task and returns a future for its result.
   template <class T>
   std::future<Result<T>> begin(Make<T> make);
   // Runs `work` on the loop thread, unless the engine has stopped.
   void on_loop(UniqueFunction<void()> work) { (void)post(std::move(work)); }
   bool in_callback() const { return state_->thread.is_current_thread(); }
+  static Error would_deadlock() {
+    return Error(Code::failed, "blocking calls are not allowed in callbacks; use the asynchronous ones");
+  }
   Loop& loop() { return state_->thread.env().loop(); }
   // Cancels all calls. Returns when they have ended, except on the loop thread.
   void stop();
@@ -82,16 +87,11 @@ std::future<Result<T>> Engine::begin(Make<T> make) {
   auto answer = std::make_shared<std::promise<Result<T>>>();
   auto future = answer->get_future();
   if (state_->thread.is_current_thread()) {
-    answer->set_value(Error(Code::failed, "blocking calls are not allowed in callbacks; use the asynchronous ones"));
+    answer->set_value(would_deadlock());
   } else {
     start<T>(std::move(make), [answer](Result<T> result) { answer->set_value(std::move(result)); });
   }
   return future;
-}
-
-template <class T>
-Result<T> Engine::run(Make<T> make) {
-  return begin<T>(std::move(make)).get();
 }
 
 }  // namespace vnetfs::node

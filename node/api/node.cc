@@ -52,10 +52,6 @@ vnetfs::Result<node::NodeOptions> options_of(const NodeOptions& from) {
   return options;
 }
 
-struct Started {
-  std::string id, address;
-};
-
 }  // namespace
 
 struct Node::State {
@@ -67,21 +63,19 @@ struct Node::State {
   bool ending = false;
   WaitPoint asked;
 
-  std::string id, address;
+  std::string id, address;  // set before start() returns
   std::once_flag stopped;
 
-  static Task<int> live(State& state, node::NodeOptions options,
-                        std::shared_ptr<std::promise<vnetfs::Result<Started>>> answer) {
+  static Task<int> live(State& state, node::NodeOptions options, std::shared_ptr<std::promise<vnetfs::Status>> answer) {
     auto started = co_await node::Node::start(state.thread.env(), std::move(options));
     if (!started.ok()) {
       answer->set_value(started.error());
       co_return 1;
     }
     std::unique_ptr<node::Node> node = std::move(*started);
-    Started about;
-    about.id = node->id().hex();
-    about.address = node->address().to_string();
-    answer->set_value(std::move(about));
+    state.id = node->id().hex();
+    state.address = node->address().to_string();
+    answer->set_value(vnetfs::Status());
     while (!state.ending) co_await state.asked.wait();
     co_await node->stop();
     co_return 0;
@@ -92,7 +86,7 @@ Result<Node> Node::start(NodeOptions options) {
   auto parsed = options_of(options);
   if (!parsed.ok()) return to_public(parsed.error());
   auto state = std::make_unique<State>(options.log);
-  auto answer = std::make_shared<std::promise<vnetfs::Result<Started>>>();
+  auto answer = std::make_shared<std::promise<vnetfs::Status>>();
   auto future = answer->get_future();
   state->thread.start(State::live(*state, std::move(*parsed), answer));
   auto started = future.get();
@@ -100,8 +94,6 @@ Result<Node> Node::start(NodeOptions options) {
     state->thread.join();
     return to_public(started.error());
   }
-  state->id = std::move(started->id);
-  state->address = std::move(started->address);
   return Node(std::move(state));
 }
 

@@ -152,11 +152,10 @@ Status ProgramSession::enter(std::vector<std::string>& names) const {
 Task<Result<Inode>> ProgramSession::stat(std::string path) {
   CO_ASSIGN_OR_RETURN(Path parsed, Path::parse(path));
   CO_RETURN_IF_ERROR(enter(parsed.names));
-  auto kept = mount_.find_cached(parsed.names);
-  if (kept.is(Code::not_found)) co_return kept.error();
-  if (kept.ok() && (*kept)->type != FileType::symlink && !parsed.directory) co_return **kept;
-  CO_ASSIGN_OR_RETURN(Inode inode, co_await parts_.names.stat(std::move(path), true, parts_.timeout));
-  co_return inode;
+  auto cached = mount_.find_cached(parsed.names);
+  if (cached.is(Code::not_found)) co_return cached.error();
+  if (cached.ok() && (*cached)->type != FileType::symlink && !parsed.directory) co_return **cached;
+  co_return co_await parts_.names.stat(std::move(path), true, parts_.timeout);
 }
 
 Task<Result<OpenFiles::Descriptor>> ProgramSession::try_open(std::vector<std::string> names, const Opening& how) {
@@ -175,9 +174,9 @@ Task<Result<OpenFiles::Descriptor>> ProgramSession::try_open(std::vector<std::st
   }
   // Files in snapshots stay anyway.
   if (file->inode().snapshot) co_return file;
-  Status kept = co_await files().pins().pin(*file);
-  if (kept.is(Code::not_found)) co_return Code::stale;
-  if (!kept.ok()) co_return kept.error();
+  Status pinned = co_await files().pins().pin(*file);
+  if (pinned.is(Code::not_found)) co_return Code::stale;
+  CO_RETURN_IF_ERROR(pinned);
   co_return file;
 }
 

@@ -8,22 +8,8 @@ namespace vortex {
 
 namespace {
 
+using node::ClientParts;
 using QuotaReports = std::vector<net::QuotaReport>;
-
-node::Engine::Make<net::SetQuotaResponse> to_set_quota(std::string path, QuotaLimits limits) {
-  return [path = std::move(path), limits](node::ClientParts& parts) {
-    return node::set_quota(parts.files, path, limits.bytes.value_or(node::kUnlimited),
-                           limits.files.value_or(node::kUnlimited), parts.timeout);
-  };
-}
-node::Engine::Make<QuotaReports> to_get_quotas(std::string path) {
-  return [path = std::move(path)](node::ClientParts& parts) {
-    return node::get_quotas(parts.files, path, false, parts.timeout);
-  };
-}
-Task<vnetfs::Result<QuotaReports>> to_list_quotas(node::ClientParts& parts) {
-  return node::list_quotas(parts.files, parts.timeout);
-}
 
 std::vector<Quota> quotas_of(QuotaReports reports) {
   std::vector<Quota> quotas;
@@ -53,39 +39,39 @@ Task<vnetfs::Result<Space>> space_in(node::ClientParts& parts, std::string path)
   if (headroom.limit.files != node::kUnlimited) space.files_available = headroom.left.files;
   co_return space;
 }
-node::Engine::Make<Space> to_space(std::string path) {
-  return [path = std::move(path)](node::ClientParts& parts) { return space_in(parts, path); };
-}
-Space same_space(Space space) { return space; }
-
-Status without_response(const net::SetQuotaResponse&) { return Status(); }
 
 }  // namespace
 
 Status Client::set_quota(std::string path, QuotaLimits limits) {
-  return core_->run<void>(to_set_quota(std::move(path), limits), without_response);
+  return core_->wait<void>([&](auto done) { set_quota_async(path, limits, done); });
 }
 void Client::set_quota_async(std::string path, QuotaLimits limits, Done<void> done) {
-  core_->engine->start<net::SetQuotaResponse>(
-      to_set_quota(std::move(path), limits), answer_to<void, net::SetQuotaResponse>(std::move(done), without_response));
+  const std::uint64_t bytes = limits.bytes.value_or(node::kUnlimited), files = limits.files.value_or(node::kUnlimited);
+  auto make = [=](ClientParts& parts) { return node::set_quota(parts.files, path, bytes, files, parts.timeout); };
+  core_->start(std::move(done), make);
 }
+
 Result<std::vector<Quota>> Client::get_quotas(std::string path) {
-  return core_->run<std::vector<Quota>>(to_get_quotas(std::move(path)), quotas_of);
+  return core_->wait<std::vector<Quota>>([&](auto done) { get_quotas_async(path, done); });
 }
 void Client::get_quotas_async(std::string path, Done<std::vector<Quota>> done) {
-  core_->engine->start<QuotaReports>(to_get_quotas(std::move(path)),
-                                     answer_to<std::vector<Quota>, QuotaReports>(std::move(done), quotas_of));
+  auto make = [=](ClientParts& parts) { return node::get_quotas(parts.files, path, false, parts.timeout); };
+  core_->start(std::move(done), make, quotas_of);
 }
+
 Result<std::vector<Quota>> Client::list_quotas() {
-  return core_->run<std::vector<Quota>, QuotaReports>(to_list_quotas, quotas_of);
+  return core_->wait<std::vector<Quota>>([&](auto done) { list_quotas_async(done); });
 }
 void Client::list_quotas_async(Done<std::vector<Quota>> done) {
-  core_->engine->start<QuotaReports>(to_list_quotas,
-                                     answer_to<std::vector<Quota>, QuotaReports>(std::move(done), quotas_of));
+  auto make = [](ClientParts& parts) { return node::list_quotas(parts.files, parts.timeout); };
+  core_->start(std::move(done), make, quotas_of);
 }
-Result<Space> Client::space(std::string path) { return core_->run<Space>(to_space(std::move(path)), same_space); }
+
+Result<Space> Client::space(std::string path) {
+  return core_->wait<Space>([&](auto done) { space_async(path, done); });
+}
 void Client::space_async(std::string path, Done<Space> done) {
-  core_->engine->start<Space>(to_space(std::move(path)), answer_to<Space, Space>(std::move(done), same_space));
+  core_->start(std::move(done), [=](ClientParts& parts) { return space_in(parts, path); });
 }
 
 }  // namespace vortex

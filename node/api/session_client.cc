@@ -28,8 +28,7 @@ Status Session::Link::close() {
     if (slot->closed != nullptr) slot->closed->notify_all();
   });
   if (engine_->in_callback()) return Status();
-  const vnetfs::Status& ended = ended_.get();
-  return ended.ok() ? Status() : Status(to_public(ended.error()));
+  return public_result<void>(ended_.get());
 }
 
 Result<Session> Client::open_session(SessionOptions options) {
@@ -64,9 +63,7 @@ Result<File> Session::open(std::string path, OpenOptions options) {
   how.create = options.create || options.if_absent;
   how.exclusive = options.if_absent;
   how.truncate = options.truncate;
-  how.made.mode = options.mode;
-  how.made.uid = options.uid;
-  how.made.gid = options.gid;
+  how.made = {.mode = options.mode, .uid = options.uid, .gid = options.gid};
   auto number = link_->call<std::uint64_t>([&](node::ProgramSession& session) { return session.open(path, how); });
   if (!number) return number.error();
   return File(link_, *number);

@@ -44,13 +44,7 @@ class Session::Link {
 template <class T>
 Task<void> Session::Link::follow(node::ProgramSession& session, Call<T> make, Answer<T> answer) {
   auto result = co_await make(session);
-  if (!result.ok()) {
-    answer->set_value(to_public(result.error()));
-  } else if constexpr (std::is_void_v<T>) {
-    answer->set_value(Status());
-  } else {
-    answer->set_value(std::move(*result));
-  }
+  answer->set_value(public_result<T>(std::move(result)));
 }
 
 template <class T>

@@ -3,7 +3,6 @@
 #include <cstring>
 
 #include "node/api/core.h"
-#include "node/api/operations.h"
 #include "node/api/streams.h"
 
 namespace vortex {
@@ -23,20 +22,16 @@ Task<vnetfs::Result<node::OpenedFile>> open_file(ClientParts& parts, std::string
 
 Task<vnetfs::Result<bool>> fetch_ahead(ClientParts& parts, std::shared_ptr<node::FetchAhead> ahead,
                                        node::OpenedFile file, FetchOptions range) {
-  node::FetchOptions options;
-  options.offset = range.offset;
-  options.length = range.length;
-  options.record_timeout = parts.timeout;
   node::Fetcher fetcher(parts.env, parts.files, parts.holders);
-  auto status = co_await fetcher.fetch(std::move(file), *ahead, std::move(options));
+  auto status = co_await fetcher.fetch(std::move(file), *ahead, fetch_options(parts, range));
   ahead->end(std::move(status));
   co_return true;
 }
 
 Task<vnetfs::Result<bool>> store_written(ClientParts& parts, std::shared_ptr<node::WriteBehind> behind,
-                                         std::string path, node::StoreSettings settings) {
+                                         std::string path, StoreOptions options) {
   node::Storer storer(parts.env, parts.files, parts.holders);
-  auto stored = co_await storer.store(std::move(path), *behind, node::store_options(parts, settings));
+  auto stored = co_await storer.store(std::move(path), *behind, store_options(parts, options));
   behind->set_outcome(std::move(stored));
   co_return true;
 }
@@ -70,9 +65,7 @@ Result<Reader> Client::open_reader(std::string path, FetchOptions options) {
 Reader::Reader(std::shared_ptr<State> state) : state_(std::move(state)) {}
 
 Reader::~Reader() {
-  if (!state_) return;
-  auto ahead = state_->ahead;
-  state_->engine->on_loop([ahead] { ahead->abandon(); });
+  if (state_) state_->engine->on_loop([ahead = state_->ahead] { ahead->abandon(); });
 }
 
 const FileInfo& Reader::info() const { return state_->info; }
@@ -116,16 +109,12 @@ struct Writer::State {
   std::optional<Error> failed;
   bool committed = false;
 
-  Status note(const vnetfs::Status& status) {
-    if (status.ok()) return Status();
-    failed = to_public(status.error());
-    return *failed;
-  }
   Status wait() {
     if (!sending) return Status();
-    vnetfs::Status sent = sending->get();
+    Status sent = public_result<void>(sending->get());
     sending.reset();
-    return note(sent);
+    if (!sent.ok()) failed = sent.error();
+    return sent;
   }
   Status send() {
     if (Status before = wait(); !before.ok()) return before;
@@ -141,10 +130,10 @@ Result<Writer> Client::open_writer(std::string path, StoreOptions options) {
   auto state = std::make_shared<Writer::State>();
   state->engine = core_->engine;
   state->behind = std::make_shared<node::WriteBehind>(core_->engine->loop());
-  const node::StoreSettings settings = settings_of(options);
+
   auto behind = state->behind;
   core_->engine->start<bool>(
-      [behind, path, settings](ClientParts& parts) { return store_written(parts, behind, path, settings); },
+      [behind, path, options](ClientParts& parts) { return store_written(parts, behind, path, options); },
       [](vnetfs::Result<bool>) {});
   return Writer(std::move(state));
 }
@@ -152,9 +141,7 @@ Result<Writer> Client::open_writer(std::string path, StoreOptions options) {
 Writer::Writer(std::shared_ptr<State> state) : state_(std::move(state)) {}
 
 Writer::~Writer() {
-  if (!state_ || state_->committed) return;
-  auto behind = state_->behind;
-  state_->engine->on_loop([behind] { behind->abandon(); });
+  if (state_ && !state_->committed) state_->engine->on_loop([behind = state_->behind] { behind->abandon(); });
 }
 
 Status Writer::write(std::span<const std::byte> bytes) {
@@ -182,8 +169,7 @@ Result<Version> Writer::commit() {
   state.committed = true;
   auto behind = state.behind;
   auto stored = state.engine->run<node::Inode>([behind](ClientParts&) { return behind->finish(); });
-  if (!stored.ok()) return to_public(stored.error());
-  return version_of(*stored);
+  return public_result<Version>(std::move(stored), version_of);
 }
 
 }  // namespace vortex

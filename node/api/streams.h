@@ -1,15 +1,22 @@
 // Buffers between a client's event loop and a thread that reads or writes a stream.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <optional>
 #include <vector>
 
+#include "base/decrease.h"
 #include "base/event.h"
+#include "base/limits.h"
 #include "node/client/transfer/stream.h"
 #include "node/model/schema/inode.h"
 
 namespace vnetfs::node {
+
+inline constexpr std::size_t kAheadMax = 16 * kMiB;
+inline constexpr std::size_t kAheadSegmentsMax = 1024;
+inline constexpr std::size_t kBehindMax = 16 * kMiB;
 
 // A part of a file: bytes, or a hole of this length.
 struct StreamSegment {
@@ -22,17 +29,46 @@ class FetchAhead final : public ByteSink {
  public:
   explicit FetchAhead(Loop& loop) : changed_(loop) {}
 
-  Task<Status> write(std::uint64_t offset, Buffer bytes) override;
-  Task<Status> hole(std::uint64_t offset, std::uint64_t length) override;
+  Task<Status> write(std::uint64_t, Buffer bytes) override { return push({.bytes = std::move(bytes)}); }
+
+  Task<Status> hole(std::uint64_t, std::uint64_t length) override { return push({.hole = length}); }
+
   // The fetch has ended with this status.
-  void end(Status status);
+  void end(Status status) {
+    ended_ = std::move(status);
+    changed_.notify_all();
+  }
+
   // The reader is gone: further writes fail.
-  void abandon();
+  void abandon() {
+    abandoned_ = true;
+    changed_.notify_all();
+  }
+
   // Returns all buffered data, or waits for more. An empty result means the end.
-  Task<Result<std::vector<StreamSegment>>> take();
+  Task<Result<std::vector<StreamSegment>>> take() {
+    while (ready_.empty() && !ended_) {
+      bool woken = co_await changed_.wait();
+      if (!woken) co_return Code::cancelled;
+    }
+    if (ready_.empty() && !ended_->ok()) co_return ended_->error();
+    bytes_ = 0;
+    changed_.notify_all();
+    co_return std::exchange(ready_, std::vector<StreamSegment>());
+  }
 
  private:
-  Task<Status> push(StreamSegment segment);
+  Task<Status> push(StreamSegment segment) {
+    while ((bytes_ >= kAheadMax || ready_.size() >= kAheadSegmentsMax) && !abandoned_) {
+      bool woken = co_await changed_.wait();
+      if (!woken) co_return Code::cancelled;
+    }
+    if (abandoned_) co_return Code::cancelled;
+    bytes_ += segment.bytes.size();
+    ready_.push_back(std::move(segment));
+    changed_.notify_all();
+    co_return Status();
+  }
 
   Event changed_;
   std::vector<StreamSegment> ready_;
@@ -46,14 +82,63 @@ class WriteBehind final : public ByteSource {
  public:
   explicit WriteBehind(Loop& loop) : changed_(loop) {}
 
-  Task<Result<Piece>> read(MutableBytes into) override;
+  Task<Result<Piece>> read(MutableBytes into) override {
+    while (queue_.empty() && !ended_ && !abandoned_) {
+      bool woken = co_await changed_.wait();
+      if (!woken) co_return Code::cancelled;
+    }
+    if (abandoned_) co_return Error(Code::cancelled, "the writer was destroyed before commit");
+    Piece piece;
+    while (!queue_.empty() && piece.bytes < into.size()) {
+      const ByteVector& first = queue_.front();
+      std::size_t part = std::min(into.size() - piece.bytes, first.size() - at_);
+      std::copy_n(first.data() + at_, part, into.data() + piece.bytes);
+      piece.bytes += part;
+      at_ += part;
+      decrease(bytes_, part);
+      if (at_ < first.size()) break;
+      queue_.pop_front();
+      at_ = 0;
+    }
+    changed_.notify_all();
+    co_return piece;
+  }
+
   // Returns when there is room for more data, or with the store's error after it has failed.
-  Task<Status> push(ByteVector bytes);
+  Task<Status> push(ByteVector bytes) {
+    bytes_ += bytes.size();
+    if (!bytes.empty()) queue_.push_back(std::move(bytes));
+    changed_.notify_all();
+    while (bytes_ > kBehindMax && !outcome_) {
+      bool woken = co_await changed_.wait();
+      if (!woken) co_return Code::cancelled;
+    }
+    // The store cannot have succeeded before the end of the data.
+    if (outcome_ && !outcome_->ok()) co_return outcome_->error();
+    co_return Status();
+  }
+
   // Marks the end of the data and waits for the store's result.
-  Task<Result<Inode>> finish();
+  Task<Result<Inode>> finish() {
+    ended_ = true;
+    changed_.notify_all();
+    while (!outcome_) {
+      bool woken = co_await changed_.wait();
+      if (!woken) co_return Code::cancelled;
+    }
+    co_return *outcome_;
+  }
+
   // Makes the store fail.
-  void abandon();
-  void set_outcome(Result<Inode> outcome);
+  void abandon() {
+    abandoned_ = true;
+    changed_.notify_all();
+  }
+
+  void set_outcome(Result<Inode> outcome) {
+    outcome_.emplace(std::move(outcome));
+    changed_.notify_all();
+  }
 
  private:
   Event changed_;
