@@ -41,24 +41,20 @@ int code_of(net::LockOutcome outcome) {
 }
 
 Task<void> acquire(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, AdvisoryLock wanted, Ticket ticket) {
-  auto outcome = co_await server.files().files().locks().lock(use, wanted, ticket);
-  if (outcome.ok()) {
-    fuse_reply_err(request, code_of(*outcome));
-  } else if (outcome.is(Code::too_large)) {
-    fuse_reply_err(request, ENOLCK);
-  } else {
-    fail(request, outcome.error());
-  }
+  auto outcome = co_await server.open_files().locks().lock(use, wanted, ticket);
+  if (outcome.is(Code::too_large)) co_return refuse(request, ENOLCK);
+  if (!outcome.ok()) co_return fail(request, outcome.error());
+  fuse_reply_err(request, code_of(*outcome));
 }
 Task<void> give_back(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, AdvisoryLock range) {
-  reply_status(request, co_await server.files().files().locks().unlock(use, range));
+  reply_status(request, co_await server.open_files().locks().unlock(use, range));
 }
 
 void change_lock(fuse_req_t request, OpenFiles::Use& use, AdvisoryLock lock, bool release, bool wait) {
   FuseServer& server = server_of(request);
   if (release) return server.start(request, give_back(server, request, use, lock));
   if (!wait) return server.start(request, acquire(server, request, use, lock, 0));
-  node::ClientSession& session = server.files().files().session();
+  node::ClientSession& session = server.open_files().session();
   const Ticket ticket = session.new_ticket();
   std::function<void()> interrupt = [&session, ticket] { session.interrupt(ticket); };
   server.start(request, acquire(server, request, use, lock, ticket), std::move(interrupt));
@@ -73,8 +69,10 @@ void on_flock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, int operatio
   change_lock(request, use_of(*info), lock, (operation & LOCK_UN) != 0, (operation & LOCK_NB) == 0);
 }
 
-Task<void> test_lock(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, AdvisoryLock wanted) {
-  auto found = co_await server.files().files().locks().test_lock(use, wanted);
+Task<void> test_lock(FuseServer& server, fuse_req_t request, node::MountedInode&, fuse_file_info info,
+                     struct flock range) {
+  const AdvisoryLock wanted = range_of(info, range);
+  auto found = co_await server.open_files().locks().test_lock(use_of(info), wanted);
   if (!found.ok()) co_return fail(request, found.error());
   struct flock out {};
   out.l_type = F_UNLCK;
@@ -87,15 +85,11 @@ Task<void> test_lock(FuseServer& server, fuse_req_t request, OpenFiles::Use& use
   }
   fuse_reply_lock(request, &out);
 }
-void on_getlk(fuse_req_t request, fuse_ino_t, fuse_file_info* info, struct flock* lock) {
-  FuseServer& server = server_of(request);
-  server.start(request, test_lock(server, request, use_of(*info), range_of(*info, *lock)));
-}
 
 }  // namespace
 
 void add_lock_operations(fuse_lowlevel_ops& operations) {
-  operations.getlk = on_getlk;
+  operations.getlk = start_task<test_lock>;
   operations.setlk = on_setlk;
   operations.flock = on_flock;
 }

@@ -1,11 +1,12 @@
 // The operations of FUSE: each starts a coroutine that calls the mounted file system and replies.
 #include <fcntl.h>
+#include <linux/falloc.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <sys/xattr.h>
 
+#include <algorithm>
 #include <cerrno>
-#include <cstring>
 
 #include "node/client/mount/mount_acls.h"
 #include "node/client/mount/snapshot_inodes.h"
@@ -24,8 +25,8 @@ constexpr unsigned kBackgroundRequests = 256;
 constexpr unsigned kNoReplace = 1, kExchange = 2;  // RENAME_NOREPLACE and RENAME_EXCHANGE
 
 // A name that is too long is refused here: the cluster does not distinguish it from other invalid names.
-bool too_long(fuse_req_t request, const char* name) {
-  if (std::strlen(name) <= kNameMax) return false;
+bool too_long(fuse_req_t request, const std::string& name) {
+  if (name.size() <= kNameMax) return false;
   fuse_reply_err(request, ENAMETOOLONG);
   return true;
 }
@@ -62,23 +63,15 @@ void reply_attributes(fuse_req_t request, MountedInode& inode, const Result<node
 }
 
 node::NewInode new_inode(fuse_req_t request, node::FileType type, mode_t mode) {
-  node::NewInode made;
-  made.type = type;
-  made.mode = mode & node::kModeMask;
-  made.uid = fuse_req_ctx(request)->uid;
-  made.gid = fuse_req_ctx(request)->gid;
-  return made;
+  const fuse_ctx& program = *fuse_req_ctx(request);
+  return {.type = type, .mode = mode & node::kModeMask, .uid = program.uid, .gid = program.gid};
 }
 
 // Names.
 
 Task<void> look_up(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name) {
+  if (too_long(request, name)) co_return;
   reply_entry(request, co_await server.files().look_up(parent, std::move(name)));
-}
-void on_lookup(fuse_req_t request, fuse_ino_t parent, const char* name) {
-  if (too_long(request, name)) return;
-  FuseServer& server = server_of(request);
-  server.start(request, look_up(server, request, server.inode(parent), name));
 }
 
 void on_forget(fuse_req_t request, fuse_ino_t number, std::uint64_t count) {
@@ -93,74 +86,49 @@ void on_forget_multi(fuse_req_t request, std::size_t count, fuse_forget_data* fo
 }
 
 Task<void> make(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name, node::NewInode made) {
+  if (too_long(request, name)) co_return;
   Status inherited = co_await node::inherit_acls(server.files(), parent, made, fuse_req_ctx(request)->umask);
   if (!inherited.ok()) co_return fail(request, inherited.error());
   reply_entry(request, co_await server.files().make(parent, std::move(name), std::move(made)));
 }
-void start_make(fuse_req_t request, fuse_ino_t parent, const char* name, node::NewInode made) {
-  if (too_long(request, name)) return;
-  FuseServer& server = server_of(request);
-  server.start(request, make(server, request, server.inode(parent), name, std::move(made)));
-}
-void on_mknod(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode, dev_t device) {
+Task<void> make_node(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name, mode_t mode,
+                     dev_t device) {
   node::NewInode made = new_inode(request, type_of(mode), mode);
   made.device = device;
-  start_make(request, parent, name, std::move(made));
+  return make(server, request, parent, std::move(name), std::move(made));
 }
-void on_mkdir(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode) {
-  start_make(request, parent, name, new_inode(request, node::FileType::directory, mode));
+Task<void> make_directory(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name, mode_t mode) {
+  return make(server, request, parent, std::move(name), new_inode(request, node::FileType::directory, mode));
 }
 void on_symlink(fuse_req_t request, const char* target, fuse_ino_t parent, const char* name) {
   node::NewInode made = new_inode(request, node::FileType::symlink, node::kModeMask);
   made.target = target;
-  start_make(request, parent, name, std::move(made));
-}
-
-Task<void> link(FuseServer& server, fuse_req_t request, MountedInode& inode, MountedInode& parent, std::string name) {
-  auto linked = co_await server.files().link(inode, parent, std::move(name));
-  if (linked.is(Code::too_large)) {
-    fuse_reply_err(request, EMLINK);
-  } else {
-    reply_entry(request, linked);
-  }
-}
-void on_link(fuse_req_t request, fuse_ino_t number, fuse_ino_t parent, const char* name) {
-  if (too_long(request, name)) return;
   FuseServer& server = server_of(request);
-  server.start(request, link(server, request, server.inode(number), server.inode(parent), name));
+  server.start(request, make(server, request, server.inode(parent), name, std::move(made)));
 }
 
-Task<void> remove(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name,
-                  node::RemoveWhat what) {
+Task<void> link(FuseServer& server, fuse_req_t request, MountedInode& inode, fuse_ino_t parent, std::string name) {
+  if (too_long(request, name)) co_return;
+  auto linked = co_await server.files().link(inode, server.inode(parent), std::move(name));
+  if (linked.is(Code::too_large)) co_return refuse(request, EMLINK);
+  reply_entry(request, linked);
+}
+
+template <node::RemoveWhat what>
+Task<void> remove(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name) {
+  if (too_long(request, name)) co_return;
   reply_status(request, co_await server.files().remove(parent, std::move(name), what));
 }
-void on_unlink(fuse_req_t request, fuse_ino_t parent, const char* name) {
-  if (too_long(request, name)) return;
-  FuseServer& server = server_of(request);
-  server.start(request, remove(server, request, server.inode(parent), name, node::RemoveWhat::file));
-}
-void on_rmdir(fuse_req_t request, fuse_ino_t parent, const char* name) {
-  if (too_long(request, name)) return;
-  FuseServer& server = server_of(request);
-  server.start(request, remove(server, request, server.inode(parent), name, node::RemoveWhat::directory));
-}
 
-Task<void> rename(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name,
-                  MountedInode& to_parent, std::string to_name, node::RenameMode mode) {
-  reply_status(request, co_await server.files().rename(parent, std::move(name), to_parent, std::move(to_name), mode));
-}
-void on_rename(fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t to_parent, const char* to_name,
-               unsigned flags) {
-  if (too_long(request, name) || too_long(request, to_name)) return;
+Task<void> rename(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name, fuse_ino_t to_number,
+                  std::string to_name, unsigned flags) {
+  if (too_long(request, name) || too_long(request, to_name)) co_return;
   node::RenameMode mode = node::RenameMode::replace;
   if (flags == kNoReplace) mode = node::RenameMode::no_replace;
   if (flags == kExchange) mode = node::RenameMode::exchange;
-  if (flags != 0 && mode == node::RenameMode::replace) {
-    fuse_reply_err(request, EINVAL);
-    return;
-  }
-  FuseServer& server = server_of(request);
-  server.start(request, rename(server, request, server.inode(parent), name, server.inode(to_parent), to_name, mode));
+  if (flags != 0 && mode == node::RenameMode::replace) co_return refuse(request, EINVAL);
+  MountedInode& to_parent = server.inode(to_number);
+  reply_status(request, co_await server.files().rename(parent, std::move(name), to_parent, std::move(to_name), mode));
 }
 
 Task<void> read_link(FuseServer& server, fuse_req_t request, MountedInode& inode) {
@@ -168,45 +136,59 @@ Task<void> read_link(FuseServer& server, fuse_req_t request, MountedInode& inode
   if (!target.ok()) co_return fail(request, target.error());
   fuse_reply_readlink(request, target->c_str());
 }
-void on_readlink(fuse_req_t request, fuse_ino_t number) {
-  FuseServer& server = server_of(request);
-  server.start(request, read_link(server, request, server.inode(number)));
-}
 
 // Attributes.
 
-Task<void> get_attributes(FuseServer& server, fuse_req_t request, MountedInode& inode) {
+Task<void> get_attributes(FuseServer& server, fuse_req_t request, MountedInode& inode, fuse_file_info) {
   reply_attributes(request, inode, co_await server.files().status(inode));
 }
-void on_getattr(fuse_req_t request, fuse_ino_t number, fuse_file_info*) {
-  FuseServer& server = server_of(request);
-  server.start(request, get_attributes(server, request, server.inode(number)));
-}
 
-Task<void> set_attributes(FuseServer& server, fuse_req_t request, MountedInode& inode, AttributeRequest wanted) {
+Task<void> set_attributes(FuseServer& server, fuse_req_t request, MountedInode& inode, struct stat values, int to_set,
+                          fuse_file_info) {
+  if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && too_large(request, values.st_size, 0)) co_return;
+  AttributeRequest wanted = change_of(values, to_set, server.wall_now());
   reply_attributes(request, inode, co_await server.files().set(inode, std::move(wanted.change), wanted.size));
 }
-void on_setattr(fuse_req_t request, fuse_ino_t number, struct stat* wanted, int to_set, fuse_file_info*) {
-  if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && too_large(request, wanted->st_size, 0)) return;
-  FuseServer& server = server_of(request);
-  AttributeRequest change = change_of(*wanted, to_set, server.wall_now());
-  server.start(request, set_attributes(server, request, server.inode(number), std::move(change)));
+
+// Extended attributes and access control lists.
+
+constexpr int kGroupsMax = 65'536;  // NGROUPS_MAX of Linux
+
+// The kernel tells neither the capabilities of the program nor its other groups.
+bool keeps_set_group(fuse_req_t request, std::uint32_t gid) {
+  const fuse_ctx& program = *fuse_req_ctx(request);
+  if (program.uid == 0 || program.gid == gid) return true;
+  std::vector<gid_t> groups(kGroupsMax);
+  groups.resize(
+      static_cast<std::size_t>(std::clamp(fuse_req_getgroups(request, kGroupsMax, groups.data()), 0, kGroupsMax)));
+  return std::ranges::find(groups, gid) != groups.end();
+}
+
+Task<void> get_acl(FuseServer& server, fuse_req_t request, MountedInode& inode, std::string name,
+                   std::size_t size_max) {
+  auto acl = co_await node::read_acl(server.files(), inode, std::move(name));
+  if (!acl.ok()) co_return fail(request, acl.error());
+  if (*acl) co_return reply_bytes(request, **acl, size_max);
+  fuse_reply_err(request, ENODATA);
+}
+
+Task<void> set_acl(FuseServer& server, fuse_req_t request, MountedInode& inode, node::Xattr list) {
+  node::KeepsSetGroup keeps = [request](std::uint32_t gid) { return keeps_set_group(request, gid); };
+  Status set = co_await node::write_acl(server.files(), inode, std::move(list), std::move(keeps));
+  if (set.is(Code::too_large)) set = Code::no_space;
+  reply_status(request, set);
 }
 
 Task<void> get_xattr(FuseServer& server, fuse_req_t request, MountedInode& inode, std::string name,
                      std::size_t size_max) {
+  if (node::is_acl_name(name)) co_return co_await get_acl(server, request, inode, std::move(name), size_max);
+  if (&inode == &server.files().root() && name == kLocationXattr)
+    co_return reply_bytes(request, as_bytes(server.options().location()), size_max);
   auto xattrs = co_await server.files().xattrs(inode);
   if (!xattrs.ok()) co_return fail(request, xattrs.error());
   for (const node::Xattr& xattr : *xattrs)
     if (xattr.name == name) co_return reply_bytes(request, xattr.value, size_max);
   fuse_reply_err(request, ENODATA);
-}
-void on_getxattr(fuse_req_t request, fuse_ino_t number, const char* name, std::size_t size_max) {
-  if (start_get_acl(request, number, name, size_max)) return;
-  FuseServer& server = server_of(request);
-  if (number == FUSE_ROOT_ID && name == kLocationXattr)
-    return reply_bytes(request, as_bytes(server.options().location()), size_max);
-  server.start(request, get_xattr(server, request, server.inode(number), name, size_max));
 }
 
 Task<void> list_xattrs(FuseServer& server, fuse_req_t request, MountedInode& inode, std::size_t size_max) {
@@ -216,39 +198,29 @@ Task<void> list_xattrs(FuseServer& server, fuse_req_t request, MountedInode& ino
   for (const node::Xattr& xattr : *xattrs) names.append(xattr.name).push_back('\0');
   reply_bytes(request, as_bytes(names), size_max);
 }
-void on_listxattr(fuse_req_t request, fuse_ino_t number, std::size_t size_max) {
-  FuseServer& server = server_of(request);
-  server.start(request, list_xattrs(server, request, server.inode(number), size_max));
-}
 
 Task<void> change_xattr(FuseServer& server, fuse_req_t request, MountedInode& inode, node::AttributeChange change) {
   auto set = co_await server.files().set(inode, std::move(change), std::nullopt);
-  if (set.is(Code::not_found)) {
-    fuse_reply_err(request, ENODATA);
-  } else if (set.is(Code::too_large)) {
-    fuse_reply_err(request, ENOSPC);
-  } else {
-    fuse_reply_err(request, set.ok() ? 0 : errno_of(set.error()));
-  }
+  if (set.is(Code::not_found)) co_return refuse(request, ENODATA);
+  if (set.is(Code::too_large)) co_return refuse(request, ENOSPC);
+  fuse_reply_err(request, set.ok() ? 0 : errno_of(set.error()));
 }
 void on_setxattr(fuse_req_t request, fuse_ino_t number, const char* name, const char* value, std::size_t size,
                  int flags) {
-  if (start_set_acl(request, number, name, std::string_view(value, size))) return;
   FuseServer& server = server_of(request);
+  node::Xattr xattr{name, to_vector(as_bytes(std::string_view(value, size)))};
+  if (node::is_acl_name(name)) return server.start(request, set_acl(server, request, server.inode(number), xattr));
   node::AttributeChange change;
-  node::Xattr& xattr = change.xattrs.emplace_back();
-  xattr.name = name;
-  xattr.value = to_vector(as_bytes(std::string_view(value, size)));
+  change.xattrs.push_back(std::move(xattr));
   change.xattrs_new = (flags & XATTR_CREATE) != 0;
   change.xattrs_there = (flags & XATTR_REPLACE) != 0;
   server.start(request, change_xattr(server, request, server.inode(number), std::move(change)));
 }
-void on_removexattr(fuse_req_t request, fuse_ino_t number, const char* name) {
-  if (start_set_acl(request, number, name, std::string_view())) return;
-  FuseServer& server = server_of(request);
+Task<void> remove_xattr(FuseServer& server, fuse_req_t request, MountedInode& inode, std::string name) {
+  if (node::is_acl_name(name)) return set_acl(server, request, inode, {.name = std::move(name)});
   node::AttributeChange change;
-  change.xattrs_gone.emplace_back(name);
-  server.start(request, change_xattr(server, request, server.inode(number), std::move(change)));
+  change.xattrs_gone.push_back(std::move(name));
+  return change_xattr(server, request, inode, std::move(change));
 }
 
 // Files. The handle of an open file is its OpenFiles::Use.
@@ -257,30 +229,24 @@ void note_read(FuseServer& server, OpenFiles::Use& use, int flags) {
   if (server.options().access_times && (flags & O_NOATIME) == 0) server.files().access_times().note_read(use.inode());
 }
 
-void reply_open(fuse_req_t request, fuse_file_info info, OpenFiles::Descriptor descriptor) {
-  info.fh = reinterpret_cast<std::uint64_t>(descriptor.get());
-  if (fuse_reply_open(request, &info) == 0) (void)descriptor.release();  // deleted by on_release()
-}
-
 Task<void> open(FuseServer& server, fuse_req_t request, MountedInode& inode, fuse_file_info info) {
   const Status writable = node::check_writable(inode);
   if ((info.flags & O_ACCMODE) != O_RDONLY && !writable.ok()) co_return fail(request, writable.error());
-  auto opened = co_await server.files().files().open(inode, (info.flags & O_TRUNC) != 0);
+  auto opened = co_await server.open_files().open(inode, (info.flags & O_TRUNC) != 0);
   if (!opened.ok()) co_return fail(request, opened.error());
   info.keep_cache = opened->keep_pages ? 1 : 0;
   choose_direct(info, *opened->descriptor);
-  if ((info.flags & O_ACCMODE) != O_WRONLY) server.files().files().watched().watch(*opened->descriptor);
+  if ((info.flags & O_ACCMODE) != O_WRONLY) server.open_files().watched().watch(*opened->descriptor);
   // The kernel does not tell when it reads from its pages.
   if ((info.flags & O_ACCMODE) == O_RDONLY && opened->keep_pages) note_read(server, *opened->descriptor, info.flags);
-  reply_open(request, info, std::move(opened->descriptor));
-}
-void on_open(fuse_req_t request, fuse_ino_t number, fuse_file_info* info) {
-  FuseServer& server = server_of(request);
-  server.start(request, open(server, request, server.inode(number), *info));
+  info.fh = reinterpret_cast<std::uint64_t>(opened->descriptor.get());
+  if (fuse_reply_open(request, &info) == 0) (void)opened->descriptor.release();  // deleted by on_release()
 }
 
-Task<void> create(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name, node::NewInode made,
+Task<void> create(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name, mode_t mode,
                   fuse_file_info info) {
+  if (too_long(request, name)) co_return;
+  node::NewInode made = new_inode(request, node::FileType::regular, mode);
   const bool exclusive = (info.flags & O_EXCL) != 0;
   Status inherited = co_await node::inherit_acls(server.files(), parent, made, fuse_req_ctx(request)->umask);
   if (!inherited.ok()) co_return fail(request, inherited.error());
@@ -289,7 +255,7 @@ Task<void> create(FuseServer& server, fuse_req_t request, MountedInode& parent, 
   info.fh = reinterpret_cast<std::uint64_t>(created->descriptor.get());
   info.keep_cache = 1;
   choose_direct(info, *created->descriptor);
-  if ((info.flags & O_ACCMODE) != O_WRONLY) server.files().files().watched().watch(*created->descriptor);
+  if ((info.flags & O_ACCMODE) != O_WRONLY) server.open_files().watched().watch(*created->descriptor);
   const fuse_entry_param entry = entry_of(server, created->entry);
   if (fuse_reply_create(request, &entry, &info) == 0) {
     (void)created->descriptor.release();  // deleted by on_release()
@@ -297,15 +263,9 @@ Task<void> create(FuseServer& server, fuse_req_t request, MountedInode& parent, 
     server.files().forget(*created->entry.inode, 1);
   }
 }
-void on_create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode, fuse_file_info* info) {
-  if (too_long(request, name)) return;
-  FuseServer& server = server_of(request);
-  node::NewInode made = new_inode(request, node::FileType::regular, mode);
-  server.start(request, create(server, request, server.inode(parent), name, std::move(made), *info));
-}
 
 Task<void> release(FuseServer& server, fuse_req_t request, OpenFiles::Descriptor descriptor) {
-  reply_status(request, co_await server.files().files().locks().unlock_all(*descriptor));
+  reply_status(request, co_await server.open_files().locks().unlock_all(*descriptor));
 }
 void on_release(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   OpenFiles::Descriptor descriptor(&use_of(*info));
@@ -317,63 +277,69 @@ void on_release(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   fuse_reply_err(request, 0);
 }
 
-Task<void> read(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, std::uint64_t offset, std::size_t size) {
-  auto bytes = co_await server.files().files().read(use, offset, size);
+Task<void> read(FuseServer& server, fuse_req_t request, MountedInode&, std::size_t size, off_t offset,
+                fuse_file_info info) {
+  OpenFiles::Use& use = use_of(info);
+  note_read(server, use, info.flags);
+  use->watch.uncached_from = UINT64_MAX;
+  auto bytes = co_await server.open_files().read(use, static_cast<std::uint64_t>(offset), size);
   if (!bytes.ok()) co_return fail(request, bytes.error());
   std::vector<iovec> parts;
   for (const Buffer& part : *bytes) parts.push_back({const_cast<std::uint8_t*>(part.data()), part.size()});
   for (const iovec& part : parts) server.counts().bytes_read += part.iov_len;
   fuse_reply_iov(request, parts.data(), static_cast<int>(parts.size()));
 }
-void on_read(fuse_req_t request, fuse_ino_t, std::size_t size, off_t offset, fuse_file_info* info) {
-  FuseServer& server = server_of(request);
-  note_read(server, use_of(*info), info->flags);
-  use_of(*info)->watch.uncached_from = UINT64_MAX;
-  server.start(request, read(server, request, use_of(*info), static_cast<std::uint64_t>(offset), size));
-}
 
-Task<void> sync(FuseServer& server, fuse_req_t request, OpenFiles::Use& use) {
-  reply_status(request, co_await server.files().files().sync(use));
+Task<void> sync(FuseServer& server, fuse_req_t request, MountedInode&, int, fuse_file_info info) {
+  reply_status(request, co_await server.open_files().sync(use_of(info)));
 }
 Task<void> close(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, std::uint64_t owner) {
-  Status stored = co_await server.files().files().flush(use);
-  Status unlocked = co_await server.files().files().locks().unlock_closed(use, owner);
+  Status stored = co_await server.open_files().flush(use);
+  Status unlocked = co_await server.open_files().locks().unlock_closed(use, owner);
   reply_status(request, stored.ok() ? unlocked : stored);
 }
 void on_flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   FuseServer& server = server_of(request);
   server.start_close(request, close(server, request, use_of(*info), info->lock_owner));
 }
-void on_fsync(fuse_req_t request, fuse_ino_t, int, fuse_file_info* info) {
-  FuseServer& server = server_of(request);
-  server.start(request, sync(server, request, use_of(*info)));
+
+Task<void> seek(FuseServer& server, fuse_req_t request, MountedInode&, off_t offset, int whence, fuse_file_info info) {
+  auto found = co_await server.open_files().find(use_of(info), static_cast<std::uint64_t>(offset), whence == SEEK_HOLE);
+  if (!found.ok()) co_return refuse(request, found.is(Code::not_found) ? ENXIO : errno_of(found.error()));
+  fuse_reply_lseek(request, static_cast<off_t>(*found));
 }
 
-Task<void> seek(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, std::uint64_t offset, bool hole) {
-  auto found = co_await server.files().files().find(use, offset, hole);
-  if (found.ok()) {
-    fuse_reply_lseek(request, static_cast<off_t>(*found));
-  } else {
-    fuse_reply_err(request, found.is(Code::not_found) ? ENXIO : errno_of(found.error()));
-  }
-}
-void on_lseek(fuse_req_t request, fuse_ino_t, off_t offset, int whence, fuse_file_info* info) {
-  FuseServer& server = server_of(request);
-  server.start(request, seek(server, request, use_of(*info), static_cast<std::uint64_t>(offset), whence == SEEK_HOLE));
-}
-
-Task<void> copy(FuseServer& server, fuse_req_t request, OpenFiles::Use& from, std::uint64_t from_offset,
-                OpenFiles::Use& to, std::uint64_t to_offset, std::size_t length) {
-  auto copied = co_await server.files().files().copy(from, from_offset, to, to_offset, length);
+// If that is not supported, the kernel copies the bytes.
+Task<void> copy(FuseServer& server, fuse_req_t request, MountedInode&, off_t from_offset, fuse_file_info from,
+                fuse_ino_t, off_t to_offset, fuse_file_info to, std::size_t length, int) {
+  auto copied = co_await server.open_files().copy(use_of(from), static_cast<std::uint64_t>(from_offset), use_of(to),
+                                                  static_cast<std::uint64_t>(to_offset), length);
   if (!copied.ok()) co_return fail(request, copied.error());
   fuse_reply_write(request, *copied);
 }
-// If that is not supported, the kernel copies the bytes.
-void on_copy_file_range(fuse_req_t request, fuse_ino_t, off_t from_offset, fuse_file_info* from, fuse_ino_t,
-                        off_t to_offset, fuse_file_info* to, std::size_t length, int) {
-  FuseServer& server = server_of(request);
-  server.start(request, copy(server, request, use_of(*from), static_cast<std::uint64_t>(from_offset), use_of(*to),
-                             static_cast<std::uint64_t>(to_offset), length));
+Task<Status> change_range(FuseServer& server, node::OpenFiles::Use& use, int mode, node::Mount::Allocation range) {
+  node::OpenFiles& files = server.open_files();
+  if ((mode & FALLOC_FL_PUNCH_HOLE) == 0) {
+    // While the nodes do not tell their space, the range is assumed to fit.
+    auto space = co_await server.options().space();
+    if (space.is(Code::cancelled)) co_return space.error();
+    if (space.ok()) range.free = space->capacity - std::min(space->capacity, space->used);
+    CO_RETURN_IF_ERROR(co_await server.files().allocate(use, range));
+  }
+  if ((mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) == 0) co_return Status();
+  files.punch(use, range.offset, range.length);
+  co_return co_await files.leases().publish(use.inode());
+}
+
+Task<void> allocate(FuseServer& server, fuse_req_t request, MountedInode&, int mode, off_t offset, off_t length,
+                    fuse_file_info info) {
+  const Mount::Allocation range{.offset = static_cast<std::uint64_t>(offset),
+                                .length = static_cast<std::uint64_t>(length),
+                                .keep_size = (mode & FALLOC_FL_KEEP_SIZE) != 0};
+  if (too_large(request, offset, range.length)) co_return;
+  if ((mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) != 0)
+    co_return refuse(request, EOPNOTSUPP);
+  reply_status(request, co_await change_range(server, use_of(info), mode, range));
 }
 
 // Directories. The handle of an open directory is its stream. Positions 1 and 2 are behind "." and "..".
@@ -391,10 +357,6 @@ Task<void> open_directory(FuseServer& server, fuse_req_t request, MountedInode& 
   std::unique_ptr<node::DirectoryStream> stream = server.files().open_directory(directory);
   info.fh = reinterpret_cast<std::uint64_t>(stream.get());
   if (fuse_reply_open(request, &info) == 0) (void)stream.release();  // deleted by on_releasedir()
-}
-void on_opendir(fuse_req_t request, fuse_ino_t number, fuse_file_info* info) {
-  FuseServer& server = server_of(request);
-  server.start(request, open_directory(server, request, server.inode(number), *info));
 }
 void on_releasedir(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   delete &stream_of(*info);
@@ -447,8 +409,10 @@ class EntryBuffer {
   std::size_t used_ = 0;
 };
 
-Task<void> read_directory(FuseServer& server, fuse_req_t request, node::DirectoryStream& stream, std::size_t size_max,
-                          off_t offset, bool details) {
+template <bool details>
+Task<void> read_directory(FuseServer& server, fuse_req_t request, MountedInode&, std::size_t size_max, off_t offset,
+                          fuse_file_info info) {
+  node::DirectoryStream& stream = stream_of(info);
   EntryBuffer out(server, request, size_max, details);
   const MountedInode& directory = stream.directory();
   if (offset == 0) out.add_dots(".", directory, ++offset);
@@ -462,13 +426,10 @@ Task<void> read_directory(FuseServer& server, fuse_req_t request, node::Director
   }
   out.reply();
 }
-void on_readdir(fuse_req_t request, fuse_ino_t, std::size_t size_max, off_t offset, fuse_file_info* info) {
-  FuseServer& server = server_of(request);
-  server.start(request, read_directory(server, request, stream_of(*info), size_max, offset, false));
-}
-void on_readdirplus(fuse_req_t request, fuse_ino_t, std::size_t size_max, off_t offset, fuse_file_info* info) {
-  FuseServer& server = server_of(request);
-  server.start(request, read_directory(server, request, stream_of(*info), size_max, offset, true));
+
+// The kernel does not pass sync() and syncfs() on, so fsync() of the mount point takes their place.
+Task<void> sync_directory(FuseServer& server, fuse_req_t request, MountedInode& directory, int, fuse_file_info) {
+  reply_status(request, co_await server.files().sync(directory));
 }
 
 // The file system.
@@ -501,10 +462,6 @@ Task<void> read_space(FuseServer& server, fuse_req_t request, MountedInode& inod
   out.f_namemax = kNameMax;
   fuse_reply_statfs(request, &out);
 }
-void on_statfs(fuse_req_t request, fuse_ino_t number) {
-  FuseServer& server = server_of(request);
-  server.start(request, read_space(server, request, server.inode(number)));
-}
 
 void on_init(void* server, fuse_conn_info* connection) {
   // Splicing needs blocking pipes. The kernel removes set-user-ID bits itself, through setattr. This program says when
@@ -525,39 +482,40 @@ const fuse_lowlevel_ops& fuse_operations() {
   static const fuse_lowlevel_ops operations = [] {
     fuse_lowlevel_ops all{};
     all.init = on_init;
-    all.lookup = on_lookup;
+    all.lookup = start_task<look_up>;
     all.forget = on_forget;
     all.forget_multi = on_forget_multi;
-    all.mknod = on_mknod;
-    all.mkdir = on_mkdir;
+    all.mknod = start_task<make_node>;
+    all.mkdir = start_task<make_directory>;
     all.symlink = on_symlink;
-    all.link = on_link;
-    all.unlink = on_unlink;
-    all.rmdir = on_rmdir;
-    all.rename = on_rename;
-    all.readlink = on_readlink;
-    all.getattr = on_getattr;
-    all.setattr = on_setattr;
-    all.getxattr = on_getxattr;
-    all.listxattr = on_listxattr;
+    all.link = start_task<link>;
+    all.unlink = start_task<remove<node::RemoveWhat::file>>;
+    all.rmdir = start_task<remove<node::RemoveWhat::directory>>;
+    all.rename = start_task<rename>;
+    all.readlink = start_task<read_link>;
+    all.getattr = start_task<get_attributes>;
+    all.setattr = start_task<set_attributes>;
+    all.getxattr = start_task<get_xattr>;
+    all.listxattr = start_task<list_xattrs>;
     all.setxattr = on_setxattr;
-    all.removexattr = on_removexattr;
-    all.open = on_open;
-    all.create = on_create;
+    all.removexattr = start_task<remove_xattr>;
+    all.open = start_task<open>;
+    all.create = start_task<create>;
     all.release = on_release;
-    all.read = on_read;
+    all.read = start_task<read>;
     add_write_operation(all);
     all.flush = on_flush;
-    all.fsync = on_fsync;
-    add_space_operations(all);
-    all.lseek = on_lseek;
-    all.copy_file_range = on_copy_file_range;
+    all.fsync = start_task<sync>;
+    all.fsyncdir = start_task<sync_directory>;
+    all.fallocate = start_task<allocate>;
+    all.lseek = start_task<seek>;
+    all.copy_file_range = start_task<copy>;
     add_lock_operations(all);
-    all.opendir = on_opendir;
+    all.opendir = start_task<open_directory>;
     all.releasedir = on_releasedir;
-    all.readdir = on_readdir;
-    all.readdirplus = on_readdirplus;
-    all.statfs = on_statfs;
+    all.readdir = start_task<read_directory<false>>;
+    all.readdirplus = start_task<read_directory<true>>;
+    all.statfs = start_task<read_space>;
     add_trash_operations(all);
     return all;
   }();

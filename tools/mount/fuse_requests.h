@@ -9,6 +9,24 @@
 namespace vnetfs::mount {
 
 inline FuseServer& server_of(fuse_req_t request) { return *static_cast<FuseServer*>(fuse_req_userdata(request)); }
+// What the arguments of libfuse point to is gone when its callback returns.
+inline std::string owned(const char* name) { return name; }
+inline auto owned(std::integral auto number) { return number; }
+template <class T>
+T owned(T* pointer) {
+  return pointer != nullptr ? *pointer : T();
+}
+
+// The callback of libfuse for an operation: starts the task that replies, with copies of the arguments.
+template <auto operation, class... Rest>
+void start_task(fuse_req_t request, fuse_ino_t number, Rest... rest) {
+  FuseServer& server = server_of(request);
+  server.start(request, operation(server, request, server.inode(number), owned(rest)...));
+}
+
+// Replies with an error number, which does not count as a failure of the mount.
+inline void refuse(fuse_req_t request, int number) { fuse_reply_err(request, number); }
+
 inline void fail(fuse_req_t request, const Error& error) {
   const int number = errno_of(error);
   // Others, such as ENOENT, are ordinary answers.
@@ -50,11 +68,8 @@ void choose_direct(fuse_file_info& info, node::OpenFiles::Use& use);
 
 void add_write_operation(fuse_lowlevel_ops& operations);
 void add_lock_operations(fuse_lowlevel_ops& operations);
-void add_space_operations(fuse_lowlevel_ops& operations);
+
 // Call it last: it takes the requests that concern the trash, and passes the others on.
 void add_trash_operations(fuse_lowlevel_ops& operations);
-// They return false if the name is not that of an access control list. An empty value removes the list.
-bool start_get_acl(fuse_req_t request, fuse_ino_t number, const char* name, std::size_t size_max);
-bool start_set_acl(fuse_req_t request, fuse_ino_t number, const char* name, std::string_view value);
 
 }  // namespace vnetfs::mount

@@ -2,9 +2,11 @@
 
 #include <fcntl.h>
 #include <linux/fuse.h>
+#include <sched.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
 #include <csignal>
 #include <cstring>
@@ -13,10 +15,10 @@
 
 #include "base/log.h"
 #include "base/real/readable.h"
+#include "base/time.h"
 #include "base/yield.h"
-#include "tools/mount/inode_pruner.h"
+#include "node/client/mount/mount.h"
 #include "tools/mount/mount_point.h"
-#include "tools/mount/request_polling.h"
 
 namespace vnetfs::mount {
 
@@ -68,24 +70,91 @@ std::string escaped(std::string_view value) {
   return out;
 }
 
-class Arguments {
+constexpr Duration kPolledFor = std::chrono::microseconds(100), kRequestsClose = std::chrono::microseconds(300);
+constexpr Duration kLoadChecked = milliseconds(2);
+
+// True if this thread and the program that it serves can both run, besides all others that want to.
+bool has_idle_processor() {
+  cpu_set_t allowed;
+  if (::sched_getaffinity(0, sizeof(allowed), &allowed) != 0) return false;
+  std::ifstream load("/proc/loadavg");
+  double average = 0;
+  int runnable = 0;
+  load >> average >> average >> average >> runnable;
+  return load && CPU_COUNT(&allowed) > 1 && runnable <= CPU_COUNT(&allowed);
+}
+
+// Decides whether the mount polls for the kernel's next request instead of sleeping. A program that handles many small
+// files waits for a dozen requests for each, and waking an idle processor takes longer than answering one.
+// It polls only briefly, while requests follow each other closely and a processor would be idle otherwise.
+class RequestPolling {
  public:
-  explicit Arguments(std::vector<std::string> words) : words_(std::move(words)) {
-    for (std::string& word : words_) pointers_.push_back(word.data());
-    arguments_.argc = static_cast<int>(pointers_.size());
-    pointers_.push_back(nullptr);
-    arguments_.argv = pointers_.data();
+  // After requests were received.
+  void note_requests(Instant now) {
+    if (now < last_ + kRequestsClose) until_ = now + kPolledFor;
+    last_ = now;
   }
-  ~Arguments() { fuse_opt_free_args(&arguments_); }
-  Arguments(const Arguments&) = delete;
-  Arguments& operator=(const Arguments&) = delete;
-  fuse_args* get() { return &arguments_; }
+
+  // False at least every few milliseconds.
+  bool polls(Instant now) {
+    if (now >= until_) return false;
+    if (now < checked_ + kLoadChecked) return idle_processor_;
+    checked_ = now;
+    idle_processor_ = has_idle_processor();
+    return false;
+  }
 
  private:
-  std::vector<std::string> words_;
-  std::vector<char*> pointers_;
-  fuse_args arguments_{};
+  Instant last_{}, until_{};  // the last request, and the end of polling for the next one
+  Instant checked_{};
+  bool idle_processor_ = false;  // at that time
 };
+
+// With more inodes, the kernel is asked to forget all but so many.
+constexpr std::size_t kInodesMax = 60'000, kInodesAfterPruning = 45'000;
+constexpr Duration kPruneCheck = milliseconds(250), kPruneInVain = seconds(10);
+
+// FUSE_NOTIFY_PRUNE of protocol 7.45, which libfuse 3.14 does not have. The numbers of the inodes follow it.
+struct PruneNotice {
+  std::uint32_t length = 0;
+  std::int32_t code = 9;
+  std::uint64_t request = 0;
+  std::uint32_t count = 0, padding = 0;
+  std::uint64_t spare = 0;
+};
+static_assert(sizeof(PruneNotice) == 32);
+
+// Returns false if the kernel does not know the message.
+bool send_prune_notice(int device, std::vector<std::uint64_t>& numbers) {
+  const std::size_t bytes = numbers.size() * sizeof(std::uint64_t);
+  PruneNotice notice;
+  notice.length = static_cast<std::uint32_t>(sizeof(notice) + bytes);
+  notice.count = static_cast<std::uint32_t>(numbers.size());
+  const std::array<iovec, 2> parts = {{{&notice, sizeof(notice)}, {numbers.data(), bytes}}};
+  return ::writev(device, parts.data(), parts.size()) >= 0 || errno != EINVAL;
+}
+
+// Limits the memory for inodes. By itself, the kernel forgets them only when the whole machine is short of memory.
+// Asks the kernel to forget the inodes that were not used for the longest time, until the task is cancelled. It keeps
+// those that programs use. Ends if the kernel does not support this (before Linux 6.18).
+Task<void> prune_inodes(Env& env, FuseServer& server, int device) {
+  Notifier notifier(env.loop());
+  Duration pause = kPruneCheck;
+  for (bool supported = true; supported;) {
+    Status slept = co_await sleep_for(env, pause);
+    if (!slept.ok()) co_return;
+    pause = kPruneCheck;
+    const std::size_t known = server.files().inodes();
+    if (known <= kInodesMax) continue;
+    std::vector<std::uint64_t> numbers;
+    for (node::MountedInode* inode : server.files().least_used(known - kInodesAfterPruning))
+      numbers.push_back(server.number_of(*inode));
+    // The others are open, or are directories with names that the kernel knows.
+    if (numbers.size() < kInodesMax - kInodesAfterPruning) pause = kPruneInVain;
+    std::function<void()> work = [&] { supported = send_prune_notice(device, numbers); };
+    co_await notifier.run(std::move(work));
+  }
+}
 
 }  // namespace
 
@@ -103,8 +172,11 @@ Status FuseServer::mount() {
   if (options_.read_only) settings += ",ro";
   if (!options_.executes) settings += ",noexec";
   if (!options_.access_times) settings += ",noatime";
-  Arguments arguments({"vortex", "-o", settings});
-  session_ = fuse_session_new(arguments.get(), &fuse_operations(), sizeof(fuse_lowlevel_ops), this);
+  std::string program = "vortex", option = "-o";
+  char* words[] = {program.data(), option.data(), settings.data(), nullptr};
+  fuse_args arguments = FUSE_ARGS_INIT(3, words);
+  session_ = fuse_session_new(&arguments, &fuse_operations(), sizeof(fuse_lowlevel_ops), this);
+  fuse_opt_free_args(&arguments);
   if (session_ == nullptr) return Error(Code::failed, "cannot initialize FUSE");
   if (fuse_session_mount(session_, options_.mountpoint.c_str()) != 0)
     return Error(Code::failed, "cannot mount at " + options_.mountpoint);
@@ -263,12 +335,9 @@ Task<Status> FuseServer::serve(node::Mount& mount, std::function<void()> ready) 
 }
 
 Task<void> FuseServer::notify(node::MountedInode& inode, off_t offset) {
-  fuse_session* session = session_;
-  const fuse_ino_t number = number_of(inode);
-  std::function<void()> work = [session, number, offset] {
+  return notifier_.run([session = session_, number = number_of(inode), offset] {
     fuse_lowlevel_notify_inval_inode(session, number, offset, 0);
-  };
-  co_await notifier_.run(std::move(work));
+  });
 }
 
 double FuseServer::validity(Instant leased_until) const {

@@ -60,6 +60,7 @@ class FuseServer final : public node::KernelCache {
   // For the operations.
   net::MountCounts& counts() { return counts_; }
   node::Mount& files() { return *mount_; }
+  node::OpenFiles& open_files() { return mount_->files(); }
   node::MountedInode& inode(fuse_ino_t number);
   fuse_ino_t number_of(node::MountedInode& inode);
   const FuseOptions& options() const { return options_; }

@@ -23,6 +23,33 @@ constexpr std::pair<mode_t, node::FileType> kTypes[] = {
     {S_IFBLK, node::FileType::block_device},
 };
 
+// `outcome_unknown`: no answer to a change has arrived in time. `precondition_failed`: a directory has snapshots.
+constexpr std::pair<Code, int> kErrorNumbers[] = {
+    {Code::cancelled, EINTR},
+    {Code::timed_out, ETIMEDOUT},
+    {Code::busy, ETIMEDOUT},
+    {Code::unreachable, ETIMEDOUT},
+    {Code::closed, ETIMEDOUT},
+    {Code::not_leader, ETIMEDOUT},
+    {Code::too_few_nodes, ETIMEDOUT},
+    {Code::outcome_unknown, ETIMEDOUT},
+    {Code::invalid_argument, EINVAL},
+    {Code::invalid_path, EINVAL},
+    {Code::too_large, EFBIG},
+    {Code::unauthenticated, EACCES},
+    {Code::permission_denied, EACCES},
+    {Code::not_found, ENOENT},
+    {Code::exists, EEXIST},
+    {Code::not_empty, ENOTEMPTY},
+    {Code::is_directory, EISDIR},
+    {Code::not_directory, ENOTDIR},
+    {Code::in_use, EBUSY},
+    {Code::precondition_failed, EBUSY},
+    {Code::stale, ESTALE},
+    {Code::expired, ESTALE},
+    {Code::unsupported, EOPNOTSUPP},
+};
+
 // Times before 1677 or after 2262 become the nearest ones that can be stored, as on local file systems.
 node::FileTime file_time(const timespec& time) {
   constexpr node::FileTime kSecondsMax = std::numeric_limits<node::FileTime>::max() / kSecond - 1;
@@ -33,49 +60,11 @@ node::FileTime file_time(const timespec& time) {
 }  // namespace
 
 int errno_of(const Error& error) {
-  switch (error.code()) {
-    case Code::cancelled:
-      return EINTR;
-    case Code::timed_out:
-    case Code::busy:
-    case Code::unreachable:
-    case Code::closed:
-    case Code::not_leader:
-    case Code::too_few_nodes:
-    case Code::outcome_unknown:  // no answer to a change has arrived in time
-      return ETIMEDOUT;
-    case Code::invalid_argument:
-    case Code::invalid_path:
-      return EINVAL;
-    case Code::too_large:
-      return EFBIG;
-    case Code::unauthenticated:
-    case Code::permission_denied:
-      return EACCES;
-    case Code::not_found:
-      return ENOENT;
-    case Code::exists:
-      return EEXIST;
-    case Code::not_empty:
-      return ENOTEMPTY;
-    case Code::is_directory:
-      return EISDIR;
-    case Code::not_directory:
-      return ENOTDIR;
-    case Code::no_space:
-    case Code::metadata_full:
-      return node::is_quota_exceeded(error) ? EDQUOT : ENOSPC;
-    case Code::in_use:
-    case Code::precondition_failed:  // a directory that has snapshots
-      return EBUSY;
-    case Code::stale:
-    case Code::expired:
-      return ESTALE;
-    case Code::unsupported:
-      return node::is_read_only(error) ? EROFS : EOPNOTSUPP;
-    default:
-      return EIO;
-  }
+  if (node::lacks_space(error)) return node::is_quota_exceeded(error) ? EDQUOT : ENOSPC;
+  if (node::is_read_only(error)) return EROFS;
+  for (const auto& [code, number] : kErrorNumbers)
+    if (error.is(code)) return number;
+  return EIO;
 }
 
 node::FileType type_of(mode_t mode) {

@@ -47,13 +47,13 @@ Task<void> write_slowly(FuseServer& server, fuse_req_t request, node::OpenFiles:
     co_await server.drop_attributes(use.inode());
   }
   const std::size_t size = bytes.size();
-  Status written = co_await server.files().files().write(use, write.place, std::move(bytes));
+  Status written = co_await server.open_files().write(use, write.place, std::move(bytes));
   // The bytes may be buffered although the write fails.
   if (outdates_pages(*use, write)) {
     use->watch.uncached_from = write.place.offset;
     co_await server.drop_pages_from(use.inode(), static_cast<off_t>(write.place.offset));
   }
-  if (written.ok() && write.syncs) written = co_await server.files().files().sync(use);
+  if (written.ok() && write.syncs) written = co_await server.open_files().sync(use);
   if (!written.ok()) co_return fail(request, written.error());
   reply_written(request, size);
 }
@@ -74,7 +74,7 @@ void on_write(fuse_req_t request, fuse_ino_t, const char* data, std::size_t size
     use->watch.uncached_from = UINT64_MAX;
   }
   const bool waits = write.syncs || write.unprivileged || outdates_pages(*use, write);
-  if (!waits && server.files().files().try_write(use, write.place, bytes)) return reply_written(request, size);
+  if (!waits && server.open_files().try_write(use, write.place, bytes)) return reply_written(request, size);
   server.start(request, write_slowly(server, request, use, std::move(write), to_vector(bytes)));
 }
 

@@ -21,9 +21,7 @@ Task<void> Notifier::run(std::function<void()> work) {
   }
   {
     std::lock_guard lock(mutex_);
-    Job& job = jobs_.emplace_back();
-    job.work = std::move(work);
-    job.done = &done;
+    jobs_.push_back({std::move(work), &done});
   }
   changed_.notify_all();
   co_await done.wait_uncancellable();
