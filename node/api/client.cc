@@ -1,7 +1,7 @@
 // The operations of Client on files and directories.
 #include "node/api/core.h"
-#include "node/client/transfer/file_editor.h"
 #include "node/client/transfer/file_reader.h"
+#include "node/client/transfer/storer.h"
 
 namespace vortex {
 namespace {
@@ -46,9 +46,9 @@ Task<vnetfs::Result<Inode>> write_bytes(ClientParts& parts, std::string path, st
 }
 
 Task<vnetfs::Result<Inode>> apply_edit(ClientParts& parts, std::string path, node::FileEdit edit) {
-  node::FileEditor editor(parts.env, parts.files, parts.holders);
+  node::Storer storer(parts.env, parts.files, parts.holders);
   const StoreOptions defaults;
-  co_return co_await editor.apply(std::move(path), std::move(edit), store_options(parts, defaults));
+  co_return co_await storer.apply(std::move(path), std::move(edit), store_options(parts, defaults));
 }
 
 class VectorSink final : public node::ByteSink {

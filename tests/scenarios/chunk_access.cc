@@ -11,8 +11,8 @@
 #include "net/messages/members.h"
 #include "net/messages/read_records.h"
 #include "net/messages/repair.h"
-#include "node/client/transfer/file_editor.h"
 #include "node/client/transfer/file_reader.h"
+#include "node/client/transfer/storer.h"
 #include "node/model/access/file_layout.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/protocol/upload_messages.h"
@@ -361,7 +361,7 @@ Task<Status> publish_changed(FullClient& root, FullClient& client, std::size_t s
   CO_RETURN_IF_ERROR(co_await store(root, draft, content));
   std::ranges::replace(content, kRemoved, std::uint8_t(0));
   content.resize(size - kSecretSize);
-  node::FileEditor editor(root.env, root.files, root.holders);
+  node::Storer editor(root.env, root.files, root.holders);
   const node::StoreOptions options;
   node::FileEdit cut, patch;
   cut.size = content.size();
@@ -398,7 +398,7 @@ Task<Status> read_repeated(FullClient& root, FullClient& client, Attacks& attack
   CO_RETURN_IF_ERROR(co_await root.storer.join(path, twice, options));
   content.resize(2 * kHalfSize, std::uint8_t('r'));
   std::fill_n(content.begin(), 100, std::uint8_t('p'));
-  node::FileEditor editor(root.env, root.files, root.holders);
+  node::Storer editor(root.env, root.files, root.holders);
   node::FileEdit patch;
   patch.ranges.push_back({0, Buffer::copy_of(ByteView(content).first(100))});
   CO_RETURN_IF_ERROR(co_await editor.apply(path, std::move(patch), options));

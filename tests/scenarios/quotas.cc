@@ -2,7 +2,7 @@
 // exceed its quotas by more than is promised. In another tree they replace and remove files that always fit its quota,
 // if only just: nothing may be refused there.
 #include "node/client/remote/remote_quotas.h"
-#include "node/client/transfer/file_editor.h"
+#include "node/client/transfer/storer.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/dice.h"
@@ -43,8 +43,8 @@ Task<Status> write_sized(FullClient& client, std::string path, std::size_t size,
   options.change = client.names.change(kQuotaTimeout);
   options.record_timeout = kQuotaTimeout;
   if (!append) co_return co_await without_inode(client.storer.store(std::move(path), source, options));
-  node::FileEditor editor(client.env, client.files, client.holders);
-  co_return co_await without_inode(editor.write(std::move(path), node::FileEditor::kAtEnd, source, options));
+  node::Storer editor(client.env, client.files, client.holders);
+  co_return co_await without_inode(editor.write(std::move(path), node::Storer::kAtEnd, source, options));
 }
 
 Task<Status> make_place(FullClient& client, std::string path) {

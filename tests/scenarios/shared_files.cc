@@ -2,8 +2,8 @@
 // nodes and clients are killed. All changes of a file must have a common order, and none fails because of the others.
 // One scenario uses complete nodes, of which one joins and one is drained; the other uses records in memory that are
 // often busy or return unknown outcomes.
-#include "node/client/transfer/file_editor.h"
 #include "node/client/transfer/file_reader.h"
+#include "node/client/transfer/storer.h"
 #include "tests/scenarios/edit_history.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/join_and_drain.h"
@@ -70,7 +70,7 @@ node::FileEdit draw_edit(Random& random, SharedFile& file, EditOperation& operat
     operation.count = random.below(2 * kFirstCells);
     edit.size = operation.count * file.cell;
   } else if (operation.kind == Kind::punch) {
-    node::FileEdit::Hole& hole = edit.holes.emplace_back();
+    node::FileRange& hole = edit.holes.emplace_back();
     hole.offset = operation.from * file.cell;
     hole.length = operation.count * file.cell;
   } else {
@@ -89,7 +89,7 @@ Task<Status> change_shared(Env& env, SharingClient client, World* world, SharedF
   node::StoreOptions options;
   options.change.timeout = options.record_timeout = kRequestTime;
   options.send.retry_for = seconds(4);
-  node::FileEditor editor(env, client.files, client.holders);
+  node::Storer editor(env, client.files, client.holders);
   operation.begun = world->now();
   auto changed = co_await editor.apply(file.path, std::move(edit), std::move(options));
   operation.ended = world->now();

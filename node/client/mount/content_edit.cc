@@ -35,7 +35,7 @@ std::vector<FileEdit> edits_of(const WriteBuffer& changes) {
     // What was cut off reads as zeros if the file was extended again.
     edits.front().size = changes.end();
     if (*changes.cut() < changes.end()) {
-      FileEdit::Hole& zeros = edits.front().holes.emplace_back();
+      FileRange& zeros = edits.front().holes.emplace_back();
       zeros.offset = *changes.cut();
       zeros.length = changes.end() - zeros.offset;
     }
@@ -46,7 +46,7 @@ std::vector<FileEdit> edits_of(const WriteBuffer& changes) {
   for (PieceAt piece = changes.pieces().begin(); piece != last;) {
     if (edits.back().ranges.size() + edits.back().holes.size() >= kEditRangesMax) edits.emplace_back();
     if (piece->second.hole > 0) {
-      FileEdit::Hole& hole = edits.back().holes.emplace_back();
+      FileRange& hole = edits.back().holes.emplace_back();
       hole.offset = piece->first;
       hole.length = piece->second.hole;
       ++piece;

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "node/client/mount/write_buffer.h"
-#include "node/client/transfer/file_editor.h"
+#include "node/client/transfer/storer.h"
 
 namespace vnetfs::node {
 

@@ -2,45 +2,8 @@
 #include <algorithm>
 
 #include "node/client/mount/open_files.h"
-#include "node/client/transfer/joined_ranges.h"
 
 namespace vnetfs::node {
-
-namespace {
-
-// Writes the range of the source into the file at `path`.
-Task<Result<Inode>> write_by_reference(Env& env, MountClient& client, ChunkHolders& holders, SourceRange source,
-                                       std::string path, std::uint64_t offset) {
-  MetadataClient& files = client.files();
-  CO_ASSIGN_OR_RETURN(const OpenedUpload upload, co_await files.open_upload(path, 0, client.timeout()));
-  EditRequest order;
-  order.upload = upload.upload;
-  FileRange& range = order.ranges.emplace_back();
-  range.offset = offset;
-  range.length = source.length;
-  StoreOptions options;
-  options.record_timeout = client.timeout();
-  Result<chunker::Manifest> joined = Code::unsupported;
-  if (storable(upload.policy).ok()) {
-    UploadRun run(env, files, holders, upload, options);
-    RangeJoiner joiner(env, files, holders, run, client.timeout());
-    std::vector<SourceRange> one(1, source);
-    joined = co_await joiner.join(std::move(one));
-    co_await run.stop();
-  }
-  Result<Inode> edited = Code::internal;
-  if (joined.ok()) {
-    order.manifest = std::move(*joined);
-    edited = co_await files.edit(std::move(path), std::move(order), client.names().change(client.timeout()));
-    if (edited.ok() || edited.is(Code::outcome_unknown)) co_return edited;
-  } else {
-    edited = joined.error();
-  }
-  (void)(co_await files.abort_upload(upload.upload, kAbortTimeout)).ok();
-  co_return edited;
-}
-
-}  // namespace
 
 Task<Status> OpenFiles::prepare_copy(FileUse& use) {
   CO_RETURN_IF_ERROR(co_await write_back_.store(use.inode()));
@@ -73,7 +36,10 @@ Task<Result<std::uint64_t>> OpenFiles::copy(FileUse& from, std::uint64_t from_of
   if (whole) {
     copied = co_await client_.names().copy(source.path, std::move(target), client_.timeout());
   } else {
-    copied = co_await write_by_reference(env_, client_, holders_, source, std::move(target), to_offset);
+    StoreOptions options;
+    options.record_timeout = options.change.timeout = client_.timeout();
+    Storer storer(env_, client_.files(), holders_);
+    copied = co_await storer.write_range(std::move(target), to_offset, source, std::move(options));
   }
   // The kernel copies the bytes if the source is being changed, if a file was renamed while it was open, and if the
   // access key may not refer to parts of chunks.

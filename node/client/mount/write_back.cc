@@ -213,12 +213,12 @@ Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict) {
   std::optional<Result<Inode>> stored;
   if (!conflict) stored = co_await send_small(inode, path, options);
   const bool small = stored.has_value();
-  FileEditor editor(env_, client_.files(), holders_);
+  Storer storer(env_, client_.files(), holders_);
   // A first attempt only: this checks the conditions before it finds out that the change was executed.
   if (!small && !conflict && !file.write_back.batch()->is_retry && file.sending.bytes() >= kStreamFrom &&
       is_one_range(file.sending)) {
     WrittenRange bytes(file.sending);
-    stored = co_await editor.write(path, bytes.offset(), bytes, options);
+    stored = co_await storer.write(path, bytes.offset(), bytes, options);
   } else if (!small) {
     std::vector<FileEdit> edits;
     if (conflict && file.sending_appends) {
@@ -228,7 +228,7 @@ Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict) {
     }
     for (FileEdit& edit : edits) {
       options.change.timeout = client_.timeout() + time_to_write(edit);
-      auto edited = co_await editor.apply(path, std::move(edit), options);
+      auto edited = co_await storer.apply(path, std::move(edit), options);
       if (!edited.ok()) co_return edited.error();
       if (!conflict) options.change.only_if.etag = edited->etag;
       options.change.only_if.version.reset();

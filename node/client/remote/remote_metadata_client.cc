@@ -177,14 +177,14 @@ Task<Status> RemoteMetadataClient::add_copies(UploadKey upload, std::vector<Stor
   co_return status_in(co_await call<net::AddCopies>(std::move(request), true, timeout));
 }
 
-Task<Result<Inode>> RemoteMetadataClient::commit(std::string path, CommitRequest order, Change change) {
-  change.timeout += time_to_refer(order.manifest);
-  return apply_for_inode(std::move(path), std::move(order), std::move(change));
+Task<Result<Inode>> RemoteMetadataClient::commit(std::string path, CommitRequest request, Change change) {
+  change.timeout += time_to_refer(request.manifest);
+  return apply_for_inode(std::move(path), std::move(request), std::move(change));
 }
 
-Task<Result<Inode>> RemoteMetadataClient::edit(std::string path, EditRequest order, Change change) {
-  if (order.manifest) change.timeout += time_to_refer(*order.manifest);
-  return apply_for_inode(std::move(path), std::move(order), std::move(change));
+Task<Result<Inode>> RemoteMetadataClient::edit(std::string path, EditRequest request, Change change) {
+  if (request.manifest) change.timeout += time_to_refer(*request.manifest);
+  return apply_for_inode(std::move(path), std::move(request), std::move(change));
 }
 
 Task<Status> RemoteMetadataClient::abort_upload(UploadKey upload, Duration timeout) {

@@ -68,8 +68,8 @@ class RemoteMetadataClient final : public MetadataClient {
   Task<Status> renew_upload(UploadKey upload, Duration timeout) override;
   Task<Status> add_copies(UploadKey upload, std::vector<StoredCopies> copies, Duration timeout) override;
   Task<Status> refer(UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) override;
-  Task<Result<Inode>> commit(std::string path, CommitRequest order, Change change) override;
-  Task<Result<Inode>> edit(std::string path, EditRequest order, Change change) override;
+  Task<Result<Inode>> commit(std::string path, CommitRequest request, Change change) override;
+  Task<Result<Inode>> edit(std::string path, EditRequest request, Change change) override;
   Task<Status> abort_upload(UploadKey upload, Duration timeout) override;
   Task<Result<std::vector<std::optional<ChunkRecord>>>> find_chunks(std::vector<ChunkId> chunks,
                                                                     Duration timeout) override;

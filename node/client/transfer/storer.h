@@ -1,5 +1,8 @@
 // Stores a stream as a file. A small file takes a single request. Otherwise chunks are made durable on their owners
 // before one commit gives the file its new content.
+//
+// Also changes files in place. Several clients may change a file at the same time: each change is applied to the
+// content that the file has when the change is committed.
 #pragma once
 
 #include <functional>
@@ -49,6 +52,20 @@ struct SourceRange {
   SourceRange() {}
 };
 
+// One atomic change of a file's content. Applied in this order: resize, then holes, then ranges.
+struct FileEdit {
+  struct Range {
+    std::uint64_t offset = 0;
+    Buffer bytes;
+  };
+  std::optional<std::uint64_t> size;  // truncate or extend to this size
+  std::uint64_t size_min = 0;         // extend to at least this size, as posix_fallocate() does
+  std::vector<FileRange> holes;       // punched; what lies beyond the end of the file is ignored
+  std::vector<Range> ranges;          // by offset, without overlaps
+  bool append = false;  // the single range is written at the end of the file, wherever that is when it is committed
+  bool create = false;  // create a missing file, with the attributes of the options
+};
+
 class UploadRun;
 
 class Storer {
@@ -64,12 +81,22 @@ class Storer {
   static constexpr std::uint64_t kAtEnd = UINT64_MAX;  // as offset: append; creates a missing file
   Task<Result<Inode>> write(std::string path, std::uint64_t offset, ByteSource& source, StoreOptions options);
 
+  // Like write(), with a range of another file, by reference as in join().
+  Task<Result<Inode>> write_range(std::string path, std::uint64_t offset, SourceRange source, StoreOptions options);
+  // `path`: a path or a file's handle. Returns the inode after the change. Other clients that write at the same time
+  // cause no error; the conditions in `options` are those of the caller only.
+  Task<Result<Inode>> apply(std::string path, FileEdit edit, StoreOptions options);
+
   const SendStats& stats() const { return stats_; }
 
  private:
   using AddContent = std::function<Task<Result<chunker::Manifest>>(UploadRun&)>;
-  // Opens an upload, has `add` make the content durable, and commits it.
-  Task<Result<Inode>> upload(std::string path, AddContent add, StoreOptions options);
+  // Resets the statistics, and gives the change an operation id if it has none.
+  void begin(Change& change);
+  // Opens an upload, has `add` make the content durable, and commits it: as the new bytes of `edit`, or else as the
+  // whole file.
+  Task<Result<Inode>> upload(std::string path, AddContent add, StoreOptions options, std::optional<EditRequest> edit);
+  Task<Result<chunker::Manifest>> add_ranges(UploadRun& run, std::vector<SourceRange> ranges, Duration timeout);
 
   Env& env_;
   MetadataClient& files_;
@@ -83,7 +110,7 @@ class UploadRun {
   UploadRun(Env& env, MetadataClient& files, ChunkHolders& holders, OpenedUpload upload, const StoreOptions& options);
   ~UploadRun();
 
-  // Waits for room in the window. Returns the error of an earlier chunk, if any.
+  // Waits for space in the window. Returns the error of an earlier chunk, if any.
   Task<Status> add(chunker::StoredChunk chunk);
   // Cuts the source's bytes into chunks and adds them. The extents, from file offset `offset`, go to `extents`
   // or to `builder`.
@@ -101,13 +128,13 @@ class UploadRun {
 
  private:
   struct Batch;
-  Task<void> stage(Batch& batch, PendingChunk& pending);
-  Task<Status> close_batch();
+  Task<void> stage(PendingChunk& pending);
+  Status close_batch();
   Task<void> record_batch(std::unique_ptr<Batch> batch);
   Task<void> renew();
   Task<Status> feed(chunker::Pipeline& pipeline, ByteVector first, ByteSource& source, std::uint64_t& hole);
-  static Task<void> produce(UploadRun& self, chunker::Pipeline& pipeline, ByteVector first, ByteSource& source,
-                            std::uint64_t& hole, Status& status);
+  Task<void> produce(chunker::Pipeline& pipeline, ByteVector first, ByteSource& source, std::uint64_t& hole,
+                     Status& status);
   void fail(Error error);
 
   Env& env_;
@@ -125,7 +152,5 @@ class UploadRun {
   TaskGroup renewing_;
   TaskGroup group_;
 };
-
-SendOptions send_options(const OpenedUpload& upload, SendOptions options);
 
 }  // namespace vnetfs::node

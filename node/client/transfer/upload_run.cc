@@ -11,13 +11,13 @@ namespace {
 // Chunks recorded by one request.
 constexpr std::size_t kCopiesPerRequest = 64;
 
-}  // namespace
-
 SendOptions send_options(const OpenedUpload& upload, SendOptions options) {
   options.copies = upload.policy.replicas;
   options.copies_min = std::clamp<std::size_t>(upload.copies_min, 1, std::max<std::size_t>(upload.policy.replicas, 1));
   return options;
 }
+
+}  // namespace
 
 // Chunks that become durable and are recorded together.
 struct UploadRun::Batch {
@@ -60,11 +60,11 @@ Task<void> UploadRun::renew() {
     if (renewed.is(Code::expired)) fail(renewed.error());
     // Holders erase copies that are not recorded in time.
     const bool old = !batch_->pending_chunks.empty() && env_.now() - batch_->begun >= options_.batch_lasts;
-    if (old) (void)(co_await close_batch()).ok();
+    if (old) (void)close_batch().ok();
   }
 }
 
-Task<void> UploadRun::stage(Batch&, PendingChunk& pending) {
+Task<void> UploadRun::stage(PendingChunk& pending) {
   Status staged = co_await sender_.stage(pending);
   kill_point(env_, kill_points::kClientStaged);
   if (!staged.ok()) fail(staged.error());
@@ -77,32 +77,26 @@ Task<Status> UploadRun::add(chunker::StoredChunk chunk) {
   std::optional<Permit> reservation = window_.try_acquire(held);
   if (!reservation) {
     // The current batch frees its part of the window only after it is closed.
-    CO_RETURN_IF_ERROR(co_await close_batch());
+    CO_RETURN_IF_ERROR(close_batch());
     CO_ASSIGN_OR_RETURN(reservation, co_await window_.acquire(held));
   }
   if (!status_.ok()) co_return status_;
   known_.put(chunk.id, true);
-  auto pending = std::make_unique<PendingChunk>();
-  pending->chunk = chunk.id;
-  pending->form = form_of(chunk.header);
-  pending->stored = std::move(chunk.stored);
-  PendingChunk& sent = *pending;
   if (batch_->pending_chunks.empty()) batch_->begun = env_.now();
   batch_->held += held;
   batch_->permits.push_back(std::move(*reservation));
-  batch_->pending_chunks.push_back(std::move(pending));
-  batch_->staging.spawn(stage(*batch_, sent));
-  if (batch_->held >= options_.window_bytes / 2) CO_RETURN_IF_ERROR(co_await close_batch());
+  PendingChunk& sent = *batch_->pending_chunks.emplace_back(std::make_unique<PendingChunk>());
+  sent = {.chunk = chunk.id, .form = form_of(chunk.header), .stored = std::move(chunk.stored)};
+  batch_->staging.spawn(stage(sent));
+  if (batch_->held >= options_.window_bytes / 2) CO_RETURN_IF_ERROR(close_batch());
   co_return Status();
 }
 
-Task<Status> UploadRun::close_batch() {
-  if (batch_->pending_chunks.empty()) co_return Status();
-  auto closed = std::move(batch_);
-  batch_ = std::make_unique<Batch>(env_.loop());
-  closed_batches_.insert(closed.get());
-  group_.spawn(record_batch(std::move(closed)));
-  co_return status_;
+Status UploadRun::close_batch() {
+  if (batch_->pending_chunks.empty()) return Status();
+  closed_batches_.insert(batch_.get());
+  group_.spawn(record_batch(std::exchange(batch_, std::make_unique<Batch>(env_.loop()))));
+  return status_;
 }
 
 Task<void> UploadRun::record_batch(std::unique_ptr<Batch> batch) {
@@ -133,7 +127,7 @@ Task<void> UploadRun::record_batch(std::unique_ptr<Batch> batch) {
 }
 
 Task<Status> UploadRun::finish() {
-  CO_RETURN_IF_ERROR(co_await close_batch());
+  CO_RETURN_IF_ERROR(close_batch());
   while (!closed_batches_.empty()) {
     bool woken = co_await changed_.wait();
     if (!woken) co_return Code::cancelled;
@@ -179,9 +173,9 @@ Task<Status> UploadRun::feed(chunker::Pipeline& pipeline, ByteVector first, Byte
   co_return co_await pipeline.finish();
 }
 
-Task<void> UploadRun::produce(UploadRun& self, chunker::Pipeline& pipeline, ByteVector first, ByteSource& source,
-                              std::uint64_t& hole, Status& status) {
-  status = co_await self.feed(pipeline, std::move(first), source, hole);
+Task<void> UploadRun::produce(chunker::Pipeline& pipeline, ByteVector first, ByteSource& source, std::uint64_t& hole,
+                              Status& status) {
+  status = co_await feed(pipeline, std::move(first), source, hole);
   // Wakes the consumer, which would wait for the next chunk.
   if (!status.ok()) pipeline.abandon();
 }
@@ -198,15 +192,14 @@ Task<Status> UploadRun::add_stream(ByteVector first, std::uint64_t hole, ByteSou
     return {};
   };
   if (begin > chunker::kFileSizeMax) co_return Error(Code::too_large, "the file would exceed the maximum file size");
-  bool more = true;
-  while (more) {
+  while (true) {
     chunker::Pipeline::Options settings;
     settings.file_offset = offset;
     settings.window = options_.pipeline_bytes;
     chunker::Pipeline pipeline(env_.loop(), env_.pool(), upload_.policy.chunks, settings);
     TaskGroup producer(env_.loop());
     Status produced, consumed;
-    producer.spawn(produce(*this, pipeline, std::exchange(first, ByteVector()), source, hole, produced));
+    producer.spawn(produce(pipeline, std::exchange(first, ByteVector()), source, hole, produced));
     while (consumed.ok()) {
       auto ready = co_await pipeline.next();
       if (!ready.ok()) consumed = ready.error();
@@ -221,12 +214,9 @@ Task<Status> UploadRun::add_stream(ByteVector first, std::uint64_t hole, ByteSou
     // After a failed read the consumer only sees `cancelled`: return the producer's error.
     if (consumed.ok() || consumed.is(Code::cancelled)) CO_RETURN_IF_ERROR(std::move(produced));
     CO_RETURN_IF_ERROR(std::move(consumed));
-    more = hole > 0;
-    if (!more) break;
-    CO_RETURN_IF_ERROR(take(chunker::Extent::hole(hole)));
-    hole = 0;
+    if (hole == 0) co_return Status();
+    CO_RETURN_IF_ERROR(take(chunker::Extent::hole(std::exchange(hole, 0))));
   }
-  co_return Status();
 }
 
 }  // namespace vnetfs::node

@@ -1,5 +1,5 @@
 // Replacing the many uploads of a file that is changed again and again.
-#include "node/client/transfer/file_editor.h"
+#include "node/client/transfer/storer.h"
 #include "tests/unit/node/file_rig.h"
 
 namespace vnetfs::node {
@@ -47,7 +47,7 @@ Task<Result<std::size_t>> write(FileRig* rig, SlowMember* member, std::uint64_t 
   StoreOptions options;
   options.change.timeout = kRequest;
   member->env.random().fill(options.change.operation.emplace());
-  FileEditor editor(member->env, member->files, rig->holders);
+  Storer editor(member->env, member->files, rig->holders);
   for (std::size_t tries = 1;; ++tries) {
     FileEdit edit;
     FileEdit::Range& range = edit.ranges.emplace_back();

@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <memory>
 
-#include "node/client/transfer/file_editor.h"
 #include "node/client/transfer/file_reader.h"
+#include "node/client/transfer/storer.h"
 #include "tests/sim/dice.h"
 #include "tests/unit/node/file_rig.h"
 
@@ -72,7 +72,7 @@ Task<Result<Inode>> apply(Members* members, std::size_t first, std::string path,
   members->rig.machine.env().random().fill(options.change.operation.emplace());
   for (std::size_t tries = 0;; ++tries) {
     Member& member = *members->all[(first + tries) % members->all.size()];
-    FileEditor editor(member.env, member.files, member.holders);
+    Storer editor(member.env, member.files, member.holders);
     auto applied = co_await editor.apply(path, edit, options);
     const bool again = applied.is(Code::outcome_unknown) || applied.is(Code::busy) || applied.is(Code::timed_out);
     if (!again || tries == 100) co_return applied;
@@ -193,7 +193,7 @@ namespace {
 void apply_to(ByteVector& model, const FileEdit& edit) {
   std::uint64_t size = std::max<std::uint64_t>(edit.size.value_or(model.size()), edit.size_min);
   model.resize(size);
-  for (const FileEdit::Hole& hole : edit.holes)
+  for (const FileRange& hole : edit.holes)
     for (std::uint64_t at = hole.offset; at < std::min(hole.offset + hole.length, size); ++at) model[at] = 0;
   for (const FileEdit::Range& range : edit.ranges) {
     const std::uint64_t offset = edit.append ? size : range.offset;
@@ -207,7 +207,7 @@ FileEdit random_edit(sim::Dice& dice, std::uint64_t size, std::uint64_t seed) {
   if (dice.one_in(5)) edit.size = dice.below(dice.one_in(3) ? 200 : size + 20'000);
   if (dice.one_in(8)) edit.size_min = dice.below(size + 20'000);
   for (std::uint64_t i = dice.one_in(3) ? dice.below(4) : 0; i > 0; --i) {
-    FileEdit::Hole& hole = edit.holes.emplace_back();
+    FileRange& hole = edit.holes.emplace_back();
     hole.offset = dice.below(size + 1000);
     hole.length = 1 + dice.below(20'000);
   }
@@ -280,7 +280,7 @@ TEST_CASE("resizing, punching holes and writing ranges give the same content as 
     sim::Dice dice(seed);
     ByteVector model(dice.below(100'000), 7);
     REQUIRE(rig.store("/f", model).ok());
-    FileEditor editor(rig.machine.env(), rig.files, rig.holders);
+    Storer editor(rig.machine.env(), rig.files, rig.holders);
     for (std::uint64_t i = 1; i <= 40; ++i) {
       CAPTURE(i);
       const FileEdit edit = random_edit(dice, model.size(), seed * 100 + i);
@@ -311,7 +311,7 @@ TEST_CASE("resizing, punching holes and writing ranges give the same content as 
 
 TEST_CASE("a truncated file becomes a small one again, and grows into chunks") {
   FileRig rig;
-  FileEditor editor(rig.machine.env(), rig.files, rig.holders);
+  Storer editor(rig.machine.env(), rig.files, rig.holders);
   ByteVector content = random_bytes(20'000, 1);
   REQUIRE(rig.store("/f", content).ok());
   FileEdit cut;
@@ -332,7 +332,7 @@ TEST_CASE("a truncated file becomes a small one again, and grows into chunks") {
 
 TEST_CASE("the conditions of the caller apply to a change, and a missing file is only created on request") {
   FileRig rig;
-  FileEditor editor(rig.machine.env(), rig.files, rig.holders);
+  Storer editor(rig.machine.env(), rig.files, rig.holders);
   const FileEdit edit = write_of(3, as_bytes("new"));
   EXPECT(rig.run([&](Env&) { return editor.apply("/f", edit, StoreOptions()); }).is(Code::not_found));
   auto stored = rig.store("/f", as_bytes("old content"));
@@ -349,7 +349,7 @@ TEST_CASE("the conditions of the caller apply to a change, and a missing file is
 
 TEST_CASE("a repeated request returns version, size and ETag of its first execution") {
   FileRig rig;
-  FileEditor editor(rig.machine.env(), rig.files, rig.holders);
+  Storer editor(rig.machine.env(), rig.files, rig.holders);
   StoreOptions options;
   rig.machine.env().random().fill(options.change.operation.emplace());
   for (std::size_t size : {std::size_t(50), std::size_t(20'000)}) {

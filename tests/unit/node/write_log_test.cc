@@ -1,8 +1,7 @@
 // Scattered overwrites of large files: write logs, their compaction, and series of uploads.
 #include "node/model/schema/write_log.h"
-
-#include "node/client/transfer/file_editor.h"
 #include "node/client/transfer/file_reader.h"
+#include "node/client/transfer/storer.h"
 #include "node/model/access/file_layout.h"
 #include "node/model/schema/patches.h"
 #include "node/model/schema/upload_series.h"
@@ -23,7 +22,7 @@ struct LoggedRig : FileRig {
   LoggedRig() : FileRig(3, large_chunks()), model(random_bytes(17 * kMiB, 1)) { REQUIRE(store("/f", model).ok()); }
 
   Result<Inode> edit(FileEdit change) {
-    FileEditor editor(machine.env(), files, holders);
+    Storer editor(machine.env(), files, holders);
     return run([&](Env&) { return editor.apply("/f", change, StoreOptions()); });
   }
   // One change with so many ranges, spread over the file.
