@@ -228,8 +228,7 @@ void DirectoryCache::clear() {
 Task<void> DirectoryCache::watch() {
   std::uint64_t confirmed = 0;
   Duration pause = kWatchAgainMin;
-  net::Target node = members_.next();
-  members_.ended(node);
+  net::Target node = members_.any_member();
   while (env_.now() < used_ + kIdle) {
     net::WatchLeasesRequest request;
     request.client = number_;
@@ -242,8 +241,7 @@ Task<void> DirectoryCache::watch() {
     if (!reply.ok()) {
       // The session itself finds out whether a slow node responds at all: the whole mount uses that node.
       if (!reply.is(Code::timed_out)) members_.failed(node, reply.error());
-      node = members_.next();
-      members_.ended(node);
+      node = members_.any_member();
       Status slept = co_await sleep_for(env_, pause);
       if (!slept.ok()) break;
       pause = std::min(2 * pause, kWatchAgainMax);

@@ -25,10 +25,7 @@ Task<Result<typename Method::Response>> HeldLeases::ask(Id file, typename Method
   const bool added = leases_.emplace(file, lease).second;
   CHECK_MSG(added, "a file has one lease at a time");
   Session& members = session_.members();
-  if (!member_) {
-    member_ = members.next();
-    members.ended(*member_);
-  }
+  if (!member_) member_ = members.any_member();
   const net::Target member = *member_;
   const std::uint64_t number = members_left_;
   request.session = lease.secret;
@@ -83,8 +80,7 @@ Task<void> HeldLeases::give_back(Id file) {
 Task<Status> HeldLeases::send_return(Id file, HeldLease lease, Duration timeout) {
   net::ReturnWriteLeaseRequest request;
   request.session = lease.secret;
-  request.lease.file = file;
-  request.lease.hold = lease.hold;
+  request.lease = {file, lease.hold};
   std::optional<net::Target> first = member_;
   CO_RETURN_IF_ERROR(co_await files_.call<net::ReturnWriteLease>(std::move(request), true, timeout, &first));
   co_return Status();

@@ -33,10 +33,6 @@ std::string OpenFile::locked_handle() const {
   return std::string();
 }
 
-bool may_succeed(const Error& error) {
-  return code_info(error.code()).retry_may_help || error.is(Code::outcome_unknown);
-}
-
 void merge(AttributeChange& change, const AttributeChange& later) {
   if (later.mode) change.mode = later.mode;
   if (later.uid) change.uid = later.uid;

@@ -110,9 +110,7 @@ struct OpenFile {
   Event changed;
 };
 
-// True if the same changes may be stored later.
-bool may_succeed(const Error& error);
-// True if a quota, the disks or the memory for metadata have no room for them.
+// True if a quota, the disks or the memory for metadata have no space for a change.
 inline bool lacks_space(const Error& error) { return error.is(Code::no_space) || error.is(Code::metadata_full); }
 
 // Adds a later change of mode, owner and times.

@@ -26,9 +26,7 @@ class FileMember final : public NodeSelector {
       const NodeId& node = nodes[(failures_ + i) % nodes.size()];
       if (!members_.dead(node)) return members_.target(node);
     }
-    net::Target any = members_.next();
-    members_.ended(any);
-    return any;
+    return members_.any_member();
   }
   void failed(const net::Target& target, const Error& error) override {
     ++failures_;
@@ -120,8 +118,7 @@ Task<void> ClientSession::keep_renewed() {
 Task<Status> ClientSession::secure(Duration timeout) {
   const Instant deadline = env_.now() + timeout;
   while (!valid()) {
-    auto permit = co_await one_renewal_.acquire(1);
-    if (!permit.ok()) co_return permit.error();
+    CO_ASSIGN_OR_RETURN(const Permit permit, co_await one_renewal_.acquire(1));
     if (valid()) break;
     const Duration left = deadline - env_.now();
     if (left <= Duration(0)) co_return Code::timed_out;
@@ -156,27 +153,18 @@ Task<Status> ClientSession::rename_onto_open(std::string path, std::string to, D
   return remove_open(std::move(path), op::Rename{std::move(to)}, timeout);
 }
 
-Task<Status> ClientSession::keep(net::PinOpenFileRequest request, Duration timeout) {
-  const bool releases = request.handle.empty();
-  if (releases && !secret_) co_return Status();
-  CO_ASSIGN_OR_RETURN(request.session, co_await session(timeout));
-  const Id file = request.file;
-  auto done = co_await attempts_.call<net::PinOpenFile>(files_, file, std::move(request), timeout);
-  if (!done.ok()) co_return done.error();
-  co_return Status();
-}
-
 Task<Status> ClientSession::pin_open(Id file, std::string handle, Duration timeout) {
   net::PinOpenFileRequest request;
   request.file = file;
   request.handle = std::move(handle);
-  return keep(std::move(request), timeout);
+  CO_ASSIGN_OR_RETURN(request.session, co_await session(timeout));
+  co_return co_await without_response(attempts_.call<net::PinOpenFile>(files_, file, std::move(request), timeout));
 }
 
 Task<Status> ClientSession::release_open(Id file, Duration timeout) {
-  net::PinOpenFileRequest request;
-  request.file = file;
-  return keep(std::move(request), timeout);
+  if (!secret_) co_return Status();
+  // Without a handle, the request releases the file.
+  co_return co_await pin_open(file, std::string(), timeout);
 }
 
 Task<Result<LockAnswer>> ClientSession::ask(NodeSelector& member, Id file, net::LockFileRequest request,
@@ -194,10 +182,7 @@ Task<Result<LockAnswer>> ClientSession::ask(NodeSelector& member, Id file, net::
 
 Task<Status> ClientSession::ask(NodeSelector& member, net::UnlockFileRequest request, Duration timeout) {
   RemoteMetadataClient through(env_, members_.peers(), member);
-  const Id file = request.file;
-  auto done = co_await attempts_.call<net::UnlockFile>(through, file, std::move(request), timeout);
-  if (!done.ok()) co_return done.error();
-  co_return Status();
+  co_return co_await without_response(attempts_.call<net::UnlockFile>(through, request.file, request, timeout));
 }
 
 Task<Result<LockAnswer>> ClientSession::lock(Id file, std::string handle, AdvisoryLock wanted, Ticket ticket) {
@@ -206,7 +191,7 @@ Task<Result<LockAnswer>> ClientSession::lock(Id file, std::string handle, Adviso
   auto interrupted = [this, ticket] { return ticket != 0 && waiting_[ticket].interrupted; };
   const Instant until = env_.now() + kGivenUp;
   auto opened = co_await session(kLockTimeout);
-  while (!opened.ok() && unanswered(opened.error()) && !interrupted() && env_.now() < until) {
+  while (!opened.ok() && may_succeed(opened.error()) && !interrupted() && env_.now() < until) {
     Status slept = co_await sleep_for(env_, kAskAgain);
     if (!slept.ok()) break;
     opened = co_await session(kLockTimeout);
@@ -239,7 +224,7 @@ Task<Result<LockAnswer>> ClientSession::lock(Id file, std::string handle, Adviso
     net::LockFileRequest round = request;
     answer = co_await ask(member, file, std::move(round), timeout);
     // Without an answer, the lock may have been granted.
-    if (!answer.ok() && !answer.is(Code::cancelled) && unanswered(answer.error())) {
+    if (!answer.ok() && !answer.is(Code::cancelled) && may_succeed(answer.error())) {
       Status slept = co_await sleep_for(env_, kAskAgain);
       if (slept.ok()) continue;
     }
@@ -306,7 +291,7 @@ Task<Status> ClientSession::unlock(Id file, AdvisoryLock range) {
   while (secret_ == request.session) {
     net::UnlockFileRequest round = request;
     Status unlocked = co_await ask(member, std::move(round), kLockTimeout);
-    if (unlocked.ok() || unlocked.is(Code::cancelled) || !unanswered(unlocked.error())) co_return unlocked;
+    if (unlocked.ok() || unlocked.is(Code::cancelled) || !may_succeed(unlocked.error())) co_return unlocked;
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kAskAgain));
   }
   co_return Status();

@@ -52,17 +52,14 @@ class ClientSession {
   Task<Status> release_open(Id file, Duration timeout);
 
   // -- locks --
-  // The session of a lock is set by this class. `handle`: from LookUpFile.
-  // Does not wait for a lock that blocks it; for a shared one only until its client is known to be alive or dead.
-  Task<Result<LockAnswer>> lock(Id file, std::string handle, AdvisoryLock wanted) {
-    return lock(file, std::move(handle), wanted, 0);
-  }
-  // Waits until the lock is granted or would cause a deadlock, or until interrupt(); then the outcome is `withdrawn`.
-  // Do not cancel the task instead: the lock might be granted nevertheless. Fails with `expired` when the session is
-  // lost.
   using Ticket = std::uint64_t;
   Ticket new_ticket() { return ++last_ticket_; }
-  Task<Result<LockAnswer>> lock(Id file, std::string handle, AdvisoryLock wanted, Ticket ticket);
+  // The session of a lock is set by this class. `handle`: from LookUpFile.
+  // Does not wait for a lock that blocks it; for a shared one only until its client is known to be alive or dead.
+  // With a ticket, waits until the lock is granted or would cause a deadlock, or until interrupt(); then the outcome is
+  // `withdrawn`. Do not cancel the task instead: the lock might be granted nevertheless. Fails with `expired` when the
+  // session is lost.
+  Task<Result<LockAnswer>> lock(Id file, std::string handle, AdvisoryLock wanted, Ticket ticket = 0);
   void interrupt(Ticket ticket);
   // Returns the lock that would block this one, if any. Waits like lock() without a ticket.
   Task<Result<std::optional<AdvisoryLock>>> test_lock(Id file, std::string handle, AdvisoryLock wanted,
@@ -79,7 +76,6 @@ class ClientSession {
   Task<void> keep_renewed();
   void lose();
   Task<Status> remove_open(std::string path, FileOperation operation, Duration timeout);
-  Task<Status> keep(net::PinOpenFileRequest request, Duration timeout);
   Task<Result<LockAnswer>> ask(NodeSelector& member, Id file, net::LockFileRequest request, Duration timeout);
   Task<Status> ask(NodeSelector& member, net::UnlockFileRequest request, Duration timeout);
   Task<void> end_waiting(Ticket ticket, net::UnlockFileRequest withdrawal);

@@ -11,11 +11,6 @@
 
 namespace vnetfs::node {
 
-// Errors after which a request is repeated: only an answer tells whether it has taken effect.
-inline bool unanswered(const Error& error) {
-  return code_info(error.code()).retry_may_help || error.is(Code::closed) || error.is(Code::outcome_unknown);
-}
-
 class FileAttempts {
  public:
   explicit FileAttempts(Env& env) : env_(env) {}
@@ -49,7 +44,7 @@ Task<Result<typename Method::Response>> FileAttempts::call(RemoteMetadataClient&
     typename Method::Request sent = request;
     auto answer = co_await through.call<Method>(std::move(sent), false, deadline - env_.now());
     if (answer.ok()) co_return answer;
-    if (answer.is(Code::cancelled) || unanswered(answer.error())) unanswered_.emplace(of, request.attempt);
+    if (answer.is(Code::cancelled) || may_succeed(answer.error())) unanswered_.emplace(of, request.attempt);
     if (!answer.is(Code::outcome_unknown) || env_.now() >= deadline) co_return answer;
   }
 }

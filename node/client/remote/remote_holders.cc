@@ -65,10 +65,10 @@ Task<Result<std::vector<Receipt>>> RemoteHolders::sync(NodeId node, std::vector<
 Task<Result<HeldBytes>> RemoteHolders::get(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
                                            Duration timeout) {
   net::ReadChunkRequest request;
-  if (tokens()) request.token = tokens()->find(chunk);
   request.id = chunk;
   request.offset = offset;
   request.length = length;
+  if (tokens()) request.token = tokens()->find(chunk);
   return get(node, request, timeout);
 }
 

@@ -23,12 +23,6 @@ bool is_repeatable(const FileChange& change) {
 
 Error wrong_number_of_results() { return Error(Code::bad_message, "the response has a wrong number of results"); }
 
-template <class T>
-Status status_in(const Result<T>& response) {
-  if (!response.ok()) return response.error();
-  return Status();
-}
-
 }  // namespace
 
 bool depends_on_names(const Error& refusal) {
@@ -88,7 +82,7 @@ Task<Result<Inode>> RemoteMetadataClient::apply_for_inode(std::string path, File
 }
 
 Task<Status> RemoteMetadataClient::apply_for_status(std::string path, FileOperation operation, Change change) {
-  co_return status_in(co_await apply(FileChange(std::move(path), std::move(operation), std::move(change))));
+  return without_response(apply(FileChange(std::move(path), std::move(operation), std::move(change))));
 }
 
 Task<Result<std::vector<Result<Inode>>>> RemoteMetadataClient::apply_batch(std::vector<FileChange> changes,
@@ -109,11 +103,10 @@ Task<Result<std::vector<Result<Inode>>>> RemoteMetadataClient::apply_batch(std::
   co_return results;
 }
 
-Task<Result<net::LookUpFileResponse>> RemoteMetadataClient::look_up(net::LookUpFileRequest request,
-                                                                    std::optional<net::Target> first,
-                                                                    Duration timeout) {
+Task<Result<net::LookUpFileResponse>> RemoteMetadataClient::look_up(net::LookUpFileRequest request, Duration timeout,
+                                                                    std::optional<net::Target>* member) {
   CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response,
-                      co_await call<net::LookUpFile>(std::move(request), true, timeout, &first));
+                      co_await call<net::LookUpFile>(std::move(request), true, timeout, member));
   if (selector_.tokens()) selector_.tokens()->add(response.tokens);
   co_return response;
 }
@@ -128,18 +121,10 @@ Task<Result<OpenedFile>> RemoteMetadataClient::open_again(std::string path, Chun
 
 Task<Result<OpenedFile>> RemoteMetadataClient::open_at(std::string path, std::optional<net::Target> first,
                                                        Duration timeout) {
-  OpenedFile file;
-  file.path = path;
-  net::LookUpFileRequest request;
-  request.path = std::move(path);
-  request.follow = request.content = true;
-  request.handle = false;
-  CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response,
-                      co_await look_up(std::move(request), std::move(first), timeout));
-  file.inode = std::move(response.inode);
-  if (file.inode.manifest) CO_RETURN_IF_ERROR(chunker::validate(*file.inode.manifest));
-  file.content = std::move(response.content);
-  co_return file;
+  net::LookUpFileRequest request{.path = path, .follow = true, .content = true, .handle = false};
+  CO_ASSIGN_OR_RETURN(auto found, co_await look_up(std::move(request), timeout, &first));
+  if (found.inode.manifest) CO_RETURN_IF_ERROR(chunker::validate(*found.inode.manifest));
+  co_return OpenedFile{.inode = std::move(found.inode), .content = std::move(found.content), .path = std::move(path)};
 }
 
 Task<Result<Inode>> RemoteMetadataClient::store_small(std::string path, ByteVector content, Attributes attributes,
@@ -150,7 +135,7 @@ Task<Result<Inode>> RemoteMetadataClient::store_small(std::string path, ByteVect
 Task<Result<net::LocateFileResponse>> RemoteMetadataClient::locate(std::string path, Duration timeout) {
   net::LocateFileRequest request;
   request.path = std::move(path);
-  co_return co_await call<net::LocateFile>(std::move(request), true, timeout);
+  return call<net::LocateFile>(std::move(request), true, timeout);
 }
 
 Task<Result<OpenedUpload>> RemoteMetadataClient::open_upload(std::string path, std::uint8_t replicas,
@@ -167,14 +152,14 @@ Task<Result<OpenedUpload>> RemoteMetadataClient::open_upload(std::string path, s
 Task<Status> RemoteMetadataClient::renew_upload(UploadKey upload, Duration timeout) {
   net::UploadRequest request;
   request.upload = upload;
-  co_return status_in(co_await call<net::RenewUpload>(std::move(request), true, timeout));
+  return without_response(call<net::RenewUpload>(std::move(request), true, timeout));
 }
 
 Task<Status> RemoteMetadataClient::add_copies(UploadKey upload, std::vector<StoredCopies> copies, Duration timeout) {
   net::AddCopiesRequest request;
   request.upload = upload;
   request.copies = std::move(copies);
-  co_return status_in(co_await call<net::AddCopies>(std::move(request), true, timeout));
+  return without_response(call<net::AddCopies>(std::move(request), true, timeout));
 }
 
 Task<Result<Inode>> RemoteMetadataClient::commit(std::string path, CommitRequest request, Change change) {
@@ -190,18 +175,17 @@ Task<Result<Inode>> RemoteMetadataClient::edit(std::string path, EditRequest req
 Task<Status> RemoteMetadataClient::abort_upload(UploadKey upload, Duration timeout) {
   net::UploadRequest request;
   request.upload = upload;
-  co_return status_in(co_await call<net::AbortUpload>(std::move(request), true, timeout));
+  return without_response(call<net::AbortUpload>(std::move(request), true, timeout));
 }
 
 std::vector<net::ChunkToken> RemoteMetadataClient::tokens_for(const std::vector<ChunkId>& chunks) {
   std::vector<net::ChunkToken> tokens;
   TokenCache* known = selector_.tokens();
   for (const ChunkId& chunk : chunks) {
-    std::optional<net::ChunkToken> token;
-    if (known) token = known->find(chunk);
-    if (token) tokens.push_back(*token);
+    const auto token = known ? known->find(chunk) : std::nullopt;
+    if (!token) return {};
+    tokens.push_back(*token);
   }
-  if (tokens.size() != chunks.size()) tokens.clear();
   return tokens;
 }
 
@@ -209,14 +193,13 @@ Task<Status> RemoteMetadataClient::refer(UploadKey upload, std::vector<ChunkId> 
   net::ReferToChunksRequest request;
   request.upload = upload;
   request.tokens = tokens_for(chunks);
-  request.chunks = std::move(chunks);
-  co_return status_in(co_await call<net::ReferToChunks>(std::move(request), true, timeout));
+  request.chunks = chunks;
+  return without_response(call<net::ReferToChunks>(std::move(request), true, timeout));
 }
 
 Task<Result<std::vector<std::optional<ChunkRecord>>>> RemoteMetadataClient::find_chunks(std::vector<ChunkId> chunks,
                                                                                         Duration timeout) {
   net::FindChunksRequest request;
-  const std::size_t asked = chunks.size();
   request.tokens = tokens_for(chunks);
   request.chunks = chunks;
   std::optional<net::Target> member;
@@ -224,7 +207,7 @@ Task<Result<std::vector<std::optional<ChunkRecord>>>> RemoteMetadataClient::find
   if (reply.is(Code::expired))
     for (const ChunkId& chunk : chunks) selector_.refused_token(chunk, *member);
   CO_ASSIGN_OR_RETURN(net::FindChunksResponse response, std::move(reply));
-  if (response.records.size() != asked) co_return wrong_number_of_results();
+  if (response.records.size() != chunks.size()) co_return wrong_number_of_results();
   co_return std::move(response.records);
 }
 

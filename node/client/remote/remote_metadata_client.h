@@ -26,6 +26,10 @@ inline bool in_doubt(const Error& error) {
 inline bool is_transient_refusal(const Error& error) {
   return error.is(Code::unreachable) || error.is(Code::busy) || error.is(Code::not_leader);
 }
+// The same request may succeed later, or may have succeeded: only an answer to its repetition tells.
+inline bool may_succeed(const Error& error) {
+  return code_info(error.code()).retry_may_help || error.is(Code::outcome_unknown);
+}
 // Whether the same change could succeed after another client has created, removed or renamed something. That can also
 // take a symbolic link out of its way, or free space.
 bool depends_on_names(const Error& refusal);
@@ -36,6 +40,12 @@ std::vector<Change*> changes_in(Request& request) {
   if constexpr (std::is_same_v<Request, net::ChangeFilesRequest>)
     for (FileChange& change : request.changes) changes.push_back(&change.options);
   return changes;
+}
+
+template <class T>
+Task<Status> without_response(Task<Result<T>> call) {
+  CO_RETURN_IF_ERROR(co_await std::move(call));
+  co_return Status();
 }
 
 // Selects the member for each request, and learns which ones fail.
@@ -84,9 +94,8 @@ class RemoteMetadataClient final : public MetadataClient {
   Task<Result<net::LocateFileResponse>> locate(std::string path, Duration timeout);
 
   // Keeps the tokens of the response.
-  Task<Result<net::LookUpFileResponse>> look_up(net::LookUpFileRequest request, Duration timeout) {
-    return look_up(std::move(request), std::nullopt, timeout);
-  }
+  Task<Result<net::LookUpFileResponse>> look_up(net::LookUpFileRequest request, Duration timeout,
+                                                std::optional<net::Target>* member = nullptr);
 
   // Sends any message of the file service. `repeatable`: it may be sent again when the outcome is unknown; the request
   // is marked as a retry then. `member`: asked first if it has a value; receives the member that was asked last.
@@ -100,8 +109,6 @@ class RemoteMetadataClient final : public MetadataClient {
                     std::optional<net::Target>* member);
   // One for each chunk, or none: an administrator needs none.
   std::vector<net::ChunkToken> tokens_for(const std::vector<ChunkId>& chunks);
-  Task<Result<net::LookUpFileResponse>> look_up(net::LookUpFileRequest request, std::optional<net::Target> first,
-                                                Duration timeout);
   Task<Result<OpenedFile>> open_at(std::string path, std::optional<net::Target> first, Duration timeout);
 
   Env& env_;

@@ -211,7 +211,13 @@ void Session::choose_helpers() {
 }
 
 net::Target Session::next() {
-  if (under_way_++ < kHelpersFromRequests) return gateway_;
+  net::Target target = any_member();
+  ++under_way_;
+  return target;
+}
+
+net::Target Session::any_member() {
+  if (under_way_ < kHelpersFromRequests) return gateway_;
   std::size_t turn = turn_++ % (helpers_.size() + 1);
   return turn == 0 ? gateway_ : helpers_[turn - 1];
 }
@@ -237,11 +243,8 @@ std::vector<net::Target> Session::candidates() const {
   };
   std::vector<Candidate> found;
   auto add = [&](net::Target target, bool alive) {
-    Candidate& one = found.emplace_back();
-    one.alive = alive;
-    if (failed_recently(target.address)) one.failed = failures_.at(target.address);
-    one.drawn = env_.random().below(UINT32_MAX);
-    one.target = std::move(target);
+    const Instant failed = failed_recently(target.address) ? failures_.at(target.address) : Instant();
+    found.push_back({alive, failed, env_.random().below(UINT32_MAX), std::move(target)});
   };
   for (const net::Member& member : members_.members)
     add(net::Target(member.id, member.address), member.health == net::Health::alive);
@@ -259,9 +262,7 @@ std::vector<net::Target> Session::candidates() const {
 }
 
 void Session::failed(const net::Target& target, const Error& error) {
-  const bool gone = error.is(Code::unreachable) || error.is(Code::closed) || error.is(Code::timed_out) ||
-                    error.is(Code::outcome_unknown) || error.is(Code::too_few_nodes);
-  if (!gone) return;
+  if (!in_doubt(error) && !error.is(Code::unreachable) && !error.is(Code::too_few_nodes)) return;
   failures_[target.address] = env_.now();
   refresh_early_.notify_all();
   std::erase_if(helpers_, [&](const net::Target& helper) { return helper.address == target.address; });

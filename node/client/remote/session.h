@@ -55,6 +55,8 @@ class Session final : public NodeSelector, public ClusterView {
   // The gateway or, when many requests are in flight, other nodes in turn, so that a busy client does not load a single
   // node.
   net::Target next() override;
+  // The same for a request that is not counted, so that ended() does not follow.
+  net::Target any_member();
   void ended(const net::Target&) override { decrease(under_way_); }
   void failed(const net::Target& target, const Error& error) override;
   const dht::Ring& ring() override { return ring_; }

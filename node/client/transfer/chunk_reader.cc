@@ -46,16 +46,9 @@ struct ChunkReader::Plain {
 };
 
 struct ChunkReader::Race {
-  Race(Loop& loop, const Wanted& wanted)
-      : chunk(wanted.chunk),
-        offset(wanted.offset),
-        length(wanted.length),
-        whole(wanted.whole),
-        part(wanted.part_of.has_value()),
-        changed(loop) {}
-  const ChunkId chunk;
-  const std::uint64_t offset, length;
-  const bool whole, part;
+  Race(Loop& loop, const Wanted& what) : wanted(what), changed(loop) {}
+
+  const Wanted& wanted;
   std::size_t running = 0;
   bool denied = false;   // by one holder, so by all
   bool shorter = false;  // a copy ends before the range, so the chunk has to be read as a whole
@@ -77,33 +70,28 @@ void ChunkReader::note(const NodeId& node, Duration took) {
   if (!fresh) entry->second = (entry->second * 7 + took) / 8;
 }
 
-Task<Result<HeldBytes>> ChunkReader::request(const Race& race, const NodeId& node) {
-  if (race.part) return holders_.get_part(node, file_.layout, race.offset, race.length, options_.get_timeout);
-  return holders_.get(node, race.chunk, race.offset, race.length, options_.get_timeout);
+Task<Result<HeldBytes>> ChunkReader::request(const Wanted& wanted, const NodeId& node) {
+  if (wanted.part_of) return holders_.get_part(node, file_.layout, wanted.offset, wanted.length, options_.get_timeout);
+  return holders_.get(node, wanted.chunk, wanted.offset, wanted.length, options_.get_timeout);
 }
 
-Task<void> ChunkReader::ask(Race& race, NodeId node, bool hedge) {
+Task<void> ChunkReader::ask(Race& race, NodeId node) {
   Instant begun = env_.now();
-  auto bytes = co_await request(race, node);
-  if (bytes.ok() && race.whole) {
+  auto bytes = co_await request(race.wanted, node);
+  if (bytes.ok() && race.wanted.whole) {
     // Treat a damaged copy like a missing one.
-    Buffer stored = bytes->bytes;
-    ChunkId chunk = race.chunk;
-    chunker::StoredForm form = form_of(*bytes);
-    auto work = [chunk, form, stored] { return chunker::check_stored(chunk, form, stored); };
+    auto work = [chunk = race.wanted.chunk, form = form_of(*bytes), stored = bytes->bytes] {
+      return chunker::check_stored(chunk, form, stored);
+    };
     Status verified = co_await env_.pool().run(std::move(work));
     if (!verified.ok()) bytes = verified.error();
   }
   if (bytes.ok()) {
     note(node, env_.now() - begun);
-    if (hedge && !race.won) ++stats_.hedges_won;
     if (!race.won) race.won = std::move(*bytes);
-  } else if (bytes.is(Code::invalid_argument) && !race.whole && !race.part) {
+  } else if (bytes.is(Code::invalid_argument) && !race.wanted.whole && !race.wanted.part_of) {
     race.shorter = true;
   } else if (!bytes.is(Code::cancelled)) {
-    ++stats_.failed_copies;
-    bool bad = !race.part && (bytes.is(Code::damaged) || bytes.is(Code::not_found));
-    if (bad && options_.on_bad_copy) options_.on_bad_copy(race.chunk, node, bytes.error());
     // Report other errors in preference to a missing copy, and first of all a token that must be renewed.
     // A busy holder is worth asking again, unlike one that is down.
     const bool hides_busy = race.last.is(Code::busy) && !bytes.is(Code::expired) && !bytes.is(Code::permission_denied);
@@ -124,13 +112,11 @@ Task<Result<HeldBytes>> ChunkReader::race(Race& race, std::vector<NodeId> nodes)
   std::size_t next = 0;
   bool cancelled = false;
   while (!race.decided() && !cancelled && (race.running > 0 || next < nodes.size())) {
-    bool hedge = race.running > 0;
     TimerId timer = kNoTimer;
     if (next < nodes.size()) {
-      if (hedge) ++stats_.hedged;
       NodeId node = nodes[next++];
       ++race.running;
-      group.spawn(ask(race, node, hedge));
+      group.spawn(ask(race, node));
       auto wake = [&race] { race.changed.notify_all(); };
       if (next < nodes.size())
         timer = env_.clock().call_at(env_.now() + hedge_delay(node), UniqueFunction<void()>(wake));
@@ -218,19 +204,15 @@ Task<Result<HeldBytes>> ChunkReader::get(Wanted wanted) {
 
 Task<Result<HeldBytes>> ChunkReader::get_from_holders(Wanted wanted) {
   const ChunkId chunk = wanted.chunk;
-  ++stats_.reads;
   Race first(env_.loop(), wanted);
   // Any member can read a part, and finds the holders itself. An owner probably has the chunk.
   const std::size_t count = wanted.part_of ? 2 * options_.copies : options_.copies;
   std::vector<NodeId> owners = holders_.owners(wanted.part_of.value_or(chunk), count);
   // Fastest node first; nodes without measurements in the ring's order.
   auto quicker = [this](const NodeId& a, const NodeId& b) { return hedge_delay(a) < hedge_delay(b); };
-  std::vector<NodeId> order = owners;
-  std::stable_sort(order.begin(), order.begin() + std::ptrdiff_t(std::min(order.size(), options_.copies)), quicker);
-  auto bytes = co_await race(first, order);
-  if (bytes.ok()) stats_.bytes += bytes->bytes.size();
-  if (first.decided() || first.part || bytes.is(Code::cancelled) || bytes.is(Code::expired)) co_return bytes;
-  ++stats_.looked_up;
+  std::stable_sort(owners.data(), owners.data() + std::min(owners.size(), options_.copies), quicker);
+  auto bytes = co_await race(first, owners);
+  if (first.decided() || wanted.part_of || bytes.is(Code::cancelled) || bytes.is(Code::expired)) co_return bytes;
   std::vector<ChunkId> chunks(1, chunk);
   auto records = co_await files_.find_chunks(std::move(chunks), options_.record_timeout);
   // The chunk is only known to be missing if it has no record either. And its token may have to be renewed.
@@ -247,9 +229,7 @@ Task<Result<HeldBytes>> ChunkReader::get_from_holders(Wanted wanted) {
   second.last = bytes.error();
   if (second.last.is(Code::not_found))
     second.last = Error(Code::unreachable, "no holder of chunk " + chunk.short_hex() + " can provide it now");
-  bytes = co_await race(second, std::move(others));
-  if (bytes.ok()) stats_.bytes += bytes->bytes.size();
-  co_return bytes;
+  co_return co_await race(second, std::move(others));
 }
 
 Task<Result<Buffer>> ChunkReader::read(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t from,

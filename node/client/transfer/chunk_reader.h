@@ -2,7 +2,6 @@
 // is hedged by a second one.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <memory>
 #include <vector>
@@ -23,14 +22,8 @@ struct ReadOptions {
   // A read is hedged after this multiple of the node's usual time, bounded by `hedge_min` and `hedge_max`.
   unsigned hedge_factor = 4;
   Duration hedge_min = milliseconds(20), hedge_max = seconds(1);
-  // Called for copies that are damaged or missing.
-  std::function<void(const ChunkId&, const NodeId&, const Error&)> on_bad_copy;
 
   ReadOptions() {}
-};
-
-struct ReadStats {
-  std::uint64_t reads = 0, bytes = 0, hedged = 0, hedges_won = 0, failed_copies = 0, looked_up = 0;
 };
 
 // The file whose chunks are read, for clients: it is opened again to renew its tokens.
@@ -60,7 +53,6 @@ class ChunkReader final : public chunker::NodeSource {
   Task<Result<Buffer>> read(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t from, std::uint64_t count);
   // Reads a manifest node. `not_found` when no holder has it and it has no chunk record.
   Task<Result<ByteVector>> load(ChunkId node) override;
-  const ReadStats& stats() const { return stats_; }
 
  private:
   struct Race;
@@ -73,8 +65,6 @@ class ChunkReader final : public chunker::NodeSource {
     std::optional<std::uint64_t> file_offset;            // where it is in the file, unless it is a manifest node
     // If set, a member reads `length` bytes of the file, which are in this chunk, and `chunk` is the id of the layout.
     std::optional<ChunkId> part_of;
-
-    Wanted() {}
   };
   Task<Result<Buffer>> read_chunk(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t from,
                                   std::uint64_t count);
@@ -86,8 +76,8 @@ class ChunkReader final : public chunker::NodeSource {
   // Opens the file again if there is no token for the chunk.
   Task<Status> renew_token(Wanted wanted);
   static Result<ByteVector> node_in(const Result<HeldBytes>& held, const ChunkId& node);
-  Task<Result<HeldBytes>> request(const Race& race, const NodeId& node);
-  Task<void> ask(Race& race, NodeId node, bool hedge);
+  Task<Result<HeldBytes>> request(const Wanted& wanted, const NodeId& node);
+  Task<void> ask(Race& race, NodeId node);
   Task<Result<HeldBytes>> race(Race& race, std::vector<NodeId> nodes);
   Duration hedge_delay(const NodeId& node) const;
   void note(const NodeId& node, Duration took);
@@ -103,7 +93,6 @@ class ChunkReader final : public chunker::NodeSource {
   // Overwrites divide a chunk into many extents. So many chunks of such extents are kept, to fetch each only once.
   static constexpr std::size_t kPlainKept = 4;
   LruCache<ChunkId, std::shared_ptr<Plain>> plain_{kPlainKept};
-  ReadStats stats_;
 };
 
 }  // namespace vnetfs::node

@@ -22,92 +22,19 @@ std::uint64_t end_of_range(std::uint64_t size, const FetchOptions& options) {
   return options.offset + std::min(options.length, size - options.offset);
 }
 
-}  // namespace
-
 // A part of the file that is being read; parts are written to the sink in order.
-struct Fetcher::Slot {
-  explicit Slot(Loop& loop) : filled(loop) {}
+struct FetchSlot {
+  explicit FetchSlot(Loop& loop) : filled(loop) {}
   chunker::FileExtent placed;
   std::uint64_t from = 0, count = 0;  // of the extent
   PendingResult<Buffer> filled;
 };
 
-Task<void> Fetcher::fill(ChunkReader& reader, Slot& slot) {
+Task<void> fill_slot(Env& env, ChunkReader& reader, FetchSlot& slot) {
   auto bytes = co_await reader.read(slot.placed.extent, slot.placed.offset, slot.from, slot.count);
-  kill_point(env_, kill_points::kClientRead);
+  kill_point(env, kill_points::kClientRead);
   slot.filled.set(std::move(bytes));
 }
-
-Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions options) {
-  if (file.inode.type == FileType::directory) co_return Code::is_directory;
-  const std::uint64_t end = end_of_range(file.inode.size, options);
-  std::uint64_t asked = options.offset;
-  if (asked >= end) co_return Status();
-  if (!file.inode.manifest) {
-    if (!file.content) co_return Error(Code::internal, "the content of a small file is missing from the response");
-    if (end > file.content->size())
-      co_return Error(Code::damaged, "the content of a small file is shorter than its recorded size");
-    Buffer range = Buffer::copy_of(ByteView(*file.content).subspan(asked, end - asked));
-    co_return co_await sink.write(asked, std::move(range));
-  }
-  if (file.inode.patched) co_return co_await fetch_patched(std::move(file), sink, asked, end, options.read);
-  ChunkReader reader(env_, files_, holders_, options.read, ReadFile(file));
-  chunker::ManifestReader manifest(reader, std::move(*file.inode.manifest));
-  std::deque<std::unique_ptr<Slot>> slots;
-  std::deque<chunker::FileExtent> extents;
-  std::size_t in_flight = 0;
-  std::uint64_t found_to = asked;
-  Status status;
-  TaskGroup group(env_.loop());
-  while (status.ok() && (asked < end || !slots.empty())) {
-    if (extents.empty() && found_to < end) {
-      auto found = co_await manifest.find(found_to, end - found_to, kExtentsAtOnce);
-      if (!found.ok()) status = found.error();
-      if (!status.ok()) break;
-      extents.assign(found->extents.begin(), found->extents.end());
-      found_to = found->covered_to;
-    }
-    bool free_space = slots.empty() || (in_flight < options.window_bytes && slots.size() < kSlotsMax);
-    if (!extents.empty() && free_space) {
-      auto slot = std::make_unique<Slot>(env_.loop());
-      slot->placed = extents.front();
-      extents.pop_front();
-      const std::uint64_t extent_end = slot->placed.offset + slot->placed.extent.length;
-      slot->from = asked - slot->placed.offset;
-      slot->count = std::min(end, extent_end) - asked;
-      asked += slot->count;
-      if (slot->placed.extent.is_hole()) {
-        slot->filled.set(Buffer());
-      } else {
-        in_flight += slot->count;
-        group.spawn(fill(reader, *slot));
-      }
-      slots.push_back(std::move(slot));
-      continue;
-    }
-    if (slots.empty()) {
-      status = Error(Code::damaged, "the manifest ends before the end of the file");
-      break;
-    }
-    Slot& front = *slots.front();
-    auto bytes = co_await front.filled.wait();
-    std::uint64_t at = front.placed.offset + front.from;
-    if (!bytes.ok()) {
-      status = bytes.error();
-    } else if (front.placed.extent.is_hole()) {
-      status = co_await sink.hole(at, front.count);
-    } else {
-      decrease(in_flight, front.count);
-      status = co_await sink.write(at, std::move(*bytes));
-    }
-    if (status.ok()) slots.pop_front();
-  }
-  co_await group.stop();
-  stats_ = reader.stats();
-  co_return status;
-}
-
-namespace {
 
 constexpr std::uint64_t kPatchedPart = 4 * kMiB;
 constexpr std::size_t kPatchedPartsAtOnce = 8;
@@ -124,6 +51,74 @@ Task<void> read_patched(FileReader& reader, PatchedPart& part) {
 }
 
 }  // namespace
+
+Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions options) {
+  if (file.inode.type == FileType::directory) co_return Code::is_directory;
+  const std::uint64_t end = end_of_range(file.inode.size, options);
+  std::uint64_t asked = options.offset;
+  if (asked >= end) co_return Status();
+  if (!file.inode.manifest) {
+    if (!file.content) co_return Error(Code::internal, "the content of a small file is missing from the response");
+    if (end > file.content->size())
+      co_return Error(Code::damaged, "the content of a small file is shorter than its recorded size");
+    Buffer range = Buffer::copy_of(ByteView(*file.content).subspan(asked, end - asked));
+    co_return co_await sink.write(asked, std::move(range));
+  }
+  if (file.inode.patched) co_return co_await fetch_patched(std::move(file), sink, asked, end, options.read);
+  ChunkReader reader(env_, files_, holders_, options.read, ReadFile(file));
+  chunker::ManifestReader manifest(reader, std::move(*file.inode.manifest));
+  std::deque<std::unique_ptr<FetchSlot>> slots;
+  std::deque<chunker::FileExtent> extents;
+  std::size_t in_flight = 0;
+  std::uint64_t found_to = asked;
+  Status status;
+  TaskGroup group(env_.loop());
+  while (status.ok() && (asked < end || !slots.empty())) {
+    if (extents.empty() && found_to < end) {
+      auto found = co_await manifest.find(found_to, end - found_to, kExtentsAtOnce);
+      if (!found.ok()) status = found.error();
+      if (!status.ok()) break;
+      extents.assign(found->extents.begin(), found->extents.end());
+      found_to = found->covered_to;
+    }
+    bool free_space = slots.empty() || (in_flight < options.window_bytes && slots.size() < kSlotsMax);
+    if (!extents.empty() && free_space) {
+      auto slot = std::make_unique<FetchSlot>(env_.loop());
+      slot->placed = extents.front();
+      extents.pop_front();
+      const std::uint64_t extent_end = slot->placed.offset + slot->placed.extent.length;
+      slot->from = asked - slot->placed.offset;
+      slot->count = std::min(end, extent_end) - asked;
+      asked += slot->count;
+      if (slot->placed.extent.is_hole()) {
+        slot->filled.set(Buffer());
+      } else {
+        in_flight += slot->count;
+        group.spawn(fill_slot(env_, reader, *slot));
+      }
+      slots.push_back(std::move(slot));
+      continue;
+    }
+    if (slots.empty()) {
+      status = Error(Code::damaged, "the manifest ends before the end of the file");
+      break;
+    }
+    FetchSlot& front = *slots.front();
+    auto bytes = co_await front.filled.wait();
+    std::uint64_t at = front.placed.offset + front.from;
+    if (!bytes.ok()) {
+      status = bytes.error();
+    } else if (front.placed.extent.is_hole()) {
+      status = co_await sink.hole(at, front.count);
+    } else {
+      decrease(in_flight, front.count);
+      status = co_await sink.write(at, std::move(*bytes));
+    }
+    if (status.ok()) slots.pop_front();
+  }
+  co_await group.stop();
+  co_return status;
+}
 
 Task<Status> Fetcher::fetch_patched(OpenedFile file, ByteSink& sink, std::uint64_t at, std::uint64_t end,
                                     ReadOptions options) {
@@ -160,7 +155,6 @@ Task<Status> Fetcher::fetch_patched(OpenedFile file, ByteSink& sink, std::uint64
     if (hole.ok()) hole_at = *hole;
   }
   co_await group.stop();
-  stats_ = reader.stats();
   co_return status;
 }
 

@@ -29,18 +29,14 @@ class Fetcher {
   Task<Result<Inode>> fetch(std::string path, ByteSink& sink, FetchOptions options);
   // Fetches a file that was opened before. `not_found` when its chunks have been deleted since.
   Task<Status> fetch(OpenedFile file, ByteSink& sink, FetchOptions options);
-  const ReadStats& stats() const { return stats_; }
 
  private:
-  struct Slot;
-  Task<void> fill(ChunkReader& reader, Slot& slot);
   // Fetches [at, end) of a file with patches.
   Task<Status> fetch_patched(OpenedFile file, ByteSink& sink, std::uint64_t at, std::uint64_t end, ReadOptions options);
 
   Env& env_;
   MetadataClient& files_;
   ChunkHolders& holders_;
-  ReadStats stats_;
 };
 
 }  // namespace vnetfs::node

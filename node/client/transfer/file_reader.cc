@@ -12,6 +12,13 @@ constexpr std::size_t kExtentsPerLookup = 256;
 constexpr std::size_t kReadsAtOnce = 16;
 // Compressed chunks whose plain bytes are kept, since the next read probably continues there.
 constexpr std::size_t kUnpackedKept = 4;
+
+Result<Patches> patches_of(const OpenedFile& file) {
+  if (!file.inode.patched) return Patches();
+  if (!file.content) return Error(Code::internal, "the small changes of a file are missing from the response");
+  return Patches::decode(*file.content);
+}
+
 }  // namespace
 
 struct FileReader::Unpacked {
@@ -20,14 +27,6 @@ struct FileReader::Unpacked {
   std::optional<Result<Buffer>> bytes;  // none while it is being read
   Event loaded;
 };
-
-namespace {
-Result<Patches> patches_of(const OpenedFile& file) {
-  if (!file.inode.patched) return Patches();
-  if (!file.content) return Error(Code::internal, "the small changes of a file are missing from the response");
-  return Patches::decode(*file.content);
-}
-}  // namespace
 
 FileReader::FileReader(Env& env, MetadataClient& files, ChunkHolders& holders, OpenedFile file, ReadOptions options)
     : env_(env),

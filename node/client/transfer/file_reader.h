@@ -21,7 +21,6 @@ class FileReader {
              ReadOptions options = ReadOptions());
 
   const Inode& inode() const { return file_.inode; }
-  const ReadStats& stats() const { return chunks_.stats(); }
   // The range, truncated at the end of the file. Holes are read as zeros. Several calls may be at work at once.
   // `not_found` when the content was replaced long ago and its chunks are gone: open the file again.
   Task<Result<Buffer>> read(std::uint64_t offset, std::uint64_t length);

@@ -35,9 +35,7 @@ std::vector<chunker::ManifestNode> ManifestChanges::new_nodes() const {
   };
   std::vector<chunker::ManifestNode> needed;
   std::set<ChunkId> seen;
-  std::vector<Level> todo(1);
-  todo.front().number = manifest_.level;
-  todo.front().records = manifest_.records;
+  std::vector<Level> todo{{manifest_.level, manifest_.records}};
   while (!todo.empty()) {
     const Level level = std::move(todo.back());
     todo.pop_back();
@@ -47,12 +45,10 @@ std::vector<chunker::ManifestNode> ManifestChanges::new_nodes() const {
       auto made = made_.find(id);
       if (made == made_.end() || !seen.insert(id).second) continue;
       needed.push_back(made->second);
-      Level below;
-      below.number = static_cast<std::uint8_t>(level.number - 1);
-      auto records = chunker::decode_node(made->second.bytes, below.number);
+      const auto below = static_cast<std::uint8_t>(level.number - 1);
+      auto records = chunker::decode_node(made->second.bytes, below);
       CHECK(records.ok());
-      below.records = std::move(*records);
-      todo.push_back(std::move(below));
+      todo.push_back({below, std::move(*records)});
     }
   }
   return needed;
