@@ -104,7 +104,7 @@ class WriteBehind final : public ByteSource {
     co_return piece;
   }
 
-  // Returns when there is room for more data, or with the store's error after it has failed.
+  // Returns when there is space for more data, or with the store's error after it has failed.
   Task<Status> push(ByteVector bytes) {
     bytes_ += bytes.size();
     if (!bytes.empty()) queue_.push_back(std::move(bytes));

@@ -369,7 +369,7 @@ class EntryBuffer {
   EntryBuffer(FuseServer& server, fuse_req_t request, std::size_t size_max, bool details)
       : server_(server), request_(request), details_(details), bytes_(size_max) {}
 
-  // Returns false if there is no room for another entry with this name.
+  // Returns false if there is no space for another entry with this name.
   bool fits(const std::string& name) const {
     const std::size_t size = details_ ? fuse_add_direntry_plus(request_, nullptr, 0, name.c_str(), nullptr, 0)
                                       : fuse_add_direntry(request_, nullptr, 0, name.c_str(), nullptr, 0);
@@ -437,7 +437,7 @@ Task<void> sync_directory(FuseServer& server, fuse_req_t request, MountedInode& 
 Task<void> read_space(FuseServer& server, fuse_req_t request, MountedInode& inode) {
   auto space = co_await server.options().space();
   if (!space.ok()) co_return fail(request, space.error());
-  auto quotas = co_await server.files().quotas().headroom_at(inode);
+  auto quotas = co_await server.files().headroom_at(inode);
   // The program must not wait a second time for nodes that cannot be reached.
   if (quotas.is(Code::cancelled) || quotas.is(Code::timed_out) || quotas.is(Code::unreachable))
     co_return fail(request, quotas.error());

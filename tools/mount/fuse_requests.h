@@ -52,7 +52,7 @@ inline node::OpenFiles::Use& use_of(const fuse_file_info& info) {
   return *reinterpret_cast<node::OpenFiles::Use*>(info.fh);
 }
 
-// Replies with the bytes, or with their number if the kernel has offered no room.
+// Replies with the bytes, or with their number if the kernel has offered no space.
 inline void reply_bytes(fuse_req_t request, ByteView bytes, std::size_t size_max) {
   if (size_max == 0) {
     fuse_reply_xattr(request, bytes.size());

@@ -17,7 +17,7 @@ class AccessTimes {
  public:
   // Storing a time recalls the read leases on the file's directory, so it must be rare.
   static constexpr Duration kStoreAfter = seconds(60);
-  // Further reads are not recorded until there is room. From half of it on, times are stored without delay.
+  // Further reads are not recorded until there is space. From half of it on, times are stored without delay.
   static constexpr std::size_t kPendingMax = 32 * 1024;
 
   // The arguments must outlive it.

@@ -1,5 +1,6 @@
-// fallocate(). Chunks are never overwritten, so space cannot be set aside for later writes: this finds out whether the
-// range would fit now. A quota counts the sizes of files, so there a new size is a reservation.
+// Space for statfs() and fallocate(). Chunks are never overwritten, so space cannot be set aside for later writes:
+// allocate() finds out whether the range would fit now. A quota counts the sizes of files, so there a new size is a
+// reservation.
 #include <algorithm>
 
 #include "node/client/mount/mount.h"
@@ -10,6 +11,7 @@ namespace vnetfs::node {
 namespace {
 
 constexpr std::size_t kHolesCountedMax = 1024;
+constexpr Duration kHeadroomValid = seconds(1);
 
 // The bytes of the range that are in holes or behind the end of the file; at least that many.
 Task<Result<std::uint64_t>> bytes_without_data(OpenFiles& files, OpenFiles::Use& use, std::uint64_t offset,
@@ -29,14 +31,24 @@ Task<Result<std::uint64_t>> bytes_without_data(OpenFiles& files, OpenFiles::Use&
 
 }  // namespace
 
+Task<Result<QuotaHeadroom>> Mount::headroom_at(MountedInode& inode) {
+  MountedInode& directory = inode.nearest_directory(root());
+  if (directory.id == quotas_.directory && env_.now() < quotas_.until) co_return quotas_.headroom;
+  const InodePin stays(table_, directory);
+  MountClient::Request<std::vector<net::QuotaReport>> request = [this](std::string path) {
+    return get_quotas(client_.files(), std::move(path), true, client_.timeout());
+  };
+  CO_ASSIGN_OR_RETURN(const auto reports, co_await client_.at(directory, std::move(request)));
+  quotas_ = {directory.id, headroom_under(reports), env_.now() + kHeadroomValid};
+  co_return quotas_.headroom;
+}
+
 Task<Result<std::uint64_t>> Mount::copies_of(MountedInode& file) {
-  MountedInode& directory = file.directory() ? file : file.names != nullptr ? *file.names->directory : root();
+  MountedInode& directory = file.nearest_directory(root());
   const InodePin stays(table_, directory);
   if (replicas_.directory != directory.id || env_.now() >= replicas_.until) {
     CO_ASSIGN_OR_RETURN(const LookedUp found, co_await client_.find(directory, false));
-    replicas_.directory = directory.id;
-    replicas_.wanted = found.inode.policy.value_or(FilePolicy()).replicas;
-    replicas_.until = env_.now() + options_.files.valid;
+    replicas_ = {directory.id, found.inode.policy.value_or(FilePolicy()).replicas, env_.now() + options_.files.valid};
   }
   co_return std::max<std::size_t>(session_.members().ring().owners(file.id, replicas_.wanted).size(), 1);
 }
@@ -54,21 +66,10 @@ Task<Status> Mount::allocate(OpenFiles::Use& use, Allocation wanted) {
   }
   if (end <= use->size()) co_return Status();
   if (!wanted.keep_size) co_return co_await files_.store_size(use, end);
-  auto headroom = co_await quotas_.headroom_at(use.inode());
+  auto headroom = co_await headroom_at(use.inode());
   if (headroom.ok() && end - std::min(end, use->size()) > headroom->left.bytes)
     co_return quota_exceeded("the directory", headroom->limit, true);
   co_return Status();
-}
-
-Task<Status> OpenFiles::store_size(Use& use, std::uint64_t size) {
-  // They would be given up together with a size that is refused.
-  CO_RETURN_IF_ERROR(co_await write_back_.store(use.inode()));
-  const std::uint64_t changes = use->write_back.changes(), losses = use->losses;
-  extend(use, size);
-  Status stored = co_await write_back_.store(use.inode());
-  // The program is told now, and need not be told again when it closes the file.
-  if (!stored.ok() && use.losses_ == losses && use->write_back.changes() <= changes + 1) use.losses_ = use->losses;
-  co_return stored;
 }
 
 }  // namespace vnetfs::node

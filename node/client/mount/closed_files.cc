@@ -6,23 +6,19 @@ namespace vnetfs::node {
 
 namespace {
 constexpr std::size_t kClosedBytesMax = 32 * kMiB;
-constexpr Duration kClosedKept = seconds(60);
+constexpr Duration kClosedTtl = seconds(60);
 constexpr std::size_t kClosedFileBytes = 1024;  // in addition to content and manifest
 }  // namespace
 
 void ClosedFiles::add(const Id& directory, std::string name, LookedUp known) {
   if (auto before = files_.find(known.inode.id); before != files_.end()) remove(before->second);
-  Closed& closed = order_.emplace_front();
-  closed.id = known.inode.id;
-  closed.directory = directory;
-  closed.name = std::move(name);
-  closed.added = env_.now();
-  closed.bytes = kClosedFileBytes;
-  if (known.content) closed.bytes += known.content->size();
-  if (known.inode.manifest) closed.bytes += known.inode.manifest->records.size() * sizeof(chunker::Record);
-  closed.known = std::move(known);
-  bytes_ += closed.bytes;
-  files_.emplace(closed.id, order_.begin());
+  std::size_t bytes = kClosedFileBytes;
+  if (known.content) bytes += known.content->size();
+  if (known.inode.manifest) bytes += known.inode.manifest->records.size() * sizeof(chunker::Record);
+  const Id id = known.inode.id;
+  order_.push_front({id, directory, std::move(name), std::move(known), bytes, env_.now()});
+  bytes_ += bytes;
+  files_.emplace(id, order_.begin());
   while (bytes_ > kClosedBytesMax) remove(std::prev(order_.end()));
 }
 
@@ -39,7 +35,7 @@ std::optional<LookedUp> ClosedFiles::take(const MountedInode& inode, std::uint64
 }
 
 void ClosedFiles::remove_old() {
-  while (!order_.empty() && env_.now() >= order_.back().added + kClosedKept) remove(std::prev(order_.end()));
+  while (!order_.empty() && env_.now() >= order_.back().added + kClosedTtl) remove(std::prev(order_.end()));
 }
 
 void ClosedFiles::remove(Place place) {

@@ -11,9 +11,9 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::size_t kKeptBytesMax = 48 * kMiB, kDirectoryBytesMax = 24 * kMiB;
+constexpr std::size_t kCachedBytesMax = 48 * kMiB, kDirectoryBytesMax = 24 * kMiB;
 constexpr std::size_t kEntryBytes = 448;  // in addition to the estimated size of the inode
-constexpr std::size_t kReadAtOnce = 8, kReadingMax = 4096;
+constexpr std::size_t kDirectoriesAtOnce = 8, kReadingMax = 4096;
 constexpr Duration kReadTimeout = seconds(5);
 // A directory is read after so many misses, each of them within this time after the one before.
 constexpr unsigned kMissesMin = 8;
@@ -43,7 +43,7 @@ DirectoryCache::DirectoryCache(Env& env, InodeTable& table, MountClient& client,
       client_(client),
       members_(members),
       kernel_(kernel),
-      read_slots_(env.loop(), kReadAtOnce),
+      read_slots_(env.loop(), kDirectoriesAtOnce),
       watched_(env.loop()),
       group_(env.loop()) {}
 
@@ -123,9 +123,9 @@ void DirectoryCache::begin_reading(MountedInode& directory) {
   const Instant now = env_.now();
   // No read lease covers the former, and it would recall the write lease of the latter.
   if (directory.snapshot || directory.lease) return;
-  if (now < directory.keep_after || reading_.size() >= kReadingMax || group_.cancelled()) return;
+  if (now < directory.cache_after || reading_.size() >= kReadingMax || group_.cancelled()) return;
   if (!reading_.try_emplace(directory.id, false).second) return;
-  directory.keep_after = now + kReadPause;
+  directory.cache_after = now + kReadPause;
   used_ = now;
   if (!std::exchange(watching_, true)) group_.spawn(watch());
   group_.spawn(read(directory));
@@ -144,10 +144,10 @@ Task<void> DirectoryCache::read(MountedInode& directory) {
   const bool recalled = reading_.extract(cached->id).mapped();
   const Instant now = env_.now();
   if (read.ok() && !recalled && client == number_) {
-    keep(std::move(cached));
+    insert(std::move(cached));
   } else {
     const bool refused = read.ok() || may_succeed(read.error());
-    directory.keep_after = now + (refused ? kRefusedPause : kFailedPause);
+    directory.cache_after = now + (refused ? kRefusedPause : kFailedPause);
   }
 }
 
@@ -185,14 +185,12 @@ Task<Result<net::CacheDirectoryResponse>> DirectoryCache::ask(std::string path, 
   request.client = number_;
   request.path = std::move(path);
   request.after = std::move(after);
-  net::Target node = node_;
   const net::CallOptions options(kReadTimeout);
-  auto reply = co_await members_.peers().call<net::CacheDirectory>(std::move(node), std::move(request), options);
-  if (!reply.ok()) co_return std::move(reply).error();
-  co_return std::move(reply->response);
+  CO_ASSIGN_OR_RETURN(auto reply, co_await members_.peers().call<net::CacheDirectory>(node_, request, options));
+  co_return std::move(reply.response);
 }
 
-void DirectoryCache::keep(DirectoryPtr directory) {
+void DirectoryCache::insert(DirectoryPtr directory) {
   Cached& cached = cached_[directory->id];
   if (cached.directory) decrease(bytes_, cached.directory->bytes);
   bytes_ += directory->bytes;
@@ -210,7 +208,7 @@ void DirectoryCache::make_space() {
   std::ranges::sort(unused);
   for (const auto& [used, id] : unused) {
     auto cached = cached_.find(id);
-    if (bytes_ <= kKeptBytesMax && now < cached->second.directory->read + kDirectoryCacheTtl) continue;
+    if (bytes_ <= kCachedBytesMax && now < cached->second.directory->read + kDirectoryCacheTtl) continue;
     decrease(bytes_, cached->second.directory->bytes);
     cached_.erase(cached);
   }

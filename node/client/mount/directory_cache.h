@@ -78,7 +78,7 @@ class DirectoryCache {
   Task<void> read(MountedInode& directory);
   Task<Status> read_entries(MountedInode& directory, CachedDirectory& into);
   Task<Result<net::CacheDirectoryResponse>> ask(std::string path, std::string after);
-  void keep(DirectoryPtr directory);
+  void insert(DirectoryPtr directory);
   // Removes directories that were not used lately: those that are too old, and others if there are too many.
   void make_space();
   void clear();

@@ -55,25 +55,19 @@ Task<Result<DirectoryStream::Listed>> DirectoryStream::read(std::uint64_t positi
     page_.more = true;
     page_at_ = 0;
   }
-  Listed listed;
   if (cached_) {
-    if (position >= cached_->entries.size()) co_return listed;
-    listed.entry = &cached_->entries[position];
-    listed.next = position + 1;
-    listed.cached = true;
-    co_return listed;
+    if (position >= cached_->entries.size()) co_return Listed();
+    co_return Listed{.entry = &cached_->entries[position], .next = position + 1, .cached = true};
   }
   while (position < page_at_ || position >= page_at_ + page_.entries.size()) {
     // A position from before the program began anew, or of another stream, is found by counting.
     const std::uint64_t from = std::min<std::uint64_t>(position, ends_.size());
-    if (from == page_at_ + page_.entries.size() && !page_.more) co_return listed;
+    if (from == page_at_ + page_.entries.size() && !page_.more) co_return Listed();
     CO_RETURN_IF_ERROR(co_await fetch(from));
-    if (page_.entries.empty()) co_return listed;
+    if (page_.entries.empty()) co_return Listed();
     if (from == position) position = page_at_;
   }
-  listed.entry = &page_.entries[position - page_at_];
-  listed.next = position + 1;
-  co_return listed;
+  co_return Listed{.entry = &page_.entries[position - page_at_], .next = position + 1};
 }
 
 }  // namespace vnetfs::node

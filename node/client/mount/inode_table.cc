@@ -52,10 +52,7 @@ void InodeTable::add(MountedInode& directory, std::string_view name, MountedInod
   pin(inode);
   remove(directory, name);
   auto fresh = std::make_unique<MountedName>();
-  fresh->directory = &directory;
-  fresh->name = name;
-  fresh->inode = &inode;
-  fresh->next = std::exchange(inode.names, fresh.get());
+  *fresh = {&directory, std::string(name), &inode, std::exchange(inode.names, fresh.get())};
   pin(directory);
   const Key key{&directory, fresh->name};
   names_.emplace(key, std::move(fresh));

@@ -32,6 +32,10 @@ struct MountedInode {
   MountedInode();
   ~MountedInode();
   bool directory() const { return type == FileType::directory; }
+  // Itself if it is a directory, or else that of its newest name.
+  MountedInode& nearest_directory(MountedInode& fallback) {
+    return directory() ? *this : names != nullptr ? *names->directory : fallback;
+  }
 
   Id id;
   FileType type = FileType::regular;
@@ -46,8 +50,8 @@ struct MountedInode {
   FileTime read = 0;        // the time of access that this mount has given it (access_times.h)
   Instant plain_until{};    // until then, it is known to have no extended attributes
   Instant told_until{};     // until then, the kernel may use its attributes
-  // Of a directory: requests that would not have been necessary if it was kept (directory_cache.h).
-  Instant missed_at{}, keep_after{};
+  // Of a directory: requests that would not have been necessary if it was cached (directory_cache.h).
+  Instant missed_at{}, cache_after{};
   unsigned misses = 0;
   // Of a directory: names that were created in quick succession, and when it may get a write lease
   // (buffered_entries.h).

@@ -1,19 +1,13 @@
 // The locks of programs on open files.
 #pragma once
 
-#include "base/env.h"
-#include "base/task_group.h"
-#include "node/client/mount/file_use.h"
-#include "node/client/mount/mount_client.h"
-#include "node/client/remote/client_session.h"
+#include "node/client/mount/open_files_part.h"
 
 namespace vnetfs::node {
 
-// A part of OpenFiles, in whose task group it works.
-class FileLocker {
+class FileLocker : OpenFilesPart {
  public:
-  FileLocker(OpenFiles& files, Env& env, MountClient& client, ClientSession& session, TaskGroup& group)
-      : files_(files), env_(env), client_(client), session_(session), group_(group) {}
+  explicit FileLocker(const OpenFilesPart& shared) : OpenFilesPart(shared) {}
 
   // Locks, which apply to all mounts. Acquiring one shows what was written under it before. `expired` if the owner has
   // lost locks of this file, until it has released them. `ticket`: from the session, to interrupt a request that waits;
@@ -42,11 +36,6 @@ class FileLocker {
   Task<Status> store_before_unlock(FileUse& use, std::uint64_t owner);
   Task<void> unlock_later(MountedInode& inode, AdvisoryLock range);
 
-  OpenFiles& files_;
-  Env& env_;
-  MountClient& client_;
-  ClientSession& session_;
-  TaskGroup& group_;
   std::uint64_t last_lock_owner_ = 0;
 };
 

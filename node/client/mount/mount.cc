@@ -11,14 +11,14 @@ namespace {
 constexpr std::uint32_t kSetGroup = 02000;
 
 // Keeps a file's changes from being stored while its name changes.
-class Held {
+class PausedWriteBack {
  public:
-  explicit Held(OpenFiles& files) : files_(files) {}
-  ~Held() {
+  explicit PausedWriteBack(OpenFiles& files) : files_(files) {}
+  ~PausedWriteBack() {
     if (use_) files_.write_back().release(use_->inode());
   }
-  Held(const Held&) = delete;
-  Held& operator=(const Held&) = delete;
+  PausedWriteBack(const PausedWriteBack&) = delete;
+  PausedWriteBack& operator=(const PausedWriteBack&) = delete;
   // Does nothing if the file has no state.
   Task<Status> hold(MountedInode* inode) {
     if (inode == nullptr || !inode->file) co_return Status();
@@ -181,6 +181,27 @@ Task<Result<Mount::Entry>> Mount::look_up(MountedInode& directory, std::string n
   co_return entry;
 }
 
+Result<const Inode*> Mount::find_cached(const std::vector<std::string>& names) {
+  MountedInode* directory = &root();
+  for (const std::string& name : names) {
+    const DirectoryCache::DirectoryPtr cached = directories_.find(directory->id);
+    if (!cached) {
+      directories_.missed(*directory, DirectoryCache::Miss::look_up);
+      return Code::unsupported;
+    }
+    const CachedDirectory::Entry* entry = cached->find(name);
+    if (entry == nullptr || entry->inode.type != FileType::directory) {
+      if (entry != nullptr && &name != &names.back()) return Code::unsupported;
+      return directories_.look_up(directory->id, name);
+    }
+    directory = &table_.add(*directory, name, entry->inode);
+    if (!passed_.find(directory->id)) passed_.put(directory->id, std::make_unique<InodePin>(table_, *directory));
+  }
+  if (const Inode* inode = directories_.inode(*directory)) return inode;
+  directories_.missed(*directory, DirectoryCache::Miss::look_up);
+  return Code::unsupported;
+}
+
 Attributes Mount::attributes_of(const MountedInode& directory, const NewInode& made) const {
   Attributes attributes;
   attributes.mode = made.mode & kModeMask;
@@ -201,24 +222,17 @@ void Mount::changes(MountedInode& directory) {
 
 Task<Result<Inode>> Mount::request_new(MountedInode& directory, std::string name, NewInode made) {
   const Attributes attributes = attributes_of(directory, made);
-  MountClient::Request<Inode> request;
-  if (made.type == FileType::directory) {
-    request = [&](std::string path) {
-      return client_.names().make_directory(std::move(path), false, attributes, options_.timeout);
-    };
-  } else if (made.type == FileType::symlink) {
-    request = [&](std::string path) {
-      return client_.names().make_symlink(made.target, std::move(path), attributes, options_.timeout);
-    };
-  } else if (made.type == FileType::regular) {
+  if (made.type == FileType::regular) {
     CO_ASSIGN_OR_RETURN(ChangeResult created, co_await client_.create(directory, std::move(name), attributes));
     changed_.add(std::move(created.directory));
     co_return std::move(created.inode);
-  } else {
-    request = [&](std::string path) {
-      return client_.names().make_special(std::move(path), made.type, made.device, attributes, client_.timeout());
-    };
   }
+  MountClient::Request<Inode> request = [&](std::string path) {
+    RemoteNamespace& names = client_.names();
+    if (made.type == FileType::directory) return names.make_directory(path, false, attributes, options_.timeout);
+    if (made.type == FileType::symlink) return names.make_symlink(made.target, path, attributes, options_.timeout);
+    return names.make_special(path, made.type, made.device, attributes, options_.timeout);
+  };
   co_return co_await client_.in<Inode>(directory, std::move(name), std::move(request));
 }
 
@@ -257,10 +271,7 @@ Task<Result<Mount::Created>> Mount::create(MountedInode& directory, std::string 
   auto entry = co_await add(directory, std::move(name), std::move(made), inode);
   if (entry.is(Code::exists) && !exclusive) co_return Code::stale;
   if (!entry.ok()) co_return entry.error();
-  Created created;
-  created.entry = *entry;
-  created.descriptor = files_.open_created(*created.entry.inode, std::move(inode));
-  co_return created;
+  co_return Created{.entry = *entry, .descriptor = files_.open_created(*entry->inode, std::move(inode))};
 }
 
 Task<Result<Mount::Entry>> Mount::link(MountedInode& inode, MountedInode& directory, std::string name) {
@@ -269,7 +280,7 @@ Task<Result<Mount::Entry>> Mount::link(MountedInode& inode, MountedInode& direct
   CO_RETURN_IF_ERROR(co_await files_.write_back().store(inode));
   directory.creations = 0;
   CO_RETURN_IF_ERROR(co_await entries_.flush_pending(directory));
-  Held held(files_);
+  PausedWriteBack held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(&inode));
   CO_ASSIGN_OR_RETURN(std::string from, co_await client_.name_of(inode));
   changes(directory);
@@ -305,14 +316,14 @@ Task<Status> Mount::flush_pending(MountedInode& directory, std::string name) {
   co_return Status();
 }
 
-Task<Status> Mount::request_remove(MountedInode& directory, std::string name, RemoveWhat what, bool kept) {
-  if (what == RemoveWhat::file && !kept) {
+Task<Status> Mount::request_remove(MountedInode& directory, std::string name, RemoveWhat what, bool pinned) {
+  if (what == RemoveWhat::file && !pinned) {
     CO_ASSIGN_OR_RETURN(ChangeResult after, co_await client_.unlink(directory, std::move(name)));
     changed_.add(std::move(after.directory));
     co_return Status();
   }
-  MountClient::Request<void> request = [this, what, kept](std::string path) {
-    if (kept) return session_.unlink_open(std::move(path), options_.timeout);
+  MountClient::Request<void> request = [this, what, pinned](std::string path) {
+    if (pinned) return session_.unlink_open(std::move(path), options_.timeout);
     return client_.names().remove(std::move(path), what, options_.timeout);
   };
   co_return co_await client_.in<void>(directory, std::move(name), std::move(request));
@@ -323,31 +334,31 @@ Task<Status> Mount::remove(MountedInode& directory, std::string name, RemoveWhat
   directory.creations = 0;
   const Status flushed = co_await flush_pending(directory, name);
   MountedInode* inode = table_.find(directory, name);
-  // Removing a stored file makes room for the buffered ones. The request waits until the lease is revoked.
+  // Removing a stored file makes space for the buffered ones. The request waits until the lease is revoked.
   const bool frees_space =
       !flushed.ok() && lacks_space(flushed.error()) && inode != nullptr && !inode->buffered && !inode->directory();
   if (!frees_space) CO_RETURN_IF_ERROR(flushed);
   changes(directory);
   // While the request is answered, others may notice that the name is gone.
   const InodePin stays(table_, inode != nullptr ? *inode : root());
-  Held held(files_);
+  PausedWriteBack held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(inode));
   CO_ASSIGN_OR_RETURN(std::unique_ptr<FileStatus> last, co_await status_after_removal(client_, inode));
-  CO_ASSIGN_OR_RETURN(bool kept, co_await files_.pins().keep_removed(inode));
-  if (kept) kept = co_await still_named(client_, *inode, directory, name);
+  CO_ASSIGN_OR_RETURN(bool pinned, co_await files_.pins().must_pin(inode));
+  if (pinned) pinned = co_await still_named(client_, *inode, directory, name);
   if (inode != nullptr) changed_.forget(inode->id);
-  CO_RETURN_IF_ERROR(co_await request_remove(directory, name, what, kept));
+  CO_RETURN_IF_ERROR(co_await request_remove(directory, name, what, pinned));
   if (table_.find(directory, name) == inode) table_.remove(directory, name);
-  if (inode != nullptr) co_await files_.pins().name_gone(*inode, kept);
+  if (inode != nullptr) co_await files_.pins().name_gone(*inode, pinned);
   if (last) inode->removed = std::move(last);
   co_return Status();
 }
 
 Task<Status> Mount::request_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
-                                   std::string to_name, RenameMode mode, bool kept) {
+                                   std::string to_name, RenameMode mode, bool pinned) {
   CO_ASSIGN_OR_RETURN(std::string to, co_await client_.path_in(to_directory, std::move(to_name)));
   MountClient::Request<void> request = [&](std::string from) {
-    if (kept) return session_.rename_onto_open(std::move(from), to, options_.timeout);
+    if (pinned) return session_.rename_onto_open(std::move(from), to, options_.timeout);
     if (mode == RenameMode::exchange) return client_.names().exchange(std::move(from), to, options_.timeout);
     return client_.names().rename(std::move(from), to, mode == RenameMode::no_replace, options_.timeout);
   };
@@ -404,20 +415,20 @@ Task<Status> Mount::rename(MountedInode& directory, std::string name, MountedIno
   // The content is durable before it replaces another file.
   if (from != nullptr) CO_RETURN_IF_ERROR(co_await files_.write_back().store(*from));
   if (exchange && other != nullptr) CO_RETURN_IF_ERROR(co_await files_.write_back().store(*other));
-  Held moving(files_), losing(files_);
+  PausedWriteBack moving(files_), losing(files_);
   CO_RETURN_IF_ERROR(co_await moving.hold(from));
   CO_RETURN_IF_ERROR(co_await losing.hold(other));
-  bool kept = false;
+  bool pinned = false;
   std::unique_ptr<FileStatus> last;
   if (mode == RenameMode::replace) {
     CO_ASSIGN_OR_RETURN(last, co_await status_after_removal(client_, other));
-    CO_ASSIGN_OR_RETURN(kept, co_await files_.pins().keep_removed(other));
-    if (kept) kept = co_await still_named(client_, *other, to_directory, to_name);
+    CO_ASSIGN_OR_RETURN(pinned, co_await files_.pins().must_pin(other));
+    if (pinned) pinned = co_await still_named(client_, *other, to_directory, to_name);
   }
-  Status renamed = co_await request_rename(directory, name, to_directory, to_name, mode, kept);
+  Status renamed = co_await request_rename(directory, name, to_directory, to_name, mode, pinned);
   if (renamed.is(Code::expired)) {
     to_directory.handle.clear();
-    renamed = co_await request_rename(directory, name, to_directory, to_name, mode, kept);
+    renamed = co_await request_rename(directory, name, to_directory, to_name, mode, pinned);
   }
   CO_RETURN_IF_ERROR(std::move(renamed));
   if (same) co_return Status();
@@ -425,7 +436,7 @@ Task<Status> Mount::rename(MountedInode& directory, std::string name, MountedIno
   if (table_.find(to_directory, to_name) == other) table_.remove(to_directory, to_name);
   if (from != nullptr) name_changed(*from, to_directory, to_name);
   if (exchange && other != nullptr) name_changed(*other, directory, name);
-  if (!exchange && other != nullptr) co_await files_.pins().name_gone(*other, kept);
+  if (!exchange && other != nullptr) co_await files_.pins().name_gone(*other, pinned);
   if (last) other->removed = std::move(last);
   co_return Status();
 }
@@ -443,7 +454,7 @@ Task<Result<FileStatus>> Mount::status(MountedInode& inode) {
     found.inode = std::move(*changed);
     directories_.note_told(inode, options_.files.valid);
   } else if (cached == nullptr) {
-    MountedInode& directory = inode.directory() || inode.names == nullptr ? inode : *inode.names->directory;
+    MountedInode& directory = inode.nearest_directory(inode);
     if (directory.directory()) directories_.missed(directory, DirectoryCache::Miss::look_up);
     CO_ASSIGN_OR_RETURN(found, co_await client_.find(inode, false));
     directories_.note_told(inode, options_.files.valid);
@@ -471,10 +482,8 @@ Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange
                                             std::optional<std::uint64_t> size) {
   if (change.accessed) access_times_.forget(inode);
   if (size) CO_RETURN_IF_ERROR(co_await files_.resize(inode, *size));
-  const bool more = change.mode || change.uid || change.gid || change.accessed || change.modified ||
-                    !change.xattrs.empty() || !change.xattrs_gone.empty();
-  if (size && !more) co_return co_await status(inode);
   const bool xattrs = !change.xattrs.empty() || !change.xattrs_gone.empty();
+  if (size && !xattrs && !sets_status(change)) co_return co_await status(inode);
   if (!xattrs && files_.set_later(inode, change)) {
     CO_RETURN_IF_ERROR(co_await files_.leases().publish(inode));
     co_return co_await status(inode);
@@ -503,10 +512,7 @@ Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange
   if (xattrs) inode.plain_until = Instant();
   if (!inode.file || !inode.file->known()) co_return status_of(set);
   OpenFile& file = *inode.file;
-  if (set.version > file.inode.version && set.etag == file.inode.etag) {
-    set.manifest = std::move(file.inode.manifest);  // to which the content record belongs
-    file.inode = std::move(set);
-  }
+  file.learn_attributes(std::move(set));
   inode.shown = file.inode.version;
   co_return file.status();
 }

@@ -12,7 +12,7 @@
 #include "node/client/mount/changed_directories.h"
 #include "node/client/mount/directory_stream.h"
 #include "node/client/mount/open_files.h"
-#include "node/client/mount/quota_reader.h"
+#include "node/client/remote/remote_quotas.h"
 
 namespace vnetfs::node {
 
@@ -93,13 +93,14 @@ class Mount {
   Task<Status> allocate(OpenFiles::Use& use, Allocation wanted);
   // The number of copies that new chunks of the file, or of files in the directory, get.
   Task<Result<std::uint64_t>> copies_of(MountedInode& file);
+  // What quotas leave in a directory, or in that of a file. The last answer is cached for a second.
+  Task<Result<QuotaHeadroom>> headroom_at(MountedInode& inode);
 
   AccessTimes& access_times() { return access_times_; }
   MountedInode& root() { return table_.root(); }
   OpenFiles& files() { return files_; }
   BufferedEntries& entries() { return entries_; }
   HeldLeases& leases() { return leases_; }
-  QuotaReader& quotas() { return quotas_; }
   std::unique_ptr<DirectoryStream> open_directory(MountedInode& directory) {
     return std::make_unique<DirectoryStream>(table_, client_, directories_, entries_, directory);
   }
@@ -128,11 +129,11 @@ class Mount {
   Task<Status> flush_pending(MountedInode& directory, std::string name);
   Task<Status> flush_before_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
                                    std::string to_name);
-  // `kept`: the replaced file stays for those who have it open.
+  // `pinned`: the replaced file stays for those who have it open.
   Task<Status> request_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
-                              std::string to_name, RenameMode mode, bool kept);
+                              std::string to_name, RenameMode mode, bool pinned);
   Task<Result<FileStatus>> request_set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size);
-  Task<Status> request_remove(MountedInode& directory, std::string name, RemoveWhat what, bool kept);
+  Task<Status> request_remove(MountedInode& directory, std::string name, RemoveWhat what, bool pinned);
   // Before this mount changes the directory or the names in it.
   void changes(MountedInode& directory);
   // After the inode has got this name in place of another one.
@@ -148,9 +149,13 @@ class Mount {
     std::size_t wanted = 0;
     Instant until;
   } replicas_;  // of the last call of copies_of()
+  struct {
+    Id directory;
+    QuotaHeadroom headroom;
+    Instant until;
+  } quotas_;  // of the last call of headroom_at()
   ChangedDirectories changed_{env_};
   MountClient client_;
-  QuotaReader quotas_{env_, table_, client_};
   AccessTimes access_times_{env_, client_};
   DirectoryCache directories_;
   ClientSession& session_;

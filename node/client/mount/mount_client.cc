@@ -2,7 +2,9 @@
 
 #include "node/client/mount/open_file.h"
 #include "node/client/mount/snapshot_inodes.h"
+#include "node/model/protocol/client_lease_messages.h"
 #include "node/model/protocol/lookup_messages.h"
+#include "node/model/schema/path.h"
 #include "node/model/schema/snapshot.h"
 
 namespace vnetfs::node {
@@ -17,11 +19,8 @@ Task<Result<LookedUp>> MountClient::ask(RemoteMetadataClient& files, std::string
   request.path = path;
   request.content = content;
   CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response, co_await files.look_up(std::move(request), timeout_));
-  LookedUp found;
-  found.inode = std::move(response.inode);
+  LookedUp found{std::move(response.inode), std::move(response.content), std::move(response.handle)};
   if (found.inode.manifest) CO_RETURN_IF_ERROR(chunker::validate(*found.inode.manifest));
-  found.content = std::move(response.content);
-  found.handle = std::move(response.handle);
   found.in_snapshot = found.handle.empty() && path.find(kSnapshotsName) != std::string::npos;
   if (found.in_snapshot) found.handle = std::move(path);
   if (found.handle.empty()) co_return Error(Code::unsupported, "the cluster issues no file handles");
@@ -39,13 +38,6 @@ Task<Result<LookedUp>> MountClient::ask_open(MountedInode& inode, bool content) 
   CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(files_, std::move(leased), content));
   found.handle = std::move(plain);
   co_return found;
-}
-
-Task<Result<Id>> MountClient::identify(std::string path) {
-  net::IdentifyFileRequest request;
-  request.path = std::move(path);
-  CO_ASSIGN_OR_RETURN(const auto response, co_await files_.call<net::IdentifyFile>(std::move(request), true, timeout_));
-  co_return response.file;
 }
 
 Task<Status> MountClient::find_root() {
@@ -71,9 +63,11 @@ Task<Status> MountClient::find_root() {
 
 Task<Result<LookedUp>> MountClient::look_up(MountedInode& directory, std::string name, bool content) {
   if (is_leased(table_.find(directory, name))) {
-    Request<Id> request = [this](std::string path) { return identify(std::move(path)); };
-    CO_ASSIGN_OR_RETURN(const Id file, co_await in(directory, name, std::move(request)));
-    MountedInode* inode = table_.find(file);
+    Request<net::IdentifyFile::Response> identify = [this](std::string path) {
+      return files_.call<net::IdentifyFile>({.path = std::move(path)}, true, timeout_);
+    };
+    CO_ASSIGN_OR_RETURN(const auto named, co_await in(directory, name, std::move(identify)));
+    MountedInode* inode = table_.find(named.file);
     if (is_leased(inode) && is_pinned(*inode)) co_return co_await ask_open(*inode, content);
   }
   auto found = co_await in(directory, name, asking(directory, content));
@@ -142,9 +136,63 @@ Task<Result<std::string>> MountClient::name_of(MountedInode& inode) {
 
 Task<Result<std::string>> MountClient::path_in(MountedInode& directory, std::string name) {
   CO_ASSIGN_OR_RETURN(std::string path, co_await path_of(directory));
-  path += '/';
-  path += name;
-  co_return path;
+  co_return std::move(path) + '/' + name;
+}
+
+Task<Result<ChangeResult>> MountClient::change_in(MountedInode& directory, FileChange change) {
+  std::string name = change.path;
+  CO_RETURN_IF_ERROR(check_name(name));
+  change.return_directory = true;
+  Request<ChangeResult> send = [&](std::string path) {
+    change.path = std::move(path);
+    return files_for(directory).apply(change);
+  };
+  co_return co_await in(directory, std::move(name), std::move(send));
+}
+
+Task<Result<ChangeResult>> MountClient::create(MountedInode& directory, std::string name, Attributes attributes) {
+  FileChange change(std::move(name), op::Store{{}, std::move(attributes), {}}, names_.change(timeout_));
+  change.options.only_if.absent = true;
+  return change_in(directory, std::move(change));
+}
+
+Task<Result<ChangeResult>> MountClient::unlink(MountedInode& directory, std::string name) {
+  return change_in(directory, FileChange(std::move(name), op::Remove(), names_.change(timeout_)));
+}
+
+Task<Result<Inode>> MountClient::replace_small(MountedInode& file, std::string path, ByteVector content,
+                                               AttributeChange attributes, Change change) {
+  op::Store store{std::move(content), {}, std::move(attributes)};
+  return files_for(file).apply_for_inode(std::move(path), std::move(store), std::move(change));
+}
+
+Task<Result<AddedEntries>> MountClient::add_entries(MountedInode& directory, const op::AddEntries& entries,
+                                                    Change change) {
+  Request<ChangeResult> send = [&](std::string path) {
+    return files_for(directory).apply(FileChange(std::move(path), entries, change));
+  };
+  CO_ASSIGN_OR_RETURN(ChangeResult result, co_await at(directory, std::move(send)));
+  co_return std::move(result.added);
+}
+
+Task<Result<MountClient::SmallFiles>> MountClient::read_small_files(MountedInode& directory,
+                                                                    std::vector<std::string> names) {
+  net::ReadSmallFilesRequest request;
+  request.names = std::move(names);
+  Request<net::ReadSmallFilesResponse> send = [&](std::string path) {
+    request.directory = std::move(path);
+    return files_for(directory).call<net::ReadSmallFiles>(request, true, timeout_);
+  };
+  CO_ASSIGN_OR_RETURN(auto response, co_await at(directory, std::move(send)));
+  SmallFiles files;
+  for (net::ReadSmallFile& file : response.files) {
+    LookedUp found;
+    found.inode = std::move(file.inode);
+    if (!found.inode.small() || found.inode.size != file.content.size()) continue;
+    found.content = std::move(file.content);
+    files.emplace_back(std::move(file.name), std::move(found));
+  }
+  co_return files;
 }
 
 }  // namespace vnetfs::node

@@ -87,7 +87,6 @@ class MountClient {
   Request<LookedUp> asking(MountedInode& directory, bool content);
   // By the handle of a file that is open, without recalling this mount's own write lease.
   Task<Result<LookedUp>> ask_open(MountedInode& inode, bool content);
-  Task<Result<Id>> identify(std::string path);
   Task<Status> refresh_handle(MountedInode& directory);
 
   Env& env_;
@@ -105,7 +104,7 @@ Task<Result<T>> MountClient::at(MountedInode& inode, Request<T> request) {
   CO_ASSIGN_OR_RETURN(std::string path, co_await path_of(inode));
   auto result = co_await request(std::move(path));
   if (!result.is(Code::expired)) co_return result;
-  MountedInode& directory = inode.directory() || inode.names == nullptr ? inode : *inode.names->directory;
+  MountedInode& directory = inode.nearest_directory(inode);
   directory.handle.clear();
   CO_ASSIGN_OR_RETURN(path, co_await path_of(inode));
   co_return co_await request(std::move(path));

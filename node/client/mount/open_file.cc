@@ -27,6 +27,12 @@ bool OpenFile::readable() const {
   return !inode.manifest || !handle.empty();
 }
 
+void OpenFile::learn_attributes(Inode set) {
+  if (set.version <= inode.version || set.etag != inode.etag) return;
+  set.manifest = std::move(inode.manifest);  // to which the content record belongs
+  inode = std::move(set);
+}
+
 std::string OpenFile::locked_handle() const {
   for (const auto& [number, owner] : lock_owners)
     if (owner.writes()) return owner.handle;

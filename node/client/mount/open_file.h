@@ -62,6 +62,8 @@ struct OpenFile {
   FileStatus status() const;
   // False when its content record, or the handle with which its chunks are read, must be looked up first.
   bool readable() const;
+  // Takes the result of a change of attributes, unless another client has changed the content: a refresh finds that.
+  void learn_attributes(Inode set);
 
   // As the cluster had it when it was last asked, or when it stored the last changes.
   Inode inode;
@@ -115,5 +117,10 @@ inline bool lacks_space(const Error& error) { return error.is(Code::no_space) ||
 
 // Adds a later change of mode, owner and times.
 void merge(AttributeChange& change, const AttributeChange& later);
+
+// True if it sets the mode, the owner or a time.
+inline bool sets_status(const AttributeChange& change) {
+  return change.mode || change.uid || change.gid || change.accessed || change.modified;
+}
 
 }  // namespace vnetfs::node

@@ -17,7 +17,7 @@
 #include "node/client/mount/locks.h"
 #include "node/client/mount/mount_client.h"
 #include "node/client/mount/open_file.h"
-#include "node/client/mount/open_files_options.h"
+#include "node/client/mount/open_files_part.h"
 #include "node/client/mount/pinned_files.h"
 #include "node/client/mount/small_file_reader.h"
 #include "node/client/mount/watched_files.h"
@@ -141,12 +141,13 @@ class OpenFiles {
   std::list<MountedInode*> open_;  // with descriptors, in the order in which they were opened
   ClosedFiles closed_{env_};
   SmallFileReader small_files_{table_, client_, directories_, closed_};
-  TaskGroup group_;  // shared with the parts
-  WriteBack write_back_;
-  FileLocker locks_;
-  FileLeases leases_;
-  PinnedFiles pins_;
-  WatchedFiles watched_;
+  TaskGroup group_;
+  const OpenFilesPart shared_;
+  WriteBack write_back_{shared_};
+  FileLocker locks_{shared_};
+  FileLeases leases_{shared_};
+  PinnedFiles pins_{shared_};
+  WatchedFiles watched_{shared_};
 };
 
 }  // namespace vnetfs::node

@@ -6,14 +6,14 @@
 namespace vnetfs::node {
 
 namespace {
-constexpr unsigned kKeepChecksPerPeriod = 4;
+constexpr unsigned kPinChecksPerPeriod = 4;
 constexpr Duration kReleaseAgain = seconds(1);
 }  // namespace
 
 // Only files that are open for some time: for the others, it would cost more than opening and reading them.
-Task<void> PinnedFiles::keep_open_files() {
+Task<void> PinnedFiles::pin_open_files() {
   while (true) {
-    Status slept = co_await sleep_for(env_, options_.keep_after / kKeepChecksPerPeriod);
+    Status slept = co_await sleep_for(env_, options_.keep_after / kPinChecksPerPeriod);
     if (!slept.ok()) co_return;
     const Instant before = env_.now() - options_.keep_after;
     auto due = [this, before](const MountedInode* inode) {
@@ -52,7 +52,7 @@ Task<Status> PinnedFiles::wait_for_release(Id file) {
   co_return Status();
 }
 
-Task<Result<bool>> PinnedFiles::keep_removed(MountedInode* inode) {
+Task<Result<bool>> PinnedFiles::must_pin(MountedInode* inode) {
   if (inode == nullptr || !inode->file) co_return false;
   if (inode->file->descriptors == 0 && !inode->file->unsaved()) co_return false;
   CO_RETURN_IF_ERROR(co_await wait_for_release(inode->id));

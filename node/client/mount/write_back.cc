@@ -1,10 +1,14 @@
+#include "node/client/mount/write_back.h"
+
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "base/log.h"
-#include "node/client/mount/content_edit.h"
 #include "node/client/mount/open_files.h"
-#include "node/client/mount/write_back.h"
+#include "node/client/mount/write_buffer.h"
+#include "node/client/transfer/storer.h"
+#include "node/model/protocol/edit_request.h"
 #include "node/model/schema/quota.h"
 
 namespace vnetfs::node {
@@ -44,9 +48,86 @@ bool begin_at(const WriteBuffer& changes, std::uint64_t offset) {
   return changes.pieces().begin()->first == offset && changes.end() - offset == changes.bytes();
 }
 
-bool any(const AttributeChange& change) {
-  return change.mode || change.uid || change.gid || change.accessed || change.modified;
+using PieceAt = WriteBuffer::Pieces::const_iterator;
+
+// The bytes of consecutive pieces.
+Buffer join(PieceAt from, PieceAt to) {
+  std::size_t size = 0;
+  for (PieceAt piece = from; piece != to; ++piece) size += piece->second.bytes.size();
+  Buffer joined = Buffer::allocate(size);
+  auto end = joined.writable().begin();
+  for (PieceAt piece = from; piece != to; ++piece) end = std::ranges::copy(piece->second.bytes, end).out;
+  return joined;
 }
+
+PieceAt end_of_run(PieceAt from, PieceAt last) {
+  std::uint64_t end = from->first;
+  PieceAt piece = from;
+  for (; piece != last && piece->first == end && piece->second.hole == 0; ++piece) end += piece->second.length();
+  return piece;
+}
+
+// Usually a single change. Several, in this order, if there are more pieces than one change may have.
+std::vector<FileEdit> edits_of(const WriteBuffer& changes) {
+  std::vector<FileEdit> edits(1);
+  if (changes.cut()) {
+    // What was cut off reads as zeros if the file was extended again.
+    edits.front().size = changes.end();
+    if (*changes.cut() < changes.end()) edits.front().holes.push_back({*changes.cut(), changes.end() - *changes.cut()});
+  } else {
+    edits.front().size_min = changes.end();
+  }
+  const PieceAt last = changes.pieces().end();
+  for (PieceAt piece = changes.pieces().begin(); piece != last;) {
+    if (edits.back().ranges.size() + edits.back().holes.size() >= kEditRangesMax) edits.emplace_back();
+    if (piece->second.hole > 0) {
+      FileRange& hole = edits.back().holes.emplace_back();
+      hole.offset = piece->first;
+      hole.length = piece->second.hole;
+      ++piece;
+      continue;
+    }
+    const PieceAt end = end_of_run(piece, last);
+    FileEdit::Range& range = edits.back().ranges.emplace_back();
+    range.offset = piece->first;
+    range.bytes = join(piece, end);
+    piece = end;
+  }
+  return edits;
+}
+
+// True if the changes are nothing but consecutive bytes.
+bool is_one_range(const WriteBuffer& changes) {
+  const WriteBuffer::Pieces& pieces = changes.pieces();
+  if (changes.cut() || pieces.empty() || end_of_run(pieces.begin(), pieces.end()) != pieces.end()) return false;
+  return pieces.begin()->first + changes.bytes() == changes.end();
+}
+
+// The changes as one piece that is appended. They must be consecutive writes.
+FileEdit append_of(const WriteBuffer& changes) {
+  return {.ranges = {{.bytes = join(changes.pieces().begin(), changes.pieces().end())}}, .append = true};
+}
+
+// Reads the bytes of a single range, which saves the copy that an edit has. The changes must outlive it, and not
+// change.
+class WrittenRange final : public ByteSource {
+ public:
+  explicit WrittenRange(const WriteBuffer& changes) : changes_(changes), next_(offset()) {}
+  std::uint64_t offset() const { return changes_.pieces().begin()->first; }
+  Task<Result<Piece>> read(MutableBytes into) override {
+    // The file was removed meanwhile, and its changes were discarded.
+    if (changes_.empty()) co_return Error(Code::stale, "the file was moved or removed");
+    Piece piece;
+    piece.bytes = std::min<std::uint64_t>(into.size(), changes_.end() - next_);
+    changes_.apply(next_, into.first(piece.bytes));
+    next_ += piece.bytes;
+    co_return piece;
+  }
+
+ private:
+  const WriteBuffer& changes_;
+  std::uint64_t next_;
+};
 
 }  // namespace
 
@@ -183,7 +264,7 @@ Task<std::optional<Result<Inode>>> WriteBack::send_small(MountedInode& inode, st
   auto stored = co_await client_.replace_small(inode, std::move(path), bytes, std::move(change), options.change);
   // If an earlier attempt has succeeded, it may have had other attributes.
   const bool complete = stored.ok() && !options.change.is_retry && file.attribute_changes == attributes;
-  if (complete && file.attributes) end_attributes(file, AttributeChange());
+  if (complete && file.attributes) end_attributes(file);
   if (stored.is(Code::too_large)) co_return std::nullopt;
   if (stored.ok()) file.content = std::move(bytes);
   co_return stored;
@@ -263,19 +344,20 @@ void WriteBack::note_own(MountedInode& inode, Inode now) {
   ++file.states;
 }
 
-// Keeps the attributes in `rest`. Bytes that wait to be stored were written before the time of modification was set
+// Bytes that wait to be stored were written before the time of modification was set
 // (see note_change()), so it must be set again after them.
-void WriteBack::end_attributes(OpenFile& file, AttributeChange rest) {
+void WriteBack::end_attributes(OpenFile& file) {
+  AttributeChange rest;
   if (!file.fresh.empty()) rest.modified = file.attributes->modified;
   *file.attributes = std::move(rest);
-  if (!any(*file.attributes)) file.attributes.reset();
+  if (!sets_status(*file.attributes)) file.attributes.reset();
 }
 
 Task<Status> WriteBack::send_attributes(MountedInode& inode) {
   OpenFile& file = *inode.file;
   AttributeChange change = *file.attributes;
   if (!file.fresh.empty()) change.modified.reset();
-  if (!any(change)) co_return Status();
+  if (!sets_status(change)) co_return Status();
   const std::uint64_t number = file.attribute_changes;
   std::string path = file.lease.handle.empty() ? file.handle : file.lease.handle;
   if (path.empty()) {
@@ -283,12 +365,8 @@ Task<Status> WriteBack::send_attributes(MountedInode& inode) {
   }
   CO_ASSIGN_OR_RETURN(Inode set, co_await client_.names().set(std::move(path), false, change, client_.timeout()));
   if (set.id != inode.id) co_return Error(Code::stale, "the file was replaced by another one");
-  // If another client has changed the content, what is known of it here is outdated: the next refresh finds out.
-  if (set.version > file.inode.version && set.etag == file.inode.etag) {
-    set.manifest = std::move(file.inode.manifest);  // to which the content record belongs
-    file.inode = std::move(set);
-  }
-  if (file.attributes && file.attribute_changes == number) end_attributes(file, AttributeChange());
+  file.learn_attributes(std::move(set));
+  if (file.attributes && file.attribute_changes == number) end_attributes(file);
   co_return Status();
 }
 

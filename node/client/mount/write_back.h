@@ -1,28 +1,14 @@
 // Stores what programs have written: when they call fsync() or close(), and otherwise after `store_after`.
 #pragma once
 
-#include "base/env.h"
-#include "base/task_group.h"
-#include "node/client/mount/buffered_entries.h"
-#include "node/client/mount/file_use.h"
-#include "node/client/mount/mount_client.h"
-#include "node/client/mount/open_files_options.h"
+#include "node/client/mount/open_files_part.h"
 #include "node/client/transfer/storer.h"
 
 namespace vnetfs::node {
 
-// A part of OpenFiles, in whose task group it works.
-class WriteBack {
+class WriteBack : OpenFilesPart {
  public:
-  WriteBack(OpenFiles& files, Env& env, MountClient& client, BufferedEntries& entries, ChunkHolders& holders,
-            const OpenFilesOptions& options, TaskGroup& group)
-      : files_(files),
-        env_(env),
-        client_(client),
-        entries_(entries),
-        holders_(holders),
-        options_(options),
-        group_(group) {}
+  explicit WriteBack(const OpenFilesPart& shared) : OpenFilesPart(shared) {}
 
   // Returns when all changes made before are stored, or are a part of the file's entry if that is buffered.
   Task<Status> store(MountedInode& inode);
@@ -59,15 +45,8 @@ class WriteBack {
   Task<Status> send_content(MountedInode& inode, bool conflict);
   Task<std::optional<Result<Inode>>> send_small(MountedInode& inode, std::string path, StoreOptions options);
   Task<Status> send_attributes(MountedInode& inode);
-  static void end_attributes(OpenFile& file, AttributeChange rest);
+  static void end_attributes(OpenFile& file);
 
-  OpenFiles& files_;
-  Env& env_;
-  MountClient& client_;
-  BufferedEntries& entries_;
-  ChunkHolders& holders_;
-  const OpenFilesOptions& options_;
-  TaskGroup& group_;
   std::list<MountedInode*> changed_;  // with changes that are not stored
   std::uint64_t losses_ = 0;
 };

@@ -1,21 +1,13 @@
 // Changes of files that stay open are buffered only under a write lease, so that other clients see them at once.
 #pragma once
 
-#include "base/env.h"
-#include "base/task_group.h"
-#include "node/client/mount/file_use.h"
-#include "node/client/mount/held_leases.h"
-#include "node/client/mount/open_files_options.h"
-#include "node/client/remote/client_session.h"
+#include "node/client/mount/open_files_part.h"
 
 namespace vnetfs::node {
 
-// A part of OpenFiles, in whose task group it works.
-class FileLeases {
+class FileLeases : OpenFilesPart {
  public:
-  FileLeases(OpenFiles& files, Env& env, ClientSession& session, HeldLeases& leases, const OpenFilesOptions& options,
-             TaskGroup& group)
-      : files_(files), env_(env), session_(session), leases_(leases), options_(options), group_(group) {}
+  explicit FileLeases(const OpenFilesPart& shared) : OpenFilesPart(shared) {}
 
   // Returns when other clients cannot miss the changes made before: they are under a write lease, or stored. Does
   // nothing for files that were just opened, or on which programs use locks. Follows punch(), extend() and set_later().
@@ -38,12 +30,6 @@ class FileLeases {
   Task<Status> request_lease(FileUse& use);
   Task<void> return_lease(MountedInode& inode);
 
-  OpenFiles& files_;
-  Env& env_;
-  ClientSession& session_;
-  HeldLeases& leases_;
-  const OpenFilesOptions& options_;
-  TaskGroup& group_;
   std::map<Id, MountedInode*> leased_;  // files whose lease has another state than `none`
 };
 

@@ -21,7 +21,7 @@ Task<Result<std::vector<net::QuotaReport>>> get_quotas(RemoteMetadataClient& fil
 // The quotas of all directories that the access key may read, by path. `timeout` applies to each request.
 Task<Result<std::vector<net::QuotaReport>>> list_quotas(RemoteMetadataClient& files, Duration timeout);
 
-// The limit that leaves the least room, and that room; kUnlimited if there is none.
+// The limit that leaves the least space, and that space; kUnlimited if there is none.
 struct QuotaHeadroom {
   TreeUsage limit{kUnlimited, kUnlimited}, left{kUnlimited, kUnlimited};
 };

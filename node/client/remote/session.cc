@@ -212,12 +212,12 @@ void Session::choose_helpers() {
 
 net::Target Session::next() {
   net::Target target = any_member();
-  ++under_way_;
+  ++in_flight_;
   return target;
 }
 
 net::Target Session::any_member() {
-  if (under_way_ < kHelpersFromRequests) return gateway_;
+  if (in_flight_ < kHelpersFromRequests) return gateway_;
   std::size_t turn = turn_++ % (helpers_.size() + 1);
   return turn == 0 ? gateway_ : helpers_[turn - 1];
 }

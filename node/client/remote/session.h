@@ -57,7 +57,7 @@ class Session final : public NodeSelector, public ClusterView {
   net::Target next() override;
   // The same for a request that is not counted, so that ended() does not follow.
   net::Target any_member();
-  void ended(const net::Target&) override { decrease(under_way_); }
+  void ended(const net::Target&) override { decrease(in_flight_); }
   void failed(const net::Target& target, const Error& error) override;
   const dht::Ring& ring() override { return ring_; }
   net::Target target(const NodeId& node) override;
@@ -92,7 +92,7 @@ class Session final : public NodeSelector, public ClusterView {
   net::Peers peers_;
   net::Target gateway_;
   std::vector<net::Target> helpers_;  // in addition to the gateway
-  std::size_t under_way_ = 0, turn_ = 0;
+  std::size_t in_flight_ = 0, turn_ = 0;
   net::ListMembersResponse members_;
   std::map<NodeId, std::size_t> member_index_;  // index in members_
   std::map<Address, Instant> failures_;         // when requests of this client to the node last failed

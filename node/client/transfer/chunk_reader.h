@@ -91,8 +91,8 @@ class ChunkReader final : public chunker::NodeSource {
   std::optional<ChunkId> refused_node_;  // the manifest node whose new token was refused
   std::map<NodeId, Duration> usual_;     // moving average of the time of a read
   // Overwrites divide a chunk into many extents. So many chunks of such extents are kept, to fetch each only once.
-  static constexpr std::size_t kPlainKept = 4;
-  LruCache<ChunkId, std::shared_ptr<Plain>> plain_{kPlainKept};
+  static constexpr std::size_t kPlainCached = 4;
+  LruCache<ChunkId, std::shared_ptr<Plain>> plain_{kPlainCached};
 };
 
 }  // namespace vnetfs::node

@@ -11,7 +11,7 @@ namespace {
 constexpr std::size_t kExtentsPerLookup = 256;
 constexpr std::size_t kReadsAtOnce = 16;
 // Compressed chunks whose plain bytes are kept, since the next read probably continues there.
-constexpr std::size_t kUnpackedKept = 4;
+constexpr std::size_t kUnpackedCached = 4;
 
 Result<Patches> patches_of(const OpenedFile& file) {
   if (!file.inode.patched) return Patches();
@@ -64,7 +64,7 @@ Task<Result<Buffer>> FileReader::unpacked(chunker::FileExtent placed) {
   auto fresh = std::make_shared<Unpacked>(env_.loop());
   fresh->placed = placed;
   unpacked_.push_front(fresh);
-  if (unpacked_.size() > kUnpackedKept) unpacked_.pop_back();
+  if (unpacked_.size() > kUnpackedCached) unpacked_.pop_back();
   auto bytes = co_await chunks_.read(placed.extent, placed.offset, 0, placed.extent.length);
   if (!bytes.ok()) unpacked_.remove(fresh);
   fresh->bytes.emplace(bytes);

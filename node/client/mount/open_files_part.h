@@ -1,10 +1,8 @@
-// The times and limits of OpenFiles.
+// The times and limits of OpenFiles, and what its parts share.
 #pragma once
 
-#include <cstddef>
-
-#include "base/limits.h"
-#include "base/time.h"
+#include "node/client/mount/buffered_entries.h"
+#include "node/client/mount/file_use.h"
 
 namespace vnetfs::node {
 
@@ -23,6 +21,19 @@ struct OpenFilesOptions {
   Duration lease_after = seconds(1);
 
   OpenFilesOptions() {}
+};
+
+// The base of each part. Its tasks run in the group of OpenFiles.
+struct OpenFilesPart {
+  OpenFiles& files_;
+  Env& env_;
+  MountClient& client_;
+  ClientSession& session_;
+  HeldLeases& leases_;
+  BufferedEntries& entries_;
+  ChunkHolders& holders_;
+  const OpenFilesOptions& options_;
+  TaskGroup& group_;
 };
 
 }  // namespace vnetfs::node
