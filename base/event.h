@@ -14,6 +14,11 @@ class Event {
   ~Event() { CHECK(waiting_.empty()); }
   // Returns false if the task was cancelled.
   Task<bool> wait();
+  // The same, but fails with `cancelled`.
+  Task<Status> notified() {
+    const bool woken = co_await wait();
+    co_return woken ? Status() : Status(Code::cancelled);
+  }
   void notify_all();
   void notify_one();
   std::size_t waiting() const { return waiting_.size(); }

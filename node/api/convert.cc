@@ -12,13 +12,11 @@ VORTEX_ERRORS(X)
 
 Error to_public(const vnetfs::Error& error) {
   const CodeInfo& info = code_info(error.code());
-  Error out;
-  out.code = static_cast<Code>(info.code);
-  out.name = info.name;
-  out.message = std::string(error.message());
-  out.retry_may_help = info.retry_may_help;
-  out.quota_exceeded = node::is_quota_exceeded(error);
-  return out;
+  return Error{.code = static_cast<Code>(info.code),
+               .name = info.name,
+               .message = std::string(error.message()),
+               .retry_may_help = info.retry_may_help,
+               .quota_exceeded = node::is_quota_exceeded(error)};
 }
 
 Version version_of(const node::Inode& inode) { return {.number = inode.version, .etag = to_hex(inode.etag)}; }
@@ -26,17 +24,16 @@ Version version_of(const node::Inode& inode) { return {.number = inode.version, 
 static_assert(static_cast<int>(FileType::block_device) == static_cast<int>(node::FileType::block_device));
 
 FileInfo info_of(const node::Inode& inode) {
-  FileInfo info;
-  info.type = static_cast<FileType>(inode.type);
-  info.size = inode.size;
-  info.version = version_of(inode);
-  info.mode = inode.attributes.mode;
-  info.uid = inode.attributes.uid;
-  info.gid = inode.attributes.gid;
-  info.links = inode.links;
-  info.modified = Time(std::chrono::nanoseconds(inode.attributes.modified));
-  info.target = inode.target;
-  info.device = inode.device.value_or(0);
+  FileInfo info{.type = static_cast<FileType>(inode.type),
+                .size = inode.size,
+                .version = version_of(inode),
+                .mode = inode.attributes.mode,
+                .uid = inode.attributes.uid,
+                .gid = inode.attributes.gid,
+                .links = inode.links,
+                .modified = Time(std::chrono::nanoseconds(inode.attributes.modified)),
+                .target = inode.target,
+                .device = inode.device.value_or(0)};
   for (const node::Xattr& xattr : inode.attributes.xattrs) {
     auto bytes = std::as_bytes(std::span(xattr.value));
     info.xattrs[xattr.name] = Bytes(bytes.begin(), bytes.end());

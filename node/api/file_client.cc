@@ -35,9 +35,7 @@ Task<vnetfs::Status> write_open(OpenFiles& files, OpenFiles::Use& use, std::opti
                                 ByteView bytes) {
   for (std::size_t done = 0; done < bytes.size(); done += kFilePieceMax) {
     const ByteView piece = bytes.subspan(done, std::min(bytes.size() - done, kFilePieceMax));
-    OpenFiles::WritePosition place;
-    place.append = !offset;
-    place.offset = offset ? *offset + done : use->size();
+    OpenFiles::WritePosition place{.offset = offset ? *offset + done : use->size(), .append = !offset};
     if (!files.try_write(use, place, piece)) CO_RETURN_IF_ERROR(co_await files.write(use, place, to_vector(piece)));
   }
   co_return vnetfs::Status();
@@ -73,12 +71,10 @@ Task<vnetfs::Result<FileInfo>> stat_open(OpenFiles& files, OpenFiles::Use& use) 
 }
 
 node::AdvisoryLock lock_of(std::uint64_t owner, Range range, LockMode mode) {
-  node::AdvisoryLock lock;
-  lock.exclusive = mode == LockMode::exclusive;
-  lock.owner = owner;
-  lock.begin = range.offset;
-  lock.end = range.offset + std::min(range.length, node::AdvisoryLock::kEndMax - range.offset);
-  return lock;
+  return node::AdvisoryLock{.exclusive = mode == LockMode::exclusive,
+                            .owner = owner,
+                            .begin = range.offset,
+                            .end = range.offset + std::min(range.length, node::AdvisoryLock::kEndMax - range.offset)};
 }
 
 Task<vnetfs::Result<bool>> lock_open(OpenFiles& files, OpenFiles::Use& use, node::AdvisoryLock lock, bool wait) {

@@ -34,10 +34,9 @@ Status Session::Link::close() {
 Result<Session> Client::open_session(SessionOptions options) {
   auto directory = node::Path::parse(options.directory);
   if (!directory.ok()) return to_public(directory.error());
-  node::ClientDescription program;
-  program.program = std::move(options.name);
-  program.mount_point = std::move(options.directory);
-  program.process = static_cast<std::uint64_t>(::getpid());
+  node::ClientDescription program{.program = std::move(options.name),
+                                  .mount_point = std::move(options.directory),
+                                  .process = static_cast<std::uint64_t>(::getpid())};
   Session session(std::make_shared<Session::Link>(core_->engine, std::move(*directory), std::move(program)));
   const Status started = session.link_->call<void>([](node::ProgramSession& open) { return open.start(); });
   if (!started) return started.error();

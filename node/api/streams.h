@@ -47,10 +47,7 @@ class FetchAhead final : public ByteSink {
 
   // Returns all buffered data, or waits for more. An empty result means the end.
   Task<Result<std::vector<StreamSegment>>> take() {
-    while (ready_.empty() && !ended_) {
-      bool woken = co_await changed_.wait();
-      if (!woken) co_return Code::cancelled;
-    }
+    while (ready_.empty() && !ended_) CO_RETURN_IF_ERROR(co_await changed_.notified());
     if (ready_.empty() && !ended_->ok()) co_return ended_->error();
     bytes_ = 0;
     changed_.notify_all();
@@ -59,10 +56,8 @@ class FetchAhead final : public ByteSink {
 
  private:
   Task<Status> push(StreamSegment segment) {
-    while ((bytes_ >= kAheadMax || ready_.size() >= kAheadSegmentsMax) && !abandoned_) {
-      bool woken = co_await changed_.wait();
-      if (!woken) co_return Code::cancelled;
-    }
+    while ((bytes_ >= kAheadMax || ready_.size() >= kAheadSegmentsMax) && !abandoned_)
+      CO_RETURN_IF_ERROR(co_await changed_.notified());
     if (abandoned_) co_return Code::cancelled;
     bytes_ += segment.bytes.size();
     ready_.push_back(std::move(segment));
@@ -83,10 +78,7 @@ class WriteBehind final : public ByteSource {
   explicit WriteBehind(Loop& loop) : changed_(loop) {}
 
   Task<Result<Piece>> read(MutableBytes into) override {
-    while (queue_.empty() && !ended_ && !abandoned_) {
-      bool woken = co_await changed_.wait();
-      if (!woken) co_return Code::cancelled;
-    }
+    while (queue_.empty() && !ended_ && !abandoned_) CO_RETURN_IF_ERROR(co_await changed_.notified());
     if (abandoned_) co_return Error(Code::cancelled, "the writer was destroyed before commit");
     Piece piece;
     while (!queue_.empty() && piece.bytes < into.size()) {
@@ -109,10 +101,7 @@ class WriteBehind final : public ByteSource {
     bytes_ += bytes.size();
     if (!bytes.empty()) queue_.push_back(std::move(bytes));
     changed_.notify_all();
-    while (bytes_ > kBehindMax && !outcome_) {
-      bool woken = co_await changed_.wait();
-      if (!woken) co_return Code::cancelled;
-    }
+    while (bytes_ > kBehindMax && !outcome_) CO_RETURN_IF_ERROR(co_await changed_.notified());
     // The store cannot have succeeded before the end of the data.
     if (outcome_ && !outcome_->ok()) co_return outcome_->error();
     co_return Status();
@@ -122,10 +111,7 @@ class WriteBehind final : public ByteSource {
   Task<Result<Inode>> finish() {
     ended_ = true;
     changed_.notify_all();
-    while (!outcome_) {
-      bool woken = co_await changed_.wait();
-      if (!woken) co_return Code::cancelled;
-    }
+    while (!outcome_) CO_RETURN_IF_ERROR(co_await changed_.notified());
     co_return *outcome_;
   }
 

@@ -16,10 +16,8 @@ using node::OpenFiles;
 using Ticket = node::ClientSession::Ticket;
 
 AdvisoryLock range_of(const fuse_file_info& info, const struct flock& lock) {
-  AdvisoryLock range;
-  range.exclusive = lock.l_type == F_WRLCK;
-  range.owner = info.lock_owner;
-  range.begin = static_cast<std::uint64_t>(lock.l_start);
+  AdvisoryLock range{
+      .exclusive = lock.l_type == F_WRLCK, .owner = info.lock_owner, .begin = static_cast<std::uint64_t>(lock.l_start)};
   if (lock.l_len > 0) range.end = range.begin + static_cast<std::uint64_t>(lock.l_len);
   range.process = static_cast<std::uint32_t>(lock.l_pid);
   return range;
@@ -63,9 +61,7 @@ void on_setlk(fuse_req_t request, fuse_ino_t, fuse_file_info* info, struct flock
   change_lock(request, use_of(*info), range_of(*info, *lock), lock->l_type == F_UNLCK, sleep != 0);
 }
 void on_flock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, int operation) {
-  AdvisoryLock lock;
-  lock.kind = node::LockKind::whole;
-  lock.exclusive = (operation & LOCK_EX) != 0;
+  AdvisoryLock lock{.kind = node::LockKind::whole, .exclusive = (operation & LOCK_EX) != 0};
   change_lock(request, use_of(*info), lock, (operation & LOCK_UN) != 0, (operation & LOCK_NB) == 0);
 }
 

@@ -207,9 +207,7 @@ void FuseServer::unmount() {
 }
 
 net::MountActivity FuseServer::activity() const {
-  net::MountActivity activity;
-  activity.total = counts_;
-  activity.waiting = running_.size();
+  net::MountActivity activity{.total = counts_, .waiting = running_.size()};
   if (mount_ == nullptr) return activity;
   activity.total.losses = mount_->files().write_back().losses() + mount_->entries().losses();
   activity.buffered = mount_->files().buffered() + mount_->entries().bytes();

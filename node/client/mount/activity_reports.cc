@@ -37,9 +37,7 @@ Task<void> report_activity(Env& env, ClientSession& session, ClientDescription c
       // Nothing is reported twice, also if the response is lost.
       last = now;
       reported = env.now();
-      net::ReportMountRequest request;
-      request.session = *secret;
-      request.activity = std::move(now);
+      net::ReportMountRequest request{.session = *secret, .activity = std::move(now)};
       (void)(co_await session.members().ask<net::ReportMount>(std::move(request), kActivityTimeout)).ok();
     }
     alive = co_await sleep_for(env, kActivityPeriod);

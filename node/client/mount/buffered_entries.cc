@@ -89,8 +89,7 @@ Task<Result<const Inode*>> BufferedEntries::add(MountedInode& directory, NewEntr
   CO_RETURN_IF_ERROR(co_await await_grant(directory));
   while (is_leased(directory) && !is_stuck() && !has_space(directory, entry)) {
     make_due(env_.now(), Instant());
-    const bool woken = co_await changed_.wait();
-    if (!woken) co_return Code::cancelled;
+    CO_RETURN_IF_ERROR(co_await changed_.notified());
   }
   bool possible = is_leased(directory) && !is_stuck() && is_free(*directory.lease, entry.name) && validate(entry).ok();
   // The handle of a directory has its path.

@@ -181,10 +181,7 @@ Task<Status> DirectoryCache::read_entries(MountedInode& directory, CachedDirecto
 }
 
 Task<Result<net::CacheDirectoryResponse>> DirectoryCache::ask(std::string path, std::string after) {
-  net::CacheDirectoryRequest request;
-  request.client = number_;
-  request.path = std::move(path);
-  request.after = std::move(after);
+  net::CacheDirectoryRequest request{.client = number_, .path = std::move(path), .after = std::move(after)};
   const net::CallOptions options(kReadTimeout);
   CO_ASSIGN_OR_RETURN(auto reply, co_await members_.peers().call<net::CacheDirectory>(node_, request, options));
   co_return std::move(reply.response);
@@ -228,9 +225,7 @@ Task<void> DirectoryCache::watch() {
   Duration pause = kWatchAgainMin;
   net::Target node = members_.any_member();
   while (env_.now() < used_ + kIdle) {
-    net::WatchLeasesRequest request;
-    request.client = number_;
-    request.confirmed = confirmed;
+    net::WatchLeasesRequest request{.client = number_, .confirmed = confirmed};
     // The node answers later than this.
     const Instant sent = env_.now();
     const net::CallOptions options(kWatchTimeout);

@@ -63,8 +63,7 @@ Task<Status> BufferedEntries::await(EntryPtr entry) {
   const std::uint64_t failures = entry->directory->lease->failures;
   while (!entry->result) {
     if (entry->directory->lease->failures != failures) co_return entry->directory->lease->failure;
-    const bool woken = co_await changed_.wait();
-    if (!woken) co_return Code::cancelled;
+    CO_RETURN_IF_ERROR(co_await changed_.notified());
   }
   co_return *entry->result;
 }
@@ -123,12 +122,11 @@ op::AddEntries BufferedEntries::take_batch(MountedInode& directory, std::vector<
     MountedInode& inode = *batch.emplace_back(lease.due.extract(lease.due.begin()).mapped());
     BufferedEntry& buffered = *inode.buffered;
     buffered.sent = env_.now();
-    NewEntry entry;
-    entry.name = buffered.name;
-    entry.seed = buffered.seed;
-    entry.type = inode.type;
-    entry.attributes = inode_of(inode).attributes;
-    entry.device = buffered.inode.device.value_or(0);
+    NewEntry entry{.name = buffered.name,
+                   .seed = buffered.seed,
+                   .type = inode.type,
+                   .attributes = inode_of(inode).attributes,
+                   .device = buffered.inode.device.value_or(0)};
     entry.content.swap(buffered.content);
     bytes += encode(request.entries.emplace_back(entry)).size() + (inode.directory() ? kPathMax : 0);
     entry.content.swap(buffered.content);

@@ -13,19 +13,17 @@ std::uint64_t inode_number(const Id& id) {
 }
 
 FileStatus status_of(const Inode& inode) {
-  FileStatus status;
-  status.number = inode_number(inode.id);
-  status.type = inode.type;
-  status.mode = inode.attributes.mode;
-  status.links = inode.links;
-  status.uid = inode.attributes.uid;
-  status.gid = inode.attributes.gid;
-  status.device = inode.device.value_or(0);
-  status.size = inode.size;
-  status.accessed = inode.attributes.accessed;
-  status.modified = inode.attributes.modified;
-  status.changed = inode.attributes.changed;
-  return status;
+  return FileStatus{.number = inode_number(inode.id),
+                    .type = inode.type,
+                    .mode = inode.attributes.mode,
+                    .links = inode.links,
+                    .uid = inode.attributes.uid,
+                    .gid = inode.attributes.gid,
+                    .device = inode.device.value_or(0),
+                    .size = inode.size,
+                    .accessed = inode.attributes.accessed,
+                    .modified = inode.attributes.modified,
+                    .changed = inode.attributes.changed};
 }
 
 }  // namespace vnetfs::node

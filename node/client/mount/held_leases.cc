@@ -49,15 +49,11 @@ Task<Result<typename Method::Response>> HeldLeases::ask(Id file, typename Method
 }
 
 Task<Result<net::AcquireWriteLeaseResponse>> HeldLeases::acquire(Id file, std::string handle) {
-  net::AcquireWriteLeaseRequest request;
-  request.handle = std::move(handle);
-  return ask<net::AcquireWriteLease>(file, std::move(request));
+  return ask<net::AcquireWriteLease>(file, {.handle = std::move(handle)});
 }
 
 Task<Result<net::LeaseDirectoryResponse>> HeldLeases::acquire_directory(Id directory, std::string handle) {
-  net::LeaseDirectoryRequest request;
-  request.directory = std::move(handle);
-  return ask<net::LeaseDirectory>(directory, std::move(request));
+  return ask<net::LeaseDirectory>(directory, {.directory = std::move(handle)});
 }
 
 bool HeldLeases::inherit(const Id& directory, const Id& parent) {
@@ -78,9 +74,7 @@ Task<void> HeldLeases::give_back(Id file) {
 }
 
 Task<Status> HeldLeases::send_return(Id file, HeldLease lease, Duration timeout) {
-  net::ReturnWriteLeaseRequest request;
-  request.session = lease.secret;
-  request.lease = {file, lease.hold};
+  net::ReturnWriteLeaseRequest request{.session = lease.secret, .lease = {file, lease.hold}};
   std::optional<net::Target> first = member_;
   CO_RETURN_IF_ERROR(co_await files_.call<net::ReturnWriteLease>(std::move(request), true, timeout, &first));
   co_return Status();
@@ -115,9 +109,7 @@ Task<void> HeldLeases::confirm_stored(HeldLease recall) {
 }
 
 void HeldLeases::pass_on(const net::LeasedFile& recall, const Id& secret) {
-  HeldLease other;
-  other.secret = secret;
-  other.hold = recall.hold;
+  HeldLease other{.secret = secret, .hold = recall.hold};
   if (recall.file.is_zero()) return tasks_.spawn(confirm_stored(other));
   auto held = leases_.find(recall.file);
   if (held != leases_.end() && held->second.hold == recall.hold) return recalled_(recall.file);
@@ -128,8 +120,7 @@ void HeldLeases::pass_on(const net::LeasedFile& recall, const Id& secret) {
 }
 
 Task<void> HeldLeases::watch(net::Target member, Id secret, std::uint64_t number) {
-  net::WatchWriteLeasesRequest request;
-  request.session = secret;
+  net::WatchWriteLeasesRequest request{.session = secret};
   while (!leases_.empty()) {
     const net::CallOptions options(kLeaseRequestTimeout);
     auto reply = co_await session_.members().peers().call<net::WatchWriteLeases>(member, request, options);

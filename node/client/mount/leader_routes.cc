@@ -68,8 +68,7 @@ RemoteMetadataClient& LeaderRoutes::files_for(const MountedInode& inode) {
 }
 
 Task<void> LeaderRoutes::find_leader(Id directory, std::string handle) {
-  net::IdentifyFileRequest request;
-  request.path = std::move(handle);
+  net::IdentifyFileRequest request{.path = std::move(handle)};
   auto found = co_await usual_.call<net::IdentifyFile>(request, true, timeout_);
   if (!found.ok() || !found->leader || session_.dead(*found->leader)) co_return;
   const NodeId id = *found->leader;

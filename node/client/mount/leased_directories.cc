@@ -103,10 +103,7 @@ Task<Status> BufferedEntries::await_grant(MountedInode& directory) {
   auto is_awaited = [&](const DirectoryLease& lease) {
     return lease.state == DirectoryLease::State::acquiring && !lease.ended && env_.now() < lease.used + kGrantAwaited;
   };
-  while (directory.lease && is_awaited(*directory.lease)) {
-    const bool woken = co_await changed_.wait();
-    if (!woken) co_return Code::cancelled;
-  }
+  while (directory.lease && is_awaited(*directory.lease)) CO_RETURN_IF_ERROR(co_await changed_.notified());
   co_return Status();
 }
 
@@ -167,8 +164,7 @@ Task<Status> BufferedEntries::flush_pending(MountedInode& directory) {
   // One that is still to be granted has no entries.
   while (directory.lease && directory.lease->ended && directory.lease->state != DirectoryLease::State::acquiring) {
     if (directory.lease->failures != failures) co_return directory.lease->failure;
-    const bool woken = co_await changed_.wait();
-    if (!woken) co_return Code::cancelled;
+    CO_RETURN_IF_ERROR(co_await changed_.notified());
   }
   co_return Status();
 }

@@ -41,10 +41,7 @@ void note_released(OpenFile& file, const AdvisoryLock& range) {
 
 // close() does not wait until the locks of an open file are released. Programs of this machine must not notice that.
 Task<Status> wait_for_closed(OpenFile& file) {
-  while (file.unlocking > 0) {
-    const bool woken = co_await file.changed.wait();
-    if (!woken) co_return Code::cancelled;
-  }
+  while (file.unlocking > 0) CO_RETURN_IF_ERROR(co_await file.changed.notified());
   co_return Status();
 }
 
@@ -84,8 +81,7 @@ Task<Result<net::LockOutcome>> FileLocker::lock(FileUse& use, AdvisoryLock wante
   // The handle for changes under the lock must stay valid when the file is renamed.
   if (wanted.exclusive) CO_RETURN_IF_ERROR(co_await files_.pins().pin(use));
   if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await files_.refresh(use.inode()));
-  std::string handle = use->handle;
-  CO_ASSIGN_OR_RETURN(LockAnswer answer, co_await session_.lock(use.inode().id, std::move(handle), wanted, ticket));
+  CO_ASSIGN_OR_RETURN(LockAnswer answer, co_await session_.lock(use.inode().id, use->handle, wanted, ticket));
   if (!answer.granted()) co_return answer.outcome;
   LockOwner& owner = use->lock_owners[number];
   if (lost_locks(owner)) {
@@ -151,8 +147,7 @@ Task<Status> FileLocker::unlock(FileUse& use, AdvisoryLock range) {
 Task<Status> FileLocker::unlock_closed(FileUse& use, std::uint64_t owner) {
   auto found = use->range_owners.find(owner);
   if (found == use->range_owners.end()) co_return Status();
-  AdvisoryLock all;
-  all.owner = found->second;
+  AdvisoryLock all{.owner = found->second};
   use->range_owners.erase(found);
   co_return co_await release_lock(use, all);
 }
@@ -184,8 +179,7 @@ Task<Result<std::optional<AdvisoryLock>>> FileLocker::test_lock(FileUse& use, Ad
   CO_RETURN_IF_ERROR(co_await wait_for_closed(*use));
   if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await files_.refresh(use.inode()));
   wanted.owner = find_owner(use, wanted);
-  std::string handle = use->handle;
-  co_return co_await session_.test_lock(use.inode().id, std::move(handle), wanted, client_.timeout());
+  co_return co_await session_.test_lock(use.inode().id, use->handle, wanted, client_.timeout());
 }
 
 bool FileLocker::lost_locks(const LockOwner& owner) const {

@@ -105,8 +105,7 @@ void Mount::note_xattrs(MountedInode& inode, const Inode& found) {
 }
 
 Mount::Entry Mount::tell(MountedInode& directory, const std::string& name, const Inode& inode) {
-  Entry entry;
-  entry.inode = &table_.add(directory, name, inode);
+  Entry entry{.inode = &table_.add(directory, name, inode)};
   inherit_snapshot(directory, *entry.inode);
   ++entry.inode->known;
   note_xattrs(*entry.inode, inode);
@@ -203,11 +202,7 @@ Result<const Inode*> Mount::find_cached(const std::vector<std::string>& names) {
 }
 
 Attributes Mount::attributes_of(const MountedInode& directory, const NewInode& made) const {
-  Attributes attributes;
-  attributes.mode = made.mode & kModeMask;
-  attributes.uid = made.uid;
-  attributes.gid = made.gid;
-  attributes.xattrs = made.xattrs;
+  Attributes attributes{.mode = made.mode & kModeMask, .uid = made.uid, .gid = made.gid, .xattrs = made.xattrs};
   if ((directory.mode & kSetGroup) != 0) {
     attributes.gid = directory.gid;
     if (made.type == FileType::directory) attributes.mode |= kSetGroup;
@@ -240,12 +235,11 @@ Task<Result<Mount::Entry>> Mount::add(MountedInode& directory, std::string name,
   CO_RETURN_IF_ERROR(check_writable(directory));
   changes(directory);
   if (directory.lease) {
-    NewEntry entry;
-    entry.name = name;
-    entry.type = made.type;
-    entry.attributes = attributes_of(directory, made);
-    entry.content = to_vector(as_bytes(made.target));
-    entry.device = made.device;
+    NewEntry entry{.name = name,
+                   .type = made.type,
+                   .attributes = attributes_of(directory, made),
+                   .content = to_vector(as_bytes(made.target)),
+                   .device = made.device};
     auto buffered = co_await entries_.add(directory, std::move(entry));
     if (buffered.ok()) co_return tell(directory, name, created = **buffered);
     if (!buffered.is(Code::unsupported)) co_return buffered.error();

@@ -23,8 +23,7 @@ Task<Status> change_acl(Mount& mount, MountedInode& inode, AttributeChange chang
   if (!xattrs && !change.mode) co_return Status();
   // An earlier chmod() may wait to be stored with the content, and must not undo this change.
   if (xattrs) CO_RETURN_IF_ERROR(co_await mount.files().write_back().store(inode));
-  auto set = co_await mount.set(inode, std::move(change), std::nullopt);
-  if (!set.ok()) co_return set.error();
+  CO_RETURN_IF_ERROR(co_await mount.set(inode, std::move(change), std::nullopt));
   co_return Status();
 }
 

@@ -15,9 +15,7 @@ bool is_leased(const MountedInode* inode) { return inode && inode->file && !inod
 }  // namespace
 
 Task<Result<LookedUp>> MountClient::ask(RemoteMetadataClient& files, std::string path, bool content) {
-  net::LookUpFileRequest request;
-  request.path = path;
-  request.content = content;
+  net::LookUpFileRequest request{.path = path, .content = content};
   CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response, co_await files.look_up(std::move(request), timeout_));
   LookedUp found{std::move(response.inode), std::move(response.content), std::move(response.handle)};
   if (found.inode.manifest) CO_RETURN_IF_ERROR(chunker::validate(*found.inode.manifest));
@@ -34,8 +32,7 @@ MountClient::Request<LookedUp> MountClient::asking(MountedInode& directory, bool
 Task<Result<LookedUp>> MountClient::ask_open(MountedInode& inode, bool content) {
   std::string plain = inode.file->handle;
   if (!is_leased(&inode)) co_return co_await ask(files_, std::move(plain), content);
-  std::string leased = inode.file->lease.handle;
-  CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(files_, std::move(leased), content));
+  CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(files_, inode.file->lease.handle, content));
   found.handle = std::move(plain);
   co_return found;
 }
@@ -101,8 +98,7 @@ Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
   }
   // It may be the working directory of a program.
   if (inode.directory() && !inode.snapshot && !inode.handle.empty() && env_.now() < inode.handle_until) {
-    std::string handle = inode.handle;
-    auto found = co_await ask(files_, std::move(handle), content);
+    auto found = co_await ask(files_, inode.handle, content);
     if (!found.is(Code::not_found) && !found.is(Code::expired)) co_return found;
   }
   co_return Error(Code::stale, "the file was moved or removed");
@@ -130,8 +126,7 @@ Task<Result<std::string>> MountClient::path_of(MountedInode& inode) {
 Task<Result<std::string>> MountClient::name_of(MountedInode& inode) {
   if (inode.buffered) CO_RETURN_IF_ERROR(co_await store_buffered(inode));
   if (inode.names == nullptr) co_return Error(Code::stale, "the file was moved or removed");
-  std::string name = inode.names->name;
-  co_return co_await path_in(*inode.names->directory, std::move(name));
+  co_return co_await path_in(*inode.names->directory, inode.names->name);
 }
 
 Task<Result<std::string>> MountClient::path_in(MountedInode& directory, std::string name) {
@@ -177,8 +172,7 @@ Task<Result<AddedEntries>> MountClient::add_entries(MountedInode& directory, con
 
 Task<Result<MountClient::SmallFiles>> MountClient::read_small_files(MountedInode& directory,
                                                                     std::vector<std::string> names) {
-  net::ReadSmallFilesRequest request;
-  request.names = std::move(names);
+  net::ReadSmallFilesRequest request{.names = std::move(names)};
   Request<net::ReadSmallFilesResponse> send = [&](std::string path) {
     request.directory = std::move(path);
     return files_for(directory).call<net::ReadSmallFiles>(request, true, timeout_);
@@ -186,8 +180,7 @@ Task<Result<MountClient::SmallFiles>> MountClient::read_small_files(MountedInode
   CO_ASSIGN_OR_RETURN(auto response, co_await at(directory, std::move(send)));
   SmallFiles files;
   for (net::ReadSmallFile& file : response.files) {
-    LookedUp found;
-    found.inode = std::move(file.inode);
+    LookedUp found{.inode = std::move(file.inode)};
     if (!found.inode.small() || found.inode.size != file.content.size()) continue;
     found.content = std::move(file.content);
     files.emplace_back(std::move(file.name), std::move(found));

@@ -81,10 +81,7 @@ void OpenFiles::note_closed(MountedInode& inode) {
   OpenFile& file = *inode.file;
   if (!file.known() || !file.readable() || file.may_be_pinned || inode.names == nullptr) return;
   if (inode.buffered) return;
-  LookedUp known;
-  known.inode = std::move(file.inode);
-  known.content = std::move(file.content);
-  known.handle = std::move(file.handle);
+  LookedUp known{.inode = std::move(file.inode), .content = std::move(file.content), .handle = std::move(file.handle)};
   closed_.add(inode.names->directory->id, inode.names->name, std::move(known));
 }
 
@@ -98,9 +95,7 @@ bool OpenFiles::is_buffered(MountedInode& inode) {
   const Inode* buffered = entries_.inode(inode);
   if (buffered == nullptr) return false;
   if (inode.file->known()) return inode.file->inode.version == buffered->version;
-  LookedUp found;
-  found.inode = *buffered;
-  found.content = inode.buffered->content;
+  LookedUp found{.inode = *buffered, .content = inode.buffered->content};
   learn(inode, std::move(found), env_.now());
   return true;
 }
@@ -184,8 +179,7 @@ Task<Result<OpenFiles::Opened>> OpenFiles::open(MountedInode& inode, bool trunca
   if (!is_current_to_read(inode) && !file.known() && !truncate)
     CO_RETURN_IF_ERROR(co_await small_files_.read_ahead(inode));
   if (!is_current_to_read(inode)) CO_RETURN_IF_ERROR(co_await refresh_pages(inode));
-  Opened opened;
-  opened.keep_pages = inode.cached == file.inode.etag;
+  Opened opened{.keep_pages = inode.cached == file.inode.etag};
   inode.cached = file.inode.etag;
   // With old attributes, the program would not read beyond the old end of the file.
   if (std::exchange(inode.shown, file.inode.version) != file.inode.version) co_await kernel_.drop_attributes(inode);
@@ -212,9 +206,7 @@ OpenFiles::Descriptor OpenFiles::open_created(MountedInode& inode, Inode created
 }
 
 std::shared_ptr<ReadAhead> OpenFiles::make_reader(const OpenFile& file) {
-  OpenedFile opened;
-  opened.inode = file.inode;
-  opened.path = file.handle;
+  OpenedFile opened{.inode = file.inode, .path = file.handle};
   if (file.inode.patched) opened.content = file.content;
   auto reader = std::make_shared<FileReader>(env_, client_.files(), holders_, std::move(opened));
   ReadAhead::Fetch fetch = [reader](std::uint64_t offset, std::uint64_t length) {
@@ -393,10 +385,7 @@ bool OpenFiles::set_later(MountedInode& inode, const AttributeChange& change) {
 Task<Result<std::uint64_t>> OpenFiles::find(FileUse& use, std::uint64_t offset, bool hole) {
   CO_RETURN_IF_ERROR(co_await write_back_.store(use.inode()));
   if (!use->readable()) CO_RETURN_IF_ERROR(co_await refresh(use.inode()));
-  OpenedFile opened;
-  opened.inode = use->inode;
-  opened.path = use->handle;
-  opened.content = use->content;
+  OpenedFile opened{.inode = use->inode, .content = use->content, .path = use->handle};
   FileReader reader(env_, client_.files(), holders_, std::move(opened));
   if (hole) co_return co_await reader.find_hole(offset);
   co_return co_await reader.find_data(offset);
@@ -444,9 +433,7 @@ Task<Result<std::uint64_t>> OpenFiles::copy(FileUse& from, std::uint64_t from_of
   if (copied.is(Code::not_found) || copied.is(Code::stale) || copied.is(Code::permission_denied))
     co_return Code::unsupported;
   if (!copied.ok()) co_return copied.error();
-  LookedUp found;
-  found.inode = std::move(*copied);
-  found.handle = to->handle;
+  LookedUp found{.inode = std::move(*copied), .handle = to->handle};
   if (learn(to.inode(), std::move(found), asked)) {
     to.inode().cached = to->inode.etag;
     group_.spawn(drop_pages(to.inode()));

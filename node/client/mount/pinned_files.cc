@@ -45,10 +45,7 @@ Task<Status> PinnedFiles::pin(FileUse& use) {
 }
 
 Task<Status> PinnedFiles::wait_for_release(Id file) {
-  while (releasing_.contains(file)) {
-    bool woken = co_await released_.wait();
-    if (!woken) co_return Code::cancelled;
-  }
+  while (releasing_.contains(file)) CO_RETURN_IF_ERROR(co_await released_.notified());
   co_return Status();
 }
 

@@ -97,10 +97,7 @@ Task<Result<std::vector<Buffer>>> ReadAhead::read(std::uint64_t offset, std::uin
   while (offset < end) {
     SegmentPtr segment = segment_at(offset, end);
     fetch_ahead(end);
-    while (!segment->bytes) {
-      bool woken = co_await segment->changed.wait();
-      if (!woken) co_return Code::cancelled;
-    }
+    while (!segment->bytes) CO_RETURN_IF_ERROR(co_await segment->changed.notified());
     if (!segment->bytes->ok()) co_return segment->bytes->error();
     const std::uint64_t count = std::min(segment->end(), end) - offset;
     out.push_back((*segment->bytes)->slice(offset - segment->offset, count));

@@ -81,16 +81,12 @@ std::vector<FileEdit> edits_of(const WriteBuffer& changes) {
   for (PieceAt piece = changes.pieces().begin(); piece != last;) {
     if (edits.back().ranges.size() + edits.back().holes.size() >= kEditRangesMax) edits.emplace_back();
     if (piece->second.hole > 0) {
-      FileRange& hole = edits.back().holes.emplace_back();
-      hole.offset = piece->first;
-      hole.length = piece->second.hole;
+      edits.back().holes.push_back({.offset = piece->first, .length = piece->second.hole});
       ++piece;
       continue;
     }
     const PieceAt end = end_of_run(piece, last);
-    FileEdit::Range& range = edits.back().ranges.emplace_back();
-    range.offset = piece->first;
-    range.bytes = join(piece, end);
+    edits.back().ranges.push_back({.offset = piece->first, .bytes = join(piece, end)});
     piece = end;
   }
   return edits;
@@ -117,8 +113,7 @@ class WrittenRange final : public ByteSource {
   Task<Result<Piece>> read(MutableBytes into) override {
     // The file was removed meanwhile, and its changes were discarded.
     if (changes_.empty()) co_return Error(Code::stale, "the file was moved or removed");
-    Piece piece;
-    piece.bytes = std::min<std::uint64_t>(into.size(), changes_.end() - next_);
+    Piece piece{.bytes = std::min<std::uint64_t>(into.size(), changes_.end() - next_)};
     changes_.apply(next_, into.first(piece.bytes));
     next_ += piece.bytes;
     co_return piece;
@@ -379,8 +374,7 @@ Task<Status> WriteBack::store(MountedInode& inode) {
     begin_storing(inode);
     // It may have ended already.
     if (use->write_back.stored() >= wanted || use->write_back.failures() != failures) continue;
-    bool woken = co_await use->changed.wait();
-    if (!woken) co_return Code::cancelled;
+    CO_RETURN_IF_ERROR(co_await use->changed.notified());
   }
   // Changes that were given up count as stored.
   if (use->write_back.failing() && use->write_back.failures() != failures) co_return use->write_back.failure();
@@ -441,10 +435,7 @@ void WriteBack::give_up(MountedInode& inode, const Error& why) {
 }
 
 Task<Status> WriteBack::hold(MountedInode& inode) {
-  while (!inode.file->write_back.idle()) {
-    bool woken = co_await inode.file->changed.wait();
-    if (!woken) co_return Code::cancelled;
-  }
+  while (!inode.file->write_back.idle()) CO_RETURN_IF_ERROR(co_await inode.file->changed.notified());
   inode.file->write_back.pause();
   co_return Status();
 }

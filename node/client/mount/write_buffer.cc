@@ -66,8 +66,7 @@ void WriteBuffer::write(std::uint64_t offset, ByteView bytes) {
     }
   }
   clear(offset, bytes.size());
-  Piece piece;
-  piece.bytes = to_vector(bytes);
+  Piece piece{.bytes = to_vector(bytes)};
   bytes_ += bytes.size();
   pieces_.emplace(offset, std::move(piece));
 }
@@ -75,8 +74,7 @@ void WriteBuffer::write(std::uint64_t offset, ByteView bytes) {
 void WriteBuffer::punch(std::uint64_t offset, std::uint64_t length) {
   if (length == 0) return;
   clear(offset, length);
-  Piece piece;
-  piece.hole = length;
+  Piece piece{.hole = length};
   pieces_.emplace(offset, std::move(piece));
 }
 

@@ -35,10 +35,7 @@ Task<Status> FileLeases::publish(MountedInode& inode) {
     lease.recalled = false;
     group_.spawn(acquire_lease(inode));
   }
-  while (lease.state == FileLease::State::acquiring) {
-    const bool woken = co_await use->changed.wait();
-    if (!woken) co_return Code::cancelled;
-  }
+  while (lease.state == FileLease::State::acquiring) CO_RETURN_IF_ERROR(co_await use->changed.notified());
   // Bytes that were appended before the grant may not be at the end, if another client had changed the size. A later
   // write would fix them where they are, on top of that client's bytes.
   const WriteBuffer::Pieces& pieces = use->fresh.pieces();
@@ -70,8 +67,7 @@ Task<Status> FileLeases::request_lease(FileUse& use) {
   MountedInode& inode = use.inode();
   if (use->write_back.failing()) co_return use->write_back.failure();
   CO_RETURN_IF_ERROR(co_await files_.pins().pin(use));
-  std::string handle = use->handle;
-  CO_ASSIGN_OR_RETURN(net::AcquireWriteLeaseResponse granted, co_await leases_.acquire(inode.id, std::move(handle)));
+  CO_ASSIGN_OR_RETURN(net::AcquireWriteLeaseResponse granted, co_await leases_.acquire(inode.id, use->handle));
   use->lease.handle = std::move(granted.handle);
   Status current;
   if (granted.version != use->inode.version) current = co_await files_.refresh(inode, DropPages::later);
@@ -106,10 +102,7 @@ void FileLeases::end_idle_leases() {
 
 Task<Status> FileLeases::await_no_lease(FileUse& use) {
   end_lease(use.inode());
-  while (use->lease.state != FileLease::State::none) {
-    const bool woken = co_await use->changed.wait();
-    if (!woken) co_return Code::cancelled;
-  }
+  while (use->lease.state != FileLease::State::none) CO_RETURN_IF_ERROR(co_await use->changed.notified());
   co_return Status();
 }
 

@@ -57,8 +57,7 @@ ClientSession::ClientSession(Env& env, Session& members, RemoteMetadataClient& f
 Task<void> ClientSession::stop() {
   co_await tasks_.stop();
   if (!secret_) co_return;
-  net::EndSessionRequest request;
-  request.session = *secret_;
+  net::EndSessionRequest request{.session = *secret_};
   secret_.reset();
   // If this fails, the session ends soon by itself.
   (void)(co_await files_.call<net::EndSession>(std::move(request), true, kRenewalTimeout)).ok();
@@ -80,14 +79,13 @@ Task<Status> ClientSession::renew(Duration timeout) {
     renewals_ = 0;
     opened_ = env_.clock().wall_now().time_since_epoch().count();
   }
-  net::RenewSessionRequest request;
-  request.session = secret_.value_or(env_.random().id());
-  request.renewals = renewals_;
-  request.program = client_.program;
-  request.host = client_.host;
-  request.mount_point = client_.mount_point;
-  request.process = client_.process;
-  request.opened_ns = opened_;
+  net::RenewSessionRequest request{.session = secret_.value_or(env_.random().id()),
+                                   .renewals = renewals_,
+                                   .program = client_.program,
+                                   .host = client_.host,
+                                   .mount_point = client_.mount_point,
+                                   .process = client_.process,
+                                   .opened_ns = opened_};
   const Id secret = request.session;
   auto renewed = co_await files_.call<net::RenewSession>(std::move(request), true, timeout);
   if (renewed.ok()) {
@@ -154,9 +152,7 @@ Task<Status> ClientSession::rename_onto_open(std::string path, std::string to, D
 }
 
 Task<Status> ClientSession::pin_open(Id file, std::string handle, Duration timeout) {
-  net::PinOpenFileRequest request;
-  request.file = file;
-  request.handle = std::move(handle);
+  net::PinOpenFileRequest request{.handle = std::move(handle), .file = file};
   CO_ASSIGN_OR_RETURN(request.session, co_await session(timeout));
   co_return co_await without_response(attempts_.call<net::PinOpenFile>(files_, file, std::move(request), timeout));
 }
@@ -204,25 +200,19 @@ Task<Result<LockAnswer>> ClientSession::lock(Id file, std::string handle, Adviso
     if (gives_up) co_return withdrawn;
     co_return opened.error();
   }
-  net::LockFileRequest request;
-  request.session = *opened;
-  request.handle = std::move(handle);
-  request.lock = wanted;
-  request.ticket = ticket;
-  request.wait_ms = static_cast<std::uint32_t>(to_ms(kWaitRound));
+  net::LockFileRequest request{.session = *opened,
+                               .handle = std::move(handle),
+                               .lock = wanted,
+                               .ticket = ticket,
+                               .wait_ms = static_cast<std::uint32_t>(to_ms(kWaitRound))};
   const Id secret = request.session;
   const Duration timeout = milliseconds(request.wait_ms) + kLockTimeout;
-  net::UnlockFileRequest withdrawal;
-  withdrawal.session = secret;
-  withdrawal.file = file;
-  withdrawal.lock = wanted;
-  withdrawal.ticket = ticket;
+  net::UnlockFileRequest withdrawal{.session = secret, .file = file, .lock = wanted, .ticket = ticket};
   if (ticket != 0) waiting_[ticket].withdrawal = withdrawal;
   FileMember member(members_, file);
   Result<LockAnswer> answer = session_lost();
   while (secret_ == secret) {
-    net::LockFileRequest round = request;
-    answer = co_await ask(member, file, std::move(round), timeout);
+    answer = co_await ask(member, file, request, timeout);
     // Without an answer, the lock may have been granted.
     if (!answer.ok() && !answer.is(Code::cancelled) && may_succeed(answer.error())) {
       Status slept = co_await sleep_for(env_, kAskAgain);
@@ -231,8 +221,7 @@ Task<Result<LockAnswer>> ClientSession::lock(Id file, std::string handle, Adviso
     if (answer.ok() && answer->outcome == net::LockOutcome::undecided) continue;
     if (!answer.ok() || ticket == 0 || answer->outcome != net::LockOutcome::blocked) break;
     if (!waiting_[ticket].interrupted) continue;
-    net::UnlockFileRequest last = withdrawal;
-    Status withdrawn = co_await ask(member, std::move(last), kLockTimeout);
+    Status withdrawn = co_await ask(member, withdrawal, kLockTimeout);
     if (!withdrawn.ok() && !withdrawn.is(Code::cancelled)) continue;
     answer->outcome = net::LockOutcome::withdrawn;
     break;
@@ -259,8 +248,7 @@ Task<void> ClientSession::end_waiting(Ticket ticket, net::UnlockFileRequest with
   FileMember member(members_, withdrawal.file);
   Status slept;
   while (slept.ok() && waiting_.contains(ticket)) {
-    net::UnlockFileRequest request = withdrawal;
-    (void)(co_await ask(member, std::move(request), kLockTimeout)).ok();
+    (void)(co_await ask(member, withdrawal, kLockTimeout)).ok();
     slept = co_await sleep_for(env_, kAskAgain);
   }
 }
@@ -275,22 +263,17 @@ Task<Result<std::optional<AdvisoryLock>>> ClientSession::test_lock(Id file, std:
   request.wait_ms = static_cast<std::uint32_t>(to_ms(std::min<Duration>(kWaitRound, timeout / 2)));
   FileMember member(members_, file);
   while (true) {
-    net::LockFileRequest round = request;
-    CO_ASSIGN_OR_RETURN(LockAnswer answer, co_await ask(member, file, std::move(round), timeout));
+    CO_ASSIGN_OR_RETURN(LockAnswer answer, co_await ask(member, file, request, timeout));
     if (answer.outcome != net::LockOutcome::undecided) co_return std::move(answer.blocked_by);
   }
 }
 
 Task<Status> ClientSession::unlock(Id file, AdvisoryLock range) {
-  net::UnlockFileRequest request;
-  request.session = secret_.value_or(Id());
-  request.file = file;
-  request.lock = range;
+  net::UnlockFileRequest request{.session = secret_.value_or(Id()), .file = file, .lock = range};
   FileMember member(members_, file);
   // Without the session, there are no locks.
   while (secret_ == request.session) {
-    net::UnlockFileRequest round = request;
-    Status unlocked = co_await ask(member, std::move(round), kLockTimeout);
+    Status unlocked = co_await ask(member, request, kLockTimeout);
     if (unlocked.ok() || unlocked.is(Code::cancelled) || !may_succeed(unlocked.error())) co_return unlocked;
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kAskAgain));
   }

@@ -7,10 +7,7 @@ Task<Status> FileAttempts::cancel_unanswered(RemoteMetadataClient& through, Sess
   // An attempt stays listed until it is cancelled, so that concurrent requests wait for that, too.
   for (auto next = unanswered_.find(of); next != unanswered_.end(); next = unanswered_.find(of)) {
     const std::uint64_t attempt = next->second;
-    net::CancelAttemptRequest request;
-    request.session = of.first;
-    request.file = of.second;
-    request.attempt = attempt;
+    net::CancelAttemptRequest request{.session = of.first, .file = of.second, .attempt = attempt};
     CO_RETURN_IF_ERROR(co_await through.call<net::CancelAttempt>(std::move(request), true, deadline - env_.now()));
     std::erase_if(unanswered_, [attempt](const auto& listed) { return listed.second == attempt; });
   }

@@ -41,8 +41,7 @@ Task<Result<typename Method::Response>> FileAttempts::call(RemoteMetadataClient&
   while (true) {
     CO_RETURN_IF_ERROR(co_await cancel_unanswered(through, of, deadline));
     request.attempt = ++last_attempt_;
-    typename Method::Request sent = request;
-    auto answer = co_await through.call<Method>(std::move(sent), false, deadline - env_.now());
+    auto answer = co_await through.call<Method>(request, false, deadline - env_.now());
     if (answer.ok()) co_return answer;
     if (answer.is(Code::cancelled) || may_succeed(answer.error())) unanswered_.emplace(of, request.attempt);
     if (!answer.is(Code::outcome_unknown) || env_.now() >= deadline) co_return answer;

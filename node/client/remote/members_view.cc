@@ -7,10 +7,7 @@ const dht::Ring& MembersView::ring() {
   std::vector<dht::RingNode> nodes;
   directory_.for_each([&](const dht::Member& member) {
     if (!dht::takes_data(member.state) || directory_.lost(member.id)) return;
-    dht::RingNode& node = nodes.emplace_back();
-    node.id = member.id;
-    node.weight = member.capacity;
-    node.zone = member.zone;
+    nodes.push_back({.id = member.id, .weight = member.capacity, .zone = member.zone});
   });
   ring_ = dht::Ring(std::move(nodes));
   ring_at_ = directory_.placement_changes();

@@ -40,34 +40,27 @@ Task<Result<net::Reply<Method>>> RemoteHolders::call(NodeId node, typename Metho
 
 Task<Result<Receipt>> RemoteHolders::put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,
                                          Duration timeout) {
-  net::PutChunkRequest request;
-  request.id = chunk;
-  request.form = form;
+  net::PutChunkRequest request{.id = chunk, .form = form};
   net::CallOptions options(timeout, std::move(stored));
   CO_ASSIGN_OR_RETURN(auto reply, co_await call<net::PutChunk>(node, request, std::move(options)));
   co_return reply.response.receipt;
 }
 
 Task<Result<Receipt>> RemoteHolders::touch(NodeId node, ChunkId chunk, Duration timeout) {
-  net::TouchChunkRequest request;
-  request.id = chunk;
+  net::TouchChunkRequest request{.id = chunk};
   CO_ASSIGN_OR_RETURN(auto reply, co_await call<net::TouchChunk>(node, request, net::CallOptions(timeout)));
   co_return reply.response.receipt;
 }
 
 Task<Result<std::vector<Receipt>>> RemoteHolders::sync(NodeId node, std::vector<Receipt> staged, Duration timeout) {
-  net::SyncChunksRequest request;
-  request.receipts = std::move(staged);
+  net::SyncChunksRequest request{.receipts = std::move(staged)};
   CO_ASSIGN_OR_RETURN(auto reply, co_await call<net::SyncChunks>(node, std::move(request), net::CallOptions(timeout)));
   co_return std::move(reply.response.receipts);
 }
 
 Task<Result<HeldBytes>> RemoteHolders::get(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
                                            Duration timeout) {
-  net::ReadChunkRequest request;
-  request.id = chunk;
-  request.offset = offset;
-  request.length = length;
+  net::ReadChunkRequest request{.id = chunk, .offset = offset, .length = length};
   if (tokens()) request.token = tokens()->find(chunk);
   return get(node, request, timeout);
 }
@@ -78,25 +71,16 @@ Task<Result<HeldBytes>> RemoteHolders::get_part(NodeId node, ByteVector layout, 
   std::optional<net::ChunkToken> token;
   if (tokens()) token = tokens()->find(id);
   if (!token) co_return Error(Code::permission_denied, "permission denied: the file must be opened first");
-  net::ReadFilePartRequest request;
-  request.layout = std::move(layout);
-  request.offset = offset;
-  request.length = length;
-  request.token = *token;
+  net::ReadFilePartRequest request{.layout = std::move(layout), .offset = offset, .length = length, .token = *token};
   auto reply = co_await call<net::ReadFilePart>(node, std::move(request), net::CallOptions(timeout));
   if (reply.is(Code::expired)) view_.refused_token(id, view_.target(node));
   if (!reply.ok()) co_return std::move(reply).error();
   if (reply->payload.size() != length) co_return Error(Code::bad_message, "the response has a wrong number of bytes");
-  HeldBytes held;
-  held.bytes = std::move(reply->payload);
-  co_return held;
+  co_return HeldBytes{.bytes = std::move(reply->payload)};
 }
 
 Task<Result<HeldBytes>> RemoteHolders::get_to_copy(NodeId node, ChunkId chunk, Duration timeout) {
-  net::ReadChunkRequest request;
-  request.id = chunk;
-  request.length = kChunkStoredMax;
-  request.background = true;
+  net::ReadChunkRequest request{.id = chunk, .length = kChunkStoredMax, .background = true};
   return get(node, request, timeout);
 }
 
@@ -110,11 +94,8 @@ Task<Result<HeldBytes>> RemoteHolders::get(NodeId node, net::ReadChunkRequest re
 }
 
 Task<Status> RemoteHolders::erase(NodeId node, ChunkId chunk, CopyNumber up_to, Duration timeout) {
-  net::EraseChunkRequest request;
-  request.id = chunk;
-  request.up_to = up_to;
-  auto reply = co_await call<net::EraseChunk>(node, request, net::CallOptions(timeout));
-  if (!reply.ok()) co_return reply.error();
+  net::EraseChunkRequest request{.id = chunk, .up_to = up_to};
+  CO_RETURN_IF_ERROR(co_await call<net::EraseChunk>(node, request, net::CallOptions(timeout)));
   co_return Status();
 }
 

@@ -89,8 +89,7 @@ Task<Result<std::vector<Result<Inode>>>> RemoteMetadataClient::apply_batch(std::
                                                                            Duration timeout) {
   const std::size_t count = changes.size();
   const bool repeatable = std::ranges::all_of(changes, is_repeatable);
-  net::ChangeFilesRequest request;
-  request.changes = std::move(changes);
+  net::ChangeFilesRequest request{.changes = std::move(changes)};
   auto response = co_await call<net::ChangeFiles>(std::move(request), repeatable, timeout);
   if (!response.ok() && count == 1) co_return std::vector<Result<Inode>>(1, response.error());
   if (!response.ok()) co_return response.error();
@@ -133,16 +132,12 @@ Task<Result<Inode>> RemoteMetadataClient::store_small(std::string path, ByteVect
 }
 
 Task<Result<net::LocateFileResponse>> RemoteMetadataClient::locate(std::string path, Duration timeout) {
-  net::LocateFileRequest request;
-  request.path = std::move(path);
-  return call<net::LocateFile>(std::move(request), true, timeout);
+  return call<net::LocateFile>({.path = std::move(path)}, true, timeout);
 }
 
 Task<Result<OpenedUpload>> RemoteMetadataClient::open_upload(std::string path, std::uint8_t replicas,
                                                              Duration timeout) {
-  net::OpenUploadRequest request;
-  request.path = std::move(path);
-  request.replicas = replicas;
+  net::OpenUploadRequest request{.path = std::move(path), .replicas = replicas};
   // If the request is executed twice, the garbage collector aborts the unused upload.
   CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await call<net::OpenUpload>(std::move(request), true, timeout));
   CO_RETURN_IF_ERROR(validate(opened.policy));
@@ -150,16 +145,11 @@ Task<Result<OpenedUpload>> RemoteMetadataClient::open_upload(std::string path, s
 }
 
 Task<Status> RemoteMetadataClient::renew_upload(UploadKey upload, Duration timeout) {
-  net::UploadRequest request;
-  request.upload = upload;
-  return without_response(call<net::RenewUpload>(std::move(request), true, timeout));
+  return without_response(call<net::RenewUpload>({.upload = upload}, true, timeout));
 }
 
 Task<Status> RemoteMetadataClient::add_copies(UploadKey upload, std::vector<StoredCopies> copies, Duration timeout) {
-  net::AddCopiesRequest request;
-  request.upload = upload;
-  request.copies = std::move(copies);
-  return without_response(call<net::AddCopies>(std::move(request), true, timeout));
+  return without_response(call<net::AddCopies>({.upload = upload, .copies = std::move(copies)}, true, timeout));
 }
 
 Task<Result<Inode>> RemoteMetadataClient::commit(std::string path, CommitRequest request, Change change) {
@@ -173,9 +163,7 @@ Task<Result<Inode>> RemoteMetadataClient::edit(std::string path, EditRequest req
 }
 
 Task<Status> RemoteMetadataClient::abort_upload(UploadKey upload, Duration timeout) {
-  net::UploadRequest request;
-  request.upload = upload;
-  return without_response(call<net::AbortUpload>(std::move(request), true, timeout));
+  return without_response(call<net::AbortUpload>({.upload = upload}, true, timeout));
 }
 
 std::vector<net::ChunkToken> RemoteMetadataClient::tokens_for(const std::vector<ChunkId>& chunks) {
@@ -190,18 +178,13 @@ std::vector<net::ChunkToken> RemoteMetadataClient::tokens_for(const std::vector<
 }
 
 Task<Status> RemoteMetadataClient::refer(UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) {
-  net::ReferToChunksRequest request;
-  request.upload = upload;
-  request.tokens = tokens_for(chunks);
-  request.chunks = chunks;
+  net::ReferToChunksRequest request{.upload = upload, .chunks = chunks, .tokens = tokens_for(chunks)};
   return without_response(call<net::ReferToChunks>(std::move(request), true, timeout));
 }
 
 Task<Result<std::vector<std::optional<ChunkRecord>>>> RemoteMetadataClient::find_chunks(std::vector<ChunkId> chunks,
                                                                                         Duration timeout) {
-  net::FindChunksRequest request;
-  request.tokens = tokens_for(chunks);
-  request.chunks = chunks;
+  net::FindChunksRequest request{.chunks = chunks, .tokens = tokens_for(chunks)};
   std::optional<net::Target> member;
   auto reply = co_await call<net::FindChunks>(std::move(request), true, timeout, &member);
   if (reply.is(Code::expired))

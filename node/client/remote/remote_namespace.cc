@@ -30,10 +30,7 @@ Change RemoteNamespace::change(Duration timeout) {
 }
 
 Task<Result<Inode>> RemoteNamespace::stat(std::string path, bool follow, Duration timeout) {
-  net::LookUpFileRequest request;
-  request.path = std::move(path);
-  request.follow = follow;
-  request.handle = false;
+  net::LookUpFileRequest request{.path = std::move(path), .follow = follow, .handle = false};
   CO_ASSIGN_OR_RETURN(auto response, co_await files_.call<net::LookUpFile>(std::move(request), true, timeout));
   co_return std::move(response.inode);
 }

@@ -8,18 +8,12 @@ namespace vnetfs::node {
 Task<Result<net::SetQuotaResponse>> set_quota(RemoteMetadataClient& files, std::string path,
                                               std::optional<std::uint64_t> bytes, std::optional<std::uint64_t> names,
                                               Duration timeout) {
-  net::SetQuotaRequest request;
-  request.path = std::move(path);
-  request.bytes_max = bytes;
-  request.files_max = names;
-  return files.call<net::SetQuota>(std::move(request), true, timeout);
+  return files.call<net::SetQuota>({.path = std::move(path), .bytes_max = bytes, .files_max = names}, true, timeout);
 }
 
 Task<Result<std::vector<net::QuotaReport>>> get_quotas(RemoteMetadataClient& files, std::string path, bool recent,
                                                        Duration timeout) {
-  net::GetQuotasRequest request;
-  request.path = std::move(path);
-  request.recent = recent;
+  net::GetQuotasRequest request{.path = std::move(path), .recent = recent};
   CO_ASSIGN_OR_RETURN(auto response, co_await files.call<net::GetQuotas>(std::move(request), true, timeout));
   co_return std::move(response.quotas);
 }

@@ -17,27 +17,18 @@ bool is_trashed_directory(const net::TrashItem& item) {
 }
 
 // For a directory of which the trash has no record.
-Attributes plain_directory() {
-  Attributes attributes;
-  attributes.mode = 0755;
-  return attributes;
-}
+Attributes plain_directory() { return Attributes{.mode = 0755}; }
 
 Result<RemoteTrash::Policy> retention_in(Result<net::RetentionResponse> response) {
   if (!response.ok()) return std::move(response).error();
-  RemoteTrash::Policy policy;
-  policy.own = response->policy;
-  policy.trash_s = response->trash_s;
-  return policy;
+  return RemoteTrash::Policy{.own = response->policy, .trash_s = response->trash_s};
 }
 
 }  // namespace
 
 Task<Result<std::vector<net::TrashItem>>> RemoteTrash::list(std::string path, TrashFilter filter) {
   std::vector<net::TrashItem> items;
-  net::ListTrashRequest request;
-  request.path = std::move(path);
-  request.below = filter.below;
+  net::ListTrashRequest request{.path = std::move(path), .below = filter.below};
   while (true) {
     CO_ASSIGN_OR_RETURN(net::ListTrashResponse page, co_await files_.call<net::ListTrash>(request, true, timeout_));
     for (net::TrashItem& item : page.items) {
@@ -125,8 +116,7 @@ Task<Result<RestoredTree>> RemoteTrash::restore(std::string path, TrashFilter fi
   CO_ASSIGN_OR_RETURN(std::vector<net::TrashItem> items, co_await list(std::move(path), filter));
   const auto earlier = std::ranges::unique(items, {}, &net::TrashItem::path);
   items.erase(earlier.begin(), earlier.end());
-  RestoredTree tree;
-  tree.found = items.size();
+  RestoredTree tree{.found = items.size()};
   if (items.empty()) co_return tree;
   if (to.empty()) CO_RETURN_IF_ERROR(co_await restore_parents(target));
   // Directories come before what is in them.
@@ -141,8 +131,7 @@ Task<Result<RestoredTree>> RemoteTrash::restore(std::string path, TrashFilter fi
 
 Task<Result<std::uint64_t>> RemoteTrash::empty(std::string path) {
   std::uint64_t purged = 0;
-  net::EmptyTrashRequest request;
-  request.path = std::move(path);
+  net::EmptyTrashRequest request{.path = std::move(path)};
   while (true) {
     CO_ASSIGN_OR_RETURN(net::EmptyTrashResponse step, co_await files_.call<net::EmptyTrash>(request, true, timeout_));
     purged += step.purged;
@@ -158,18 +147,13 @@ Task<Result<net::TrashTotals>> RemoteTrash::totals() {
 }
 
 Task<Result<RemoteTrash::Policy>> RemoteTrash::policy(std::string path) {
-  net::GetRetentionRequest request;
-  request.path = std::move(path);
+  net::GetRetentionRequest request{.path = std::move(path)};
   co_return retention_in(co_await files_.call<net::GetRetention>(std::move(request), true, timeout_));
 }
 
 Task<Result<RemoteTrash::Policy>> RemoteTrash::set_policy(std::string path, RetentionPolicy policy, bool trash,
                                                           bool snapshots) {
-  net::SetRetentionRequest request;
-  request.path = std::move(path);
-  request.policy = policy;
-  request.trash = trash;
-  request.snapshots = snapshots;
+  net::SetRetentionRequest request{.path = std::move(path), .policy = policy, .trash = trash, .snapshots = snapshots};
   // The node waits until all others apply the policy.
   const Duration timeout = timeout_ + seconds(3);
   co_return retention_in(co_await files_.call<net::SetRetention>(std::move(request), true, timeout));

@@ -45,9 +45,7 @@ struct Session::Search {
 };
 
 net::LocalEndpoint Session::local_end(const SessionOptions& options) {
-  net::LocalEndpoint local;
-  local.transport = options.transport;
-  return local;
+  return net::LocalEndpoint{.transport = options.transport};
 }
 
 Session::Session(Env& env, SessionOptions options)
@@ -333,10 +331,7 @@ dht::Ring ring_of(const net::ListMembersResponse& members) {
   for (const net::Member& member : members.members) {
     bool lost = std::ranges::find(members.lost, member.id) != members.lost.end();
     if (member.state != net::MembershipState::active || lost) continue;
-    dht::RingNode& node = nodes.emplace_back();
-    node.id = member.id;
-    node.weight = member.capacity;
-    node.zone = member.zone;
+    nodes.push_back({.id = member.id, .weight = member.capacity, .zone = member.zone});
   }
   return dht::Ring(std::move(nodes));
 }

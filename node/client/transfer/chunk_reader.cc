@@ -25,11 +25,8 @@ constexpr unsigned kBusyReadsMax = 4;
 
 // Copies of a chunk may differ in form when they were stored with different files.
 chunker::StoredForm form_of(const HeldBytes& held) {
-  chunker::StoredForm form;
-  form.size = held.length;
-  form.compressed = (held.form & kFormCompressed) != 0;
-  form.sealed = (held.form & kFormSealed) != 0;
-  return form;
+  return chunker::StoredForm{
+      .size = held.length, .compressed = (held.form & kFormCompressed) != 0, .sealed = (held.form & kFormSealed) != 0};
 }
 
 }  // namespace
@@ -136,8 +133,7 @@ class ChunkReader::FreshNodes final : public chunker::NodeSource {
  public:
   explicit FreshNodes(ChunkReader& reader) : reader_(reader) {}
   Task<Result<ByteVector>> load(ChunkId node) override {
-    Wanted wanted;
-    wanted.chunk = node;
+    Wanted wanted{.chunk = node};
     auto held = co_await reader_.get_from_holders(std::move(wanted));
     if (held.is(Code::expired)) {
       reader_.holders_.tokens()->remove(node);
@@ -243,12 +239,11 @@ Task<Result<Buffer>> ChunkReader::read(chunker::Extent extent, std::uint64_t fil
     auto bytes = co_await read_chunk(extent, file_offset, from, count);
     if (!may_ask || !bytes.is(Code::permission_denied)) co_return bytes;
   }
-  Wanted part;
-  part.chunk = FileLayout::id_of(file_.layout);
-  part.part_of = extent.chunk;
-  part.offset = file_offset + from;
-  part.length = count;
-  part.whole = false;
+  Wanted part{.chunk = FileLayout::id_of(file_.layout),
+              .offset = file_offset + from,
+              .length = count,
+              .whole = false,
+              .part_of = extent.chunk};
   CO_ASSIGN_OR_RETURN(HeldBytes held, co_await get(std::move(part)));
   co_return std::move(held.bytes);
 }
@@ -257,12 +252,11 @@ Task<Result<Buffer>> ChunkReader::read_chunk(chunker::Extent extent, std::uint64
                                              std::uint64_t count) {
   if (!extent.compressed && !extent.sealed) {
     // Uncompressed, unencrypted bytes follow the chunk's header directly.
-    Wanted part;
-    part.chunk = extent.chunk;
-    part.offset = chunker::kHeaderSize + extent.chunk_offset + from;
-    part.length = count;
-    part.whole = false;
-    part.file_offset = file_offset + from;
+    Wanted part{.chunk = extent.chunk,
+                .offset = chunker::kHeaderSize + extent.chunk_offset + from,
+                .length = count,
+                .whole = false,
+                .file_offset = file_offset + from};
     auto range = co_await get(std::move(part));
     // This copy may be compressed, if it was stored with another file. Then it may end before the range, too.
     if (!range.ok() && !range.is(Code::invalid_argument)) co_return range.error();
@@ -293,13 +287,10 @@ Task<Result<Buffer>> ChunkReader::read_plain(chunker::Extent extent, std::uint64
 }
 
 Task<Result<Buffer>> ChunkReader::fetch_plain(chunker::Extent extent, std::uint64_t file_offset) {
-  Wanted all;
-  all.chunk = extent.chunk;
-  all.file_offset = file_offset;
+  Wanted all{.chunk = extent.chunk, .file_offset = file_offset};
   CO_ASSIGN_OR_RETURN(HeldBytes held, co_await get(std::move(all)));
   CO_ASSIGN_OR_RETURN(const chunker::ChunkHeader header, chunker::decode_header(held.bytes));
-  chunker::FileExtent placed;
-  placed.extent = extent;
+  chunker::FileExtent placed{.extent = extent};
   placed.extent.chunk_offset = 0;
   placed.extent.length = header.plain_size;
   if (!extent.sealed) {
@@ -326,8 +317,7 @@ Result<ByteVector> ChunkReader::node_in(const Result<HeldBytes>& held, const Chu
 }
 
 Task<Result<ByteVector>> ChunkReader::load(ChunkId node) {
-  Wanted wanted;
-  wanted.chunk = node;
+  Wanted wanted{.chunk = node};
   auto held = co_await get(std::move(wanted));
   co_return node_in(held, node);
 }

@@ -54,8 +54,7 @@ Task<Result<ByteVector>> FileExtents::read_block(IndexBlock block) {
 
 Task<Status> FileExtents::load_index() {
   if (!log_) {
-    WriteLog none;
-    none.base = manifest_.size;
+    WriteLog none{.base = manifest_.size};
     index_.emplace(none, manifest_.size);
     co_return Status();
   }
@@ -90,8 +89,7 @@ Task<Result<std::vector<FilePart>>> FileExtents::find(std::uint64_t begin, std::
       CO_ASSIGN_OR_RETURN(chunker::ExtentLookup found, co_await manifest.find(begin, range.length, max - parts.size()));
       placed = std::move(found.extents);
     }
-    chunker::FileExtent stored;
-    stored.extent = chunker::Extent::hole(range.length);
+    chunker::FileExtent stored{.extent = chunker::Extent::hole(range.length)};
     if (range.stored) stored = *extent_from(range.logged ? logged_ : placed, *range.stored);
     parts.push_back(part_in(stored, range));
     begin += parts.back().length;

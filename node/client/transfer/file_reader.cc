@@ -54,10 +54,7 @@ Task<Result<Buffer>> FileReader::unpacked(chunker::FileExtent placed) {
     if (known == unpacked_.end()) break;
     std::shared_ptr<Unpacked> kept = *known;
     unpacked_.splice(unpacked_.begin(), unpacked_, known);
-    while (!kept->bytes) {
-      bool woken = co_await kept->loaded.wait();
-      if (!woken) co_return Code::cancelled;
-    }
+    while (!kept->bytes) CO_RETURN_IF_ERROR(co_await kept->loaded.notified());
     // The call that read it was cancelled: this one was not.
     if (!kept->bytes->is(Code::cancelled)) co_return *kept->bytes;
   }

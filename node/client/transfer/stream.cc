@@ -12,8 +12,7 @@ static_assert(kFirstRead <= kInlineMax);
 }  // namespace
 
 Task<Result<Piece>> MemorySource::read(MutableBytes into) {
-  Piece piece;
-  piece.bytes = std::min(into.size(), rest_.size());
+  Piece piece{.bytes = std::min(into.size(), rest_.size())};
   std::copy_n(rest_.begin(), piece.bytes, into.begin());
   rest_ = rest_.subspan(piece.bytes);
   co_return piece;

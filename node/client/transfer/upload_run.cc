@@ -110,12 +110,11 @@ Task<void> UploadRun::record_batch(std::unique_ptr<Batch> batch) {
     for (std::size_t i = at; i < std::min(at + kCopiesPerRequest, batch->pending_chunks.size()); ++i) {
       PendingChunk& pending = *batch->pending_chunks[i];
       CHECK_MSG(pending.durable.size() >= copies_min, "only chunks with enough durable copies are recorded");
-      StoredCopies stored;
-      stored.chunk = pending.chunk;
-      stored.stored_size = pending.durable.front().length;
-      stored.form = pending.durable.front().form;
-      stored.replicas = upload_.policy.replicas;
-      stored.receipts = std::move(pending.durable);
+      StoredCopies stored{.chunk = pending.chunk,
+                          .stored_size = pending.durable.front().length,
+                          .form = pending.durable.front().form,
+                          .replicas = upload_.policy.replicas,
+                          .receipts = std::move(pending.durable)};
       copies.push_back(std::move(stored));
     }
     recorded = co_await files_.add_copies(upload_.upload, std::move(copies), options_.record_timeout);
@@ -128,10 +127,7 @@ Task<void> UploadRun::record_batch(std::unique_ptr<Batch> batch) {
 
 Task<Status> UploadRun::finish() {
   CO_RETURN_IF_ERROR(close_batch());
-  while (!closed_batches_.empty()) {
-    bool woken = co_await changed_.wait();
-    if (!woken) co_return Code::cancelled;
-  }
+  while (!closed_batches_.empty()) CO_RETURN_IF_ERROR(co_await changed_.notified());
   co_return status_;
 }
 
