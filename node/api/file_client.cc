@@ -1,6 +1,5 @@
 // File.
 #include <algorithm>
-#include <cstring>
 
 #include "node/api/session_link.h"
 #include "node/model/protocol/session_messages.h"

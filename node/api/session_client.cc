@@ -58,11 +58,10 @@ Result<FileInfo> Session::stat(std::string path) {
 }
 
 Result<File> Session::open(std::string path, OpenOptions options) {
-  node::ProgramSession::Opening how;
-  how.create = options.create || options.if_absent;
-  how.exclusive = options.if_absent;
-  how.truncate = options.truncate;
-  how.made = {.mode = options.mode, .uid = options.uid, .gid = options.gid};
+  node::ProgramSession::Opening how{.create = options.create || options.if_absent,
+                                    .exclusive = options.if_absent,
+                                    .truncate = options.truncate,
+                                    .made = {.mode = options.mode, .uid = options.uid, .gid = options.gid}};
   auto number = link_->call<std::uint64_t>([&](node::ProgramSession& session) { return session.open(path, how); });
   if (!number) return number.error();
   return File(link_, *number);

@@ -1,5 +1,4 @@
 // Storing buffered entries: one request at a time for each directory, after the directory itself is stored.
-#include <algorithm>
 
 #include "base/decrease.h"
 #include "base/log.h"

@@ -78,9 +78,8 @@ Task<void> LeaderRoutes::find_leader(Id directory, std::string handle) {
   routes_[directory].leader = leader.get();
   if (leader->reached) co_return;
   // No program must wait to find out that this client cannot reach the member.
-  net::Target target = session_.target(id);
-  const net::CallOptions options(timeout_);
-  auto reply = co_await session_.peers().call<net::IdentifyFile>(std::move(target), std::move(request), options);
+  auto reply =
+      co_await session_.peers().call<net::IdentifyFile>(session_.target(id), request, net::CallOptions(timeout_));
   leader->reached = reply.ok();
 }
 

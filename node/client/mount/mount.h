@@ -1,7 +1,6 @@
 // A mounted file system: the operations that the kernel asks for. tools/mount/ connects it to FUSE.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>

@@ -209,9 +209,7 @@ std::shared_ptr<ReadAhead> OpenFiles::make_reader(const OpenFile& file) {
   OpenedFile opened{.inode = file.inode, .path = file.handle};
   if (file.inode.patched) opened.content = file.content;
   auto reader = std::make_shared<FileReader>(env_, client_.files(), holders_, std::move(opened));
-  ReadAhead::Fetch fetch = [reader](std::uint64_t offset, std::uint64_t length) {
-    return reader->read(offset, length);
-  };
+  auto fetch = [reader](std::uint64_t offset, std::uint64_t length) { return reader->read(offset, length); };
   return std::make_shared<ReadAhead>(env_, group_, file.inode.size, std::move(fetch));
 }
 

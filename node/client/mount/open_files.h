@@ -6,7 +6,6 @@
 
 #include <list>
 #include <memory>
-#include <set>
 
 #include "base/task_group.h"
 #include "node/client/mount/buffered_entries.h"

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <optional>
+
 #include "base/random.h"
 #include "node/model/schema/inode.h"
 
@@ -40,16 +41,43 @@ class WriteBackState {
   void end() { enter(Phase::storing, Phase::idle); }
 
   // Of all changes so far.
-  void make_batch(Random& random);
+  void make_batch(Random& random) {
+    CHECK(phase_ == Phase::storing && !batch_);
+    batch_ = Batch{{}, changes_, false};
+    random.fill(batch_->operation);
+  }
+
   // The batch may have taken effect.
-  void doubt();
-  void succeed();
-  void fail(Error error);
-  void discard();
+  void doubt() {
+    CHECK(phase_ == Phase::storing && batch_);
+    batch_->is_retry = true;
+  }
+
+  void succeed() {
+    CHECK(phase_ == Phase::storing && batch_ && stored_ <= batch_->last_change);
+    stored_ = batch_->last_change;
+    batch_.reset();
+    failing_ = false;
+  }
+
+  void fail(Error error) {
+    doubt();
+    failing_ = true;
+    ++failures_;
+    failure_ = std::move(error);
+  }
+
+  void discard() {
+    stored_ = changes_;
+    batch_.reset();
+  }
 
  private:
   enum class Phase : std::uint8_t { idle, storing, paused };
-  void enter(Phase from, Phase to);
+  void enter(Phase from, Phase to) {
+    CHECK(phase_ == from);
+    phase_ = to;
+  }
 
   Phase phase_ = Phase::idle;
   std::optional<Batch> batch_;

@@ -66,16 +66,14 @@ void WriteBuffer::write(std::uint64_t offset, ByteView bytes) {
     }
   }
   clear(offset, bytes.size());
-  Piece piece{.bytes = to_vector(bytes)};
   bytes_ += bytes.size();
-  pieces_.emplace(offset, std::move(piece));
+  pieces_.emplace(offset, Piece{.bytes = to_vector(bytes)});
 }
 
 void WriteBuffer::punch(std::uint64_t offset, std::uint64_t length) {
   if (length == 0) return;
   clear(offset, length);
-  Piece piece{.hole = length};
-  pieces_.emplace(offset, std::move(piece));
+  pieces_.emplace(offset, Piece{.hole = length});
 }
 
 void WriteBuffer::resize(std::uint64_t size) {

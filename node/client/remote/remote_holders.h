@@ -1,8 +1,6 @@
 // Access to chunk holders over the network.
 #pragma once
 
-#include <functional>
-
 #include "dht/ring/ring.h"
 #include "net/peers.h"
 #include "node/model/protocol/chunk_holders.h"

@@ -1,8 +1,6 @@
 // Metadata operations over the network.
 #pragma once
 
-#include <functional>
-
 #include "base/env.h"
 #include "net/peers.h"
 #include "node/model/protocol/change_messages.h"

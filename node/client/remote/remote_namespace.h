@@ -3,7 +3,6 @@
 #pragma once
 
 #include <string>
-#include <vector>
 
 #include "node/client/remote/remote_metadata_client.h"
 

@@ -44,14 +44,11 @@ struct Session::Search {
   Event changed;
 };
 
-net::LocalEndpoint Session::local_end(const SessionOptions& options) {
-  return net::LocalEndpoint{.transport = options.transport};
-}
-
 Session::Session(Env& env, SessionOptions options)
     : env_(env),
       options_(std::move(options)),
-      handshaker_(env.random(), local_end(options_), credentials_, options_.key.present()),
+      handshaker_(env.random(), net::LocalEndpoint{.transport = options_.transport}, credentials_,
+                  options_.key.present()),
       net_context_(env, dispatcher_),
       peers_(net_context_, handshaker_),
       refresh_early_(env),

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <map>
-#include <memory>
 #include <vector>
 
 #include "base/decrease.h"
@@ -70,7 +69,6 @@ class Session final : public NodeSelector, public ClusterView {
  private:
   struct Search;
   Task<Status> send(const net::Exchange& exchange, Duration timeout);
-  static net::LocalEndpoint local_end(const SessionOptions& options);
   // Asks these nodes for the list of members, one after another without waiting long for any of them. The first one
   // that responds becomes the gateway. Otherwise returns the error of the last one.
   Task<Status> search(std::vector<net::Target> nodes, Duration timeout);

@@ -52,11 +52,11 @@ Task<Result<Buffer>> FileReader::unpacked(chunker::FileExtent placed) {
   while (true) {
     auto known = std::find_if(unpacked_.begin(), unpacked_.end(), same);
     if (known == unpacked_.end()) break;
-    std::shared_ptr<Unpacked> kept = *known;
+    std::shared_ptr<Unpacked> cached = *known;
     unpacked_.splice(unpacked_.begin(), unpacked_, known);
-    while (!kept->bytes) CO_RETURN_IF_ERROR(co_await kept->loaded.notified());
+    while (!cached->bytes) CO_RETURN_IF_ERROR(co_await cached->loaded.notified());
     // The call that read it was cancelled: this one was not.
-    if (!kept->bytes->is(Code::cancelled)) co_return *kept->bytes;
+    if (!cached->bytes->is(Code::cancelled)) co_return *cached->bytes;
   }
   auto fresh = std::make_shared<Unpacked>(env_.loop());
   fresh->placed = placed;
