@@ -204,10 +204,12 @@ Task<void> ChunkSender::sync_round(std::vector<std::unique_ptr<PendingChunk>>& p
 Task<Status> ChunkSender::make_durable(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks) {
   for (unsigned round = 0; round < kSyncRounds; ++round) {
     co_await sync_round(pending_chunks);
+    // The loss of a zone must neither fail the store, nor delay it for each chunk of the batch.
+    const Instant spread_until = env_.now() + 2 * options_.slow_after;
     bool lacking = false;
     for (auto& pending : pending_chunks) {
-      // Only once for a second zone, whose loss must not fail the store.
-      const bool lost_zone = round == 0 && !pending->staged_in_one_zone && only_zone(*pending);
+      const bool lost_zone =
+          round == 0 && env_.now() < spread_until && !pending->staged_in_one_zone && only_zone(*pending);
       if (pending->durable.size() >= options_.copies_min && !lost_zone) continue;
       lacking = true;
       CO_RETURN_IF_ERROR(co_await stage(*pending));
