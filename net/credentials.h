@@ -8,15 +8,10 @@
 #include "base/id.h"
 #include "base/task.h"
 #include "net/handshaker.h"
+#include "net/messages/members.h"
 #include "net/messages/secret.h"
 
 namespace vnetfs::net {
-
-// The secret shared by all members. `epoch` is increased with each replacement.
-struct ClusterKey {
-  std::uint32_t epoch = 0;
-  Secret secret;
-};
 
 struct AccessKey {
   Secret secret;

@@ -1,34 +1,121 @@
 #include "dht/cluster/decision_store.h"
 
 #include <algorithm>
+#include <map>
 
 #include "base/hash.h"
-#include "dht/cluster/decision_records.h"
 #include "net/hello.h"
 
 namespace vnetfs::dht {
 
 namespace {
 
-using namespace decision_records;
-
 // Concurrent changes are rare, and in each round one of them succeeds.
 constexpr int kDecideTries = 50;
+constexpr std::size_t kDecisionsRestoredAtOnce = 1000;
 
 // Member directories reject longer names, so such a decision must not be recorded.
 Error zone_too_long() { return Error(Code::invalid_argument, "the zone name is too long"); }
 
+constexpr std::uint8_t kDecisionFormat = 1;
+
+// Record names: one letter, for members followed by the id.
+ByteVector latest_name() { return ByteVector{'l'}; }
+ByteVector settings_name() { return ByteVector{'s'}; }
+ByteVector keys_name() { return ByteVector{'k'}; }
+ByteVector member_name(const NodeId& id) {
+  ByteVector name(1 + id.bytes.size(), 'm');
+  std::copy(id.bytes.begin(), id.bytes.end(), name.begin() + 1);
+  return name;
+}
+
+Key decision_key(ByteVector name) { return Key{DecisionStore::partition_key(), std::move(name)}; }
+
+template <class T>
+Result<T> decode_decision(ByteView bytes) {
+  Decoder decoder(bytes);
+  std::uint8_t format = 0;
+  T value{};
+  decoder(format);
+  if (format != kDecisionFormat)
+    return Error(Code::unsupported_version, "membership decision with unknown format " + std::to_string(format));
+  decoder.get(value);
+  if (!decoder.finished()) return Error(Code::damaged, "damaged membership decision");
+  return value;
+}
+
+void expect_version(Batch& batch, ByteVector name, Version version) {
+  batch.conditions.push_back({.key = decision_key(std::move(name)), .version = version});
+}
+
+// Every value begins with its format version.
+template <class T>
+void put_decision(Batch& batch, ByteVector name, const T& value) {
+  ByteVector bytes;
+  Encoder encoder(bytes);
+  encoder(kDecisionFormat, value);
+  batch.writes.push_back({.key = decision_key(std::move(name)), .value = std::move(bytes)});
+}
+
+// Returns false if a condition has failed. Every decision also changes the record `latest`, so that a single read
+// detects new decisions.
+Task<Result<bool>> commit_decision(Records& records, Batch batch, Duration timeout) {
+  batch.writes.push_back({.key = decision_key(latest_name()), .value = ByteVector(1, kDecisionFormat)});
+  CO_ASSIGN_OR_RETURN(Commit commit, co_await records.commit(std::move(batch), timeout));
+  co_return commit.done;
+}
+
+// For retry loops: if the outcome is unknown, the next round reads it.
+Task<Result<bool>> try_decision(Records& records, Batch batch, Duration timeout) {
+  auto done = co_await commit_decision(records, std::move(batch), timeout);
+  if (done.is(Code::outcome_unknown)) co_return false;
+  co_return done;
+}
+
+struct Secrets {
+  std::vector<net::ClusterKey> keys;  // newest first
+  std::uint32_t wanted = 0;           // epoch that the newest key should have
+
+  bool due() const { return !keys.empty() && wanted > keys.front().epoch; }
+  VORTEX_FIELDS(keys, wanted)
+};
+
+Batch missing_decisions(const KnownDecisions& known, const ClusterDecisions& stored) {
+  std::map<NodeId, std::uint64_t> versions;
+  for (const auto& [id, decision] : stored.members) versions[id] = decision.decision_version;
+  Batch batch;
+  bool evictions = false;
+  for (const Member& member : known.members) {
+    if (member.decision_version <= versions[member.id] || batch.writes.size() == kDecisionsRestoredAtOnce) continue;
+    put_decision(batch, member_name(member.id), decision_of(member));
+    evictions = evictions || member.state == MembershipState::evicted;
+  }
+  if (!stored.settings || stored.settings->version < known.settings.version)
+    put_decision(batch, settings_name(), known.settings);
+  const bool newer_keys = stored.keys.empty() || stored.keys.front().epoch < known.keys.front().epoch;
+  if (newer_keys || evictions) {
+    Secrets secrets{.keys = newer_keys ? known.keys : stored.keys};
+    // The request for a new secret may have been lost with the eviction.
+    if (evictions) secrets.wanted = secrets.keys.front().epoch + 1;
+    put_decision(batch, keys_name(), secrets);
+  }
+
+  expect_version(batch, latest_name(), stored.as_of);
+
+  return batch;
+}
+
 }  // namespace
 
-struct DecisionStore::Keys : Secrets {};
-
 MembershipDecision decision_of(const Member& member) {
-  MembershipDecision decision;
-  decision.decision_version = member.decision_version;
-  decision.state = member.state;
-  decision.capacity = member.capacity;
-  decision.zone = member.zone;
-  return decision;
+  return {member.decision_version, member.state, member.capacity, member.zone};
+}
+
+void set_decision(Member& member, const MembershipDecision& decision) {
+  member.decision_version = decision.decision_version;
+  member.state = decision.state;
+  member.capacity = decision.capacity;
+  member.zone = decision.zone;
 }
 
 Id DecisionStore::partition_key() { return sha256(as_bytes("vortex decisions")); }
@@ -39,10 +126,10 @@ bool DecisionStore::is_secret(const Key& key) {
 
 template <class T>
 Task<Result<std::pair<Version, std::optional<T>>>> DecisionStore::read(ByteVector name, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(std::optional<Record> found, co_await records_.get(key_of(std::move(name)), timeout));
+  CO_ASSIGN_OR_RETURN(std::optional<Record> found, co_await records_.get(decision_key(std::move(name)), timeout));
   std::pair<Version, std::optional<T>> result(0, std::nullopt);
   if (!found) co_return result;
-  CO_ASSIGN_OR_RETURN(result.second, unsealed<T>(found->value));
+  CO_ASSIGN_OR_RETURN(result.second, decode_decision<T>(found->value));
   result.first = found->version;
   co_return result;
 }
@@ -51,12 +138,11 @@ Task<Status> DecisionStore::initialize(NodeId maker, MembershipDecision about, n
                                        std::vector<net::ClusterKey> keys, Duration timeout) {
   Batch batch;
   expect_version(batch, settings_name(), 0);
-  put(batch, member_name(maker), about);
-  put(batch, settings_name(), settings);
-  put(batch, keys_name(), secrets_of(keys));
-  note_change(batch);
-  CO_ASSIGN_OR_RETURN(Commit commit, co_await records_.commit(std::move(batch), timeout));
-  (void)commit;  // a failed condition means that the records exist already
+  put_decision(batch, member_name(maker), about);
+  put_decision(batch, settings_name(), settings);
+  put_decision(batch, keys_name(), Secrets{.keys = std::move(keys)});
+  // A failed condition means that the records exist already.
+  CO_RETURN_IF_ERROR(co_await commit_decision(records_, std::move(batch), timeout));
   co_return Status();
 }
 
@@ -74,14 +160,11 @@ Task<Result<MembershipDecision>> DecisionStore::decide(NodeId id, Change change,
     Batch batch;
     if (as_of) expect_version(batch, latest_name(), *as_of);
     expect_version(batch, member_name(id), known.first);
-    put(batch, member_name(id), *decision);
+    put_decision(batch, member_name(id), *decision);
     if (decision->state == MembershipState::evicted && !was_out)
       CO_RETURN_IF_ERROR(co_await add_secret_request(batch, deadline - env_.now()));
-    note_change(batch);
-    auto commit = co_await records_.commit(std::move(batch), deadline - env_.now());
-    if (commit.ok() && commit->done) co_return *decision;
-    // If the outcome is unknown, the next round reads it.
-    if (!commit.ok() && !commit.is(Code::outcome_unknown)) co_return std::move(commit).error();
+    CO_ASSIGN_OR_RETURN(bool done, co_await try_decision(records_, std::move(batch), deadline - env_.now()));
+    if (done) co_return *decision;
   }
   if (env_.now() >= deadline) co_return Code::timed_out;
   co_return Error(Code::busy, "too many concurrent changes of this member");
@@ -144,23 +227,21 @@ Task<Result<net::ClusterSettings>> DecisionStore::change_settings(Topology topol
     settings.heartbeat_ms = heartbeat_ms;
     Batch batch;
     expect_version(batch, settings_name(), known.first);
-    put(batch, settings_name(), settings);
-    note_change(batch);
-    auto commit = co_await records_.commit(std::move(batch), deadline - env_.now());
-    if (commit.ok() && commit->done) co_return settings;
-    if (!commit.ok() && !commit.is(Code::outcome_unknown)) co_return std::move(commit).error();
+    put_decision(batch, settings_name(), settings);
+    CO_ASSIGN_OR_RETURN(bool done, co_await try_decision(records_, std::move(batch), deadline - env_.now()));
+    if (done) co_return settings;
   }
   if (env_.now() >= deadline) co_return Code::timed_out;
   co_return Error(Code::busy, "too many concurrent changes of the settings");
 }
 
 Task<Status> DecisionStore::add_secret_request(Batch& batch, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(auto keys, co_await read<Keys>(keys_name(), timeout));
+  CO_ASSIGN_OR_RETURN(auto keys, co_await read<Secrets>(keys_name(), timeout));
   if (!keys.second || keys.second->keys.empty())
     co_return Error(Code::damaged, "the record of the cluster secret is missing");
   keys.second->wanted = keys.second->keys.front().epoch + 1;
   expect_version(batch, keys_name(), keys.first);
-  put(batch, keys_name(), *keys.second);
+  put_decision(batch, keys_name(), *keys.second);
   co_return Status();
 }
 
@@ -169,35 +250,32 @@ Task<Status> DecisionStore::request_secret(Duration timeout) {
   for (int i = 0; i < kDecideTries && env_.now() < deadline; ++i) {
     Batch batch;
     CO_RETURN_IF_ERROR(co_await add_secret_request(batch, deadline - env_.now()));
-    note_change(batch);
-    auto commit = co_await records_.commit(std::move(batch), deadline - env_.now());
-    if (commit.ok() && commit->done) co_return Status();
-    if (!commit.ok() && !commit.is(Code::outcome_unknown)) co_return std::move(commit).error();
+    CO_ASSIGN_OR_RETURN(bool done, co_await try_decision(records_, std::move(batch), deadline - env_.now()));
+    if (done) co_return Status();
   }
   co_return Error(Code::busy, "too many concurrent changes of the cluster secret");
 }
 
 Task<Status> DecisionStore::replace_secret(Version keys_version, Duration timeout) {
   Instant deadline = env_.now() + timeout;
-  CO_ASSIGN_OR_RETURN(auto known, co_await read<Keys>(keys_name(), timeout));
+  CO_ASSIGN_OR_RETURN(auto known, co_await read<Secrets>(keys_name(), timeout));
   if (!known.second || !known.second->due() || known.first != keys_version) co_return Status();
-  Keys& keys = *known.second;
-  net::ClusterKeyCopy next;
+  Secrets& keys = *known.second;
+  net::ClusterKey next;
   next.epoch = keys.keys.front().epoch + 1;
   next.secret = net::Secret::random(env_.random());
   keys.keys.insert(keys.keys.begin(), std::move(next));
   if (keys.keys.size() > net::kClusterKeysMax) keys.keys.resize(net::kClusterKeysMax);
   Batch batch;
   expect_version(batch, keys_name(), known.first);
-  put(batch, keys_name(), keys);
-  note_change(batch);
-  CO_ASSIGN_OR_RETURN(Commit commit, co_await records_.commit(std::move(batch), deadline - env_.now()));
-  if (!commit.done) co_return Error(Code::busy, "another node is replacing the cluster secret");
+  put_decision(batch, keys_name(), keys);
+  CO_ASSIGN_OR_RETURN(bool done, co_await commit_decision(records_, std::move(batch), deadline - env_.now()));
+  if (!done) co_return Error(Code::busy, "another node is replacing the cluster secret");
   co_return Status();
 }
 
 Task<Result<Version>> DecisionStore::latest(Duration timeout) {
-  CO_ASSIGN_OR_RETURN(std::optional<Record> found, co_await records_.get(key_of(latest_name()), timeout));
+  CO_ASSIGN_OR_RETURN(std::optional<Record> found, co_await records_.get(decision_key(latest_name()), timeout));
   co_return found ? found->version : 0;
 }
 
@@ -214,26 +292,33 @@ Task<Result<ClusterDecisions>> DecisionStore::all(Duration timeout) {
         // This record is read before those of members, so a change during the scan makes the version outdated.
         decisions.as_of = record.version;
       } else if (name == settings_name()) {
-        CO_ASSIGN_OR_RETURN(decisions.settings, unsealed<net::ClusterSettings>(record.value));
+        CO_ASSIGN_OR_RETURN(decisions.settings, decode_decision<net::ClusterSettings>(record.value));
       } else if (name == keys_name()) {
-        CO_ASSIGN_OR_RETURN(Keys keys, unsealed<Keys>(record.value));
+        CO_ASSIGN_OR_RETURN(Secrets keys, decode_decision<Secrets>(record.value));
         decisions.secret_is_due = keys.due();
         decisions.keys_version = record.version;
-        for (const net::ClusterKeyCopy& copy : keys.keys) {
-          net::ClusterKey& key = decisions.keys.emplace_back();
-          key.epoch = copy.epoch;
-          key.secret = copy.secret;
-        }
+        decisions.keys = std::move(keys.keys);
       } else if (name.size() == 1 + sizeof(NodeId::bytes) && name.front() == 'm') {
         NodeId id;
         std::copy(name.begin() + 1, name.end(), id.bytes.begin());
-        CO_ASSIGN_OR_RETURN(MembershipDecision decision, unsealed<MembershipDecision>(record.value));
+        CO_ASSIGN_OR_RETURN(MembershipDecision decision, decode_decision<MembershipDecision>(record.value));
         decisions.members.emplace_back(id, std::move(decision));
       }
     }
     from = std::move(page.next);
   } while (!from.empty());
   co_return decisions;
+}
+
+Task<Status> restore_decisions(Env& env, Records& records, KnownDecisions known, Duration timeout) {
+  DecisionStore store(env, records);
+  while (true) {
+    CO_ASSIGN_OR_RETURN(ClusterDecisions stored, co_await store.all(timeout));
+    Batch batch = missing_decisions(known, stored);
+    if (batch.writes.empty()) co_return Status();
+    CO_ASSIGN_OR_RETURN(bool done, co_await commit_decision(records, std::move(batch), timeout));
+    if (!done) co_return Code::busy;
+  }
 }
 
 }  // namespace vnetfs::dht

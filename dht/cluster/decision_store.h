@@ -24,6 +24,7 @@ struct MembershipDecision {
   VORTEX_FIELDS(decision_version, state, capacity, zone)
 };
 MembershipDecision decision_of(const Member& member);
+void set_decision(Member& member, const MembershipDecision& decision);
 
 struct ClusterDecisions {
   std::vector<std::pair<NodeId, MembershipDecision>> members;
@@ -74,7 +75,6 @@ class DecisionStore {
   Task<Result<ClusterDecisions>> all(Duration timeout);
 
  private:
-  struct Keys;
   template <class T>
   Task<Result<std::pair<Version, std::optional<T>>>> read(ByteVector name, Duration timeout);
   // Adds the request for a new cluster secret to a batch.
@@ -88,5 +88,16 @@ class DecisionStore {
   Env& env_;
   Records& records_;
 };
+
+// What a node knows without the records, which may be older after the recovery of their partition.
+struct KnownDecisions {
+  std::vector<Member> members;  // including those that left or were evicted
+  net::ClusterSettings settings;
+  std::vector<net::ClusterKey> keys;  // newest first
+};
+
+// Writes those that are missing in the records, or newer. Otherwise later decisions would get numbers that the nodes
+// have seen already, and be ignored. `busy` if a decision was made at the same time.
+Task<Status> restore_decisions(Env& env, Records& records, KnownDecisions known, Duration timeout);
 
 }  // namespace vnetfs::dht

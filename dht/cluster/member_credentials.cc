@@ -4,12 +4,9 @@ namespace vnetfs::dht {
 
 net::MemberStatus MemberCredentials::member_status(const NodeId& id) const {
   if (!directory_.knows(id)) return net::MemberStatus::unknown;
-  switch (directory_.membership_state(id)) {
-    case MembershipState::evicted:
-      return net::MemberStatus::evicted;
-    default:  // a node that left may return
-      return net::MemberStatus::member;
-  }
+  // A node that left may return.
+  const bool evicted = directory_.membership_state(id) == MembershipState::evicted;
+  return evicted ? net::MemberStatus::evicted : net::MemberStatus::member;
 }
 
 Task<Result<net::AccessKey>> MemberCredentials::find_access_key(std::string id) {

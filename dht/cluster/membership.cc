@@ -11,22 +11,6 @@ namespace {
 // How long a start waits for other nodes to respond.
 constexpr Duration kConfirmWithin = seconds(2);
 
-net::LocalEndpoint end_of(const NodeState& state, const MembershipOptions& options) {
-  net::LocalEndpoint local;
-  local.identity = state.identity;
-  local.boot_epoch = state.boot_epoch;
-  local.advertised = options.advertise.host.empty() ? options.listen : options.advertise;
-  local.transport = options.transport;
-  return local;
-}
-
-net::LocalEndpoint quiet_end_of(const NodeState& state, const MembershipOptions& options) {
-  net::LocalEndpoint local = end_of(state, options);
-  local.boot_epoch = 0;
-  local.advertised = Address();
-  return local;
-}
-
 // The member directory decides which nodes are contacts.
 KademliaOptions kademlia_options(const MemberDirectory& directory) {
   KademliaOptions options;
@@ -35,19 +19,11 @@ KademliaOptions kademlia_options(const MemberDirectory& directory) {
   return options;
 }
 
-StartCheckOptions start_options(const MembershipOptions& options) {
-  StartCheckOptions check;
-  check.directory = options.directory;
-  check.seeds = options.seeds;
-  check.accept_old_data = options.accept_old_data;
-  return check;
+net::LocalEndpoint end_of(const NodeState& state, const MembershipOptions& options) {
+  const Address& advertised = options.advertise.host.empty() ? options.listen : options.advertise;
+  return {state.identity, state.boot_epoch, advertised, options.transport};
 }
 
-FailureDetectorOptions heartbeat_options(const NodeState& state) {
-  FailureDetectorOptions options;
-  options.self = state.identity.id();
-  return options;
-}
 }  // namespace
 
 Task<Result<std::unique_ptr<Membership>>> Membership::open(Env& env, net::Dispatcher& dispatcher,
@@ -64,20 +40,22 @@ Membership::Membership(Env& env, net::Dispatcher& dispatcher, MembershipOptions 
       store_(env, options_.directory),
       credentials_(state_, directory_),
       handshaker_(env.random(), end_of(state_, options_), credentials_, net::PresentedCredential()),
-      quiet_handshaker_(env.random(), quiet_end_of(state_, options_), credentials_, net::PresentedCredential()),
+      quiet_handshaker_(env.random(), {.identity = state_.identity, .transport = options_.transport}, credentials_,
+                        net::PresentedCredential()),
       net_context_(env, dispatcher),
       server_(net_context_, handshaker_),
       peers_(net_context_, handshaker_),
-      failure_detector_(env, peers_, dispatcher, directory_, heartbeat_options(state_)),
+      failure_detector_(env, peers_, dispatcher, directory_, {.self = state_.identity.id()}),
       kademlia_(env, peers_, Contact{state_.identity.id(), Address()}, kademlia_options(directory_)),
-      start_check_(env, *this, net_context_, quiet_handshaker_, directory_, start_options(options_)),
-      saved_event_(env.loop()),
+      start_check_(env, *this, net_context_, quiet_handshaker_, directory_,
+                   {options_.directory, options_.seeds, options_.accept_old_data}),
+      absences_(env.clock(), options_.rereplicate_after),
       tasks_(env.loop()) {
   net_context_.limits = options_.connections;
   dispatcher.on<net::Join>(&Membership::serve_join, this);
   dispatcher.on<net::CatchUp>(&Membership::serve_catch_up, this);
   auto absent = [this](net::RequestContext&, net::ListAbsentMembersRequest&) -> Result<net::ListAbsentMembersResponse> {
-    return list_absent();
+    return absences_.list();
   };
   dispatcher.on<net::ListAbsentMembers>(absent);
   start_check_.serve(dispatcher);
@@ -85,19 +63,12 @@ Membership::Membership(Env& env, net::Dispatcher& dispatcher, MembershipOptions 
     failure_detector_.connection_down(id);
     if (error.is(Code::secret_replaced)) catch_up_with(id);
     if (error.is(Code::permission_denied)) refused_by(id);
-    if (on_down_) on_down_(id, error);
   };
   peers_.on_down(down);
   serve_kademlia(dispatcher, kademlia_);
   net_context_.on_proven([this](const net::PeerInfo& peer) { kademlia_.met(peer); });
   auto behind = [this](const NodeId& id) { catch_up_with(id); };
   failure_detector_.on_outdated(behind);
-}
-
-net::LocalEndpoint Membership::local_end() const {
-  net::LocalEndpoint local = end_of(state_, options_);
-  local.advertised = address();
-  return local;
 }
 
 Membership::~Membership() { CHECK(!started_); }
@@ -123,15 +94,10 @@ Member Membership::self_member() const {
 Task<Status> Membership::create(net::ClusterSettings settings) {
   CHECK(!started_ && !has_cluster());
   state_.cluster = env_.random().id();
-  net::ClusterKey& key = state_.keys.emplace_back();
-  key.epoch = 1;
-  key.secret = net::Secret::random(env_.random());
+  state_.keys.push_back({.epoch = 1, .secret = net::Secret::random(env_.random())});
   state_.settings = settings;
   state_.settings.version = 1;
-  state_.self.decision_version = 1;
-  state_.self.state = MembershipState::active;
-  state_.self.zone = options_.zone;
-  state_.self.capacity = options_.capacity;
+  set_decision(state_.self, {1, MembershipState::active, options_.capacity, options_.zone});
   Status saved = co_await save_state();
   if (!saved.ok()) {
     state_.cluster = ClusterId();
@@ -140,7 +106,7 @@ Task<Status> Membership::create(net::ClusterSettings settings) {
   }
   contacted_member_ = true;
   CO_RETURN_IF_ERROR(co_await start_check_.announce());
-  co_return begin(self_member());
+  co_return begin(true);
 }
 
 Task<Status> Membership::resume() {
@@ -162,7 +128,7 @@ Task<Status> Membership::resume() {
   if (!server_.listening()) CO_RETURN_IF_ERROR(server_.listen(options_.listen));
   CO_ASSIGN_OR_RETURN(bool confirmed, co_await start_check_.confirm(env_.now() + kConfirmWithin));
   if (confirmed) CO_RETURN_IF_ERROR(co_await start_check_.announce());
-  co_return begin(self_member(), confirmed);
+  co_return begin(confirmed);
 }
 
 void Membership::when_taking_part(std::function<void()> begin) {
@@ -197,9 +163,9 @@ Task<Status> Membership::raise_boot_epoch(std::uint64_t seen) {
 }
 
 // Starts all activities. Those that affect other nodes begin only when the start is confirmed.
-Status Membership::begin(Member self, bool confirmed) {
+Status Membership::begin(bool confirmed) {
   if (!server_.listening()) RETURN_IF_ERROR(server_.listen(options_.listen));
-  self.address = address();
+  const Member self = self_member();
   handshaker_.present(net::PresentedCredential());
   auto merged = directory_.merge(self);
   if (!merged.ok()) return std::move(merged).error();
@@ -210,11 +176,9 @@ Status Membership::begin(Member self, bool confirmed) {
   auto notice = [this](const Member& now, const MemberChange& change) { on_member_change(now, change); };
   observer_ = directory_.observe(notice);
   // Members that died before this node started can become lost, too.
-  for (std::size_t index = 0; index < directory_.size(); ++index) note_absence(directory_.at(index));
+  for (std::size_t index = 0; index < directory_.size(); ++index) absences_.note(directory_.at(index));
   started_ = true;
-  failure_detector_.set_topology(state_.settings.topology);
-  failure_detector_.set_interval(milliseconds(state_.settings.heartbeat_ms));
-  publish_versions();
+  configure_heartbeats();
   if (confirmed) take_part();
   tasks_.spawn(maintain());
   return Status();
@@ -222,7 +186,7 @@ Status Membership::begin(Member self, bool confirmed) {
 
 // Called after every change of the member directory.
 void Membership::on_member_change(const Member& now, const MemberChange& change) {
-  note_absence(now);
+  absences_.note(now);
   update_route(now, change);
   if (now.id == id()) {
     if (change.decision) tasks_.spawn(save_own_decision(now));
@@ -234,18 +198,6 @@ void Membership::on_member_change(const Member& now, const MemberChange& change)
   Error reason(Code::permission_denied, "no longer a member");
   peers_.close(now.id, reason);
   server_.close_channels(now.id, reason);
-}
-
-void Membership::note_absence(const Member& now) {
-  if (!is_member(now.state)) {
-    absent_.erase(now.id);
-  } else if (now.health == Health::dead) {
-    auto [known, fresh] = absent_.try_emplace(now.id, Absence{env_.now(), env_.now(), std::nullopt});
-    if (!fresh && known->second.back_since) known->second.dead_since = env_.now();
-    known->second.back_since.reset();
-  } else if (auto known = absent_.find(now.id); known != absent_.end() && !known->second.back_since) {
-    known->second.back_since = env_.now();
-  }
 }
 
 Task<void> Membership::stop() {
@@ -268,29 +220,17 @@ Task<void> Membership::stop() {
 // Concurrent callers share a write.
 Task<Status> Membership::save_state() {
   std::uint64_t wanted = ++saves_;
-  while (saved_ < wanted) {
-    if (saving_) {
-      bool woken = co_await saved_event_.wait();
-      if (!woken) co_return Code::cancelled;
-      continue;
-    }
-    saving_ = true;
-    std::uint64_t holds = saves_;
-    Status status = co_await store_.save(state_);
-    saving_ = false;
-    if (status.ok()) saved_ = std::max(saved_, holds);
-    saved_event_.notify_all();
-    if (!status.ok()) co_return status;
-  }
+  CO_ASSIGN_OR_RETURN(Permit lock, co_await saving_state_.acquire(1));
+  if (saved_ >= wanted) co_return Status();
+  const std::uint64_t covered = saves_;
+  CO_RETURN_IF_ERROR(co_await store_.save(state_));
+  saved_ = covered;
   co_return Status();
 }
 
 // Saves a decision about this node, so that it survives restarts.
 Task<void> Membership::save_own_decision(Member now) {
-  state_.self.decision_version = now.decision_version;
-  state_.self.state = now.state;
-  state_.self.zone = now.zone;
-  state_.self.capacity = now.capacity;
+  set_decision(state_.self, decision_of(now));
   Status saved = co_await save_state();
   if (!saved.ok() && !saved.is(Code::cancelled))
     env_.log().error("members", "cannot save a decision about this node", Field("error", saved.error()));
@@ -298,7 +238,11 @@ Task<void> Membership::save_own_decision(Member now) {
     env_.fail_stop("this node was evicted from the cluster");
 }
 
-void Membership::publish_versions() { failure_detector_.set_versions(state_.settings.version, key_epoch()); }
+void Membership::configure_heartbeats() {
+  failure_detector_.set_topology(state_.settings.topology);
+  failure_detector_.set_interval(milliseconds(state_.settings.heartbeat_ms));
+  failure_detector_.set_versions(state_.settings.version, key_epoch());
+}
 
 void Membership::apply_settings(const net::ClusterSettings& settings) {
   if (settings.version <= state_.settings.version) return;
@@ -308,32 +252,21 @@ void Membership::apply_settings(const net::ClusterSettings& settings) {
     kademlia_.set_all_to_all(all_to_all);
     fill_routes();
   }
-  failure_detector_.set_topology(settings.topology);
-  failure_detector_.set_interval(milliseconds(settings.heartbeat_ms));
-  publish_versions();
+  configure_heartbeats();
 }
 
-// Returns whether the keys are newer than the known ones.
-bool Membership::adopt_keys(const std::vector<net::ClusterKeyCopy>& keys) {
-  if (keys.empty() || keys.size() > net::kClusterKeysMax || keys.front().epoch <= key_epoch()) return false;
-  state_.keys.clear();
-  for (const net::ClusterKeyCopy& copy : keys) {
-    net::ClusterKey& key = state_.keys.emplace_back();
-    key.epoch = copy.epoch;
-    key.secret = copy.secret;
+// Applies and saves those that are newer than the known ones.
+Task<Status> Membership::adopt(net::ClusterSettings settings, std::vector<net::ClusterKey> keys) {
+  const auto known = std::pair(state_.settings.version, key_epoch());
+  apply_settings(settings);
+  if (!keys.empty() && keys.size() <= net::kClusterKeysMax && keys.front().epoch > key_epoch()) {
+    // The evictions must be saved before the new secret. A newer one may arrive meanwhile.
+    CO_RETURN_IF_ERROR(co_await remember_contacts());
+    if (keys.front().epoch > key_epoch()) state_.keys = std::move(keys);
+    configure_heartbeats();
   }
-  publish_versions();
-  return true;
-}
-
-std::vector<net::ClusterKeyCopy> Membership::key_copies() const {
-  std::vector<net::ClusterKeyCopy> copies;
-  for (const net::ClusterKey& key : state_.keys) {
-    net::ClusterKeyCopy& copy = copies.emplace_back();
-    copy.epoch = key.epoch;
-    copy.secret = key.secret;
-  }
-  return copies;
+  if (known == std::pair(state_.settings.version, key_epoch())) co_return Status();
+  co_return co_await save_state();
 }
 
 }  // namespace vnetfs::dht

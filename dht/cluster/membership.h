@@ -9,8 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "base/event.h"
+#include "base/semaphore.h"
 #include "base/task_group.h"
+#include "dht/cluster/absences.h"
 #include "dht/cluster/credential_store.h"
 #include "dht/cluster/decision_store.h"
 #include "dht/cluster/member_credentials.h"
@@ -79,7 +80,6 @@ class Membership final : private StartingNode {
   std::uint64_t boot_epoch() const override { return state_.boot_epoch; }
   // Accepts connections.
   net::Server& server() { return server_; }
-  const net::Identity& identity() const { return state_.identity; }
   const net::ClusterSettings& settings() const { return state_.settings; }
   // Newest first; empty until the node belongs to a cluster.
   const std::vector<net::ClusterKey>& keys() const { return state_.keys; }
@@ -92,7 +92,6 @@ class Membership final : private StartingNode {
   // Finds the members nearest to an id, in every topology.
   Kademlia& kademlia() { return kademlia_; }
   net::Peers& peers() { return peers_; }
-  net::NetworkContext& net_context() { return net_context_; }
   // The stores of tokens, access keys and decisions. To be set before create(), join() or resume(); both must outlive
   // this object.
   void use(CredentialStore& credential_store, DecisionStore& decisions) {
@@ -112,8 +111,6 @@ class Membership final : private StartingNode {
   void when_taking_part(std::function<void()> begin);
   // resume() failed because the boot epoch on disk was outdated. It is corrected now: open the membership again.
   bool outdated() const { return outdated_; }
-  // Called when a connection to a node breaks or cannot be made.
-  void on_down(std::function<void(const NodeId&, const Error&)> observer) { on_down_ = std::move(observer); }
 
   // --- decisions; any member can make them ---
   // Records the first decisions. Called by the node that creates the cluster, once records can be stored. Has no effect
@@ -127,7 +124,7 @@ class Membership final : private StartingNode {
 
   // Since when a member has been dead; it still counts as absent if it has been back only briefly. Deaths before this
   // node started are known from other members.
-  std::optional<Instant> absent_since(const NodeId& member) const;
+  std::optional<Instant> absent_since(const NodeId& member) const { return absences_.dead_since(member); }
 
   std::size_t memory() const {
     return directory_.memory() + failure_detector_.memory() + kademlia_.table().memory_bytes();
@@ -137,14 +134,14 @@ class Membership final : private StartingNode {
   Membership(Env& env, net::Dispatcher& dispatcher, MembershipOptions options, NodeState state);
 
   // membership.cc
-  Status begin(Member self, bool confirmed = true);
+  Status begin(bool confirmed);
   void on_member_change(const Member& now, const MemberChange& change);
   Task<Status> save_state();
   void apply_settings(const net::ClusterSettings& settings);
-  bool adopt_keys(const std::vector<net::ClusterKeyCopy>& keys);
+  Task<Status> adopt(net::ClusterSettings settings, std::vector<net::ClusterKey> keys);
   Task<void> save_own_decision(Member now);
-  net::LocalEndpoint local_end() const;
-  void publish_versions();
+  net::LocalEndpoint local_end() const { return {state_.identity, state_.boot_epoch, address(), options_.transport}; }
+  void configure_heartbeats();
   Member self_member() const;
   void take_part();
   std::vector<Address> addresses_of(const NodeId& member) const override;
@@ -155,9 +152,6 @@ class Membership final : private StartingNode {
   Task<Result<net::JoinResponse>> ask_to_join(net::JoinToken token, Instant deadline);
   Task<Result<net::Reply<net::Join>>> serve_join(net::RequestContext context, net::JoinRequest request);
   Task<Status> replace_at(Address address, NodeId newcomer);
-  std::vector<Member> contacts_for(const NodeId& newcomer);
-  void add_latest(std::vector<Member>& members) const;
-  std::vector<net::ClusterKeyCopy> key_copies() const;
 
   // membership_decisions.cc
   bool apply_decision(const NodeId& id, const MembershipDecision& decision);
@@ -172,14 +166,10 @@ class Membership final : private StartingNode {
   Task<void> maintain();
   Task<void> contact_members();
   Task<void> request_absences(net::Target whom);
-  net::ListAbsentMembersResponse list_absent() const;
-  void note_absence(const Member& now);
-  void update_lost_members(Instant now);
   void update_route(const Member& now, const MemberChange& change);
   void fill_routes();
   Task<void> locate_dead_member();
   Task<Status> remember_contacts();
-  void add_dead(std::vector<Member>& members) const;
   void catch_up_with(const NodeId& id);
   void catch_up_with(net::Target from);
   Task<void> catch_up(net::Target from);
@@ -204,28 +194,20 @@ class Membership final : private StartingNode {
   FailureDetector failure_detector_;
   Kademlia kademlia_;
   StartCheck start_check_;
-  std::function<void(const NodeId&, const Error&)> on_down_;
   std::function<DecisionDuty()> duty_;
   Version applied_version_ = 0;                     // all decisions up to this version are applied
   std::map<NodeId, MembershipDecision> unapplied_;  // decisions about members that are unknown here
   Version due_keys_ = 0;                            // version of the keys to be replaced; 0: none
   bool attributes_changed_ = false;                 // the configured zone or capacity is not recorded yet
   std::set<NodeId> refusals_;                       // members that report this node as evicted
-  // A member that is dead, or has been back only briefly.
-  struct Absence {
-    Instant since;  // not reset by brief returns
-    Instant dead_since;
-    std::optional<Instant> back_since;
-  };
-  std::map<NodeId, Absence> absent_;
+  Absences absences_;
   bool takes_part_ = false, outdated_ = false;
   std::vector<std::function<void()>> on_part_;
   std::uint64_t observer_ = 0;
   bool started_ = false;
   bool catching_up_ = false;
   std::uint64_t saves_ = 0, saved_ = 0;
-  bool saving_ = false, saving_contacts_ = false;
-  Event saved_event_;
+  Semaphore saving_state_{env_.loop(), 1}, saving_contacts_{env_.loop(), 1};
   std::uint64_t saved_contacts_at_ = 0;      // directory_.changes() when the contacts were last saved
   std::size_t saved_contacts_ = 0;           // number of contacts saved then
   bool locating_ = false;                    // locate_dead_member() is running

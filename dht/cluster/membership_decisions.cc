@@ -69,15 +69,9 @@ Task<Result<net::ClusterSettings>> Membership::change_settings(Topology topology
 bool Membership::apply_decision(const NodeId& id, const MembershipDecision& decision) {
   auto member = directory_.find(id);
   if (!member && is_member(decision.state)) return false;
-  if (!member) {
-    member.emplace();
-    member->id = id;
-  }
+  if (!member) member = Member{.id = id};
   if (decision.decision_version <= member->decision_version) return true;
-  member->decision_version = decision.decision_version;
-  member->state = decision.state;
-  member->capacity = decision.capacity;
-  member->zone = decision.zone;
+  set_decision(*member, decision);
   auto merged = directory_.merge(*member);
   if (!merged.ok()) env_.log().error("members", "cannot apply a membership decision", Field("error", merged.error()));
   return true;
@@ -132,19 +126,7 @@ Task<Status> Membership::apply_new_decisions() {
   unapplied_.clear();
   for (const auto& [member, decision] : decisions.members)
     if (!apply_decision(member, decision)) unapplied_.emplace(member, decision);
-  std::uint32_t settings = state_.settings.version, epoch = key_epoch();
-  if (decisions.settings) apply_settings(*decisions.settings);
-  std::vector<net::ClusterKeyCopy> keys;
-  for (const net::ClusterKey& key : decisions.keys) {
-    net::ClusterKeyCopy& copy = keys.emplace_back();
-    copy.epoch = key.epoch;
-    copy.secret = key.secret;
-  }
-  // The evictions must be saved before the new secret.
-  bool rekeyed = !keys.empty() && keys.front().epoch > epoch;
-  if (rekeyed) CO_RETURN_IF_ERROR(co_await remember_contacts());
-  adopt_keys(keys);
-  if (settings != state_.settings.version || epoch != key_epoch()) CO_RETURN_IF_ERROR(co_await save_state());
+  CO_RETURN_IF_ERROR(co_await adopt(decisions.settings.value_or(state_.settings), decisions.keys));
   due_keys_ = decisions.secret_is_due ? decisions.keys_version : 0;
   applied_version_ = latest;
   co_return Status();

@@ -20,11 +20,8 @@ constexpr Duration kAddressProbeTimeout = seconds(2);
 constexpr Duration kDecideWithin = seconds(4);
 static_assert(kDecideWithin < kJoinAttempt);
 
-// May a retry help?
-bool passes(const Error& error) { return code_info(error.code()).retry_may_help; }
-
 // Checks over TLS whether the node with this id is at the address.
-Task<Status> look_at(Env& env, const net::Identity& self, Address address, NodeId who) {
+Task<Status> verify_node_at(Env& env, const net::Identity& self, Address address, NodeId who) {
   Instant deadline = env.now() + kAddressProbeTimeout;
   auto connecting = with_deadline<std::unique_ptr<Connection>>(env, deadline, env.network().connect(address));
   CO_ASSIGN_OR_RETURN(std::unique_ptr<Connection> connection, co_await std::move(connecting));
@@ -34,6 +31,26 @@ Task<Status> look_at(Env& env, const net::Identity& self, Address address, NodeI
   stream.close();
   co_return proven;
 }
+// If many nodes join at once, most members know few others: prefer those that joined earlier.
+std::vector<Member> contacts_for(const MemberDirectory& directory, const NodeId& newcomer, Random& random) {
+  std::vector<Member> contacts = sample_alive(directory, newcomer, 2 * kContactsGiven, random);
+  auto age = [&](const Member& it) { return directory.position() - directory.last_change(it.id); };
+  std::ranges::stable_sort(contacts, std::greater(), age);
+  if (contacts.size() > kContactsGiven) contacts.resize(kContactsGiven);
+  return contacts;
+}
+
+// Adds recent changes, which the contacts may not know yet. They will report later ones.
+void add_latest(const MemberDirectory& directory, std::vector<Member>& members) {
+  std::size_t bytes = 0;
+  auto add = [&](std::size_t index, std::uint32_t) {
+    members.push_back(directory.at(index));
+    bytes += kLateMemberBytes + members.back().address.host.size() + members.back().zone.size();
+    return bytes < kLateBytes;
+  };
+  directory.changed_since(directory.position() - kLateChanges, add);
+}
+
 }  // namespace
 
 Task<Status> Membership::join(net::JoinToken token, Duration timeout) {
@@ -48,21 +65,16 @@ Task<Status> Membership::join(net::JoinToken token, Duration timeout) {
   state_.cluster = token.cluster;
   state_.settings = answer.settings;
   state_.self = answer.self;
-  adopt_keys(answer.keys);
+  state_.keys = answer.keys;
   // Save the contacts first, so that a node that belongs to a cluster always has some.
   CO_RETURN_IF_ERROR(co_await store_.save_contacts(answer.contacts));
   CO_RETURN_IF_ERROR(co_await save_state());
-  for (const Member& member : answer.contacts) {
-    auto merged = directory_.merge(member);
-    if (!merged.ok()) co_return std::move(merged).error();
-  }
+  CO_RETURN_IF_ERROR(directory_.merge_all(answer.contacts));
   for (const Member& member : answer.contacts) {
     bool good = member.id != id() && member.health == Health::alive && is_member(member.state);
     if (good && first_contacts_.size() < kContactsGiven) first_contacts_.emplace_back(member.id, member.address);
   }
-  handshaker_.present(net::PresentedCredential());
-  CO_RETURN_IF_ERROR(begin(self_member()));
-  co_return Status();
+  co_return begin(true);
 }
 
 // Tries the addresses one after the other until the deadline.
@@ -86,7 +98,7 @@ Task<Result<net::JoinResponse>> Membership::ask_to_join(net::JoinToken token, In
       if (last.is(Code::cancelled)) co_return last;
       env_.log().debug("members", "join attempt failed", Field("by", address.to_string()), Field("error", last));
     }
-    if (!passes(last) || env_.now() + kJoinPause >= deadline) co_return last;
+    if (!code_info(last.code()).retry_may_help || env_.now() + kJoinPause >= deadline) co_return last;
     double share = 0.5 + env_.random().unit();
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, std::chrono::duration_cast<Duration>(kJoinPause * share)));
   }
@@ -109,42 +121,19 @@ Task<Result<net::Reply<net::Join>>> Membership::serve_join(net::RequestContext c
   member.id = newcomer;
   member.address = request.address;
   member.boot_epoch = request.boot_epoch;
-  member.decision_version = decision.decision_version;
-  member.state = decision.state;
-  member.zone = decision.zone;
-  member.capacity = decision.capacity;
+  set_decision(member, decision);
   auto merged = directory_.merge(member);
   if (!merged.ok()) co_return std::move(merged).error();
   env_.log().info("members", "node joined", Field("id", newcomer), Field("address", request.address.to_string()));
   net::JoinResponse response;
-  response.keys = key_copies();
+  response.keys = state_.keys;
   response.settings = state_.settings;
   response.self = *directory_.find(newcomer);
-  response.contacts = contacts_for(newcomer);
+  response.contacts = contacts_for(directory_, newcomer, env_.random());
+  response.contacts.push_back(*directory_.find(id()));
   (void)add_evicted(0, response.contacts);
-  add_latest(response.contacts);
+  add_latest(directory_, response.contacts);
   co_return net::Reply<net::Join>(std::move(response));
-}
-
-// If many nodes join at once, most members know few others: prefer those that joined earlier.
-std::vector<Member> Membership::contacts_for(const NodeId& newcomer) {
-  std::vector<Member> contacts = sample_alive(directory_, newcomer, 2 * kContactsGiven, env_.random());
-  auto age = [this](const Member& it) { return directory_.position() - directory_.last_change(it.id); };
-  std::ranges::stable_sort(contacts, std::greater(), age);
-  if (contacts.size() > kContactsGiven) contacts.resize(kContactsGiven);
-  contacts.push_back(*directory_.find(id()));
-  return contacts;
-}
-
-// Adds recent changes, which the contacts may not know yet. They will report later ones.
-void Membership::add_latest(std::vector<Member>& members) const {
-  std::size_t bytes = 0;
-  auto add = [&](std::size_t index, std::uint32_t) {
-    members.push_back(directory_.at(index));
-    bytes += kLateMemberBytes + members.back().address.host.size() + members.back().zone.size();
-    return bytes < kLateBytes;
-  };
-  directory_.changed_since(directory_.position() - kLateChanges, add);
 }
 
 // A machine that lost its disk returns as a new node at the address of its old one. If the new node is verified to be
@@ -159,10 +148,10 @@ Task<Status> Membership::replace_at(Address address, NodeId newcomer) {
   for (const NodeId& old : before) {
     if (old == id()) co_return Error(Code::exists, "the address is this node's own");
     std::string name = old.short_hex();
-    Status there = co_await look_at(env_, state_.identity, address, newcomer);
+    Status there = co_await verify_node_at(env_, state_.identity, address, newcomer);
     if (there.is(Code::cancelled)) co_return there;
     if (!there.ok()) {
-      Status still = co_await look_at(env_, state_.identity, address, old);
+      Status still = co_await verify_node_at(env_, state_.identity, address, old);
       if (still.ok()) co_return Error(Code::exists, "member " + name + " is alive at " + address.to_string());
       co_return Error(Code::busy, "this node cannot reach the new member at " + address.to_string() +
                                       ", which is the address of member " + name);

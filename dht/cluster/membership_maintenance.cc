@@ -11,11 +11,7 @@ namespace {
 constexpr Duration kMembershipTick = seconds(1);
 constexpr Duration kRemember = seconds(30);
 constexpr Duration kMemberCallTimeout = seconds(8);
-// Longer absences are treated as if they had lasted this long.
-constexpr Duration kAbsentMax = std::chrono::hours(24 * 365);
 constexpr std::size_t kOutsidersRemembered = 1024;
-// Dead members in one response.
-constexpr std::size_t kAbsentPerResponse = 1024;
 // Between two searches for the current address of a dead member.
 constexpr Duration kAddressSearchPause = seconds(15);
 // Between two requests since when members have been dead; more often if members are lost sooner.
@@ -24,8 +20,6 @@ constexpr int kAskShare = 8;
 constexpr Duration kFillRoutes = seconds(30);
 // Every member is visited, so this is rare while the directory does not change. A call may have failed, though.
 constexpr Duration kFillAnyway = std::chrono::minutes(3);
-// A member's absence ends when it has been back for this fraction of the time after which it is lost.
-constexpr int kStableReturnShare = 4;
 // Size of the evicted members in one response, and of one of them without its strings.
 constexpr std::size_t kEvictedBytes = 64 * kKiB;
 constexpr std::size_t kEvictedMemberBytes = 96;
@@ -49,9 +43,9 @@ Task<void> Membership::maintain() {
     if (!contacted_member_) co_await contact_members();
     Status slept = co_await sleep_for(env_, kMembershipTick);
     if (!slept.ok()) co_return;
-    update_lost_members(env_.now());
+    absences_.mark_lost(directory_);
     // The member asked first may itself have started recently.
-    if (env_.now() >= ask_at && env_.now() < knows_at && !absent_.empty()) {
+    if (env_.now() >= ask_at && env_.now() < knows_at && !absences_.empty()) {
       ask_at = env_.now() + ask_pause;
       for (const Member& member : sample_alive(directory_, id(), 1, env_.random()))
         tasks_.spawn(request_absences(net::Target(member.id, member.address)));
@@ -73,7 +67,7 @@ Task<void> Membership::maintain() {
       locating_ = true;
       tasks_.spawn(locate_dead_member());
     }
-    // New members are saved immediately as long as the list has room for them.
+    // New members are saved immediately as long as the list is not full.
     bool urgent = saved_contacts_ + 1 < std::min(directory_.member_count(), options_.contacts_max + 1);
     if ((env_.now() < remember_at && !urgent) || saved_contacts_at_ == directory_.changes()) continue;
     remember_at = env_.now() + kRemember;
@@ -106,41 +100,10 @@ Task<void> Membership::contact_members() {
   if (directory_.member_count() <= 1 && options_.seeds.empty()) contacted_member_ = true;
 }
 
-// Asks since when members have been dead. Members that died before this node started must become lost here when they do
-// elsewhere, so that all nodes agree on the placement of data.
 Task<void> Membership::request_absences(net::Target whom) {
   auto reply = co_await peers_.call<net::ListAbsentMembers>(std::move(whom), net::ListAbsentMembersRequest(),
                                                             net::CallOptions(kMemberCallTimeout));
-  if (!reply.ok()) co_return;
-  const Instant now = env_.now();
-  for (const net::AbsentMember& member : reply->response.members) {
-    auto known = absent_.find(member.id);
-    if (known == absent_.end() || known->second.back_since) continue;
-    auto ago = [now](std::uint64_t ms) {
-      return now - milliseconds(std::min<std::uint64_t>(ms, kAbsentMax / milliseconds(1)));
-    };
-    known->second.since = std::min(known->second.since, ago(member.for_ms));
-    known->second.dead_since = std::min(known->second.dead_since, ago(member.dead_for_ms));
-  }
-}
-
-net::ListAbsentMembersResponse Membership::list_absent() const {
-  net::ListAbsentMembersResponse response;
-  for (const auto& [id, absence] : absent_) {
-    if (absence.back_since) continue;
-    if (response.members.size() == kAbsentPerResponse) break;
-    net::AbsentMember& member = response.members.emplace_back();
-    member.id = id;
-    member.for_ms = static_cast<std::uint64_t>((env_.now() - absence.since) / milliseconds(1));
-    member.dead_for_ms = static_cast<std::uint64_t>((env_.now() - absence.dead_since) / milliseconds(1));
-  }
-  return response;
-}
-
-std::optional<Instant> Membership::absent_since(const NodeId& member) const {
-  auto known = absent_.find(member);
-  if (known == absent_.end()) return std::nullopt;
-  return known->second.dead_since;
+  if (reply.ok()) absences_.merge(reply->response);
 }
 
 // A member that is dead at its known address may be at another one that other members know.
@@ -165,10 +128,7 @@ void Membership::update_route(const Member& now, const MemberChange& change) {
   if (now.health == Health::dead || !is_member(now.state)) {
     kademlia_.forget(now.id);
   } else if (change.added || change.address || change.health) {
-    Contact contact;
-    contact.id = now.id;
-    contact.address = now.address;
-    kademlia_.add_trusted(contact);
+    kademlia_.add_trusted(Contact{now.id, now.address});
   }
 }
 
@@ -187,41 +147,20 @@ void Membership::fill_routes() {
     if (id == this->id() || directory_.health_at(index) != Health::alive || !is_member(directory_.state_at(index)))
       continue;
     const RoutingTable::VerifiedContact* known = kademlia_.table().find(id);
-    if (known && known->failures == 0) continue;
-    Contact contact;
-    contact.id = id;
-    contact.address = directory_.at(index).address;
-    kademlia_.add_trusted(contact);
-  }
-}
-
-// A member that is alive only for moments now and then counts as dead throughout.
-void Membership::update_lost_members(Instant now) {
-  auto stays = [&](const auto& it) {
-    return it.second.back_since && now - *it.second.back_since >= options_.rereplicate_after / kStableReturnShare;
-  };
-  std::erase_if(absent_, stays);
-  for (const auto& [member, absence] : absent_)
-    if (!absence.back_since && now - absence.since >= options_.rereplicate_after) directory_.set_lost(member, true);
-}
-
-// If there is room, adds dead members: perhaps this node is the one that was isolated.
-void Membership::add_dead(std::vector<Member>& members) const {
-  for (std::size_t index = directory_.size(); index-- > 0 && members.size() < options_.contacts_max;) {
-    bool silent = is_member(directory_.state_at(index)) && directory_.health_at(index) == Health::dead;
-    if (silent && directory_.id_at(index) != id()) members.push_back(directory_.at(index));
+    if (!known || known->failures != 0) kademlia_.add_trusted(Contact{id, directory_.at(index).address});
   }
 }
 
 // Saves contacts for the next start, and the nodes that must not take part any more or receive no new data.
 Task<Status> Membership::remember_contacts() {
-  while (saving_contacts_) {
-    bool woken = co_await saved_event_.wait();
-    if (!woken) co_return Code::cancelled;
-  }
+  CO_ASSIGN_OR_RETURN(Permit lock, co_await saving_contacts_.acquire(1));
   std::uint64_t changes = directory_.changes();
   std::vector<Member> members = sample_alive(directory_, id(), options_.contacts_max, env_.random());
-  add_dead(members);
+  // Dead members fill the remaining places: perhaps this node is the one that was isolated.
+  for (std::size_t index = directory_.size(); index-- > 0 && members.size() < options_.contacts_max;) {
+    bool dead = is_member(directory_.state_at(index)) && directory_.health_at(index) == Health::dead;
+    if (dead && directory_.id_at(index) != id()) members.push_back(directory_.at(index));
+  }
   std::size_t contacts = members.size(), outsiders = 0;
   for (std::size_t index = directory_.size(); index-- > 0 && outsiders < kOutsidersRemembered;) {
     MembershipState state = directory_.state_at(index);
@@ -233,19 +172,14 @@ Task<Status> Membership::remember_contacts() {
   // The next start determines their health.
   for (Member& member : members)
     if (is_member(member.state)) member.health = Health::alive;
-  saving_contacts_ = true;
-  Status saved = co_await store_.save_contacts(members);
-  saving_contacts_ = false;
-  saved_event_.notify_all();
-  CO_RETURN_IF_ERROR(saved);
+  CO_RETURN_IF_ERROR(co_await store_.save_contacts(members));
   saved_contacts_at_ = changes;
   saved_contacts_ = contacts;
   co_return Status();
 }
 
 void Membership::catch_up_with(const NodeId& id) {
-  auto member = directory_.find(id);
-  if (member) catch_up_with(net::Target(id, member->address));
+  if (auto member = directory_.find(id)) catch_up_with(net::Target(id, member->address));
 }
 
 void Membership::catch_up_with(net::Target from) {
@@ -290,14 +224,7 @@ Task<Status> Membership::fetch_secret(net::Target from) {
     request.first = answer.next;
     if (!first) first = std::move(answer);
   } while (request.first != 0);
-  bool newer = first->settings.version > state_.settings.version;
-  if (newer) apply_settings(first->settings);
-  if (!first->keys.empty() && first->keys.front().epoch > key_epoch()) {
-    CO_RETURN_IF_ERROR(co_await remember_contacts());
-    newer = adopt_keys(first->keys) || newer;
-  }
-  if (newer) co_return co_await save_state();
-  co_return Status();
+  co_return co_await adopt(first->settings, first->keys);
 }
 
 // Adds evicted members from this directory index on, as many as fit. Returns the index to continue from, or 0.
@@ -317,7 +244,7 @@ Result<net::CatchUpResponse> Membership::serve_catch_up(net::RequestContext& con
   if (!started_ || !known) return Error(Code::permission_denied, "not a member of this cluster");
   if (!context.peer->encrypted) return Error(Code::permission_denied, "the cluster secret is only sent over TLS");
   net::CatchUpResponse response;
-  response.keys = key_copies();
+  response.keys = state_.keys;
   response.settings = state_.settings;
   response.next = add_evicted(request.first, response.evicted);
   return response;

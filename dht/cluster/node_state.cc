@@ -17,7 +17,7 @@ struct StateFields {
   std::string key;
   std::uint64_t boot_epoch = 0;
   ClusterId cluster;
-  std::vector<net::ClusterKeyCopy> keys;
+  std::vector<net::ClusterKey> keys;
   net::ClusterSettings settings;
   Member self;
   VORTEX_FIELDS(key, boot_epoch, cluster, keys, settings, self)
@@ -47,17 +47,7 @@ Result<StateFields> decode_copies(ByteView file) {
 }  // namespace
 
 ByteVector encode_state(const NodeState& state) {
-  StateFields fields;
-  fields.key = state.identity.to_pem();
-  fields.boot_epoch = state.boot_epoch;
-  fields.cluster = state.cluster;
-  for (const net::ClusterKey& key : state.keys) {
-    net::ClusterKeyCopy& copy = fields.keys.emplace_back();
-    copy.epoch = key.epoch;
-    copy.secret = key.secret;
-  }
-  fields.settings = state.settings;
-  fields.self = state.self;
+  StateFields fields{state.identity.to_pem(), state.boot_epoch, state.cluster, state.keys, state.settings, state.self};
   ByteVector body = encode(fields);
   ByteVector copy = add_frame(kIdentity, body);
   net::wipe(body);
@@ -71,11 +61,7 @@ Result<NodeState> decode_state(ByteView file) {
   NodeState state(std::move(identity));
   state.boot_epoch = fields.boot_epoch;
   state.cluster = fields.cluster;
-  for (const net::ClusterKeyCopy& copy : fields.keys) {
-    net::ClusterKey& key = state.keys.emplace_back();
-    key.epoch = copy.epoch;
-    key.secret = copy.secret;
-  }
+  state.keys = fields.keys;
   state.settings = fields.settings;
   state.self = fields.self;
   return state;
@@ -106,8 +92,7 @@ Task<Result<NodeState>> NodeStore::open() {
 }
 
 Task<Status> NodeStore::save(const NodeState& state) {
-  ByteVector copy = encode_state(state);
-  co_return co_await overwrite_blocks(env_.disk(), path("identity"), std::move(copy), BlockChoice::both);
+  co_return co_await overwrite_blocks(env_.disk(), path("identity"), encode_state(state), BlockChoice::both);
 }
 
 Task<std::vector<Member>> NodeStore::load_contacts() {
@@ -115,18 +100,14 @@ Task<std::vector<Member>> NodeStore::load_contacts() {
   auto file = co_await read_file(env_.disk(), path("members"), kContactsBytesMax);
   if (!file.ok()) co_return members;
   auto read = decode_contacts(*file);
-  if (read.ok()) {
-    members = std::move(*read);
-  } else {
-    env_.log().warn("members", "cannot read the saved member list; it will be fetched from other members",
-                    Field("error", read.error()));
-  }
+  if (read.ok()) co_return std::move(*read);
+  env_.log().warn("members", "cannot read the saved member list; it will be fetched from other members",
+                  Field("error", read.error()));
   co_return members;
 }
 
 Task<Status> NodeStore::save_contacts(const std::vector<Member>& members) {
-  ByteVector file = encode_contacts(members);
-  co_return co_await replace_file(env_.disk(), path("members"), std::move(file));
+  co_return co_await replace_file(env_.disk(), path("members"), encode_contacts(members));
 }
 
 }  // namespace vnetfs::dht

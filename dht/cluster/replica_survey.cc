@@ -14,10 +14,7 @@ void ReplicaSurvey::add(const std::vector<net::ReplicaSummary>& reported) {
     auto found = groups_.find(other.group);
     if (found == groups_.end()) continue;
     Known& known = found->second;
-    const auto end_of = [](const net::ReplicaSummary& replica) {
-      return std::make_pair(replica.log_term, replica.log_index);
-    };
-    const bool longer = end_of(other) > end_of(known.own);
+    const bool longer = std::pair(other.log_term, other.log_index) > std::pair(known.own.log_term, known.own.log_index);
     known.led = known.led || other.leads;
     known.behind = known.behind || longer;
     // A configuration in a longer log is at least as new.

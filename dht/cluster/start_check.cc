@@ -190,9 +190,7 @@ Task<void> StartCheck::ask(net::Target whom, Duration timeout, Answers& answers)
     answers.informed = answers.informed || answers.witnesses.contains(whom.id) || answer->seen.start != 0;
     answers.boot_epoch = std::max(answers.boot_epoch, answer->boot_epoch);
     answers.marks.emplace_back(whom.id, answer->seen);
-    net::LogMark start;
-    start.boot_epoch = answer->boot_epoch;
-    answers.marks.emplace_back(whom.id, start);
+    answers.marks.emplace_back(whom.id, net::LogMark{.boot_epoch = answer->boot_epoch});
     if (!answer->rival.host.empty()) answers.rival = answer->rival;
     answers.rival_stays = answers.rival_stays || (!answer->rival.host.empty() && answer->rival_stays);
   }
@@ -304,11 +302,8 @@ Task<Status> StartCheck::learn_members_from(net::Target member) {
     auto asking = call_once<net::CompareMembers>(env_, net_context_, handshaker_, member, request, deadline);
     CO_ASSIGN_OR_RETURN(net::CompareMembersResponse answer, co_await std::move(asking));
     if (answer.next <= request.first) co_return Error(Code::bad_message, "invalid response: the list does not advance");
-    for (const Member& known : answer.members) {
-      if (known.id == node_.id()) continue;
-      auto merged = directory_.merge(known);
-      if (!merged.ok()) co_return std::move(merged).error();
-    }
+    std::erase_if(answer.members, [this](const Member& known) { return known.id == node_.id(); });
+    CO_RETURN_IF_ERROR(directory_.merge_all(answer.members));
     request.first = answer.next;
   }
   co_return Status();
@@ -316,14 +311,9 @@ Task<Status> StartCheck::learn_members_from(net::Target member) {
 
 std::vector<net::WaitingNode> StartCheck::waiting_nodes() const {
   std::vector<net::WaitingNode> nodes;
-  auto add = [&nodes](const NodeId& node, std::uint32_t needed_for) {
-    net::WaitingNode& waiting = nodes.emplace_back();
-    waiting.node = node;
-    waiting.needed_for = needed_for;
-  };
   for (const auto& [node, said] : old_disks_)
-    if (env_.now() < said.first + kOldDiskReported) add(node, said.second);
-  if (!node_.takes_part()) add(node_.id(), survey_ ? survey_->needed_for() : 0);
+    if (env_.now() < said.first + kOldDiskReported) nodes.push_back({.node = node, .needed_for = said.second});
+  if (!node_.takes_part()) nodes.push_back({.node = node_.id(), .needed_for = survey_ ? survey_->needed_for() : 0});
   return nodes;
 }
 
@@ -336,15 +326,13 @@ void StartCheck::serve(net::Dispatcher& dispatcher) {
     return response;
   };
   dispatcher.on<net::NameProcess>(name);
-  auto compare = [this](net::RequestContext& context, net::CompareReplicasRequest& request) {
-    return serve_compare(context.peer->id, request);
-  };
-  dispatcher.on<net::CompareReplicas>(compare);
+  dispatcher.on<net::CompareReplicas>(&StartCheck::serve_compare, this);
 }
 
-Result<net::CompareReplicasResponse> StartCheck::serve_compare(const NodeId& caller,
+Result<net::CompareReplicasResponse> StartCheck::serve_compare(net::RequestContext& context,
                                                                const net::CompareReplicasRequest& request) {
   if (!history_) return Error(Code::busy, "this node has no metadata");
+  const NodeId& caller = context.peer->id;
   old_disks_[caller] = std::make_pair(env_.now(), request.needed_for);
   const auto waiting = milliseconds(std::min(request.waiting_ms, kWaitingMsMax));
   net::CompareReplicasResponse response;
@@ -361,13 +349,6 @@ Result<net::CompareReplicasResponse> StartCheck::serve_compare(const NodeId& cal
   return response;
 }
 
-// Asks which process runs with the identity of this member at this address.
-Task<Result<net::NameProcessResponse>> StartCheck::name_process(net::Target there) {
-  const Instant deadline = env_.now() + kNameWithin;
-  net::NameProcessRequest request;
-  co_return co_await call_once<net::NameProcess>(env_, net_context_, handshaker_, there, request, deadline);
-}
-
 // Looks for another process with the identity of the asking node, at the member's known address and at the one from
 // which such a process last asked. If two start at once, the one at the known address continues.
 Task<Result<net::Reply<net::AskStart>>> StartCheck::serve_ask_start(net::RequestContext context,
@@ -376,17 +357,16 @@ Task<Result<net::Reply<net::AskStart>>> StartCheck::serve_ask_start(net::Request
   net::AskStartResponse response;
   if (history_) response.seen = history_->mark_of(node);
   response.boot_epoch = std::max(response.seen.boot_epoch, directory_.health_version(node).boot_epoch);
-  Starter asker;
-  asker.process = request.process;
-  asker.address = request.address;
-  const Starter before = std::exchange(starters_[node], asker);
+  const Starter before = std::exchange(starters_[node], Starter{request.process, request.address});
   Address known;
   if (auto member = directory_.find(node)) known = member->address;
   std::vector<Address> addresses = {known};
   if (before.address != known && before.process != request.process) addresses.push_back(before.address);
   for (const Address& candidate : addresses) {
     if (candidate.host.empty()) continue;
-    auto there = co_await name_process(net::Target(node, candidate));
+    const net::Target target(node, candidate);
+    auto there = co_await call_once<net::NameProcess>(env_, net_context_, handshaker_, target,
+                                                      net::NameProcessRequest(), env_.now() + kNameWithin);
     // A member that was heard just now may only be slow.
     const bool slow = there.is(Code::timed_out) && env_.now() < node_.heard(node) + kSlowFor;
     if (slow) response.rival = candidate;

@@ -32,8 +32,6 @@ struct FailureDetectorOptions {
   Duration interval = kHeartbeatInterval;
   Duration lease = kLease;
   Topology topology = Topology::all_to_all;
-
-  FailureDetectorOptions() {}
 };
 
 class FailureDetector final : private DirectoryComparison::Observer {

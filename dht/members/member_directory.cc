@@ -345,6 +345,11 @@ Result<MemberChange> MemberDirectory::merge(const Member& member) {
   return change;
 }
 
+Status MemberDirectory::merge_all(const std::vector<Member>& members) {
+  for (const Member& member : members) RETURN_IF_ERROR(merge(member));
+  return Status();
+}
+
 void MemberDirectory::announce(std::size_t index, const MemberChange& change) {
   log_change(index);
   if (change.added || change.decision) ++placement_changes_;

@@ -48,6 +48,8 @@ class MemberDirectory {
 
   // Changes nothing and returns invalid_argument if a field exceeds its limit, or busy if the directory is full.
   Result<MemberChange> merge(const Member& member);
+  // Stops at the first error.
+  Status merge_all(const std::vector<Member>& members);
 
   std::optional<Member> find(const NodeId& id) const;
   HealthVersion health_version(const NodeId& id) const;  // all zero if the member is unknown

@@ -147,7 +147,8 @@ struct NameProcessResponse {
   VORTEX_FIELDS(process, takes_part)
 };
 
-struct ClusterKeyCopy {
+// The secret shared by all members. `epoch` is increased with each replacement.
+struct ClusterKey {
   std::uint32_t epoch = 0;
   Secret secret;
   VORTEX_FIELDS(epoch, secret)
@@ -174,7 +175,7 @@ struct JoinRequest {
   VORTEX_FIELDS(address, zone, capacity, boot_epoch)
 };
 struct JoinResponse {
-  std::vector<ClusterKeyCopy> keys;  // newest first
+  std::vector<ClusterKey> keys;  // newest first
   ClusterSettings settings;
   Member self;                   // the joiner's own entry
   std::vector<Member> contacts;  // live members, evicted ones, and recent changes
@@ -188,7 +189,7 @@ struct CatchUpRequest {
   VORTEX_FIELDS(first)
 };
 struct CatchUpResponse {
-  std::vector<ClusterKeyCopy> keys;  // newest first
+  std::vector<ClusterKey> keys;  // newest first
   ClusterSettings settings;
   std::vector<Member> evicted;
   std::uint32_t next = 0;  // where to continue for the rest; 0 if complete

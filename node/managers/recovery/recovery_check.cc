@@ -5,7 +5,7 @@
 
 #include "base/join_or_cancel.h"
 #include "base/log.h"
-#include "dht/cluster/restore_decisions.h"
+#include "dht/cluster/decision_store.h"
 #include "dht/groups/group_recovery.h"
 #include "dht/records_client/epoch_records.h"
 #include "node/managers/recovery/call_member.h"
