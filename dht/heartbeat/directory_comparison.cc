@@ -39,10 +39,7 @@ void DirectoryComparison::start(const NodeId& id) {
 Task<void> DirectoryComparison::run_later(NodeId id) {
   auto member = directory_.find(id);
   Status compared;
-  if (member) {
-    net::Target target(id, member->address);
-    compared = co_await run(target, kCompareWithin);
-  }
+  if (member) compared = co_await run(net::Target(id, member->address), kCompareWithin);
   running_ = false;
   auto jitter = Duration(env_.random().below(static_cast<std::uint64_t>(kComparisonPause.count())));
   next_ = env_.now() + kComparisonPause + jitter;
@@ -76,11 +73,8 @@ Task<Status> DirectoryComparison::run(net::Target peer, Duration timeout) {
     if (invalid) co_return Error(Code::bad_message, "invalid response to a directory comparison");
     if (first < MemberDirectory::kBuckets) add_missing(answer, first, reports);
     observer_.correct_reports(answer.id, answer.members);
-    for (const Member& member : answer.members) {
-      auto merged = directory_.merge(member);
-      if (!merged.ok()) co_return std::move(merged).error();
-    }
-    observer_.reports_merged();
+    CO_RETURN_IF_ERROR(directory_.merge_all(answer.members));
+    observer_.refute();
     first = std::max<std::size_t>(first, answer.next);
     observer_.peer_answered(answer.id);
     if (env_.now() >= deadline) co_return Code::timed_out;
@@ -109,11 +103,8 @@ Result<net::CompareMembersResponse> DirectoryComparison::serve(const NodeId& fro
   if (request.buckets.size() != MemberDirectory::kBuckets || request.first > MemberDirectory::kBuckets)
     return Error(Code::bad_message, "invalid directory comparison");
   observer_.correct_reports(from, request.changed);
-  for (const Member& member : request.changed) {
-    auto merged = directory_.merge(member);
-    if (!merged.ok()) return std::move(merged).error();
-  }
-  observer_.reports_merged();
+  RETURN_IF_ERROR(directory_.merge_all(request.changed));
+  observer_.refute();
   const MemberDirectory::Digests& ours = directory_.bucket_digests();
   // By bucket, because a page ends with a complete one.
   std::vector<std::vector<std::uint32_t>> indices(MemberDirectory::kBuckets);

@@ -21,8 +21,8 @@ class DirectoryComparison {
     virtual ~Observer() = default;
     // Corrects what a member reports before it is merged.
     virtual void correct_reports(const NodeId& from, std::vector<Member>& reports) = 0;
-    // Reports were merged: this node may have to refute one.
-    virtual void reports_merged() = 0;
+    // Reports were merged: refutes one that this node is suspected or dead, if there is one.
+    virtual void refute() = 0;
     // This node asked the peer and got a part of its directory, or all of it.
     virtual void peer_answered(const NodeId& peer) = 0;
     virtual void comparison_complete() = 0;

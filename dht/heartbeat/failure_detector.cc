@@ -11,7 +11,7 @@ namespace vnetfs::dht {
 
 namespace {
 // Groups in one acknowledgement. A full list may be incomplete.
-constexpr std::size_t kMovedOnMax = 1000;
+constexpr std::size_t kNewerTermsMax = 1000;
 constexpr Duration kConnectWithin = seconds(5);
 constexpr Duration kForgetLink = seconds(60);
 constexpr Duration kForgetLiveness = std::chrono::minutes(10);
@@ -33,7 +33,7 @@ FailureDetector::FailureDetector(Env& env, net::Peers& peers, net::Dispatcher& d
       peers_(peers),
       directory_(directory),
       options_(options),
-      votes_from_(env.now() + options.lease),
+
       selection_(directory, env.random(), options.self, options.topology),
       isolation_(directory),
       comparison_(env, peers, directory, isolation_, options.self, *this),
@@ -98,15 +98,6 @@ void FailureDetector::set_topology(Topology topology) {
 
 void FailureDetector::set_interval(Duration interval) { options_.interval = interval; }
 
-void FailureDetector::announce(const Address& address) {
-  auto self = directory_.find(options_.self);
-  if (!self || self->address == address) return;
-  self->address = address;
-  ++self->incarnation;
-  auto merged = directory_.merge(*self);
-  if (!merged.ok()) env_.log().error("members", "cannot announce this node's address", Field("error", merged.error()));
-}
-
 void FailureDetector::connection_down(const NodeId& id) {
   auto found = links_.find(id);
   if (found == links_.end() || stopped_) return;
@@ -114,7 +105,7 @@ void FailureDetector::connection_down(const NodeId& id) {
   link.monitor.connection_lost();
   link.gossip.rewind();
   // Reconnect at once; the monitor requests probes meanwhile.
-  if (link.watched || link.random) link.next_beat = env_.now();
+  if (link.active()) link.next_beat = env_.now();
   arm(env_.now());
   if (on_lease_in_doubt_) on_lease_in_doubt_(id);
 }
@@ -155,7 +146,7 @@ void FailureDetector::tick() {
     late_.add();
     for (auto& [id, link] : links_) link->monitor.delayed(now, now - timer_at_, times_of(*link));
   }
-  if (refute_) refute();
+  refute();
   if (selection_.due(now)) choose_links(now);
   bool urgent_gossip = std::exchange(urgent_gossip_, false);
   retry_dead(now);
@@ -183,7 +174,7 @@ Instant FailureDetector::due_at(const Link& link) const {
   Instant due = link.next_beat;
   // Changes may have been added since.
   if (link.last_beat != Instant()) due = std::min(due, link.last_beat + period);
-  if (link.partner || calls_first(link.id)) return due;
+  if (link.partner || link.calls_first(options_.self)) return due;
   return std::max(due, link.last_exchange + period * 3 / 2);
 }
 
@@ -192,15 +183,7 @@ void FailureDetector::beat(Link& link, Instant now) {
   link.next_beat += period;
   if (link.next_beat <= now) link.next_beat = now + period;
   link.last_beat = now;
-  net::Channel* channel = peers_.connected(link.id, net::Purpose::control);
-  if (channel) {
-    send(link, *channel);
-  } else {
-    connect(link);
-  }
-}
-
-void FailureDetector::connect(Link& link) {
+  if (net::Channel* channel = peers_.connected(link.id, net::Purpose::control)) return send(link, *channel);
   if (link.connecting || env_.now() < link.connect_after) return;
   link.connecting = true;
   tasks_.spawn(connect_and_beat(link.id));
@@ -240,39 +223,24 @@ void FailureDetector::send(Link& link, net::Channel& channel) {
   net::HeartbeatRequest request;
   request.gossip = message_for(link);
   Status sent = channel.start<net::Heartbeat>(beat, request, 10 * options_.interval);
-  if (sent.ok()) {
-    beats_.add();
-  } else {
-    link.gossip.rewind();
-  }
+  if (!sent.ok()) return link.gossip.rewind();
+  beats_.add();
 }
 
 // Called within the channel.
 void FailureDetector::answered(HeartbeatCall& beat, Result<net::Reply<net::Heartbeat>> result) {
   Link& link = beat.link();
   if (stopped_) return;
-  if (!result.ok()) {
-    link.gossip.rewind();
-    return;
-  }
+  if (!result.ok()) return link.gossip.rewind();
   Instant now = env_.now();
   net::HeartbeatResponse& response = result->response;
   if (!note_heard(link, beat.boot_epoch, now)) return;
   Duration took = now - beat.sent;
   round_trip_ += (took - round_trip_) / 16;
-  if (piggyback_ && !response.newer_terms.empty()) {
-    std::vector<GroupTerm> groups;
-    for (const net::GroupTerm& it : response.newer_terms) {
-      GroupTerm& group = groups.emplace_back();
-      group.group = it.group;
-      group.group_epoch = it.group_epoch;
-      group.term = it.term;
-    }
-    piggyback_->on_newer_terms(link.id, groups);
-  }
+  if (piggyback_ && !response.newer_terms.empty()) piggyback_->on_newer_terms(link.id, response.newer_terms);
   // If the list is incomplete, the acknowledgement does not extend the leases: a group that was left out would keep its
   // superseded leader. The listed groups step down, and the next acknowledgement lists others.
-  const bool all_named = response.newer_terms.size() < kMovedOnMax;
+  const bool all_named = response.newer_terms.size() < kNewerTermsMax;
   if (all_named) liveness_.acknowledge(link.id, beat.boot_epoch, beat.sent);
   take_message(link, response.gossip);
 }
@@ -282,19 +250,13 @@ Result<net::HeartbeatResponse> FailureDetector::serve(net::RequestContext& conte
   if (stopped_) return Error(Code::busy, "this node is starting or shutting down");
   if (id.is_zero() || id == options_.self) return Error(Code::invalid_argument, "heartbeat without a valid sender");
   // A member that left may be returning.
-  if (directory_.knows(id) && directory_.membership_state(id) == MembershipState::evicted)
+  if (directory_.membership_state(id) == MembershipState::evicted)
     return Error(Code::permission_denied, "the sender was evicted from the cluster");
   if (!links_.contains(id) && links_.size() >= kHeartbeatLinksMax)
     return Error(Code::busy, "too many nodes exchange heartbeats with this one");
   net::HeartbeatResponse response;
-  if (piggyback_)
-    for (const GroupTerm& it : piggyback_->newer_terms_for(id)) {
-      if (response.newer_terms.size() >= kMovedOnMax) break;
-      net::GroupTerm& reported = response.newer_terms.emplace_back();
-      reported.group = it.group;
-      reported.group_epoch = it.group_epoch;
-      reported.term = it.term;
-    }
+  if (piggyback_) response.newer_terms = piggyback_->newer_terms_for(id);
+  if (response.newer_terms.size() > kNewerTermsMax) response.newer_terms.resize(kNewerTermsMax);
   Instant now = env_.now();
   Link& link = link_to(id);
   if (!note_heard(link, context.peer->boot_epoch, now))
@@ -331,7 +293,7 @@ net::GossipMessage FailureDetector::message_for(Link& link) {
   net::GossipMessage message;
   bool more = link.gossip.add_changes(directory_, options_.self, message, postpones_changes(link));
   // On other links the peer sends the next heartbeat.
-  if (more && (link.watched || link.random)) {
+  if (more && link.active()) {
     link.next_beat = std::min(link.next_beat, env_.now() + options_.interval / kUrgentShare);
     arm(link.next_beat);
   }
@@ -371,7 +333,7 @@ void FailureDetector::take_message(Link& link, net::GossipMessage& message) {
   Status taken = link.gossip.merge_changes(directory_, message);
   if (!taken.ok())
     env_.log().warn("members", "rejected invalid gossip", Field("from", link.id), Field("error", taken.error()));
-  reports_merged();
+  refute();
   notice_difference(link, message, env_.now());
   bool behind = message.settings > settings_version_ || message.key_epoch > key_epoch_;
   if (behind && on_outdated_) on_outdated_(link.id);
@@ -380,14 +342,14 @@ void FailureDetector::take_message(Link& link, net::GossipMessage& message) {
 // Removes state of links that have been unused for long.
 void FailureDetector::remove_idle(Instant now) {
   for (auto& [id, link] : links_) {
-    if (link->watched || link->random) continue;
+    if (link->active()) continue;
     net::Channel* channel = peers_.connected(id, net::Purpose::control);
     if (channel && now > channel->last_used() + kCloseIdleAfter) peers_.close_if_idle(net::Target(id, Address()));
   }
   auto idle = [&](const auto& item) {
     const Link& link = *item.second;
     auto attached = [](const auto& beat) { return beat->attached(); };
-    return !link.watched && !link.random && !link.connecting && now > link.last_exchange + kForgetLink &&
+    return !link.active() && !link.connecting && now > link.last_exchange + kForgetLink &&
            std::none_of(link.beats.begin(), link.beats.end(), attached);
   };
   std::erase_if(links_, idle);

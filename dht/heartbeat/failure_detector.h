@@ -17,7 +17,6 @@
 #include "dht/heartbeat/directory_comparison.h"
 #include "dht/heartbeat/heartbeat_piggyback.h"
 #include "dht/heartbeat/isolation.h"
-#include "dht/heartbeat/lease.h"
 #include "dht/heartbeat/liveness_table.h"
 #include "dht/heartbeat/member_monitor.h"
 #include "dht/heartbeat/peer_selection.h"
@@ -26,6 +25,10 @@
 #include "net/peers.h"
 
 namespace vnetfs::dht {
+
+// A node that acknowledges a heartbeat promises not to vote against the sender for this long.
+inline constexpr Duration kLease = milliseconds(900);
+static_assert(kLease >= 3 * kHeartbeatInterval, "a lost heartbeat does not end a lease");
 
 struct FailureDetectorOptions {
   NodeId self;
@@ -55,8 +58,6 @@ class FailureDetector final : private DirectoryComparison::Observer {
   void set_partners(std::vector<NodeId> partners);
   // Adds the groups' data to heartbeats from now on; null ends it.
   void set_piggyback(HeartbeatPiggyback* piggyback) { piggyback_ = piggyback; }
-  // No vote before this time: the process may have granted a lease before it restarted.
-  Instant votes_from() const { return votes_from_; }
   // Called as soon as a node's connection breaks or its boot epoch rises: leases from this node may be void.
   void on_lease_in_doubt(std::function<void(const NodeId&)> observer) { on_lease_in_doubt_ = std::move(observer); }
 
@@ -69,8 +70,6 @@ class FailureDetector final : private DirectoryComparison::Observer {
   // The versions that this node's heartbeats state. The observer is called with a node that states higher ones.
   void set_versions(std::uint32_t settings, std::uint32_t key_epoch);
   void on_outdated(std::function<void(const NodeId&)> observer) { on_outdated_ = std::move(observer); }
-  // Announces this node's address, in a new incarnation.
-  void announce(const Address& address);
 
   // Synchronizes both directories.
   Task<Status> compare_with(net::Target peer, Duration timeout) { return comparison_.run(std::move(peer), timeout); }
@@ -93,7 +92,6 @@ class FailureDetector final : private DirectoryComparison::Observer {
   void remove_idle(Instant now);
   Link& link_to(const NodeId& id);
   void beat(Link& link, Instant now);
-  void connect(Link& link);
   Task<void> connect_and_beat(NodeId id);
   void send(Link& link, net::Channel& channel);
   void answered(HeartbeatCall& beat, Result<net::Reply<net::Heartbeat>> result);
@@ -111,7 +109,7 @@ class FailureDetector final : private DirectoryComparison::Observer {
   Task<Result<net::Reply<net::Probe>>> probe(net::RequestContext context, net::ProbeRequest request);
   void report_health(const NodeId& id, Health health);
   void declare_dead(Link& link, Instant now);
-  void refute();
+  void refute() override;
   void retry_dead(Instant now);
   MonitorTimes times_of(const Link& link) const;
 
@@ -119,10 +117,8 @@ class FailureDetector final : private DirectoryComparison::Observer {
   void changed(const Member& now, const MemberChange& change);
   void choose_soon();
   void choose_links(Instant now);
-  bool calls_first(const NodeId& id) const;
   void notice_difference(Link& link, const net::GossipMessage& message, Instant now);
   void correct_reports(const NodeId& from, std::vector<Member>& reports) override;
-  void reports_merged() override;
   void peer_answered(const NodeId& peer) override;
   void comparison_complete() override;
   void peer_compares(const NodeId& peer) override;
@@ -134,7 +130,6 @@ class FailureDetector final : private DirectoryComparison::Observer {
   FailureDetectorOptions options_;
   LivenessTable liveness_;
   HeartbeatPiggyback* piggyback_ = nullptr;
-  Instant votes_from_;
   std::function<void(const NodeId&)> on_lease_in_doubt_, on_outdated_;
   std::uint32_t settings_version_ = 0, key_epoch_ = 0;
 

@@ -21,7 +21,7 @@ void FailureDetector::changed(const Member& now, const MemberChange& change) {
     MemberMonitor& monitor = link->second->monitor;
     change.restarted ? monitor.restart(env_.now()) : monitor.refuted(env_.now(), times_of(*link->second));
   }
-  bool linked = link != links_.end() && (link->second->watched || link->second->random);
+  bool linked = link != links_.end() && link->second->active();
   bool concerns = change.added || change.health || change.decision;
   if (concerns && (linked || selection_.may_select(now.id))) choose_soon();
   if (change.address && link != links_.end()) {
@@ -38,11 +38,6 @@ void FailureDetector::changed(const Member& now, const MemberChange& change) {
 void FailureDetector::choose_soon() {
   selection_.invalidate();
   if (!stopped_) arm(env_.now() + options_.interval / 4);
-}
-
-bool FailureDetector::calls_first(const NodeId& id) const {
-  bool swap = ((options_.self.bytes.back() ^ id.bytes.back()) & 1) != 0;
-  return (options_.self < id) != swap;
 }
 
 void FailureDetector::choose_links(Instant now) {
@@ -72,7 +67,7 @@ void FailureDetector::choose_links(Instant now) {
   }
   active_.clear();
   for (auto& [id, link] : links_)
-    if (link->watched || link->random) active_.push_back(link.get());
+    if (link->active()) active_.push_back(link.get());
 }
 
 void FailureDetector::notice_difference(Link& link, const net::GossipMessage& message, Instant now) {
@@ -98,10 +93,6 @@ void FailureDetector::correct_reports(const NodeId& from, std::vector<Member>& r
     if (doubtful && member.health == Health::dead && directory_.health(member.id) != Health::dead)
       member.health = Health::suspect;
   }
-}
-
-void FailureDetector::reports_merged() {
-  if (refute_) refute();
 }
 
 void FailureDetector::peer_answered(const NodeId& peer) {

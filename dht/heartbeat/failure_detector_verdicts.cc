@@ -1,6 +1,7 @@
 // From a silent member to a suspicion and a declaration of death, with probes by other members; and retries of dead
 // members.
 #include <algorithm>
+#include <utility>
 
 #include "base/log.h"
 #include "dht/heartbeat/failure_detector.h"
@@ -17,12 +18,10 @@ constexpr Duration kProbeTimeoutMax = seconds(5);
 }  // namespace
 
 MonitorTimes FailureDetector::times_of(const Link& link) const {
-  MonitorTimes times;
-  times.period = std::max(usual_period(link), std::min(options_.interval + round_trip_ / 2, 2 * options_.interval));
-  Duration ways = std::min(round_trip_, 2 * options_.interval);
-  times.probe = 2 * options_.interval + 4 * ways;
-  times.confirm = 2 * options_.interval + 4 * ways;
-  return times;
+  const Duration period =
+      std::max(usual_period(link), std::min(options_.interval + round_trip_ / 2, 2 * options_.interval));
+  const Duration wait = 2 * options_.interval + 4 * std::min(round_trip_, 2 * options_.interval);
+  return {.period = period, .probe = wait, .confirm = wait};
 }
 
 void FailureDetector::check_member(Link& link, Instant now) {
@@ -30,8 +29,7 @@ void FailureDetector::check_member(Link& link, Instant now) {
     case MemberMonitor::Action::none:
       return;
     case MemberMonitor::Action::probe:
-      request_probes(link);
-      return;
+      return request_probes(link);
     case MemberMonitor::Action::suspect:
       // The reports of an isolated node are not gossiped.
       link.withheld = isolation_.suspected(link.monitor);
@@ -43,8 +41,7 @@ void FailureDetector::check_member(Link& link, Instant now) {
         tasks_.spawn(request_probe(helper.id, link.id, link.round, times_of(link).probe));
       return;
     case MemberMonitor::Action::declare_dead:
-      declare_dead(link, now);
-      return;
+      return declare_dead(link, now);
   }
 }
 
@@ -94,13 +91,11 @@ Task<void> FailureDetector::request_probe(NodeId helper, NodeId about, std::size
   request.address = member->address;
   request.timeout_ms = static_cast<std::uint32_t>(to_ms(timeout * 3 / 4));
   net::Target target(helper, asked->address);
-  net::CallOptions options(timeout);
-  auto reply = co_await peers_.call<net::Probe>(std::move(target), std::move(request), std::move(options));
+  auto reply = co_await peers_.call<net::Probe>(std::move(target), std::move(request), net::CallOptions(timeout));
   auto found = links_.find(about);
   if (reply.ok()) isolation_.contacted(env_.now());
   if (!reply.ok() || found == links_.end() || found->second->round != round) co_return;
-  Link& link = *found->second;
-  link.monitor.probe_returned(reply->response.reached, env_.now(), times_of(link));
+  found->second->monitor.probe_returned(reply->response.reached, env_.now(), times_of(*found->second));
 }
 
 Task<Result<net::Reply<net::Probe>>> FailureDetector::probe(net::RequestContext context, net::ProbeRequest request) {
@@ -132,7 +127,7 @@ void FailureDetector::report_health(const NodeId& id, Health health) {
 
 // Raises the incarnation of this node, which supersedes the report.
 void FailureDetector::refute() {
-  refute_ = false;
+  if (!std::exchange(refute_, false)) return;
   auto self = directory_.find(options_.self);
   if (!self || self->health == Health::alive) return;
   refutations_.add();

@@ -67,10 +67,8 @@ bool GossipCursor::add_changes(const MemberDirectory& directory, const NodeId& s
     if (passed != skipped_.end() && *passed == position) return true;
     Member member = directory.at(index);
     bytes += change_bytes(member);
-    if (bytes > kChangesBytesMax) {
-      more = true;
-      return false;
-    }
+    more = bytes > kChangesBytesMax;
+    if (more) return false;
     message.changed.push_back(std::move(member));
     sent_ = position;
     return true;
@@ -93,11 +91,8 @@ Status GossipCursor::merge_changes(MemberDirectory& directory, const net::Gossip
   Status status;
   for (const Member& member : message.changed) {
     auto merged = directory.merge(member);
-    if (!merged.ok()) {
-      if (status.ok()) status = std::move(merged).error();
-    } else if (merged->exact) {
-      skip(directory, member.id);
-    }
+    if (merged.ok() && merged->exact) skip(directory, member.id);
+    if (!merged.ok() && status.ok()) status = std::move(merged).error();
   }
   return status;
 }

@@ -32,6 +32,13 @@ class FailureDetector::HeartbeatCall final : public net::TypedCall<net::Heartbea
 struct FailureDetector::Link {
   Link(const NodeId& node, Instant now) : id(node), monitor(now), last_exchange(now) {}
 
+  // Does this node send heartbeats of its own accord?
+  bool active() const { return watched || random; }
+  // True for exactly one of the two nodes, and for each node on about half of its links.
+  bool calls_first(const NodeId& self) const {
+    return (self < id) != (((self.bytes.back() ^ id.bytes.back()) & 1) != 0);
+  }
+
   const NodeId id;
   bool watched = false;  // selected by the topology, or a partner
   bool partner = false;

@@ -4,20 +4,13 @@
 
 #include <vector>
 
-#include "base/codec.h"
-#include "base/id.h"
-#include "dht/raft/types.h"
+#include "net/messages/members.h"
 
 namespace vnetfs::dht {
 
 // A newer term of a group. Sent with every acknowledgement to a node that may still consider itself leader in an older
 // term, until that node has stepped down.
-struct GroupTerm {
-  raft::GroupId group = 0;
-  std::uint32_t group_epoch = 0;
-  raft::Term term = 0;
-  VORTEX_FIELDS(group, group_epoch, term)
-};
+using net::GroupTerm;
 
 class HeartbeatPiggyback {
  public:

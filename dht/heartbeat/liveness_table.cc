@@ -10,11 +10,6 @@ const LivenessTable::Entry& LivenessTable::entry(const NodeId& node) const {
   return found == entries_.end() ? kUnknown : found->second;
 }
 
-Instant LivenessTable::heard(const NodeId& node) const { return entry(node).heard; }
-std::uint64_t LivenessTable::boot_epoch(const NodeId& node) const { return entry(node).boot_epoch; }
-Instant LivenessTable::acknowledged(const NodeId& node) const { return entry(node).acknowledged; }
-Instant LivenessTable::promised_until(const NodeId& node) const { return entry(node).promised_until; }
-
 bool LivenessTable::note_heard(const NodeId& node, std::uint64_t boot_epoch, Instant now) {
   Entry& entry = entries_[node];
   if (boot_epoch < entry.boot_epoch) return false;

@@ -10,10 +10,10 @@ namespace vnetfs::dht {
 
 class LivenessTable final : public raft::NodeLiveness {
  public:
-  Instant heard(const NodeId& node) const override;
-  std::uint64_t boot_epoch(const NodeId& node) const override;
-  Instant acknowledged(const NodeId& node) const override;
-  Instant promised_until(const NodeId& node) const override;
+  Instant heard(const NodeId& node) const override { return entry(node).heard; }
+  std::uint64_t boot_epoch(const NodeId& node) const override { return entry(node).boot_epoch; }
+  Instant acknowledged(const NodeId& node) const override { return entry(node).acknowledged; }
+  Instant promised_until(const NodeId& node) const override { return entry(node).promised_until; }
 
   // A heartbeat message of the node arrived, sent in this boot epoch. Returns false, and has no effect, if a later boot
   // epoch is known.

@@ -63,7 +63,9 @@ PeerSelection::Selected PeerSelection::select(Instant now) {
   selected.watched = partners_;
   std::erase_if(selected.watched, [this](const NodeId& id) { return !lives(id); });
   if (topology_ == Topology::all_to_all) {
-    add_all(selected.watched);
+    for (std::size_t index = 0; index < directory_.size(); ++index)
+      if (directory_.lives_at(index) && directory_.id_at(index) != self_)
+        selected.watched.insert(directory_.id_at(index));
   } else if (newcomer) {
     selected.random = randoms_;
   } else {
@@ -76,21 +78,13 @@ PeerSelection::Selected PeerSelection::select(Instant now) {
   return selected;
 }
 
-void PeerSelection::add_all(std::set<NodeId>& watched) const {
-  for (std::size_t index = 0; index < directory_.size(); ++index) {
-    if (directory_.health_at(index) == Health::dead || !is_member(directory_.state_at(index))) continue;
-    if (directory_.id_at(index) != self_) watched.insert(directory_.id_at(index));
-  }
-}
-
 void PeerSelection::add_neighbours(Selected& selected) {
   Nearest after, before;
   for (std::size_t index = 0; index < directory_.size(); ++index) {
     const NodeId& id = directory_.id_at(index);
     std::uint64_t ahead = distance_after(self_, id), behind = distance_after(id, self_);
     if (!among_nearest(after, ahead) && !among_nearest(before, behind)) continue;
-    if (directory_.health_at(index) == Health::dead || !is_member(directory_.state_at(index))) continue;
-    if (id == self_) continue;
+    if (!directory_.lives_at(index) || id == self_) continue;
     keep_nearest(after, ahead, index);
     keep_nearest(before, behind, index);
   }
@@ -110,9 +104,7 @@ std::set<NodeId> PeerSelection::choose_random(Instant now) {
   std::set<NodeId> chosen = randoms_;
   std::erase_if(chosen, [this](const NodeId& id) { return !lives(id); });
   auto drop_one = [&] {
-    auto leaving = chosen.begin();
-    std::advance(leaving, random_.below(chosen.size()));
-    chosen.erase(leaving);
+    chosen.erase(std::next(chosen.begin(), static_cast<std::ptrdiff_t>(random_.below(chosen.size()))));
   };
   if (now >= randoms_until_) {
     if (!chosen.empty()) drop_one();

@@ -46,7 +46,6 @@ class PeerSelection {
   void directory_complete() { newcomer_until_ = Instant(); }
 
  private:
-  void add_all(std::set<NodeId>& watched) const;
   void add_neighbours(Selected& selected);
   std::set<NodeId> choose_random(Instant now);
   bool lives(const NodeId& id) const;

@@ -72,6 +72,7 @@ class MemberDirectory {
   const NodeId& id_at(std::size_t index) const;
   Health health_at(std::size_t index) const;
   MembershipState state_at(std::size_t index) const;
+  bool lives_at(std::size_t index) const { return is_member(state_at(index)) && health_at(index) != Health::dead; }
   bool address_is(std::size_t index, const Address& address) const;
 
   // Marks a member as dead in this node's view only, while this node cannot reach any other node. It is not gossiped,
