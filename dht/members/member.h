@@ -1,6 +1,7 @@
 // Terms and limits of cluster membership. The structures that are sent are defined in net/messages/members.h.
 #pragma once
 
+#include <array>
 #include <string_view>
 
 #include "base/time.h"
@@ -13,9 +14,13 @@ using net::Member;
 using net::Topology;
 using MembershipState = net::MembershipState;
 
-std::string_view to_string(Health health);
-std::string_view to_string(MembershipState state);
-std::string_view to_string(Topology topology);
+inline std::string_view to_string(Health health) {
+  return std::array{"alive", "suspect", "dead"}.at(static_cast<std::size_t>(health));
+}
+inline std::string_view to_string(MembershipState state) {
+  return std::array{"joining", "active", "draining", "left", "evicted"}.at(static_cast<std::size_t>(state));
+}
+inline std::string_view to_string(Topology topology) { return topology == Topology::ring ? "ring" : "all-to-all"; }
 
 // Orders statements about a member's address and health; the higher one supersedes the lower.
 struct HealthVersion {

@@ -74,15 +74,12 @@ struct MemberDirectory::Entry {
   std::uint16_t zone = 0;
   std::uint32_t changed = 0;  // position of the latest change
   std::uint32_t capacity_mib = 0;
-  std::uint64_t decision_version : 55;
-  std::uint64_t health : 2;
-  std::uint64_t state : 3;
-  std::uint64_t named : 1;  // host is a number in hosts_
-  std::uint64_t lost : 1;
-  std::uint64_t unreachable : 1;
-  std::uint64_t unused : 1;
-
-  Entry() : decision_version(0), health(0), state(0), named(1), lost(0), unreachable(0), unused(0) {}
+  std::uint64_t decision_version : 55 = 0;
+  std::uint64_t health : 2 = 0;
+  std::uint64_t state : 3 = 0;
+  std::uint64_t named : 1 = 1;  // host is a number in hosts_
+  std::uint64_t lost : 1 = 0;
+  std::uint64_t unreachable : 1 = 0;
   // As gossiped, and in this node's view.
   Health gossiped_health() const { return static_cast<Health>(health); }
   Health observed_health() const { return unreachable ? Health::dead : gossiped_health(); }
@@ -90,12 +87,7 @@ struct MemberDirectory::Entry {
   MembershipState state_now() const { return static_cast<MembershipState>(state); }
 };
 
-MemberDirectory::MemberDirectory() : slots_(kSlotsMin, 0), log_(kLogMax, 0) {
-  static_assert(sizeof(Entry) == 64);
-  // Number 0 is the empty string of a new entry.
-  (void)hosts_.intern("");
-  (void)zones_.intern("");
-}
+MemberDirectory::MemberDirectory() : slots_(kSlotsMin, 0), log_(kLogMax, 0) { static_assert(sizeof(Entry) == 64); }
 
 MemberDirectory::~MemberDirectory() = default;
 
@@ -122,13 +114,11 @@ void MemberDirectory::insert_slot(std::size_t index) {
   slots_[slot] = tag_of(id) | static_cast<std::uint32_t>(index + 1);
 }
 
-void MemberDirectory::grow_slots() {
-  slots_.assign(slots_.size() * 2, 0);
-  for (std::size_t index = 0; index < size_; ++index) insert_slot(index);
-}
-
 std::size_t MemberDirectory::add(const NodeId& id) {
-  if ((size_ + 1) * 4 > slots_.size() * 3) grow_slots();
+  if ((size_ + 1) * 4 > slots_.size() * 3) {
+    slots_.assign(slots_.size() * 2, 0);
+    for (std::size_t index = 0; index < size_; ++index) insert_slot(index);
+  }
   if (size_ == blocks_.size() * kBlock) blocks_.push_back(std::make_unique<Entry[]>(kBlock));
   std::size_t index = size_++;
   entry(index).id = id;
@@ -166,8 +156,6 @@ Status MemberDirectory::set_zone(Entry& entry, const std::string& zone) {
 
 void MemberDirectory::forget_unused_names() {
   StringPool hosts(kMembersMax), zones(kZonesMax);
-  (void)hosts.intern("");
-  (void)zones.intern("");
   for (std::size_t index = 0; index < size_; ++index) {
     Entry& it = entry(index);
     if (it.named) it.host = *hosts.intern(hosts_.name(it.host));
@@ -269,12 +257,6 @@ Status MemberDirectory::merge_decision(Entry& it, const Member& member, MemberCh
   return Status();
 }
 
-void MemberDirectory::log_change(std::size_t index) {
-  ++changes_;
-  entry(index).changed = position();
-  log_[position() % kLogMax] = static_cast<std::uint32_t>(index);
-}
-
 // Is everything in the statement known or superseded?
 bool MemberDirectory::nothing_new(const Entry& it, const Member& member) const {
   HealthVersion known{it.boot_epoch, it.incarnation}, heard = health_version_of(member);
@@ -325,10 +307,7 @@ Result<MemberChange> MemberDirectory::merge(const Member& member) {
     }
     change.returned = dead && it.observed_health() != Health::dead;
     add_to_totals(it);
-    if (it.observed_health() != Health::dead && it.lost) {
-      it.lost = 0;
-      ++placement_changes_;
-    }
+    if (it.observed_health() != Health::dead && it.lost) set_lost(member.id, false);
   } else {
     if (size_ >= kMembersMax) return Error(Code::busy, "the member directory is full");
     Entry fresh;
@@ -340,7 +319,13 @@ Result<MemberChange> MemberDirectory::merge(const Member& member) {
     change.added = true;
   }
   change.exact = states_the_same(entry(*index), member);
-  if (change.any()) announce(*index, change);
+  if (change.any()) {
+    ++changes_;
+    entry(*index).changed = position();
+    log_[position() % kLogMax] = static_cast<std::uint32_t>(*index);
+    if (change.added || change.decision) ++placement_changes_;
+    notify(*index, change);
+  }
   if (!merged.ok()) return std::move(merged).error();
   return change;
 }
@@ -348,12 +333,6 @@ Result<MemberChange> MemberDirectory::merge(const Member& member) {
 Status MemberDirectory::merge_all(const std::vector<Member>& members) {
   for (const Member& member : members) RETURN_IF_ERROR(merge(member));
   return Status();
-}
-
-void MemberDirectory::announce(std::size_t index, const MemberChange& change) {
-  log_change(index);
-  if (change.added || change.decision) ++placement_changes_;
-  notify(index, change);
 }
 
 void MemberDirectory::notify(std::size_t index, const MemberChange& change) {
@@ -412,13 +391,8 @@ void MemberDirectory::set_unreachable(const NodeId& id, bool unreachable) {
   subtract_from_totals(it);
   it.unreachable = unreachable ? 1 : 0;
   add_to_totals(it);
-  if (!unreachable && it.lost) {
-    it.lost = 0;
-    ++placement_changes_;
-  }
-  MemberChange change;
-  change.health = true;
-  notify(*index, change);
+  if (!unreachable) set_lost(id, false);
+  notify(*index, {.health = true});
 }
 
 bool MemberDirectory::unreachable(const NodeId& id) const {
@@ -473,8 +447,8 @@ std::vector<Member> sample_alive(const MemberDirectory& directory, const NodeId&
                                  Random& random) {
   std::vector<std::size_t> indices;
   auto good = [&](std::size_t index) {
-    return is_member(directory.state_at(index)) && directory.health_at(index) != Health::dead &&
-           directory.id_at(index) != self && std::find(indices.begin(), indices.end(), index) == indices.end();
+    return directory.lives_at(index) && directory.id_at(index) != self &&
+           std::find(indices.begin(), indices.end(), index) == indices.end();
   };
   // If most entries qualify, random picks find them; if few do, scan all from a random start.
   std::size_t size = directory.size();

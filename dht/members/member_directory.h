@@ -121,7 +121,6 @@ class MemberDirectory {
   Entry& entry(std::size_t index) const;
   std::optional<std::size_t> index_of(const NodeId& id) const;
   std::size_t add(const NodeId& id);
-  void grow_slots();
   void insert_slot(std::size_t index);
   Member expand(const Entry& entry) const;
   Member expand_as_observed(const Entry& entry) const;
@@ -133,7 +132,6 @@ class MemberDirectory {
   bool nothing_new(const Entry& entry, const Member& member) const;
   bool states_the_same(const Entry& entry, const Member& member) const;
   Status fill(Entry& entry, const Member& member);
-  void announce(std::size_t index, const MemberChange& change);
   void notify(std::size_t index, const MemberChange& change);
   Status merge_health(Entry& entry, const Member& member, MemberChange& change);
   Status merge_decision(Entry& entry, const Member& member, MemberChange& change);
@@ -141,7 +139,6 @@ class MemberDirectory {
   // Remove the entry from, or add it to, the totals and digests.
   void subtract_from_totals(const Entry& entry);
   void add_to_totals(const Entry& entry);
-  void log_change(std::size_t index);
 
   std::vector<std::unique_ptr<Entry[]>> blocks_;  // entries never move
   std::size_t size_ = 0;

@@ -12,19 +12,19 @@ namespace vnetfs::dht {
 
 class StringPool {
  public:
-  explicit StringPool(std::size_t limit) : limit_(limit) {}
+  // Number 0 is the empty string.
+  explicit StringPool(std::size_t limit) : limit_(limit) { intern(""); }
   // None if the pool is full.
   std::optional<std::uint32_t> intern(std::string_view name) {
     auto found = numbers_.find(name);
     if (found != numbers_.end()) return found->second;
-    if (names_.size() >= limit_) return std::nullopt;
+    if (full()) return std::nullopt;
     auto number = static_cast<std::uint32_t>(names_.size());
     auto placed = numbers_.emplace(std::string(name), number).first;
     names_.push_back(&placed->first);
     return number;
   }
   const std::string& name(std::uint32_t number) const { return *names_[number]; }
-  std::size_t size() const { return names_.size(); }
   bool full() const { return names_.size() >= limit_; }
 
  private:
