@@ -41,12 +41,6 @@ std::map<std::string, ZoneSum> sum_zones(const Ring& ring, std::size_t copies) {
   return zones;
 }
 
-std::vector<RingNode> nodes_of(const Ring& ring) {
-  std::vector<RingNode> nodes;
-  for (std::size_t i = 0; i < ring.size(); ++i) nodes.push_back(ring.node(i));
-  return nodes;
-}
-
 // What some nodes gain, others lose; nothing else has to move.
 double least_moved(const Ring& before, const Ring& after, std::size_t copies) {
   std::map<NodeId, double> change;
@@ -58,6 +52,20 @@ double least_moved(const Ring& before, const Ring& after, std::size_t copies) {
   return gained;
 }
 
+// Evenly spread and the same every time, so that results are reproducible.
+Id sample_position(std::size_t index) {
+  Id id;
+  store_be64(id.bytes.data(), (static_cast<std::uint64_t>(index) + 1) * 0x9E3779B97F4A7C15);
+  return id;
+}
+
+std::vector<NodeId> missing_from(const std::vector<NodeId>& list, const std::vector<NodeId>& other) {
+  std::vector<NodeId> missing;
+  for (const NodeId& id : list)
+    if (std::find(other.begin(), other.end(), id) == other.end()) missing.push_back(id);
+  return missing;
+}
+
 }  // namespace
 
 std::vector<double> shares(const Ring& ring, std::size_t copies, std::size_t samples) {
@@ -67,9 +75,7 @@ std::vector<double> shares(const Ring& ring, std::size_t copies, std::size_t sam
   std::array<std::uint32_t, kOwnersMax> owners;
   double each = 1.0 / (static_cast<double>(samples) * static_cast<double>(std::min(copies, ring.size())));
   for (std::size_t i = 0; i < samples; ++i) {
-    Id position;
-    store_be64(position.bytes.data(), (static_cast<std::uint64_t>(i) + 1) * 0x9E3779B97F4A7C15);
-    std::size_t found = ring.owners(position, copies, owners);
+    std::size_t found = ring.owners(sample_position(i), copies, owners);
     for (std::size_t k = 0; k < found; ++k) share[owners[k]] += each;
   }
   return share;
@@ -100,16 +106,29 @@ std::vector<std::string> zone_warnings(const Ring& ring, std::size_t copies) {
 
 RingPreview preview_bytes(const Ring& before, const Ring& after, std::size_t copies, std::uint64_t stored,
                           std::size_t samples) {
-  RingPreview result;
-  RingChange change = preview(before, after, copies, samples);
-  auto bytes = [stored](double share) {
-    return static_cast<std::uint64_t>(std::llround(share * static_cast<double>(stored)));
+  std::map<std::pair<NodeId, NodeId>, std::size_t> counts;
+  std::size_t total = 0, moved = 0;
+  for (std::size_t i = 0; i < samples; ++i) {
+    Id position = sample_position(i);
+    std::vector<NodeId> old_owners = before.owners(position, copies), new_owners = after.owners(position, copies);
+    std::vector<NodeId> gone = missing_from(old_owners, new_owners), come = missing_from(new_owners, old_owners);
+    total += new_owners.size();
+    moved += come.size();
+    // If a copy replaces none (there were too few nodes for all copies before), it is copied from the first owner.
+    for (std::size_t k = 0; k < come.size() && !old_owners.empty(); ++k)
+      ++counts[{k < gone.size() ? gone[k] : old_owners.front(), come[k]}];
+  }
+  auto share = [total](std::size_t count) {
+    return total == 0 ? 0 : static_cast<double>(count) / static_cast<double>(total);
   };
-  result.share = change.moved;
-  result.moved = bytes(change.moved);
-  result.ideal = least_moved(before, after, copies);
-  for (const RingChange::Move& move : change.moves)
-    result.moves.push_back(RingPreview::Move{move.from, move.to, bytes(move.share)});
+  auto bytes = [&](std::size_t count) {
+    return static_cast<std::uint64_t>(std::llround(share(count) * static_cast<double>(stored)));
+  };
+  RingPreview result{.moved = bytes(moved), .share = share(moved), .ideal = least_moved(before, after, copies)};
+  for (const auto& [nodes, count] : counts) result.moves.push_back({nodes.first, nodes.second, bytes(count)});
+  std::ranges::stable_sort(result.moves, std::greater(), [&counts](const RingPreview::Move& move) {
+    return counts.at({move.from, move.to});
+  });
   std::vector<std::string> now = zone_warnings(before, copies);
   for (std::string& warning : zone_warnings(after, copies))
     if (std::find(now.begin(), now.end(), warning) == now.end()) result.warnings.push_back(std::move(warning));
@@ -117,14 +136,14 @@ RingPreview preview_bytes(const Ring& before, const Ring& after, std::size_t cop
 }
 
 Ring with_node(const Ring& ring, RingNode node) {
-  std::vector<RingNode> nodes = nodes_of(ring);
+  std::vector<RingNode> nodes = ring.nodes();
   std::erase_if(nodes, [&node](const RingNode& other) { return other.id == node.id; });
   nodes.push_back(std::move(node));
   return Ring(std::move(nodes));
 }
 
 Ring without_node(const Ring& ring, const NodeId& id) {
-  std::vector<RingNode> nodes = nodes_of(ring);
+  std::vector<RingNode> nodes = ring.nodes();
   std::erase_if(nodes, [&id](const RingNode& other) { return other.id == id; });
   return Ring(std::move(nodes));
 }

@@ -32,6 +32,7 @@ class Ring {
 
   std::size_t size() const { return nodes_.size(); }
   std::size_t zones() const { return zone_count_; }
+  const std::vector<RingNode>& nodes() const { return nodes_; }
   const RingNode& node(std::size_t index) const { return nodes_[index]; }
 
   // The first `count` owners of the position, best first, in as many zones as possible and otherwise spread evenly over
@@ -72,17 +73,5 @@ class Ring {
   std::vector<std::uint32_t> zone_nodes_;
   std::vector<std::size_t> zone_ends_;
 };
-
-// The effect of a change of the ring, estimated from sample positions.
-struct RingChange {
-  struct Move {
-    NodeId from;
-    NodeId to;
-    double share = 0;  // of all copies
-  };
-  double moved = 0;         // share of all copies that would move
-  std::vector<Move> moves;  // largest first
-};
-RingChange preview(const Ring& before, const Ring& after, std::size_t copies, std::size_t samples = 100'000);
 
 }  // namespace vnetfs::dht

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "base/hash.h"
+#include "dht/ring/analysis.h"
 #include "dht/ring/draw.h"
 #include "dht/ring/ring.h"
 #include "tests/scenarios/processor_time.h"
@@ -64,10 +65,10 @@ TEST_CASE("a join moves only the new node's share") {
   Ring before(nodes);
   nodes.push_back(RingNode{numbered("node", 1000), 1'000'000, ""});
   Ring after(nodes);
-  RingChange change = preview(before, after, 3);
-  EXPECT_LE(change.moved, 1.1 / 101);
-  EXPECT_GE(change.moved, 0.9 / 101);
-  for (const RingChange::Move& move : change.moves) EXPECT_EQ(move.to, numbered("node", 1000));
+  RingPreview change = preview_bytes(before, after, 3, 0, 100'000);
+  EXPECT_LE(change.share, 1.1 / 101);
+  EXPECT_GE(change.share, 0.9 / 101);
+  for (const RingPreview::Move& move : change.moves) EXPECT_EQ(move.to, numbered("node", 1000));
 }
 
 TEST_CASE("weights are respected within 10%, small and large ones") {
