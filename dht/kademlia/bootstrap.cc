@@ -55,9 +55,7 @@ Task<Status> Kademlia::join_through(Address address) {
   } else {
     named(contact);
   }
-  FindOptions options;
-  options.count = kBucketMax;
-  Lookup lookup(*this, self_.id, options);
+  Lookup lookup(*this, self_.id, {.count = kBucketMax});
   lookup.start_from(contact, reply->response.nodes);
   auto found = co_await lookup.run();
   if (!found.ok()) co_return std::move(found).error();
@@ -74,11 +72,11 @@ Task<Status> Kademlia::join_through(Address address) {
 // The buckets of this node's neighbourhood are complete now, since no other nodes are that near. Marks farther buckets
 // with few contacts as due for a refresh.
 void Kademlia::mark_neighbourhood_complete(const LookupResult& found) {
-  std::size_t home = found.nearest.size() < kBucketMax ? 0 : bucket_count();
+  std::size_t home = found.nearest.size() < kBucketMax ? 0 : table_.depth();
   for (const Contact& contact : found.nearest)
     if (contact.id != self_.id) home = std::min(home, table_.bucket_of(contact.id));
-  refreshed_.resize(std::max(refreshed_.size(), bucket_count()), kNever);
-  for (std::size_t i = 0; i < bucket_count(); ++i)
+  refreshed_.resize(std::max(refreshed_.size(), table_.depth()), kNever);
+  for (std::size_t i = 0; i < table_.depth(); ++i)
     if (i >= home || (refreshed_[i] == kNever && table_.bucket_size(i) >= kBucketFew)) refreshed_[i] = env_.now();
 }
 

@@ -3,26 +3,15 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/metrics.h"
-#include "dht/kademlia/counters.h"
 #include "dht/kademlia/lookup.h"
 #include "net/channel.h"
 
 namespace vnetfs::dht {
 
 Kademlia::Kademlia(Env& env, net::Peers& peers, Contact self, KademliaOptions options)
-    : env_(env),
-      peers_(peers),
-      self_(std::move(self)),
-      options_(std::move(options)),
-      table_(self_.id, limits()),
-      counters_(std::make_unique<Counters>(env.metrics())),
-      checked_(env.loop()),
-      tasks_(env.loop()) {
+    : env_(env), peers_(peers), self_(std::move(self)), options_(std::move(options)), table_(self_.id, limits()) {
   CHECK(options_.check_after > Duration(0));
 }
-
-Kademlia::~Kademlia() = default;
 
 void Kademlia::start() {
   scanned_ = options_.externally_maintained;
@@ -35,13 +24,8 @@ Task<void> Kademlia::stop() {
 }
 
 TableLimits Kademlia::limits() const {
-  TableLimits limits;
-  if (options_.all_to_all) {
-    limits.bucket_max = limits.replacements_max = limits.table_max;
-  } else {
-    limits.bucket_max = options_.bucket_max;
-  }
-  return limits;
+  if (options_.all_to_all) return {.bucket_max = kTableMax, .replacements_max = kTableMax};
+  return {.bucket_max = options_.bucket_max};
 }
 
 void Kademlia::set_all_to_all(bool all_to_all) {
@@ -87,7 +71,7 @@ void Kademlia::add_trusted(const Contact& contact) {
 
 void Kademlia::answered(const Contact& contact) {
   if (wanted(contact)) table_.verified(contact, env_.now());
-  counters_->contacts.set(table_.size());
+  counters_.contacts.set(table_.size());
 }
 
 void Kademlia::learn_failure(const Contact& contact, const Error& error) {
@@ -107,8 +91,8 @@ void Kademlia::learn_failure(const Contact& contact, const Error& error) {
 }
 
 std::vector<Contact> Kademlia::answer(const Id& target, std::size_t count, const NodeId& asker) {
-  counters_->questions.add();
-  heard(asker);
+  counters_.questions.add();
+  table_.heard(asker, env_.now());
   count = std::min(count, kAnswerContactsMax);
   if (count == 0) return {};
   std::vector<Contact> nearest = table_.closest(target, count + 1);
@@ -127,16 +111,16 @@ Task<Result<LookupResult>> Kademlia::find(Id target, FindOptions options) {
     ~Counted() { --count; }
   };
   Counted counted(lookups_);
-  counters_->lookups.add();
+  counters_.lookups.add();
   if (options_.all_to_all && scanned_ && !table_.full()) co_return co_await find_locally(target, options);
-  looked_up(target);
+  if (std::size_t bucket = table_.bucket_of(target); bucket < refreshed_.size()) refreshed_[bucket] = env_.now();
   Lookup lookup(*this, target, options);
   auto found = co_await lookup.run();
   if (found.ok()) {
-    counters_->hops.record(found->hops);
-    counters_->requests.add(found->requests);
+    counters_.hops.record(found->hops);
+    counters_.requests.add(found->requests);
   } else {
-    counters_->lookups_failed.add();
+    counters_.lookups_failed.add();
   }
   co_return found;
 }
@@ -146,11 +130,7 @@ Task<Result<LookupResult>> Kademlia::find_locally(Id target, FindOptions options
   LookupResult found;
   while (true) {
     found.nearest = table_.closest(target, options.count);
-    auto position = std::find_if(found.nearest.begin(), found.nearest.end(),
-                                 [&](const Contact& contact) { return closer(target, self_.id, contact.id); });
-    bool ours = position == found.nearest.begin();
-    found.nearest.insert(position, self_);
-    if (found.nearest.size() > options.count) found.nearest.pop_back();
+    const bool ours = add_self(target, options.count, found.nearest);
     if (!options.confirm || ours) co_return found;
     if (env_.now() >= deadline) co_return Code::timed_out;
     Contact nearest = found.nearest.front();
@@ -164,6 +144,13 @@ Task<Result<LookupResult>> Kademlia::find_locally(Id target, FindOptions options
     const RoutingTable::VerifiedContact* known = table_.find(nearest.id);
     if (known && known->failures == 0) co_return Error(Code::unreachable, "the nearest node does not respond");
   }
+}
+
+bool Kademlia::add_self(const Id& target, std::size_t count, std::vector<Contact>& nearest) const {
+  auto position = std::ranges::find_if(nearest, [&](const Contact& it) { return closer(target, self_.id, it.id); });
+  nearest.insert(position, self_);
+  if (nearest.size() > count) nearest.pop_back();
+  return nearest.front().id == self_.id;
 }
 
 Task<Status> Kademlia::ping(Contact contact) {

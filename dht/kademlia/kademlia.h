@@ -9,6 +9,7 @@
 
 #include "base/env.h"
 #include "base/event.h"
+#include "base/metrics.h"
 #include "base/task_group.h"
 #include "dht/kademlia/routing_table.h"
 #include "net/peers.h"
@@ -22,8 +23,7 @@ struct KademliaOptions {
   std::size_t bucket_max = kBucketMax;  // in the topology `ring`
   // Contacts that were silent for this long are pinged. Other traffic, such as heartbeats, counts.
   Duration check_after = kCheckAfter;
-  Duration refresh_after = kRefreshAfter;        // for a bucket without a lookup
-  Duration neighbours_after = kNeighboursAfter;  // for the neighbourhood of this node
+  Duration refresh_after = kRefreshAfter;  // for a bucket without a lookup
   // A trusted source reports every node that joins, moves or leaves through add_trusted() and forget(). The table then
   // needs no pings or refreshes.
   bool externally_maintained = false;
@@ -51,7 +51,6 @@ class Kademlia {
  public:
   // `self`: the address that other nodes should use.
   Kademlia(Env& env, net::Peers& peers, Contact self, KademliaOptions options);
-  ~Kademlia();
 
   // Starts maintenance of the table.
   void start();
@@ -71,14 +70,10 @@ class Kademlia {
   void met(const net::PeerInfo& peer);
   // A trusted source names this node; it is verified before use.
   void named(const Contact& contact);
-  // As above, but the node may enter the table without verification if there is room.
+  // As above, but the node may enter the table without verification if there is space.
   void add_trusted(const Contact& contact);
-  // Any message was received from this node.
-  void heard(const NodeId& id) { table_.heard(id, env_.now()); }
   // The node responded to a request sent to this address.
   void answered(const Contact& contact);
-  // The node is dead or does not respond.
-  void failed(const NodeId& id) { table_.failed(id); }
   // The node is no longer a member.
   void forget(const NodeId& id) { table_.forget(id); }
 
@@ -98,6 +93,8 @@ class Kademlia {
   net::Target target_of(const Contact& contact) const;
   void learn_failure(const Contact& contact, const Error& error);
   Task<Result<LookupResult>> find_locally(Id target, FindOptions options);
+  // Adds this node to a sorted result, if it is among the first `count`. Returns whether it is the nearest.
+  bool add_self(const Id& target, std::size_t count, std::vector<Contact>& nearest) const;
   Task<Status> ping(Contact contact);
 
   // bootstrap.cc
@@ -115,8 +112,6 @@ class Kademlia {
   Task<void> refresh();
   Task<void> refresh_neighbourhood();
   Id random_in_bucket(std::size_t index);
-  std::size_t bucket_count() const;
-  void looked_up(const Id& target);
   Duration jittered(Duration duration);
 
   Env& env_;
@@ -134,10 +129,21 @@ class Kademlia {
   std::size_t checks_ = 0;                  // in progress
   std::size_t lookups_ = 0;
   bool stopped_ = false;
-  struct Counters;
-  std::unique_ptr<Counters> counters_;
-  Event checked_;  // notified when a check ends
-  TaskGroup tasks_;
+  struct Counters {
+    Metrics& registry;
+    Counter& lookups = registry.counter("vortex_dht_lookups_total", "Lookups of nodes by id");
+    Counter& lookups_failed = registry.counter("vortex_dht_lookups_failed_total", "Lookups that found no node");
+    Counter& requests = registry.counter("vortex_dht_lookup_requests_total", "Requests sent by lookups");
+    Counter& questions = registry.counter("vortex_dht_find_node_requests_total", "FindNode requests answered");
+    Counter& checks = registry.counter("vortex_dht_contact_checks_total", "Checks whether a contact still responds");
+    Counter& checks_failed =
+        registry.counter("vortex_dht_contact_checks_failed_total", "Contact checks without a response");
+    Gauge& contacts = registry.gauge("vortex_dht_contacts", "Contacts in the routing table");
+    Histogram& hops = registry.histogram("vortex_dht_lookup_hops", "Consecutive requests per lookup");
+  };
+  Counters counters_{env_.metrics()};
+  Event checked_{env_.loop()};  // notified when a check ends
+  TaskGroup tasks_{env_.loop()};
 };
 
 // Registers FindNode. The dispatcher's channels must be closed before the instance is destroyed.

@@ -6,41 +6,28 @@
 namespace vnetfs::dht {
 
 Lookup::Lookup(Kademlia& owner, const Id& target, FindOptions options)
-    : owner_(owner),
-      env_(owner.env_),
-      target_(target),
-      options_(options),
-      list_(target, options.count),
-      waiting_(env_.loop()),
-      queries_(env_.loop()) {}
+    : owner_(owner), env_(owner.env_), target_(target), options_(options), list_(target, options.count) {}
 
 void Lookup::start_from(const Contact& contact, const std::vector<Contact>& named) {
   list_.add_answered(contact);
   add_named(contact, named);
 }
 
-void Lookup::seed() {
+Task<Result<LookupResult>> Lookup::run() {
   for (const Contact& contact : owner_.table_.candidates(target_, kBucketMax)) list_.add(contact);
   no_contacts_ = list_.size() == 0;
-}
-
-Task<Result<LookupResult>> Lookup::run() {
-  seed();
   Instant deadline = env_.now() + options_.timeout;
   bool cancelled = false;
-  while (env_.now() < deadline) {
+  while (!cancelled && env_.now() < deadline) {
     mark_late();
     changed_ = false;
     ask_more();
     if (changed_) continue;
     if (list_.done() || list_.in_flight() == 0) break;
-    arm(deadline);
-    bool woken = co_await waiting_.wait();
-    env_.clock().cancel(timer_);
-    if (!woken) {
-      cancelled = true;
-      break;
-    }
+    const Instant wake_at = asked_.empty() ? deadline : std::min(deadline, asked_.front().late_at);
+    const TimerId timer = env_.clock().call_at(wake_at, [this] { waiting_.wake(); });
+    cancelled = !co_await waiting_.wait();
+    env_.clock().cancel(timer);
   }
   co_await queries_.stop();
   if (cancelled) co_return Code::cancelled;
@@ -60,12 +47,6 @@ void Lookup::mark_late() {
   auto first = std::find_if(asked_.begin(), asked_.end(), [now](const Asked& asked) { return asked.late_at > now; });
   for (auto asked = asked_.begin(); asked != first; ++asked) list_.late(asked->id);
   asked_.erase(asked_.begin(), first);
-}
-
-void Lookup::arm(Instant deadline) {
-  Instant at = asked_.empty() ? deadline : std::min(deadline, asked_.front().late_at);
-  auto wake = [this] { waiting_.wake(); };
-  timer_ = env_.clock().call_at(at, UniqueFunction<void()>(wake));
 }
 
 Task<void> Lookup::ask(Contact contact) {
@@ -109,12 +90,7 @@ Result<LookupResult> Lookup::make_result() {
   found.failures = failures_;
   found.hops = list_.hops();
   if (found.nearest.empty() && !no_contacts_) return Error(Code::unreachable, "no other node responds");
-  const Contact& self = owner_.self_;
-  auto position = std::find_if(found.nearest.begin(), found.nearest.end(),
-                               [&](const Contact& contact) { return closer(target_, self.id, contact.id); });
-  if (position == found.nearest.begin()) found.hops = 0;
-  found.nearest.insert(position, self);
-  if (found.nearest.size() > options_.count) found.nearest.pop_back();
+  if (owner_.add_self(target_, options_.count, found.nearest)) found.hops = 0;
   return found;
 }
 

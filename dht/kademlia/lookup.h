@@ -16,12 +16,10 @@ class Lookup {
   Task<Result<LookupResult>> run();
 
  private:
-  void seed();
   void ask_more();
   Task<void> ask(Contact contact);
   void add_named(const Contact& from, const std::vector<Contact>& named);
   void mark_late();
-  void arm(Instant deadline);
   Result<LookupResult> make_result();
 
   struct Asked {
@@ -37,9 +35,8 @@ class Lookup {
   unsigned requests_ = 0, failures_ = 0;
   bool changed_ = false;
   bool no_contacts_ = false;  // no other node was known
-  TimerId timer_ = kNoTimer;
-  WaitPoint waiting_;
-  TaskGroup queries_;
+  WaitPoint waiting_{env_.loop()};
+  TaskGroup queries_{env_.loop()};
 };
 
 }  // namespace vnetfs::dht

@@ -2,20 +2,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "dht/kademlia/counters.h"
 #include "dht/kademlia/lookup.h"
 
 namespace vnetfs::dht {
-
-Kademlia::Counters::Counters(Metrics& metrics)
-    : lookups(metrics.counter("vortex_dht_lookups_total", "Lookups of nodes by id")),
-      lookups_failed(metrics.counter("vortex_dht_lookups_failed_total", "Lookups that found no node")),
-      requests(metrics.counter("vortex_dht_lookup_requests_total", "Requests sent by lookups")),
-      questions(metrics.counter("vortex_dht_find_node_requests_total", "FindNode requests answered")),
-      checks(metrics.counter("vortex_dht_contact_checks_total", "Checks whether a contact still responds")),
-      checks_failed(metrics.counter("vortex_dht_contact_checks_failed_total", "Contact checks without a response")),
-      contacts(metrics.gauge("vortex_dht_contacts", "Contacts in the routing table")),
-      hops(metrics.histogram("vortex_dht_lookup_hops", "Consecutive requests per lookup")) {}
 
 Task<void> Kademlia::maintain() {
   while (true) {
@@ -59,13 +48,13 @@ void Kademlia::run_maintenance() {
 
 void Kademlia::begin_check(Contact contact) {
   ++checks_;
-  counters_->checks.add();
+  counters_.checks.add();
   tasks_.spawn(check(std::move(contact)));
 }
 
 Task<void> Kademlia::check(Contact contact) {
   Status there = co_await ping(std::move(contact));
-  if (!there.ok()) counters_->checks_failed.add();
+  if (!there.ok()) counters_.checks_failed.add();
   --checks_;
   checked_.notify_all();
 }
@@ -74,13 +63,13 @@ Task<void> Kademlia::check(Contact contact) {
 Task<void> Kademlia::refresh() {
   Instant now = env_.now();
   if (now >= neighbours_due_) {
-    neighbours_wait_ = std::min(2 * neighbours_wait_, options_.neighbours_after);
+    neighbours_wait_ = std::min(2 * neighbours_wait_, kNeighboursAfter);
     co_await refresh_neighbourhood();
     neighbours_due_ = env_.now() + jittered(neighbours_wait_);
   } else if (!options_.all_to_all) {
-    refreshed_.resize(std::max(refreshed_.size(), bucket_count()), kNever);
+    refreshed_.resize(std::max(refreshed_.size(), table_.depth()), kNever);
     auto oldest =
-        std::min_element(refreshed_.begin(), refreshed_.begin() + static_cast<std::ptrdiff_t>(bucket_count()));
+        std::min_element(refreshed_.begin(), refreshed_.begin() + static_cast<std::ptrdiff_t>(table_.depth()));
     if (oldest != refreshed_.end() && now >= *oldest + options_.refresh_after) {
       // Randomized, so that buckets do not stay synchronized.
       *oldest = now + jittered(options_.refresh_after) - options_.refresh_after;
@@ -97,9 +86,7 @@ Task<void> Kademlia::refresh_neighbourhood() {
     scanned_ = table_.size() > 0;
     co_return;
   }
-  FindOptions options;
-  options.count = kBucketMax;
-  Lookup lookup(*this, self_.id, options);
+  Lookup lookup(*this, self_.id, {.count = kBucketMax});
   auto found = co_await lookup.run();
   if (found.ok()) mark_neighbourhood_complete(*found);
 }
@@ -114,13 +101,6 @@ Id Kademlia::random_in_bucket(std::size_t index) {
     id.bytes[bit / 8] = static_cast<std::uint8_t>(wanted ? id.bytes[bit / 8] | mask : id.bytes[bit / 8] & ~mask);
   }
   return id;
-}
-
-std::size_t Kademlia::bucket_count() const { return table_.depth(); }
-
-void Kademlia::looked_up(const Id& target) {
-  std::size_t index = table_.bucket_of(target);
-  if (index < refreshed_.size()) refreshed_[index] = env_.now();
 }
 
 }  // namespace vnetfs::dht

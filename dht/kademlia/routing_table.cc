@@ -10,9 +10,7 @@ namespace vnetfs::dht {
 
 namespace {
 auto position_of(std::vector<RoutingTable::VerifiedContact>& known, const NodeId& id) {
-  return std::lower_bound(
-      known.begin(), known.end(), id,
-      [](const RoutingTable::VerifiedContact& entry, const NodeId& wanted) { return entry.contact.id < wanted; });
+  return std::ranges::partition_point(known, [&id](const auto& entry) { return entry.contact.id < id; });
 }
 
 template <class Entries>
@@ -50,11 +48,10 @@ RoutingTable::AddResult RoutingTable::verified(const Contact& contact, Instant n
   if (contact.id == self_ || !callable(contact)) return AddResult::refused;
   last_heard_ = std::max(last_heard_, now);
   Bucket& bucket = make_bucket(bucket_of(contact.id));
-  auto position = position_of(bucket.known, contact.id);
-  if (position != bucket.known.end() && position->contact.id == contact.id) {
-    position->contact.address = contact.address;
-    position->heard = now;
-    position->failures = 0;
+  if (VerifiedContact* known = known_contact(contact.id)) {
+    known->contact.address = contact.address;
+    known->heard = now;
+    known->failures = 0;
     return AddResult::in_bucket;
   }
   return add(bucket, contact, now) ? AddResult::in_bucket : add_replacement(bucket, contact, now);
@@ -63,18 +60,14 @@ RoutingTable::AddResult RoutingTable::verified(const Contact& contact, Instant n
 RoutingTable::AddResult RoutingTable::named(const Contact& contact) {
   if (contact.id == self_ || !callable(contact)) return AddResult::refused;
   Bucket& bucket = make_bucket(bucket_of(contact.id));
-  auto position = position_of(bucket.known, contact.id);
-  AddResult result = AddResult::in_bucket;
-  if (position == bucket.known.end() || position->contact.id != contact.id)
-    result = add_replacement(bucket, contact, std::nullopt);
+  AddResult result = find(contact.id) ? AddResult::in_bucket : add_replacement(bucket, contact, std::nullopt);
   shrink();
   return result;
 }
 
-// Adds a new contact if the bucket has room or can make some.
+// Adds a new contact if the bucket has space or can make some.
 bool RoutingTable::add(Bucket& bucket, const Contact& contact, Instant now) {
-  bool fits = bucket.known.size() < limits_.bucket_max && size_ < limits_.table_max;
-  if (!fits && !make_space(bucket, contact)) return false;
+  if (is_full(bucket) && !make_space(bucket, contact)) return false;
   drop_replacement(bucket, contact.id);
   auto position = position_of(bucket.known, contact.id);
   bucket.known.insert(position, VerifiedContact{contact, now, now, 0, Instant()});
@@ -126,13 +119,11 @@ RoutingTable::AddResult RoutingTable::add_replacement(Bucket& bucket, const Cont
     auto unproven = static_cast<std::size_t>(
         std::count_if(bucket.replacements.begin(), bucket.replacements.end(),
                       [&](const Replacement& s) { return !s.verified && origin_of(s.contact.address) == origin; }));
-    bool crowded = bucket.known.size() >= limits_.bucket_max || size_ >= limits_.table_max;
-    if (crowded && unproven >= kOriginReplacements) return AddResult::refused;
+    if (is_full(bucket) && unproven >= kOriginReplacements) return AddResult::refused;
   }
   if (bucket.replacements.size() >= limits_.replacements_max || replacements_ >= limits_.table_max) {
     if (bucket.replacements.empty()) return AddResult::refused;
-    auto out = std::find_if(bucket.replacements.begin(), bucket.replacements.end(),
-                            [](const Replacement& replacement) { return !replacement.verified; });
+    auto out = std::ranges::find(bucket.replacements, false, &Replacement::verified);
     if (out == bucket.replacements.end()) {
       if (!verified) return AddResult::refused;
       out = bucket.replacements.begin();
@@ -145,25 +136,18 @@ RoutingTable::AddResult RoutingTable::add_replacement(Bucket& bucket, const Cont
   return AddResult::replacement;
 }
 
-bool RoutingTable::drop_replacement(Bucket& bucket, const NodeId& id) {
-  std::size_t dropped = std::erase_if(bucket.replacements,
-                                      [&id](const Replacement& replacement) { return replacement.contact.id == id; });
-  replacements_ -= dropped;
-  return dropped > 0;
+void RoutingTable::drop_replacement(Bucket& bucket, const NodeId& id) {
+  replacements_ -= std::erase_if(bucket.replacements, [&id](const Replacement& it) { return it.contact.id == id; });
 }
 
 void RoutingTable::heard(const NodeId& id, Instant now) {
   last_heard_ = std::max(last_heard_, now);
-  Bucket* bucket = bucket_at(id);
-  if (!bucket) return;
-  auto position = position_of(bucket->known, id);
-  if (position == bucket->known.end() || position->contact.id != id) return;
-  position->heard = std::max(position->heard, now);
+  if (VerifiedContact* known = known_contact(id)) known->heard = std::max(known->heard, now);
 }
 
 // Moves the verified replacement with the latest response into the bucket.
 bool RoutingTable::promote(Bucket& bucket) {
-  if (bucket.known.size() >= limits_.bucket_max || size_ >= limits_.table_max) return false;
+  if (is_full(bucket)) return false;
   auto best = std::find_if(bucket.replacements.rbegin(), bucket.replacements.rend(),
                            [](const Replacement& replacement) { return replacement.verified; });
   if (best == bucket.replacements.rend()) return false;
@@ -178,8 +162,7 @@ void RoutingTable::failed(const NodeId& id) {
   auto position = position_of(bucket->known, id);
   if (position != bucket->known.end() && position->contact.id == id) {
     ++position->failures;
-    bool replaced = std::any_of(bucket->replacements.begin(), bucket->replacements.end(),
-                                [](const Replacement& s) { return s.verified; });
+    bool replaced = std::ranges::any_of(bucket->replacements, &Replacement::verified);
     // If no other contact was heard since, the fault may be on this side.
     bool theirs = last_heard_ > position->heard;
     if (replaced || (position->failures >= kFailuresMax && theirs)) {
@@ -232,57 +215,41 @@ void RoutingTable::set_limits(TableLimits limits) {
 
 // Visits buckets by distance from the target: first the target's own; then all later ones together, as they are equally
 // far except for bits that only sorting can compare; then the earlier ones backwards.
-template <class Take>
-void RoutingTable::gather(const Id& target, std::size_t count, const Take& take) const {
-  std::size_t home = bucket_of(target), taken = 0;
-  if (home < buckets_.size()) taken += take(buckets_[home]);
-  if (taken >= count) return;
-  for (std::size_t i = home + 1; i < buckets_.size(); ++i) taken += take(buckets_[i]);
-  for (std::size_t i = std::min(home, buckets_.size()); i > 0 && taken < count; --i) taken += take(buckets_[i - 1]);
-}
+void RoutingTable::gather(const Id& target, std::size_t count, bool doubtful, std::vector<Contact>& result) const {
+  std::vector<const Contact*> found;
+  auto take = [&](const Bucket& bucket) {
+    for (const VerifiedContact& entry : bucket.known)
+      if ((entry.failures > 0) == doubtful) found.push_back(&entry.contact);
+    if (doubtful)
+      for (const Replacement& replacement : bucket.replacements) found.push_back(&replacement.contact);
+  };
+  const std::size_t home = bucket_of(target);
+  if (home < buckets_.size()) take(buckets_[home]);
+  if (found.size() < count)
+    for (std::size_t i = home + 1; i < buckets_.size(); ++i) take(buckets_[i]);
+  for (std::size_t i = std::min(home, buckets_.size()); i > 0 && found.size() < count; --i) take(buckets_[i - 1]);
 
-namespace {
-void keep_nearest(const Id& target, std::size_t count, std::vector<const Contact*>& found) {
   auto nearer = [&target](const Contact* a, const Contact* b) { return closer(target, a->id, b->id); };
-  std::size_t kept = std::min(count, found.size());
-  std::partial_sort(found.begin(), found.begin() + static_cast<std::ptrdiff_t>(kept), found.end(), nearer);
-  found.resize(kept);
+  const std::size_t kept = std::min(count, found.size());
+  std::ranges::partial_sort(found, found.begin() + static_cast<std::ptrdiff_t>(kept), nearer);
+  result.reserve(result.size() + kept);
+  for (std::size_t i = 0; i < kept; ++i) result.push_back(*found[i]);
 }
-}  // namespace
 
 std::vector<Contact> RoutingTable::closest(const Id& target, std::size_t count) const {
-  std::vector<const Contact*> found;
-  gather(target, count, [&found](const Bucket& bucket) {
-    std::size_t before = found.size();
-    for (const VerifiedContact& entry : bucket.known)
-      if (entry.failures == 0) found.push_back(&entry.contact);
-    return found.size() - before;
-  });
-  keep_nearest(target, count, found);
   std::vector<Contact> result;
-  result.reserve(found.size());
-  for (const Contact* contact : found) result.push_back(*contact);
+  gather(target, count, false, result);
   return result;
 }
 
 std::vector<Contact> RoutingTable::candidates(const Id& target, std::size_t count) const {
   std::vector<Contact> result = closest(target, count);
-  if (result.size() >= count) return result;
-  std::vector<const Contact*> more;
-  gather(target, count - result.size(), [&more](const Bucket& bucket) {
-    std::size_t before = more.size();
-    for (const VerifiedContact& entry : bucket.known)
-      if (entry.failures > 0) more.push_back(&entry.contact);
-    for (const Replacement& replacement : bucket.replacements) more.push_back(&replacement.contact);
-    return more.size() - before;
-  });
-  keep_nearest(target, count - result.size(), more);
-  for (const Contact* contact : more) result.push_back(*contact);
+  if (result.size() < count) gather(target, count - result.size(), true, result);
   return result;
 }
 
-const RoutingTable::VerifiedContact* RoutingTable::find(const NodeId& id) const {
-  Bucket* bucket = const_cast<RoutingTable*>(this)->bucket_at(id);
+RoutingTable::VerifiedContact* RoutingTable::known_contact(const NodeId& id) {
+  Bucket* bucket = bucket_at(id);
   if (!bucket) return nullptr;
   auto position = position_of(bucket->known, id);
   return position != bucket->known.end() && position->contact.id == id ? &*position : nullptr;
@@ -294,7 +261,7 @@ bool RoutingTable::has_space(const NodeId& id) const {
 }
 
 bool RoutingTable::open(const Bucket& bucket) const {
-  if (bucket.known.size() < limits_.bucket_max && size_ < limits_.table_max) return true;
+  if (!is_full(bucket)) return true;
   return std::any_of(bucket.known.begin(), bucket.known.end(),
                      [](const VerifiedContact& entry) { return entry.failures > 0; });
 }
@@ -320,30 +287,16 @@ bool RoutingTable::worth_verifying(const NodeId& id) {
   return replacement->tried = true;
 }
 
-std::optional<Contact> RoutingTable::challenge(VerifiedContact* oldest, Instant now, Duration silence) {
-  if (!oldest || now < oldest->quiet() + silence) return std::nullopt;
-  oldest->checked = now;
-  return oldest->contact;
-}
-
-std::optional<Contact> RoutingTable::next_to_check(Instant now, Duration silence) {
-  VerifiedContact* oldest = nullptr;
-  for (Bucket& bucket : buckets_)
-    for (VerifiedContact& entry : bucket.known)
-      if (!oldest || entry.quiet() < oldest->quiet()) oldest = &entry;
-  return challenge(oldest, now, silence);
-}
-
-std::optional<Contact> RoutingTable::next_to_challenge(Instant now, Duration silence) {
+std::optional<Contact> RoutingTable::most_silent(Instant now, Duration silence, bool only_replaceable) {
   VerifiedContact* oldest = nullptr;
   for (Bucket& bucket : buckets_) {
-    if (std::none_of(bucket.replacements.begin(), bucket.replacements.end(),
-                     [](const Replacement& replacement) { return replacement.verified; }))
-      continue;
+    if (only_replaceable && std::ranges::none_of(bucket.replacements, &Replacement::verified)) continue;
     for (VerifiedContact& entry : bucket.known)
       if (!oldest || entry.quiet() < oldest->quiet()) oldest = &entry;
   }
-  return challenge(oldest, now, silence);
+  if (!oldest || now < oldest->quiet() + silence) return std::nullopt;
+  oldest->checked = now;
+  return oldest->contact;
 }
 
 std::size_t RoutingTable::memory_bytes() const {
@@ -374,9 +327,7 @@ void RoutingTable::check_invariants() const {
     for (const Replacement& replacement : bucket.replacements)
       CHECK(bucket_of(replacement.contact.id) == i && seen.insert(replacement.contact.id).second &&
             callable(replacement.contact));
-    CHECK(
-        std::is_sorted(bucket.known.begin(), bucket.known.end(),
-                       [](const VerifiedContact& a, const VerifiedContact& b) { return a.contact.id < b.contact.id; }));
+    CHECK(std::ranges::is_sorted(bucket.known, {}, [](const VerifiedContact& entry) { return entry.contact.id; }));
   }
   CHECK(sum == size_ && size_ <= limits_.table_max && replacements == replacements_ &&
         replacements_ <= limits_.table_max);

@@ -61,17 +61,17 @@ class RoutingTable {
   // Would a new verified contact with this id enter its bucket?
   bool has_space(const NodeId& id) const;
   // Null unless it is in a bucket.
-  const VerifiedContact* find(const NodeId& id) const;
+  const VerifiedContact* find(const NodeId& id) const { return const_cast<RoutingTable*>(this)->known_contact(id); }
 
-  // A replacement to verify, because its bucket has room or holds a failed contact. Each is returned once.
+  // A replacement to verify, because its bucket has space or holds a failed contact. Each is returned once.
   std::optional<Contact> next_to_verify();
   // The same for this node.
   bool worth_verifying(const NodeId& id);
   // The contact that was silent for longest, if for more than `silence`. Restarts its silence.
-  std::optional<Contact> next_to_check(Instant now, Duration silence);
+  std::optional<Contact> next_to_check(Instant now, Duration silence) { return most_silent(now, silence, false); }
   // The same among contacts of full buckets with verified replacements: if the contact does not respond, a replacement
   // takes its place.
-  std::optional<Contact> next_to_challenge(Instant now, Duration silence);
+  std::optional<Contact> next_to_challenge(Instant now, Duration silence) { return most_silent(now, silence, true); }
 
   std::size_t size() const { return size_; }
   std::size_t replacements() const { return replacements_; }
@@ -101,17 +101,19 @@ class RoutingTable {
 
   Bucket* bucket_at(const NodeId& id);
   Bucket& make_bucket(std::size_t index);
+  VerifiedContact* known_contact(const NodeId& id);
+  bool is_full(const Bucket& bucket) const { return bucket.known.size() >= limits_.bucket_max || full(); }
   void shrink();
   bool add(Bucket& bucket, const Contact& contact, Instant now);
   bool open(const Bucket& bucket) const;
-  bool drop_replacement(Bucket& bucket, const NodeId& id);
-  std::optional<Contact> challenge(VerifiedContact* oldest, Instant now, Duration silence);
+  void drop_replacement(Bucket& bucket, const NodeId& id);
+  std::optional<Contact> most_silent(Instant now, Duration silence, bool only_replaceable);
   AddResult add_replacement(Bucket& bucket, const Contact& contact, std::optional<Instant> verified);
   bool make_space(Bucket& bucket, const Contact& contact);
   void remove(Bucket& bucket, std::vector<VerifiedContact>::iterator position);
   bool promote(Bucket& bucket);
-  template <class Take>
-  void gather(const Id& target, std::size_t count, const Take& take) const;
+  // Appends the nearest contacts. `doubtful`: those that failed recently and replacements, instead of the others.
+  void gather(const Id& target, std::size_t count, bool doubtful, std::vector<Contact>& result) const;
 
   const NodeId self_;
   TableLimits limits_;

@@ -39,28 +39,15 @@ Shortlist::Entry* Shortlist::find(const NodeId& id) {
   return position != entries_.end() && position->contact.id == id ? &*position : nullptr;
 }
 
-void Shortlist::add(const Contact& contact) {
-  Entry entry;
-  entry.contact = contact;
-  insert(std::move(entry));
-}
+void Shortlist::add(const Contact& contact) { insert({.contact = contact}); }
 
 void Shortlist::add(const Contact& contact, const NodeId& source) {
   Entry* from = find(source);
   if (!from || from->unreliable()) return;
-  Entry entry;
-  entry.contact = contact;
-  entry.source = source;
-  entry.hops = static_cast<std::uint16_t>(from->hops + 1);
-  insert(std::move(entry));
+  insert({.contact = contact, .hops = static_cast<std::uint16_t>(from->hops + 1), .source = source});
 }
 
-void Shortlist::add_answered(const Contact& contact) {
-  Entry entry;
-  entry.contact = contact;
-  entry.state = State::answered;
-  insert(std::move(entry));
-}
+void Shortlist::add_answered(const Contact& contact) { insert({.contact = contact, .state = State::answered}); }
 
 void Shortlist::insert(Entry entry) {
   if (!callable(entry.contact)) return;
@@ -100,32 +87,18 @@ std::optional<Contact> Shortlist::next() {
   return std::nullopt;
 }
 
-void Shortlist::answered(const Contact& contact) {
-  Entry* entry = find(contact.id);
-  if (!entry || (entry->state != State::asked && entry->state != State::late)) return;
-  --(entry->state == State::asked ? asked_ : late_);
-  entry->state = State::answered;
-  entry->contact.address = contact.address;
-  NodeId source = entry->source;
-  rate_source(source, true);
-}
-
-void Shortlist::failed(const NodeId& id) {
+void Shortlist::complete(const NodeId& id, const Address* answered_at) {
   Entry* entry = find(id);
   if (!entry || (entry->state != State::asked && entry->state != State::late)) return;
   --(entry->state == State::asked ? asked_ : late_);
-  entry->state = State::failed;
-  NodeId source = entry->source;
-  rate_source(source, false);
-}
-
-void Shortlist::rate_source(const NodeId& source, bool good) {
+  entry->state = answered_at ? State::answered : State::failed;
+  if (answered_at) entry->contact.address = *answered_at;
+  const NodeId source = entry->source;
   Entry* from = find(source);
   if (!from) return;
-  ++(good ? from->good_names : from->bad_names);
+  ++(answered_at ? from->good_names : from->bad_names);
   if (!from->unreliable()) return;
-  std::erase_if(entries_,
-                [&source](const Entry& entry) { return entry.state == State::fresh && entry.source == source; });
+  std::erase_if(entries_, [&source](const Entry& it) { return it.state == State::fresh && it.source == source; });
 }
 
 void Shortlist::late(const NodeId& id) {
@@ -149,11 +122,8 @@ bool Shortlist::done() const {
 
 std::vector<Contact> Shortlist::result() const {
   std::vector<Contact> result;
-  for (const Entry& entry : entries_) {
-    if (entry.state != State::answered) continue;
-    result.push_back(entry.contact);
-    if (result.size() == count_) break;
-  }
+  for (const Entry& entry : entries_)
+    if (entry.state == State::answered && result.size() < count_) result.push_back(entry.contact);
   return result;
 }
 

@@ -34,8 +34,8 @@ class Shortlist {
   // The next node to query; marks it as asked.
   std::optional<Contact> next();
   // The node answered at this address.
-  void answered(const Contact& contact);
-  void failed(const NodeId& id);
+  void answered(const Contact& contact) { complete(contact.id, &contact.address); }
+  void failed(const NodeId& id) { complete(id, nullptr); }
   void late(const NodeId& id);
 
   bool done() const;
@@ -65,7 +65,8 @@ class Shortlist {
   Entry* find(const NodeId& id);
   void insert(Entry entry);
   void drop_farthest();
-  void rate_source(const NodeId& source, bool good);
+  // Ends a request, and rates the node that named the contact. Null: the request has failed.
+  void complete(const NodeId& id, const Address* answered_at);
 
   const Id target_;
   const std::size_t count_;

@@ -137,7 +137,7 @@ TEST_CASE("a flood from one origin does not keep other contacts out") {
   // It can fill free space,
   for (const Contact& contact : flood) table.verified(contact, at(1));
   EXPECT_EQ(table.size(), 8);
-  // and makes room for other contacts, down to its share.
+  // and makes space for other contacts, down to its share.
   for (const Contact& contact : others) table.verified(contact, at(2));
   std::size_t kept = 0;
   for (const Contact& contact : others) kept += table.find(contact.id) ? 1 : 0;
