@@ -60,15 +60,17 @@ Configuration Configuration::towards(const Configuration& target) const {
 }
 
 Configuration Configuration::without_outgoing() const {
-  Configuration next = *this;
-  next.learners = joined(learners, demoted);
-  next.outgoing.clear();
-  next.demoted.clear();
-  return next;
+  return {.voters = voters, .learners = joined(learners, demoted)};
 }
 
 bool Configuration::majority(const std::function<bool(const Replica&)>& agrees) const {
   return majority_of(voters, agrees) && (!joint() || majority_of(outgoing, agrees));
+}
+
+Result<Configuration> decode_configuration(ByteView bytes) {
+  auto configuration = decode<Configuration>(bytes);
+  if (configuration.ok() && configuration->validate().ok()) return configuration;
+  return Error(Code::invalid_argument, "invalid configuration");
 }
 
 }  // namespace vnetfs::dht::raft

@@ -37,29 +37,22 @@ struct Configuration {
   bool majority(const std::function<bool(const Replica&)>& agrees) const;
   // The greatest value that a majority (of both halves) has reached.
   template <class Value, class Of>
-  Value reached(Value none, const Of& of) const;
+  Value reached(Value none, const Of& of) const {
+    auto reached_by = [&](const std::vector<Replica>& half) -> Value {
+      if (half.empty()) return none;
+      std::vector<Value> values;
+      values.reserve(half.size());
+      for (const Replica& replica : half) values.push_back(of(replica));
+      std::sort(values.begin(), values.end(), std::greater<Value>());
+      return values[half.size() / 2];
+    };
+    return joint() ? std::min(reached_by(voters), reached_by(outgoing)) : reached_by(voters);
+  }
 
   VORTEX_FIELDS(voters, outgoing, learners, demoted)
-
- private:
-  template <class Value, class Of>
-  static Value reached_by(const std::vector<Replica>& half, Value none, const Of& of);
 };
 
-template <class Value, class Of>
-Value Configuration::reached_by(const std::vector<Replica>& half, Value none, const Of& of) {
-  if (half.empty()) return none;
-  std::vector<Value> values;
-  values.reserve(half.size());
-  for (const Replica& replica : half) values.push_back(of(replica));
-  std::sort(values.begin(), values.end(), std::greater<Value>());
-  return values[half.size() / 2];
-}
-
-template <class Value, class Of>
-Value Configuration::reached(Value none, const Of& of) const {
-  Value value = reached_by(voters, none, of);
-  return joint() ? std::min(value, reached_by(outgoing, none, of)) : value;
-}
+// Also validates it. `invalid_argument`.
+Result<Configuration> decode_configuration(ByteView bytes);
 
 }  // namespace vnetfs::dht::raft

@@ -59,7 +59,6 @@ void Raft::become_follower(Term term, std::optional<Replica> leader, Instant now
     for (const auto& [member, progress] : progress_) send_stepped_down(member);
   leader_ = leader;
   votes_.clear();
-  campaign_transfer_ = false;
   progress_.clear();
   term_start_ = 0;
   transfer_target_.reset();
@@ -75,10 +74,8 @@ void Raft::become_leader(Instant now) {
   rounds_ = 0;
   last_leader_.reset();
   progress_.clear();
-  for (const Replica& member : configuration().members()) {
-    if (member == options_.self) continue;
-    progress_[member].next = log_.last_index() + 1;
-  }
+  for (const Replica& member : configuration().members())
+    if (member != options_.self) progress_[member].next = log_.last_index() + 1;
   uncommitted_ = 0;
   for (Index index = commit_ + 1; index <= log_.last_index(); ++index)
     uncommitted_ += sizeof(Entry) + log_.at(index).data.size();
@@ -99,7 +96,6 @@ void Raft::campaign(bool pre, bool leadership_transfer, Instant now) {
   votes_.clear();
   votes_[options_.self] = true;
   role_ = pre ? Role::pre_candidate : Role::candidate;
-  campaign_transfer_ = leadership_transfer;
   if (!pre) {
     ++hard_.term;
     hard_.vote = options_.self;
@@ -119,14 +115,8 @@ void Raft::campaign(bool pre, bool leadership_transfer, Instant now) {
 }
 
 void Raft::count_votes(Instant now) {
-  auto granted = [this](const Replica& replica) {
-    auto vote = votes_.find(replica);
-    return vote != votes_.end() && vote->second;
-  };
-  auto refused = [this](const Replica& replica) {
-    auto vote = votes_.find(replica);
-    return vote != votes_.end() && !vote->second;
-  };
+  auto granted = [this](const Replica& replica) { return votes_.contains(replica) && votes_.at(replica); };
+  auto refused = [this](const Replica& replica) { return votes_.contains(replica) && !votes_.at(replica); };
   if (configuration().majority(granted)) {
     if (role_ == Role::pre_candidate) return campaign(false, false, now);
     return become_leader(now);

@@ -58,11 +58,4 @@ void Log::compact_to(Index index) {
   base_term_ = term;
 }
 
-void Log::restart_at(Index index, Term term) {
-  entries_.clear();
-  bytes_ = 0;
-  base_index_ = index;
-  base_term_ = term;
-}
-
 }  // namespace vnetfs::dht::raft

@@ -35,8 +35,6 @@ class Log {
   void truncate_from(Index index);
   // Removes the entries up to `index`, which are part of a snapshot now.
   void compact_to(Index index);
-  // Removes all entries, because a snapshot from another replica replaces them.
-  void restart_at(Index index, Term term);
 
  private:
   static std::size_t cost(const Entry& entry) { return sizeof(Entry) + entry.data.size(); }

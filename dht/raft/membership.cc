@@ -16,10 +16,6 @@ void Raft::adopt_configuration(Index index, Configuration configuration) {
     if (member != options_.self && !progress_.contains(member)) progress_[member].next = index;
 }
 
-void Raft::drop_configurations_from(Index index) {
-  while (configurations_.size() > 1 && configurations_.back().first >= index) configurations_.pop_back();
-}
-
 // A replica that its latest configuration excludes may still start elections until it knows that this configuration is
 // committed: it may have the only log that can win.
 bool Raft::may_campaign() const {

@@ -22,7 +22,6 @@ struct Progress {
   Index next = 1;                // the first entry not sent yet; > match
   std::deque<Index> in_flight;   // the last entry of each append without a reply
   Index commit_sent = 0;         // the latest commit index sent to it
-  Index snapshot_index = 0;      // in snapshot mode: the last index of the snapshot
   std::uint64_t boot_epoch = 0;  // of its latest acknowledgement of an append in this term; 0: none
   // The replica rejects entries that it had acknowledged: the last index that it still has, and the number of
   // successive rejections.

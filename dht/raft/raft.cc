@@ -9,7 +9,18 @@ namespace vnetfs::dht::raft {
 
 namespace {
 // Followers learn the commit index with the next append, or with an empty one after this time.
-constexpr Duration kWordAfter = milliseconds(20);
+constexpr Duration kCommitNoticeAfter = milliseconds(20);
+bool well_formed(const Message& message) {
+  Index expected = message.index;
+  Term term = message.log_term;
+  for (const Entry& entry : message.entries) {
+    if (entry.index != ++expected || entry.term < term || entry.term > message.term) return false;
+    term = entry.term;
+    if (entry.kind == EntryKind::configuration && !decode_configuration(entry.data).ok()) return false;
+  }
+  return true;
+}
+
 }  // namespace
 
 Raft::Raft(Options options, Restored restored, const NodeLiveness& liveness, Random& random, Instant now)
@@ -62,7 +73,7 @@ Instant Raft::next_tick(Instant now) const {
     Instant next = now + options_.election_timeout / 4;
     for (const auto& [member, progress] : progress_) {
       if (progress.mode == Progress::Mode::snapshot) continue;
-      if (progress.in_flight.empty() && needs_append(member, progress)) next = std::min(next, now + kWordAfter);
+      if (progress.in_flight.empty() && needs_append(member, progress)) next = std::min(next, now + kCommitNoticeAfter);
       if (progress.waiting_since && !progress.in_flight.empty())
         next = std::min(next, *progress.waiting_since + options_.election_timeout / 2);
     }

@@ -129,7 +129,6 @@ class Raft {
 
   // replication.cc
   void on_append(const Message& message, Instant now);
-  static bool well_formed(const Message& message);
   bool accept_entries(const Message& message);
   bool contradicts_committed(const Message& message) const;
   void on_append_reply(const Message& message, Instant now);
@@ -144,7 +143,6 @@ class Raft {
 
   // membership.cc
   void adopt_configuration(Index index, Configuration configuration);
-  void drop_configurations_from(Index index);
   bool may_campaign() const;
   void continue_change();
   void continue_transfer();
@@ -190,7 +188,6 @@ class Raft {
   Instant election_deadline_{};
   Duration election_wait_{};  // timeout of this round, with its random part
   std::map<Replica, bool> votes_;
-  bool campaign_transfer_ = false;
   unsigned rounds_ = 0;  // election rounds since there was a leader
 
   // As leader.

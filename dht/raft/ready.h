@@ -26,10 +26,6 @@ struct Ready {
   std::vector<Replica> lost_entries;
 
   bool must_be_durable() const { return hard_state || truncate_from != 0 || first != 0; }
-  bool empty() const {
-    return !must_be_durable() && send_now.empty() && send_when_durable.empty() && snapshots_wanted.empty() &&
-           lost_entries.empty();
-  }
 };
 
 }  // namespace vnetfs::dht::raft

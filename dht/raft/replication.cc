@@ -21,19 +21,14 @@ void Raft::append_entry(Entry entry) {
 }
 
 void Raft::append_own(EntryKind kind, ByteVector data) {
-  Entry entry;
-  entry.term = hard_.term;
-  entry.index = log_.last_index() + 1;
-  entry.kind = kind;
-  entry.data = std::move(data);
-  uncommitted_ += sizeof(Entry) + entry.data.size();
-  append_entry(std::move(entry));
+  uncommitted_ += sizeof(Entry) + data.size();
+  append_entry({.term = hard_.term, .index = log_.last_index() + 1, .kind = kind, .data = std::move(data)});
 }
 
 void Raft::truncate_from(Index index) {
   CHECK(index > commit_);
   log_.truncate_from(index);
-  drop_configurations_from(index);
+  while (configurations_.size() > 1 && configurations_.back().first >= index) configurations_.pop_back();
   durable_ = std::min(durable_, index - 1);
   for (Pending& pending : pending_) pending.last = std::min(pending.last, index - 1);
   // Entries that take_ready() has returned must also be removed from the disk.
@@ -145,19 +140,6 @@ void Raft::on_append(const Message& message, Instant now) {
   send_when_durable_.push_back(std::move(reply));
 }
 
-bool Raft::well_formed(const Message& message) {
-  Index expected = message.index;
-  Term term = message.log_term;
-  for (const Entry& entry : message.entries) {
-    if (entry.index != ++expected || entry.term < term || entry.term > message.term) return false;
-    term = entry.term;
-    if (entry.kind != EntryKind::configuration) continue;
-    Result<Configuration> configuration = decode<Configuration>(entry.data);
-    if (!configuration.ok() || !configuration->validate().ok()) return false;
-  }
-  return true;
-}
-
 // Terms never decrease along a log, so a committed entry is also contradicted by a later term at an earlier index.
 bool Raft::contradicts_committed(const Message& message) const {
   const Term base_term = log_.term_at(log_.base_index()).value();
@@ -172,10 +154,7 @@ bool Raft::contradicts_committed(const Message& message) const {
 
 bool Raft::accept_entries(const Message& message) {
   // Entries before the log's base are committed, so they match.
-  if (message.index >= log_.base_index()) {
-    std::optional<Term> ours = log_.term_at(message.index);
-    if (!ours || *ours != message.log_term) return false;
-  }
+  if (message.index >= log_.base_index() && log_.term_at(message.index) != message.log_term) return false;
   for (const Entry& entry : message.entries) {
     if (entry.index <= log_.base_index()) continue;
     if (std::optional<Term> ours = log_.term_at(entry.index)) {
@@ -222,11 +201,7 @@ void Raft::on_append_reply(const Message& message, Instant now) {
 }
 
 void Raft::advance_commit() {
-  auto match = [this](const Replica& replica) -> Index {
-    if (replica == options_.self) return durable_;
-    auto member = progress_.find(replica);
-    return member == progress_.end() ? 0 : member->second.match;
-  };
+  auto match = [this](const Replica& replica) { return match_of(replica).value_or(0); };
   Index reached = configuration().reached<Index>(0, match);
   // Only entries of the current term are committed by counting replicas; earlier ones are committed along with them.
   if (reached <= commit_ || log_.term_at(reached) != hard_.term) return;
@@ -259,7 +234,7 @@ void Raft::restored_snapshot(Index index, Term snapshot_term, const Configuratio
     durable_ = std::max(durable_, index);
     compact_to(index);
   } else {
-    log_.restart_at(index, snapshot_term);
+    log_ = Log(index, snapshot_term);
     configurations_.clear();
     configurations_.emplace_back(index, configuration);
     commit_ = applied_ = durable_ = index;
