@@ -8,15 +8,11 @@ namespace vnetfs::dht::groups {
 
 Task<Result<wal::Lsn>> BaseWriter::write(std::shared_ptr<Group> group, Base base) {
   CHECK(!group->base_writing);
-  PendingResult<wal::Lsn> done(context_.env.loop());
+  // Shared, because the write outlives a cancelled caller.
+  auto done = std::make_shared<PendingResult<wal::Lsn>>(context_.env.loop());
   group->base_writing = true;
-  auto told = std::make_shared<PendingResult<wal::Lsn>*>(&done);
-  auto tell = [told](Result<wal::Lsn> lsn) {
-    if (*told) (*told)->set(std::move(lsn));
-  };
-  group->write_base(std::move(base), WriteQueue::Done(tell));
-  auto lsn = co_await done.wait();
-  *told = nullptr;
+  group->write_base(std::move(base), [done](Result<wal::Lsn> lsn) { done->set(std::move(lsn)); });
+  auto lsn = co_await done->wait();
   group->base_writing = false;
   co_return lsn;
 }

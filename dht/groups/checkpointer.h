@@ -14,8 +14,7 @@ namespace vnetfs::dht::groups {
 // in its base record are as of the same index.
 class Checkpointer {
  public:
-  Checkpointer(GroupContext& context, BaseWriter& bases)
-      : context_(context), bases_(bases), tasks_(context.env.loop()) {}
+  Checkpointer(GroupContext& context, BaseWriter& bases) : context_(context), bases_(bases) {}
 
   // Only if no checkpoint of the group is pending (Group::checkpointing). The group is scheduled when it has ended.
   void request(Group& group);
@@ -31,7 +30,7 @@ class Checkpointer {
   BaseWriter& bases_;
   std::deque<std::weak_ptr<Group>> waiting_;
   std::size_t running_ = 0;
-  TaskGroup tasks_;
+  TaskGroup tasks_{context_.env.loop()};
 };
 
 }  // namespace vnetfs::dht::groups

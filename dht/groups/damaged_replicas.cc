@@ -21,11 +21,8 @@ const DamagedReplica* DamagedReplicas::find(GroupId id) const {
 }
 
 Task<Status> DamagedReplicas::record(GroupId id) {
-  Batch batch(id);
-  batch.add(replicas_.at(id));
-  std::vector<wal::Record> records = batch.records();
   recording_.insert(id);
-  auto written = co_await context_.log->append(records);
+  auto written = co_await append_record(*context_.log, id, replicas_.at(id));
   recording_.erase(id);
   co_return written.ok() ? Status() : Status(written.error());
 }

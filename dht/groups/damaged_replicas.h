@@ -21,8 +21,7 @@ DamagedReplica damaged_replica(const Group& group, std::string why);
 // be needed to rebuild the group.
 class DamagedReplicas {
  public:
-  DamagedReplicas(GroupContext& context, Instances& instances)
-      : context_(context), instances_(instances), tasks_(context.env.loop()) {}
+  DamagedReplicas(GroupContext& context, Instances& instances) : context_(context), instances_(instances) {}
 
   const std::map<GroupId, DamagedReplica>& all() const { return replicas_; }
   // Null if the group has no damaged replica on this node.
@@ -46,7 +45,7 @@ class DamagedReplicas {
   std::set<GroupId> changing_;  // their records are being replaced or deleted
   // record() has not ended. It may wait for space, which truncate_log() makes, but a removal must not overtake it.
   std::set<GroupId> recording_;
-  TaskGroup tasks_;
+  TaskGroup tasks_{context_.env.loop()};
 };
 
 }  // namespace vnetfs::dht::groups

@@ -6,7 +6,6 @@
 #include "base/log.h"
 #include "base/run_to_end.h"
 #include "net/channel.h"
-#include "wal/checkpoint.h"
 
 namespace vnetfs::dht::groups {
 
@@ -132,7 +131,7 @@ Task<Status> GroupRecovery::replace(net::RebuildPartitionRequest request) {
   if (done.ok()) {
     Index index = start_of(request.recovery.epoch);
     for (const ByteVector& command : request.commands) instance->machine->apply(++index, command);
-    done = co_await save_state(*instance);
+    done = co_await instances_.save_first_checkpoint(*instance);
   }
   if (!done.ok()) {
     co_await instance->machine->stop();
@@ -142,10 +141,7 @@ Task<Status> GroupRecovery::replace(net::RebuildPartitionRequest request) {
   ReplicaImage image;
   image.base = first_base_of(request, replicas_.new_base(*instance));
   image.hard_state = image.base->hard_state;
-  Batch batch(id);
-  batch.add(*image.base);
-  std::vector<wal::Record> records = batch.records();
-  auto written = co_await context_.log->append(records);
+  auto written = co_await append_record(*context_.log, id, *image.base);
   if (!written.ok()) {
     // The record may be in the log nevertheless. If not, the next start removes the directory.
     co_await instance->machine->stop();
@@ -173,14 +169,6 @@ Task<Status> GroupRecovery::copy_state(std::shared_ptr<Group> from, StateMachine
   CO_RETURN_IF_ERROR(co_await to.pieces_end());
   for (const raft::Entry& entry : commands) to.apply(entry.index, entry.data);
   co_return Status();
-}
-
-Task<Status> GroupRecovery::save_state(Instance& instance) {
-  const std::unique_ptr<FrozenState> frozen = instance.machine->freeze();
-  CO_ASSIGN_OR_RETURN(auto writer, co_await wal::CheckpointWriter::create(context_.env, instance.directory, "state-1",
-                                                                          instance.machine->format()));
-  CO_RETURN_IF_ERROR(co_await frozen->save(*writer));
-  co_return co_await writer->finish();
 }
 
 }  // namespace vnetfs::dht::groups

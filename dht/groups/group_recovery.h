@@ -18,12 +18,7 @@ class GroupRecovery {
  public:
   GroupRecovery(GroupContext& context, Instances& instances, Replicas& replicas, DamagedReplicas& damaged,
                 ReplicaRequests& requests)
-      : context_(context),
-        instances_(instances),
-        replicas_(replicas),
-        damaged_(damaged),
-        requests_(requests),
-        tasks_(context.env.loop()) {}
+      : context_(context), instances_(instances), replicas_(replicas), damaged_(damaged), requests_(requests) {}
 
   // After the replicas were loaded: notes rebuilds that a crash has kept from being recorded.
   void loaded();
@@ -58,7 +53,6 @@ class GroupRecovery {
   Task<Status> rebuild_reserved(net::RebuildPartitionRequest request);
   Task<Status> replace(net::RebuildPartitionRequest request);
   Task<Status> copy_state(std::shared_ptr<Group> from, StateMachine& to);
-  Task<Status> save_state(Instance& instance);
 
   GroupContext& context_;
   Instances& instances_;
@@ -66,7 +60,7 @@ class GroupRecovery {
   DamagedReplicas& damaged_;
   ReplicaRequests& requests_;
   Instant serves_with_others_ = Instant::max(), serves_alone_ = Instant::max();
-  TaskGroup tasks_;
+  TaskGroup tasks_{context_.env.loop()};
 };
 
 }  // namespace vnetfs::dht::groups

@@ -47,12 +47,8 @@ Task<Result<std::shared_ptr<Instance>>> Instances::load(GroupId id, const Base& 
   }
   std::string path = instance->directory + "/state-" + std::to_string(base.checkpoint);
   auto reader = co_await wal::CheckpointReader::open(env_, path);
-  Status loaded;
-  if (reader.ok()) {
-    loaded = co_await instance->machine->load(**reader);
-  } else {
-    loaded = reader.error();
-  }
+  Status loaded = reader.ok() ? Status() : Status(reader.error());
+  if (loaded.ok()) loaded = co_await instance->machine->load(**reader);
   if (loaded.ok()) co_return instance;
   co_await instance->machine->stop();
   co_return std::move(loaded).error();
@@ -66,6 +62,14 @@ Task<Result<std::shared_ptr<Instance>>> Instances::create(GroupId id) {
   CO_RETURN_IF_ERROR(co_await env_.disk().sync_directory(root_));
   instance->machine = machines_.make(id, instance->directory);
   co_return instance;
+}
+
+Task<Status> Instances::save_first_checkpoint(Instance& instance) {
+  const std::unique_ptr<FrozenState> frozen = instance.machine->freeze();
+  CO_ASSIGN_OR_RETURN(auto writer, co_await wal::CheckpointWriter::create(env_, instance.directory, "state-1",
+                                                                          instance.machine->format()));
+  CO_RETURN_IF_ERROR(co_await frozen->save(*writer));
+  co_return co_await writer->finish();
 }
 
 Task<void> Instances::retire(std::shared_ptr<Instance> instance) {

@@ -31,6 +31,8 @@ class Instances {
   // Empty.
   Task<Result<std::shared_ptr<Instance>>> create(GroupId id);
 
+  // Writes the state of a new instance as checkpoint 1.
+  Task<Status> save_first_checkpoint(Instance& instance);
   // Stops the state machine when nothing else refers to the instance.
   Task<void> retire(std::shared_ptr<Instance> instance);
   // Stops those that were still in use.

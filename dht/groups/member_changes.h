@@ -11,8 +11,7 @@ namespace vnetfs::dht::groups {
 // changes one step at a time: during another change they return `busy`.
 class MemberChanges {
  public:
-  MemberChanges(GroupContext& context, RaftTransport& transport, net::Peers& peers)
-      : context_(context), transport_(transport), peers_(peers) {}
+  MemberChanges(GroupContext& context, RaftTransport& transport) : context_(context), transport_(transport) {}
 
   // Has the node create an empty replica, and adds it.
   Task<Status> add_learner(GroupId id, NodeId node, Instant deadline);
@@ -24,7 +23,6 @@ class MemberChanges {
 
   GroupContext& context_;
   RaftTransport& transport_;
-  net::Peers& peers_;
 };
 
 }  // namespace vnetfs::dht::groups

@@ -19,18 +19,7 @@ constexpr std::size_t kEntryOverhead = 32;
 
 RaftTransport::RaftTransport(Env& env, net::Peers& peers, AddressOf address_of, const Starts& starts,
                              OnAnswer on_answer)
-    : env_(env),
-      peers_(peers),
-      address_of_(std::move(address_of)),
-      starts_(starts),
-      on_answer_(std::move(on_answer)),
-      sent_(env.metrics().counter("vortex_raft_messages_sent_total", "Raft messages sent to other nodes")),
-      frames_(env.metrics().counter("vortex_raft_frames_sent_total", "Frames with Raft messages sent to other nodes")),
-      lost_(env.metrics().counter("vortex_raft_frames_failed_total",
-                                  "Frames with Raft messages that were not acknowledged")),
-      dropped_(env.metrics().counter("vortex_raft_messages_dropped_total",
-                                     "Raft messages dropped because their queue was full")),
-      tasks_(env.loop()) {}
+    : env_(env), peers_(peers), address_of_(std::move(address_of)), starts_(starts), on_answer_(std::move(on_answer)) {}
 
 std::size_t RaftTransport::cost(const raft::Message& message) {
   std::size_t bytes = kMessageHead;
@@ -95,17 +84,18 @@ Buffer RaftTransport::pack(Queue& queue, std::size_t bytes_max, net::SendRaftMes
 }
 
 template <class Method>
-Task<Result<net::Reply<Method>>> RaftTransport::call(net::Target to, Queue& queue, std::size_t bytes_max,
-                                                     Duration timeout) {
-  net::SendRaftMessagesRequest request;
+Task<Status> RaftTransport::send_frame(net::Target to, Queue& queue, std::size_t bytes_max, Duration timeout) {
   // Everything that the messages acknowledge is durable by now.
-  request.start = starts_.id();
-  request.position = starts_.position();
+  net::SendRaftMessagesRequest request{.start = starts_.id(), .position = starts_.position()};
   const net::CallOptions options(timeout, pack(queue, bytes_max, request));
   frames_.add();
   for (unsigned tries = 1;; ++tries) {
     auto reply = co_await peers_.call<Method>(to, request, options);
-    if (!reply.is(Code::busy) || tries == kBusyTries) co_return reply;
+    if (reply.ok()) {
+      on_answer_(to.id, reply->response);
+      co_return Status();
+    }
+    if (!reply.is(Code::busy) || tries == kBusyTries) co_return std::move(reply).error();
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, milliseconds(net::kBusyRetryMs)));
   }
 }
@@ -118,16 +108,10 @@ Task<void> RaftTransport::carry(NodeId node, PeerQueues& box, Lane lane) {
       while (!queue.messages.empty()) drop_oldest(queue);
       break;
     }
-    Status outcome;
-    if (lane == urgent) {
-      auto reply = co_await call<net::SendUrgentRaftMessages>(*to, queue, kUrgentFrameBytes, kUrgentSendTimeout);
-      if (reply.ok()) on_answer_(node, reply->response);
-      if (!reply.ok()) outcome = reply.error();
-    } else {
-      auto reply = co_await call<net::SendRaftMessages>(*to, queue, kFrameMessagesBytes, kSendTimeout);
-      if (reply.ok()) on_answer_(node, reply->response);
-      if (!reply.ok()) outcome = reply.error();
-    }
+    auto sending = lane == urgent
+                       ? send_frame<net::SendUrgentRaftMessages>(*to, queue, kUrgentFrameBytes, kUrgentSendTimeout)
+                       : send_frame<net::SendRaftMessages>(*to, queue, kFrameMessagesBytes, kSendTimeout);
+    Status outcome = co_await std::move(sending);
     if (outcome.is(Code::cancelled)) break;
     if (!outcome.ok()) lost_.add();
     // Small messages arrive within this time unless the connection is broken.

@@ -34,8 +34,13 @@ class RaftTransport {
   void flush();
   Task<void> stop() { return tasks_.stop(); }
 
-  // The target for calls to this node.
+  // `unreachable` if the address of the node is unknown.
   Result<net::Target> target(const NodeId& node) const;
+  template <class Method>
+  Task<Result<net::Reply<Method>>> call(NodeId node, typename Method::Request request, Duration timeout) {
+    CO_ASSIGN_OR_RETURN(net::Target to, target(node));
+    co_return co_await peers_.call<Method>(std::move(to), std::move(request), net::CallOptions(timeout));
+  }
 
  private:
   enum Lane { urgent, bulky };
@@ -53,7 +58,7 @@ class RaftTransport {
   void drop_oldest(Queue& queue);
   Task<void> carry(NodeId node, PeerQueues& box, Lane lane);
   template <class Method>
-  Task<Result<net::Reply<Method>>> call(net::Target to, Queue& queue, std::size_t bytes_max, Duration timeout);
+  Task<Status> send_frame(net::Target to, Queue& queue, std::size_t bytes_max, Duration timeout);
 
   Env& env_;
   net::Peers& peers_;
@@ -63,11 +68,14 @@ class RaftTransport {
   std::map<NodeId, PeerQueues> peers_queues_;  // nodes that ever shared a group with this one; few
   std::vector<NodeId> ready_;                  // nodes with queued messages, in order
   ByteVector packing_;                         // buffer for the current frame, reused
-  Counter& sent_;
-  Counter& frames_;
-  Counter& lost_;
-  Counter& dropped_;
-  TaskGroup tasks_;
+  Counter& sent_ = env_.metrics().counter("vortex_raft_messages_sent_total", "Raft messages sent to other nodes");
+  Counter& frames_ =
+      env_.metrics().counter("vortex_raft_frames_sent_total", "Frames with Raft messages sent to other nodes");
+  Counter& lost_ =
+      env_.metrics().counter("vortex_raft_frames_failed_total", "Frames with Raft messages that were not acknowledged");
+  Counter& dropped_ = env_.metrics().counter("vortex_raft_messages_dropped_total",
+                                             "Raft messages dropped because their queue was full");
+  TaskGroup tasks_{env_.loop()};
 };
 
 // Calls `to` for each message in the payload. Returns an error at the first invalid one.

@@ -18,6 +18,79 @@ Error malformed(const char* what) { return Error(Code::damaged, std::string("inv
 void keep_later(raft::HardState& known, raft::HardState heard) {
   if (heard.term > known.term || (heard.term == known.term && !known.vote)) known = std::move(heard);
 }
+Status take_entry(ReplicaImage& image, const wal::StoredRecord& record) {
+  if (record.payload.size() < kEntryHead) return malformed("truncated entry");
+  raft::Entry entry;
+  entry.term = load_le<raft::Term>(record.payload.data());
+  entry.index = load_le<Index>(record.payload.data() + 8);
+  std::uint8_t kind = record.payload[16];
+  if (kind > static_cast<std::uint8_t>(max_enum_value(raft::EntryKind()))) return malformed("unknown kind of entry");
+  entry.kind = static_cast<raft::EntryKind>(kind);
+  entry.data = to_vector(record.payload.subspan(kEntryHead));
+  if (entry.kind == raft::EntryKind::configuration) {
+    ASSIGN_OR_RETURN(auto configuration, decode<raft::Configuration>(entry.data));
+    RETURN_IF_ERROR(configuration.validate());
+  }
+  if (image.base && entry.index <= image.base->index) return Status();
+  while (!image.entries.empty() && image.entries.back().index >= entry.index) image.entries.pop_back();
+  Index expected = entry.index;
+  if (!image.entries.empty()) {
+    expected = image.entries.back().index + 1;
+  } else if (image.base) {
+    expected = image.base->index + 1;
+  }
+  if (entry.index != expected) return malformed("missing entries");
+  image.positions.wrote(entry.index, entry.index, record.lsn);
+  image.entries.push_back(std::move(entry));
+  return Status();
+}
+
+Status take_base(ReplicaImage& image, const wal::StoredRecord& record) {
+  ASSIGN_OR_RETURN(Base base, decode<Base>(record.payload));
+  if (base.discard) {
+    image.entries.clear();
+    image.positions.clear();
+  }
+  while (!image.entries.empty() && image.entries.front().index <= base.index) image.entries.pop_front();
+  if (!image.entries.empty() && image.entries.front().index != base.index + 1)
+    return malformed("missing entries after a checkpoint");
+  image.positions.forget_to(base.index);
+  // Nothing of a previous replica on this node remains valid.
+  if (image.base && image.base->self != base.self) image.hard_state = raft::HardState();
+  keep_later(image.hard_state, base.hard_state);
+  image.base = std::move(base);
+  image.base_position = record.lsn;
+  return Status();
+}
+
+Status take_record(ReplicaImage& image, const wal::StoredRecord& record) {
+  switch (static_cast<RecordKind>(record.kind)) {
+    case RecordKind::hard_state: {
+      ASSIGN_OR_RETURN(auto hard_state, decode<raft::HardState>(record.payload));
+      keep_later(image.hard_state, std::move(hard_state));
+      return Status();
+    }
+    case RecordKind::entry:
+      return take_entry(image, record);
+    case RecordKind::cut: {
+      if (record.payload.size() != 8) return malformed("truncation record of the wrong size");
+      Index from = load_le<Index>(record.payload.data());
+      if (from == 0) return malformed("truncation at index 0");
+      while (!image.entries.empty() && image.entries.back().index >= from) image.entries.pop_back();
+      image.positions.cut(from);
+      return Status();
+    }
+    case RecordKind::base:
+      return take_base(image, record);
+    case RecordKind::lost: {
+      ASSIGN_OR_RETURN(image.lost, decode<DamagedReplica>(record.payload));
+      image.damage = image.lost->why;
+      return Status();
+    }
+  }
+  return Error(Code::unsupported_version, "log record of an unknown kind");
+}
+
 }  // namespace
 
 void EntryPositions::wrote(Index first, Index last, wal::Lsn at) {
@@ -55,22 +128,11 @@ void Batch::add(const raft::Entry& entry) {
   add(RecordKind::entry, std::move(bytes), entry.data);
 }
 
-void Batch::add_cut(Index from) {
-  ByteVector bytes(8);
-  store_le(bytes.data(), from);
-  add(RecordKind::cut, std::move(bytes));
-}
-
 std::vector<wal::Record> Batch::records() const {
   std::vector<wal::Record> list;
   list.reserve(records_.size());
-  for (const Item& item : records_) {
-    wal::Record& record = list.emplace_back();
-    record.owner = owner_;
-    record.kind = static_cast<std::uint16_t>(item.kind);
-    record.prefix = item.bytes;
-    record.payload = item.content;
-  }
+  for (const Item& item : records_)
+    list.push_back({owner_, static_cast<std::uint16_t>(item.kind), item.bytes, item.content});
   return list;
 }
 
@@ -78,82 +140,9 @@ Status ReplicaImageReader::record(const wal::StoredRecord& record) {
   if (record.owner == 0 || record.owner > std::numeric_limits<GroupId>::max())
     return Error(Code::damaged, "a log record belongs to no group");
   ReplicaImage& image = images_[static_cast<GroupId>(record.owner - 1)];
-  Status taken = take(image, record);
+  Status taken = take_record(image, record);
   // Damage in one group does not affect the others.
   if (!taken.ok() && image.damage.empty()) image.damage = taken.error().to_string();
-  return Status();
-}
-
-Status ReplicaImageReader::take(ReplicaImage& image, const wal::StoredRecord& record) {
-  switch (static_cast<RecordKind>(record.kind)) {
-    case RecordKind::hard_state: {
-      ASSIGN_OR_RETURN(auto hard_state, decode<raft::HardState>(record.payload));
-      keep_later(image.hard_state, std::move(hard_state));
-      return Status();
-    }
-    case RecordKind::entry:
-      return take_entry(image, record);
-    case RecordKind::cut: {
-      if (record.payload.size() != 8) return malformed("truncation record of the wrong size");
-      Index from = load_le<Index>(record.payload.data());
-      if (from == 0) return malformed("truncation at index 0");
-      while (!image.entries.empty() && image.entries.back().index >= from) image.entries.pop_back();
-      image.positions.cut(from);
-      return Status();
-    }
-    case RecordKind::base:
-      return take_base(image, record);
-    case RecordKind::lost: {
-      ASSIGN_OR_RETURN(image.lost, decode<DamagedReplica>(record.payload));
-      image.damage = image.lost->why;
-      return Status();
-    }
-  }
-  return Error(Code::unsupported_version, "log record of an unknown kind");
-}
-
-Status ReplicaImageReader::take_entry(ReplicaImage& image, const wal::StoredRecord& record) {
-  if (record.payload.size() < kEntryHead) return malformed("truncated entry");
-  raft::Entry entry;
-  entry.term = load_le<raft::Term>(record.payload.data());
-  entry.index = load_le<Index>(record.payload.data() + 8);
-  std::uint8_t kind = record.payload[16];
-  if (kind > static_cast<std::uint8_t>(max_enum_value(raft::EntryKind()))) return malformed("unknown kind of entry");
-  entry.kind = static_cast<raft::EntryKind>(kind);
-  entry.data = to_vector(record.payload.subspan(kEntryHead));
-  if (entry.kind == raft::EntryKind::configuration) {
-    ASSIGN_OR_RETURN(auto configuration, decode<raft::Configuration>(entry.data));
-    RETURN_IF_ERROR(configuration.validate());
-  }
-  if (image.base && entry.index <= image.base->index) return Status();
-  while (!image.entries.empty() && image.entries.back().index >= entry.index) image.entries.pop_back();
-  Index expected = entry.index;
-  if (!image.entries.empty()) {
-    expected = image.entries.back().index + 1;
-  } else if (image.base) {
-    expected = image.base->index + 1;
-  }
-  if (entry.index != expected) return malformed("missing entries");
-  image.positions.wrote(entry.index, entry.index, record.lsn);
-  image.entries.push_back(std::move(entry));
-  return Status();
-}
-
-Status ReplicaImageReader::take_base(ReplicaImage& image, const wal::StoredRecord& record) {
-  ASSIGN_OR_RETURN(Base base, decode<Base>(record.payload));
-  if (base.discard) {
-    image.entries.clear();
-    image.positions.clear();
-  }
-  while (!image.entries.empty() && image.entries.front().index <= base.index) image.entries.pop_front();
-  if (!image.entries.empty() && image.entries.front().index != base.index + 1)
-    return malformed("missing entries after a checkpoint");
-  image.positions.forget_to(base.index);
-  // Nothing of a previous replica on this node remains valid.
-  if (image.base && image.base->self != base.self) image.hard_state = raft::HardState();
-  keep_later(image.hard_state, base.hard_state);
-  image.base = std::move(base);
-  image.base_position = record.lsn;
   return Status();
 }
 

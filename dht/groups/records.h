@@ -88,9 +88,6 @@ class ReplicaImageReader final : public wal::ReplayHandler {
   std::map<GroupId, ReplicaImage>& images() { return images_; }
 
  private:
-  static Status take(ReplicaImage& image, const wal::StoredRecord& record);
-  static Status take_entry(ReplicaImage& image, const wal::StoredRecord& record);
-  static Status take_base(ReplicaImage& image, const wal::StoredRecord& record);
   std::map<GroupId, ReplicaImage> images_;
 };
 
@@ -100,7 +97,7 @@ class Batch {
   explicit Batch(GroupId group) : owner_(owner_of(group)) {}
   void add(const raft::HardState& hard_state) { add(RecordKind::hard_state, encode(hard_state)); }
   void add(const raft::Entry& entry);
-  void add_cut(Index from);
+  void add_cut(Index from) { add(RecordKind::cut, encode(from)); }
   void add(const Base& base) { add(RecordKind::base, encode(base)); }
   void add(const DamagedReplica& lost) { add(RecordKind::lost, encode(lost)); }
 
@@ -122,5 +119,14 @@ class Batch {
   std::vector<Item> records_;
   std::size_t bytes_ = 0;
 };
+
+// Writes a single record. Durable on return.
+template <class Record>
+Task<Result<wal::BatchPosition>> append_record(wal::Log& log, GroupId group, Record record) {
+  Batch batch(group);
+  batch.add(record);
+  const std::vector<wal::Record> records = batch.records();
+  co_return co_await log.append(records);
+}
 
 }  // namespace vnetfs::dht::groups

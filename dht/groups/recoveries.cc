@@ -29,10 +29,8 @@ ByteVector encode_recoveries(const std::vector<net::Recovery>& recoveries) {
 
 Result<std::vector<net::Recovery>> decode_recoveries(ByteView file) {
   ASSIGN_OR_RETURN(ByteView body, remove_frame(kRecoveriesFrame, file));
-  std::vector<net::Recovery> recoveries;
-  Decoder decoder(body);
-  decoder.get(recoveries);
-  if (!decoder.finished()) return Error(Code::damaged, "invalid fields");
+  auto recoveries = decode<std::vector<net::Recovery>>(body);
+  if (!recoveries.ok()) return Error(Code::damaged, "invalid fields");
   return recoveries;
 }
 

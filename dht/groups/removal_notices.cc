@@ -7,26 +7,18 @@ namespace vnetfs::dht::groups {
 void RemovalNotices::send(Group& group, const raft::Replica& removed) {
   if (!sending_.insert(std::make_pair(group.id(), removed)).second) return;
   net::RemoveReplicaRequest request;
-  request.replica.group = group.id();
-  request.replica.generation = removed.generation;
+  request.replica = {group.id(), removed.generation};
   request.group_epoch = group.base().group_epoch;
   request.term = group.raft().term();
   request.index = group.raft().configuration_index();
   request.configuration = encode(group.raft().configuration());
-  tasks_.spawn(call(removed.node, std::move(request)));
+  tasks_.spawn(call(removed, std::move(request)));
 }
 
-Task<void> RemovalNotices::call(NodeId node, net::RemoveReplicaRequest request) {
-  raft::Replica replica;
-  replica.node = node;
-  replica.generation = request.replica.generation;
-  GroupId id = request.replica.group;
-  auto target = transport_.target(node);
-  if (target.ok()) {
-    auto reply = co_await peers_.call<net::RemoveReplica>(*target, std::move(request), net::CallOptions(seconds(2)));
-    (void)reply.ok();  // the replica asks again if necessary
-  }
-  sending_.erase(std::make_pair(id, replica));
+Task<void> RemovalNotices::call(raft::Replica removed, net::RemoveReplicaRequest request) {
+  // If this fails, the replica asks again.
+  (void)co_await transport_.call<net::RemoveReplica>(removed.node, request, seconds(2));
+  sending_.erase(std::make_pair(request.replica.group, removed));
 }
 
 void RemovalNotices::ask(GroupId id, const NodeId& node) {

@@ -15,14 +15,9 @@ namespace vnetfs::dht::groups {
 // it asks other nodes. Only a leader answers, since it alone knows which removals are committed.
 class RemovalNotices {
  public:
-  RemovalNotices(GroupContext& context, GroupScheduler& scheduler, RaftTransport& transport, net::Peers& peers,
+  RemovalNotices(GroupContext& context, GroupScheduler& scheduler, RaftTransport& transport,
                  const DamagedReplicas& damaged)
-      : context_(context),
-        scheduler_(scheduler),
-        transport_(transport),
-        peers_(peers),
-        damaged_(damaged),
-        tasks_(context.env.loop()) {}
+      : context_(context), scheduler_(scheduler), transport_(transport), damaged_(damaged) {}
 
   // As leader, when the removal is committed.
   void send(Group& group, const raft::Replica& removed);
@@ -33,15 +28,15 @@ class RemovalNotices {
   Task<void> stop() { return tasks_.stop(); }
 
  private:
-  Task<void> call(NodeId node, net::RemoveReplicaRequest request);
+  Task<void> call(raft::Replica removed, net::RemoveReplicaRequest request);
 
   GroupContext& context_;
   GroupScheduler& scheduler_;
   RaftTransport& transport_;
-  net::Peers& peers_;
+
   const DamagedReplicas& damaged_;
   std::set<std::pair<GroupId, raft::Replica>> sending_;
-  TaskGroup tasks_;
+  TaskGroup tasks_{context_.env.loop()};
 };
 
 }  // namespace vnetfs::dht::groups

@@ -8,14 +8,12 @@
 namespace vnetfs::dht::groups {
 
 Task<Result<net::CreateReplicaResponse>> ReplicaRequests::create(net::CreateReplicaRequest request) {
-  auto configuration = decode<raft::Configuration>(request.configuration);
-  if (!configuration.ok() || !configuration->validate().ok())
-    co_return Error(Code::invalid_argument, "invalid configuration");
+  CO_ASSIGN_OR_RETURN(auto configuration, raft::decode_configuration(request.configuration));
   if (request.group_epoch < context_.recoveries.epoch_of(request.group))
     co_return Error(Code::superseded, "the group has been recovered without this leader");
   if (!scheduler_.started() || !reserve(request.group))
     co_return Error(Code::busy, "another replica is being created").with_retry_after(net::kBusyRetryMs);
-  auto generation = co_await find_or_create(request, *configuration);
+  auto generation = co_await find_or_create(request, configuration);
   release(request.group);
   if (!generation.ok()) co_return std::move(generation).error();
   net::CreateReplicaResponse response;
@@ -52,13 +50,11 @@ Task<Status> ReplicaRequests::remove_previous(const net::CreateReplicaRequest& r
 
 Task<Status> ReplicaRequests::remove(net::RemoveReplicaRequest request) {
   const GroupId id = request.replica.group;
-  auto configuration = decode<raft::Configuration>(request.configuration);
-  if (!configuration.ok() || !configuration->validate().ok())
-    co_return Error(Code::invalid_argument, "invalid configuration");
+  CO_ASSIGN_OR_RETURN(auto configuration, raft::decode_configuration(request.configuration));
   if (!scheduler_.started() || request.group_epoch < context_.recoveries.epoch_of(id)) co_return Status();
   if (creating_.contains(id)) co_return Error(Code::busy);
   if (const DamagedReplica* damaged = damaged_.find(id)) {
-    if (is_unneeded(*damaged, request, *configuration)) CO_RETURN_IF_ERROR(co_await damaged_.remove(id));
+    if (is_unneeded(*damaged, request, configuration)) CO_RETURN_IF_ERROR(co_await damaged_.remove(id));
     co_return Status();
   }
   auto group = replicas_.find(id);
@@ -72,11 +68,10 @@ Task<Status> ReplicaRequests::remove(net::RemoveReplicaRequest request) {
   // request from an earlier leader, which does not know it either, must be rejected.
   bool newer = request.index > raft.configuration_index();
   if (!counted_on) newer = request.index >= raft.configuration_index() && request.term >= raft.term();
-  if (configuration->contains(group->base().self) || !newer)
+  if (configuration.contains(group->base().self) || !newer)
     co_return Error(Code::superseded, "the replica on this node has a newer configuration");
   group.reset();
-  CO_RETURN_IF_ERROR(co_await replicas_.remove(id));
-  co_return Status();
+  co_return co_await replicas_.remove(id);
 }
 
 bool ReplicaRequests::is_unneeded(const DamagedReplica& damaged, const net::RemoveReplicaRequest& request,

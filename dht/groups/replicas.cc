@@ -12,15 +12,6 @@ constexpr std::size_t kCreateTogether = 64;
 constexpr const char* kDiverged = "the group continued with older data than this replica has";
 }  // namespace
 
-Replicas::Replicas(GroupContext& context, GroupScheduler& scheduler, Instances& instances, SnapshotSender& snapshots,
-                   DamagedReplicas& damaged)
-    : context_(context),
-      scheduler_(scheduler),
-      instances_(instances),
-      snapshots_(snapshots),
-      damaged_(damaged),
-      tasks_(context.env.loop()) {}
-
 std::shared_ptr<Group> Replicas::find(GroupId id) const {
   auto at = groups_.find(id);
   return at == groups_.end() ? nullptr : at->second;
@@ -43,12 +34,8 @@ void Replicas::replace(GroupId id, ReplicaImage image, std::shared_ptr<Instance>
 }
 
 Base Replicas::new_base(const Instance& instance) const {
-  Base base;
-  base.self.node = context_.options.self;
-  base.self.generation = std::max<std::uint64_t>(1, context_.env.random().next());
-  base.instance = instance.number;
-  base.discard = true;
-  return base;
+  const raft::Replica self{context_.options.self, std::max<std::uint64_t>(1, context_.env.random().next())};
+  return {.self = self, .instance = instance.number, .discard = true};
 }
 
 Task<Status> Replicas::create(std::vector<GroupId> ids) {
@@ -84,16 +71,10 @@ Task<Result<std::uint64_t>> Replicas::create_empty(GroupId id, std::uint32_t gro
   CO_ASSIGN_OR_RETURN(std::shared_ptr<Instance> instance, co_await instances_.create(id));
   Base base = new_base(*instance);
   base.group_epoch = group_epoch;
-  Batch batch(id);
-  batch.add(base);
-  std::vector<wal::Record> records = batch.records();
-  auto written = co_await context_.log->append(records);
-  if (!written.ok()) co_return std::move(written).error();
-  const std::uint64_t generation = base.self.generation;
-  ReplicaImage image;
-  image.base = std::move(base);
+  CO_RETURN_IF_ERROR(co_await append_record(*context_.log, id, base));
+  ReplicaImage image{.base = base};
   add(id, std::move(image), std::move(instance), context_.env.now());
-  co_return generation;
+  co_return base.self.generation;
 }
 
 // Ends the work of a replica. The caller holds a reference to it.
@@ -140,9 +121,7 @@ Task<void> Replicas::delete_files(std::shared_ptr<Instance> instance, std::strin
 
 void Replicas::set_aside(std::shared_ptr<Group> group) {
   const GroupId id = group->id();
-  context_.env.log().error("raft",
-                           "the group continued with older data than this replica has; the group will replace it",
-                           Field("group", id));
+  context_.env.log().error("raft", std::string(kDiverged) + "; the group will replace it", Field("group", id));
   damaged_.add(id, damaged_replica(*group, kDiverged));
   std::shared_ptr<Instance> instance = group->instance();
   detach(*group);

@@ -19,7 +19,8 @@ namespace vnetfs::dht::groups {
 class Replicas {
  public:
   Replicas(GroupContext& context, GroupScheduler& scheduler, Instances& instances, SnapshotSender& snapshots,
-           DamagedReplicas& damaged);
+           DamagedReplicas& damaged)
+      : context_(context), scheduler_(scheduler), instances_(instances), snapshots_(snapshots), damaged_(damaged) {}
 
   const std::map<GroupId, std::shared_ptr<Group>>& all() const { return groups_; }
   // Null if the group has no replica on this node, or a damaged one.
@@ -59,7 +60,7 @@ class Replicas {
   SnapshotSender& snapshots_;
   DamagedReplicas& damaged_;
   std::map<GroupId, std::shared_ptr<Group>> groups_;
-  TaskGroup tasks_;
+  TaskGroup tasks_{context_.env.loop()};
 };
 
 }  // namespace vnetfs::dht::groups

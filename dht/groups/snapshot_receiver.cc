@@ -15,9 +15,7 @@ Result<net::OfferSnapshotResponse> SnapshotReceiver::on_offer(const NodeId& from
   if (!group || group->fenced() || group->base().self.generation != request.to.generation ||
       group->base().group_epoch != request.group_epoch)
     return Error(Code::not_found, "this node has no such replica");
-  auto configuration = decode<raft::Configuration>(request.configuration);
-  if (!configuration.ok() || !configuration->validate().ok())
-    return Error(Code::invalid_argument, "invalid configuration");
+  RETURN_IF_ERROR(raft::decode_configuration(request.configuration));
   raft::Raft& raft = group->raft();
   if (request.snapshot == 0) return Error(Code::invalid_argument, "the snapshot has no id");
   if (request.term < raft.term()) return Error(Code::superseded, "the snapshot is from an earlier term");
@@ -69,8 +67,8 @@ Task<Status> SnapshotReceiver::fetch(std::shared_ptr<Group> group, NodeId from, 
     // A new leader offers its own snapshot, and a replica that has caught up needs none.
     if (group->gone || group->raft().term() != offer.term || group->raft().commit() >= offer.index)
       co_return Code::superseded;
-    CO_ASSIGN_OR_RETURN(auto target, transport_.target(from));
-    auto reply = co_await peers_.call<net::FetchSnapshotPiece>(target, request, net::CallOptions(kPieceTimeout));
+    CO_RETURN_IF_ERROR(transport_.target(from));  // no retries without an address
+    auto reply = co_await transport_.call<net::FetchSnapshotPiece>(from, request, kPieceTimeout);
     if (reply.is(Code::cancelled)) co_return Code::cancelled;
     if (!reply.ok()) {
       if (reply.is(Code::not_found) || reply.is(Code::invalid_argument)) co_return std::move(reply).error();
@@ -91,18 +89,7 @@ Task<Status> SnapshotReceiver::fetch(std::shared_ptr<Group> group, NodeId from, 
 Task<Status> SnapshotReceiver::install(std::shared_ptr<Group> group, const NodeId& from,
                                        const net::OfferSnapshotRequest& offer, std::shared_ptr<Instance> instance,
                                        bool& maybe_named) {
-  raft::Replica leader;
-  leader.node = from;
-  leader.generation = offer.from_generation;
-  Base base;
-  base.checkpoint = 1;
-  {
-    std::unique_ptr<FrozenState> frozen = instance->machine->freeze();
-    CO_ASSIGN_OR_RETURN(auto writer, co_await wal::CheckpointWriter::create(context_.env, instance->directory,
-                                                                            "state-1", instance->machine->format()));
-    CO_RETURN_IF_ERROR(co_await frozen->save(*writer));
-    CO_RETURN_IF_ERROR(co_await writer->finish());
-  }
+  CO_RETURN_IF_ERROR(co_await instances_.save_first_checkpoint(*instance));
   const raft::Raft& raft = group->raft();
   auto is_stale = [&] { return group->gone || raft.term() != offer.term || raft.commit() >= offer.index; };
   // If the log is full, checkpoints must make space for the pending writes first.
@@ -110,19 +97,21 @@ Task<Status> SnapshotReceiver::install(std::shared_ptr<Group> group, const NodeI
     CO_RETURN_IF_ERROR(co_await sleep_for(context_.env, kFetchPause));
   if (is_stale()) co_return Code::superseded;
   Base before = group->base();
+  Base base;
   base.group_epoch = before.group_epoch;
   base.self = before.self;
   base.index = offer.index;
   base.term = offer.index_term;
   base.configuration = decode<raft::Configuration>(offer.configuration).value();
   base.instance = instance->number;
+  base.checkpoint = 1;
   base.discard = !(raft.log().has(base.index) && raft.log().term_at(base.index) == base.term);
   std::shared_ptr<Instance> old = group->instance();
   auto lsn = co_await bases_.write(group, base);
   // A record whose write was cancelled or failed may still be in the log; the next start removes unused directories.
   maybe_named = !lsn.ok();
   if (!lsn.ok()) co_return std::move(lsn).error();
-  bool used = group->installed(base, instance, leader, offer.term, *lsn);
+  bool used = group->installed(base, instance, raft::Replica{from, offer.from_generation}, offer.term, *lsn);
   if (used) instance->machine->checkpointed();
   context_.schedule(*group);
   if (used) co_await instances_.retire(std::move(old));

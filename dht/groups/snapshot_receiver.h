@@ -16,14 +16,8 @@ namespace vnetfs::dht::groups {
 // kSnapshotsInMax.
 class SnapshotReceiver {
  public:
-  SnapshotReceiver(GroupContext& context, RaftTransport& transport, net::Peers& peers, Instances& instances,
-                   BaseWriter& bases)
-      : context_(context),
-        transport_(transport),
-        peers_(peers),
-        instances_(instances),
-        bases_(bases),
-        tasks_(context.env.loop()) {}
+  SnapshotReceiver(GroupContext& context, RaftTransport& transport, Instances& instances, BaseWriter& bases)
+      : context_(context), transport_(transport), instances_(instances), bases_(bases) {}
 
   // Begins to fetch the snapshot if the replica needs it.
   Result<net::OfferSnapshotResponse> on_offer(const NodeId& from, net::OfferSnapshotRequest request);
@@ -39,11 +33,11 @@ class SnapshotReceiver {
 
   GroupContext& context_;
   RaftTransport& transport_;
-  net::Peers& peers_;
+
   Instances& instances_;
   BaseWriter& bases_;
   std::size_t receiving_ = 0;
-  TaskGroup tasks_;
+  TaskGroup tasks_{context_.env.loop()};
 };
 
 }  // namespace vnetfs::dht::groups

@@ -21,14 +21,11 @@ void SnapshotSender::send(const Group& group, const raft::Replica& to) {
   transfer->to = to;
   transfer->term = raft.term();
   transfer->touched = context_.env.now();
-  net::OfferSnapshotRequest request;
-  request.to.group = group.id();
-  request.to.generation = to.generation;
-  request.group_epoch = group.base().group_epoch;
-  request.from_generation = group.base().self.generation;
-  request.term = raft.term();
-  request.snapshot = transfer->name;
-  transfer->offer = std::move(request);
+  transfer->offer = {.to = {group.id(), to.generation},
+                     .group_epoch = group.base().group_epoch,
+                     .from_generation = group.base().self.generation,
+                     .term = raft.term(),
+                     .snapshot = transfer->name};
   tasks_.spawn(offer(std::move(transfer)));
 }
 
@@ -66,8 +63,7 @@ Task<void> SnapshotSender::offer(std::shared_ptr<Transfer> transfer) {
 }
 
 Task<Result<bool>> SnapshotSender::ask_whether_wanted(std::shared_ptr<Transfer> transfer) {
-  CO_ASSIGN_OR_RETURN(auto target, transport_.target(transfer->to.node));
-  auto reply = co_await peers_.call<net::OfferSnapshot>(target, transfer->offer, net::CallOptions(kOfferTimeout));
+  auto reply = co_await transport_.call<net::OfferSnapshot>(transfer->to.node, transfer->offer, kOfferTimeout);
   if (reply.is(Code::not_found)) context_.replica_missing(transfer->to.node, transfer->group, transfer->to.generation);
   if (!reply.ok()) co_return std::move(reply).error();
   co_return reply->response.wanted;
@@ -149,8 +145,7 @@ Task<Result<net::Reply<net::FetchSnapshotPiece>>> SnapshotSender::next_piece(net
   net::FetchSnapshotPieceResponse response;
   response.end = transfer->ended && !again;
   Buffer bytes = response.end ? Buffer() : transfer->last;
-  net::Reply<net::FetchSnapshotPiece> reply(response, std::move(bytes));
-  co_return reply;
+  co_return net::Reply<net::FetchSnapshotPiece>(response, std::move(bytes));
 }
 
 void SnapshotSender::forget(GroupId group) {

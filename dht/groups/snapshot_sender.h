@@ -14,8 +14,7 @@ namespace vnetfs::dht::groups {
 // broken connection.
 class SnapshotSender {
  public:
-  SnapshotSender(GroupContext& context, RaftTransport& transport, net::Peers& peers)
-      : context_(context), transport_(transport), peers_(peers), tasks_(context.env.loop()) {}
+  SnapshotSender(GroupContext& context, RaftTransport& transport) : context_(context), transport_(transport) {}
 
   void send(const Group& group, const raft::Replica& to);
   // The last index of the snapshot that is being sent to this replica; 0: none.
@@ -54,9 +53,9 @@ class SnapshotSender {
 
   GroupContext& context_;
   RaftTransport& transport_;
-  net::Peers& peers_;
+
   std::map<std::uint64_t, std::shared_ptr<Transfer>> transfers_;  // by name
-  TaskGroup tasks_;
+  TaskGroup tasks_{context_.env.loop()};
 };
 
 }  // namespace vnetfs::dht::groups

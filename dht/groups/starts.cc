@@ -34,17 +34,14 @@ ByteVector encode_marks(const Marks& marks) {
 
 Result<Marks> decode_marks(ByteView file) {
   ASSIGN_OR_RETURN(ByteView body, remove_frame(kMarksFrame, file));
-  std::vector<std::pair<NodeId, net::LogMark>> list;
-  Decoder decoder(body);
-  decoder.get(list);
-  if (!decoder.finished()) return Error(Code::damaged, "invalid fields");
-  return Marks(list.begin(), list.end());
+  auto list = decode<std::vector<std::pair<NodeId, net::LogMark>>>(body);
+  if (!list.ok()) return Error(Code::damaged, "invalid fields");
+  return Marks(list->begin(), list->end());
 }
 
 Task<Status> Starts::begin(std::uint64_t boot_epoch, wal::Lsn log_end) {
   CO_RETURN_IF_ERROR(co_await read_blocks());
-  std::string marks_path = directory_ + "/marks";
-  auto marks = co_await read_file(env_.disk(), std::move(marks_path), kMarksBytesMax);
+  auto marks = co_await read_file(env_.disk(), directory_ + "/marks", kMarksBytesMax);
   if (marks.ok()) {
     auto read = decode_marks(*marks);
     if (read.ok()) marks_ = std::move(*read);
@@ -53,10 +50,8 @@ Task<Status> Starts::begin(std::uint64_t boot_epoch, wal::Lsn log_end) {
   } else if (!marks.is(Code::not_found)) {
     co_return std::move(marks).error();
   }
-  Start start;
+  Start start{.boot_epoch = boot_epoch, .log_end = log_end.value};
   while (start.id == 0) start.id = env_.random().next();
-  start.boot_epoch = boot_epoch;
-  start.log_end = log_end.value;
   // Otherwise repeated attempts to start on an old disk would displace the starts that prove its age.
   if (!std::exchange(block_.announced, false) && !block_.starts.empty()) {
     start.log_end = std::min(start.log_end, block_.starts.back().log_end);
@@ -114,7 +109,7 @@ Task<Status> Starts::give_up(wal::Lsn log_end) {
 
 Task<Status> Starts::note_lacking(NodeId self, net::LogMark mark) {
   marks_[self] = mark;
-  news_ = true;
+  marks_changed_ = true;
   return save_marks();
 }
 
@@ -133,7 +128,7 @@ void Starts::heard(const NodeId& node, const net::LogMark& mark) {
   if (mark.boot_epoch < known.boot_epoch) return;
   if (mark.start == known.start && mark.position <= known.position) return;
   known = mark;
-  news_ = true;
+  marks_changed_ = true;
 }
 
 net::LogMark Starts::mark_of(const NodeId& node) const {
@@ -142,11 +137,9 @@ net::LogMark Starts::mark_of(const NodeId& node) const {
 }
 
 Task<Status> Starts::save_marks() {
-  if (!std::exchange(news_, false)) co_return Status();
-  std::string path = directory_ + "/marks";
-  ByteVector file = encode_marks(marks_);
-  Status saved = co_await replace_file(env_.disk(), std::move(path), std::move(file));
-  if (!saved.ok()) news_ = true;
+  if (!std::exchange(marks_changed_, false)) co_return Status();
+  Status saved = co_await replace_file(env_.disk(), directory_ + "/marks", encode_marks(marks_));
+  if (!saved.ok()) marks_changed_ = true;
   co_return saved;
 }
 

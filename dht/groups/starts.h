@@ -82,7 +82,7 @@ class Starts {
   StartsBlock block_;
   wal::Lsn position_;
   Marks marks_;
-  bool news_ = false;  // marks_ has changed since it was saved
+  bool marks_changed_ = false;  // since they were saved
 };
 
 }  // namespace vnetfs::dht::groups

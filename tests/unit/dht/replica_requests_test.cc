@@ -90,7 +90,7 @@ Task<Status> ask_about_removal(Env& env) {
   CO_RETURN_IF_ERROR(co_await rig.open());
   rig.start();
   CO_RETURN_IF_ERROR(co_await rig.create(kRequested));
-  RemovalNotices notices(rig, rig.scheduler, rig.transport, rig.peers, rig.damaged);
+  RemovalNotices notices(rig, rig.scheduler, rig.transport, rig.damaged);
   const raft::Replica removed = other_replica(1), self = rig.find(kRequested)->base().self;
   raft::Message question;
   question.group = kRequested;
@@ -122,7 +122,7 @@ Task<Status> change_members(Env& env) {
   CO_RETURN_IF_ERROR(co_await rig.open());
   rig.start();
   CO_RETURN_IF_ERROR(co_await rig.create(kRequested));
-  MemberChanges changes(rig, rig.transport, rig.peers);
+  MemberChanges changes(rig, rig.transport);
   const Instant deadline = env.now() + seconds(5);
   const raft::Configuration before = rig.find(kRequested)->raft().configuration();
   const NodeId other = other_replica(1).node;

@@ -78,7 +78,7 @@ ReplicaRig::ReplicaRig(Env& e)
           [](const NodeId&, const net::SendRaftMessagesResponse&) {}),
       scheduler(e),
       instances(e, *this, options.directory),
-      snapshots(*this, transport, peers),
+      snapshots(*this, transport),
       damaged(*this, instances),
       replicas(*this, scheduler, instances, snapshots, damaged),
       bases(*this, instances),

@@ -45,7 +45,7 @@ Task<Status> receive_offers(Env& env) {
   CO_RETURN_IF_ERROR(co_await rig.open());
   rig.start();
   for (GroupId id = 1; id <= 3; ++id) CO_RETURN_IF_ERROR(co_await rig.create(id));
-  SnapshotReceiver receiver(rig, rig.transport, rig.peers, rig.instances, rig.bases);
+  SnapshotReceiver receiver(rig, rig.transport, rig.instances, rig.bases);
   const NodeId leader = other_replica(1).node;
   expect_rejected(receiver, *rig.find(1));
 
