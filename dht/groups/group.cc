@@ -41,13 +41,9 @@ raft::Options raft_options(const GroupContext& shared, GroupId id, const Base& b
 }
 
 raft::Restored restored(ReplicaImage& image) {
-  raft::Restored what;
-  what.hard_state = image.hard_state;
-  what.log = raft::Log(image.base->index, image.base->term);
-  for (raft::Entry& entry : image.entries) what.log.append(std::move(entry));
-  what.configuration = image.base->configuration;
-  what.commit = image.base->index;
-  return what;
+  raft::Log log(image.base->index, image.base->term);
+  for (raft::Entry& entry : image.entries) log.append(std::move(entry));
+  return {image.hard_state, std::move(log), image.base->configuration, image.base->index};
 }
 
 }  // namespace
@@ -62,10 +58,7 @@ Group::Group(GroupContext& shared, GroupId id, ReplicaImage image, std::shared_p
             shared.env.now()),
       disk_(shared, raft_),
       writes_(shared, *this, disk_, std::move(image.positions), raft_.log().bytes()),
-      callers_(shared, raft_),
-      events_(raft_) {}
-
-Group::~Group() = default;
+      callers_(shared, raft_) {}
 
 GroupView Group::view() const {
   GroupView view;
@@ -107,7 +100,7 @@ void Group::work(Instant now) {
   transfer_if_full(now);
   callers_.check(now);
   note_leadership(now);
-  if (context_.listener) events_.report(*context_.listener);
+  if (context_.listener) report_changes(*context_.listener);
   if (!checkpointing && wants_checkpoint()) context_.want_checkpoint(*this);
   schedule_next(now);
 }
@@ -287,6 +280,26 @@ void Group::note_leadership(Instant now) {
   if (leads) return;
   callers_.leadership_lost(now);
   lost_members.clear();
+}
+
+// The listener hears of a leadership only when the leader can serve reads, and of its end before the next one begins.
+void Group::report_changes(GroupListener& listener) {
+  const bool ready = raft_.decides() && raft_.applied_index() == raft_.commit();
+  if (reported_.leads && (!raft_.is_leader() || raft_.term() != reported_.term)) {
+    reported_.leads = false;
+    listener.leadership(id_, false, reported_.term);
+  }
+  if (ready && !reported_.leads) {
+    reported_.leads = true;
+    reported_.term = raft_.term();
+    listener.leadership(id_, true, reported_.term);
+  }
+  std::optional<NodeId> leader;
+  if (raft_.leader()) leader = raft_.leader()->node;
+  if (leader == reported_.leader && raft_.configuration_index() == reported_.configuration_index) return;
+  reported_.leader = leader;
+  reported_.configuration_index = raft_.configuration_index();
+  listener.changed(id_);
 }
 
 }  // namespace vnetfs::dht::groups

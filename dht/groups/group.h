@@ -8,7 +8,6 @@
 
 #include "dht/groups/full_disk.h"
 #include "dht/groups/group_context.h"
-#include "dht/groups/group_events.h"
 #include "dht/groups/waiting_callers.h"
 #include "dht/groups/write_queue.h"
 
@@ -17,7 +16,6 @@ namespace vnetfs::dht::groups {
 class Group final : public std::enable_shared_from_this<Group> {
  public:
   Group(GroupContext& shared, GroupId id, ReplicaImage image, std::shared_ptr<Instance> instance, Instant votes_from);
-  ~Group();
 
   GroupId id() const { return id_; }
   raft::Raft& raft() { return raft_; }
@@ -99,6 +97,7 @@ class Group final : public std::enable_shared_from_this<Group> {
   Index spared_by(const raft::Replica& member) const;
   void transfer_if_full(Instant now);
   void note_leadership(Instant now);
+  void report_changes(GroupListener& listener);
   void schedule_next(Instant now);
 
   GroupContext& context_;
@@ -114,7 +113,14 @@ class Group final : public std::enable_shared_from_this<Group> {
   FullDisk disk_;
   WriteQueue writes_;
   WaitingCallers callers_;
-  GroupEvents events_;
+  // What the listener was told last.
+  struct Reported {
+    bool leads = false;
+    raft::Term term = 0;
+    std::optional<NodeId> leader;
+    Index configuration_index = 0;
+  };
+  Reported reported_{false, raft_.term(), std::nullopt, raft_.configuration_index()};
 };
 
 }  // namespace vnetfs::dht::groups

@@ -20,33 +20,44 @@ namespace vnetfs::dht::groups {
 class Group;
 
 struct GroupMetrics {
-  explicit GroupMetrics(Metrics& metrics);
-  Counter& proposed;
-  Counter& refused;
-  Counter& applied;
-  Counter& unknown;
-  Counter& elections;
-  Counter& led;
-  Counter& lost;
-  Counter& lease_reads;
-  Counter& quorum_reads;
-  Counter& checkpoints;
-  Counter& checkpoint_bytes;
-  Counter& snapshots_out;
-  Counter& snapshots_in;
-  Counter& snapshot_bytes;
-  Counter& snapshot_failures;
-  Counter& received;
-  Counter& unknown_replicas;
-  Histogram& commit_time;
-  Gauge& groups;
-  Gauge& leading;
-  Gauge& leaderless;
-  Gauge& damaged;
-  Gauge& without_space;
-  Gauge& lag;
-  Gauge& log_bytes;
-  Gauge& state_bytes;
+  Metrics& registry;
+  Counter& proposed =
+      registry.counter("vortex_raft_proposals_total", "Commands proposed to groups that this node leads");
+  Counter& refused = registry.counter("vortex_raft_proposals_rejected_total",
+                                      "Commands rejected because this node does not lead the group or is overloaded");
+  Counter& applied = registry.counter("vortex_raft_commands_applied_total", "Commands applied to state machines");
+  Counter& unknown = registry.counter("vortex_raft_outcomes_unknown_total", "Commands with an unknown outcome");
+  Counter& elections = registry.counter("vortex_raft_elections_started_total", "Elections started by this node");
+  Counter& led =
+      registry.counter("vortex_raft_leaderships_won_total", "Times that this node became the leader of a group");
+  Counter& lost =
+      registry.counter("vortex_raft_leaderships_lost_total", "Times that this node stopped leading a group");
+  Counter& lease_reads = registry.counter("vortex_raft_lease_reads_total", "Reads answered under a leader lease");
+  Counter& quorum_reads = registry.counter("vortex_raft_quorum_reads_total", "Reads that required a majority");
+  Counter& checkpoints = registry.counter("vortex_raft_checkpoints_total", "Checkpoints written");
+  Counter& checkpoint_bytes = registry.counter("vortex_raft_checkpoint_bytes_total", "Bytes of checkpoints written");
+  Counter& snapshots_out =
+      registry.counter("vortex_raft_snapshots_sent_total", "Snapshots sent completely to other replicas");
+  Counter& snapshots_in = registry.counter("vortex_raft_snapshots_installed_total", "Snapshots installed on this node");
+  Counter& snapshot_bytes = registry.counter("vortex_raft_snapshot_sent_bytes_total", "Bytes of snapshots sent");
+  Counter& snapshot_failures =
+      registry.counter("vortex_raft_snapshot_failures_total", "Snapshot transfers that failed, in either direction");
+  Counter& received =
+      registry.counter("vortex_raft_messages_received_total", "Raft messages received from other nodes");
+  Counter& unknown_replicas = registry.counter("vortex_raft_messages_unknown_replica_total",
+                                               "Raft messages received for replicas that this node does not have");
+  Histogram& commit_time =
+      registry.histogram("vortex_raft_commit_seconds", "Time from the proposal of a command to its result");
+  Gauge& groups = registry.gauge("vortex_raft_groups", "Raft groups with a replica on this node");
+  Gauge& leading = registry.gauge("vortex_raft_groups_leading", "Raft groups that this node leads");
+  Gauge& leaderless = registry.gauge("vortex_raft_groups_leaderless", "Raft groups without a known leader");
+  Gauge& damaged = registry.gauge("vortex_raft_groups_damaged", "Replicas with damaged data on disk");
+  Gauge& without_space =
+      registry.gauge("vortex_raft_groups_disk_full", "Replicas that cannot write because the disk or the log is full");
+  Gauge& lag = registry.gauge("vortex_raft_lag_entries",
+                              "Log entries that the slowest member of any group led by this node lags behind");
+  Gauge& log_bytes = registry.gauge("vortex_raft_log_memory_bytes", "Memory used by log entries");
+  Gauge& state_bytes = registry.gauge("vortex_raft_state_memory_bytes", "Memory used by state machines");
 };
 
 // A state machine and its directory. Code that uses the state machine across a wait must hold the instance.
@@ -63,7 +74,7 @@ class GroupContext {
         options(o),
         machines(m),
         liveness(h),
-        metrics(e.metrics()),
+
         starts(e, o.directory),
         recoveries(e, o.directory) {}
   virtual ~GroupContext() = default;
@@ -88,7 +99,7 @@ class GroupContext {
   const HostOptions options;
   StateMachineFactory& machines;
   const raft::NodeLiveness& liveness;
-  GroupMetrics metrics;
+  GroupMetrics metrics{env.metrics()};
   std::unique_ptr<wal::Log> log;
   Starts starts;
   Recoveries recoveries;

@@ -17,24 +17,6 @@ constexpr std::size_t kTransfersAtOnce = 4;
 constexpr Duration kAloneFor = seconds(10);
 }  // namespace
 
-GroupManager::GroupManager(Env& env, Host& host, const PlacementView& placement, GroupManagerOptions options)
-    : env_(env),
-      host_(host),
-      placement_(placement),
-      options_(options),
-      change_rate_(env, options.changes_per_second, static_cast<double>(options.changes_at_once)),
-      changes_(env.metrics().counter("vortex_raft_membership_changes_total",
-                                     "Completed membership changes of groups that this node leads")),
-      failures_(env.metrics().counter("vortex_raft_membership_changes_failed_total",
-                                      "Membership changes that were given up")),
-      transfers_(env.metrics().counter("vortex_raft_leadership_transfers_total",
-                                       "Leaderships transferred to balance the load")),
-      misplaced_gauge_(env.metrics().gauge("vortex_raft_groups_misplaced",
-                                           "Groups led by this node whose replicas are not on the wanted nodes")),
-      tasks_(env.loop()) {}
-
-void GroupManager::start() { tasks_.spawn(run()); }
-
 Task<void> GroupManager::run() {
   while (true) {
     Status slept = co_await sleep_for(env_, options_.period);
@@ -43,16 +25,16 @@ Task<void> GroupManager::run() {
     waiting_.clear();
     for (GroupId group : host_.groups()) {
       auto view = host_.view(group);
-      if (view && view->role == raft::Role::leader) look_at(*view);
+      if (view && view->role == raft::Role::leader) check_placement(*view);
       if (view) check_leaderless(*view);
     }
     std::erase_if(alone_since_, [this](const auto& entry) { return !host_.view(entry.first); });
     misplaced_gauge_.set(misplaced_);
-    if (options_.balance_leaders && !paused_ && misplaced_ == 0) balance();
+    if (!paused_ && misplaced_ == 0) balance();
   }
 }
 
-void GroupManager::look_at(const GroupView& view) {
+void GroupManager::check_placement(const GroupView& view) {
   Step step = next(view);
   if (view.configuration.joint() || step.kind != Step::Kind::nothing) ++misplaced_;
   try_begin(view.group, std::move(step));
@@ -126,23 +108,11 @@ void GroupManager::begin_waiting() {
 
 Task<Status> GroupManager::begin(GroupId group, Step step) {
   Instant deadline = env_.now() + kStepTimeout;
-  switch (step.kind) {
-    case Step::Kind::add_learner:
-      return host_.add_learner(group, step.node, deadline);
-    case Step::Kind::change:
-      return host_.change(group, std::move(step.target), deadline);
-    case Step::Kind::transfer:
-      return transfer(group, step.node, deadline);
-    case Step::Kind::nothing:
-      break;
-  }
-  auto nothing = []() -> Task<Status> { co_return Status(); };
-  return nothing();
-}
-
-Task<Status> GroupManager::transfer(GroupId group, NodeId to, Instant deadline) {
+  if (step.kind == Step::Kind::add_learner) co_return co_await host_.add_learner(group, step.node, deadline);
+  if (step.kind == Step::Kind::change) co_return co_await host_.change(group, std::move(step.target), deadline);
+  CHECK(step.kind == Step::Kind::transfer);
   if (options_.before_transfer) CO_RETURN_IF_ERROR(co_await options_.before_transfer(group, deadline));
-  co_return co_await host_.transfer(group, to, deadline);
+  co_return co_await host_.transfer(group, step.node, deadline);
 }
 
 // Transfers leaderships to nodes that lead fewer groups, until the numbers are balanced.

@@ -7,6 +7,7 @@
 #include <set>
 #include <vector>
 
+#include "base/metrics.h"
 #include "base/token_bucket.h"
 #include "dht/groups/host.h"
 #include "dht/groups/plan.h"
@@ -28,7 +29,6 @@ struct GroupManagerOptions {
   double changes_per_second = 50;
   // A learner may become a voter if it is at most this many entries behind.
   std::uint64_t lag_max = 64;
-  bool balance_leaders = true;
   // If set, it is called before this node transfers a leadership.
   std::function<Task<Status>(GroupId, Instant deadline)> before_transfer;
 
@@ -37,9 +37,10 @@ struct GroupManagerOptions {
 
 class GroupManager {
  public:
-  GroupManager(Env& env, Host& host, const PlacementView& placement, GroupManagerOptions options);
+  GroupManager(Env& env, Host& host, const PlacementView& placement, GroupManagerOptions options)
+      : env_(env), host_(host), placement_(placement), options_(std::move(options)) {}
 
-  void start();
+  void start() { tasks_.spawn(run()); }
   Task<void> stop() { return tasks_.stop(); }
   // While paused, no changes are started.
   void pause(bool paused) { paused_ = paused; }
@@ -49,7 +50,7 @@ class GroupManager {
 
  private:
   Task<void> run();
-  void look_at(const GroupView& view);
+  void check_placement(const GroupView& view);
   void check_leaderless(const GroupView& view);
   Step next(const GroupView& view) const;
   // Returns false if there are too many changes at the moment; the group is then tried again later.
@@ -57,25 +58,28 @@ class GroupManager {
   void begin_waiting();
   Task<void> carry_out(GroupId group, Step step);
   Task<Status> begin(GroupId group, Step step);
-  Task<Status> transfer(GroupId group, NodeId to, Instant deadline);
   void balance();
 
   Env& env_;
   Host& host_;
   const PlacementView& placement_;
   const GroupManagerOptions options_;
-  TokenBucket change_rate_;
+  TokenBucket change_rate_{env_, options_.changes_per_second, static_cast<double>(options_.changes_at_once)};
   std::set<GroupId> busy_;
   std::vector<GroupId> waiting_;            // groups to try again; the next one is at the end
   std::map<GroupId, Instant> alone_since_;  // replicas without a leader: since when, or when they last asked
   std::size_t misplaced_ = 0;
   bool paused_ = false;
   Instant next_balance_{};
-  Counter& changes_;
-  Counter& failures_;
-  Counter& transfers_;
-  Gauge& misplaced_gauge_;
-  TaskGroup tasks_;
+  Counter& changes_ = env_.metrics().counter("vortex_raft_membership_changes_total",
+                                             "Completed membership changes of groups that this node leads");
+  Counter& failures_ =
+      env_.metrics().counter("vortex_raft_membership_changes_failed_total", "Membership changes that were given up");
+  Counter& transfers_ =
+      env_.metrics().counter("vortex_raft_leadership_transfers_total", "Leaderships transferred to balance the load");
+  Gauge& misplaced_gauge_ = env_.metrics().gauge("vortex_raft_groups_misplaced",
+                                                 "Groups led by this node whose replicas are not on the wanted nodes");
+  TaskGroup tasks_{env_.loop()};
 };
 
 }  // namespace vnetfs::dht::groups

@@ -16,7 +16,6 @@
 #include "dht/groups/removal_notices.h"
 #include "dht/groups/replica_loader.h"
 #include "dht/groups/replica_requests.h"
-#include "dht/groups/replica_totals.h"
 #include "dht/groups/snapshot_receiver.h"
 #include "dht/groups/term_exchange.h"
 
@@ -32,6 +31,34 @@ constexpr Duration kCongestedPeriod = milliseconds(50);
 constexpr Duration kMarksPeriod = seconds(5);
 constexpr const char* kOutOfContact = "the leader was out of contact with the cluster, and is catching up";
 constexpr std::uint32_t kOutOfContactRetryMs = 20;
+// Sums over the intact replicas on a node, for limits and metrics.
+struct ReplicaTotals {
+  std::size_t leading = 0;     // led by this node
+  std::size_t leaderless = 0;  // without a known leader
+  std::size_t disk_full = 0;   // cannot write
+  raft::Index lag = 0;         // of the slowest member of any group that this node leads
+  std::size_t log_bytes = 0;   // in memory
+  std::size_t state_bytes = 0;
+  std::size_t unsaved_bytes = 0;        // written to the log since the last checkpoints
+  std::size_t largest_saved_state = 0;  // approximate size of the largest checkpoint
+};
+
+ReplicaTotals count_replicas(const Replicas& replicas) {
+  ReplicaTotals totals;
+  for (const auto& [id, group] : replicas.all()) {
+    totals.leading += group->raft().is_leader();
+    totals.leaderless += !group->raft().leader().has_value();
+    totals.disk_full += group->disk_full();
+    totals.lag = std::max(totals.lag, group->lag());
+    totals.log_bytes += group->raft().log().bytes();
+    const std::size_t state = group->machine().memory_bytes(), unsaved = group->unsaved_bytes();
+    totals.state_bytes += state;
+    totals.unsaved_bytes += unsaved;
+    totals.largest_saved_state = std::max(totals.largest_saved_state, state - std::min(state, unsaved));
+  }
+  return totals;
+}
+
 }  // namespace
 
 // Composes the parts, and runs the loop in which the groups work.
@@ -64,22 +91,22 @@ class Host::Impl final : public GroupContext {
 
   // Each part refers only to those above it, and to this context.
   RaftTransport transport;
-  GroupScheduler scheduler;
-  Instances instances;
-  SnapshotSender snapshot_sender;
-  DamagedReplicas damaged;
-  Replicas replicas;
-  BaseWriter bases;
-  Checkpointer checkpointer;
-  LogSpace log_space;
-  SnapshotReceiver snapshot_receiver;
-  RemovalNotices removal_notices;
-  ReplicaRequests replica_requests;
-  MemberChanges member_changes;
-  Leaderships leaderships;
-  TermExchange terms;
-  OldDiskRecovery old_disk;
-  GroupRecovery recovery;
+  GroupScheduler scheduler{env};
+  Instances instances{env, machines, options.directory};
+  SnapshotSender snapshot_sender{*this, transport};
+  DamagedReplicas damaged{*this, instances};
+  Replicas replicas{*this, scheduler, instances, snapshot_sender, damaged};
+  BaseWriter bases{*this, instances};
+  Checkpointer checkpointer{*this, bases};
+  LogSpace log_space{*this, replicas, damaged};
+  SnapshotReceiver snapshot_receiver{*this, transport, instances, bases};
+  RemovalNotices removal_notices{*this, scheduler, transport, damaged};
+  ReplicaRequests replica_requests{*this, scheduler, replicas, damaged};
+  MemberChanges member_changes{*this, transport};
+  Leaderships leaderships{*this, replicas};
+  TermExchange terms{*this, replicas};
+  OldDiskRecovery old_disk{*this, scheduler, replicas};
+  GroupRecovery recovery{*this, instances, replicas, damaged, replica_requests};
 
  private:
   Task<void> run();
@@ -92,7 +119,7 @@ class Host::Impl final : public GroupContext {
   bool deliver(const raft::Message& message);
   void on_response(const NodeId& node, const net::SendRaftMessagesResponse& response);
 
-  TaskGroup tasks_;
+  TaskGroup tasks_{env.loop()};
 };
 
 Host::Impl::Impl(Env& e, HostOptions o, StateMachineFactory& m, const raft::NodeLiveness& h, net::Peers& peers,
@@ -100,24 +127,7 @@ Host::Impl::Impl(Env& e, HostOptions o, StateMachineFactory& m, const raft::Node
     : GroupContext(e, std::move(o), m, h),
       transport(
           e, peers, std::move(address_of), starts,
-          [this](const NodeId& node, const net::SendRaftMessagesResponse& response) { on_response(node, response); }),
-      scheduler(e),
-      instances(e, m, options.directory),
-      snapshot_sender(*this, transport),
-      damaged(*this, instances),
-      replicas(*this, scheduler, instances, snapshot_sender, damaged),
-      bases(*this, instances),
-      checkpointer(*this, bases),
-      log_space(*this, replicas, damaged),
-      snapshot_receiver(*this, transport, instances, bases),
-      removal_notices(*this, scheduler, transport, damaged),
-      replica_requests(*this, scheduler, replicas, damaged),
-      member_changes(*this, transport),
-      leaderships(*this, replicas),
-      terms(*this, replicas),
-      old_disk(*this, scheduler, replicas),
-      recovery(*this, instances, replicas, damaged, replica_requests),
-      tasks_(e.loop()) {}
+          [this](const NodeId& node, const net::SendRaftMessagesResponse& response) { on_response(node, response); }) {}
 
 Task<Status> Host::Impl::open() {
   CO_RETURN_IF_ERROR(co_await instances.open());
@@ -183,9 +193,16 @@ Task<void> Host::Impl::run_housekeeping() {
     Status slept = co_await sleep_for(env, period);
     if (!slept.ok()) break;
     snapshot_sender.check(env.now());
-    const ReplicaTotals totals = count_replicas(replicas, damaged);
+    const ReplicaTotals totals = count_replicas(replicas);
     apply_limits(totals);
-    publish(totals, metrics);
+    metrics.groups.set(replicas.all().size());
+    metrics.leading.set(totals.leading);
+    metrics.leaderless.set(totals.leaderless);
+    metrics.damaged.set(damaged.all().size());
+    metrics.without_space.set(totals.disk_full);
+    metrics.lag.set(totals.lag);
+    metrics.log_bytes.set(totals.log_bytes);
+    metrics.state_bytes.set(totals.state_bytes);
     log_space.release(totals.state_bytes);
   }
 }
@@ -204,7 +221,7 @@ Task<void> Host::Impl::keep_marks() {
 void Host::Impl::apply_limits(const ReplicaTotals& totals) {
   checkpoint_needs = totals.unsaved_bytes + kCheckpointsAtOnce * totals.largest_saved_state;
   const std::size_t share =
-      std::clamp(kLogTailsBytes / std::max<std::size_t>(totals.groups, 1), kLogTailBytesMin, kLogTailBytesMax);
+      std::clamp(kLogTailsBytes / std::max<std::size_t>(replicas.all().size(), 1), kLogTailBytesMin, kLogTailBytesMax);
   const bool hardly = env.buggify("groups: hardly a tail of the log");
   const bool was_quiet = activity.quiet(), was_short = std::exchange(short_of_disk, disk_nearly_full());
   activity.check(env.now());
@@ -277,11 +294,7 @@ Result<net::SendRaftMessagesResponse> Host::Impl::receive(net::RequestContext& c
   const NodeId from = context.peer->id;
   if (context.peer->boot_epoch < liveness.boot_epoch(from))
     return Error(Code::superseded, "message from before the sender's latest start");
-  net::LogMark mark;
-  mark.boot_epoch = context.peer->boot_epoch;
-  mark.start = request.start;
-  mark.position = request.position;
-  starts.heard(from, mark);
+  starts.heard(from, {.boot_epoch = context.peer->boot_epoch, .start = request.start, .position = request.position});
   auto take = [&](const raft::Message& message) {
     if (message.from.node != from || message.to.node != options.self || deliver(message)) return;
     net::ReplicaId missing;

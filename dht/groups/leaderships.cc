@@ -13,12 +13,6 @@ void Leaderships::count_own(std::size_t leading, bool disk_full) {
   own_ = disk_full ? kLeadsNoMore : static_cast<std::uint32_t>(leading);
 }
 
-void Leaderships::on_report(const NodeId& node, std::uint32_t leads) {
-  Report& report = reports_[node];
-  report.at = context_.env.now();
-  report.leads = leads;
-}
-
 std::optional<std::size_t> Leaderships::of(const NodeId& node) const {
   auto report = reports_.find(node);
   if (report == reports_.end() || context_.env.now() > report->second.at + kReportValid) return std::nullopt;
@@ -39,8 +33,7 @@ Task<Status> Leaderships::transfer(GroupId id, NodeId to, Instant deadline) {
   auto group = replicas_.find(id);
   if (!group) co_return Code::not_found;
   const raft::Configuration& now = group->raft().configuration();
-  auto voter = std::find_if(now.voters.begin(), now.voters.end(),
-                            [&to](const raft::Replica& replica) { return replica.node == to; });
+  auto voter = std::ranges::find(now.voters, to, &raft::Replica::node);
   if (voter == now.voters.end()) co_return Error(Code::invalid_argument, "the node is not a voter");
   CO_RETURN_IF_ERROR(group->raft().transfer_to(*voter, context_.env.now()));
   context_.schedule(*group);

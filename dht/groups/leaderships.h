@@ -19,7 +19,7 @@ class Leaderships {
   // What this node reports.
   std::uint32_t reported() const { return own_; }
   void count_own(std::size_t leading, bool disk_full);
-  void on_report(const NodeId& node, std::uint32_t leads);
+  void on_report(const NodeId& node, std::uint32_t leads) { reports_[node] = {context_.env.now(), leads}; }
   // None without a recent report.
   std::optional<std::size_t> of(const NodeId& node) const;
   // Do enough voters have disk space for a group that grows? True if this node does not lead the group.

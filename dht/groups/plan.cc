@@ -10,11 +10,9 @@ namespace {
 using raft::Configuration;
 using raft::Replica;
 
-bool names(const std::vector<NodeId>& list, const NodeId& node) {
-  return std::find(list.begin(), list.end(), node) != list.end();
-}
-bool holds(const std::vector<Replica>& list, const Replica& replica) {
-  return std::find(list.begin(), list.end(), replica) != list.end();
+template <class T>
+bool is_listed(const std::vector<T>& list, const T& item) {
+  return std::ranges::find(list, item) != list.end();
 }
 const Replica* member_on(const Configuration& configuration, const NodeId& node) {
   for (const auto* list : {&configuration.voters, &configuration.learners})
@@ -36,7 +34,7 @@ Step change_to(Configuration target) {
 std::optional<Step> drop_learners(const GroupFacts& facts) {
   Configuration target = facts.configuration;
   auto useless = [&facts](const Replica& learner) {
-    return holds(facts.lost, learner) || !names(facts.wanted, learner.node) ||
+    return is_listed(facts.lost, learner) || !is_listed(facts.wanted, learner.node) ||
            facts.state(learner.node) == NodeAvailability::gone;
   };
   if (std::erase_if(target.learners, useless) == 0) return std::nullopt;
@@ -47,7 +45,7 @@ std::optional<Step> drop_learners(const GroupFacts& facts) {
 // away would become a single one, whose disk alone would have what is committed.
 std::size_t votes_wanted(const GroupFacts& facts) {
   auto is_away = [&facts](const Replica& voter) {
-    return !names(facts.wanted, voter.node) && facts.state(voter.node) == NodeAvailability::unavailable;
+    return !is_listed(facts.wanted, voter.node) && facts.state(voter.node) == NodeAvailability::unavailable;
   };
   const std::vector<Replica>& voters = facts.configuration.voters;
   const auto away = static_cast<std::size_t>(std::ranges::count_if(voters, is_away));
@@ -73,11 +71,11 @@ std::vector<Replica> unwanted_voters(const GroupFacts& facts, std::size_t learne
   std::size_t successors = learners_ready;
   for (const Replica& voter : facts.configuration.voters) {
     const NodeAvailability state = facts.state(voter.node);
-    if (holds(facts.lost, voter)) {
+    if (is_listed(facts.lost, voter)) {
       lost.push_back(voter);
     } else if (state == NodeAvailability::gone) {
       gone.push_back(voter);
-    } else if (names(facts.wanted, voter.node)) {
+    } else if (is_listed(facts.wanted, voter.node)) {
       ++successors;
     } else if (state == NodeAvailability::unavailable) {
       unavailable.push_back(voter);
@@ -96,10 +94,10 @@ std::vector<Replica> unwanted_voters(const GroupFacts& facts, std::size_t learne
 std::optional<Step> hand_over(const GroupFacts& facts, const Configuration& target) {
   for (bool only_wanted : {true, false})
     for (const Replica& voter : facts.configuration.voters) {
-      if (voter == facts.self || !holds(target.voters, voter) || holds(facts.lost, voter)) continue;
+      if (voter == facts.self || !is_listed(target.voters, voter) || is_listed(facts.lost, voter)) continue;
       NodeAvailability state = facts.state(voter.node);
       if (state != NodeAvailability::available || !facts.may_lead(voter.node) || !facts.caught_up(voter)) continue;
-      if (only_wanted && !names(facts.wanted, voter.node)) continue;
+      if (only_wanted && !is_listed(facts.wanted, voter.node)) continue;
       Step step;
       step.kind = Step::Kind::transfer;
       step.node = voter.node;
@@ -118,7 +116,7 @@ std::optional<Step> move_votes(const GroupFacts& facts) {
   };
   std::size_t wanted = votes_wanted(facts);
   for (const Replica& voter : unwanted) {
-    bool lost = holds(facts.lost, voter);
+    bool lost = is_listed(facts.lost, voter);
     bool spare = target.voters.size() > wanted;
     if (ready.empty() && !spare && !lost) break;
     if (voter == facts.self) {

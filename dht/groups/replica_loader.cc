@@ -16,9 +16,8 @@ std::string describe(const wal::OwnerLoss& loss) {
 
 Task<Status> ReplicaLoader::load() {
   ReplicaImageReader reader;
-  Status replayed = co_await context_.log->replay(reader);
   // recovery() names the owners of damaged records. Damage that has appeared since concerns all groups.
-  if (!replayed.ok()) co_return replayed;
+  CO_RETURN_IF_ERROR(co_await context_.log->replay(reader));
   for (const wal::OwnerLoss& loss : context_.log->recovery().losses) {
     if (loss.owner == 0 || loss.owner > std::numeric_limits<GroupId>::max()) continue;
     ReplicaImage& image = reader.images()[static_cast<GroupId>(loss.owner - 1)];

@@ -6,14 +6,8 @@ namespace vnetfs::dht::groups {
 
 std::vector<GroupTerm> TermExchange::newer_terms_for(const NodeId& leader) {
   std::vector<GroupTerm> newer;
-  for (const auto& [id, group] : replicas_.all()) {
-    auto term = group->raft().newer_term_for(leader);
-    if (!term) continue;
-    GroupTerm& one = newer.emplace_back();
-    one.group = id;
-    one.group_epoch = group->base().group_epoch;
-    one.term = *term;
-  }
+  for (const auto& [id, group] : replicas_.all())
+    if (auto term = group->raft().newer_term_for(leader)) newer.push_back({id, group->base().group_epoch, *term});
   return newer;
 }
 

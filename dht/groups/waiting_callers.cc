@@ -1,5 +1,6 @@
 #include "dht/groups/waiting_callers.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace vnetfs::dht::groups {
@@ -11,11 +12,8 @@ void WaitingCallers::add(Index index, Proposal& proposal) {
 
 void WaitingCallers::withdraw(Index index, const Proposal& proposal) {
   auto [from, to] = proposals_.equal_range(index);
-  for (auto at = from; at != to; ++at)
-    if (at->second == &proposal) {
-      proposals_.erase(at);
-      return;
-    }
+  auto at = std::find_if(from, to, [&proposal](const auto& entry) { return entry.second == &proposal; });
+  if (at != to) proposals_.erase(at);
 }
 
 void WaitingCallers::complete(Proposal& proposal, Result<ByteVector> result) {
