@@ -26,8 +26,7 @@ Task<Result<typename Method::Response>> call_once(Env& env, net::NetworkContext&
   net::Channel channel(net_context, std::move(authenticated));
   TaskGroup running(env.loop());
   running.spawn(channel.run());
-  net::CallOptions options(deadline - env.now());
-  auto reply = co_await channel.call<Method>(std::move(request), std::move(options));
+  auto reply = co_await channel.call<Method>(std::move(request), net::CallOptions(deadline - env.now()));
   channel.close(Error(Code::closed, "request completed"));
   co_await running.stop();
   if (!reply.ok()) co_return std::move(reply).error();

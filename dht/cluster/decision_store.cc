@@ -261,9 +261,7 @@ Task<Status> DecisionStore::replace_secret(Version keys_version, Duration timeou
   CO_ASSIGN_OR_RETURN(auto known, co_await read<Secrets>(keys_name(), timeout));
   if (!known.second || !known.second->due() || known.first != keys_version) co_return Status();
   Secrets& keys = *known.second;
-  net::ClusterKey next;
-  next.epoch = keys.keys.front().epoch + 1;
-  next.secret = net::Secret::random(env_.random());
+  net::ClusterKey next{.epoch = keys.keys.front().epoch + 1, .secret = net::Secret::random(env_.random())};
   keys.keys.insert(keys.keys.begin(), std::move(next));
   if (keys.keys.size() > net::kClusterKeysMax) keys.keys.resize(net::kClusterKeysMax);
   Batch batch;

@@ -1,7 +1,5 @@
 #include "dht/cluster/membership.h"
 
-#include <algorithm>
-
 #include "base/log.h"
 #include "net/channel.h"
 
@@ -13,10 +11,8 @@ constexpr Duration kConfirmWithin = seconds(2);
 
 // The member directory decides which nodes are contacts.
 KademliaOptions kademlia_options(const MemberDirectory& directory) {
-  KademliaOptions options;
-  options.externally_maintained = true;
-  options.admissible = [&directory](const NodeId& id) { return is_member(directory.membership_state(id)); };
-  return options;
+  auto admissible = [&directory](const NodeId& id) { return is_member(directory.membership_state(id)); };
+  return {.externally_maintained = true, .admissible = admissible};
 }
 
 net::LocalEndpoint end_of(const NodeState& state, const MembershipOptions& options) {
@@ -59,16 +55,14 @@ Membership::Membership(Env& env, net::Dispatcher& dispatcher, MembershipOptions 
   };
   dispatcher.on<net::ListAbsentMembers>(absent);
   start_check_.serve(dispatcher);
-  auto down = [this](const NodeId& id, const Error& error) {
+  peers_.on_down([this](const NodeId& id, const Error& error) {
     failure_detector_.connection_down(id);
     if (error.is(Code::secret_replaced)) catch_up_with(id);
     if (error.is(Code::permission_denied)) refused_by(id);
-  };
-  peers_.on_down(down);
+  });
   serve_kademlia(dispatcher, kademlia_);
   net_context_.on_proven([this](const net::PeerInfo& peer) { kademlia_.met(peer); });
-  auto behind = [this](const NodeId& id) { catch_up_with(id); };
-  failure_detector_.on_outdated(behind);
+  failure_detector_.on_outdated([this](const NodeId& id) { catch_up_with(id); });
 }
 
 Membership::~Membership() { CHECK(!started_); }
@@ -167,8 +161,7 @@ Status Membership::begin(bool confirmed) {
   if (!server_.listening()) RETURN_IF_ERROR(server_.listen(options_.listen));
   const Member self = self_member();
   handshaker_.present(net::PresentedCredential());
-  auto merged = directory_.merge(self);
-  if (!merged.ok()) return std::move(merged).error();
+  RETURN_IF_ERROR(directory_.merge(self));
   kademlia_.set_self_address(self.address);
   kademlia_.set_all_to_all(state_.settings.topology == Topology::all_to_all);
   kademlia_.start();

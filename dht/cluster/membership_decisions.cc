@@ -35,8 +35,7 @@ Task<Result<net::JoinToken>> Membership::create_token(TokenLimits limits, Durati
     token.addresses.push_back(other.address);
   token.cluster = state_.cluster;
   token.secret = net::Secret::random(env_.random());
-  auto made = co_await credential_store_->add_token(token.secret, limits, timeout);
-  if (!made.ok()) co_return std::move(made).error();
+  CO_RETURN_IF_ERROR(co_await credential_store_->add_token(token.secret, limits, timeout));
   co_return token;
 }
 

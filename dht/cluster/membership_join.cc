@@ -80,11 +80,8 @@ Task<Status> Membership::join(net::JoinToken token, Duration timeout) {
 // Tries the addresses one after the other until the deadline.
 Task<Result<net::JoinResponse>> Membership::ask_to_join(net::JoinToken token, Instant deadline) {
   net::SecureHandshaker joiner(env_.random(), local_end(), credentials_, token.present());
-  net::JoinRequest request;
-  request.address = address();
-  request.zone = options_.zone;
-  request.capacity = options_.capacity;
-  request.boot_epoch = state_.boot_epoch;
+  net::JoinRequest request{
+      .address = address(), .zone = options_.zone, .capacity = options_.capacity, .boot_epoch = state_.boot_epoch};
   std::vector<Address> addresses = options_.seeds;
   addresses.insert(addresses.end(), token.addresses.begin(), token.addresses.end());
   while (true) {
@@ -117,19 +114,14 @@ Task<Result<net::Reply<net::Join>>> Membership::serve_join(net::RequestContext c
   CO_RETURN_IF_ERROR(co_await replace_at(request.address, newcomer));
   auto admitting = decisions_->admit(newcomer, request.zone, request.capacity, kDecideWithin);
   CO_ASSIGN_OR_RETURN(MembershipDecision decision, co_await std::move(admitting));
-  Member member;
-  member.id = newcomer;
-  member.address = request.address;
-  member.boot_epoch = request.boot_epoch;
+  Member member{.id = newcomer, .address = request.address, .boot_epoch = request.boot_epoch};
   set_decision(member, decision);
-  auto merged = directory_.merge(member);
-  if (!merged.ok()) co_return std::move(merged).error();
+  CO_RETURN_IF_ERROR(directory_.merge(member));
   env_.log().info("members", "node joined", Field("id", newcomer), Field("address", request.address.to_string()));
-  net::JoinResponse response;
-  response.keys = state_.keys;
-  response.settings = state_.settings;
-  response.self = *directory_.find(newcomer);
-  response.contacts = contacts_for(directory_, newcomer, env_.random());
+  net::JoinResponse response{.keys = state_.keys,
+                             .settings = state_.settings,
+                             .self = *directory_.find(newcomer),
+                             .contacts = contacts_for(directory_, newcomer, env_.random())};
   response.contacts.push_back(*directory_.find(id()));
   (void)add_evicted(0, response.contacts);
   add_latest(directory_, response.contacts);
@@ -160,8 +152,7 @@ Task<Status> Membership::replace_at(Address address, NodeId newcomer) {
       co_return Error(Code::busy, "member " + name + ", which has this address, is not confirmed dead yet");
     env_.log().info("members", "a new member replaces a dead one with the same address", Field("old", old),
                     Field("new", newcomer));
-    auto decided = co_await decide(old, MembershipState::left, kDecideWithin);
-    if (!decided.ok()) co_return std::move(decided).error();
+    CO_RETURN_IF_ERROR(co_await decide(old, MembershipState::left, kDecideWithin));
   }
   co_return Status();
 }

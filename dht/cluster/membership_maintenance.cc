@@ -110,8 +110,7 @@ Task<void> Membership::request_absences(net::Target whom) {
 Task<void> Membership::locate_dead_member() {
   auto lost = sample_dead(directory_, id(), env_.random());
   if (lost && kademlia_.table().size() > 0) {
-    FindOptions options;
-    options.confirm = true;
+    FindOptions options{.confirm = true};
     auto found = co_await kademlia_.find(lost->id, options);
     bool there = found.ok() && !found->nearest.empty() && found->nearest.front().id == lost->id;
     if (there && found->nearest.front().address != lost->address) {
@@ -203,9 +202,7 @@ Task<void> Membership::catch_up(net::Target from) {
 // Uses connections that prove only the identity of this node, since its secret may be outdated. The evictions are
 // applied and saved before the new secret, which evicted nodes must not obtain.
 Task<Status> Membership::fetch_secret(net::Target from) {
-  net::PresentedCredential presented;
-  presented.credential_kind = net::CredentialKind::identity;
-  presented.cluster = state_.cluster;
+  net::PresentedCredential presented{.credential_kind = net::CredentialKind::identity, .cluster = state_.cluster};
   net::SecureHandshaker handshaker(env_.random(), local_end(), credentials_, std::move(presented));
   Instant deadline = env_.now() + kMemberCallTimeout;
   net::CatchUpRequest request;
@@ -218,8 +215,7 @@ Task<Status> Membership::fetch_secret(net::Target from) {
     for (const Member& member : answer.evicted) {
       if (member.state != MembershipState::evicted)
         co_return Error(Code::bad_message, "invalid response: the member was not evicted");
-      auto merged = directory_.merge(member);
-      if (!merged.ok()) co_return std::move(merged).error();
+      CO_RETURN_IF_ERROR(directory_.merge(member));
     }
     request.first = answer.next;
     if (!first) first = std::move(answer);
@@ -243,9 +239,7 @@ Result<net::CatchUpResponse> Membership::serve_catch_up(net::RequestContext& con
   bool known = credentials_.member_status(context.peer->id) == net::MemberStatus::member;
   if (!started_ || !known) return Error(Code::permission_denied, "not a member of this cluster");
   if (!context.peer->encrypted) return Error(Code::permission_denied, "the cluster secret is only sent over TLS");
-  net::CatchUpResponse response;
-  response.keys = state_.keys;
-  response.settings = state_.settings;
+  net::CatchUpResponse response{.keys = state_.keys, .settings = state_.settings};
   response.next = add_evicted(request.first, response.evicted);
   return response;
 }

@@ -2,7 +2,6 @@
 // files `identity` and `members` of the data directory; see docs/formats/node-state.md.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 

@@ -175,9 +175,7 @@ Task<Status> StartCheck::keep_asking() {
 }
 
 Task<void> StartCheck::ask(net::Target whom, Duration timeout, Answers& answers) {
-  net::AskStartRequest request;
-  request.process = process_;
-  request.address = node_.address();
+  net::AskStartRequest request{.process = process_, .address = node_.address()};
   const Instant deadline = env_.now() + timeout;
   auto answer = co_await call_once<net::AskStart>(env_, net_context_, handshaker_, whom, std::move(request), deadline);
   --answers.awaited;
@@ -269,9 +267,8 @@ std::string StartCheck::why_needed() const {
 // Adds the nodes to `ready` that take part, or will accept old data as well.
 Task<void> StartCheck::compare_replicas(net::Target with, std::set<NodeId>& ready) {
   const Instant deadline = env_.now() + kAnswerWithin;
-  net::CompareReplicasRequest request;
-  request.waiting_ms = static_cast<std::uint64_t>(to_ms(env_.now() - since_));
-  request.needed_for = survey_->needed_for();
+  net::CompareReplicasRequest request{.waiting_ms = static_cast<std::uint64_t>(to_ms(env_.now() - since_)),
+                                      .needed_for = survey_->needed_for()};
   do {
     auto answer = co_await call_once<net::CompareReplicas>(env_, net_context_, handshaker_, with, request, deadline);
     if (!answer.ok() || (answer->next != 0 && answer->next <= request.first)) co_return;
@@ -320,10 +317,7 @@ std::vector<net::WaitingNode> StartCheck::waiting_nodes() const {
 void StartCheck::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::AskStart>(&StartCheck::serve_ask_start, this);
   auto name = [this](net::RequestContext&, net::NameProcessRequest&) -> Result<net::NameProcessResponse> {
-    net::NameProcessResponse response;
-    response.process = process_;
-    response.takes_part = node_.takes_part();
-    return response;
+    return net::NameProcessResponse{.process = process_, .takes_part = node_.takes_part()};
   };
   dispatcher.on<net::NameProcess>(name);
   dispatcher.on<net::CompareReplicas>(&StartCheck::serve_compare, this);
@@ -335,9 +329,7 @@ Result<net::CompareReplicasResponse> StartCheck::serve_compare(net::RequestConte
   const NodeId& caller = context.peer->id;
   old_disks_[caller] = std::make_pair(env_.now(), request.needed_for);
   const auto waiting = milliseconds(std::min(request.waiting_ms, kWaitingMsMax));
-  net::CompareReplicasResponse response;
-  response.takes_part = node_.takes_part();
-  response.accepts_old_data = options_.accept_old_data;
+  net::CompareReplicasResponse response{.takes_part = node_.takes_part(), .accepts_old_data = options_.accept_old_data};
   for (const net::ReplicaSummary& replica : history_->replicas(caller, waiting)) {
     if (replica.group < request.first) continue;
     if (response.replicas.size() == kReplicasAnswered) {

@@ -8,11 +8,7 @@
 namespace vnetfs::dht::groups {
 
 DamagedReplica damaged_replica(const Group& group, std::string why) {
-  DamagedReplica replica;
-  replica.group_epoch = group.base().group_epoch;
-  replica.self = group.base().self;
-  replica.why = std::move(why);
-  return replica;
+  return DamagedReplica{.group_epoch = group.base().group_epoch, .self = group.base().self, .why = std::move(why)};
 }
 
 const DamagedReplica* DamagedReplicas::find(GroupId id) const {

@@ -1,6 +1,5 @@
 #include "dht/groups/group.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -25,19 +24,17 @@ constexpr std::size_t kStateShareWhenShort = 64;
 constexpr Duration kFencedPeriod = std::chrono::hours(1);
 
 raft::Options raft_options(const GroupContext& shared, GroupId id, const Base& base, Instant votes_from) {
-  raft::Options options;
-  options.group = id;
-  options.group_epoch = base.group_epoch;
-  options.self = base.self;
-  options.boot_epoch = shared.options.boot_epoch;
-  options.election_timeout = shared.options.election_timeout;
-  options.election_spread = shared.options.election_timeout / 2;
-  options.lease = shared.options.lease;
-  options.votes_from = votes_from;
-  options.append_bytes_max = kAppendBytes;
-  options.in_flight_max = kAppendsInFlight;
-  options.uncommitted_bytes_max = kUncommittedBytes;
-  return options;
+  return raft::Options{.group = id,
+                       .group_epoch = base.group_epoch,
+                       .self = base.self,
+                       .boot_epoch = shared.options.boot_epoch,
+                       .election_timeout = shared.options.election_timeout,
+                       .election_spread = shared.options.election_timeout / 2,
+                       .lease = shared.options.lease,
+                       .votes_from = votes_from,
+                       .append_bytes_max = kAppendBytes,
+                       .in_flight_max = kAppendsInFlight,
+                       .uncommitted_bytes_max = kUncommittedBytes};
 }
 
 raft::Restored restored(ReplicaImage& image) {
@@ -61,11 +58,7 @@ Group::Group(GroupContext& shared, GroupId id, ReplicaImage image, std::shared_p
       callers_(shared, raft_) {}
 
 GroupView Group::view() const {
-  GroupView view;
-  view.group = id_;
-  view.group_epoch = base_.group_epoch;
-  view.self = base_.self;
-  view.damaged = fenced_;
+  GroupView view{.group = id_, .group_epoch = base_.group_epoch, .self = base_.self, .damaged = fenced_};
   if (fenced_) return view;
   view.role = raft_.role();
   view.term = raft_.term();

@@ -1,6 +1,5 @@
 #include "dht/groups/group_manager.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -56,11 +55,10 @@ void GroupManager::check_leaderless(const GroupView& view) {
 
 Step GroupManager::next(const GroupView& view) const {
   if (view.configuration.joint()) return Step();
-  GroupFacts facts;
-  facts.configuration = view.configuration;
-  facts.self = view.self;
-  facts.wanted = placement_.owners(view.group, options_.replicas);
-  facts.lost = host_.lost_members(view.group);
+  GroupFacts facts{.configuration = view.configuration,
+                   .self = view.self,
+                   .wanted = placement_.owners(view.group, options_.replicas),
+                   .lost = host_.lost_members(view.group)};
   facts.state = [this](const NodeId& node) { return placement_.state(node); };
   facts.may_lead = [this](const NodeId& node) { return host_.leads_of(node) != kLeadsNoMore; };
   facts.caught_up = [this, &view](const raft::Replica& replica) {
@@ -145,9 +143,7 @@ void GroupManager::balance() {
     --here;
     transfers_.add();
     busy_.insert(view.group);
-    Step step;
-    step.kind = Step::Kind::transfer;
-    step.node = *best;
+    Step step{.kind = Step::Kind::transfer, .node = *best};
     tasks_.spawn(carry_out(view.group, std::move(step)));
     if (++handed >= kTransfersAtOnce) return;
   }

@@ -53,9 +53,7 @@ Task<Status> GroupRecovery::learn(std::vector<net::Recovery> recoveries) {
 }
 
 std::optional<net::SurveyedReplica> GroupRecovery::describe(GroupId id) const {
-  net::SurveyedReplica replica;
-  replica.partition = id;
-  replica.node = context_.options.self;
+  net::SurveyedReplica replica{.partition = id, .node = context_.options.self};
   if (const DamagedReplica* damaged = damaged_.find(id)) {
     replica.generation = damaged->self.generation;
     replica.epoch = damaged->group_epoch;
@@ -138,8 +136,7 @@ Task<Status> GroupRecovery::replace(net::RebuildPartitionRequest request) {
     co_await instances_.remove(instance->directory);
     co_return done;
   }
-  ReplicaImage image;
-  image.base = first_base_of(request, replicas_.new_base(*instance));
+  ReplicaImage image{.base = first_base_of(request, replicas_.new_base(*instance))};
   image.hard_state = image.base->hard_state;
   auto written = co_await append_record(*context_.log, id, *image.base);
   if (!written.ok()) {

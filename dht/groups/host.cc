@@ -297,9 +297,7 @@ Result<net::SendRaftMessagesResponse> Host::Impl::receive(net::RequestContext& c
   starts.heard(from, {.boot_epoch = context.peer->boot_epoch, .start = request.start, .position = request.position});
   auto take = [&](const raft::Message& message) {
     if (message.from.node != from || message.to.node != options.self || deliver(message)) return;
-    net::ReplicaId missing;
-    missing.group = message.group;
-    missing.generation = message.to.generation;
+    net::ReplicaId missing{.group = message.group, .generation = message.to.generation};
     auto same = [&missing](const net::ReplicaId& known) {
       return known.group == missing.group && known.generation == missing.generation;
     };
@@ -392,12 +390,7 @@ std::optional<GroupView> Host::view(GroupId id) const {
   if (auto group = impl_->find(id)) return group->view();
   const DamagedReplica* damaged = impl_->damaged.find(id);
   if (!damaged) return std::nullopt;
-  GroupView view;
-  view.group = id;
-  view.group_epoch = damaged->group_epoch;
-  view.self = damaged->self;
-  view.damaged = true;
-  return view;
+  return GroupView{.group = id, .group_epoch = damaged->group_epoch, .self = damaged->self, .damaged = true};
 }
 
 StateMachine* Host::machine(GroupId id) {

@@ -1,6 +1,5 @@
 #include "dht/groups/instances.h"
 
-#include <algorithm>
 #include <charconv>
 #include <optional>
 #include <utility>
@@ -95,10 +94,7 @@ Task<Result<std::vector<Instances::Found>>> Instances::list() {
     auto name = parse_instance(entry.name);
     if (!name) continue;
     used(name->second);
-    Found& one = found.emplace_back();
-    one.group = name->first;
-    one.number = name->second;
-    one.directory = root_ + "/" + entry.name;
+    found.push_back({.group = name->first, .number = name->second, .directory = root_ + "/" + entry.name});
   }
   co_return found;
 }

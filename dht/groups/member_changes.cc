@@ -39,9 +39,7 @@ Task<Status> MemberChanges::add_learner(GroupId id, NodeId node, Instant deadlin
     co_return Error(Code::busy, "another membership change is in progress");
   for (const raft::Replica& member : configuration.members())
     if (member.node == node) co_return Error(Code::exists, "the node is already a member of the group");
-  net::CreateReplicaRequest request;
-  request.group = id;
-  request.group_epoch = group->base().group_epoch;
+  net::CreateReplicaRequest request{.group = id, .group_epoch = group->base().group_epoch};
   // The configuration holds up to here. An earlier replica on the node may have a later one that was never committed.
   request.index = std::max(group->raft().configuration_index(), group->raft().commit());
   request.configuration = encode(configuration);

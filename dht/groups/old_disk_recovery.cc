@@ -68,8 +68,7 @@ Task<Status> OldDiskRecovery::append_all(std::vector<Batch> batches) {
     std::vector<wal::Record> records;
     for (std::size_t i = from; i < std::min(from + kBatchesTogether, batches.size()); ++i)
       for (const wal::Record& record : batches[i].records()) records.push_back(record);
-    auto written = co_await context_.log->append(records);
-    if (!written.ok()) co_return std::move(written).error();
+    CO_RETURN_IF_ERROR(co_await context_.log->append(records));
   }
   co_return Status();
 }

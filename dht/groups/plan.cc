@@ -24,10 +24,7 @@ const Replica* member_on(const Configuration& configuration, const NodeId& node)
 Step change_to(Configuration target) {
   std::sort(target.voters.begin(), target.voters.end());
   std::sort(target.learners.begin(), target.learners.end());
-  Step step;
-  step.kind = Step::Kind::change;
-  step.target = std::move(target);
-  return step;
+  return Step{.kind = Step::Kind::change, .target = std::move(target)};
 }
 
 // Removes learners that have lost their data or are not wanted.
@@ -98,10 +95,7 @@ std::optional<Step> hand_over(const GroupFacts& facts, const Configuration& targ
       NodeAvailability state = facts.state(voter.node);
       if (state != NodeAvailability::available || !facts.may_lead(voter.node) || !facts.caught_up(voter)) continue;
       if (only_wanted && !is_listed(facts.wanted, voter.node)) continue;
-      Step step;
-      step.kind = Step::Kind::transfer;
-      step.node = voter.node;
-      return step;
+      return Step{.kind = Step::Kind::transfer, .node = voter.node};
     }
   return std::nullopt;
 }
@@ -160,10 +154,7 @@ Step next_step(const GroupFacts& facts) {
   if (auto step = move_votes(facts)) return std::move(*step);
   for (const NodeId& node : facts.wanted) {
     if (facts.state(node) != NodeAvailability::available || member_on(facts.configuration, node)) continue;
-    Step step;
-    step.kind = Step::Kind::add_learner;
-    step.node = node;
-    return step;
+    return Step{.kind = Step::Kind::add_learner, .node = node};
   }
   if (auto step = take_votes(facts)) return std::move(*step);
   return Step();

@@ -5,7 +5,6 @@
 #include "base/endian.h"
 #include "dht/groups/limits.h"
 #include "net/limits.h"
-#include "net/messages/raft.h"
 
 namespace vnetfs::dht::groups {
 

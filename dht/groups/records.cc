@@ -1,6 +1,5 @@
 #include "dht/groups/records.h"
 
-#include <algorithm>
 #include <limits>
 #include <utility>
 
@@ -20,9 +19,8 @@ void keep_later(raft::HardState& known, raft::HardState heard) {
 }
 Status take_entry(ReplicaImage& image, const wal::StoredRecord& record) {
   if (record.payload.size() < kEntryHead) return malformed("truncated entry");
-  raft::Entry entry;
-  entry.term = load_le<raft::Term>(record.payload.data());
-  entry.index = load_le<Index>(record.payload.data() + 8);
+  raft::Entry entry{.term = load_le<raft::Term>(record.payload.data()),
+                    .index = load_le<Index>(record.payload.data() + 8)};
   std::uint8_t kind = record.payload[16];
   if (kind > static_cast<std::uint8_t>(max_enum_value(raft::EntryKind()))) return malformed("unknown kind of entry");
   entry.kind = static_cast<raft::EntryKind>(kind);

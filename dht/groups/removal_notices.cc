@@ -6,12 +6,11 @@ namespace vnetfs::dht::groups {
 
 void RemovalNotices::send(Group& group, const raft::Replica& removed) {
   if (!sending_.insert(std::make_pair(group.id(), removed)).second) return;
-  net::RemoveReplicaRequest request;
-  request.replica = {group.id(), removed.generation};
-  request.group_epoch = group.base().group_epoch;
-  request.term = group.raft().term();
-  request.index = group.raft().configuration_index();
-  request.configuration = encode(group.raft().configuration());
+  net::RemoveReplicaRequest request{.replica = {group.id(), removed.generation},
+                                    .group_epoch = group.base().group_epoch,
+                                    .term = group.raft().term(),
+                                    .index = group.raft().configuration_index(),
+                                    .configuration = encode(group.raft().configuration())};
   tasks_.spawn(call(removed, std::move(request)));
 }
 
@@ -23,8 +22,7 @@ Task<void> RemovalNotices::call(raft::Replica removed, net::RemoveReplicaRequest
 
 void RemovalNotices::ask(GroupId id, const NodeId& node) {
   if (!scheduler_.started()) return;
-  raft::Message message;
-  message.group = id;
+  raft::Message message{.group = id};
   if (auto group = context_.find(id)) {
     message.group_epoch = group->base().group_epoch;
     message.from = group->base().self;

@@ -1,8 +1,6 @@
 // Reads the replicas of this node from its log and its checkpoints, when the node starts.
 #pragma once
 
-#include <memory>
-
 #include "dht/groups/replicas.h"
 
 namespace vnetfs::dht::groups {

@@ -16,9 +16,7 @@ Task<Result<net::CreateReplicaResponse>> ReplicaRequests::create(net::CreateRepl
   auto generation = co_await find_or_create(request, configuration);
   release(request.group);
   if (!generation.ok()) co_return std::move(generation).error();
-  net::CreateReplicaResponse response;
-  response.generation = *generation;
-  co_return response;
+  co_return net::CreateReplicaResponse{.generation = *generation};
 }
 
 Task<Result<std::uint64_t>> ReplicaRequests::find_or_create(const net::CreateReplicaRequest& request,

@@ -52,14 +52,12 @@ Task<Status> Replicas::create(std::vector<GroupId> ids) {
       Base base = new_base(*instance);
       base.configuration.voters.push_back(base.self);
       batches.emplace_back(ids[i]).add(base);
-      ReplicaImage& image = images.emplace_back();
-      image.base = std::move(base);
+      images.push_back({.base = std::move(base)});
       instances.push_back(std::move(instance));
     }
     for (const Batch& batch : batches)
       for (const wal::Record& record : batch.records()) records.push_back(record);
-    auto written = co_await context_.log->append(records);
-    if (!written.ok()) co_return std::move(written).error();
+    CO_RETURN_IF_ERROR(co_await context_.log->append(records));
     for (std::size_t i = 0; i < count; ++i)
       add(ids[i], std::move(images[i]), std::move(instances[i]), context_.env.now());
     ids.erase(ids.begin(), ids.begin() + static_cast<std::ptrdiff_t>(count));

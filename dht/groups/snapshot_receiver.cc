@@ -61,8 +61,7 @@ Task<void> SnapshotReceiver::fetch_and_install(std::shared_ptr<Group> group, Nod
 Task<Status> SnapshotReceiver::fetch(std::shared_ptr<Group> group, NodeId from, const net::OfferSnapshotRequest& offer,
                                      StateMachine& machine) {
   Instant last = context_.env.now();
-  net::FetchSnapshotPieceRequest request;
-  request.snapshot = offer.snapshot;
+  net::FetchSnapshotPieceRequest request{.snapshot = offer.snapshot};
   while (true) {
     // A new leader offers its own snapshot, and a replica that has caught up needs none.
     if (group->gone || group->raft().term() != offer.term || group->raft().commit() >= offer.index)
@@ -97,14 +96,13 @@ Task<Status> SnapshotReceiver::install(std::shared_ptr<Group> group, const NodeI
     CO_RETURN_IF_ERROR(co_await sleep_for(context_.env, kFetchPause));
   if (is_stale()) co_return Code::superseded;
   Base before = group->base();
-  Base base;
-  base.group_epoch = before.group_epoch;
-  base.self = before.self;
-  base.index = offer.index;
-  base.term = offer.index_term;
-  base.configuration = decode<raft::Configuration>(offer.configuration).value();
-  base.instance = instance->number;
-  base.checkpoint = 1;
+  Base base{.group_epoch = before.group_epoch,
+            .self = before.self,
+            .index = offer.index,
+            .term = offer.index_term,
+            .configuration = decode<raft::Configuration>(offer.configuration).value(),
+            .instance = instance->number,
+            .checkpoint = 1};
   base.discard = !(raft.log().has(base.index) && raft.log().term_at(base.index) == base.term);
   std::shared_ptr<Instance> old = group->instance();
   auto lsn = co_await bases_.write(group, base);

@@ -142,8 +142,7 @@ Task<Result<net::Reply<net::FetchSnapshotPiece>>> SnapshotSender::next_piece(net
     }
     context_.metrics.snapshot_bytes.add(piece->size());
   }
-  net::FetchSnapshotPieceResponse response;
-  response.end = transfer->ended && !again;
+  net::FetchSnapshotPieceResponse response{.end = transfer->ended && !again};
   Buffer bytes = response.end ? Buffer() : transfer->last;
   co_return net::Reply<net::FetchSnapshotPiece>(response, std::move(bytes));
 }

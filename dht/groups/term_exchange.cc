@@ -33,22 +33,19 @@ void TermExchange::recheck(const NodeId& node) {
 void TermExchange::replica_missing(const NodeId& node, GroupId id, std::uint64_t generation) {
   auto group = replicas_.find(id);
   if (!group) return;
-  raft::Replica replica;
-  replica.node = node;
-  replica.generation = generation;
+  raft::Replica replica{.node = node, .generation = generation};
   if (group->raft().is_leader()) {
     if (group->raft().configuration().contains(replica)) group->note_lost(replica);
     return;
   }
   // A replica that does not exist any more does not lead, and never will.
-  raft::Message message;
-  message.group = id;
-  message.group_epoch = group->base().group_epoch;
-  message.from = replica;
-  message.to = group->base().self;
-  message.boot_epoch = std::numeric_limits<std::uint64_t>::max();
-  message.kind = raft::MessageKind::stepped_down;
-  message.term = group->raft().term();
+  raft::Message message{.group = id,
+                        .group_epoch = group->base().group_epoch,
+                        .from = replica,
+                        .to = group->base().self,
+                        .boot_epoch = std::numeric_limits<std::uint64_t>::max(),
+                        .kind = raft::MessageKind::stepped_down,
+                        .term = group->raft().term()};
   group->step(message, context_.env.now());
   context_.schedule(*group);
 }

@@ -1,7 +1,6 @@
 // The writes of one replica to the log, and what follows when they are durable.
 #pragma once
 
-#include <algorithm>
 #include <deque>
 #include <memory>
 #include <optional>

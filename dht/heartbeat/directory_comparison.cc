@@ -114,8 +114,7 @@ Result<net::CompareMembersResponse> DirectoryComparison::serve(const NodeId& fro
       indices[bucket].push_back(static_cast<std::uint32_t>(index));
   }
   if (request.first == 0) observer_.peer_compares(from);
-  net::CompareMembersResponse response;
-  response.id = self_;
+  net::CompareMembersResponse response{.id = self_};
   std::size_t bytes = 0, bucket = request.first;
   for (; bucket < MemberDirectory::kBuckets; ++bucket) {
     std::vector<Member> members;

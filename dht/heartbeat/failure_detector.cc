@@ -60,8 +60,7 @@ FailureDetector::~FailureDetector() { CHECK(stopped_ && timer_ == kNoTimer); }
 void FailureDetector::start() {
   CHECK(stopped_ && directory_.knows(options_.self));
   stopped_ = false;
-  auto notice = [this](const Member& now, const MemberChange& change) { changed(now, change); };
-  observer_ = directory_.observe(notice);
+  observer_ = directory_.observe([this](const Member& now, const MemberChange& change) { changed(now, change); });
   // A node that had to repeat its request to join may have been declared dead meanwhile.
   refute_ = directory_.health(options_.self) != Health::alive;
   selection_.start(env_.now());
@@ -133,11 +132,10 @@ void FailureDetector::arm(Instant at) {
   if (stopped_ || (timer_ != kNoTimer && timer_at_ <= at)) return;
   env_.clock().cancel(timer_);
   timer_at_ = at;
-  auto due = [this] {
+  timer_ = env_.clock().call_at(at, [this] {
     timer_ = kNoTimer;
     tick();
-  };
-  timer_ = env_.clock().call_at(at, UniqueFunction<void()>(due));
+  });
 }
 
 void FailureDetector::tick() {
@@ -220,8 +218,7 @@ void FailureDetector::send(Link& link, net::Channel& channel) {
   HeartbeatCall& beat = **free;
   beat.sent = env_.now();
   beat.boot_epoch = channel.peer().boot_epoch;
-  net::HeartbeatRequest request;
-  request.gossip = message_for(link);
+  net::HeartbeatRequest request{.gossip = message_for(link)};
   Status sent = channel.start<net::Heartbeat>(beat, request, 10 * options_.interval);
   if (!sent.ok()) return link.gossip.rewind();
   beats_.add();

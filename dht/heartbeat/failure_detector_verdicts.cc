@@ -86,10 +86,8 @@ Task<void> FailureDetector::request_probe(NodeId helper, NodeId about, std::size
   auto member = directory_.find(about);
   auto asked = directory_.find(helper);
   if (!member || !asked) co_return;
-  net::ProbeRequest request;
-  request.id = about;
-  request.address = member->address;
-  request.timeout_ms = static_cast<std::uint32_t>(to_ms(timeout * 3 / 4));
+  net::ProbeRequest request{
+      .id = about, .address = member->address, .timeout_ms = static_cast<std::uint32_t>(to_ms(timeout * 3 / 4))};
   net::Target target(helper, asked->address);
   auto reply = co_await peers_.call<net::Probe>(std::move(target), std::move(request), net::CallOptions(timeout));
   auto found = links_.find(about);

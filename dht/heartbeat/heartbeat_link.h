@@ -1,7 +1,6 @@
 // The state of the heartbeat exchange with one other node.
 #pragma once
 
-#include <array>
 #include <memory>
 #include <vector>
 

@@ -59,8 +59,7 @@ bool PeerSelection::lives(const NodeId& id) const {
 PeerSelection::Selected PeerSelection::select(Instant now) {
   const bool newcomer = topology_ == Topology::ring && now < newcomer_until_;
   outdated_ = newcomer;
-  Selected selected;
-  selected.watched = partners_;
+  Selected selected{.watched = partners_};
   std::erase_if(selected.watched, [this](const NodeId& id) { return !lives(id); });
   if (topology_ == Topology::all_to_all) {
     for (std::size_t index = 0; index < directory_.size(); ++index)

@@ -37,15 +37,10 @@ Task<Status> Kademlia::join_through(Address address) {
   net::Target to(address);
   Instant deadline = env_.now() + kQueryTimeout;
   CO_ASSIGN_OR_RETURN(net::Channel * channel, co_await peers_.channel(to, net::Purpose::control, deadline));
-  Contact contact;
-  contact.id = channel->peer().id;
-  contact.address = channel->peer().advertised;
+  Contact contact{.id = channel->peer().id, .address = channel->peer().advertised};
   if (contact.id == self_.id) co_return Error(Code::invalid_argument, address.to_string() + " is this node itself");
-  net::FindNodeRequest request;
-  request.target = self_.id;
-  request.count = static_cast<std::uint16_t>(kBucketMax);
-  net::CallOptions call_options(kQueryTimeout);
-  auto reply = co_await channel->call<net::FindNode>(std::move(request), std::move(call_options));
+  net::FindNodeRequest request{.target = self_.id, .count = static_cast<std::uint16_t>(kBucketMax)};
+  auto reply = co_await channel->call<net::FindNode>(std::move(request), net::CallOptions(kQueryTimeout));
   peers_.close_if_idle(to);
   if (!reply.ok()) co_return std::move(reply).error();
   // If it advertises no other address, it has just responded at this one.
@@ -111,9 +106,7 @@ Task<void> Kademlia::scan_id_space() {
       level = region.bits;
       co_await verify_all();
     }
-    net::FindNodeRequest request;
-    request.target = region.prefix;
-    request.count = static_cast<std::uint16_t>(kAnswerContactsMax);
+    net::FindNodeRequest request{.target = region.prefix, .count = static_cast<std::uint16_t>(kAnswerContactsMax)};
     auto told = co_await query_nearest(std::move(request));
     if (told.is(Code::cancelled)) co_return;
     if (!told.ok()) break;

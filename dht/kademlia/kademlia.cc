@@ -49,9 +49,7 @@ net::Target Kademlia::target_of(const Contact& contact) const {
 
 void Kademlia::met(const net::PeerInfo& peer) {
   if (stopped_ || peer.role != net::Role::member) return;
-  Contact contact;
-  contact.id = peer.id;
-  contact.address = peer.advertised;
+  Contact contact{.id = peer.id, .address = peer.advertised};
   if (!wanted(contact)) return;
   const RoutingTable::VerifiedContact* known = table_.find(contact.id);
   if (known && known->contact.address == contact.address) return table_.heard(contact.id, env_.now());
@@ -154,8 +152,7 @@ bool Kademlia::add_self(const Id& target, std::size_t count, std::vector<Contact
 }
 
 Task<Status> Kademlia::ping(Contact contact) {
-  net::FindNodeRequest request;
-  request.target = self_.id;
+  net::FindNodeRequest request{.target = self_.id};
   net::Target to(contact.id, contact.address);
   bool connected = peers_.connected(to);
   auto reply = co_await peers_.call<net::FindNode>(to, request, net::CallOptions(kQueryTimeout));
@@ -179,9 +176,7 @@ Task<Status> Kademlia::ping(Contact contact) {
 void serve_kademlia(net::Dispatcher& dispatcher, Kademlia& kademlia) {
   dispatcher.on<net::FindNode>(
       [&kademlia](net::RequestContext& context, net::FindNodeRequest& request) -> Result<net::FindNodeResponse> {
-        net::FindNodeResponse response;
-        response.nodes = kademlia.answer(request.target, request.count, context.peer->id);
-        return response;
+        return net::FindNodeResponse{.nodes = kademlia.answer(request.target, request.count, context.peer->id)};
       });
 }
 

@@ -50,9 +50,7 @@ void Lookup::mark_late() {
 }
 
 Task<void> Lookup::ask(Contact contact) {
-  net::FindNodeRequest request;
-  request.target = target_;
-  request.count = static_cast<std::uint16_t>(kBucketMax);
+  net::FindNodeRequest request{.target = target_, .count = static_cast<std::uint16_t>(kBucketMax)};
   net::Target to = owner_.target_of(contact);
   contact.address = to.address;
   net::CallOptions call_options(kQueryTimeout);
@@ -84,11 +82,7 @@ void Lookup::add_named(const Contact& from, const std::vector<Contact>& named) {
 // Adds this node to the result if it is near enough.
 Result<LookupResult> Lookup::make_result() {
   if (!list_.done()) return Error(Code::timed_out, "the nearest nodes did not respond in time");
-  LookupResult found;
-  found.nearest = list_.result();
-  found.requests = requests_;
-  found.failures = failures_;
-  found.hops = list_.hops();
+  LookupResult found{.nearest = list_.result(), .hops = list_.hops(), .requests = requests_, .failures = failures_};
   if (found.nearest.empty() && !no_contacts_) return Error(Code::unreachable, "no other node responds");
   if (owner_.add_self(target_, options_.count, found.nearest)) found.hops = 0;
   return found;

@@ -166,17 +166,15 @@ void MemberDirectory::forget_unused_names() {
 }
 
 Member MemberDirectory::expand(const Entry& it) const {
-  Member member;
-  member.id = it.id;
-  member.address = address_of(it);
-  member.boot_epoch = it.boot_epoch;
-  member.incarnation = it.incarnation;
-  member.health = it.gossiped_health();
-  member.decision_version = it.decision_version;
-  member.state = it.state_now();
-  member.capacity = std::uint64_t(it.capacity_mib) << kMiBBits;
-  member.zone = zones_.name(it.zone);
-  return member;
+  return Member{.id = it.id,
+                .address = address_of(it),
+                .boot_epoch = it.boot_epoch,
+                .incarnation = it.incarnation,
+                .health = it.gossiped_health(),
+                .decision_version = it.decision_version,
+                .state = it.state_now(),
+                .capacity = std::uint64_t(it.capacity_mib) << kMiBBits,
+                .zone = zones_.name(it.zone)};
 }
 
 Member MemberDirectory::expand_as_observed(const Entry& it) const {

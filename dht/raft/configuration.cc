@@ -51,10 +51,7 @@ Status Configuration::validate() const {
 }
 
 Configuration Configuration::towards(const Configuration& target) const {
-  Configuration next;
-  next.voters = target.voters;
-  next.outgoing = voters;
-  next.learners = without(target.learners, voters);
+  Configuration next{.voters = target.voters, .outgoing = voters, .learners = without(target.learners, voters)};
   next.demoted = without(target.learners, next.learners);
   return next;
 }

@@ -1,6 +1,5 @@
 #include "dht/raft/raft.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -134,15 +133,13 @@ void Raft::seen_term(Term term, Instant now) {
 }
 
 Message Raft::message_to(const Replica& to, MessageKind kind) const {
-  Message message;
-  message.group = options_.group;
-  message.group_epoch = options_.group_epoch;
-  message.from = options_.self;
-  message.to = to;
-  message.boot_epoch = options_.boot_epoch;
-  message.kind = kind;
-  message.term = hard_.term;
-  return message;
+  return Message{.group = options_.group,
+                 .group_epoch = options_.group_epoch,
+                 .from = options_.self,
+                 .to = to,
+                 .boot_epoch = options_.boot_epoch,
+                 .kind = kind,
+                 .term = hard_.term};
 }
 
 bool Raft::has_ready() const {
