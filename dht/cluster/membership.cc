@@ -120,6 +120,8 @@ Task<Status> Membership::resume() {
   // Nodes that start at the same time can send requests to this one, but its address is not advertised yet.
   handshaker_.advertise(Address());
   if (!server_.listening()) CO_RETURN_IF_ERROR(server_.listen(options_.listen));
+  // Clients can list the members from now on. Nothing is gossiped before the start is confirmed.
+  CO_RETURN_IF_ERROR(directory_.merge(self_member()));
   CO_ASSIGN_OR_RETURN(bool confirmed, co_await start_check_.confirm(env_.now() + kConfirmWithin));
   if (confirmed) CO_RETURN_IF_ERROR(co_await start_check_.announce());
   co_return begin(confirmed);

@@ -66,10 +66,12 @@ Task<Status> Membership::join(net::JoinToken token, Duration timeout) {
   state_.settings = answer.settings;
   state_.self = answer.self;
   state_.keys = answer.keys;
+  // With the secret this node accepts requests, so it must know the members, including itself.
+  CO_RETURN_IF_ERROR(directory_.merge_all(answer.contacts));
+  CO_RETURN_IF_ERROR(directory_.merge(self_member()));
   // Save the contacts first, so that a node that belongs to a cluster always has some.
   CO_RETURN_IF_ERROR(co_await store_.save_contacts(answer.contacts));
   CO_RETURN_IF_ERROR(co_await save_state());
-  CO_RETURN_IF_ERROR(directory_.merge_all(answer.contacts));
   for (const Member& member : answer.contacts) {
     bool good = member.id != id() && member.health == Health::alive && is_member(member.state);
     if (good && first_contacts_.size() < kContactsGiven) first_contacts_.emplace_back(member.id, member.address);

@@ -348,10 +348,12 @@ Task<Result<net::Reply<net::AskStart>>> StartCheck::serve_ask_start(net::Request
   const NodeId node = context.peer->id;
   net::AskStartResponse response;
   if (history_) response.seen = history_->mark_of(node);
-  response.boot_epoch = std::max(response.seen.boot_epoch, directory_.health_version(node).boot_epoch);
+  // A seed may be another name of this node. Its own entry has the boot epoch that is yet to be confirmed.
+  const bool asks_itself = node == node_.id() && !node_.takes_part();
+  const Member member = asks_itself ? Member() : directory_.find(node).value_or(Member());
+  response.boot_epoch = std::max(response.seen.boot_epoch, member.boot_epoch);
   const Starter before = std::exchange(starters_[node], Starter{request.process, request.address});
-  Address known;
-  if (auto member = directory_.find(node)) known = member->address;
+  const Address& known = member.address;
   std::vector<Address> addresses = {known};
   if (before.address != known && before.process != request.process) addresses.push_back(before.address);
   for (const Address& candidate : addresses) {

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/task_group.h"
 #include "dht/cluster/decision_store.h"
+#include "dht/cluster/membership.h"
 #include "dht/cluster/node_state.h"
 #include "tests/sim/drive.h"
 #include "tests/sim/world.h"
@@ -254,6 +255,45 @@ Task<Status> follow_versions(Env& env, LocalPartitions* partitions) {
   co_return Status();
 }
 
+// A log without partners. Notes the node's own directory entry while its start is checked.
+struct ObservedStart final : LogHistory {
+  explicit ObservedStart(Membership& starting) : membership(starting) {}
+  std::vector<NodeId> partners() const override {
+    own_entry = membership.directory().find(membership.id());
+    return {};
+  }
+  bool votes_alone() const override { return true; }
+  net::LogMark mark_of(const NodeId&) const override { return {}; }
+  bool holds(const net::LogMark&) const override { return true; }
+  Task<Status> announce() override { co_return Status(); }
+  std::vector<net::ReplicaSummary> replicas(const NodeId&, Duration) const override { return {}; }
+  Task<Status> note_lacking(const net::LogMark&) override { co_return Status(); }
+  Task<Status> give_up() override { co_return Status(); }
+  Task<Status> accept_old_data(std::set<std::uint32_t>, std::set<std::uint32_t>) override { co_return Status(); }
+
+  Membership& membership;
+  mutable std::optional<Member> own_entry;
+};
+
+Task<Result<Member>> own_entry_during_restart(Env& env, Address address) {
+  CO_RETURN_IF_ERROR(co_await make_directory(env));
+  NodeStore store(env, kDirectory);
+  const dht::NodeState state = sample_state();
+  CO_RETURN_IF_ERROR(co_await store.save(state));
+  net::Dispatcher dispatcher;
+  MembershipOptions options;
+  options.directory = kDirectory;
+  options.listen = address;
+  CO_ASSIGN_OR_RETURN(auto membership, co_await Membership::open(env, dispatcher, options));
+  ObservedStart start(*membership);
+  membership->use(start);
+  Status resumed = co_await membership->resume();
+  co_await membership->stop();
+  CO_RETURN_IF_ERROR(resumed);
+  if (!start.own_entry) co_return Code::not_found;
+  co_return *start.own_entry;
+}
+
 }  // namespace
 
 TEST_CASE("a node's state is restored from its file, and a corrupted file is refused") {
@@ -385,4 +425,13 @@ TEST_CASE("a single record tells a follower whether there are new decisions") {
   sim::World world(1);
   LocalPartitions partitions;
   REQUIRE(world.run(world.add_machine(), follow_versions, &partitions).ok());
+}
+
+TEST_CASE("a node lists itself as a member while its start is being confirmed") {
+  sim::World world(1);
+  sim::Machine& machine = world.add_machine();
+  auto self = world.run(machine, own_entry_during_restart, machine.address(7400));
+  REQUIRE(self.ok());
+  EXPECT(is_member(self->state));
+  EXPECT(self->address == machine.address(7400));
 }
