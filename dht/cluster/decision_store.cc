@@ -99,7 +99,6 @@ Batch missing_decisions(const KnownDecisions& known, const ClusterDecisions& sto
     if (evictions) secrets.wanted = secrets.keys.front().epoch + 1;
     put_decision(batch, keys_name(), secrets);
   }
-
   expect_version(batch, latest_name(), stored.as_of);
 
   return batch;

@@ -31,6 +31,7 @@ Task<Status> verify_node_at(Env& env, const net::Identity& self, Address address
   stream.close();
   co_return proven;
 }
+
 // If many nodes join at once, most members know few others: prefer those that joined earlier.
 std::vector<Member> contacts_for(const MemberDirectory& directory, const NodeId& newcomer, Random& random) {
   std::vector<Member> contacts = sample_alive(directory, newcomer, 2 * kContactsGiven, random);

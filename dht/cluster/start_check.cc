@@ -29,7 +29,7 @@ constexpr Duration kAloneAfter = seconds(2), kSoleVoterAfter = seconds(30);
 constexpr Duration kReplacedAfter = seconds(30);
 // How long a node that accepts old data waits for the others to start, since one of them may have newer data.
 constexpr Duration kAcceptAfter = seconds(60);
-constexpr std::size_t kAskedMax = 64, kMetMax = 1024;
+constexpr std::size_t kMembersAskedMax = 64, kMetMax = 1024;
 constexpr std::size_t kReplicasAnswered = 16'384;
 // A node with an old disk asks again within this time.
 constexpr Duration kOldDiskReported = seconds(10);
@@ -93,7 +93,7 @@ std::vector<NodeId> StartCheck::witnesses() const {
 std::vector<NodeId> StartCheck::some_members() const {
   std::vector<NodeId> nodes;
   const std::size_t size = directory_.size(), from = env_.random().below(std::max<std::size_t>(size, 1));
-  for (std::size_t i = 0; i < size && nodes.size() < kAskedMax; ++i) {
+  for (std::size_t i = 0; i < size && nodes.size() < kMembersAskedMax; ++i) {
     const std::size_t index = (from + i) % size;
     const NodeId& node = directory_.id_at(index);
     if (node != node_.id() && is_member(directory_.state_at(index))) nodes.push_back(node);

@@ -31,6 +31,7 @@ constexpr Duration kCongestedPeriod = milliseconds(50);
 constexpr Duration kMarksPeriod = seconds(5);
 constexpr const char* kOutOfContact = "the leader was out of contact with the cluster, and is catching up";
 constexpr std::uint32_t kOutOfContactRetryMs = 20;
+
 // Sums over the intact replicas on a node, for limits and metrics.
 struct ReplicaTotals {
   std::size_t leading = 0;     // led by this node
@@ -408,17 +409,21 @@ std::optional<Host::Leading> Host::leading(GroupId id) const {
 Task<Result<ByteVector>> Host::propose(GroupId group, ByteVector command, Instant deadline) {
   return impl_->propose(group, std::move(command), deadline);
 }
+
 Task<Status> Host::read_barrier(GroupId group, Instant deadline) { return impl_->read_barrier(group, deadline); }
 bool Host::may_read_now(GroupId group) const { return impl_->may_read_now(group); }
 Task<Status> Host::add_learner(GroupId group, NodeId node, Instant deadline) {
   return impl_->member_changes.add_learner(group, node, deadline);
 }
+
 Task<Status> Host::change(GroupId group, raft::Configuration target, Instant deadline) {
   return impl_->member_changes.change(group, std::move(target), deadline);
 }
+
 Task<Status> Host::transfer(GroupId group, NodeId to, Instant deadline) {
   return impl_->leaderships.transfer(group, to, deadline);
 }
+
 void Host::ask_for_dismissal(GroupId group, const NodeId& node) { impl_->removal_notices.ask(group, node); }
 
 std::optional<std::uint64_t> Host::lag_of(GroupId id, const raft::Replica& replica) const {

@@ -14,6 +14,7 @@ template <class T>
 bool is_listed(const std::vector<T>& list, const T& item) {
   return std::ranges::find(list, item) != list.end();
 }
+
 const Replica* member_on(const Configuration& configuration, const NodeId& node) {
   for (const auto* list : {&configuration.voters, &configuration.learners})
     for (const Replica& member : *list)

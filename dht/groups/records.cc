@@ -17,6 +17,7 @@ Error malformed(const char* what) { return Error(Code::damaged, std::string("inv
 void keep_later(raft::HardState& known, raft::HardState heard) {
   if (heard.term > known.term || (heard.term == known.term && !known.vote)) known = std::move(heard);
 }
+
 Status take_entry(ReplicaImage& image, const wal::StoredRecord& record) {
   if (record.payload.size() < kEntryHead) return malformed("truncated entry");
   raft::Entry entry{.term = load_le<raft::Term>(record.payload.data()),

@@ -33,7 +33,6 @@ class RemovalNotices {
   GroupContext& context_;
   GroupScheduler& scheduler_;
   RaftTransport& transport_;
-
   const DamagedReplicas& damaged_;
   std::set<std::pair<GroupId, raft::Replica>> sending_;
   TaskGroup tasks_{context_.env.loop()};

@@ -33,7 +33,6 @@ class SnapshotReceiver {
 
   GroupContext& context_;
   RaftTransport& transport_;
-
   Instances& instances_;
   BaseWriter& bases_;
   std::size_t receiving_ = 0;

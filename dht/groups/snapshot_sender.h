@@ -53,7 +53,6 @@ class SnapshotSender {
 
   GroupContext& context_;
   RaftTransport& transport_;
-
   std::map<std::uint64_t, std::shared_ptr<Transfer>> transfers_;  // by name
   TaskGroup tasks_{context_.env.loop()};
 };

@@ -33,7 +33,6 @@ FailureDetector::FailureDetector(Env& env, net::Peers& peers, net::Dispatcher& d
       peers_(peers),
       directory_(directory),
       options_(options),
-
       selection_(directory, env.random(), options.self, options.topology),
       isolation_(directory),
       comparison_(env, peers, directory, isolation_, options.self, *this),

@@ -11,6 +11,7 @@ constexpr std::size_t kMemberBytes = 80;
 std::size_t change_bytes(const Member& member) {
   return kMemberBytes + member.address.host.size() + member.zone.size();
 }
+
 // Is `a` before `b`? Positions wrap around.
 bool before(std::uint32_t a, std::uint32_t b) { return static_cast<std::int32_t>(b - a) > 0; }
 }  // namespace

@@ -17,9 +17,11 @@ using MembershipState = net::MembershipState;
 inline std::string_view to_string(Health health) {
   return std::array{"alive", "suspect", "dead"}.at(static_cast<std::size_t>(health));
 }
+
 inline std::string_view to_string(MembershipState state) {
   return std::array{"joining", "active", "draining", "left", "evicted"}.at(static_cast<std::size_t>(state));
 }
+
 inline std::string_view to_string(Topology topology) { return topology == Topology::ring ? "ring" : "all-to-all"; }
 
 // Orders statements about a member's address and health; the higher one supersedes the lower.

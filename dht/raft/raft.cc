@@ -9,6 +9,7 @@ namespace vnetfs::dht::raft {
 namespace {
 // Followers learn the commit index with the next append, or with an empty one after this time.
 constexpr Duration kCommitNoticeAfter = milliseconds(20);
+
 bool well_formed(const Message& message) {
   Index expected = message.index;
   Term term = message.log_term;
