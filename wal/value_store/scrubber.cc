@@ -19,11 +19,16 @@ class Scrub {
 
   Task<Result<ScrubReport>> run() {
     const std::uint64_t damage_count = core_.damage_count;
+    Status failure;
     for (auto segment = first_from(options_.from.segment); segment; segment = first_from(segment->number + 1)) {
       std::uint64_t begin = segment->number == options_.from.segment ? options_.from.offset : 0;
-      CO_RETURN_IF_ERROR(co_await read_segment(segment, std::max<std::uint64_t>(begin, kSegmentHeaderBytes)));
+      Status read = co_await read_segment(segment, std::max<std::uint64_t>(begin, kSegmentHeaderBytes));
+      if (read.is(Code::cancelled)) co_return Code::cancelled;
+      // A segment that cannot be read must not keep the later ones from being verified.
+      if (!read.ok()) failure = std::move(read);
       ++report_.segments;
     }
+    CO_RETURN_IF_ERROR(std::move(failure));
     report_.damaged = core_.damage_count - damage_count;
     co_return report_;
   }

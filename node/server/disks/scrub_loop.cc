@@ -62,6 +62,8 @@ Task<Status> ScrubLoop::pass(wal::values::ScrubPosition from, bool asked) {
   state_.active = true;
   auto report = co_await store_.scrub(std::move(options));
   state_.active = false;
+  if (!report.ok() && !report.is(Code::cancelled))
+    env_.log().warn("scrub", "some chunks could not be verified", Field("error", report.error()));
   if (!report.ok()) co_return report.error();
   state_.bytes = report->bytes;
   state_.values = report->values;

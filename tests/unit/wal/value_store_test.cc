@@ -462,6 +462,20 @@ TEST_CASE("a scrub finds damaged values, and continues where an earlier one stop
   EXPECT_EQ(rig.store->stats().values, 397);
 }
 
+TEST_CASE("a scrub goes on behind a segment that cannot be opened, and then fails") {
+  StoreRig rig;
+  rig.options.open_files_max = 1;
+  REQUIRE(rig.open().ok());
+  for (std::uint64_t n = 0; n < 400; ++n) REQUIRE(rig.put(id_of(n), bytes_of(1500, n)).ok());
+  REQUIRE(rig.sync().ok());
+  rig.machine.drive().fail({.op = sim::DiskOp::open, .path = "segment-"});
+  std::size_t verified = 0;
+  ScrubOptions options;
+  options.matches_id = [&verified](const Id&, std::uint16_t, ByteView) { return ++verified > 0; };
+  EXPECT(!rig.run([&](Env&) { return rig.store->scrub(options); }).ok());
+  EXPECT_GT(verified, 200);
+}
+
 TEST_CASE("a scrub compares the bytes with their id") {
   StoreRig rig;
   REQUIRE(rig.open().ok());
