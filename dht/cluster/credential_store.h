@@ -18,22 +18,12 @@ struct TokenLimits {
   TokenLimits() {}
 };
 
-struct TokenView {
-  std::string id;
-  WallTime expires;
-  std::uint32_t uses_left = 0;
-  std::uint32_t redeemed = 0;
-};
-
 class CredentialStore {
  public:
   virtual ~CredentialStore() = default;
 
   // Durable on return.
-  virtual Task<Result<TokenView>> add_token(net::Secret secret, TokenLimits limits, Duration timeout) = 0;
-  virtual Task<Result<std::vector<TokenView>>> tokens() = 0;
-  // `not_found`: there is no such token.
-  virtual Task<Status> revoke_token(std::string id) = 0;
+  virtual Task<Status> add_token(net::Secret secret, TokenLimits limits, Duration timeout) = 0;
   // For net::Credentials. A redemption is durable on return.
   virtual Task<Result<net::Secret>> find_token(std::string id) = 0;
   virtual Task<Status> redeem_token(std::string id, NodeId joiner) = 0;

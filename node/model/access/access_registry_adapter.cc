@@ -9,32 +9,11 @@ constexpr Duration kAdapterTimeout = seconds(5);
 // After this time, the client is admitted for diagnostics if its key is known here.
 constexpr Duration kKeyTimeout = seconds(1);
 
-dht::TokenView view_of(const JoinTokenInfo& info) {
-  dht::TokenView view;
-  view.id = info.id;
-  view.expires = WallTime(Duration(info.expires_ns));
-  view.uses_left = info.uses_left;
-  view.redeemed = static_cast<std::uint32_t>(info.redeemed_by.size());
-  return view;
-}
-
 }  // namespace
 
-Task<Result<dht::TokenView>> AccessRegistryAdapter::add_token(net::Secret secret, dht::TokenLimits limits,
-                                                              Duration timeout) {
-  CO_ASSIGN_OR_RETURN(JoinTokenInfo info, co_await registry_.add_token(secret, limits, timeout));
-  co_return view_of(info);
-}
-
-Task<Result<std::vector<dht::TokenView>>> AccessRegistryAdapter::tokens() {
-  CO_ASSIGN_OR_RETURN(std::vector<JoinTokenInfo> all, co_await registry_.tokens(kAdapterTimeout));
-  std::vector<dht::TokenView> views;
-  for (const JoinTokenInfo& info : all) views.push_back(view_of(info));
-  co_return views;
-}
-
-Task<Status> AccessRegistryAdapter::revoke_token(std::string id) {
-  co_return co_await registry_.revoke_token(std::move(id), kAdapterTimeout);
+Task<Status> AccessRegistryAdapter::add_token(net::Secret secret, dht::TokenLimits limits, Duration timeout) {
+  CO_RETURN_IF_ERROR(co_await registry_.add_token(secret, limits, timeout));
+  co_return Status();
 }
 
 Task<Result<net::Secret>> AccessRegistryAdapter::find_token(std::string id) {

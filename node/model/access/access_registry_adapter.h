@@ -22,9 +22,7 @@ class AccessRegistryAdapter final : public dht::CredentialStore {
   // Empty if there is none.
   const std::string& recovery_key_id() const { return recovery_key_id_; }
 
-  Task<Result<dht::TokenView>> add_token(net::Secret secret, dht::TokenLimits limits, Duration timeout) override;
-  Task<Result<std::vector<dht::TokenView>>> tokens() override;
-  Task<Status> revoke_token(std::string id) override;
+  Task<Status> add_token(net::Secret secret, dht::TokenLimits limits, Duration timeout) override;
   Task<Result<net::Secret>> find_token(std::string id) override;
   Task<Status> redeem_token(std::string id, NodeId joiner) override;
   // While the records cannot be read, returns what this node knows about the key, as unconfirmed.

@@ -57,9 +57,9 @@ class MetadataClient : public ChunkLocator {
   // Adds up to kReferredAtOnce chunks of files that were opened recently to the upload, without sending them. `expired`
   // or `not_found` when a file must be opened again.
   virtual Task<Status> refer(UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) = 0;
-  virtual Task<Result<Inode>> commit(std::string path, CommitRequest order, Change change) = 0;
+  virtual Task<Result<Inode>> commit(std::string path, CommitRequest request, Change change) = 0;
   // Changes a part of the file. Concurrent changes do not make it fail.
-  virtual Task<Result<Inode>> edit(std::string path, EditRequest order, Change change) = 0;
+  virtual Task<Result<Inode>> edit(std::string path, EditRequest request, Change change) = 0;
   virtual Task<Status> abort_upload(UploadKey upload, Duration timeout) = 0;
 };
 
