@@ -83,8 +83,7 @@ Result<UserKey> UserKey::from_key_file(ByteView content) {
 }
 
 WrappedKey wrap(const SecretKey& file_key, const UserKey& user_key, Random& random) {
-  WrappedKey wrapped;
-  wrapped.origin = user_key.origin();
+  WrappedKey wrapped{.origin = user_key.origin()};
   random.fill(wrapped.salt);
   aead_seal(user_key.key().derive(kWrapLabel, wrapped.salt), Nonce(), associated_data_of(wrapped), file_key.bytes(),
             wrapped.key, wrapped.tag);

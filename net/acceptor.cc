@@ -68,13 +68,12 @@ class Acceptor {
   bool has_identity() const { return hello_.public_key != PublicKey(); }
 
   ByteVector make_answer() {
-    Answer answer;
-    answer.version_min = local_.version_min;
-    answer.version_max = local_.version_max;
-    answer.cluster = credentials_.cluster();
-    answer.public_key = local_.identity->public_key();
-    answer.boot_epoch = local_.boot_epoch;
-    answer.address = local_.advertised;
+    Answer answer{.version_min = local_.version_min,
+                  .version_max = local_.version_max,
+                  .cluster = credentials_.cluster(),
+                  .public_key = local_.identity->public_key(),
+                  .boot_epoch = local_.boot_epoch,
+                  .address = local_.advertised};
     random_.fill(answer.nonce);
     ByteVector message = make_hello(answer);
     transcript_.add(message);

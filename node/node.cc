@@ -138,12 +138,11 @@ Task<Status> Node::Parts::open() {
   data_disk = std::make_unique<DiskMonitor>(env, options.data, "chunks/STORE");
   CO_RETURN_IF_ERROR(co_await data_disk->open());
   net::serve_basics(dispatcher);
-  dht::MembershipOptions member_options;
-  member_options.directory = options.data;
-  member_options.listen = options.listen;
-  member_options.advertise = options.advertise;
-  member_options.transport = options.transport;
-  member_options.zone = options.zone;
+  dht::MembershipOptions member_options{.directory = options.data,
+                                        .listen = options.listen,
+                                        .advertise = options.advertise,
+                                        .transport = options.transport,
+                                        .zone = options.zone};
   CO_ASSIGN_OR_RETURN(member_options.capacity, co_await capacity());
   member_options.rereplicate_after = options.rereplicate_after;
   CO_ASSIGN_OR_RETURN(member_options.seeds, contacts_of(options));
@@ -169,8 +168,7 @@ Task<Status> Node::Parts::open() {
   quota_service = std::make_unique<QuotaService>(*quotas, files->service(), *membership);
   quota_service->serve(dispatcher);
   serve_sessions();
-  ManagersOptions manager_options;
-  manager_options.directory = options.data;
+  ManagersOptions manager_options{.directory = options.data};
   manager_options.disks.data = data_disk.get();
   manager_options.disks.metadata = meta_disk ? meta_disk.get() : data_disk.get();
   manager_options.disks.capacity = options.capacity;
@@ -324,11 +322,10 @@ Task<Status> Node::Parts::create() {
                                           "empty directory");
   CO_RETURN_IF_ERROR(co_await metadata->create(options.partitions));
   CO_RETURN_IF_ERROR(co_await write_file(kFounding, std::string()));
-  net::ClusterSettings settings;
-  settings.topology = options.topology;
-  settings.heartbeat_ms = static_cast<std::uint32_t>(to_ms(options.heartbeat));
-  settings.partitions = options.partitions;
-  settings.replicas = options.replicas;
+  net::ClusterSettings settings{.topology = options.topology,
+                                .heartbeat_ms = static_cast<std::uint32_t>(to_ms(options.heartbeat)),
+                                .partitions = options.partitions,
+                                .replicas = options.replicas};
   CO_RETURN_IF_ERROR(co_await membership->create(settings));
   metadata->start();
   co_return Status();
@@ -336,12 +333,10 @@ Task<Status> Node::Parts::create() {
 
 // Writes the first records of a cluster, its root access key and a join token. Can be repeated.
 Task<Status> Node::Parts::found() {
-  Attributes attributes;
-  attributes.mode = 0755;
-  FilePolicy policy;
-  policy.replicas = static_cast<std::uint8_t>(options.replicas);
-  policy.replicas_min = static_cast<std::uint8_t>(options.min_replicas);
-  policy.inline_max = static_cast<std::uint32_t>(options.inline_max);
+  Attributes attributes{.mode = 0755};
+  FilePolicy policy{.replicas = static_cast<std::uint8_t>(options.replicas),
+                    .replicas_min = static_cast<std::uint8_t>(options.min_replicas),
+                    .inline_max = static_cast<std::uint32_t>(options.inline_max)};
   CO_RETURN_IF_ERROR(co_await files->tree().create_root(attributes, policy, kFoundingTimeout));
   CO_RETURN_IF_ERROR(co_await membership->initialize(kFoundingTimeout));
   CO_RETURN_IF_ERROR(co_await create_root_key());
@@ -356,8 +351,7 @@ Task<Status> Node::Parts::found() {
 
 // Creates an access key with all rights and writes it to the data directory, which only the node's user can read.
 Task<Status> Node::Parts::create_root_key() {
-  AccessKeyText root;
-  root.cluster = membership->cluster();
+  AccessKeyText root{.cluster = membership->cluster()};
   CO_ASSIGN_OR_RETURN(root.secret,
                       co_await registry->access().create_key(Rights::everything().rules(), "root", kFoundingTimeout));
   co_return co_await write_file(kRootKey, root.to_text() + "\n");
@@ -369,9 +363,7 @@ Task<Status> Node::Parts::provide_recovery_key() {
   Result<AccessKeyText> key = Code::not_found;
   if (text.ok()) key = AccessKeyText::parse(as_text(*text));
   if (!key.ok() || key->cluster != membership->cluster()) {
-    AccessKeyText fresh;
-    fresh.cluster = membership->cluster();
-    fresh.secret = net::Secret::random(env.random());
+    AccessKeyText fresh{.cluster = membership->cluster(), .secret = net::Secret::random(env.random())};
     CO_RETURN_IF_ERROR(co_await write_file(kRecoveryKey, fresh.to_text() + "\n"));
     key = fresh;
   }

@@ -49,8 +49,6 @@ struct MembershipOptions {
   net::ConnectionLimits connections;
   // Continue with this disk although it was restored to an earlier state, if a majority has old disks.
   bool accept_old_data = false;
-
-  MembershipOptions() {}
 };
 
 class Membership final : private StartingNode {

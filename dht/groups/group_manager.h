@@ -31,8 +31,6 @@ struct GroupManagerOptions {
   std::uint64_t lag_max = 64;
   // If set, it is called before this node transfers a leadership.
   std::function<Task<Status>(GroupId, Instant deadline)> before_transfer;
-
-  GroupManagerOptions() {}
 };
 
 class GroupManager {

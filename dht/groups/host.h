@@ -30,8 +30,6 @@ struct HostOptions {
   // Whether the disk is nearly full. If so, this node receives no leaderships, and counts as full in has_space(). May
   // be empty.
   std::function<bool()> disk_nearly_full;
-
-  HostOptions() {}
 };
 
 // Called on the loop thread, outside of any call into the host.

@@ -1,7 +1,6 @@
 #include "node/node.h"
 
 #include <future>
-#include <mutex>
 
 #include "base/log.h"
 #include "base/real/loop_thread.h"

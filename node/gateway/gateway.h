@@ -28,8 +28,6 @@ struct GatewayOptions {
   MakePages pages;   // may be empty
   // Gets a line for each request, on the gateway's thread; may be empty.
   std::function<void(std::string_view)> access_log;
-
-  GatewayOptions() {}
 };
 
 class Gateway {

@@ -428,15 +428,9 @@ Run without_cluster(Task<Status> (*body)(Env&, const cli::Invocation&, cli::Outp
 
 cli::Command backup_command(std::string name, std::string arguments, std::string summary, Run run,
                             std::vector<cli::Flag> flags, std::string details) {
-  cli::Command command{.name = std::move(name), .group = "Disaster"};
-  command.arguments_min = command.arguments_max = arguments.find(' ') == std::string::npos ? 1 : 2;
-  command.arguments = std::move(arguments);
-  command.summary = std::move(summary);
-  command.run = std::move(run);
-  command.flags = std::move(flags);
-  command.flags.push_back({"--passphrase-file", "FILE", "encrypt or decrypt with the first line of FILE"});
-  command.details = std::move(details);
-  return command;
+  flags.push_back({"--passphrase-file", "FILE", "encrypt or decrypt with the first line of FILE"});
+  return cli::declare("Disaster", std::move(name), std::move(arguments), std::move(summary), std::move(run),
+                      std::move(flags), std::move(details));
 }
 
 }  // namespace

@@ -170,9 +170,7 @@ FileSaver::FileSaver(remote::Remote& from, ObjectWriter& objects, remote::Progre
       rate_(from.env, static_cast<double>(rate), std::max(static_cast<double>(rate), 1.0)) {}
 
 Task<Status> FileSaver::save(std::string path, Entry& entry) {
-  node::OpenedFile file;
-  file.inode = entry.inode;
-  file.path = path;
+  node::OpenedFile file{.inode = entry.inode, .path = path};
   Status saved = co_await save_version(file, false, entry);
   for (unsigned attempt = 1; saved.is(Code::stale) && attempt < kAttemptsMax; ++attempt) {
     CO_ASSIGN_OR_RETURN(file, co_await from_.files.open(path, from_.timeout));
@@ -426,8 +424,7 @@ Task<Status> TreeSaver::walk() {
   // The files matter more, and may be readable although a partition is not.
   if (!policies.ok()) created_.left_out.add(summary_.path, remote::about("cannot read the policies", policies.error()));
   if (policies.ok()) policies_ = std::move(*policies);
-  node::ListedInode named;
-  named.inode = std::move(*top);
+  node::ListedInode named{.inode = std::move(*top)};
   CO_RETURN_IF_ERROR(co_await add(options_.read_at, 0, std::move(named), 0));
   while (!slots_.empty()) CO_RETURN_IF_ERROR(co_await write_first());
   // If the directory has disappeared, so have files that would be missed otherwise.

@@ -55,9 +55,7 @@ class Writer final : public wal::Completion {
 
 Task<void> append_repeatedly(wal::Log& log, wal::OwnerId owner, ByteView payload, Done& done, const bool& stopping,
                              Status& status) {
-  wal::Record record;
-  record.owner = owner;
-  record.payload = payload;
+  wal::Record record{.owner = owner, .payload = payload};
   std::span<const wal::Record> batch(&record, 1);
   while (!stopping && status.ok()) {
     Stopwatch watch;

@@ -42,8 +42,7 @@ class Endpoint {
   // Serves until end() is called. Thread-safe.
   Task<int> serve(std::promise<Result<Address>>& listening) {
     Server server(net_context_, handshaker_);
-    Address address;
-    address.host = "127.0.0.1";
+    Address address{.host = "127.0.0.1"};
     Status status = server.listen(address);
     if (!status.ok()) {
       listening.set_value(std::move(status).error());
@@ -65,10 +64,7 @@ class Endpoint {
     return id;
   }
   static LocalEndpoint local(Env& env, Transport transport) {
-    LocalEndpoint end;
-    end.identity = net::Identity::generate(env.random());
-    end.transport = transport;
-    return end;
+    return LocalEndpoint{.identity = net::Identity::generate(env.random()), .transport = transport};
   }
   Runner runner_{quiet()};
   Dispatcher dispatcher_;

@@ -29,8 +29,7 @@ Id partition_key_of(std::size_t number) {
 }
 
 dht::Key key_of(std::size_t number) {
-  dht::Key key;
-  key.partition_key = partition_key_of(number);
+  dht::Key key{.partition_key = partition_key_of(number)};
   key.name.resize(8);
   store_le(key.name.data(), static_cast<std::uint64_t>(number));
   return key;
@@ -69,9 +68,7 @@ Task<void> reader(dht::RecordsClient& client, std::size_t number, const Stopwatc
 Task<void> scanner(dht::RecordsClient& client, std::size_t key_number, const Stopwatch& watch, double until,
                    std::uint64_t& count, Status& failed) {
   ByteVector from;
-  dht::ScanLimits limits;
-  limits.records = 4000;
-  limits.bytes = kMiB;
+  dht::ScanLimits limits{.records = 4000, .bytes = kMiB};
   while (watch.seconds() < until && failed.ok()) {
     auto page = co_await client.scan(partition_key_of(key_number), from, ByteVector(), limits, kTimeout);
     if (!page.ok()) failed = page.error();

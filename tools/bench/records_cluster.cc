@@ -97,10 +97,8 @@ RecordsNode::~RecordsNode() {
 
 Task<int> RecordsNode::live() {
   server_ = std::make_unique<net::Server>(net_context_, handshaker_);
-  Address at;
-  at.host = "127.0.0.1";
-  dht::FailureDetectorOptions heartbeats;
-  heartbeats.self = id();
+  Address at{.host = "127.0.0.1"};
+  dht::FailureDetectorOptions heartbeats{.self = id()};
   // Handlers must be registered before the node accepts calls.
   failure_detector_ = std::make_unique<dht::FailureDetector>(env(), peers_, dispatcher_, directory_, heartbeats);
   Stopwatch watch;
@@ -148,13 +146,12 @@ dht::AddressOf RecordsNode::addresses() const {
 void RecordsNode::fill_directory() {
   std::vector<NodeId> partners;
   for (const net::Target& one : all_nodes_) {
-    dht::Member member;
-    member.id = one.id;
-    member.address = one.address;
-    member.boot_epoch = boot_epoch_;
-    member.decision_version = 1;
-    member.state = dht::MembershipState::active;
-    member.capacity = kGiB;
+    dht::Member member{.id = one.id,
+                       .address = one.address,
+                       .boot_epoch = boot_epoch_,
+                       .decision_version = 1,
+                       .state = dht::MembershipState::active,
+                       .capacity = kGiB};
     CHECK(directory_.merge(member).ok());
     if (one.id != id()) partners.push_back(one.id);
   }
@@ -162,10 +159,7 @@ void RecordsNode::fill_directory() {
 }
 
 Task<Status> RecordsNode::open() {
-  dht::groups::HostOptions options;
-  options.self = id();
-  options.boot_epoch = boot_epoch_;
-  options.directory = directory_path_;
+  dht::groups::HostOptions options{.self = id(), .boot_epoch = boot_epoch_, .directory = directory_path_};
   dht::AddressOf address_of = addresses();
   CO_RETURN_IF_ERROR(co_await env().disk().make_directories(directory_path_));
   CO_ASSIGN_OR_RETURN(host_, co_await dht::groups::Host::open(env(), options, machines_, failure_detector_->liveness(),
@@ -212,8 +206,7 @@ Task<Status> RecordsNode::grow(std::uint32_t partition) {
     if (!member) CO_RETURN_IF_ERROR(co_await host_->add_learner(partition, one.id, deadline));
   }
   view = host_->view(partition);
-  dht::raft::Configuration target;
-  target.voters = view->configuration.members();
+  dht::raft::Configuration target{.voters = view->configuration.members()};
   if (target.voters.size() < wanted.size()) co_return Code::busy;
   if (view->configuration.voters.size() == target.voters.size()) co_return Status();
   co_return co_await host_->change(partition, target, deadline);

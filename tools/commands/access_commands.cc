@@ -75,9 +75,7 @@ void put_s3(cli::Output& out, const std::string& id, const std::string& secret) 
 }
 
 Task<Status> key_create(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
-  net::CreateKeyRequest request;
-  request.rules = invocation.arguments;
-  request.label = invocation.text("--label").value_or("");
+  net::CreateKeyRequest request{.rules = invocation.arguments, .label = invocation.text("--label").value_or("")};
   CO_ASSIGN_OR_RETURN(net::CreateKeyResponse made, co_await at.session.ask<net::CreateKey>(request, at.timeout));
   out.text(made.key + "\n");
   out.put("key", made.key);

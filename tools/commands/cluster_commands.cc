@@ -139,9 +139,7 @@ std::string tolerance_text(const ClusterState& state) {
 
 Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
   if (invocation.has("--reset-peaks")) {
-    net::ControlManagersRequest request;
-    request.what = net::ManagerCommand::reset_peaks;
-    request.everywhere = true;
+    net::ControlManagersRequest request{.what = net::ManagerCommand::reset_peaks, .everywhere = true};
     CO_RETURN_IF_ERROR(co_await from.session.ask<net::ControlManagers>(request, from.timeout));
   }
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));

@@ -119,9 +119,7 @@ Task<Status> ring(Remote& from, const cli::Invocation& invocation, cli::Output& 
 Task<Status> topology(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
   CO_RETURN_IF_ERROR(co_await from.session.refresh(from.timeout));
   net::ClusterSettings settings = from.session.members().settings;
-  net::ChangeSettingsRequest request;
-  request.topology = settings.topology;
-  request.heartbeat_ms = settings.heartbeat_ms;
+  net::ChangeSettingsRequest request{.topology = settings.topology, .heartbeat_ms = settings.heartbeat_ms};
   if (!invocation.arguments.empty()) {
     const std::string& word = invocation.arguments[0];
     if (word != "ring" && word != "all-to-all")

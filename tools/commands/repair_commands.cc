@@ -31,9 +31,7 @@ Task<Status> show_work(Remote& from, const cli::Invocation&, cli::Output& out) {
 }
 
 Task<Status> control(Remote& at, net::ManagerCommand what, std::uint64_t rate, cli::Output& out) {
-  net::ControlManagersRequest request;
-  request.what = what;
-  request.rate_bytes = rate;
+  net::ControlManagersRequest request{.what = what, .rate_bytes = rate};
   // Each node scrubs its own disk; the other commands change a setting of the cluster.
   request.everywhere = what == net::ManagerCommand::start_scrub;
   CO_ASSIGN_OR_RETURN(net::ControlManagersResponse done,

@@ -59,9 +59,7 @@ Result<node::TrashFilter> trash_filter_of(Env& env, const cli::Invocation& invoc
 Task<Result<std::vector<net::TrashItem>>> latest_removals(Remote& at, std::string path, node::TrashFilter filter,
                                                           std::size_t count, std::size_t& total) {
   std::vector<net::TrashItem> items;
-  net::ListTrashRequest request;
-  request.path = std::move(path);
-  request.below = filter.below;
+  net::ListTrashRequest request{.path = std::move(path), .below = filter.below};
   while (true) {
     CO_ASSIGN_OR_RETURN(net::ListTrashResponse page, co_await at.files.call<net::ListTrash>(request, true, at.timeout));
     for (net::TrashItem& item : page.items) {

@@ -73,9 +73,7 @@ std::vector<cli::Command> declared_commands() {
   for (auto family : {access_commands, cluster_commands, file_commands, nodes_commands, policy_commands,
                       removal_commands, repair_commands})
     std::ranges::move(family(), std::back_inserter(all));
-  TrashCommandOptions trash;
-  trash.listed_max = kTrashListedMax;
-  trash.restored_max = kTrashRestoredMax;
+  TrashCommandOptions trash{.listed_max = kTrashListedMax, .restored_max = kTrashRestoredMax};
   std::ranges::move(trash_commands_with(trash), std::back_inserter(all));
   return all;
 }

@@ -103,8 +103,7 @@ Result<Cluster> Cluster::open(std::string directory) {
     cluster.options_.transport = state.at("transport").get<std::string>();
     cluster.options_.more = state.at("more").get<std::vector<std::string>>();
     for (const json& each : state.at("nodes")) {
-      DevNode node;
-      node.index = each.at("index").get<std::size_t>();
+      DevNode node{.index = each.at("index").get<std::size_t>()};
       node.child.pid = each.at("pid").get<int>();
       node.child.started = each.at("started").get<std::uint64_t>();
       node.address = each.at("address").get<std::string>();
@@ -214,8 +213,7 @@ Result<std::size_t> Cluster::add() {
   StateLock lock(directory_);
   auto current = open(directory_);
   if (current.ok()) nodes_ = std::move(current->nodes_);
-  DevNode node;
-  node.index = nodes_.empty() ? 1 : nodes_.back().index + 1;
+  DevNode node{.index = nodes_.empty() ? 1 : nodes_.back().index + 1};
   std::uint64_t port = options_.base_port + node.index - 1;
   if (port > 65535) return Error(Code::invalid_argument, "port " + std::to_string(port) + " is out of range");
   node.address = loopback(port);

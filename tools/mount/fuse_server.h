@@ -34,8 +34,6 @@ struct FuseOptions {
   std::function<std::string()> location;  // of the mounted directory; see mounted_path.h
   std::function<Task<Result<Space>>()> space;
   TrashView* trash = nullptr;  // must be set, and outlive the server
-
-  FuseOptions() {}
 };
 
 class FuseServer final : public node::KernelCache {

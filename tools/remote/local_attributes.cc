@@ -24,11 +24,10 @@ constexpr std::pair<node::FileType, mode_t> kFormats[] = {
 }  // namespace
 
 node::Attributes attributes_of(const struct stat& about) {
-  node::Attributes attributes;
-  attributes.mode = about.st_mode & node::kModeMask;
-  attributes.uid = about.st_uid;
-  attributes.gid = about.st_gid;
-  attributes.modified = std::int64_t(about.st_mtim.tv_sec) * kSecond + about.st_mtim.tv_nsec;
+  node::Attributes attributes{.mode = about.st_mode & node::kModeMask,
+                              .uid = about.st_uid,
+                              .gid = about.st_gid,
+                              .modified = std::int64_t(about.st_mtim.tv_sec) * kSecond + about.st_mtim.tv_nsec};
   if (attributes.modified == 0) attributes.modified = 1;  // 0 stands for the current time
   attributes.accessed = attributes.changed = attributes.born = attributes.modified;
   return attributes;
@@ -48,8 +47,7 @@ Result<std::vector<node::Xattr>> xattrs_of(const std::string& path) {
   if (size < 0) return local_error(errno, "read the extended attributes of", local_file(path));
   names.resize(static_cast<std::size_t>(size));
   for (std::size_t at = 0; at < names.size(); at = names.find('\0', at) + 1) {
-    node::Xattr xattr;
-    xattr.name = names.c_str() + at;
+    node::Xattr xattr{.name = names.c_str() + at};
     if (!is_transferred(xattr)) continue;
     size = ::getxattr(path.c_str(), xattr.name.c_str(), value.data(), value.size());
     if (size < 0 && errno == ENODATA) continue;  // removed meanwhile

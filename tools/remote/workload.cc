@@ -262,8 +262,7 @@ Task<Status> Run::race(std::uint64_t index) {
   std::array<Status, 2> results;
   TaskGroup group(on_.env.loop());
   for (std::size_t side = 0; side < results.size(); ++side) {
-    node::op::Rename rename;
-    rename.to = name(index) + (index % 4 == 3 && side == 1 ? "b" : "a");
+    node::op::Rename rename{.to = name(index) + (index % 4 == 3 && side == 1 ? "b" : "a")};
     if (index % 4 == 2) rename.mode = node::RenameMode::no_replace;
     node::FileChange request(name(index), std::move(rename), on_.names.change(on_.timeout));
     const net::Target node = on_.session.target(members[(index / 4 + side) % members.size()].id);
@@ -315,8 +314,7 @@ Task<Status> Run::all(Operation what, std::uint64_t count, bool timed) {
 }
 
 Task<Result<WorkloadRun>> Run::run() {
-  node::Attributes attributes;
-  attributes.mode = 0755;
+  node::Attributes attributes{.mode = 0755};
   CO_RETURN_IF_ERROR(co_await on_.names.make_directory(directory_, false, attributes, on_.timeout));
   Status status = co_await prepare();
   std::string_view workload = kind_.name;

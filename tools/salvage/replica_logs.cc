@@ -203,8 +203,7 @@ MergedLog merge_logs(const std::vector<ReplicaLog>& replicas) {
     later = std::max(later, end_of(replica));
     for (const LoggedEntry& entry : replica.entries) indices.push_back(entry.index);
   }
-  MergedLog merged;
-  merged.last = later.second;
+  MergedLog merged{.last = later.second};
   // Damage hardly takes the same entries from two logs.
   auto ends_there = [&later](const ReplicaLog& replica) { return end_of(replica) == later; };
   merged.end_uncertain =

@@ -138,13 +138,12 @@ Task<void> report_waits(Env& env, const node::Node& node, std::ostream& err) {
 std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const NodeSettings& settings,
                                                const RealOptions& real, const LogFiles& logs) {
   if (settings.http.host.empty()) return nullptr;
-  gateway::GatewayOptions options;
-  options.listen = settings.http;
-  options.certificate = settings.http_certificate;
-  options.key = settings.http_key;
-  options.domain = settings.http_domain;
-  options.lifecycle_day = settings.http_lifecycle_day;
-  options.node = settings.node.listen;
+  gateway::GatewayOptions options{.listen = settings.http,
+                                  .certificate = settings.http_certificate,
+                                  .key = settings.http_key,
+                                  .domain = settings.http_domain,
+                                  .lifecycle_day = settings.http_lifecycle_day,
+                                  .node = settings.node.listen};
   if (is_wildcard(options.node.host)) options.node.host = options.node.host == "::" ? "::1" : "127.0.0.1";
   if (options.node.port == 0) options.node.port = node.address().port;
   options.transport = settings.node.transport;

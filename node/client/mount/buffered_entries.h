@@ -22,8 +22,6 @@ struct BufferOptions {
   Duration pause_max = milliseconds(250);
   // Entries are stored when programs have changed none for `idle`, and at the latest after `store_after`.
   Duration idle = milliseconds(5), store_after = milliseconds(100);
-
-  BufferOptions() {}
 };
 
 class BufferedEntries {

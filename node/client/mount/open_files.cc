@@ -408,11 +408,10 @@ Task<Result<std::uint64_t>> OpenFiles::copy(FileUse& from, std::uint64_t from_of
   CO_RETURN_IF_ERROR(co_await prepare_copy(from));
   CO_RETURN_IF_ERROR(co_await prepare_copy(to));
   if (!from->inode.manifest || from_offset >= from->inode.size) co_return Code::unsupported;
-  SourceRange source;
-  source.path = from->handle;
-  source.version = from->inode.version;
-  source.offset = from_offset;
-  source.length = std::min(length, from->inode.size - from_offset);
+  SourceRange source{.path = from->handle,
+                     .version = from->inode.version,
+                     .offset = from_offset,
+                     .length = std::min(length, from->inode.size - from_offset)};
   std::string target = to->locked_handle();
   const bool whole = is_whole() && target.empty();
   if (target.empty()) target = to->handle;

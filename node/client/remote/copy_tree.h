@@ -13,8 +13,6 @@ struct CopyTreeOptions {
   bool archive = true;
   // Rewords the error of a request. May be empty.
   std::function<Error(const std::string& paths, const Error& error)> explain;
-
-  CopyTreeOptions() {}
 };
 
 // Copies the file or directory `inode`, which was found at `from`, with its contents. Symbolic links in it are not

@@ -118,10 +118,7 @@ Task<Result<Inode>> Storer::upload(std::string path, AddContent add, StoreOption
     edit->upload = upload.upload;
     committed = co_await files_.edit(std::move(path), std::move(*edit), change);
   } else {
-    CommitRequest request;
-    request.upload = upload.upload;
-    request.manifest = std::move(*stored);
-    request.attributes = options.attributes;
+    CommitRequest request{.upload = upload.upload, .manifest = std::move(*stored), .attributes = options.attributes};
     kill_point(env_, kill_points::kClientUploaded);
     committed = co_await files_.commit(std::move(path), std::move(request), change);
     kill_point(env_, kill_points::kClientCommitted);
@@ -134,10 +131,7 @@ Task<Result<Inode>> Storer::upload(std::string path, AddContent add, StoreOption
 
 Task<Result<Inode>> Storer::apply(std::string path, FileEdit edit, StoreOptions options) {
   begin(options.change);
-  EditRequest request;
-  request.size = edit.size;
-  request.size_min = edit.size_min;
-  request.append = edit.append;
+  EditRequest request{.size = edit.size, .size_min = edit.size_min, .append = edit.append};
   if (edit.create) request.create = options.attributes;
   request.holes = std::move(edit.holes);
   std::uint64_t total = 0;
@@ -161,8 +155,7 @@ Task<Result<Inode>> Storer::apply(std::string path, FileEdit edit, StoreOptions 
 
 Task<Result<Inode>> Storer::write(std::string path, std::uint64_t offset, ByteSource& source, StoreOptions options) {
   begin(options.change);
-  EditRequest request;
-  request.append = offset == kAtEnd;
+  EditRequest request{.append = offset == kAtEnd};
   if (request.append) request.create = options.attributes;
   FileRange& range = request.ranges.emplace_back();
   if (!request.append) range.offset = offset;

@@ -48,8 +48,6 @@ struct SourceRange {
   std::string path;
   std::uint64_t version = 0;  // of the file
   std::uint64_t offset = 0, length = 0;
-
-  SourceRange() {}
 };
 
 // One atomic change of a file's content. Applied in this order: resize, then holes, then ranges.

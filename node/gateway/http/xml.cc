@@ -287,8 +287,7 @@ std::string XmlWriter::finish() {
 Result<DeleteList> read_delete_list(std::string_view xml) {
   pugi::xml_document document;
   ASSIGN_OR_RETURN(const pugi::xml_node root, parse_xml(document, xml, "Delete"));
-  DeleteList list;
-  list.quiet = std::string_view(root.child_value("Quiet")) == "true";
+  DeleteList list{.quiet = std::string_view(root.child_value("Quiet")) == "true"};
   for (const pugi::xml_node& object : root.children("Object")) {
     if (!object.child("Key")) return Error(Code::bad_message, "an object has no key");
     list.objects.push_back({.key = object.child_value("Key"),

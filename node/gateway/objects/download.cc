@@ -140,8 +140,7 @@ struct BodyPlan {
 
 // Makes the response one with these ranges.
 BodyPlan plan_ranges(Env& env, std::vector<ByteRange> ranges, std::uint64_t size, HttpResponse& response) {
-  BodyPlan plan;
-  plan.ranges = std::move(ranges);
+  BodyPlan plan{.ranges = std::move(ranges)};
   response.status = 206;
   if (plan.ranges.size() == 1) {
     response.add("Content-Range", content_range(plan.ranges.front(), size));

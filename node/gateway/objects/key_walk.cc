@@ -148,8 +148,7 @@ Task<Status> KeyWalk::find_passed(Level& level, std::string name, bool resumes) 
 
 // Begins at the first name that can have keys behind `after`, with the prefix.
 Task<Status> KeyWalk::enter(std::string prefix, std::optional<node::Inode> self) {
-  Level level;
-  level.prefix = std::move(prefix);
+  Level level{.prefix = std::move(prefix)};
   if (self && !is_implied(*self)) level.self = std::move(self);
   std::string bound = behind_prefix(query_.after, level.prefix);
   const bool resumes = !bound.empty();

@@ -45,8 +45,7 @@ bool is_key_of_publication(const net::AccessKey& key, const std::string& bucket,
 }
 
 Task<Status> publish(node::ClientParts& client, std::string bucket, node::Inode directory, Publication kind) {
-  net::CreateKeyRequest request;
-  request.label = publication_label(bucket, directory, kind);
+  net::CreateKeyRequest request{.label = publication_label(bucket, directory, kind)};
   request.rules.push_back("r:/" + bucket);
   CO_ASSIGN_OR_RETURN(std::vector<std::string> ids, co_await keys_labelled(client, request.label));
   if (ids.empty()) {
@@ -65,8 +64,7 @@ Task<Status> withdraw(node::ClientParts& client, std::string bucket, node::Inode
   if (ids.is(Code::permission_denied) && !named) co_return Status();
   if (!ids.ok()) co_return ids.error();
   for (const std::string& id : *ids) {
-    net::RevokeKeyRequest request;
-    request.id = id;
+    net::RevokeKeyRequest request{.id = id};
     auto revoked = co_await client.session.ask<net::RevokeKey>(request, client.timeout);
     if (!revoked.ok() && !revoked.is(Code::not_found)) co_return revoked.error();
   }

@@ -79,8 +79,7 @@ Task<Status> check_empty(S3Request& request, std::string path) {
 Task<void> forget_bucket(S3Request& request) {
   const node::Inode& directory = request.settings->directory;
   if (directory.attributes.xattrs.empty()) co_return;
-  node::Inode gone;
-  gone.id = directory.id;
+  node::Inode gone{.id = directory.id};
   // A key that stays because the client may not revoke it cannot be used for another bucket.
   static constexpr std::array kKinds = {Publication::acl, Publication::policy, Publication::listing};
   for (const Publication kind : kKinds)

@@ -43,10 +43,9 @@ std::string written_prefix(const ListQuery& query) {
 }
 
 Result<ListQuery> read_list_query(const HttpRequest& request) {
-  ListQuery query;
-  query.second = request.parameter_text("list-type") == "2";
-  query.prefix = request.parameter_text("prefix");
-  query.delimiter = request.parameter_text("delimiter");
+  ListQuery query{.second = request.parameter_text("list-type") == "2",
+                  .prefix = request.parameter_text("prefix"),
+                  .delimiter = request.parameter_text("delimiter")};
   // An extension of Ceph. The keys are in order nevertheless.
   if (request.parameter_text("allow-unordered") == "true" && !query.delimiter.empty())
     return Error(Code::invalid_argument, "allow-unordered cannot be combined with a delimiter");

@@ -52,11 +52,7 @@ Result<std::vector<node::Xattr>> copied_metadata(const HttpRequest& request, con
 }
 
 node::SourceRange whole_range(const ObjectFile& source) {
-  node::SourceRange whole;
-  whole.path = source.path;
-  whole.version = source.inode.version;
-  whole.length = source.inode.size;
-  return whole;
+  return node::SourceRange{.path = source.path, .version = source.inode.version, .length = source.inode.size};
 }
 
 void describe_source(const ObjectFile& source, HttpResponse& response) {

@@ -29,12 +29,11 @@ struct UploadQuery {
 using ListedUploads = std::map<std::pair<std::string, std::string>, node::FileTime>;
 
 Result<UploadQuery> read_upload_query(const HttpRequest& request) {
-  UploadQuery query;
-  query.prefix = request.parameter_text("prefix");
-  query.delimiter = request.parameter_text("delimiter");
-  query.after_key = request.parameter_text("key-marker");
-  query.after_id = request.parameter_text("upload-id-marker");
-  query.encoded = request.parameter_text("encoding-type") == "url";
+  UploadQuery query{.prefix = request.parameter_text("prefix"),
+                    .delimiter = request.parameter_text("delimiter"),
+                    .after_key = request.parameter_text("key-marker"),
+                    .after_id = request.parameter_text("upload-id-marker"),
+                    .encoded = request.parameter_text("encoding-type") == "url"};
   if (request.parameter_text("max-uploads").empty()) return query;
   const auto max = parse_number(request.parameter_text("max-uploads"));
   if (!max) return Error(Code::invalid_argument, "max-uploads must be a number");

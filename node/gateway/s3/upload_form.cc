@@ -70,8 +70,7 @@ Task<Status> UploadForm::read_fields() {
 
 Task<Result<node::Piece>> UploadForm::read(MutableBytes into) {
   while (content_.empty() && !parser_.ended()) CO_RETURN_IF_ERROR(co_await advance());
-  node::Piece piece;
-  piece.bytes = std::min(into.size(), content_.size());
+  node::Piece piece{.bytes = std::min(into.size(), content_.size())};
   std::copy_n(content_.begin(), piece.bytes, into.begin());
   content_ = content_.subspan(piece.bytes);
   size_ += piece.bytes;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <limits>
 
 #include "base/hash.h"
 #include "node/client/remote/directory_cursor.h"

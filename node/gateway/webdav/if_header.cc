@@ -44,8 +44,7 @@ Result<IfList> take_list(std::string_view& text) {
     skip_spaces(text);
     if (text.empty()) return bad_if("a list is not closed");
     if (text.front() == ')') break;
-    IfCondition condition;
-    condition.negated = text.size() > 3 && lower_case(text.substr(0, 3)) == "not";
+    IfCondition condition{.negated = text.size() > 3 && lower_case(text.substr(0, 3)) == "not"};
     if (condition.negated) text.remove_prefix(3);
     skip_spaces(text);
     condition.etag = text.starts_with('[');

@@ -239,8 +239,7 @@ Task<Status> copy_resource(node::ClientParts& client, ObjectFile from, std::stri
     CO_RETURN_IF_ERROR(co_await client.names.make_directory(to, false, from.inode.attributes, client.timeout));
     co_return Status();
   }
-  node::CopyTreeOptions options;
-  options.timeout = client.timeout;
+  node::CopyTreeOptions options{.timeout = client.timeout};
   options.at_once = 1;  // the limits of the gateway count requests
   options.archive = false;
   auto copied = co_await node::copy_tree(client.env, client.names, from.path, from.inode, to, options);

@@ -141,9 +141,7 @@ Task<Status> ReferenceRestorer::keep_chunk(const Snapshot* snapshot, ChunkId chu
 Task<Status> ReferenceRestorer::refer(BatchPlan plan, ChunkId chunk, std::optional<dht::Record> found, Reference wanted,
                                       net::RestoredRecords* counts) {
   CO_ASSIGN_OR_RETURN(const auto stored, co_await records_.get(chunk_key(chunk), kReferenceTimeout));
-  ChunkRecord record;
-  record.replicas = static_cast<std::uint8_t>(membership_.settings().replicas);
-  record.checked = true;
+  ChunkRecord record{.replicas = static_cast<std::uint8_t>(membership_.settings().replicas), .checked = true};
   if (stored) {
     CO_ASSIGN_OR_RETURN(record, decode_record<ChunkRecord>(stored->value));
   }

@@ -21,12 +21,8 @@ std::string s3_secret_of(const net::Secret& secret) {
 }
 
 net::PresentedCredential AccessKeyText::present() const {
-  net::PresentedCredential presented;
-  presented.credential_kind = net::CredentialKind::access_key;
-  presented.credential = id();
-  presented.secret = secret;
-  presented.cluster = cluster;
-  return presented;
+  return net::PresentedCredential{
+      .credential_kind = net::CredentialKind::access_key, .credential = id(), .secret = secret, .cluster = cluster};
 }
 
 std::string AccessKeyText::to_text() const {

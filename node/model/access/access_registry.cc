@@ -56,10 +56,9 @@ Result<T> read_value(ByteView bytes) {
 }
 
 net::AccessKey key_in(KeyRecord record) {
-  net::AccessKey key;
-  key.secret = record.secret;
-  key.rights = std::make_shared<const Rights>(std::move(record.rules), std::move(record.label), record.handle_secret);
-  return key;
+  return net::AccessKey{
+      .secret = record.secret,
+      .rights = std::make_shared<const Rights>(std::move(record.rules), std::move(record.label), record.handle_secret)};
 }
 
 JoinTokenInfo info_of(const std::string& id, const TokenRecord& record) {

@@ -11,8 +11,7 @@ namespace vnetfs::node {
 
 std::optional<FileLayout> FileLayout::of(const Inode& inode, const std::optional<ByteVector>& content) {
   if (!inode.manifest || (inode.patched && !content)) return std::nullopt;
-  FileLayout layout;
-  layout.manifest = *inode.manifest;
+  FileLayout layout{.manifest = *inode.manifest};
   if (!inode.patched) return layout;
   const auto patches = Patches::decode(*content);
   if (!patches.ok()) return std::nullopt;
@@ -40,8 +39,7 @@ FileLayout FileLayout::without_log(const LogIndex& index) const {
   use(unpatched, chunker::kFileSizeMax);
   used.push_back(Range{manifest.size, manifest.size});
   std::ranges::sort(used, {}, &Range::begin);
-  FileLayout plain;
-  plain.manifest = manifest;
+  FileLayout plain{.manifest = manifest};
   std::uint64_t unused = 0;
   for (const Range& range : used) {
     if (unused < range.begin) plain.patched.push_back(Range{unused, range.begin});

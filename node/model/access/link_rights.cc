@@ -17,8 +17,7 @@ constexpr std::size_t kRestrictionsMax = 128;
 // Appends the rules of `from`, as far as `limit` permits the same.
 void add_common_rules(const Rights& from, const Rights& limit, std::vector<AccessRule>& common) {
   for (const AccessRule& rule : from.rules()) {
-    AccessRule both;
-    both.prefix = rule.prefix;
+    AccessRule both{.prefix = rule.prefix};
     for (Permission permission : {Permission::read, Permission::write})
       if (limit.allow(permission, rule.prefix)) both.permissions |= static_cast<std::uint8_t>(permission);
     both.permissions &= rule.permissions;
@@ -65,9 +64,7 @@ void narrow_link_rights(std::vector<Xattr>& xattrs, const Rights& rights) {
     const std::string one = to_string(rule) + '\0';
     if (text.size() + one.size() <= kLinkRightsBytesMax) text += one;
   }
-  Xattr narrowed;
-  narrowed.name = kLinkRightsAttribute;
-  narrowed.value = to_vector(as_bytes(text));
+  Xattr narrowed{.name = std::string(kLinkRightsAttribute), .value = to_vector(as_bytes(text))};
   std::erase_if(xattrs, [](const Xattr& xattr) { return xattr.name == kLinkRightsAttribute; });
   const auto later = std::ranges::find_if(xattrs, [](const Xattr& xattr) { return xattr.name > kLinkRightsAttribute; });
   xattrs.insert(later, std::move(narrowed));

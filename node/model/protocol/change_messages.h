@@ -32,7 +32,6 @@ struct CommitRequest {
   chunker::Manifest manifest;
   bool keeps_uploads = false;  // an edit of the content whose ETag is in the conditions
   Attributes attributes;       // used if the file is new
-  CommitRequest() {}
   VORTEX_FIELDS(upload, manifest, keeps_uploads, attributes, kExtensions)
 };
 
@@ -150,8 +149,6 @@ struct ChangeResult {
   std::uint64_t removed = 0;       // entries of a tree
   bool more = false;
   AddedEntries added;
-
-  ChangeResult() {}
   VORTEX_FIELDS(code, message, inode, directory, removed, more, added, kExtensions)
 };
 

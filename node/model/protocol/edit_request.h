@@ -26,8 +26,6 @@ struct EditRequest {
   std::optional<chunker::Manifest> manifest;
   std::optional<UploadKey> upload;
   std::optional<Attributes> create;  // a missing file is created with these attributes
-
-  EditRequest() {}
   VORTEX_FIELDS(size, size_min, holes, ranges, append, bytes, manifest, upload, create, kExtensions)
 };
 

@@ -15,8 +15,6 @@ struct LockAnswer {
   // If granted: changes through this handle fail with `expired` once the owner has lost or released its locks.
   std::string handle;
   Id hold;  // of the lock, if granted; not known to clients
-
-  LockAnswer() {}
   bool granted() const { return outcome == net::LockOutcome::granted; }
 };
 

@@ -3,9 +3,7 @@
 namespace vnetfs::node {
 
 void TokenCache::add(const net::ChunkTokens& tokens) {
-  net::ChunkToken token;
-  token.level = tokens.level;
-  token.expires = tokens.expires;
+  net::ChunkToken token{.level = tokens.level, .expires = tokens.expires};
   for (const net::ChunkTokens::Sealed& sealed : tokens.chunks) {
     // The token of a manifest node also serves where the same bytes are a file's data.
     const std::optional<net::ChunkToken> known = find(sealed.chunk);

@@ -34,11 +34,7 @@ class BatchPlan {
 
  private:
   std::size_t require(dht::Key key, dht::Must must, dht::Version version, ByteVector end) {
-    dht::Condition condition;
-    condition.key = std::move(key);
-    condition.must = must;
-    condition.version = version;
-    condition.end = std::move(end);
+    dht::Condition condition{.key = std::move(key), .must = must, .version = version, .end = std::move(end)};
     batch_.conditions.push_back(std::move(condition));
     return batch_.conditions.size() - 1;
   }

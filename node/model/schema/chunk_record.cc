@@ -48,8 +48,7 @@ std::uint16_t form_of(const chunker::ChunkHeader& header) {
 }
 
 Result<ChunkRecord> with_copies(std::optional<ChunkRecord> before, const StoredCopies& stored, std::size_t copies_min) {
-  ChunkRecord record;
-  record.replicas = stored.replicas;
+  ChunkRecord record{.replicas = stored.replicas};
   // A record without references and holders only carries its drops over: the chunk is stored anew.
   if (before && before->unreferenced_since != 0 && before->holders.empty()) {
     record.drops = std::move(before->drops);

@@ -23,22 +23,14 @@ Entry entry_with(Inode inode) {
   return entry;
 }
 
-Entry entry_of(EntryKind kind, const Id& id, FileType type) {
-  Entry entry;
-  entry.kind = kind;
-  entry.id = id;
-  entry.type = type;
-  return entry;
-}
+Entry entry_of(EntryKind kind, const Id& id, FileType type) { return Entry{.kind = kind, .id = id, .type = type}; }
 
 Inode to_inode(DirectoryHeader header) {
-  Inode inode;
-  inode.id = header.id;
-  inode.type = FileType::directory;
-  inode.version = header.version;
-  inode.attributes = std::move(header.attributes);
-  inode.policy = std::move(header.policy);
-  return inode;
+  return Inode{.id = header.id,
+               .type = FileType::directory,
+               .version = header.version,
+               .attributes = std::move(header.attributes),
+               .policy = std::move(header.policy)};
 }
 
 Result<Entry> decode_entry(ByteView bytes) {

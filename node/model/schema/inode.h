@@ -129,17 +129,10 @@ struct Part {
     return part;
   }
   Part child_of(int side) const {
-    Part part;
-    part.depth = static_cast<std::uint8_t>(depth + 1);
-    part.prefix = prefix << 1 | static_cast<std::uint32_t>(side);
-    return part;
+    return Part{.depth = static_cast<std::uint8_t>(depth + 1),
+                .prefix = prefix << 1 | static_cast<std::uint32_t>(side)};
   }
-  Part parent() const {
-    Part part;
-    part.depth = static_cast<std::uint8_t>(depth - 1);
-    part.prefix = prefix >> 1;
-    return part;
-  }
+  Part parent() const { return Part{.depth = static_cast<std::uint8_t>(depth - 1), .prefix = prefix >> 1}; }
 };
 // All parts of a directory are removed in one batch, which limits their number. Parts of the greatest depth are not
 // split.

@@ -22,8 +22,7 @@ std::uint32_t hash_of(std::string_view name) { return static_cast<std::uint32_t>
 dht::Key key_of(const Id& partition_key, RecordKind kind) { return key_of(partition_key, kind, ByteView()); }
 
 dht::Key key_of(const Id& partition_key, RecordKind kind, ByteView name) {
-  dht::Key key;
-  key.partition_key = partition_key;
+  dht::Key key{.partition_key = partition_key};
   key.name.reserve(1 + name.size());
   key.name.push_back(static_cast<std::uint8_t>(kind));
   key.name.insert(key.name.end(), name.begin(), name.end());

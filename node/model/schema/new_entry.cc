@@ -35,9 +35,7 @@ Id id_of(const NewEntry& entry, std::uint64_t salt, Id drawn) {
 }
 
 Inode inode_of(const NewEntry& entry) {
-  Inode inode;
-  inode.type = entry.type;
-  inode.attributes = entry.attributes;
+  Inode inode{.type = entry.type, .attributes = entry.attributes};
   inode.attributes.mode = entry.type == FileType::symlink ? 0777 : entry.attributes.mode & kModeMask;
   inode.size = entry.content.size();
   if (entry.type == FileType::regular || entry.type == FileType::symlink)

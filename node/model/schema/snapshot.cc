@@ -36,8 +36,7 @@ std::optional<SnapshotPath> snapshot_path_in(std::string_view path, std::size_t 
     if (!behind.starts_with(kSnapshotsName)) continue;
     behind.remove_prefix(kSnapshotsName.size());
     if (!behind.empty() && behind.front() != '/') continue;
-    SnapshotPath found;
-    found.directory = slash == 0 ? "/" : path.substr(0, slash);
+    SnapshotPath found{.directory = std::string(slash == 0 ? "/" : path.substr(0, slash))};
     behind.remove_prefix(std::min(behind.find_first_not_of('/'), behind.size()));
     const std::size_t end = std::min(behind.find('/'), behind.size());
     found.name = behind.substr(0, end);

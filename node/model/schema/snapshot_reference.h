@@ -13,8 +13,7 @@ namespace vnetfs::node {
 
 // What such a reference names in place of an upload. There is no record with this key.
 inline UploadKey snapshot_upload(const Id& directory, dht::SnapshotEpoch epoch) {
-  UploadKey upload;
-  upload.partition_key = directory;
+  UploadKey upload{.partition_key = directory};
   std::ranges::copy(std::string_view("vortex snapshot"), upload.id.bytes.begin());
   store_le(upload.id.bytes.data() + Id::kSize - sizeof(epoch), epoch);
   return upload;

@@ -51,9 +51,7 @@ std::vector<Id> trash_bins(std::uint32_t partitions) {
 }
 
 dht::Key trash_key(const Id& bin, std::string_view path, const TrashLabel& label) {
-  dht::Key key;
-  key.partition_key = bin;
-  key.name = trash_prefix(path);
+  dht::Key key{.partition_key = bin, .name = trash_prefix(path)};
   key.name.push_back(0);
   Encoder encoder(key.name);
   encoder.put(label);
@@ -69,8 +67,7 @@ std::optional<TrashLabel> trash_label_in(ByteView key_name) {
 }
 
 TrashRange trash_range(std::string_view path, bool below) {
-  TrashRange range;
-  range.begin = trash_prefix(path);
+  TrashRange range{.begin = trash_prefix(path)};
   if (!below) range.begin.push_back(0);
   range.end = range.begin;
   while (range.end.back() == 0xff) range.end.pop_back();

@@ -106,8 +106,7 @@ Task<Result<net::CreateKeyResponse>> Administration::answer(net::CreateKeyReques
     CO_ASSIGN_OR_RETURN(AccessRule rule, parse_access_rule(text));
     rules.push_back(std::move(rule));
   }
-  AccessKeyText key;
-  key.cluster = membership_.cluster();
+  AccessKeyText key{.cluster = membership_.cluster()};
   CO_ASSIGN_OR_RETURN(key.secret, co_await registry_.create_key(std::move(rules), request.label, timeout));
   co_return net::CreateKeyResponse{key.to_text(), key.id()};
 }

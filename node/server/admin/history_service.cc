@@ -88,12 +88,11 @@ Task<void> HistoryService::run() {
 net::HistorySample HistoryService::measure() {
   auto increase = [](std::uint64_t& before, std::uint64_t now) { return now - std::exchange(before, now); };
   const ClientMetrics clients(env_.metrics());
-  net::HistorySample sample;
-  sample.bytes_received = increase(counted_.bytes_received, clients.received.value());
-  sample.bytes_sent = increase(counted_.bytes_sent, clients.sent.value());
-  sample.requests = increase(counted_.requests, clients.requests.count());
-  sample.requests_us = increase(counted_.requests_us, clients.requests.sum() / 1000);
-  sample.bytes_copied = increase(counted_.bytes_copied, copied_bytes(env_.metrics()).value());
+  net::HistorySample sample{.bytes_received = increase(counted_.bytes_received, clients.received.value()),
+                            .bytes_sent = increase(counted_.bytes_sent, clients.sent.value()),
+                            .requests = increase(counted_.requests, clients.requests.count()),
+                            .requests_us = increase(counted_.requests_us, clients.requests.sum() / 1000),
+                            .bytes_copied = increase(counted_.bytes_copied, copied_bytes(env_.metrics()).value())};
   const net::NodeReport node = sources_.node();
   sample.used = node.used;
   sample.capacity = node.capacity;

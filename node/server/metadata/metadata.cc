@@ -75,10 +75,8 @@ Task<Result<std::unique_ptr<Metadata>>> Metadata::open(Env& env, net::Dispatcher
   auto metadata = std::unique_ptr<Metadata>(new Metadata(env, membership, memory_max));
   Metadata* self = metadata.get();
   auto address_of = [self](const NodeId& id) { return self->address_of(id); };
-  dht::groups::HostOptions options;
-  options.self = membership.id();
-  options.boot_epoch = membership.boot_epoch();
-  options.directory = std::move(directory);
+  dht::groups::HostOptions options{
+      .self = membership.id(), .boot_epoch = membership.boot_epoch(), .directory = std::move(directory)};
   options.wal.disk_reserve = [&disk] { return disk.margins().log + disk.needs(); };
   options.disk_nearly_full = [&disk] { return disk.nearly_full(); };
   CO_ASSIGN_OR_RETURN(metadata->host_, co_await dht::groups::Host::open(env, options, metadata->machines_,
@@ -122,10 +120,8 @@ void Metadata::start() {
   const net::ClusterSettings& settings = membership_.settings();
   table_.set_partitions(settings.partitions);
   neighbours_ = std::make_unique<Neighbours>(membership_.directory(), settings.partitions);
-  dht::groups::GroupManagerOptions options;
-  options.replicas = settings.replicas;
-  options.changes_at_once = kChangesAtOnce;
-  options.changes_per_second = kChangesPerSecond;
+  dht::groups::GroupManagerOptions options{
+      .replicas = settings.replicas, .changes_at_once = kChangesAtOnce, .changes_per_second = kChangesPerSecond};
   options.before_transfer = [this](dht::groups::GroupId group, Instant deadline) {
     return lease_server_->release(group, std::min(deadline, env_.now() + kReleaseTime));
   };

@@ -42,9 +42,7 @@ class NearestNodes final : public dht::NodeLookup {
   // The nearest nodes, found by a Kademlia lookup, receive announcements, but know none from before their start. So the
   // owners of the id come first: they hold the partition, unless it is being moved.
   Task<Result<std::vector<net::Target>>> closest(Id id, std::size_t count, Instant deadline) override {
-    dht::FindOptions options;
-    options.count = count;
-    options.timeout = deadline - env_.now();
+    dht::FindOptions options{.count = count, .timeout = deadline - env_.now()};
     auto found = co_await membership_.kademlia().find(id, options);
     if (found.is(Code::cancelled)) co_return Code::cancelled;
     std::vector<net::Target> targets;

@@ -27,8 +27,6 @@ struct PartOptions {
   std::size_t hints_max = 1024;
   // Parts for which the place of their directory is cached.
   std::size_t parents_max = 16'384;
-
-  PartOptions() {}
 };
 
 // Renaming a directory changes the headers of its parts. So while a part's header has the same version, its directory

@@ -10,8 +10,6 @@ constexpr std::size_t kOtherNameStepsMax = 8;
 struct OtherName {
   std::size_t up = 0;
   std::vector<std::string> names;
-
-  OtherName() {}
 };
 
 Result<OtherName> parse_other_name(std::string_view text) {

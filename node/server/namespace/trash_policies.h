@@ -17,7 +17,6 @@ struct TrashOptions {
   // The number of partitions; 0 while it is not known. If not set, there is no trash.
   std::function<std::uint32_t()> partitions;
   Duration kept{0};  // where no directory has a policy
-  TrashOptions() {}
 };
 
 // For the names that are removed from one directory.

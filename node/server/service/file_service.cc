@@ -170,10 +170,8 @@ Task<Result<OpenedUpload>> FileService::open_upload(Caller caller, std::string p
                                                std::to_string(nodes) + " accept data");
   }
   opened.copies_min = static_cast<std::uint8_t>(std::min<std::size_t>(opened.policy.replicas_min, nodes));
-  Upload upload_record;
-  upload_record.replicas = opened.policy.replicas;
-  upload_record.copies_min = opened.copies_min;
-  upload_record.stored_by = stored_by(caller);
+  Upload upload_record{
+      .replicas = opened.policy.replicas, .copies_min = opened.copies_min, .stored_by = stored_by(caller)};
   Id partition_key = names_.tree().upload_partition_key(at.directory.id, at.name);
   CO_ASSIGN_OR_RETURN(opened.upload, co_await chunks_.open_upload(partition_key, upload_record, timeout));
   kill_point(env_, kill_points::kUploadOpened);

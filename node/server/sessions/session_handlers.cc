@@ -74,9 +74,7 @@ Task<Result<net::LockFileResponse>> serve(SessionService& service, Caller caller
   const Id session = wanted.session;
   if (!wanted.test) CO_RETURN_IF_ERROR(co_await service.registry().require(session, timeout));
   CO_ASSIGN_OR_RETURN(LockAnswer locked, co_await service.lock(std::move(caller), std::move(wanted), timeout));
-  net::LockFileResponse response;
-  response.outcome = locked.outcome;
-  response.handle = std::move(locked.handle);
+  net::LockFileResponse response{.outcome = locked.outcome, .handle = std::move(locked.handle)};
   if (locked.blocked_by) {
     // Other clients' sessions are not disclosed.
     if (locked.blocked_by->session != session) locked.blocked_by->session = Id();
