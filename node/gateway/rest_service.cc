@@ -229,7 +229,7 @@ Task<Reply> RestService::put(HttpConnection& http, node::ClientParts& client, Da
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
   options.attributes.xattrs = std::move(*metadata);
   ObjectWriter writer(client, limits_.uploads, [&body] { return body.labels(); });
-  writer.keep_attributes(guard.kept_attributes(path));
+  writer.keep_attributes(guard.preserved_attributes(path));
   auto stored = co_await writer.store(std::move(path), body, std::move(options));
   if (body.refused()) co_return refuse(*body.refused());
   if (!stored.ok()) co_return explain(stored.error(), s3::kNoParent);

@@ -12,7 +12,7 @@ import sys
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "smoke"))
 
-from cluster import PATIENCE, Cluster
+from cluster import WAIT_SECONDS, Cluster
 from picture import moon
 
 MODULES = os.path.normpath(os.path.join(HERE, "..", "..", "build", "browser", "node_modules"))
@@ -29,7 +29,7 @@ def main(programs, script="console_test.js", *arguments):
         with open(cluster.file("moon.png"), "wb") as file:
             file.write(moon(200))
         environment = {name: value for name, value in cluster.environment.items() if not name.startswith("AWS_")}
-        environment.update(NODE_PATH=MODULES, CHROMIUM=chromium, FOLDER=cluster.base, PATIENCE=str(PATIENCE),
+        environment.update(NODE_PATH=MODULES, CHROMIUM=chromium, FOLDER=cluster.base, WAIT_SECONDS=str(WAIT_SECONDS),
                            PATH=programs + os.pathsep + os.environ["PATH"])
         subprocess.run(["node", os.path.join(HERE, script), *arguments], env=environment, check=True)
     return 0

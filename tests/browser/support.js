@@ -3,10 +3,10 @@ const {execFileSync} = require('node:child_process');
 const fs = require('node:fs');
 const {chromium} = require('playwright-core');
 
-const PATIENCE_MS = process.env.PATIENCE * 1000;
+const PATIENCE_MS = process.env.WAIT_SECONDS * 1000;
 
 const run = (words, input) =>
-  execFileSync('vortex', ['--timeout', process.env.PATIENCE, ...words], {input, stdio: 'pipe', maxBuffer: 1 << 26});
+  execFileSync('vortex', ['--timeout', process.env.WAIT_SECONDS, ...words], {input, stdio: 'pipe', maxBuffer: 1 << 26});
 const vortex = (...words) => JSON.parse(run(['--json', ...words]));
 const nodes = vortex('dev', 'status').nodes;
 const rootKey = fs.readFileSync(`${nodes[0].data}/root.key`, 'utf8').trim();

@@ -16,8 +16,7 @@ ALLOWED = {
     "node/api/vortex.h": "the public API is a single header",
 }
 # Classes that exceed the limit, and must not grow.
-LARGE_CLASSES = {("dht/raft", "Raft"): 64,
-                 ("node/api", "Client"): 53, ("tests/unit/dht", "Cluster"): 47}
+LARGE_CLASSES = {("dht/raft", "Raft"): 64, ("node/api", "Client"): 53, ("tests/unit/dht", "Cluster"): 47}
 
 
 def functions(text):

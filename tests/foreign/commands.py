@@ -7,7 +7,7 @@ import subprocess
 import urllib.request
 
 from clients_test import change_tree, expect_fetched, make_tree
-from cluster import PATIENCE
+from cluster import WAIT_SECONDS
 from http_test import expect, list_keys
 from real_clients import Client, contents
 from sample_tree import MIB, expect_same, write
@@ -21,7 +21,7 @@ LARGE = random.Random(1).randbytes(11 * MIB + 17)
 
 
 def download(url):
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url.strip(), timeout=PATIENCE) as response:
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url.strip(), timeout=WAIT_SECONDS) as response:
         return response.read()
 
 
@@ -48,7 +48,7 @@ class Commands(Client):
         expect(wanted in output, f"{self.program} {' '.join(words)} prints {wanted}: {output}")
 
     def expect_failure(self, wanted, *words):
-        ended = subprocess.run([*self.command, *words], env=self.environment, capture_output=True, timeout=PATIENCE, check=False)
+        ended = subprocess.run([*self.command, *words], env=self.environment, capture_output=True, timeout=WAIT_SECONDS, check=False)
         output = (ended.stdout + ended.stderr).decode()
         expect(wanted in output, f"{self.program} {' '.join(words)} fails with {wanted}: {output}")
 

@@ -25,7 +25,7 @@ LOSS_PER_THOUSAND = 20
 DELAY_MS, JITTER_MS = 20, 20
 
 # Seconds after which a state is not waited for any more. All are reached within 10 s if the machine is idle.
-PATIENCE = 300
+WAIT_SECONDS = 300
 QUIET_FOR = 15.0
 # On a busy machine a node or a proxy may be delayed so long that the node is declared dead. Packet loss and delay exist all
 # the time, and would cause deaths in each of these periods.
@@ -42,7 +42,7 @@ def out_of_time(*unused):
     raise Failure(f"not done after {RUN_WITHIN} s")
 
 
-def wait_for(condition, what, within=PATIENCE):
+def wait_for(condition, what, within=WAIT_SECONDS):
     """Polls until the condition returns None; a failure reports the last value."""
     begun = time.monotonic()
     while True:
@@ -81,8 +81,8 @@ while True:
 """
 
 
-def connect(machine, address, port, patience):
-    words = machine.run(sys.executable, "-c", CONNECT, address, str(port), str(patience)).stdout.split()
+def connect(machine, address, port, timeout):
+    words = machine.run(sys.executable, "-c", CONNECT, address, str(port), str(timeout)).stdout.split()
     return words[0], float(words[1]) if words[0] == "ok" else None
 
 

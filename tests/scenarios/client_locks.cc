@@ -18,7 +18,7 @@ namespace vnetfs::sim {
 namespace {
 
 constexpr std::size_t kLockers = 4, kCounters = 3, kMembers = 3;
-constexpr Duration kLockPatience = seconds(10);
+constexpr Duration kLockTimeout = seconds(10);
 // A silent session ends after 15 s; the rest is for noticing it and for a slow clock.
 constexpr Duration kReleasedWithin = seconds(20);
 
@@ -54,7 +54,7 @@ struct Client {
     request.path = std::move(path);
     request.content = true;
     CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response,
-                        co_await base.files.call<net::LookUpFile>(std::move(request), true, kLockPatience));
+                        co_await base.files.call<net::LookUpFile>(std::move(request), true, kLockTimeout));
     Opened opened;
     opened.id = response.inode.id;
     opened.handle = std::move(response.handle);
@@ -63,7 +63,7 @@ struct Client {
   }
   Task<Status> write(std::string path, std::uint64_t number) {
     ByteVector text = to_vector(as_bytes(std::to_string(number)));
-    node::Change change = base.names.change(kLockPatience);
+    node::Change change = base.names.change(kLockTimeout);
     const node::Attributes attributes;
     auto stored = co_await base.files.store_small(std::move(path), std::move(text), attributes, std::move(change));
     if (!stored.ok()) co_return stored.error();
@@ -116,7 +116,7 @@ Task<Status> use_removed(Client& client, Dice& dice, LockResults& results, std::
   CO_RETURN_IF_ERROR(co_await client.write(path, 1));
   CO_ASSIGN_OR_RETURN(Client::Opened opened, co_await client.open(path));
   const std::uint64_t lost = results.lost;
-  CO_RETURN_IF_ERROR(co_await client.session.unlink_open(path, kLockPatience));
+  CO_RETURN_IF_ERROR(co_await client.session.unlink_open(path, kLockTimeout));
   CO_RETURN_IF_ERROR(co_await client.write(opened.handle, 2));
   CO_RETURN_IF_ERROR(co_await sleep_for(client.base.env, dice.between(Duration(0), seconds(1))));
   auto again = co_await client.open(opened.handle);
@@ -125,7 +125,7 @@ Task<Status> use_removed(Client& client, Dice& dice, LockResults& results, std::
   const bool missing = again.is(Code::not_found) && client.session.valid() && results.lost == lost;
   if (missing) results.first_error = "a removed file is gone although its client has it open";
   if (again.ok()) ++results.removed;
-  co_return co_await client.session.release_open(opened.id, kLockPatience);
+  co_return co_await client.session.release_open(opened.id, kLockTimeout);
 }
 
 // Like SQLite, all clients show by a shared lock that they use a file. It does not affect the locks of ranges.
@@ -139,7 +139,7 @@ node::AdvisoryLock lock_of_users(bool exclusive) {
 Task<Result<bool>> has_other_users(Client& client) {
   CO_ASSIGN_OR_RETURN(Client::Opened opened, co_await client.open(path_of(0)));
   CO_ASSIGN_OR_RETURN(auto held,
-                      co_await client.session.test_lock(opened.id, opened.handle, lock_of_users(true), kLockPatience));
+                      co_await client.session.test_lock(opened.id, opened.handle, lock_of_users(true), kLockTimeout));
   co_return held.has_value();
 }
 
@@ -157,7 +157,7 @@ Task<void> use_locks(Env& env, World* world, ClusterPlan plan, node::AccessKeyTe
   Client client(env, plan, key);
   Dice dice = world->dice("client", number * 1000 + static_cast<std::uint64_t>(world->now().count()) % 1000);
   client.session.on_lost([results] { ++results->lost; });
-  Status status = co_await client.base.session.connect(kLockPatience);
+  Status status = co_await client.base.session.connect(kLockTimeout);
   if (status.ok()) status = co_await join_users(client, *results);
   std::uint64_t turn = 0;
   while (!results->over && !status.is(Code::cancelled)) {

@@ -14,7 +14,7 @@ namespace vnetfs::sim {
 
 namespace {
 
-constexpr Duration kPatience = seconds(15);
+constexpr Duration kTimeout = seconds(15);
 constexpr std::size_t kFiles = 20, kFileBytes = 200'000, kVictim = 2;
 
 struct ClusterFiles {
@@ -27,13 +27,13 @@ struct ClusterFiles {
 };
 
 Task<Status> store_files(Env& env, FullClient& client, ClusterFiles& state) {
-  CO_RETURN_IF_ERROR(co_await client.session.connect(kPatience));
+  CO_RETURN_IF_ERROR(co_await client.session.connect(kTimeout));
   for (std::size_t i = 0; i < kFiles; ++i) {
     ByteVector content(kFileBytes);
     env.random().fill(content);
     node::MemorySource source(content);
     node::StoreOptions options;
-    options.record_timeout = kPatience;
+    options.record_timeout = kTimeout;
     auto stored = co_await client.storer.store("/f" + std::to_string(i), source, options);
     if (!stored.ok()) co_return stored.error();
     state.contents.push_back(sha256(content));
@@ -42,11 +42,11 @@ Task<Status> store_files(Env& env, FullClient& client, ClusterFiles& state) {
 }
 
 Task<Status> read_back(Env&, FullClient& client, ClusterFiles& state) {
-  CO_RETURN_IF_ERROR(co_await client.session.connect(kPatience));
+  CO_RETURN_IF_ERROR(co_await client.session.connect(kTimeout));
   for (std::size_t i = 0; i < state.contents.size(); ++i) {
     node::MemorySink sink;
     node::FetchOptions options;
-    options.record_timeout = kPatience;
+    options.record_timeout = kTimeout;
     auto fetched = co_await client.fetcher.fetch("/f" + std::to_string(i), sink, options);
     if (!fetched.ok()) co_return fetched.error();
     if (sha256(sink.take()) != state.contents[i]) co_return Error(Code::damaged, "wrong content");
@@ -60,9 +60,9 @@ Task<Status> read_and_scrub(Env& env, FullClient& client, ClusterFiles& state) {
   net::ControlManagersRequest scrub;
   scrub.what = net::ManagerCommand::start_scrub;
   scrub.everywhere = true;
-  auto begun = co_await client.session.ask<net::ControlManagers>(scrub, kPatience);
+  auto begun = co_await client.session.ask<net::ControlManagers>(scrub, kTimeout);
   if (!begun.ok()) co_return begun.error();
-  CO_RETURN_IF_ERROR(co_await client.session.refresh(kPatience));
+  CO_RETURN_IF_ERROR(co_await client.session.refresh(kTimeout));
   const std::string victim = "m" + std::to_string(kVictim);
   for (const net::Member& member : client.session.members().members)
     if (member.address.host == victim) state.draining = member.state == net::MembershipState::draining;
@@ -70,18 +70,18 @@ Task<Status> read_and_scrub(Env& env, FullClient& client, ClusterFiles& state) {
 }
 
 Task<Status> get_token(Env&, FullClient& client, ClusterFiles& state) {
-  CO_RETURN_IF_ERROR(co_await client.session.connect(kPatience));
+  CO_RETURN_IF_ERROR(co_await client.session.connect(kTimeout));
   net::CreateTokenRequest request;
   request.life_s = 3600;
-  CO_ASSIGN_OR_RETURN(net::CreateTokenResponse made, co_await client.session.ask<net::CreateToken>(request, kPatience));
+  CO_ASSIGN_OR_RETURN(net::CreateTokenResponse made, co_await client.session.ask<net::CreateToken>(request, kTimeout));
   state.token = made.token;
   co_return Status();
 }
 
 // The request behind `vortex status`.
 Task<Status> count(Env&, FullClient& client, ClusterFiles& state) {
-  CO_RETURN_IF_ERROR(co_await client.session.connect(kPatience));
-  CO_ASSIGN_OR_RETURN(net::StatusReport reports, co_await client.session.report(net::status::kMaintenance, kPatience));
+  CO_RETURN_IF_ERROR(co_await client.session.connect(kTimeout));
+  CO_ASSIGN_OR_RETURN(net::StatusReport reports, co_await client.session.report(net::status::kMaintenance, kTimeout));
   state.counts = net::ChunkCounts();
   state.partitions_seen = 0;
   for (const net::MaintenanceReport& report : reports.maintenance) {
@@ -91,7 +91,7 @@ Task<Status> count(Env&, FullClient& client, ClusterFiles& state) {
     state.counts.misplaced += report.counts.misplaced;
   }
   // A node whose vote a group needs must not be removed.
-  CO_ASSIGN_OR_RETURN(net::StatusReport groups, co_await client.session.report(net::status::kPartitions, kPatience));
+  CO_ASSIGN_OR_RETURN(net::StatusReport groups, co_await client.session.report(net::status::kPartitions, kTimeout));
   state.partitions_complete = 0;
   for (const net::PartitionReport& group : groups.partitions)
     if (std::ranges::count_if(group.members, &net::PartitionReplica::voter) >= 3) ++state.partitions_complete;
@@ -99,21 +99,21 @@ Task<Status> count(Env&, FullClient& client, ClusterFiles& state) {
 }
 
 Task<Status> evict_victim(Env& env, FullClient& client, ClusterFiles&) {
-  CO_RETURN_IF_ERROR(co_await client.session.connect(kPatience));
-  CO_RETURN_IF_ERROR(co_await client.session.refresh(kPatience));
+  CO_RETURN_IF_ERROR(co_await client.session.connect(kTimeout));
+  CO_RETURN_IF_ERROR(co_await client.session.refresh(kTimeout));
   net::SetMembershipStateRequest request;
   request.state = net::MembershipState::evicted;
   for (const net::Member& member : client.session.members().members)
     if (member.address.host == "m" + std::to_string(kVictim)) request.id = member.id;
   Status evicted;
-  const Instant patience = env.now() + seconds(60);
+  const Instant give_up = env.now() + seconds(60);
   do {
-    auto answer = co_await client.session.ask<net::SetMembershipState>(request, kPatience);
+    auto answer = co_await client.session.ask<net::SetMembershipState>(request, kTimeout);
     evicted = answer.ok() ? Status() : Status(answer.error());
     if (evicted.ok()) break;
     // Its death is not known at once, and groups that it led have no leader for a moment.
     CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
-  } while (env.now() < patience);
+  } while (env.now() < give_up);
   co_return evicted;
 }
 

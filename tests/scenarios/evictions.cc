@@ -19,7 +19,7 @@ namespace {
 // Copies of partitions, so this many nodes must remain; and copies of chunks, which are fewer.
 constexpr std::size_t kPartitionCopies = 3, kChunkCopies = 2;
 constexpr std::size_t kArchivedFiles = 16, kInlineBytes = 500, kChunkBytes = 3000;
-constexpr Duration kRequestPatience = seconds(10), kEvictWithin = seconds(100), kLedWithin = seconds(60);
+constexpr Duration kRequestTimeout = seconds(10), kEvictWithin = seconds(100), kLedWithin = seconds(60);
 // Administrators begin this long after their start, when all of them are connected.
 constexpr Duration kConnectedAfter = seconds(1);
 
@@ -39,14 +39,14 @@ struct Evictions {
 };
 
 // Like the command, repeats the request while the answer is "not yet".
-Task<Status> decide_patiently(FullClient& at, NodeId node, net::MembershipState state, bool force) {
+Task<Status> decide_with_retries(FullClient& at, NodeId node, net::MembershipState state, bool force) {
   net::SetMembershipStateRequest request;
   request.id = node;
   request.state = state;
   request.force = force;
   const Instant until = at.env.now() + kEvictWithin;
   while (true) {
-    auto decided = co_await at.session.ask<net::SetMembershipState>(request, kRequestPatience);
+    auto decided = co_await at.session.ask<net::SetMembershipState>(request, kRequestTimeout);
     if (decided.ok()) co_return Status();
     if (!code_info(decided.error().code()).retry_may_help || at.env.now() >= until) co_return decided.error();
     CO_RETURN_IF_ERROR(co_await sleep_for(at.env, milliseconds(200)));
@@ -54,18 +54,18 @@ Task<Status> decide_patiently(FullClient& at, NodeId node, net::MembershipState 
 }
 
 Task<Status> evict_normally(FullClient& at, NodeId node, Evictions& all) {
-  CO_RETURN_IF_ERROR(co_await decide_patiently(at, node, net::MembershipState::draining, false));
+  CO_RETURN_IF_ERROR(co_await decide_with_retries(at, node, net::MembershipState::draining, false));
   ++all.drained;
   if (all.plan.nodes - all.drained < kPartitionCopies)
     all.world->violation(FailureKind::safety, "so many nodes are drained that too few remain for all copies");
-  co_return co_await decide_patiently(at, node, net::MembershipState::evicted, false);
+  co_return co_await decide_with_retries(at, node, net::MembershipState::evicted, false);
 }
 
 // `vortex evict --force` waits for earlier evictions, too.
 Task<Status> evict_by_force(FullClient& at, NodeId node) {
-  Status checked = co_await decide_patiently(at, node, net::MembershipState::evicted, false);
+  Status checked = co_await decide_with_retries(at, node, net::MembershipState::evicted, false);
   if (!checked.is(Code::precondition_failed)) co_return checked;
-  co_return co_await decide_patiently(at, node, net::MembershipState::evicted, true);
+  co_return co_await decide_with_retries(at, node, net::MembershipState::evicted, true);
 }
 
 void switch_off(Machine& machine) {
@@ -88,18 +88,18 @@ void note_eviction(Evictions& all, Machine& machine) {
 
 // A member may not have heard yet of one that has just joined.
 Task<Result<NodeId>> find_node(FullClient& at, std::string host) {
-  const Instant until = at.env.now() + kRequestPatience;
+  const Instant until = at.env.now() + kRequestTimeout;
   while (at.env.now() < until) {
     for (const net::Member& member : at.session.members().members)
       if (member.address.host == host) co_return member.id;
     CO_RETURN_IF_ERROR(co_await sleep_for(at.env, milliseconds(200)));
-    CO_RETURN_IF_ERROR(co_await at.session.refresh(kRequestPatience));
+    CO_RETURN_IF_ERROR(co_await at.session.refresh(kRequestTimeout));
   }
   co_return Error(Code::not_found, host + " is not a member");
 }
 
 Task<Status> evict_machine(FullClient& at, Machine& machine, Instant start, Evictions& all) {
-  CO_RETURN_IF_ERROR(co_await at.session.connect(kRequestPatience));
+  CO_RETURN_IF_ERROR(co_await at.session.connect(kRequestTimeout));
   CO_ASSIGN_OR_RETURN(const NodeId node, co_await find_node(at, machine.name()));
   if (at.env.now() < start) CO_RETURN_IF_ERROR(co_await sleep_for(at.env, start - at.env.now()));
   if (all.by_force) co_return co_await evict_by_force(at, node);
@@ -129,7 +129,7 @@ Task<void> evicting_administrator(Env& env, Evictions* all, std::vector<Machine*
 Task<Status> wait_for_partitions(FullClient& at, std::ptrdiff_t voters) {
   const Instant until = at.env.now() + kLedWithin;
   while (true) {
-    auto report = co_await at.session.report(net::status::kPartitions, kRequestPatience);
+    auto report = co_await at.session.report(net::status::kPartitions, kRequestTimeout);
     std::size_t missing = 0;
     if (report.ok()) {
       missing = report->partitions_total -
@@ -146,21 +146,21 @@ Task<Status> wait_for_partitions(FullClient& at, std::ptrdiff_t voters) {
 }
 
 Task<Status> fill_archive(FullClient& at, Evictions& all, Archive& archive) {
-  CO_RETURN_IF_ERROR(co_await at.session.connect(kRequestPatience));
+  CO_RETURN_IF_ERROR(co_await at.session.connect(kRequestTimeout));
   CO_RETURN_IF_ERROR(co_await wait_for_partitions(at, kPartitionCopies));
   node::AttributeChange change;
   node::FilePolicy& policy = change.policy.emplace();
   policy.replicas = policy.replicas_min = kChunkCopies;
   policy.inline_max = 1 * kKiB;
   policy.chunks.cut = chunker::CutPolicy::fixed(64 * kKiB);
-  auto changed = co_await at.names.set("/", true, std::move(change), kRequestPatience);
+  auto changed = co_await at.names.set("/", true, std::move(change), kRequestTimeout);
   if (!changed.ok()) co_return changed.error();
   for (std::size_t i = 0; i < kArchivedFiles; ++i) {
     ByteVector content(all.with_chunks ? kChunkBytes : kInlineBytes);
     at.env.random().fill(content);
     node::MemorySource source(content);
     node::StoreOptions options;
-    options.record_timeout = kRequestPatience;
+    options.record_timeout = kRequestTimeout;
     const std::string name = "/f" + std::to_string(i);
     auto stored = co_await at.storer.store(name, source, options);
     if (!stored.ok()) co_return stored.error();
@@ -188,7 +188,7 @@ Task<void> majority_inspector(Env& env, Evictions* all, std::optional<std::strin
 
 Task<void> wait_for_missing_copy(Env& env, Evictions* all, bool* reported) {
   FullClient end(env, all->plan, all->key);
-  Status waited = co_await end.session.connect(kRequestPatience);
+  Status waited = co_await end.session.connect(kRequestTimeout);
   net::ReportStatusRequest request(net::status::kEvents);
   while (waited.ok() && !*reported) {
     auto listed = co_await end.session.ask<net::ReportStatus>(request, seconds(1));
@@ -269,14 +269,14 @@ void evictions(Run& run) {
 // The request follows the verdict at once, before the cluster has tried to replace the node's copies.
 Task<void> evict_when_dead(Env& env, Evictions* all, Machine* machine, std::optional<Status>* outcome) {
   FullClient end(env, all->plan, all->key);
-  Status done = co_await end.session.connect(kRequestPatience);
+  Status done = co_await end.session.connect(kRequestTimeout);
   Result<NodeId> node = co_await find_node(end, machine->name());
   if (done.ok() && !node.ok()) done = node.error();
   while (done.ok() && !end.session.dead(*node)) {
     done = co_await sleep_for(env, milliseconds(20));
-    if (done.ok()) done = co_await end.session.refresh(kRequestPatience);
+    if (done.ok()) done = co_await end.session.refresh(kRequestTimeout);
   }
-  if (done.ok()) done = co_await decide_patiently(end, *node, net::MembershipState::evicted, false);
+  if (done.ok()) done = co_await decide_with_retries(end, *node, net::MembershipState::evicted, false);
   co_await end.session.stop();
   outcome->emplace(std::move(done));
 }

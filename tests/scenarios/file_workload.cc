@@ -184,12 +184,12 @@ Task<void> fetch_all_files(Env& env, FileClient client, World* world, ExpectedFi
   for (std::size_t i = 0; i < kNames && outcome.ok(); ++i) {
     std::string name = "/f" + std::to_string(i);
     // A node may still be starting; durable data is available again within this time.
-    Instant patience = env.now() + seconds(30);
+    Instant give_up = env.now() + seconds(30);
     do {
       outcome = co_await fetch_one(env, world, client, *expected, name);
       Status slept = co_await sleep_for(env, milliseconds(10));
       if (!slept.ok()) break;
-    } while (!outcome.ok() && env.now() < patience);
+    } while (!outcome.ok() && env.now() < give_up);
     if (!outcome.ok()) outcome = Error(Code::failed, name + " is lost: " + outcome.error().to_string());
   }
   expected->all_fetched.emplace(std::move(outcome));

@@ -59,14 +59,14 @@ Task<void> filler(Env& env, Filling* filling) {
 }
 
 Task<Status> remove_file(Env& env, FullClient& client, std::string name) {
-  const Instant patience = env.now() + kDeleteTimeout;
+  const Instant give_up = env.now() + kDeleteTimeout;
   Status removed;
   do {
     removed = co_await client.names.remove(name, node::RemoveWhat::file, kFillTimeout);
     // An earlier attempt may have succeeded.
     if (removed.ok() || removed.is(Code::not_found)) co_return Status();
     CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(200)));
-  } while (env.now() < patience);
+  } while (env.now() < give_up);
   co_return removed;
 }
 

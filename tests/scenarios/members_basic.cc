@@ -5,7 +5,7 @@ namespace vnetfs::sim {
 
 namespace {
 
-constexpr Duration kSettleWithin = seconds(20);
+constexpr Duration kConvergeWithin = seconds(20);
 constexpr Duration kDetectWithin = seconds(5);
 
 void members_basic(Run& run) {
@@ -18,7 +18,9 @@ void members_basic(Run& run) {
   cluster.plan.transport = dice.one_in(4) ? net::Transport::tls : net::Transport::plain;
   cluster.plan.topology = dice.one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
   cluster.start(3, seconds(1));
-  if (!run.expect(cluster.settle(kSettleWithin), FailureKind::liveness, "three nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(kConvergeWithin), FailureKind::liveness,
+                  "three nodes did not form a cluster"))
+    return;
   for (std::size_t victim : {1, 0, 2}) {
     Machine& machine = cluster.machine(victim);
     std::uint64_t epoch = cluster.member(victim)->boot_epoch();
@@ -27,7 +29,8 @@ void members_basic(Run& run) {
     auto detected = [&] { return cluster.count_seeing(cluster.id(victim), dht::Health::dead) == 2; };
     run.expect(world.run_until(detected, kDetectWithin), FailureKind::liveness, "a crash was not detected");
     machine.start();
-    if (!run.expect(cluster.settle(kSettleWithin), FailureKind::liveness, "a restarted node was not seen as alive"))
+    if (!run.expect(cluster.await_convergence(kConvergeWithin), FailureKind::liveness,
+                    "a restarted node was not seen as alive"))
       return;
     run.expect(cluster.member(victim)->boot_epoch() > epoch, FailureKind::safety, "a boot epoch was used twice");
     for (std::size_t other = 0; other < 3; ++other) {

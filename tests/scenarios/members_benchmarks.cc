@@ -49,11 +49,11 @@ bool bootstrap(Run& run, MembersCluster& cluster, const Size& size) {
   Duration began = world.now();
   double processor = processor_seconds();
   cluster.start(size.nodes, seconds(std::max<std::size_t>(1, size.nodes / 500)));
-  bool settled = cluster.settle(size.bootstrap_within);
+  bool converged = cluster.await_convergence(size.bootstrap_within);
   run.measure("bootstrap_ms", static_cast<std::uint64_t>(to_ms(world.now() - began)));
   run.measure("connections_made_each", cluster.counted("vortex_net_connections_made_total") / size.nodes);
   run.measure("bootstrap_cpu_ms", static_cast<std::uint64_t>(1000 * (processor_seconds() - processor)));
-  return run.expect(settled, FailureKind::liveness, "the cluster did not form in time");
+  return run.expect(converged, FailureKind::liveness, "the cluster did not form in time");
 }
 
 void measure_traffic(Run& run, const Size& size) {

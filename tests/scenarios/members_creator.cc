@@ -40,7 +40,9 @@ void members_creator_gone(Run& run) {
   MembersCluster cluster(run, world);
   cluster.plan.topology = dice.one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
   cluster.start(5, seconds(1));
-  if (!run.expect(cluster.settle(kDecidedWithin), FailureKind::liveness, "five nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(kDecidedWithin), FailureKind::liveness,
+                  "five nodes did not form a cluster"))
+    return;
   NodeId creator = cluster.id(0);
   dice.one_in(2) ? cluster.machine(0).power_cut() : cluster.machine(0).kill();
   cluster.plan.follower = 3;
@@ -52,7 +54,8 @@ void members_creator_gone(Run& run) {
   if (!run.expect(token.ok(), FailureKind::liveness, "no token could be created")) return;
   cluster.plan.tokens.front() = *token;
   cluster.add();
-  if (!run.expect(cluster.settle(kDecidedWithin), FailureKind::liveness, "no node can join any more")) return;
+  if (!run.expect(cluster.await_convergence(kDecidedWithin), FailureKind::liveness, "no node can join any more"))
+    return;
 
   // The node that records the second decision dies immediately, so that others must propagate it.
   NodeId drained = cluster.id(1), evicted = cluster.id(4);

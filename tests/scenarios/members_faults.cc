@@ -26,7 +26,8 @@ void members_faults(Run& run) {
   cluster.plan.topology = dice.one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
   if (dice.one_in(16)) cluster.plan.transport = net::Transport::tls;
   cluster.start(kNodes, seconds(1));
-  if (!run.expect(cluster.settle(seconds(30)), FailureKind::liveness, "nine nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(seconds(30)), FailureKind::liveness, "nine nodes did not form a cluster"))
+    return;
   for (std::size_t i = 0; i < kNodes; ++i) cluster.machine(i).keep_running(milliseconds(200));
   std::vector<std::uint64_t> epochs(kNodes, 0);
   auto watch = [&] {
@@ -45,9 +46,10 @@ void members_faults(Run& run) {
   run.inject_faults(fault_options);
   world.run_for(kFaultsLast);
   run.stop_faults();
-  if (!run.expect(cluster.settle(kRecoverWithin), FailureKind::liveness, "the members did not reconnect")) return;
+  if (!run.expect(cluster.await_convergence(kRecoverWithin), FailureKind::liveness, "the members did not reconnect"))
+    return;
   world.run_for(seconds(40));
-  run.expect(cluster.settled(), FailureKind::liveness, "members were lost without faults");
+  run.expect(cluster.converged(), FailureKind::liveness, "members were lost without faults");
   run.expect(cluster.agreed(), FailureKind::liveness, "directories differ without changes");
   run.measure("condemned", cluster.counted("vortex_members_declared_dead_total"));
 }
@@ -62,7 +64,8 @@ void members_one_way(Run& run) {
   MembersCluster cluster(run, world);
   cluster.plan.topology = dice.one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
   cluster.start(7, seconds(1));
-  if (!run.expect(cluster.settle(seconds(30)), FailureKind::liveness, "seven nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(seconds(30)), FailureKind::liveness, "seven nodes did not form a cluster"))
+    return;
   world.run_for(seconds(10));
   std::size_t mute = 1 + dice.below(6);
   bool outwards = dice.one_in(2);
@@ -82,7 +85,7 @@ void members_one_way(Run& run) {
     run.expect(lost == 0, FailureKind::safety, "a reachable member was declared dead");
   }
   world.network().heal_all();
-  run.expect(cluster.settle(seconds(30)), FailureKind::liveness,
+  run.expect(cluster.await_convergence(seconds(30)), FailureKind::liveness,
              "a node that is reachable again was not seen as alive");
 }
 
@@ -95,7 +98,8 @@ void members_return(Run& run) {
   MembersCluster cluster(run, world);
   cluster.plan.topology = dice.one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
   cluster.start(7, seconds(1));
-  if (!run.expect(cluster.settle(seconds(30)), FailureKind::liveness, "seven nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(seconds(30)), FailureKind::liveness, "seven nodes did not form a cluster"))
+    return;
   world.run_for(seconds(10));
   std::size_t lost = dice.below(7);
   for (std::size_t i = 0; i < 7; ++i) {
@@ -118,7 +122,7 @@ void members_return(Run& run) {
         return world.violation(FailureKind::safety, "false deaths spread from a node that was isolated");
     }
   }
-  run.expect(cluster.settled(), FailureKind::liveness, "a node that is reachable again was not seen as alive");
+  run.expect(cluster.converged(), FailureKind::liveness, "a node that is reachable again was not seen as alive");
 }
 
 // A few of many nodes were isolated together and confirmed to each other that all others are dead. They return, and a
@@ -132,7 +136,8 @@ void members_rack_returns(Run& run) {
   MembersCluster cluster(run, world);
   cluster.plan.topology = dice.one_in(4) ? dht::Topology::all_to_all : dht::Topology::ring;
   cluster.start(kAll, seconds(1));
-  if (!run.expect(cluster.settle(seconds(30)), FailureKind::liveness, "forty nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(seconds(30)), FailureKind::liveness, "forty nodes did not form a cluster"))
+    return;
   world.run_for(seconds(10));
   std::vector<std::size_t> others(kAll);
   std::iota(others.begin(), others.end(), 0);
@@ -175,7 +180,8 @@ void members_racks(Run& run) {
   Dice dice = world.dice("members-racks");
   MembersCluster cluster(run, world);
   cluster.start(11, seconds(1));
-  if (!run.expect(cluster.settle(seconds(30)), FailureKind::liveness, "eleven nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(seconds(30)), FailureKind::liveness, "eleven nodes did not form a cluster"))
+    return;
   world.run_for(seconds(10));
   std::size_t target = dice.below(11);
   for (std::size_t i = 1; i <= 6; ++i) {
@@ -201,7 +207,8 @@ void members_crash_loop(Run& run) {
   MembersCluster cluster(run, world);
   cluster.plan.topology = dice.one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
   cluster.start(2, seconds(1));
-  if (!run.expect(cluster.settle(seconds(30)), FailureKind::liveness, "two nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(seconds(30)), FailureKind::liveness, "two nodes did not form a cluster"))
+    return;
   const NodeId target = cluster.id(1);
   auto dead = [&] { return cluster.count_seeing(target, dht::Health::dead) == 1; };
   auto alive = [&] { return cluster.count_seeing(target, dht::Health::alive) == 1; };
@@ -223,7 +230,8 @@ void members_flapping(Run& run) {
   MembersCluster cluster(run, world);
   cluster.plan.rereplicate_after = seconds(60);
   cluster.start(3, seconds(1));
-  if (!run.expect(cluster.settle(seconds(30)), FailureKind::liveness, "three nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(seconds(30)), FailureKind::liveness, "three nodes did not form a cluster"))
+    return;
   const NodeId target = cluster.id(2);
   auto lost = [&] {
     return cluster.member(0)->directory().lost(target) && cluster.member(1)->directory().lost(target);
@@ -253,11 +261,12 @@ void members_gossip_burst(Run& run) {
   MembersCluster cluster(run, world);
   cluster.plan.topology = dht::Topology::ring;
   cluster.start(160, seconds(1));
-  if (!run.expect(cluster.settle(seconds(60)), FailureKind::liveness, "160 nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(seconds(60)), FailureKind::liveness, "160 nodes did not form a cluster"))
+    return;
   for (std::size_t i = 0; i < cluster.size(); i += 40) cluster.machine(i).kill();
   world.run_for(seconds(90));
   for (std::size_t i = 0; i < cluster.size(); i += 40) cluster.machine(i).start();
-  run.expect(cluster.settle(seconds(60)), FailureKind::liveness, "restarted nodes were not seen as alive");
+  run.expect(cluster.await_convergence(seconds(60)), FailureKind::liveness, "restarted nodes were not seen as alive");
   run.expect(cluster.counted("vortex_heartbeats_delayed_total") == 0, FailureKind::safety,
              "an observer considered itself delayed");
 }
@@ -271,7 +280,8 @@ void members_bad_link(Run& run) {
   MembersCluster cluster(run, world);
   cluster.plan.topology = dice.one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
   cluster.start(7, seconds(1));
-  if (!run.expect(cluster.settle(seconds(30)), FailureKind::liveness, "seven nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(seconds(30)), FailureKind::liveness, "seven nodes did not form a cluster"))
+    return;
   world.run_for(seconds(10));
   for (int round = 0; round < 4; ++round) {
     Machine& one = cluster.machine(dice.below(7));
@@ -280,7 +290,7 @@ void members_bad_link(Run& run) {
     world.network().cut(one, other);
     if (dice.one_in(2)) world.network().cut(other, one);
     world.run_for(seconds(30));
-    run.expect(cluster.settled(), FailureKind::safety, "a bad link caused a false death");
+    run.expect(cluster.converged(), FailureKind::safety, "a bad link caused a false death");
     world.network().heal_all();
     world.run_for(seconds(10));
   }

@@ -48,12 +48,14 @@ void members_lost_disk(Run& run) {
   MembersCluster cluster(run, world);
   cluster.plan.topology = world.dice("topology").one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
   cluster.start(5, seconds(1));
-  if (!run.expect(cluster.settle(kWithin), FailureKind::liveness, "five nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(kWithin), FailureKind::liveness, "five nodes did not form a cluster"))
+    return;
   NodeId before = cluster.id(3);
   cluster.machine(3).lose_disk();
   world.run_for(milliseconds(world.dice("gone").below(4000)));
   cluster.machine(3).start();
-  if (!run.expect(cluster.settle(kWithin), FailureKind::liveness, "a node with an empty disk could not join again"))
+  if (!run.expect(cluster.await_convergence(kWithin), FailureKind::liveness,
+                  "a node with an empty disk could not join again"))
     return;
   run.expect(cluster.id(3) != before, FailureKind::safety, "a node has the same identity after losing its disk");
   run.expect(all_see(run, cluster, before, dht::MembershipState::left), FailureKind::liveness,
@@ -70,13 +72,15 @@ void members_address_taken(Run& run) {
   MembersCluster cluster(run, world);
   cluster.plan.topology = dice.one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
   cluster.start(5, seconds(1));
-  if (!run.expect(cluster.settle(kWithin), FailureKind::liveness, "five nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(kWithin), FailureKind::liveness, "five nodes did not form a cluster"))
+    return;
   NodeId away = cluster.id(3), thrown_out = cluster.id(4);
   std::string data = std::exchange(cluster.plan.directory, "other data");
   cluster.machine(3).kill();
   world.run_for(milliseconds(dice.below(4000)));
   cluster.machine(3).start();
-  if (!run.expect(cluster.settle(kWithin), FailureKind::liveness, "no node can join at the address of a dead member"))
+  if (!run.expect(cluster.await_convergence(kWithin), FailureKind::liveness,
+                  "no node can join at the address of a dead member"))
     return;
   run.expect(cluster.id(3) != away, FailureKind::safety, "two data directories have the same identity");
   if (dice.one_in(2)) {
@@ -90,7 +94,8 @@ void members_address_taken(Run& run) {
   cluster.machine(3).kill();
   cluster.plan.directory = data;
   cluster.restart_at(3, kMembersPort + 1);
-  if (!run.expect(cluster.settle(kWithin), FailureKind::liveness, "a member that lost its address could not return"))
+  if (!run.expect(cluster.await_convergence(kWithin), FailureKind::liveness,
+                  "a member that lost its address could not return"))
     return;
   run.expect(cluster.id(3) == away, FailureKind::safety, "a node changed its identity without losing its disk");
   run.expect(all_see(run, cluster, away, dht::MembershipState::active), FailureKind::liveness,
@@ -104,7 +109,8 @@ void members_lost_before(Run& run) {
   cluster.plan.topology = world.dice("topology").one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
   cluster.plan.rereplicate_after = seconds(20);
   cluster.start(5, seconds(1));
-  if (!run.expect(cluster.settle(kWithin), FailureKind::liveness, "five nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(kWithin), FailureKind::liveness, "five nodes did not form a cluster"))
+    return;
   const NodeId dead = cluster.id(3);
   cluster.machine(3).kill();
   auto lost_to = [&](std::size_t index) {
@@ -129,7 +135,8 @@ void members_wrong_address(Run& run) {
   World& world = quiet_world(run);
   MembersCluster cluster(run, world);
   cluster.start(4, seconds(1));
-  if (!run.expect(cluster.settle(kWithin), FailureKind::liveness, "four nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(kWithin), FailureKind::liveness, "four nodes did not form a cluster"))
+    return;
   Dice dice = world.dice("away");
   NodeId away = cluster.id(2);
   dice.one_in(2) ? cluster.machine(2).kill() : cluster.machine(2).power_cut();
@@ -146,7 +153,7 @@ void members_wrong_address(Run& run) {
              FailureKind::safety, "a member could not return to its address");
   run.expect(!mistaken.running() || !cluster.member(4), FailureKind::safety, "two members have one address");
   mistaken.kill();
-  run.expect(cluster.settle(kWithin), FailureKind::liveness, "the members did not reconnect");
+  run.expect(cluster.await_convergence(kWithin), FailureKind::liveness, "the members did not reconnect");
 }
 
 // All nodes lose power and restart at new addresses; each is given one address manually.
@@ -155,13 +162,14 @@ void members_moved(Run& run) {
   MembersCluster cluster(run, world);
   cluster.plan.topology = world.dice("topology").one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
   cluster.start(6, seconds(1));
-  if (!run.expect(cluster.settle(kWithin), FailureKind::liveness, "six nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(kWithin), FailureKind::liveness, "six nodes did not form a cluster"))
+    return;
   world.run_for(seconds(40));  // long enough to save the list of members
   for (std::size_t i = 0; i < 6; ++i) cluster.machine(i).power_cut();
   constexpr std::uint16_t kElsewhere = 8400;
   cluster.plan.seeds.push_back(cluster.machine(2).address(kElsewhere));
   for (std::size_t i = 0; i < 6; ++i) cluster.restart_at(i, kElsewhere);
-  if (!run.expect(cluster.settle(kWithin), FailureKind::liveness, "the cluster did not form again")) return;
+  if (!run.expect(cluster.await_convergence(kWithin), FailureKind::liveness, "the cluster did not form again")) return;
   auto known_at = [&](std::size_t by, std::size_t target) {
     dht::Membership* member = cluster.member(by);
     auto known = member ? member->directory().find(cluster.id(target)) : std::nullopt;
@@ -174,7 +182,7 @@ void members_moved(Run& run) {
   };
   run.expect(world.run_until(all_known, kWithin), FailureKind::liveness, "a node still uses an old address");
   world.run_for(seconds(20));
-  run.expect(cluster.settled(), FailureKind::liveness, "the cluster did not stay connected");
+  run.expect(cluster.converged(), FailureKind::liveness, "the cluster did not stay connected");
 }
 
 // A member is down while two others are evicted, so that it knows neither of the valid secrets. Then all addresses
@@ -184,7 +192,8 @@ void members_moved_behind(Run& run) {
   MembersCluster cluster(run, world);
   cluster.plan.topology = world.dice("topology").one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
   cluster.start(6, seconds(1));
-  if (!run.expect(cluster.settle(kWithin), FailureKind::liveness, "six nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(kWithin), FailureKind::liveness, "six nodes did not form a cluster"))
+    return;
   world.run_for(seconds(40));
   cluster.machine(3).kill();
   std::uint32_t epoch = 1;
@@ -208,14 +217,16 @@ void members_moved_behind(Run& run) {
   for (std::size_t i = 0; i < 3; ++i) cluster.restart_at(i, kElsewhere);
   world.run_for(seconds(10));
   cluster.restart_at(3, kElsewhere);
-  run.expect(cluster.settle(kWithin), FailureKind::liveness, "a member that missed two secrets did not reconnect");
+  run.expect(cluster.await_convergence(kWithin), FailureKind::liveness,
+             "a member that missed two secrets did not reconnect");
 }
 
 void members_evicted(Run& run) {
   World& world = quiet_world(run);
   MembersCluster cluster(run, world);
   cluster.start(5, seconds(1));
-  if (!run.expect(cluster.settle(kWithin), FailureKind::liveness, "five nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(kWithin), FailureKind::liveness, "five nodes did not form a cluster"))
+    return;
   NodeId thrown_out = cluster.id(4);
   // A member that is down misses the new secret.
   cluster.machine(3).kill();
@@ -256,7 +267,8 @@ void members_stolen(Run& run) {
   MembersCluster cluster(run, world);
   cluster.plan.topology = dice.one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;
   cluster.start(6, seconds(1));
-  if (!run.expect(cluster.settle(kWithin), FailureKind::liveness, "six nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(kWithin), FailureKind::liveness, "six nodes did not form a cluster"))
+    return;
   constexpr std::size_t kAway = 3, kStolen = 4, kOther = 5;
   world.run_for(seconds(35));  // long enough to save the list of members
   for (std::size_t gone : {kAway, kStolen, kOther}) cluster.machine(gone).kill();
@@ -297,7 +309,8 @@ void members_unheard(Run& run) {
   World& world = quiet_world(run);
   MembersCluster cluster(run, world);
   cluster.start(3, seconds(1));
-  if (!run.expect(cluster.settle(kWithin), FailureKind::liveness, "three nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(kWithin), FailureKind::liveness, "three nodes did not form a cluster"))
+    return;
   NodeId unheard = world.dice("unheard").id();
   Env& env = *cluster.machine(1).process();
   dht::LocalRecords records(env, cluster.plan.records);
@@ -322,7 +335,8 @@ void members_tokens(Run& run) {
   other.plan.join_within = seconds(8);
   one.start(3, seconds(1));
   other.start(2, seconds(1));
-  if (!run.expect(one.settle(kWithin) && other.settle(kWithin), FailureKind::liveness, "two clusters did not form"))
+  if (!run.expect(one.await_convergence(kWithin) && other.await_convergence(kWithin), FailureKind::liveness,
+                  "two clusters did not form"))
     return;
   // A third node uses a token without remaining uses.
   Machine& late = one.add();
@@ -349,7 +363,8 @@ void members_switch(Run& run) {
   World& world = quiet_world(run);
   MembersCluster cluster(run, world);
   cluster.start(40, seconds(1));
-  if (!run.expect(cluster.settle(kWithin), FailureKind::liveness, "forty nodes did not form a cluster")) return;
+  if (!run.expect(cluster.await_convergence(kWithin), FailureKind::liveness, "forty nodes did not form a cluster"))
+    return;
   for (dht::Topology topology : {dht::Topology::ring, dht::Topology::all_to_all}) {
     std::optional<Result<net::ClusterSettings>> changed;
     auto task = cluster.member(7)->change_settings(topology, milliseconds(300), seconds(5));
@@ -369,7 +384,7 @@ void members_switch(Run& run) {
     auto detected = [&] { return cluster.count_seeing(cluster.id(victim), dht::Health::dead) == cluster.running(); };
     run.expect(world.run_until(detected, seconds(10)), FailureKind::liveness, "a crash was not detected");
     cluster.machine(victim).start();
-    if (!run.expect(cluster.settle(kWithin), FailureKind::liveness, "a node could not return")) return;
+    if (!run.expect(cluster.await_convergence(kWithin), FailureKind::liveness, "a node could not return")) return;
   }
   run.expect(cluster.counted("vortex_members_declared_dead_total") <= 8, FailureKind::safety,
              "live members were declared dead");

@@ -125,7 +125,7 @@ std::size_t MembersCluster::running() {
   return count;
 }
 
-bool MembersCluster::settled() {
+bool MembersCluster::converged() {
   std::size_t wanted = running();
   for (std::size_t i = 0; i < machines_.size(); ++i) {
     if (machines_[i]->processes() == 0) return false;  // it has not been started yet
@@ -136,10 +136,10 @@ bool MembersCluster::settled() {
   return true;
 }
 
-bool MembersCluster::settle(Duration limit) {
+bool MembersCluster::await_convergence(Duration limit) {
   Duration end = world_.now() + limit;
   while (world_.now() < end && world_.violations().empty()) {
-    if (settled()) {
+    if (converged()) {
       note_ids();
       return true;
     }

@@ -92,8 +92,8 @@ class MembersCluster {
   void note_ids();
 
   // Whether all running nodes are members and consider exactly the running ones alive.
-  bool settled();
-  bool settle(Duration limit);
+  bool converged();
+  bool await_convergence(Duration limit);
   // The number of other running nodes that see `about` in this health.
   std::size_t count_seeing(const NodeId& about, dht::Health health);
   std::size_t running();

@@ -24,7 +24,7 @@ namespace vnetfs::sim {
 
 namespace {
 
-constexpr Duration kPatience = seconds(15);
+constexpr Duration kTimeout = seconds(15);
 constexpr std::size_t kBackupsKept = 3;
 
 // Accesses records like a member of the cluster that has no replicas.
@@ -98,9 +98,9 @@ struct PartitionCount {
 Task<void> count_partitions(Env& env, ClusterPlan plan, node::AccessKeyText key,
                             std::shared_ptr<PartitionCount> count) {
   FullClient end(env, plan, key);
-  Status connected = co_await end.session.connect(kPatience);
+  Status connected = co_await end.session.connect(kTimeout);
   if (connected.ok()) {
-    auto reports = co_await end.session.report(net::status::kPartitions, kPatience);
+    auto reports = co_await end.session.report(net::status::kPartitions, kTimeout);
     if (reports.ok())
       for (const net::PartitionReport& report : reports->partitions)
         if (std::ranges::count_if(report.members, &net::PartitionReplica::voter) >= 3) ++count->complete;

@@ -358,12 +358,12 @@ Task<void> read_all_files(Env& env, World* world, Roster* roster, ClientFiles* e
   ClientEndpoint end(env, roster->facts(), number, &view);
   std::string first;
   for (const auto& [name, kept] : expected->files) {
-    const Instant patience = env.now() + seconds(30);
+    const Instant give_up = env.now() + seconds(30);
     Status read;
     do {
       read = co_await read_one(world, end, *expected, name, kept);
       if (!read.ok()) (void)(co_await sleep_for(env, milliseconds(100))).ok();
-    } while (!read.ok() && env.now() < patience);
+    } while (!read.ok() && env.now() < give_up);
     if (!read.ok() && first.empty()) first = name + ": " + read.error().to_string();
   }
   co_await end.stop();

@@ -110,10 +110,10 @@ class ChurnClient final : public Program {
     CO_ASSIGN_OR_RETURN(auto connection,
                         co_await with_timeout<std::unique_ptr<Connection>>(env_, kConnectWithin, std::move(dialling)));
     bool hasty = env_.random().below(10) == 0;
-    Duration patience = hasty ? microseconds(env_.random().below(2000)) : kConnectWithin;
+    Duration timeout = hasty ? microseconds(env_.random().below(2000)) : kConnectWithin;
     auto greeting = node_.handshaker->as_client(std::move(connection), server.id, net::Purpose::control);
     CO_ASSIGN_OR_RETURN(auto authenticated,
-                        co_await with_timeout<net::AuthenticatedConnection>(env_, patience, std::move(greeting)));
+                        co_await with_timeout<net::AuthenticatedConnection>(env_, timeout, std::move(greeting)));
     net::Channel channel(node_.net_context, std::move(authenticated));
     TaskGroup running(env_.loop()), calls(env_.loop());
     running.spawn(channel.run());
@@ -178,7 +178,7 @@ void rpc_churn(Run& run) {
   Setting setting;
   setting.world = &world;
   setting.count = &count;
-  setting.rpc.patience = kServeFor;
+  setting.rpc.echo_delay = kServeFor;
   // Half of the time of an encrypted handshake is spent in OpenSSL, so only one seed in four uses TLS.
   if (run.seed() % 4 == 0) setting.rpc.transport = net::Transport::tls;
   std::vector<Machine*> servers, clients;

@@ -13,9 +13,9 @@ FixedCluster rpc_cluster(const World& world, net::Transport transport) {
 
 class SlowEcho {
  public:
-  SlowEcho(Env& env, Duration patience) : env_(&env), patience_(patience) {}
+  SlowEcho(Env& env, Duration timeout) : env_(&env), timeout_(timeout) {}
   Task<Result<net::Reply<net::Echo>>> operator()(net::RequestContext context, net::EchoRequest request) const {
-    auto longest = static_cast<std::uint64_t>(patience_.count());
+    auto longest = static_cast<std::uint64_t>(timeout_.count());
     CO_RETURN_IF_ERROR(co_await sleep_for(*env_, Duration(env_->random().below(longest))));
     net::EchoResponse response;
     response.data = std::move(request.data);
@@ -24,7 +24,7 @@ class SlowEcho {
 
  private:
   Env* env_;
-  Duration patience_;
+  Duration timeout_;
 };
 
 Result<net::Reply<net::Echo>> echo_at_once(net::RequestContext& context, net::EchoRequest& request) {
@@ -44,8 +44,8 @@ RpcNode::RpcNode(Env& e, World& world, std::uint32_t number, RpcSettings setting
       env(e),
       server(net_context, *handshaker),
       closing_(e.loop()) {
-  if (settings.patience > Duration(0)) {
-    dispatcher.on<net::Echo>(SlowEcho(e, settings.patience));
+  if (settings.echo_delay > Duration(0)) {
+    dispatcher.on<net::Echo>(SlowEcho(e, settings.echo_delay));
   } else {
     dispatcher.on<net::Echo>(echo_at_once);
   }

@@ -16,7 +16,7 @@ inline constexpr std::uint16_t kRpcPort = 7400;
 struct RpcSettings {
   net::Transport transport = net::Transport::plain;
   // The longest delay of an Echo.
-  Duration patience{0};
+  Duration echo_delay{0};
 };
 
 class RpcNode : public TestEndpoint {

@@ -154,13 +154,13 @@ Task<void> read_all_shared(Env& env, SharingClient client, World* world, SharedF
   Status read;
   for (SharedFile& file : shared->files) {
     // A node may still be starting.
-    const Instant patience = env.now() + seconds(60);
+    const Instant give_up = env.now() + seconds(60);
     do {
       read = co_await read_shared(env, client, world, shared, file);
       if (!read.ok()) file.operations.pop_back();
       Status slept = co_await sleep_for(env, milliseconds(100));
       if (!slept.ok()) co_return;
-    } while (!read.ok() && env.now() < patience);
+    } while (!read.ok() && env.now() < give_up);
     if (!read.ok()) break;
   }
   shared->all_read.emplace(std::move(read));

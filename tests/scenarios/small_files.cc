@@ -13,7 +13,7 @@ namespace vnetfs::sim {
 namespace {
 
 constexpr std::size_t kDirectories = 24, kFilesInEach = 96, kFilesInRequest = 32, kRequestsAtOnce = 6;
-constexpr Duration kPatience = seconds(10);
+constexpr Duration kTimeout = seconds(10);
 
 struct Tree {
   std::uint64_t stored = 0;
@@ -33,10 +33,10 @@ Task<void> store_some(FullClient& client, Tree& tree, Instant& moved, std::size_
   for (std::size_t i = 0; i < files.size(); ++i) {
     files[i].path = directory_name(directory) + "/" + std::to_string(first + i);
     std::get<node::op::Store>(files[i].operation).content = content_of(directory, first + i);
-    files[i].options = client.names.change(kPatience);
+    files[i].options = client.names.change(kTimeout);
     files[i].options.only_if.absent = true;
   }
-  auto stored = co_await node::store_with_retries(client.env, client.files, std::move(files), kPatience, moved);
+  auto stored = co_await node::store_with_retries(client.env, client.files, std::move(files), kTimeout, moved);
   if (!stored.ok()) tree.first_error = "a request: " + stored.error().to_string();
   if (!stored.ok()) co_return;
   for (const Result<node::Inode>& file : *stored) {
@@ -55,7 +55,7 @@ Task<void> store_tree(Env& env, ClusterPlan plan, node::AccessKeyText key, Tree*
     TaskGroup group(env.loop());
     for (std::size_t directory = 0; directory < kDirectories && tree->first_error.empty(); ++directory) {
       auto made =
-          co_await client.names.make_directory(directory_name(directory), true, node::Attributes(), 3 * kPatience);
+          co_await client.names.make_directory(directory_name(directory), true, node::Attributes(), 3 * kTimeout);
       if (!made.ok()) tree->first_error = "a directory: " + made.error().to_string();
       for (std::size_t first = 0; first < kFilesInEach && made.ok(); first += kFilesInRequest) {
         auto permit = co_await window.acquire(1);
@@ -76,7 +76,7 @@ Task<void> read_tree(Env& env, ClusterPlan plan, node::AccessKeyText key, Tree* 
   for (std::size_t at = 0; at < kDirectories * kFilesInEach && tree->first_error.empty(); ++at) {
     const std::size_t directory = at / kFilesInEach, file = at % kFilesInEach;
     std::string path = directory_name(directory) + "/" + std::to_string(file);
-    auto opened = co_await client.files.open(path, kPatience);
+    auto opened = co_await client.files.open(path, kTimeout);
     if (!opened.ok()) tree->first_error = path + ": " + opened.error().to_string();
     if (opened.ok() && opened->content != content_of(directory, file)) tree->first_error = path + " has wrong content";
   }
@@ -91,7 +91,7 @@ void pause_nodes(World& world, Dice& dice, const Tree& tree) {
     const bool both = dice.one_in(4);
     world.machine(first).pause();
     if (both) world.machine(second).pause();
-    world.run_for(dice.between(milliseconds(200), both ? kPatience * 7 / 10 : kPatience));
+    world.run_for(dice.between(milliseconds(200), both ? kTimeout * 7 / 10 : kTimeout));
     world.machine(first).resume();
     if (both) world.machine(second).resume();
     world.run_for(dice.between(milliseconds(100), seconds(4)));

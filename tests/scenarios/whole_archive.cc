@@ -104,12 +104,12 @@ Task<void> fetch_archive(Env& env, World* world, ClusterPlan plan, node::AccessK
   Status connected = co_await end.session.connect(seconds(60));
   if (!connected.ok()) first = "no node responds: " + connected.error().to_string();
   for (const auto& [name, kept] : archive->files) {
-    Instant patience = env.now() + seconds(60);
+    Instant give_up = env.now() + seconds(60);
     Status fetched;
     do {
       fetched = co_await fetch_archived(world, end, *archive, name, kept);
       if (!fetched.ok()) (void)(co_await sleep_for(env, milliseconds(200))).ok();
-    } while (!fetched.ok() && env.now() < patience && !fetched.is(Code::cancelled));
+    } while (!fetched.ok() && env.now() < give_up && !fetched.is(Code::cancelled));
     if (!fetched.ok() && first.empty()) first = name + ": " + fetched.error().to_string();
   }
   co_await end.session.stop();

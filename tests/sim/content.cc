@@ -249,7 +249,7 @@ void Content::abandon_sync() {
   under_sync_ = false;
 }
 
-void Content::settle(Slot& at, Dice& dice, double survives, std::size_t unit) {
+void Content::resolve_unsynced(Slot& at, Dice& dice, double survives, std::size_t unit) {
   Unsynced& unsynced = *at.unsynced;
   Page result;
   for (std::size_t start = 0; start < kPage; start += unit) {
@@ -278,7 +278,7 @@ void Content::power_cut(Dice& dice, std::size_t unit) {
     if (!leaf.slots) continue;
     for (std::size_t i = 0; i < kSlots; ++i) {
       Slot& at = (*leaf.slots)[i];
-      if (at.unsynced) settle(at, dice, survives, unit);
+      if (at.unsynced) resolve_unsynced(at, dice, survives, unit);
     }
   }
   dirty_.clear();

@@ -91,7 +91,7 @@ class Content {
   void touch(std::uint64_t page, Slot& slot, std::size_t from, std::size_t to, bool overwritten);
   void write_page(std::uint64_t page, std::size_t from, ByteView bytes);
   void zero(std::uint64_t page, std::size_t from, std::size_t to);
-  static void settle(Slot& slot, Dice& dice, double survives, std::size_t unit);
+  static void resolve_unsynced(Slot& slot, Dice& dice, double survives, std::size_t unit);
   static void copy_sectors(std::uint8_t bits, const Page* from, Page& to);
   void cut_tail(std::uint64_t size);
 

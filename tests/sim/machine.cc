@@ -52,7 +52,7 @@ void Machine::start() {
   }
   process_ = new_process();
   process_->start(factory_ ? factory_(*process_) : nullptr);
-  world_.settle();
+  world_.run_ready();
 }
 
 Env& Machine::env() {
@@ -72,7 +72,7 @@ void Machine::stop() {
   if (!running()) return;
   stop_requested_ = true;
   process_->request_stop();
-  world_.settle();
+  world_.run_ready();
 }
 
 void Machine::end_process(End how) {
@@ -87,7 +87,7 @@ void Machine::end_process(End how) {
 
 void Machine::kill() {
   end_process(End::killed);
-  world_.settle();
+  world_.run_ready();
 }
 
 void Machine::power_cut() {
@@ -95,7 +95,7 @@ void Machine::power_cut() {
   powered_ = false;
   drive_->power_cut();
   clock_.reboot(world_.now(), dice_);
-  world_.settle();
+  world_.run_ready();
 }
 
 void Machine::lose_disk() {
@@ -104,7 +104,7 @@ void Machine::lose_disk() {
   drive_->erase();
   clock_.reboot(world_.now(), dice_);
   world_.note(EventKind::fault, this, "disk lost");
-  world_.settle();
+  world_.run_ready();
 }
 
 void Machine::restart() {
@@ -123,7 +123,7 @@ void Machine::resume() {
   paused_ = false;
   world_.note(EventKind::resumed, this);
   process_->resume();
-  world_.settle();
+  world_.run_ready();
 }
 
 void Machine::set_clock_rate(std::int64_t millionths) {

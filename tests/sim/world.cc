@@ -79,7 +79,7 @@ bool World::step() {
   if (stopped_ || event_queue_.empty()) return false;
   now_ = std::max(now_, event_queue_.next_time());
   event_queue_.pop().fire();
-  settle();
+  run_ready();
   return !stopped_;
 }
 
@@ -95,9 +95,9 @@ void World::poll(Process& process) {
   polling_ = nullptr;
 }
 
-void World::settle() {
-  if (polling_ || settling_) return;
-  settling_ = true;
+void World::run_ready() {
+  if (polling_ || running_ready_) return;
+  running_ready_ = true;
   while (!ready_.empty() || !dead_.empty()) {
     // By index, since polling can add more.
     for (std::size_t i = 0; i < ready_.size(); ++i) {
@@ -113,7 +113,7 @@ void World::settle() {
     }
     polling_ = nullptr;
   }
-  settling_ = false;
+  running_ready_ = false;
   fabric_->sweep();
 }
 

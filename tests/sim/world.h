@@ -78,7 +78,7 @@ class World {
   template <class Predicate>
   bool run_until(Predicate predicate, Duration limit = std::chrono::hours(1)) {
     const Duration end = now_ + limit;
-    settle();
+    run_ready();
     while (!predicate()) {
       if (event_queue_.empty() || event_queue_.next_time() > end) {
         if (now_ < end && !stopped_) now_ = end;
@@ -154,7 +154,7 @@ class World {
   void reap(Process& process) { dead_.push_back(&process); }
   // Polls and unwinds processes until nothing is left to do at this time. Does nothing when called from inside a
   // process.
-  void settle();
+  void run_ready();
   void poll(Process& process);
   // Runs code of the process outside its run queue; the consequences are handled afterwards.
   template <class Action>
@@ -175,7 +175,7 @@ class World {
   std::vector<Process*> ready_;
   std::vector<Process*> dead_;
   Process* polling_ = nullptr;
-  bool settling_ = false;
+  bool running_ready_ = false;
   World* const outer_;
   Dice openssl_dice_;
   std::list<WorldEvent> events_;

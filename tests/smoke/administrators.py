@@ -71,7 +71,7 @@ class Administrator:
             self.log["add done"] += 1
 
 
-def settle(cluster, clients, tally):
+def await_recovery(cluster, clients, tally):
     for node in cluster.json("nodes")["nodes"]:
         if node["state"] == "draining":
             cluster.run("undrain", node["id"])
@@ -102,7 +102,7 @@ def main(programs, minutes=10.0, seed=None):
                 over.wait(60 * minutes)
             finally:
                 over.set()
-        settle(cluster, clients, tally)
+        await_recovery(cluster, clients, tally)
     print(", ".join(f"{what}: {count}" for what, count in sorted(log.items())))
     print(f"{tally.counts['operations']} operations of clients, {tally.counts['unanswered']} without a timely answer, "
           f"{len(tally.violations)} violations")

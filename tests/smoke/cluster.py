@@ -11,15 +11,15 @@ import time
 from ports import reserve_ports
 
 # After this many seconds a test gives up. Clusters that work need a small part of it, also on a busy machine.
-PATIENCE = 300
+WAIT_SECONDS = 300
 
 
-def until(what, holds, patience=PATIENCE):
+def until(what, holds, timeout=WAIT_SECONDS):
     """Waits until the condition holds and returns the seconds; fails after a time limit."""
     began = time.monotonic()
     while not holds():
-        if time.monotonic() - began > patience:
-            raise AssertionError(f"{what} (waited for {patience} s)")
+        if time.monotonic() - began > timeout:
+            raise AssertionError(f"{what} (waited for {timeout} s)")
         time.sleep(0.2)
     return time.monotonic() - began
 
@@ -122,4 +122,4 @@ class Cluster:
         until("replicas lag", lambda: [each["lag"] for each in self.json("partitions")["partitions"]] == [0] * total)
 
     def wait_healthy(self, node=None):
-        self.run("wait", "healthy", "--timeout", str(PATIENCE), node=node)
+        self.run("wait", "healthy", "--timeout", str(WAIT_SECONDS), node=node)

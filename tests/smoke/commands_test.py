@@ -17,7 +17,7 @@ import subprocess
 import sys
 import time
 
-from cluster import PATIENCE, Cluster, CommandFailed, until
+from cluster import WAIT_SECONDS, Cluster, CommandFailed, until
 
 
 def expect(what, wanted):
@@ -165,7 +165,7 @@ def resumed(cluster):
     refused = cluster.start("store", "--if-absent", "-", "/long file", stdin=subprocess.PIPE, bufsize=0)
     with contextlib.suppress(BrokenPipeError):
         refused.stdin.write(bytes(200_000))
-    expect(refused.wait(PATIENCE) == 4, f"--if-absent refuses an existing file: {refused.returncode}")
+    expect(refused.wait(WAIT_SECONDS) == 4, f"--if-absent refuses an existing file: {refused.returncode}")
     cluster.run("rm", "/long file")
 
 
@@ -176,7 +176,7 @@ def interrupted(cluster):
     process.stdin.write(bytes(1_000_000))
     process.send_signal(signal.SIGINT)
     expect(b"stopping" in process.stderr.readline(), "Ctrl-C is answered")
-    expect(process.wait(PATIENCE) != 0, "an interrupted command fails")
+    expect(process.wait(WAIT_SECONDS) != 0, "an interrupted command fails")
     fails(cluster, 3, "stat", "/endless")
 
 

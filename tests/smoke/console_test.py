@@ -12,7 +12,7 @@ import re
 import sys
 import urllib.parse
 
-from cluster import PATIENCE, Cluster, until
+from cluster import WAIT_SECONDS, Cluster, until
 
 OWN = {"X-Vortex-Console": "1"}
 PAGE_BYTES_MAX = 150_000
@@ -32,7 +32,7 @@ class Api:
         self.address, self.headers = address, headers or {}
 
     def begin(self, method, name, headers=None, body=None, /, **parameters):
-        connection = http.client.HTTPConnection(self.address, timeout=PATIENCE)
+        connection = http.client.HTTPConnection(self.address, timeout=WAIT_SECONDS)
         target = name if name.startswith("/") else f"/_/api/{name}?{urllib.parse.urlencode(parameters, doseq=True)}"
         connection.request(method, target, body, {**self.headers, **(headers or {})})
         return connection.getresponse()

@@ -15,7 +15,7 @@ import sys
 import threading
 import time
 
-from cluster import PATIENCE, Cluster, CommandFailed, until
+from cluster import WAIT_SECONDS, Cluster, CommandFailed, until
 
 NODES = 5
 CLIENTS = 8
@@ -177,10 +177,10 @@ def leaves(cluster, clients):
     deaths_before = deaths(cluster)
     # Nodes that do not answer at once are left out.
     until("the peak was not reset", lambda: cluster.json("status", "--reset-peaks")["chunks_underreplicated_peak"] == 0)
-    cluster.run("--timeout", str(PATIENCE), "drain", leaving)
+    cluster.run("--timeout", str(WAIT_SECONDS), "drain", leaving)
     took = until("the drained node is not empty", lambda: used(cluster, leaving) == 0 and in_order(cluster))
     always_enough_copies(cluster, 2, deaths_before)
-    cluster.run("--timeout", str(PATIENCE), "evict", leaving)
+    cluster.run("--timeout", str(WAIT_SECONDS), "evict", leaving)
     cluster.run("dev", "kill", "2", "--data", cluster.data)
     clients.complete(AMPLE)
     until("the cluster is not repaired without it", lambda: in_order(cluster))

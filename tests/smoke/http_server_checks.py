@@ -8,7 +8,7 @@ import signal
 import socket
 import time
 
-from cluster import PATIENCE, until
+from cluster import WAIT_SECONDS, until
 from s3_client import S3
 from sample_tree import expect
 
@@ -24,7 +24,7 @@ def password(s3):
 
 def opened(address):
     host, port = address.split(":")
-    return socket.create_connection((host, int(port)), timeout=PATIENCE)
+    return socket.create_connection((host, int(port)), timeout=WAIT_SECONDS)
 
 
 def statuses(address, text):

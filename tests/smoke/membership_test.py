@@ -19,7 +19,7 @@ from ports import reserve_ports
 
 WITHIN = 300.0
 PARTITIONS = 16
-PATIENCE = 15
+WAIT_SECONDS = 15
 TRY_AGAIN = (5, 8)  # unreachable, too few nodes; busy, timed out
 PRECONDITION = 4
 REFUSED = 6
@@ -86,7 +86,7 @@ class Test:
 
     def run_vortex(self, at, *words):
         command = [os.path.join(self.programs, "vortex"), "--connect", at.address(), "--key", self.key, "--json", "--timeout",
-                   str(PATIENCE), *words]
+                   str(WAIT_SECONDS), *words]
         environment = {k: v for k, v in os.environ.items() if not k.startswith("VORTEX_")}
         return subprocess.run(command, capture_output=True, text=True, env=environment, check=False)
 

@@ -13,7 +13,7 @@ import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import PATIENCE, Cluster, until
+from cluster import WAIT_SECONDS, Cluster, until
 from native_client import OK, Fields, NativeClient, sized
 
 NODES = 3
@@ -73,7 +73,7 @@ def main(programs):
         began = time.monotonic()
         busy = [memory_kib(pid) for pid in pids]
         while max(resting := [memory_kib(pid) for pid in pids]) > AT_REST_KIB:
-            if time.monotonic() - began > PATIENCE:
+            if time.monotonic() - began > WAIT_SECONDS:
                 raise SystemExit(f"memory: still {resting} KiB instead of at most {AT_REST_KIB}")
             time.sleep(0.3)
         print(f"{busy} KiB after storing, {resting} KiB {time.monotonic() - began:.0f} s later", flush=True)

@@ -12,7 +12,7 @@ import subprocess
 import sys
 import time
 
-from cluster import PATIENCE, Cluster, until
+from cluster import WAIT_SECONDS, Cluster, until
 from mounts import expect, mount_processes, mounted, read, write
 
 
@@ -74,7 +74,7 @@ def kill_once(cluster, here, there, number, within):
     return took
 
 
-def check(cluster, here, there, kills, within=PATIENCE):
+def check(cluster, here, there, kills, within=WAIT_SECONDS):
     """Returns the longest time until all programs had an error."""
     return max(kill_once(cluster, here, there, number, within) for number in range(kills))
 

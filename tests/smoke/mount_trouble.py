@@ -17,7 +17,7 @@ import threading
 import time
 
 import mount_programs
-from cluster import PATIENCE, Cluster, CommandFailed, until
+from cluster import WAIT_SECONDS, Cluster, CommandFailed, until
 from mounts import expect, fails, kill_mount, mounted, read, write
 
 WORKERS = 4
@@ -153,10 +153,10 @@ def calls_are_ended(cluster, directory):
             holder.stdin.write(b"\n")
             time.sleep(0.5)
             expect(waiting.poll() is None and holder.poll() is None, "programs that wait")
-            unmounted = seconds_of(lambda: (cluster.run("unmount", "--force", directory), waiting.wait(PATIENCE)))
+            unmounted = seconds_of(lambda: (cluster.run("unmount", "--force", directory), waiting.wait(WAIT_SECONDS)))
             expect(waiting.returncode == 1, "a call that fails after a forced unmount")
             holder.send_signal(signal.SIGINT)
-            ended = seconds_of(holder.wait, PATIENCE)
+            ended = seconds_of(holder.wait, WAIT_SECONDS)
         with holding(patient + "/held"):
             pass  # the lock of the killed program was released
     print(f"no node answers: Ctrl-C takes {ended:.2f} s, a forced unmount {unmounted:.2f} s", flush=True)
@@ -174,7 +174,7 @@ def succeeds(call, *arguments):
         try:
             return call(*arguments)
         except (TimeoutError, CommandFailed):
-            if time.monotonic() > began + PATIENCE:
+            if time.monotonic() > began + WAIT_SECONDS:
                 raise
 
 

@@ -10,7 +10,7 @@ import os
 import socket
 import struct
 
-from cluster import PATIENCE, until
+from cluster import WAIT_SECONDS, until
 
 REQUEST, RESPONSE, ERROR, CANCEL, PING, PONG, GOODBYE = range(1, 8)
 # From base/error.h.
@@ -69,7 +69,7 @@ class NativeClient:
 
     def __init__(self, address, key):
         host, port = address.split(":")
-        self.socket = socket.create_connection((host, int(port)), timeout=PATIENCE)
+        self.socket = socket.create_connection((host, int(port)), timeout=WAIT_SECONDS)
         self.stream = self.socket.makefile("rb")
         self.last_request = 0
         text = key.strip().removeprefix("vxkey1").upper()
@@ -128,7 +128,7 @@ class NativeClient:
         """Sends the requests at once, and returns their ids."""
         requests = range(self.last_request + 1, self.last_request + 1 + len(bodies))
         self.last_request += len(bodies)
-        self.socket.sendall(b"".join(self.frame(REQUEST, request, method, body, deadline_ms=PATIENCE * 1000)
+        self.socket.sendall(b"".join(self.frame(REQUEST, request, method, body, deadline_ms=WAIT_SECONDS * 1000)
                                      for request, body in zip(requests, bodies)))
         return requests
 

@@ -12,7 +12,7 @@ import signal
 import subprocess
 import sys
 
-from cluster import PATIENCE, Cluster, until
+from cluster import WAIT_SECONDS, Cluster, until
 
 FILES = 40
 
@@ -120,7 +120,7 @@ def refuse_copy(cluster, programs):
     cluster.wait_healthy()  # it was paused, and must be known to run
     address = cluster.address(10)
     ended = subprocess.run([os.path.join(programs, "vortex-node"), "--data", data, "--listen", address, "--transport", "plain"],
-                           capture_output=True, text=True, timeout=PATIENCE, check=False)
+                           capture_output=True, text=True, timeout=WAIT_SECONDS, check=False)
     must(ended.returncode != 0 and "ready" not in ended.stdout, "a copy of a running node was accepted")
     must(cluster.address(1) in ended.stderr, f"the error does not name the address of the other process: {ended.stderr}")
     cluster.run("store", "-", "/after", node=1, stdin=b"the original still works")

@@ -141,8 +141,8 @@ def diagnostics(cluster):
         expect(len(cluster.json("--key", reader, "nodes", node=3)["nodes"]) == 3, "nodes, with another key")
         until("doctor does not find the reason", lambda: "no leader" in outcome(cluster, "doctor")[1])
         expect("vortex evict" not in outcome(cluster, "doctor")[1], "doctor suggests no eviction, which needs a majority")
-        for patience in ("3", "30", "300"):  # a busy node needs more time for an answer
-            ended, told = outcome(cluster, "--timeout", patience, "cat", "/file")
+        for timeout in ("3", "30", "300"):  # a busy node needs more time for an answer
+            ended, told = outcome(cluster, "--timeout", timeout, "cat", "/file")
             if ended == TOO_FEW_NODES:
                 break
         expect(ended == TOO_FEW_NODES and "majority" in told, f"data requests say what is wrong: {ended}, {told}")

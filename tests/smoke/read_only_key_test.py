@@ -15,7 +15,7 @@ import socket
 import struct
 import sys
 
-from cluster import PATIENCE, Cluster, until
+from cluster import WAIT_SECONDS, Cluster, until
 from http_test import LOCK_INFO, expect
 from native_client import EXPIRED, NOT_FOUND, OK, PERMISSION_DENIED, Fields, NativeClient, sized
 from s3_client import S3
@@ -186,7 +186,7 @@ def ask(address, key, method, path, headers=None, body=None):
     answers = []
 
     def answered():
-        with contextlib.closing(http.client.HTTPConnection(address, timeout=PATIENCE)) as connection:
+        with contextlib.closing(http.client.HTTPConnection(address, timeout=WAIT_SECONDS)) as connection:
             connection.request(method, path, body, {"Authorization": "Bearer " + key, "Depth": "0", **(headers or {})})
             response = connection.getresponse()
             answers.append((response.status, response.read()))
@@ -284,7 +284,7 @@ def send_header(stack, address, key, request, length):
     host, port = address.split(":")
 
     def send():
-        stalled = socket.create_connection((host, int(port)), timeout=PATIENCE)
+        stalled = socket.create_connection((host, int(port)), timeout=WAIT_SECONDS)
         stalled.sendall(f"{request} HTTP/1.1\r\nHost: {host}\r\nAuthorization: Bearer {key}\r\nDepth: 0\r\n"
                         f"Content-Length: {length}\r\nExpect: 100-continue\r\n\r\n".encode())
         return stalled

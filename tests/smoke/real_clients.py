@@ -9,7 +9,7 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from cluster import PATIENCE, until
+from cluster import WAIT_SECONDS, until
 from ports import reserve_ports
 from sample_tree import write
 
@@ -56,7 +56,7 @@ class Client:
         return path
 
     def run(self, *words, **options):
-        ended = subprocess.run([*self.command, *words], env=self.environment, capture_output=True, timeout=PATIENCE, check=False, **options)
+        ended = subprocess.run([*self.command, *words], env=self.environment, capture_output=True, timeout=WAIT_SECONDS, check=False, **options)
         if ended.returncode != 0:
             raise AssertionError(f"{self.program} {' '.join(words)} ended with {ended.returncode}: {(ended.stdout[-1000:] + ended.stderr[-2000:]).decode(errors='replace')}")
         return ended.stdout
@@ -261,7 +261,7 @@ class Registry(Client):
         url = path if path.startswith("http:") else f"http://{self.address}/v2/{path}"
         request = urllib.request.Request(url, body, {"Content-Type": kind, "Accept": self.MANIFEST}, method=method)
         try:
-            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE) as response:
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=WAIT_SECONDS) as response:
                 return response.headers, response.read()
         except urllib.error.HTTPError as error:
             raise AssertionError(f"{method} {url}: {error.code} {error.read()}") from None

@@ -9,7 +9,7 @@ import os
 import sys
 import time
 
-from cluster import PATIENCE, Cluster, CommandFailed, until
+from cluster import WAIT_SECONDS, Cluster, CommandFailed, until
 
 NODES = 7
 SMALL, LARGE = 150, 40
@@ -51,15 +51,15 @@ def read_all(cluster, contents, node):
 
 def drain_and_undrain(cluster, node_id):
     """Other nodes still list the node as draining for a moment afterwards. That must not mislead an eviction."""
-    cluster.run("--timeout", str(PATIENCE), "drain", node_id, node=1)
-    state = cluster.json("--timeout", str(PATIENCE), "undrain", node_id, node=7)["state"]
+    cluster.run("--timeout", str(WAIT_SECONDS), "drain", node_id, node=1)
+    state = cluster.json("--timeout", str(WAIT_SECONDS), "undrain", node_id, node=7)["state"]
     must(state == "active", f"a node is {state} after undrain")
 
 
 def evict_three(cluster, ids):
     drain_and_undrain(cluster, ids[cluster.address(2)])
     begun = time.monotonic()
-    evictions = [cluster.start("--timeout", str(PATIENCE), "evict", ids[cluster.address(node)], node=through)
+    evictions = [cluster.start("--timeout", str(WAIT_SECONDS), "evict", ids[cluster.address(node)], node=through)
                  for node, through in ((2, 1), (4, 3), (6, 5))]
     for eviction in evictions:
         output, errors = eviction.communicate()
@@ -83,7 +83,7 @@ def dead_one_stays(cluster, node_id):
     """A dead node with the only copies of files is not evicted without --force."""
     kill_last(cluster, node_id)
     try:
-        cluster.run("--timeout", str(PATIENCE), "evict", node_id, node=1)
+        cluster.run("--timeout", str(WAIT_SECONDS), "evict", node_id, node=1)
         must(False, "a node with the only copies of files was evicted")
     except CommandFailed as refused:
         must(refused.status == PRECONDITION and "only available copies" in str(refused), str(refused))
@@ -93,7 +93,7 @@ def dead_one_stays(cluster, node_id):
 
 def force_says_what_is_lost(cluster, node_id):
     kill_last(cluster, node_id)
-    told = cluster.run("--timeout", str(PATIENCE), "evict", "--force", node_id, node=3).decode()
+    told = cluster.run("--timeout", str(WAIT_SECONDS), "evict", "--force", node_id, node=3).decode()
     must("is evicted" in told and "only available copies" in told, told)
     print("with --force it is evicted, and the lost data is reported")
 

@@ -17,7 +17,7 @@ import threading
 import time
 
 from cluster import Cluster
-from repair_speed import FILE_BYTES, PATIENCE, in_order, until
+from repair_speed import FILE_BYTES, WAIT_SECONDS, in_order, until
 
 NODES = 5
 STREAMS = 2  # concurrent rounds, so that clients are always active
@@ -80,7 +80,7 @@ def main():
             cluster.run("dev", "kill", str(NODES), "--data", cluster.data)
             until("repair did not start", lambda: cluster.json("repair", "status")["left"] > 0, 0.1)
             repairing = time.monotonic()
-            while (status := cluster.json("repair", "status"))["left"] > 0 and time.monotonic() < repairing + PATIENCE:
+            while (status := cluster.json("repair", "status"))["left"] > 0 and time.monotonic() < repairing + WAIT_SECONDS:
                 reason = status["waits"] or reason
                 time.sleep(0.5)
             repaired = time.monotonic()

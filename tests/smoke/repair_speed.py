@@ -20,13 +20,13 @@ from cluster import Cluster
 
 NODES = 5
 FILE_BYTES = 16 << 20
-PATIENCE = 120
+WAIT_SECONDS = 120
 
 
 def until(what, holds, pause=0.3):
     began = time.monotonic()
     while not holds():
-        if time.monotonic() - began > PATIENCE:
+        if time.monotonic() - began > WAIT_SECONDS:
             sys.exit(f"repair_speed: {what}")
         time.sleep(pause)
 

@@ -203,7 +203,7 @@ class Chaos:
             over.wait(self.dice.uniform(0, 5))
 
 
-def settle(cluster, clients, tally):
+def await_recovery(cluster, clients, tally):
     """After the last fault: all nodes must become healthy, every file readable on every node, and the records consistent."""
     try:
         cluster.run("wait", "healthy", "--timeout", str(HEALTHY_WITHIN))
@@ -238,7 +238,7 @@ def torture(programs, minutes, seed, tally):
             finally:
                 over.set()
         chaos.expect_all_alive()
-        settle(cluster, clients, tally)
+        await_recovery(cluster, clients, tally)
         chaos.expect_all_alive()
 
 

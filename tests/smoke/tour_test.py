@@ -11,7 +11,7 @@ import subprocess
 import sys
 import tempfile
 
-from cluster import PATIENCE
+from cluster import WAIT_SECONDS
 from ports import reserve_ports
 
 README = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "README.md")
@@ -63,7 +63,7 @@ def walk(steps, programs, folder):
         if "dev up" in command:
             command += f" --base-port {reserve_ports()}"
         if command == "vortex wait healthy":
-            command += f" --timeout {PATIENCE}"
+            command += f" --timeout {WAIT_SECONDS}"
         script += f"{command}\necho '{END_OF_COMMAND}' $?\n"
     done = subprocess.run(["bash", "-c", script], env=environment, cwd=folder, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, check=False)

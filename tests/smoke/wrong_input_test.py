@@ -11,7 +11,7 @@ import subprocess
 import sys
 import time
 
-from cluster import PATIENCE, Cluster
+from cluster import WAIT_SECONDS, Cluster
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "formats"))
 from xxh3 import xxh3  # noqa: E402
@@ -139,7 +139,7 @@ def garbage(table, cluster):
     before = os.path.getsize(log)
     begun = time.monotonic()
     for i in range(300):
-        with socket.create_connection((host, int(port)), timeout=PATIENCE) as connection:
+        with socket.create_connection((host, int(port)), timeout=WAIT_SECONDS) as connection:
             try:
                 connection.sendall(wrongs[i % len(wrongs)])
                 connection.shutdown(socket.SHUT_WR)
@@ -189,14 +189,14 @@ def full(table, cluster, programs):
         table.failures.append("files on a full disk cannot be read")
     table.expect(0, *way, "rm", "/kept")
     process.terminate()
-    process.wait(PATIENCE)
+    process.wait(WAIT_SECONDS)
 
 
 def daemon(table, cluster, programs):
     node = os.path.join(programs, "vortex-node")
 
     def start(status, says, *flags, stdin=b""):
-        done = subprocess.run([node, *flags], capture_output=True, input=stdin, timeout=PATIENCE, check=False)
+        done = subprocess.run([node, *flags], capture_output=True, input=stdin, timeout=WAIT_SECONDS, check=False)
         text = done.stderr.decode(errors="replace")
         if done.returncode != status or says not in text:
             table.failures.append(f"vortex-node {' '.join(flags)}: {done.returncode} instead of {status}, "
@@ -223,7 +223,7 @@ def daemon(table, cluster, programs):
     if not process.stdout.readline().startswith(b"ready"):
         table.failures.append("a node that creates a cluster did not become ready")
     process.terminate()
-    if process.wait(PATIENCE) != 0:
+    if process.wait(WAIT_SECONDS) != 0:
         table.failures.append("a node that was stopped has an exit status other than 0")
     table.expect(6, "--key", os.path.join(other, "root.key"), "ls", "/", says="another cluster")
     with open(os.path.join(other, "identity"), "rb") as file:

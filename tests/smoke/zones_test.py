@@ -10,7 +10,7 @@ import os
 import subprocess
 import sys
 
-from cluster import PATIENCE, Cluster, CommandFailed, until
+from cluster import WAIT_SECONDS, Cluster, CommandFailed, until
 
 NODES = 5
 FIRST_ZONE = ("1", "4")
@@ -73,7 +73,7 @@ def wrong_addresses(cluster, programs):
             "--join", os.path.join(cluster.data, "node-1", "join.token"), "--listen"]
     port = cluster.address(NODES + 1).split(":")[1]
     # Like the name of a Debian machine, "127.1" is not a numeric address, and resolves to a loopback address.
-    refused = subprocess.run([*node, f"127.1:{port}"], capture_output=True, text=True, timeout=PATIENCE, check=False)
+    refused = subprocess.run([*node, f"127.1:{port}"], capture_output=True, text=True, timeout=WAIT_SECONDS, check=False)
     expect(refused.returncode != 0 and "resolves to the loopback address" in refused.stderr, refused.stderr)
     with subprocess.Popen([*node, f"127.0.1.1:{port}", "--advertise", f"127.0.0.1:{port}"],
                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as unreachable:

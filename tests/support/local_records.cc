@@ -110,15 +110,15 @@ Commit LocalPartitions::commit_across(std::vector<BatchPart> parts, std::size_t 
     if (commit.done)
       for (std::uint32_t write : part.writes) commit.versions[write] = applied.outcome.version;
   }
-  Command settle;
-  settle.kind = CommandKind::decide;
-  settle.transaction = transaction;
-  settle.commit = commit.done;
-  apply(home, settle);
-  settle.kind = CommandKind::resolve;
-  for (std::size_t i = 1; i < prepared; ++i) apply(partitions_[parts[i].partition], settle);
-  settle.kind = CommandKind::finish;
-  apply(home, settle);
+  Command step;
+  step.kind = CommandKind::decide;
+  step.transaction = transaction;
+  step.commit = commit.done;
+  apply(home, step);
+  step.kind = CommandKind::resolve;
+  for (std::size_t i = 1; i < prepared; ++i) apply(partitions_[parts[i].partition], step);
+  step.kind = CommandKind::finish;
+  apply(home, step);
   return commit;
 }
 

@@ -18,8 +18,8 @@ namespace {
 constexpr std::string_view kPrefix = "user.s3.";
 constexpr std::string_view kUserMetadata = "x-amz-meta-";
 constexpr std::size_t kMetadataMax = 8 * kKiB;
-constexpr std::array<std::string_view, 6> kKeptHeaders = {"cache-control",    "content-disposition", "content-encoding",
-                                                          "content-language", "content-type",        "expires"};
+constexpr std::array<std::string_view, 6> kStoredHeaders = {
+    "cache-control", "content-disposition", "content-encoding", "content-language", "content-type", "expires"};
 
 // What an attribute says about the present content of the file; empty if nothing.
 std::string_view label_in(const node::Inode& file, std::string_view name) {
@@ -57,7 +57,7 @@ std::string_view text_in(const std::vector<node::Xattr>& attributes, std::string
   return found == attributes.end() ? std::string_view() : as_text(found->value);
 }
 
-bool is_kept_header(std::string_view name) { return std::ranges::find(kKeptHeaders, name) != kKeptHeaders.end(); }
+bool is_stored_header(std::string_view name) { return std::ranges::find(kStoredHeaders, name) != kStoredHeaders.end(); }
 
 void set_attribute(std::vector<node::Xattr>& attributes, node::Xattr attribute) {
   auto place = std::ranges::lower_bound(attributes, attribute.name, {}, &node::Xattr::name);
@@ -73,7 +73,7 @@ Result<std::vector<node::Xattr>> metadata_in(const HttpRequest& request) {
   std::size_t bytes = 0;
   for (const HttpField& field : request.headers) {
     const bool user = field.name.starts_with(kUserMetadata);
-    if (!user && !is_kept_header(field.name)) continue;
+    if (!user && !is_stored_header(field.name)) continue;
     const std::string value = field.name == "content-encoding" ? without_chunks(field.value) : field.value;
     if (value.empty() && !user) continue;
     const std::string name = std::string(kPrefix) + field.name;
@@ -143,7 +143,7 @@ void describe(const node::Inode& file, HttpResponse& response) {
     const std::string name = xattr.name.substr(kPrefix.size());
     // Others can set any attribute of the file.
     const bool token = std::ranges::all_of(name, [](char c) { return c > ' ' && c < 127 && c != ':'; });
-    if (!is_kept_header(name) && !(name.starts_with(kUserMetadata) && token)) continue;
+    if (!is_stored_header(name) && !(name.starts_with(kUserMetadata) && token)) continue;
     typed = typed || name == "content-type";
     response.add(name, std::string(as_text(xattr.value)));
   }

@@ -14,7 +14,7 @@
 namespace vnetfs::gateway {
 
 // True for standard headers that are kept with an object, such as "content-type".
-bool is_kept_header(std::string_view name);
+bool is_stored_header(std::string_view name);
 // The attributes for the headers of a request that are kept with an object, sorted by name. `too_large` if there are
 // too many, and `invalid_argument` if its tags are malformed.
 Result<std::vector<node::Xattr>> metadata_in(const HttpRequest& request);

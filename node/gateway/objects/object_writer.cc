@@ -58,8 +58,8 @@ Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Chan
   if (target_) co_return co_await commit_to_target(std::move(change), attributes, std::move(send));
   const node::Precondition wanted = change.only_if;
   for (unsigned tries = 0;; ++tries) {
-    if (find_kept_) {
-      CO_ASSIGN_OR_RETURN(const KeptAttributes kept, co_await find_kept_());
+    if (find_preserved_) {
+      CO_ASSIGN_OR_RETURN(const PreservedAttributes kept, co_await find_preserved_());
       if (wanted.absent && kept.version) co_return Code::exists;
       if (wanted.version && wanted.version != kept.version) co_return Code::precondition_failed;
       change.only_if.version = kept.version;
@@ -68,7 +68,7 @@ Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Chan
     }
     auto stored = co_await send(path, change);
     const bool changed = stored.is(Code::precondition_failed) || stored.is(Code::exists);
-    if (changed && find_kept_ && tries < kKeepTries) continue;
+    if (changed && find_preserved_ && tries < kKeepTries) continue;
     if (!stored.is(Code::not_found)) co_return stored;
     if (wanted.version) co_return Code::precondition_failed;
     // The file was removed.

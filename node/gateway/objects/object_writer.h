@@ -16,7 +16,7 @@ namespace vnetfs::gateway {
 node::StoreOptions object_options(node::ClientParts& client, std::optional<std::uint64_t> size);
 
 // What a file keeps when its content is replaced.
-struct KeptAttributes {
+struct PreservedAttributes {
   std::optional<std::uint64_t> version;  // of the file that has them; nothing if there is none
   std::vector<node::Xattr> xattrs;
 };
@@ -32,8 +32,8 @@ class ObjectWriter final : public node::MetadataClient {
   // outlive the writer.
   void use_target(ObjectTarget& target) { target_ = &target; }
   // `find` is called before the content is committed, and again if the file has changed until then.
-  using FindKept = std::function<Task<Result<KeptAttributes>>()>;
-  void keep_attributes(FindKept find) { find_kept_ = std::move(find); }
+  using FindPreserved = std::function<Task<Result<PreservedAttributes>>()>;
+  void keep_attributes(FindPreserved find) { find_preserved_ = std::move(find); }
 
   Task<Result<node::Inode>> store(std::string path, node::ByteSource& content, node::StoreOptions options);
   // The same with ranges of other files as the content, by reference.
@@ -65,7 +65,7 @@ class ObjectWriter final : public node::MetadataClient {
   KeyPermit permit_;
   const std::function<ContentLabels()> labels_;
   ObjectTarget* target_ = nullptr;
-  FindKept find_kept_;
+  FindPreserved find_preserved_;
 };
 
 }  // namespace vnetfs::gateway

@@ -23,7 +23,7 @@ void override_headers(const HttpRequest& request, HttpResponse& response) {
   for (const HttpField& field : request.query) {
     if (!field.name.starts_with(kResponseParameter)) continue;
     const std::string name = field.name.substr(kResponseParameter.size());
-    if (!is_kept_header(name)) continue;
+    if (!is_stored_header(name)) continue;
     std::erase_if(response.headers, [&name](const HttpField& one) { return lower_case(one.name) == name; });
     response.add(name, field.value);
   }

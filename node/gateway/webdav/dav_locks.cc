@@ -312,8 +312,8 @@ Task<Reply> DavGuard::check_below(std::string directory) {
   co_return Reply();
 }
 
-Task<Result<KeptAttributes>> DavGuard::find_kept(std::string path) {
-  KeptAttributes kept;
+Task<Result<PreservedAttributes>> DavGuard::find_preserved(std::string path) {
+  PreservedAttributes kept;
   CO_ASSIGN_OR_RETURN(RealPath at, co_await locate(std::move(path), true));
   if (!may_change(locks_on(at, DavChange::content, wall_seconds(client_.env))))
     co_return Error(Code::permission_denied, "another client has locked the file");
@@ -325,8 +325,8 @@ Task<Result<KeptAttributes>> DavGuard::find_kept(std::string path) {
   co_return kept;
 }
 
-ObjectWriter::FindKept DavGuard::kept_attributes(std::string path) {
-  return [this, path = std::move(path)] { return find_kept(path); };
+ObjectWriter::FindPreserved DavGuard::preserved_attributes(std::string path) {
+  return [this, path = std::move(path)] { return find_preserved(path); };
 }
 
 Task<Reply> lock_resource(HttpConnection& http, node::ClientParts& client, DavGuard& guard, std::string path) {

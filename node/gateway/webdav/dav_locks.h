@@ -59,7 +59,7 @@ class DavGuard {
   Task<Reply> check_below(std::string directory);
   // For replacing the content of a file: it keeps its locks and properties, and must not be locked by another client
   // until it has its new content. Fails with `permission_denied` if it is.
-  ObjectWriter::FindKept kept_attributes(std::string path);
+  ObjectWriter::FindPreserved preserved_attributes(std::string path);
 
   // The real path of a file that the client may change, and all locks that protect it.
   struct Locked {
@@ -76,7 +76,7 @@ class DavGuard {
   Task<Result<RealPath>> locate(std::string path, bool follow);
   Task<Reply> check_condition(std::string path);
   bool may_change(const std::vector<DavLock>& locks) const;
-  Task<Result<KeptAttributes>> find_kept(std::string path);
+  Task<Result<PreservedAttributes>> find_preserved(std::string path);
 
   node::ClientParts& client_;
   PathFinder paths_;

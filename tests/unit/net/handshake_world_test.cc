@@ -10,7 +10,7 @@ using namespace vnetfs::net::test;
 
 namespace {
 constexpr std::uint16_t kListenPort = 7400;
-constexpr Duration kPatience = seconds(5);
+constexpr Duration kTimeout = seconds(5);
 
 // The cluster and identity of a machine.
 struct Settings {
@@ -37,7 +37,7 @@ struct Node {
 
 Task<void> accept_one(Env& env, Settings settings, std::unique_ptr<Connection> connection, Count* count) {
   Node node(env, settings);
-  auto authenticated = co_await with_timeout(env, kPatience, node.handshaker->as_server(std::move(connection)));
+  auto authenticated = co_await with_timeout(env, kTimeout, node.handshaker->as_server(std::move(connection)));
   if (authenticated.is(Code::timed_out)) ++count->timed_out;
   if (!authenticated.ok()) co_return;
   if (authenticated->peer.cluster != make_cluster(settings.cluster)) ++count->mixed;
@@ -65,7 +65,7 @@ Task<bool> call(Env& env, Settings settings, Address to, std::uint64_t cluster_t
   auto connection = co_await env.network().connect(to);
   if (!connection.ok()) co_return false;
   auto authenticated = co_await with_timeout(
-      env, kPatience, node.handshaker->as_client(std::move(*connection), std::nullopt, Purpose::bulk));
+      env, kTimeout, node.handshaker->as_client(std::move(*connection), std::nullopt, Purpose::bulk));
   if (!authenticated.ok()) {
     ++count->refused;
     EXPECT_EQ(authenticated.is(Code::wrong_cluster), settings.cluster != cluster_there);

@@ -15,7 +15,7 @@ using namespace vnetfs::node;
 
 namespace {
 
-constexpr Duration kPatience = seconds(5);
+constexpr Duration kTimeout = seconds(5);
 
 AccessRule rule(const char* text) { return *parse_access_rule(text); }
 
@@ -101,20 +101,20 @@ TEST_CASE("an access key can be copied as text, and other text is refused") {
 TEST_CASE("a key is valid with its rights until it is revoked") {
   auto body = [](Env&, AccessRegistry& book) -> Task<Status> {
     std::vector<AccessRule> rules = {rule("r:/a"), rule("w:/b")};
-    CO_ASSIGN_OR_RETURN(net::Secret secret, co_await book.create_key(rules, "for the camera", kPatience));
+    CO_ASSIGN_OR_RETURN(net::Secret secret, co_await book.create_key(rules, "for the camera", kTimeout));
     std::string id = AccessKeyText::id_of(secret);
-    CO_ASSIGN_OR_RETURN(net::AccessKey found, co_await book.find_key(id, kPatience));
+    CO_ASSIGN_OR_RETURN(net::AccessKey found, co_await book.find_key(id, kTimeout));
     EXPECT(found.secret == secret);
     const auto* rights = dynamic_cast<const Rights*>(found.rights.get());
     EXPECT((rights != nullptr && rights->rules() == rules));
-    CO_ASSIGN_OR_RETURN(std::vector<AccessKeyInfo> all, co_await book.keys(kPatience));
+    CO_ASSIGN_OR_RETURN(std::vector<AccessKeyInfo> all, co_await book.keys(kTimeout));
     EXPECT((all.size() == 1 && all[0].id == id && all[0].label == "for the camera"));
-    CO_RETURN_IF_ERROR(co_await book.revoke_key(id, kPatience));
-    auto gone = co_await book.find_key(id, kPatience);
+    CO_RETURN_IF_ERROR(co_await book.revoke_key(id, kTimeout));
+    auto gone = co_await book.find_key(id, kTimeout);
     EXPECT(gone.is(Code::not_found));
-    Status again = co_await book.revoke_key(id, kPatience);
+    Status again = co_await book.revoke_key(id, kTimeout);
     EXPECT(again.is(Code::not_found));
-    auto powerless = co_await book.create_key(std::vector<AccessRule>(), "", kPatience);
+    auto powerless = co_await book.create_key(std::vector<AccessRule>(), "", kTimeout);
     EXPECT(powerless.is(Code::invalid_argument));
     co_return Status();
   };
@@ -124,18 +124,18 @@ TEST_CASE("a key is valid with its rights until it is revoked") {
 TEST_CASE("the last key that can administer the cluster cannot be revoked, even if all are revoked at the same time") {
   auto body = [](Env& env, AccessRegistry& book) -> Task<Status> {
     auto revoke = [](AccessRegistry& in, std::string id, int& revoked, int& refused) -> Task<void> {
-      Status done = co_await in.revoke_key(id, kPatience);
+      Status done = co_await in.revoke_key(id, kTimeout);
       revoked += done.ok() ? 1 : 0;
       refused += done.is(Code::precondition_failed) ? 1 : 0;
     };
     std::vector<AccessRule> reads(1, rule("r:/")), administers(1, rule("a:/"));
-    CO_ASSIGN_OR_RETURN(net::Secret reader, co_await book.create_key(reads, "", kPatience));
-    CO_ASSIGN_OR_RETURN(net::Secret first, co_await book.create_key(administers, "", kPatience));
+    CO_ASSIGN_OR_RETURN(net::Secret reader, co_await book.create_key(reads, "", kTimeout));
+    CO_ASSIGN_OR_RETURN(net::Secret first, co_await book.create_key(administers, "", kTimeout));
     std::string last = AccessKeyText::id_of(first);
     for (int round = 0; round < 20; ++round) {
       std::vector<std::string> ids(1, last);
       for (int i = 0; i < 3; ++i) {
-        CO_ASSIGN_OR_RETURN(net::Secret another, co_await book.create_key(administers, "", kPatience));
+        CO_ASSIGN_OR_RETURN(net::Secret another, co_await book.create_key(administers, "", kTimeout));
         ids.push_back(AccessKeyText::id_of(another));
       }
       int revoked = 0, refused = 0;
@@ -144,12 +144,12 @@ TEST_CASE("the last key that can administer the cluster cannot be revoked, even 
       co_await rivals.join();
       EXPECT_EQ(revoked, 3);
       EXPECT_EQ(refused, 1);
-      CO_ASSIGN_OR_RETURN(std::vector<AccessKeyInfo> left, co_await book.keys(kPatience));
+      CO_ASSIGN_OR_RETURN(std::vector<AccessKeyInfo> left, co_await book.keys(kTimeout));
       EXPECT_EQ(left.size(), 2);
       for (const AccessKeyInfo& key : left)
         if (Rights(key.rules).administer()) last = key.id;
     }
-    CO_RETURN_IF_ERROR(co_await book.revoke_key(AccessKeyText::id_of(reader), kPatience));
+    CO_RETURN_IF_ERROR(co_await book.revoke_key(AccessKeyText::id_of(reader), kTimeout));
     co_return Status();
   };
   EXPECT(Cluster().run(body));
@@ -157,22 +157,22 @@ TEST_CASE("the last key that can administer the cluster cannot be revoked, even 
 
 TEST_CASE("a join token admits a limited number of nodes, and later only those again") {
   auto body = [](Env& env, AccessRegistry& book) -> Task<Status> {
-    dht::TokenLimits terms;
-    terms.uses = 2;
+    dht::TokenLimits limits;
+    limits.uses = 2;
     net::Secret secret = net::Secret::random(env.random());
-    CO_ASSIGN_OR_RETURN(JoinTokenInfo token, co_await book.add_token(secret, terms, kPatience));
+    CO_ASSIGN_OR_RETURN(JoinTokenInfo token, co_await book.add_token(secret, limits, kTimeout));
     std::string id = token.id;
     EXPECT_EQ(id, net::JoinToken::id_of(secret));
     for (int number : {1, 1, 2, 1}) {
-      Status redeemed = co_await book.redeem(id, node_number(number), kPatience);
+      Status redeemed = co_await book.redeem(id, node_number(number), kTimeout);
       EXPECT(redeemed.ok());
     }
-    Status refused = co_await book.redeem(id, node_number(3), kPatience);
+    Status refused = co_await book.redeem(id, node_number(3), kTimeout);
     EXPECT(refused.is(Code::expired));
-    auto remembered = co_await book.find_token(id, kPatience);
+    auto remembered = co_await book.find_token(id, kTimeout);
     EXPECT(remembered.ok());
-    CO_RETURN_IF_ERROR(co_await book.revoke_token(id, kPatience));
-    auto gone = co_await book.find_token(id, kPatience);
+    CO_RETURN_IF_ERROR(co_await book.revoke_token(id, kTimeout));
+    auto gone = co_await book.find_token(id, kTimeout);
     EXPECT(gone.is(Code::not_found));
     co_return Status();
   };
@@ -181,17 +181,17 @@ TEST_CASE("a join token admits a limited number of nodes, and later only those a
 
 TEST_CASE("a join token expires, but still admits the nodes that used it before") {
   auto body = [](Env& env, AccessRegistry& book) -> Task<Status> {
-    dht::TokenLimits terms;
-    terms.uses = 5;
-    terms.lifetime = std::chrono::minutes(10);
+    dht::TokenLimits limits;
+    limits.uses = 5;
+    limits.lifetime = std::chrono::minutes(10);
     net::Secret secret = net::Secret::random(env.random());
-    CO_ASSIGN_OR_RETURN(JoinTokenInfo token, co_await book.add_token(secret, terms, kPatience));
+    CO_ASSIGN_OR_RETURN(JoinTokenInfo token, co_await book.add_token(secret, limits, kTimeout));
     std::string id = token.id;
     EXPECT_EQ(id, net::JoinToken::id_of(secret));
-    CO_RETURN_IF_ERROR(co_await book.redeem(id, node_number(1), kPatience));
+    CO_RETURN_IF_ERROR(co_await book.redeem(id, node_number(1), kTimeout));
     CO_RETURN_IF_ERROR(co_await sleep_for(env, std::chrono::minutes(11)));
-    CO_RETURN_IF_ERROR(co_await book.redeem(id, node_number(1), kPatience));
-    Status refused = co_await book.redeem(id, node_number(2), kPatience);
+    CO_RETURN_IF_ERROR(co_await book.redeem(id, node_number(1), kTimeout));
+    Status refused = co_await book.redeem(id, node_number(2), kTimeout);
     EXPECT(refused.is(Code::expired));
     co_return Status();
   };
@@ -201,12 +201,12 @@ TEST_CASE("a join token expires, but still admits the nodes that used it before"
 TEST_CASE("only one of several concurrent attempts gets the last use of a join token") {
   auto body = [](Env& env, AccessRegistry& book) -> Task<Status> {
     auto race = [](AccessRegistry& in, std::string with, NodeId joining, int& let_in) -> Task<void> {
-      Status redeemed = co_await in.redeem(with, joining, kPatience);
+      Status redeemed = co_await in.redeem(with, joining, kTimeout);
       let_in += redeemed.ok() ? 1 : 0;
     };
     for (int round = 0; round < 20; ++round) {
       net::Secret secret = net::Secret::random(env.random());
-      CO_ASSIGN_OR_RETURN(JoinTokenInfo token, co_await book.add_token(secret, dht::TokenLimits(), kPatience));
+      CO_ASSIGN_OR_RETURN(JoinTokenInfo token, co_await book.add_token(secret, dht::TokenLimits(), kTimeout));
       std::string id = token.id;
       int let_in = 0;
       TaskGroup rivals(env.loop());
@@ -229,8 +229,8 @@ TEST_CASE("clients of a revoked key are disconnected within a minute, and no oth
   Cluster cluster;
   EXPECT(cluster.run([](Env& env, AccessRegistry& book) -> Task<Status> {
     std::vector<AccessRule> rules(1, rule("r:/"));
-    CO_ASSIGN_OR_RETURN(net::Secret kept, co_await book.create_key(rules, "kept", kPatience));
-    CO_ASSIGN_OR_RETURN(net::Secret revoked, co_await book.create_key(rules, "revoked", kPatience));
+    CO_ASSIGN_OR_RETURN(net::Secret kept, co_await book.create_key(rules, "kept", kTimeout));
+    CO_ASSIGN_OR_RETURN(net::Secret revoked, co_await book.create_key(rules, "revoked", kTimeout));
     std::set<std::string> here, gone;
     here.insert(AccessKeyText::id_of(kept));
     here.insert(AccessKeyText::id_of(revoked));
@@ -240,7 +240,7 @@ TEST_CASE("clients of a revoked key are disconnected within a minute, and no oth
     watch.start();
     CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(60)));
     EXPECT(gone.empty());
-    CO_RETURN_IF_ERROR(co_await book.revoke_key(AccessKeyText::id_of(revoked), kPatience));
+    CO_RETURN_IF_ERROR(co_await book.revoke_key(AccessKeyText::id_of(revoked), kTimeout));
     CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(60)));
     EXPECT_EQ(gone.size(), 1);
     EXPECT(gone.contains(AccessKeyText::id_of(revoked)));

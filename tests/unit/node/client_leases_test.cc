@@ -8,19 +8,19 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr Duration kPatience = seconds(10);
+constexpr Duration kTimeout = seconds(10);
 
 struct Keeper {
   Keeper(Env& env, const MountedCluster& cluster, const AccessKeyText& key)
       : client(env, cluster.plan, key), node(cluster.world->machine(1).address(cluster.plan.port)) {}
-  Task<Status> start() { return client.session.connect(kPatience); }
+  Task<Status> start() { return client.session.connect(kTimeout); }
   Task<void> stop() { return client.session.stop(); }
 
   Task<Result<net::WatchLeasesResponse>> watch(std::uint64_t number, std::uint64_t confirmed = 0) {
     net::WatchLeasesRequest request;
     request.confirmed = confirmed;
     request.client = number;
-    const net::CallOptions options(kPatience);
+    const net::CallOptions options(kTimeout);
     auto reply = co_await client.session.peers().call<net::WatchLeases>(node, request, options);
     if (!reply.ok()) co_return reply.error();
     co_return std::move(reply->response);
@@ -29,7 +29,7 @@ struct Keeper {
     net::CacheDirectoryRequest request;
     request.client = number;
     request.path = std::move(path);
-    const net::CallOptions options(kPatience);
+    const net::CallOptions options(kTimeout);
     auto reply = co_await client.session.peers().call<net::CacheDirectory>(node, request, options);
     if (!reply.ok()) co_return reply.error();
     co_return std::move(reply->response);
@@ -41,9 +41,9 @@ struct Keeper {
 
 Task<Status> keep_what_is_readable(Env& env, MountedCluster cluster) {
   sim::FullClient root(env, cluster.plan, cluster.key);
-  CO_RETURN_IF_ERROR(co_await root.session.connect(kPatience));
+  CO_RETURN_IF_ERROR(co_await root.session.connect(kTimeout));
   for (const char* path : {"/open/below", "/hidden"}) {
-    auto made = co_await root.names.make_directory(path, true, Attributes(), kPatience);
+    auto made = co_await root.names.make_directory(path, true, Attributes(), kTimeout);
     if (!made.ok()) co_return made.error();
   }
   CO_ASSIGN_OR_RETURN(AccessKeyText directory_key, co_await sim::make_key(root, "r:/open"));
@@ -78,7 +78,7 @@ Task<Status> keep_what_is_readable(Env& env, MountedCluster cluster) {
 
 Task<Status> add_many_clients(Env& env, MountedCluster cluster) {
   sim::FullClient root(env, cluster.plan, cluster.key);
-  CO_RETURN_IF_ERROR(co_await root.session.connect(kPatience));
+  CO_RETURN_IF_ERROR(co_await root.session.connect(kTimeout));
   CO_ASSIGN_OR_RETURN(AccessKeyText greedy_key, co_await sim::make_key(root, "r:/"));
   Keeper greedy(env, cluster, greedy_key), other(env, cluster, cluster.key);
   CO_RETURN_IF_ERROR(co_await greedy.start());
@@ -138,7 +138,7 @@ Task<void> confirm_late(Env& env, Keeper& keeper, const bool& stopping, std::siz
 template <auto misbehave>
 Task<Status> delay_changes(Env& env, MountedCluster cluster) {
   sim::FullClient root(env, cluster.plan, cluster.key);
-  CO_RETURN_IF_ERROR(co_await root.session.connect(kPatience));
+  CO_RETURN_IF_ERROR(co_await root.session.connect(kTimeout));
   CO_ASSIGN_OR_RETURN(AccessKeyText reader_key, co_await sim::make_key(root, "r:/"));
   Keeper reader(env, cluster, reader_key);
   CO_RETURN_IF_ERROR(co_await reader.start());
@@ -149,7 +149,7 @@ Task<Status> delay_changes(Env& env, MountedCluster cluster) {
   for (int i = 0; i < 60; ++i) {
     CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(5)));
     const Instant began = env.now();
-    auto made = co_await root.names.make_directory("/" + std::to_string(i), false, Attributes(), kPatience);
+    auto made = co_await root.names.make_directory("/" + std::to_string(i), false, Attributes(), kTimeout);
     EXPECT(made.ok());
     delayed += env.now() - began > milliseconds(500);
   }

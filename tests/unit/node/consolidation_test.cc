@@ -100,14 +100,14 @@ TEST_CASE("a file with many chunks can be changed any number of times by short r
     REQUIRE(rig.world.run(rig.machine, stop, &member).ok());
   }
   EXPECT(*rig.fetch("/f") == model);
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT(*rig.fetch("/f") == model);
   AuditReport report = rig.audit();
   EXPECT_EQ(report.defects, 0);
   EXPECT_EQ(report.pending_cleanups, 0);
   REQUIRE(rig.unlink("/f").ok());
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT_EQ(rig.audit().chunks, 0);
 }

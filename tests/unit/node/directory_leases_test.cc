@@ -12,7 +12,7 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr Duration kPatience = seconds(30);
+constexpr Duration kTimeout = seconds(30);
 // Until the partitions of a new cluster have their replicas, no content is stored beside an inode.
 constexpr Duration kReplicated = seconds(30);
 
@@ -69,7 +69,7 @@ Task<Status> with_buffering(Env& env, MountedCluster cluster) {
 }
 
 Task<std::string> content_at(FakeKernel& kernel, std::string path) {
-  auto file = co_await kernel.client.files.open(std::move(path), kPatience);
+  auto file = co_await kernel.client.files.open(std::move(path), kTimeout);
   if (!file.ok()) co_return file.error().to_string();
   co_return std::string(as_text(file->content.value_or(ByteVector())));
 }
@@ -99,7 +99,7 @@ Task<Status> buffer_tree(Env& env, BufferingKernel& one, FakeKernel& two) {
   const std::map<std::string, FileStatus> shown = {
       {"/top", of_top}, {"/top/below", of_below}, {"/top/below/file", of_file}};
   for (const auto& [path, status] : shown) {
-    CO_ASSIGN_OR_RETURN(const Inode inode, co_await two.client.names.stat(path, false, kPatience));
+    CO_ASSIGN_OR_RETURN(const Inode inode, co_await two.client.names.stat(path, false, kTimeout));
     const FileStatus stored = status_of(inode);
     EXPECT((stored.number == status.number && stored.uid == status.uid && stored.mode == status.mode));
     EXPECT((stored.modified == status.modified && stored.changed == status.changed));
@@ -124,16 +124,16 @@ Task<Status> meet_buffered_names(Env&, BufferingKernel& one, FakeKernel& two) {
     EXPECT(file->buffered != nullptr);
     const Attributes usual;
     if (name == "a") {
-      auto made = co_await names.make_symlink("x", "/a/file", usual, kPatience);
+      auto made = co_await names.make_symlink("x", "/a/file", usual, kTimeout);
       EXPECT(made.is(Code::exists));
     } else if (name == "b") {
-      Status removed = co_await names.remove("/b", RemoveWhat::directory, kPatience);
+      Status removed = co_await names.remove("/b", RemoveWhat::directory, kTimeout);
       EXPECT(removed.is(Code::not_empty));
     } else if (name == "c") {
-      CO_RETURN_IF_ERROR(co_await names.rename("/c/file", "/c/moved", true, kPatience));
+      CO_RETURN_IF_ERROR(co_await names.rename("/c/file", "/c/moved", true, kTimeout));
     } else {
       const std::string after = name == "d" ? "" : "e";
-      CO_ASSIGN_OR_RETURN(const DetailedListing page, co_await names.list("/" + name, after, 1, kPatience));
+      CO_ASSIGN_OR_RETURN(const DetailedListing page, co_await names.list("/" + name, after, 1, kTimeout));
       EXPECT_EQ(page.entries.size(), 1u);
     }
   }
@@ -152,7 +152,7 @@ Task<Status> lease_many(Env&, BufferingKernel& one, FakeKernel& two) {
   for (std::size_t number = 45; number < 300; ++number)
     CO_RETURN_IF_ERROR(co_await one.make(*directories[number], "below", FileType::directory));
   const std::vector<std::string> paths = {"/45/below", "/46/below", "/299/below"};
-  for (const std::string& path : paths) CO_RETURN_IF_ERROR(co_await two.client.names.stat(path, false, kPatience));
+  for (const std::string& path : paths) CO_RETURN_IF_ERROR(co_await two.client.names.stat(path, false, kTimeout));
   co_return Status();
 }
 
@@ -165,7 +165,7 @@ Task<Status> lease_deep(Env&, BufferingKernel& one, FakeKernel& two) {
     CO_RETURN_IF_ERROR(co_await one.mount.sync(*directory));
     path += "/d";
   }
-  CO_RETURN_IF_ERROR(co_await two.client.names.stat(path, false, kPatience));
+  CO_RETURN_IF_ERROR(co_await two.client.names.stat(path, false, kTimeout));
   co_return Status();
 }
 
@@ -178,7 +178,7 @@ Task<Status> sync_buffered(Env&, BufferingKernel& one, FakeKernel& two) {
   // More than the policy keeps beside the inode.
   CO_ASSIGN_OR_RETURN(MountedInode * large, co_await one.put(*directory, "large", std::string(5000, 'x')));
   EXPECT(!large->buffered);
-  CO_ASSIGN_OR_RETURN(const Inode stored, co_await two.client.names.stat("/new/large", false, kPatience));
+  CO_ASSIGN_OR_RETURN(const Inode stored, co_await two.client.names.stat("/new/large", false, kTimeout));
   EXPECT((stored.size == 5000 && stored.manifest));
   co_return Status();
 }
@@ -189,7 +189,7 @@ Task<Status> snapshot_buffered(Env&, BufferingKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await one.mount.sync(*below));
   CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*below, "file", "text"));
   EXPECT(file->buffered != nullptr);
-  CO_RETURN_IF_ERROR(co_await two.client.names.create_snapshot("/top", "now", kPatience));
+  CO_RETURN_IF_ERROR(co_await two.client.names.create_snapshot("/top", "now", kTimeout));
   const std::string text = co_await content_at(two, "/top/.snapshots/now/below/file");
   EXPECT_EQ(text, "text");
   co_return Status();
@@ -213,7 +213,7 @@ Task<Status> snapshot_slow_mount(Env& env, MountedCluster cluster) {
   sim::World& world = *cluster.world;
   for (std::size_t node = 1; node <= cluster.plan.nodes; ++node)
     world.network().slow(world.machine(world.machines()), world.machine(node), milliseconds(200), 0);
-  CO_RETURN_IF_ERROR(co_await one.kernel.client.names.create_snapshot("/", "now", kPatience));
+  CO_RETURN_IF_ERROR(co_await one.kernel.client.names.create_snapshot("/", "now", kTimeout));
   const std::string text = co_await content_at(one.kernel, path + "/file");
   EXPECT_EQ(text, "text");
   co_return co_await one.kernel.stop();
@@ -221,10 +221,10 @@ Task<Status> snapshot_slow_mount(Env& env, MountedCluster cluster) {
 
 Task<Status> limit_buffered(Env& env, BufferingKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await one.put(one.mount.root(), "before", std::string(2000, 'x')));
-  CO_RETURN_IF_ERROR(co_await set_quota(two.client.files, "/", 1000, std::nullopt, kPatience));
+  CO_RETURN_IF_ERROR(co_await set_quota(two.client.files, "/", 1000, std::nullopt, kTimeout));
   const std::string text = co_await content_at(two, "/before");
   EXPECT_EQ(text.size(), 2000u);
-  CO_RETURN_IF_ERROR(co_await set_quota(two.client.files, "/", 2001, std::nullopt, kPatience));
+  CO_RETURN_IF_ERROR(co_await set_quota(two.client.files, "/", 2001, std::nullopt, kTimeout));
   for (const std::string name : {"at once", "later"}) {
     CO_RETURN_IF_ERROR(co_await one.lease_root("empty " + name));
     auto refused = co_await one.put(one.mount.root(), name, "text");
@@ -244,10 +244,10 @@ Task<Status> store_after_revocation(Env& env, BufferingKernel& one, FakeKernel& 
   end.session = lease.secret;
   end.lease.file = one.mount.root().id;
   end.lease.hold = lease.hold;
-  CO_RETURN_IF_ERROR(co_await two.client.files.call<net::ReturnWriteLease>(end, true, kPatience));
+  CO_RETURN_IF_ERROR(co_await two.client.files.call<net::ReturnWriteLease>(end, true, kTimeout));
   const Attributes usual;
   const ByteVector other = to_vector(as_bytes("other"));
-  CO_RETURN_IF_ERROR(co_await two.client.files.store_small("/taken", other, usual, two.client.names.change(kPatience)));
+  CO_RETURN_IF_ERROR(co_await two.client.files.store_small("/taken", other, usual, two.client.names.change(kTimeout)));
 
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
   std::string text = co_await content_at(two, "/free");
@@ -275,34 +275,34 @@ Task<Status> send_hostile_entries(Env& env, MountedCluster cluster) {
   RemoteNamespace& names = root.client.names;
   std::vector<NewEntry> entries(2);
   entries[0].name = entries[1].name = "a";
-  auto added = co_await send_entries(root, entries, names.change(kPatience));
+  auto added = co_await send_entries(root, entries, names.change(kTimeout));
   EXPECT(added.is(Code::invalid_argument));
   for (const std::string name : {"..", "x/y", ".snapshots"}) {
     entries[1].name = name;
-    added = co_await send_entries(root, entries, names.change(kPatience));
+    added = co_await send_entries(root, entries, names.change(kTimeout));
     EXPECT(added.is(Code::invalid_path));
   }
   entries[1].name = "b";
   entries[1].content.resize(5000);
-  added = co_await send_entries(root, entries, names.change(kPatience));
+  added = co_await send_entries(root, entries, names.change(kTimeout));
   EXPECT(added.is(Code::too_large));
 
   // Equal seeds give different ids, and a request that arrives twice does not bring back what was removed.
   entries[1].content.clear();
-  const Change change = names.change(kPatience);
+  const Change change = names.change(kTimeout);
   CO_ASSIGN_OR_RETURN(const AddedEntries first, co_await send_entries(root, entries, change));
   EXPECT(first.entries[0].id != first.entries[1].id);
-  CO_RETURN_IF_ERROR(co_await names.remove("/a", RemoveWhat::file, kPatience));
+  CO_RETURN_IF_ERROR(co_await names.remove("/a", RemoveWhat::file, kTimeout));
   CO_ASSIGN_OR_RETURN(const AddedEntries second, co_await send_entries(root, entries, change));
   EXPECT((second.entries[0].id.is_zero() && second.entries[1].id == first.entries[1].id));
 
   for (const std::string rule : {"r:/", "w:/"}) {
     CO_ASSIGN_OR_RETURN(cluster.key, co_await sim::make_key(root.client, rule));
     FakeKernel limited(env, cluster);
-    CO_RETURN_IF_ERROR(co_await limited.client.session.connect(kPatience));
+    CO_RETURN_IF_ERROR(co_await limited.client.session.connect(kTimeout));
     auto leased = co_await limited.mount.leases().acquire_directory(kRootDirectory, "/");
     EXPECT(leased.is(Code::permission_denied));
-    added = co_await send_entries(limited, entries, names.change(kPatience));
+    added = co_await send_entries(limited, entries, names.change(kTimeout));
     EXPECT_EQ(added.is(Code::permission_denied), rule == "r:/");
     CO_RETURN_IF_ERROR(co_await limited.stop());
   }
@@ -312,8 +312,8 @@ Task<Status> send_hostile_entries(Env& env, MountedCluster cluster) {
 Task<Status> list_behind_snapshots(Env&, FakeKernel& kernel) {
   CO_RETURN_IF_ERROR(co_await kernel.create("file"));
   for (int number = 0; number < 8; ++number)
-    CO_RETURN_IF_ERROR(co_await kernel.client.names.create_snapshot("/", std::to_string(number), kPatience));
-  CO_ASSIGN_OR_RETURN(const DetailedListing page, co_await kernel.client.names.list("/", "", 1, kPatience));
+    CO_RETURN_IF_ERROR(co_await kernel.client.names.create_snapshot("/", std::to_string(number), kTimeout));
+  CO_ASSIGN_OR_RETURN(const DetailedListing page, co_await kernel.client.names.list("/", "", 1, kTimeout));
   EXPECT_EQ(page.entries.size(), 1u);
   co_return Status();
 }
@@ -323,7 +323,7 @@ Task<Status> wait_for_space(Env& env, BufferingKernel& one, FakeKernel& two) {
   Mount& mount = one.mount;
   CO_ASSIGN_OR_RETURN(MountedInode * limited, co_await one.make(mount.root(), "limited", FileType::directory));
   CO_RETURN_IF_ERROR(co_await one.make(*limited, "filler", FileType::regular));
-  CO_RETURN_IF_ERROR(co_await set_quota(two.client.files, "/limited", 1000, std::nullopt, kPatience));
+  CO_RETURN_IF_ERROR(co_await set_quota(two.client.files, "/limited", 1000, std::nullopt, kTimeout));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(40)));
   // Moving the leased directory itself would recall its lease, and count what was buffered.
   CO_ASSIGN_OR_RETURN(MountedInode * outer, co_await one.make(mount.root(), "outer", FileType::directory));
@@ -331,7 +331,7 @@ Task<Status> wait_for_space(Env& env, BufferingKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await one.put(*moved, "old", std::string(800, 'o')));
   CO_RETURN_IF_ERROR(co_await mount.sync(*moved));
   CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*moved, "new", std::string(800, 'n')));
-  CO_RETURN_IF_ERROR(co_await two.client.names.rename("/outer", "/limited/outer", true, kPatience));
+  CO_RETURN_IF_ERROR(co_await two.client.names.rename("/outer", "/limited/outer", true, kTimeout));
   // The lease stays in use, and the file buffered, until the members have forgotten the former parents.
   const Instant forgotten = env.now() + Ancestry::kParentValid * 3 / 2;
   for (int number = 0; env.now() < forgotten; ++number) {
@@ -339,12 +339,12 @@ Task<Status> wait_for_space(Env& env, BufferingKernel& one, FakeKernel& two) {
     if (!made.ok() && !is_quota_exceeded(made.error())) co_return made.error();
     CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(200)));
   }
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * kPatience));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * kTimeout));
   EXPECT(file->buffered != nullptr);
   const Status refused = co_await mount.sync(*moved);
   EXPECT((!refused.ok() && is_quota_exceeded(refused.error())));
   CO_RETURN_IF_ERROR(co_await mount.remove(*moved, "old", RemoveWhat::file));
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, kPatience));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, kTimeout));
   const std::string text = co_await content_at(two, "/limited/outer/moved/new");
   EXPECT(text == std::string(800, 'n'));
   co_return Status();
@@ -355,22 +355,22 @@ Task<Status> wait_for_memory(Env& env, BufferingKernel& one, FakeKernel& two) {
   RemoteNamespace& names = two.client.names;
   CO_ASSIGN_OR_RETURN(MountedInode * own, co_await one.make(mount.root(), "own", FileType::directory));
   const Attributes usual;
-  CO_RETURN_IF_ERROR(co_await names.make_directory("/other", false, usual, kPatience));
+  CO_RETURN_IF_ERROR(co_await names.make_directory("/other", false, usual, kTimeout));
   CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*own, "new", "closed"));
   int fillers = 0;
   for (const ByteVector filler(500, 'x');; ++fillers) {
     auto stored = co_await two.client.files.store_small("/other/" + std::to_string(fillers), filler, usual,
-                                                        names.change(kPatience));
+                                                        names.change(kTimeout));
     if (stored.is(Code::metadata_full)) break;
     CO_RETURN_IF_ERROR(stored);
   }
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * kPatience));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * kTimeout));
   EXPECT(file->buffered != nullptr);
   const Status refused = co_await mount.sync(*own);
   EXPECT(refused.is(Code::metadata_full));
   while (fillers > 0)
-    CO_RETURN_IF_ERROR(co_await names.remove("/other/" + std::to_string(--fillers), RemoveWhat::file, kPatience));
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, kPatience));
+    CO_RETURN_IF_ERROR(co_await names.remove("/other/" + std::to_string(--fillers), RemoveWhat::file, kTimeout));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, kTimeout));
   const std::string text = co_await content_at(two, "/own/new");
   EXPECT_EQ(text, "closed");
   EXPECT_EQ(mount.entries().losses(), 0u);
@@ -380,9 +380,9 @@ Task<Status> wait_for_memory(Env& env, BufferingKernel& one, FakeKernel& two) {
 Task<Status> repeat_batch_late(Env& env, FakeKernel& kernel) {
   std::vector<NewEntry> entries(1);
   entries[0].name = "removed";
-  Change change = kernel.client.names.change(kPatience);
+  Change change = kernel.client.names.change(kTimeout);
   CO_RETURN_IF_ERROR(co_await send_entries(kernel, entries, change));
-  CO_RETURN_IF_ERROR(co_await kernel.client.names.remove("/removed", RemoveWhat::file, kPatience));
+  CO_RETURN_IF_ERROR(co_await kernel.client.names.remove("/removed", RemoveWhat::file, kTimeout));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, kOperationsKept * 5 / 4));
   change.is_retry = true;
   CO_RETURN_IF_ERROR(co_await send_entries(kernel, entries, change));
@@ -392,21 +392,21 @@ Task<Status> repeat_batch_late(Env& env, FakeKernel& kernel) {
 }
 
 Task<void> take_snapshot(FakeKernel* kernel) {
-  auto taken = co_await kernel->client.names.create_snapshot("/", "now", kPatience);
+  auto taken = co_await kernel->client.names.create_snapshot("/", "now", kTimeout);
   EXPECT(taken.ok());
 }
 
 Task<Status> snapshot_stalled_mount(Env&, FakeKernel& one, FakeKernel& two) {
-  CO_ASSIGN_OR_RETURN(const Inode before, co_await two.client.names.create_snapshot("/", "before", kPatience));
+  CO_ASSIGN_OR_RETURN(const Inode before, co_await two.client.names.create_snapshot("/", "before", kTimeout));
   EXPECT(!is_unconfirmed(before));
   net::LeaseDirectoryRequest lease;
-  CO_ASSIGN_OR_RETURN(lease.session, co_await one.session.session(kPatience));
-  CO_RETURN_IF_ERROR(co_await two.client.names.make_directory("/leased", false, Attributes(), kPatience));
+  CO_ASSIGN_OR_RETURN(lease.session, co_await one.session.session(kTimeout));
+  CO_RETURN_IF_ERROR(co_await two.client.names.make_directory("/leased", false, Attributes(), kTimeout));
   lease.directory = "/leased";
-  CO_RETURN_IF_ERROR(co_await one.client.files.call<net::LeaseDirectory>(lease, true, kPatience));
-  CO_ASSIGN_OR_RETURN(const Inode stalled, co_await two.client.names.create_snapshot("/", "stalled", kPatience));
+  CO_RETURN_IF_ERROR(co_await one.client.files.call<net::LeaseDirectory>(lease, true, kTimeout));
+  CO_ASSIGN_OR_RETURN(const Inode stalled, co_await two.client.names.create_snapshot("/", "stalled", kTimeout));
   EXPECT(is_unconfirmed(stalled));
-  CO_ASSIGN_OR_RETURN(const auto listed, co_await two.client.names.list("/.snapshots", "before", 1, kPatience));
+  CO_ASSIGN_OR_RETURN(const auto listed, co_await two.client.names.list("/.snapshots", "before", 1, kTimeout));
   EXPECT(is_unconfirmed(listed.entries.at(0).inode));
   co_return Status();
 }
@@ -414,9 +414,9 @@ Task<Status> snapshot_stalled_mount(Env&, FakeKernel& one, FakeKernel& two) {
 // The holder does not ask for recalls, as if it could not reach the member that has granted the lease.
 Task<Status> snapshot_silent_mount(Env& env, FakeKernel& one, FakeKernel& two) {
   net::LeaseDirectoryRequest lease;
-  CO_ASSIGN_OR_RETURN(lease.session, co_await one.session.session(kPatience));
+  CO_ASSIGN_OR_RETURN(lease.session, co_await one.session.session(kTimeout));
   lease.directory = "/";
-  CO_RETURN_IF_ERROR(co_await one.client.files.call<net::LeaseDirectory>(lease, true, kPatience));
+  CO_RETURN_IF_ERROR(co_await one.client.files.call<net::LeaseDirectory>(lease, true, kTimeout));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
   TaskGroup snapshot(env.loop());
   snapshot.spawn(take_snapshot(&two));
@@ -426,13 +426,13 @@ Task<Status> snapshot_silent_mount(Env& env, FakeKernel& one, FakeKernel& two) {
   op::AddEntries batch;
   batch.session = lease.session;
   batch.entries.push_back(entry);
-  CO_RETURN_IF_ERROR(co_await one.client.files.apply(FileChange("/", batch, one.client.names.change(kPatience))));
+  CO_RETURN_IF_ERROR(co_await one.client.files.apply(FileChange("/", batch, one.client.names.change(kTimeout))));
   net::ReturnWriteLeaseRequest end;
   end.session = lease.session;
   end.lease.file = one.mount.root().id;
-  CO_RETURN_IF_ERROR(co_await one.client.files.call<net::ReturnWriteLease>(end, true, kPatience));
+  CO_RETURN_IF_ERROR(co_await one.client.files.call<net::ReturnWriteLease>(end, true, kTimeout));
   co_await snapshot.join();
-  CO_RETURN_IF_ERROR(co_await two.client.names.stat("/.snapshots/now/file", false, kPatience));
+  CO_RETURN_IF_ERROR(co_await two.client.names.stat("/.snapshots/now/file", false, kTimeout));
   co_return Status();
 }
 

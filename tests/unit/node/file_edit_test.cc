@@ -142,7 +142,7 @@ TEST_CASE("concurrent writers of different ranges all succeed") {
   {
     Members members(rig, 3);
     REQUIRE(rig.world.run(rig.machine, write_regions, &members, &model, &done).ok());
-    rig.settle();
+    rig.run_background_jobs();
   }
   EXPECT_EQ(done, kClients * kWrites);
   EXPECT(*rig.fetch("/f") == model);
@@ -165,7 +165,7 @@ TEST_CASE("appends of several clients are all kept, each exactly once, even if t
     {
       Members members(rig, 3, trouble);
       REQUIRE(rig.world.run(rig.machine, append_all, &members).ok());
-      rig.settle();
+      rig.run_background_jobs();
     }
     const ByteVector content = *rig.fetch("/log");
     const std::string text(as_text(content));
@@ -298,12 +298,12 @@ TEST_CASE("resizing, punching holes and writing ranges give the same content as 
       REQUIRE(rig.world.run(rig.machine, read_ranges, &rig, &reading).ok());
     }
     EXPECT(*rig.fetch("/f") == model);
-    rig.settle();
+    rig.run_background_jobs();
     rig.collect_garbage();
     EXPECT(*rig.fetch("/f") == model);
     EXPECT_EQ(rig.audit().pending_cleanups, 0);
     REQUIRE(rig.unlink("/f").ok());
-    rig.settle();
+    rig.run_background_jobs();
     rig.collect_garbage();
     EXPECT_EQ(rig.audit().chunks, 0);
   }
@@ -408,7 +408,7 @@ TEST_CASE("small changes cost no chunk, and those that arrive together are commi
   FileRig rig(4, policy);
   ByteVector model = random_bytes(kMiB, 1);
   REQUIRE(rig.store("/f", model).ok());
-  rig.settle();
+  rig.run_background_jobs();
   const std::uint64_t puts = rig.holders.puts, commits = rig.partitions.commits();
   const ByteVector page = random_bytes(4 * kKiB, 2);
   {
@@ -431,7 +431,7 @@ TEST_CASE("small changes cost no chunk, and those that arrive together are commi
   EXPECT(*rig.fetch("/copy") == model);
   EXPECT_EQ(rig.audit().defects, 0);
   for (const char* path : {"/copy", "/d/g", "/h"}) REQUIRE(rig.unlink(path).ok());
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT_EQ(rig.audit().chunks, 0);
 }
@@ -448,9 +448,9 @@ TEST_CASE("after many small overwrites a file still has few extents and takes at
     const ByteVector fresh = random_bytes(kPage, i);
     std::copy(fresh.begin(), fresh.end(), model.begin() + static_cast<std::ptrdiff_t>(offset));
     REQUIRE(rig.write("/f", offset, fresh).ok());
-    if (i % 500 == 0) rig.settle();
+    if (i % 500 == 0) rig.run_background_jobs();
   }
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT(*rig.fetch("/f") == model);
   std::size_t stored = 0;

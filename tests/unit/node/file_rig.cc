@@ -287,13 +287,13 @@ void FileRig::collect_garbage() {
   for (int round = 0; round < 4; ++round) look(std::chrono::hours(48), true);
 }
 
-ReplicationCounts FileRig::look(Duration later, bool settle, PartitionScanOptions terms) {
+ReplicationCounts FileRig::look(Duration later, bool collect, PartitionScanOptions scan_options) {
   needs.clear();
   ReplicationCounts sum;
   const Instant now = machine.env().now();
   for (const auto& [partition, version] : led.held()) ages[partition].record(now, version);
-  terms.now = now + later;
-  auto body = [](Env& env, FileRig* rig, PartitionScanOptions with, bool and_settle,
+  scan_options.now = now + later;
+  auto body = [](Env& env, FileRig* rig, PartitionScanOptions with, bool and_collect,
                  ReplicationCounts* into) -> Task<Status> {
     for (dht::PartitionNumber partition : rig->led.led()) {
       with.history = &rig->ages[partition];
@@ -302,11 +302,11 @@ ReplicationCounts FileRig::look(Duration later, bool settle, PartitionScanOption
                           co_await scan_partition(env, rig->led, partition, rig->placement, with, cursor));
       into->add(found.counts);
       rig->needs.insert(rig->needs.end(), found.needs.begin(), found.needs.end());
-      if (and_settle) CO_RETURN_IF_ERROR(co_await rig->keeper.collect(std::move(found.garbage)));
+      if (and_collect) CO_RETURN_IF_ERROR(co_await rig->keeper.collect(std::move(found.garbage)));
     }
     co_return Status();
   };
-  REQUIRE(world.run(machine, body, this, terms, settle, &sum).ok());
+  REQUIRE(world.run(machine, body, this, scan_options, collect, &sum).ok());
   std::sort(needs.begin(), needs.end());
   return sum;
 }

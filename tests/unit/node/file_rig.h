@@ -153,12 +153,12 @@ struct FileRig {
   Status rename(const std::string& from, const std::string& to);
   // Runs the garbage collector over all records, as if everything had been silent for long.
   void collect_garbage();
-  // One maintenance scan, as if this much time had passed; with `settle` the garbage collector then processes its
+  // One maintenance scan, as if this much time had passed; with `collect` the garbage collector then processes its
   // findings.
-  ReplicationCounts look(Duration later, bool settle) { return look(later, settle, PartitionScanOptions()); }
-  ReplicationCounts look(Duration later, bool settle, PartitionScanOptions terms);
+  ReplicationCounts look(Duration later, bool collect) { return look(later, collect, PartitionScanOptions()); }
+  ReplicationCounts look(Duration later, bool collect, PartitionScanOptions scan_options);
   // Waits for the work that the service does after a commit.
-  void settle() { world.run_for(seconds(5)); }
+  void run_background_jobs() { world.run_for(seconds(5)); }
   AuditReport audit();
   std::set<ChunkId> chunks_of(const std::string& path);
   ChunkRecord record(const ChunkId& chunk);

@@ -47,7 +47,7 @@ TEST_CASE("a small file is copied in chunks when its metadata do not have enough
   REQUIRE(copied.ok());
   EXPECT(!copied->small());
   EXPECT_EQ(as_text(*rig.fetch("/g")), "small");
-  rig.settle();
+  rig.run_background_jobs();
   EXPECT_EQ(rig.audit().defects, 0);
 }
 
@@ -72,7 +72,7 @@ TEST_CASE("files of all sizes are fetched completely and in ranges") {
       REQUIRE(*rig.fetch("/f", offset, length) == expected);
     }
   }
-  rig.settle();
+  rig.run_background_jobs();
   EXPECT_EQ(rig.audit().pending_cleanups, 0);
 }
 
@@ -145,7 +145,7 @@ TEST_CASE("files are joined without sending their chunks again") {
   // Nothing but the small file and the nodes of the new manifest.
   EXPECT(rig.holders.puts - sent < 40);
   for (const SourceRange& range : ranges) REQUIRE(rig.unlink(range.path).ok());
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT(*rig.fetch("/whole") == expected);
   EXPECT_EQ(rig.audit().defects, 0);
@@ -154,7 +154,7 @@ TEST_CASE("files are joined without sending their chunks again") {
   EXPECT(join().is(Code::stale));
   REQUIRE(rig.unlink("/whole").ok());
   REQUIRE(rig.unlink("/part0").ok());
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT_EQ(rig.audit().chunks, 0);
 }
@@ -166,7 +166,7 @@ TEST_CASE("a file above the maximum size is refused and leaves nothing behind") 
   REQUIRE(rig.store("/small", as_bytes("small")).ok());
   EXPECT(rig.write("/small", chunker::kFileSizeMax - 1, as_bytes("!!!!")).is(Code::too_large));
   EXPECT(*rig.fetch("/small") == to_vector(as_bytes(std::string_view("small"))));
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT_EQ(rig.audit().chunks, 0);
 }
@@ -201,7 +201,7 @@ TEST_CASE("an existing chunk is not sent again") {
   EXPECT_EQ(rig.holders.puts, sent);
   EXPECT_EQ(rig.chunks_of("/a"), rig.chunks_of("/b"));
   REQUIRE(rig.unlink("/a").ok());
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT(*rig.fetch("/b") == content);
   EXPECT_EQ(rig.audit().defects, 0);
@@ -213,12 +213,12 @@ TEST_CASE("the space of removed, replaced and failed files is released") {
   std::set<ChunkId> old = rig.chunks_of("/a");
   REQUIRE(rig.store("/a", random_bytes(20'480, 2)).ok());
   std::set<ChunkId> fresh = rig.chunks_of("/a");
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   for (const ChunkId& chunk : old) EXPECT_EQ(rig.holders.copies_of(chunk), 0);
   for (const ChunkId& chunk : fresh) EXPECT_EQ(rig.holders.copies_of(chunk), 3);
   REQUIRE(rig.unlink("/a").ok());
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   for (const ChunkId& chunk : fresh) EXPECT_EQ(rig.holders.copies_of(chunk), 0);
   AuditReport report = rig.audit();
@@ -243,12 +243,12 @@ TEST_CASE("writing into a file changes only the affected part and releases unuse
     EXPECT_LE(written->uploads.size(), kUploadsMax);
   }
   EXPECT(*rig.fetch("/f") == model);
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT(*rig.fetch("/f") == model);
   EXPECT_EQ(rig.audit().pending_cleanups, 0);
   REQUIRE(rig.unlink("/f").ok());
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT_EQ(rig.audit().chunks, 0);
 }
@@ -265,7 +265,7 @@ TEST_CASE("a small file grows into chunks, and a copy transfers no data") {
   REQUIRE(rig.copy("/f", "/g").ok());
   EXPECT_EQ(rig.holders.puts, puts);
   REQUIRE(rig.unlink("/f").ok());
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT_EQ(rig.fetch("/g")->size(), 50'008);
   EXPECT_EQ(rig.audit().defects, 0);

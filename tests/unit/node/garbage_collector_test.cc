@@ -33,7 +33,7 @@ TEST_CASE("the space of a deleted file is released after the grace period, not b
   REQUIRE(rig.store("/f", random_bytes(20'000, 1)).ok());
   REQUIRE(copies(rig) > 0);
   REQUIRE(rig.unlink("/f").ok());
-  rig.settle();
+  rig.run_background_jobs();
   rig.look(std::chrono::minutes(50), true);
   EXPECT_GT(copies(rig), 0);
   rig.look(std::chrono::minutes(70), true);
@@ -85,7 +85,7 @@ TEST_CASE("an absent holder delays no other, and erases its copy when it returns
   ChunkId chunk = *rig.chunks_of("/f").begin();
   NodeId away = rig.record(chunk).holders[0].node;
   REQUIRE(rig.unlink("/f").ok());
-  rig.settle();
+  rig.run_background_jobs();
   rig.placement.other_health[away] = HolderState::unavailable;
   rig.look(std::chrono::hours(2), true);
   EXPECT_EQ(rig.holders.copies_of(chunk), 1);
@@ -107,7 +107,7 @@ TEST_CASE("a holder that is lost for good is not waited for") {
   ChunkId chunk = *rig.chunks_of("/f").begin();
   NodeId gone = rig.record(chunk).holders[0].node;
   REQUIRE(rig.unlink("/f").ok());
-  rig.settle();
+  rig.run_background_jobs();
   rig.placement.other_health[gone] = HolderState::gone;
   rig.look(std::chrono::hours(2), true);
   EXPECT_EQ(rig.audit().chunks, 0);
@@ -141,7 +141,7 @@ TEST_CASE("a jump of the wall clock by years ends no grace period") {
   FileRig rig;
   REQUIRE(rig.store("/f", random_bytes(20'000, 1)).ok());
   REQUIRE(rig.unlink("/f").ok());
-  rig.settle();
+  rig.run_background_jobs();
   auto open = rig.run([&](Env&) { return rig.service.open_upload(rig.root, "/g", 0, seconds(1)); });
   REQUIRE(open.ok());
   const std::size_t before = copies(rig);
@@ -232,7 +232,7 @@ TEST_CASE("an unreferenced chunk can only be used again by storing it again") {
   REQUIRE(rig.store("/a", content).ok());
   const ChunkId chunk = *rig.chunks_of("/a").begin();
   REQUIRE(rig.unlink("/a").ok());
-  rig.settle();
+  rig.run_background_jobs();
   REQUIRE(rig.record(chunk).unreferenced_since != 0);
   auto refer = [](Env&, FileRig* of, ChunkId to) -> Task<Status> {
     CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await of->service.open_upload(of->root, "/b", 0, seconds(1)));
@@ -294,7 +294,7 @@ TEST_CASE("where space is scarce, chunks are erased sooner, but late receipts ar
   const ChunkId chunk = *rig.chunks_of("/f").begin();
   const Holder holder = rig.record(chunk).holders[0];
   REQUIRE(rig.unlink("/f").ok());
-  rig.settle();
+  rig.run_background_jobs();
   FreeSpace free_space(rig.machine.env().clock());
   PartitionScanOptions scan_options;
   scan_options.free_space = &free_space;

@@ -183,7 +183,7 @@ TEST_CASE("a slow change of one file delays changes of no other file") {
     REQUIRE(written.ok());
     EXPECT_EQ(*written, kOthers);
     EXPECT(done);
-    rig.settle();
+    rig.run_background_jobs();
     REQUIRE(rig.world.run(rig.machine, HeldMember::stop, &member).ok());
   }
   rig.collect_garbage();
@@ -195,7 +195,7 @@ TEST_CASE("the chunks of a removed file are released while others take long") {
   FileRig rig;
   for (std::size_t i = 0; i < kSlow; ++i) REQUIRE(rig.store("/l" + std::to_string(i), random_bytes(kLarge, i)).ok());
   REQUIRE(rig.store("/small", random_bytes(kSmall, 99)).ok());
-  rig.settle();
+  rig.run_background_jobs();
   const ChunkId chunk = *rig.chunks_of("/small").begin();
   {
     HeldMember member(rig);
@@ -221,7 +221,7 @@ TEST_CASE("collecting very large files does not delay the collection of others, 
   rig.tree.on_release({});  // nothing is released right after the removal
   for (std::size_t i = 0; i < kSlow; ++i) REQUIRE(rig.store("/l" + std::to_string(i), random_bytes(kLarge, i)).ok());
   REQUIRE(rig.store("/small", random_bytes(kSmall, 99)).ok());
-  rig.settle();
+  rig.run_background_jobs();
   const ChunkId chunk = *rig.chunks_of("/small").begin();
   for (std::size_t i = 0; i < kSlow; ++i) REQUIRE(rig.unlink("/l" + std::to_string(i)).ok());
   REQUIRE(rig.unlink("/small").ok());
@@ -283,7 +283,7 @@ TEST_CASE("a change of a file uses no memory while it waits for others") {
     std::size_t kept = 1;
     REQUIRE(rig.world.run(rig.machine, wait_in_turn, &rig, &member, &kept).ok());
     EXPECT_EQ(kept, 0);
-    rig.settle();
+    rig.run_background_jobs();
     REQUIRE(rig.world.run(rig.machine, HeldMember::stop, &member).ok());
   }
   rig.collect_garbage();

@@ -10,7 +10,7 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr Duration kLatePatience = seconds(30);
+constexpr Duration kLateTimeout = seconds(30);
 
 // A client session and its file. Attempts are numbered from 1, so that a test can deliver a lost one by sending it
 // again.
@@ -23,17 +23,16 @@ struct LateClient {
   }
 
   Task<Status> start() {
-    CO_RETURN_IF_ERROR(co_await client.session.connect(kLatePatience));
-    const Change change = client.names.change(kLatePatience);
+    CO_RETURN_IF_ERROR(co_await client.session.connect(kLateTimeout));
+    const Change change = client.names.change(kLateTimeout);
     const Attributes attributes;
     CO_ASSIGN_OR_RETURN(const Inode inode, co_await client.files.store_small("/f", ByteVector(), attributes, change));
     file = inode.id;
     net::LookUpFileRequest request;
     request.path = "/f";
-    CO_ASSIGN_OR_RETURN(net::LookUpFileResponse found,
-                        co_await client.files.look_up(std::move(request), kLatePatience));
+    CO_ASSIGN_OR_RETURN(net::LookUpFileResponse found, co_await client.files.look_up(std::move(request), kLateTimeout));
     handle = std::move(found.handle);
-    CO_ASSIGN_OR_RETURN(secret, co_await session.session(kLatePatience));
+    CO_ASSIGN_OR_RETURN(secret, co_await session.session(kLateTimeout));
     co_return Status();
   }
   Task<void> stop() {
@@ -47,20 +46,20 @@ struct LateClient {
   Task<Status> deliver(typename Method::Request request, std::uint64_t attempt) {
     request.session = secret;
     request.attempt = attempt;
-    auto answer = co_await client.files.call<Method>(std::move(request), false, kLatePatience);
+    auto answer = co_await client.files.call<Method>(std::move(request), false, kLateTimeout);
     EXPECT(answer.is(Code::precondition_failed));
     co_return Status();
   }
   Task<Result<bool>> is_locked() {
     AdvisoryLock other = lock;
     ++other.owner;
-    CO_ASSIGN_OR_RETURN(auto blocker, co_await session.test_lock(file, handle, other, kLatePatience));
+    CO_ASSIGN_OR_RETURN(auto blocker, co_await session.test_lock(file, handle, other, kLateTimeout));
     co_return blocker.has_value();
   }
   // Whether the file outlasts its name.
   Task<Result<bool>> is_kept() {
-    CO_RETURN_IF_ERROR(co_await client.names.remove("/f", RemoveWhat::file, kLatePatience));
-    auto found = co_await client.names.stat(handle, false, kLatePatience);
+    CO_RETURN_IF_ERROR(co_await client.names.remove("/f", RemoveWhat::file, kLateTimeout));
+    auto found = co_await client.names.stat(handle, false, kLateTimeout);
     if (!found.ok() && !found.is(Code::not_found)) co_return found.error();
     co_return found.ok();
   }
@@ -115,7 +114,7 @@ Task<Status> keep_late(LateClient& late) {
   late.lose_next_attempt();
   const Status lost = co_await late.session.pin_open(late.file, late.handle, seconds(1));
   EXPECT(lost.is(Code::outcome_unknown));
-  CO_RETURN_IF_ERROR(co_await late.session.release_open(late.file, kLatePatience));
+  CO_RETURN_IF_ERROR(co_await late.session.release_open(late.file, kLateTimeout));
   net::PinOpenFileRequest request;
   request.handle = late.handle;
   CO_RETURN_IF_ERROR(co_await late.deliver<net::PinOpenFile>(std::move(request), 1));
@@ -125,10 +124,10 @@ Task<Status> keep_late(LateClient& late) {
 }
 
 Task<Status> release_late(LateClient& late) {
-  CO_RETURN_IF_ERROR(co_await late.session.pin_open(late.file, late.handle, kLatePatience));
+  CO_RETURN_IF_ERROR(co_await late.session.pin_open(late.file, late.handle, kLateTimeout));
   late.lose_next_attempt();
-  CO_RETURN_IF_ERROR(co_await late.session.release_open(late.file, kLatePatience));
-  CO_RETURN_IF_ERROR(co_await late.session.pin_open(late.file, late.handle, kLatePatience));
+  CO_RETURN_IF_ERROR(co_await late.session.release_open(late.file, kLateTimeout));
+  CO_RETURN_IF_ERROR(co_await late.session.pin_open(late.file, late.handle, kLateTimeout));
   net::PinOpenFileRequest request;
   request.file = late.file;
   CO_RETURN_IF_ERROR(co_await late.deliver<net::PinOpenFile>(std::move(request), 2));
@@ -139,7 +138,7 @@ Task<Status> release_late(LateClient& late) {
 
 // Asks the first node first.
 Task<Result<ChangeResult>> make_through_first(sim::FullClient& client, Address first, std::string path) {
-  FileChange change(std::move(path), op::MakeDirectory(), client.names.change(kLatePatience));
+  FileChange change(std::move(path), op::MakeDirectory(), client.names.change(kLateTimeout));
   std::optional<net::Target> member(first);
   co_return co_await client.files.apply(std::move(change), &member);
 }
@@ -149,14 +148,14 @@ Task<Status> refuse_after_lost_attempt(Env& env, MountedCluster cluster) {
   sim::World& world = *cluster.world;
   sim::FullClient client(env, cluster.plan, cluster.key);
   const Address first = sim::session_options(cluster.plan, cluster.key).addresses.front();
-  CO_RETURN_IF_ERROR(co_await client.session.connect(kLatePatience));
+  CO_RETURN_IF_ERROR(co_await client.session.connect(kLateTimeout));
   const Attributes attributes;
-  CO_RETURN_IF_ERROR(co_await client.names.make_symlink("loop", "/loop", attributes, kLatePatience));
+  CO_RETURN_IF_ERROR(co_await client.names.make_symlink("loop", "/loop", attributes, kLateTimeout));
   const std::string path = kRefusal == Code::exists ? "/loop" : "/loop/d";
   auto refused = co_await make_through_first(client, first, path);
   EXPECT(refused.is(kRefusal));
   world.network().partition({&world.machine(world.machines())}, {&world.machine(1)});
-  const Instant deadline = env.now() + kLatePatience;
+  const Instant deadline = env.now() + kLateTimeout;
   refused = co_await make_through_first(client, first, path);
   EXPECT(refused.is(Code::outcome_unknown));
   EXPECT(env.now() < deadline);  // so another node has answered

@@ -64,7 +64,7 @@ struct SessionRig : FileRig {
   }
   // Nothing is left of files, chunks and sessions.
   void expect_empty() {
-    settle();
+    run_background_jobs();
     collect_garbage();
     AuditReport report = audit();
     EXPECT_EQ(report.files, 0);

@@ -77,12 +77,12 @@ TEST_CASE("a snapshot stays readable after everything was changed and removed, a
   REQUIRE(rig.write("/d/medium", 50, as_bytes("more")).ok());
   REQUIRE(rig.write("/d/below/large", 5'000, random_bytes(100'000, 3)).ok());
   REQUIRE(rig.rename("/d/below", "/moved").ok());
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   REQUIRE(rig.unlink("/moved/large").ok());
   REQUIRE(rig.unlink("/d/medium").ok());
   REQUIRE(rig.unlink("/d/small").ok());
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
 
   EXPECT_EQ(rig.list("/d/.snapshots"), "one");
@@ -98,12 +98,12 @@ TEST_CASE("a snapshot stays readable after everything was changed and removed, a
   REQUIRE(rig.copy("/d/.snapshots/one/below/large", "/restored").ok());
   EXPECT_EQ(rig.copies(), copies);
   EXPECT_EQ(*rig.drop("/d/.snapshots/one"), true);
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT(*rig.fetch("/restored") == large);
   EXPECT(rig.fetch("/d/.snapshots/one/small").is(Code::not_found));
   REQUIRE(rig.unlink("/restored").ok());
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT_EQ(rig.copies(), 0);
   EXPECT_EQ(rig.audit().chunks, 0);
@@ -315,12 +315,12 @@ TEST_CASE("a chunk keeps the number of copies that a snapshot needs") {
   const ChunkId chunk = *rig.chunks_of("/two").begin();
   REQUIRE(rig.take("/.snapshots/s").ok());
   REQUIRE(rig.unlink("/three").ok());
-  rig.settle();
+  rig.run_background_jobs();
   auto lower = [&] { return rig.run([&](Env&) { return rig.chunk_records.lower_replicas(chunk, seconds(1)); }); };
   REQUIRE(lower().ok());
   EXPECT_EQ(rig.record(chunk).replicas, 3);
   REQUIRE(rig.drop("/.snapshots/s").ok());
-  rig.settle();
+  rig.run_background_jobs();
   REQUIRE(lower().ok());
   EXPECT_EQ(rig.record(chunk).replicas, 2);
 }

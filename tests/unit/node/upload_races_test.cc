@@ -102,9 +102,9 @@ TEST_CASE("garbage collection at any moment between upload and commit: either it
       REQUIRE(record.ok());
       REQUIRE(record->has_value());
       const dht::Version seen = (*record)->version - (steps % 2 == 0 ? 1 : 0);
-      auto settle =
+      auto resolved =
           rig.run([&](Env&) { return rig.chunk_records.resolve_upload(name, seen, false, rig.reader, seconds(1)); });
-      REQUIRE(settle.ok());
+      REQUIRE(resolved.ok());
     }
     auto committed = commit(rig, begun);
     EXPECT_EQ(committed.ok(), steps % 2 == 0);
@@ -276,7 +276,7 @@ TEST_CASE("a delayed erasure does not affect a newer copy of the same bytes") {
   REQUIRE(rig.store("/f", content).ok());
   ChunkId chunk = *rig.chunks_of("/f").begin();
   REQUIRE(rig.unlink("/f").ok());
-  rig.settle();
+  rig.run_background_jobs();
   std::vector<std::pair<NodeId, CopyNumber>> late;
   // The erasures are recorded and sent, but delayed by the network.
   FileTime condemned = rig.record(chunk).unreferenced_since;
@@ -327,9 +327,9 @@ TEST_CASE("two stores of the same bytes and one removal leave the other file com
   REQUIRE(rig.store("/a", content).ok());
   REQUIRE(rig.run([&](Env&) { return send_all(&rig, &second, content); }).ok());
   REQUIRE(rig.unlink("/a").ok());
-  rig.settle();
+  rig.run_background_jobs();
   REQUIRE(commit(rig, second).ok());
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT(*rig.fetch("/f") == content);
   EXPECT_EQ(rig.audit().pending_cleanups, 0);
@@ -417,7 +417,7 @@ TEST_CASE("no client can add wrong copies to a chunk that others use") {
   const ByteVector content = random_bytes(4096, 1);
   const chunker::StoredChunk chunk = chunker::pack(chunker::ChunkBuffer::copy_of(content), chunker::PackOptions());
   REQUIRE(rig.store("/f", content).ok());
-  rig.settle();
+  rig.run_background_jobs();
   std::vector<NodeId> holders;
   for (const Holder& holder : rig.record(chunk.id).holders) holders.push_back(holder.node);
   REQUIRE_EQ(holders.size(), 3);

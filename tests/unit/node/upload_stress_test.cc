@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::size_t kClients = 4, kOperations = 14, kNames = 3, kContents = 4, kHolders = 4;
 // Everything seems inactive for this time; less than the time after which all nodes are assumed to know a change.
-constexpr Duration kImpatience = std::chrono::hours(20);
+constexpr Duration kShortTimeout = std::chrono::hours(20);
 
 std::uint64_t stress_seeds() {
   const char* wanted = std::getenv("VORTEX_STRESS_SEEDS");
@@ -144,7 +144,7 @@ Task<void> clean(UploadStress* stress) {
   FileRig& rig = stress->rig;
   while (stress->busy > 0) {
     co_await pause(stress->env, 30);
-    const Duration later = stress->env.random().chance(0.5) ? kImpatience : Duration(0);
+    const Duration later = stress->env.random().chance(0.5) ? kShortTimeout : Duration(0);
     for (const auto& [partition, version] : rig.led.held()) rig.ages[partition].record(stress->env.now(), version);
     for (dht::PartitionNumber partition : rig.led.led()) {
       PartitionScanOptions terms;
@@ -171,7 +171,7 @@ Task<Status> rage(Env& env, UploadStress* stress) {
 void look_at_what_is_left(UploadStress& stress) {
   FileRig& rig = stress.rig;
   for (std::size_t number = 1; number <= kHolders; ++number) rig.holders.node(number).delay = Duration(0);
-  rig.settle();
+  rig.run_background_jobs();
   rig.collect_garbage();
   for (const Drop& drop : stress.late)
     REQUIRE(rig.run([&](Env&) { return rig.holders.erase(drop.node, drop.chunk, drop.up_to); }).ok());

@@ -58,7 +58,7 @@ struct LoggedRig : FileRig {
     EXPECT_EQ(audit().defects, 0);
     EXPECT_EQ(audit().chunks, chunks_of("/f").size());
     REQUIRE(unlink("/f").ok());
-    settle();
+    run_background_jobs();
     collect_garbage();
     EXPECT_EQ(audit().chunks, 0);
   }
