@@ -57,6 +57,7 @@ class Managers {
   void damaged(const wal::values::Damage& damage);
 
   MaintenanceScanner& scanner() { return scanner_; }
+  Inventory& inventory() { return inventory_; }
   const FreeSpace& free_space() const { return free_space_; }
   Placement& placement() { return placement_; }
   RepairPort& copies() { return repair_client_; }

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "base/join_or_cancel.h"
+#include "base/log.h"
 #include "node/model/access/private_uploads.h"
 #include "node/model/protocol/client_lease_messages.h"
 #include "node/model/schema/session.h"
