@@ -33,7 +33,9 @@ bool from_hex(std::string_view text, MutableBytes out) {
   if (text.size() != out.size() * 2) return false;
   for (std::size_t i = 0; i < out.size(); ++i) {
     const char* digits = text.data() + 2 * i;
-    if (std::from_chars(digits, digits + 2, out[i], 16).ptr != digits + 2) return false;
+    std::uint8_t byte = 0;
+    if (std::from_chars(digits, digits + 2, byte, 16).ptr != digits + 2) return false;
+    out[i] = byte;
   }
   return true;
 }
