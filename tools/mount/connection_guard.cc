@@ -4,8 +4,12 @@
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#ifndef FSOPEN_CLOEXEC
+#include <linux/mount.h>
+#endif
 
 #include <cerrno>
 #include <csignal>
@@ -27,11 +31,12 @@ int open_abort_file(const std::string& mountpoint) {
   const std::string name = std::to_string(root.stx_dev_minor) + "/abort";
   int file = ::open(("/sys/fs/fuse/connections/" + name).c_str(), O_WRONLY | O_CLOEXEC);
   if (file >= 0) return file;
-  // Containers lack the control files. Root can mount them without a mount point.
-  const int context = ::fsopen("fusectl", FSOPEN_CLOEXEC);
+  // Containers lack the control files. Root can mount them without a mount point. glibc has functions for that only
+  // since 2.36.
+  const auto context = static_cast<int>(::syscall(SYS_fsopen, "fusectl", FSOPEN_CLOEXEC));
   if (context < 0) return -1;
-  const bool created = ::fsconfig(context, FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) == 0;
-  const int directory = created ? ::fsmount(context, FSMOUNT_CLOEXEC, 0) : -1;
+  const bool created = ::syscall(SYS_fsconfig, context, FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) == 0;
+  const int directory = created ? static_cast<int>(::syscall(SYS_fsmount, context, FSMOUNT_CLOEXEC, 0)) : -1;
   ::close(context);
   if (directory < 0) return -1;
   file = ::openat(directory, name.c_str(), O_WRONLY | O_CLOEXEC);
