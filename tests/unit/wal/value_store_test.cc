@@ -468,6 +468,7 @@ TEST_CASE("a scrub goes on behind a segment that cannot be opened, and then fail
   REQUIRE(rig.open().ok());
   for (std::uint64_t n = 0; n < 400; ++n) REQUIRE(rig.put(id_of(n), bytes_of(1500, n)).ok());
   REQUIRE(rig.sync().ok());
+  REQUIRE(rig.reopen().ok());
   rig.machine.drive().fail({.op = sim::DiskOp::open, .path = "segment-"});
   std::size_t verified = 0;
   ScrubOptions options;
