@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <set>
 
 #include "dht/partition/key_space.h"
 #include "dht/records_client/epoch_coordinator.h"
@@ -23,14 +22,6 @@ namespace vnetfs::sim {
 
 namespace disaster {
 namespace {
-
-constexpr std::size_t kNodes = 5, kDirectories = 5, kReplicas = 3, kSnapshotFiles = 6;
-constexpr std::uint32_t kPartitions = 8;
-// More than can fail, so that no chunk is lost.
-constexpr std::uint8_t kChunkCopies = 4;
-constexpr Duration kRequest = seconds(10), kStep = seconds(90), kPause = milliseconds(400);
-
-enum class Fate { destroyed, restarted, suspended };
 
 using Body = Task<Status> (*)(FullClient&, State&);
 

@@ -10,6 +10,14 @@
 
 namespace vnetfs::sim::disaster {
 
+inline constexpr std::size_t kNodes = 5, kDirectories = 5, kReplicas = 3, kSnapshotFiles = 6;
+inline constexpr std::uint32_t kPartitions = 8;
+// More than can fail, so that no chunk is lost.
+inline constexpr std::uint8_t kChunkCopies = 4;
+inline constexpr Duration kRequest = seconds(10), kStep = seconds(90), kPause = milliseconds(400);
+
+enum class Fate { destroyed, restarted, suspended };
+
 struct StoredFile {
   std::string content;
   std::set<std::uint32_t> partitions;  // of its directories
