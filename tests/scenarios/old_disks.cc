@@ -100,8 +100,9 @@ Task<void> count_partitions(Env& env, ClusterPlan plan, node::AccessKeyText key,
   FullClient end(env, plan, key);
   Status connected = co_await end.session.connect(kTimeout);
   if (connected.ok()) {
-    auto reports = co_await end.session.report(net::status::kPartitions, kTimeout);
-    if (reports.ok())
+    // The metric and the leaders learn of a damaged replica up to a second later than its node.
+    auto reports = co_await end.session.report(net::status::kPartitions | net::status::kOldDisks, kTimeout);
+    if (reports.ok() && reports->damaged.empty() && reports->waiting.empty())
       for (const net::PartitionReport& report : reports->partitions)
         if (std::ranges::count_if(report.members, &net::PartitionReplica::voter) >= 3) ++count->complete;
   }
