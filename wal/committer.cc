@@ -225,6 +225,12 @@ Status Committer::submit(const Request& request, Completion& completion) {
   return Status();
 }
 
+bool Committer::withdraw(Completion& completion) {
+  if (completion.list_ != &queue_) return false;
+  completion.unlink();
+  return true;
+}
+
 void Committer::admit() {
   for (CompletionList* queue : {&control_queue_, &reserve_queue_, &queue_})
     while (!queue->empty()) {

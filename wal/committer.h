@@ -98,6 +98,7 @@ class Committer {
   // has no space the batch waits, and the caller must keep the records unchanged until then. If an error is returned,
   // nothing was queued and the completion is not notified.
   Status submit(const Request& request, Completion& completion);
+  bool withdraw(Completion& completion);
   // The same for coroutines.
   Task<Result<BatchPosition>> append(Request request);
   // True while batches wait for space.

@@ -67,6 +67,8 @@ class Log {
   Status submit(std::span<const Record> batch, Completion& completion) {
     return committer_.submit(Request{.batch = batch}, completion);
   }
+  // Takes back a batch of submit() if it still waits for space. Then the completion is not notified.
+  bool withdraw(Completion& completion) { return committer_.withdraw(completion); }
   // For a batch that its owner must write before it can truncate, such as a snapshot. It may use half of the space that
   // is reserved for truncation, and overtakes batches that wait for space, even those of the same owner.
   Status submit_from_reserve(std::span<const Record> batch, Completion& completion) {

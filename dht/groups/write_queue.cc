@@ -130,12 +130,38 @@ void WriteQueue::finish() {
 }
 
 // A base record must not overtake a truncation, or the truncated entries would return.
-void WriteQueue::submit(Instant now) {
-  bool stuck = now < no_space_until_, cut_ahead = false;
+bool WriteQueue::base_waits_for_cut() const {
+  bool cut_ahead = false;
   for (const auto& write : writes_) {
-    if (write->state != Write::State::durable) cut_ahead = cut_ahead || write->cut != 0;
+    if (write->state == Write::State::durable) continue;
+    if (cut_ahead && write->frees_space) return true;
+    cut_ahead = cut_ahead || write->cut != 0;
+  }
+  return false;
+}
+
+// The writes up to that truncation use the reserve too, or they might wait for space that only the base record frees.
+// They go one at a time, since the log keeps no order between its queues.
+void WriteQueue::submit_first(Instant now) {
+  if (now < no_space_until_) return;
+  wal::Log& log = *context_.log;
+  for (const auto& write : writes_)
+    if (log.withdraw(*write)) write->state = Write::State::waiting;
+  Write& first =
+      **std::ranges::find_if(writes_, [](const auto& write) { return write->state != Write::State::durable; });
+  // On a full disk the reserve cannot grow, and the base records of other groups need it.
+  const bool from_reserve = !log.out_of_segments() || first.batch.bytes() <= wal::kBlock;
+  if (first.state != Write::State::waiting || first.submit(log, from_reserve).ok()) return;
+  no_space_until_ = now + kNoSpaceRetry;
+  disk_.wrote(false);
+}
+
+void WriteQueue::submit(Instant now) {
+  if (base_waits_for_cut()) return submit_first(now);
+  bool stuck = now < no_space_until_;
+  for (const auto& write : writes_) {
     if (write->state != Write::State::waiting) continue;
-    const bool overtakes = write->frees_space && !cut_ahead && now >= no_reserve_until_;
+    const bool overtakes = write->frees_space && now >= no_reserve_until_;
     if (stuck && !overtakes) continue;
     if (write->submit(*context_.log, overtakes).ok()) continue;
     if (overtakes) no_reserve_until_ = now + kNoSpaceRetry;

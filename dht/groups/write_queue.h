@@ -46,6 +46,8 @@ class WriteQueue {
  private:
   class Write;
   void enqueue(std::unique_ptr<Write> write);
+  bool base_waits_for_cut() const;
+  void submit_first(Instant now);
 
   GroupContext& context_;
   Group& group_;

@@ -208,7 +208,7 @@ void records_on(Run& run, bool moving, bool leases = false, bool epochs = false)
   workload.calm = false;
   // With leases, writes wait after each change of leader.
   run.expect(workload.done > before + std::uint64_t(leases ? 3 : 10), FailureKind::liveness,
-             "no progress after the faults have ended");
+             "no progress after the faults have ended" + describe_replicas(world, shared));
 
   // A client that has died while it kept an epoch delays the next one by 40 s.
   if (epochs) world.run_until([&workload] { return workload.epochs > 3; }, seconds(60));
