@@ -314,7 +314,7 @@ def by_fstab(cluster, programs, directory):
     source = os.path.join(os.path.dirname(__file__), "../../tools/mount/mount.vortex")
     helper = shutil.copy(source, installed + "/sbin")
     config = cluster.environment["VORTEX_CONFIG"]
-    more = ",noexec,dev" if os.geteuid() == 0 else ""
+    more = ",noexec,dev,nosymfollow" if os.geteuid() == 0 else ""
     subprocess.run([helper, "none", directory, "-o", f"ro,noatime,sync=close,_netdev,path=/names,config={config}{more}"], check=True)
     expect("c" in os.listdir(directory), "a mounted directory of the cluster")
     fails(errno.EROFS, os.mkdir, directory + "/new")
@@ -323,6 +323,9 @@ def by_fstab(cluster, programs, directory):
     if os.geteuid() == 0:
         flags = os.statvfs(directory).f_flag & (os.ST_NOEXEC | os.ST_NODEV | os.ST_NOSUID)
         expect(flags == os.ST_NOEXEC | os.ST_NOSUID, f"the options noexec and dev: {flags}")
+        cluster.run("ln", "-s", "c", "/names/planted")
+        fails(errno.ELOOP, os.stat, directory + "/planted")
+        cluster.run("rm", "/names/planted")
         subprocess.run([helper, "none", directory, "-o", f"rw,nosuid,remount,config={config}"], check=True)
         os.mkdir(directory + "/new")
         subprocess.run([helper, "none", directory, "-o", "remount,ro,user_id=0"], check=True)
