@@ -29,11 +29,18 @@ bool has_node(const std::vector<Receipt>& receipts, const NodeId& node) {
 // One attempt to stage a chunk on several owners at once, with substitutes for those that fail or are slow.
 struct ChunkSender::Race {
   explicit Race(Loop& loop) : changed(loop) {}
+  void expire() {
+    ++timeouts;
+    changed.notify_all();
+  }
+
   PendingChunk* pending = nullptr;
+  unsigned timeouts = 0;
   std::size_t running = 0;  // requests in flight
   std::size_t late = 0;     // those of them that have exceeded `slow_after`
   unsigned wave = 0;        // 1: substitutes for late nodes have been started
   bool repeated = false;    // earlier attempts have taken longer than `slow_after`
+  Instant retry_until;
   std::vector<NodeId> busy;
   Error last{Code::too_few_nodes};
   Event changed;
@@ -56,6 +63,10 @@ Task<Result<Receipt>> ChunkSender::send_one(NodeId node, ChunkId chunk, std::uin
 
 Task<void> ChunkSender::send_to(Race& race, NodeId node) {
   const unsigned wave = race.wave;
+  if (std::erase(race.busy, node) > 0) {
+    const Status paused = co_await sleep_for(env_, kAskOwnersAgain);
+    if (!paused.ok()) co_return;
+  }
   auto receipt = co_await send_one(node, race.pending->chunk, race.pending->form, race.pending->stored);
   decrease(race.running);
   if (wave < race.wave) decrease(race.late);
@@ -79,6 +90,7 @@ Task<Status> ChunkSender::stage(PendingChunk& pending) {
   while (true) {
     Race race(env_.loop());
     race.pending = &pending;
+    race.retry_until = retry_until;
     race.repeated = env_.now() > begun + options_.slow_after;
     CO_RETURN_IF_ERROR(co_await ask_owners(race));
     if (pending.copies() >= options_.copies_min) {
@@ -130,11 +142,7 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
   launch(wanted - std::min(wanted, pending.staged.size()));
   // The timer expires twice: then substitutes are started for slow nodes, and finally the minimum of copies is
   // accepted.
-  unsigned timeouts = 0;
-  auto expire = [&race, &timeouts] {
-    ++timeouts;
-    race.changed.notify_all();
-  };
+  auto expire = [&race] { race.expire(); };
   TimerId timer = env_.clock().call_at(env_.now() + options_.slow_after, UniqueFunction<void()>(expire));
   bool cancelled = false;
   while (!cancelled) {
@@ -148,7 +156,7 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
       if (missing == 0 && elsewhere(owners[next])) missing = 1;
     }
     std::size_t before = next;
-    if (timeouts > 0 && race.wave == 0) {
+    if (race.timeouts > 0 && race.wave == 0) {
       race.wave = 1;
       race.late = race.running;
       timer = env_.clock().call_at(env_.now() + options_.slow_after, UniqueFunction<void()>(expire));
@@ -158,7 +166,12 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
     if (on_time < missing) launch(missing - on_time);
     if (next != before) ++stats_.substituted;
     if (next != before && only_zone(pending)) continue;  // the substitute may have failed at once
-    if (race.running == 0 || (timeouts > 1 && enough())) break;
+    if (race.running == 0 || (race.timeouts > 1 && enough())) break;
+    // The requests that still run may wait for a dead node, and leave no time for another attempt.
+    if (next == owners.size() && !enough() && !race.busy.empty() && env_.now() < race.retry_until) {
+      ++race.running;
+      group.spawn(send_to(race, race.busy.front()));
+    }
     cancelled = !co_await race.changed.wait();
   }
   env_.clock().cancel(timer);

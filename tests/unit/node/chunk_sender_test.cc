@@ -21,7 +21,8 @@ class TwoZones final : public ChunkHolders {
   std::optional<std::string> zone(const NodeId& node) override { return node.bytes[0] % 2 == 1 ? "near" : "far"; }
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t, Buffer, Duration) override {
     const bool far = zone(node) == "far";
-    const Duration takes = far ? delay : Duration(milliseconds(5));
+    Duration takes = far ? delay : Duration(milliseconds(5));
+    if (node.bytes[0] > responding) takes = seconds(60);
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, takes));
     if (far && refusals-- > 0) co_return refusal;
     co_return Receipt{.node = node, .chunk = chunk};
@@ -38,6 +39,7 @@ class TwoZones final : public ChunkHolders {
   }
   Task<Result<HeldBytes>> get_to_copy(NodeId, ChunkId, Duration) override { co_return Code::unsupported; }
 
+  int responding = 7;
   // Of the zone "far".
   Duration delay = milliseconds(1);
   Code refusal = Code::busy;
@@ -71,6 +73,10 @@ TEST_CASE("a chunk is stored in a second zone if a node there can take it") {
     holders.refusals = 2;
   }
   SUBCASE("all are busy at first") { holders.refusals = 10; }
+  SUBCASE("the owner is busy at first, and no substitute responds") {
+    holders.refusals = 5;
+    holders.responding = 2;
+  }
   SUBCASE("all are slow") { holders.delay = seconds(3); }
   SUBCASE("the owner restarts before it syncs") { holders.restarts = 1; }
   EXPECT_EQ(zones_after_store(rig, holders), 2);
