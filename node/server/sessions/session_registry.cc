@@ -1,8 +1,15 @@
 #include "node/server/sessions/session_registry.h"
 
+#include "node/model/access/access_registry.h"
 #include "node/model/schema/batch_plan.h"
 
 namespace vnetfs::node {
+
+Task<Status> SessionRegistry::check_keys_readable(Duration timeout) {
+  dht::Key any = key_of(AccessRegistry::keys_partition_key(), RecordKind::session);
+  CO_RETURN_IF_ERROR(co_await records_.get(std::move(any), timeout));
+  co_return Status();
+}
 
 Task<Status> SessionRegistry::renew(Id session, SessionRecord record, Duration timeout) {
   if (record.renewals > 0) co_return co_await write(session, std::move(record), timeout);

@@ -10,7 +10,7 @@ namespace vnetfs::node {
 
 namespace {
 constexpr Duration kSessionCheckPeriod = milliseconds(500);
-constexpr Duration kEndTimeout = seconds(5);
+constexpr Duration kEndTimeout = seconds(5), kKeysTimeout = seconds(1);
 // Followers count, too, so that the time does not begin again with a new leader. But clients may not have reached the
 // old one, and get some time to renew their sessions.
 constexpr Duration kFollowerSilentMax = kSessionSilent - kSessionRenewed;
@@ -61,6 +61,12 @@ Task<void> SessionWatch::run() {
   Status slept;
   while (slept.ok()) {
     check_sessions();
+    // The last seconds of a session count only while its client could connect again.
+    Status admitted;
+    auto is_late = [](const auto& entry) { return entry.second.unchanged > kFollowerSilentMax; };
+    if (std::ranges::any_of(seen_, is_late)) admitted = co_await sessions_.check_keys_readable(kKeysTimeout);
+    if (!admitted.ok())
+      for (auto& [id, entry] : seen_) entry.unchanged = std::min(entry.unchanged, kFollowerSilentMax);
     std::vector<std::pair<Id, dht::Version>> silent;
     for (const auto& [id, entry] : seen_)
       if (entry.unchanged >= kSessionSilent) silent.emplace_back(id, entry.version);
