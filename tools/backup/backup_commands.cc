@@ -268,10 +268,7 @@ Task<Status> run_list(Env& env, const cli::Invocation& invocation, cli::Output& 
   CO_ASSIGN_OR_RETURN(const auto repository, open_repository(env, invocation, invocation.arguments[0], Use::read));
   Problems damaged;
   CO_ASSIGN_OR_RETURN(const std::vector<Summary> backups, read_summaries(*repository, damaged));
-  TextTable table;
-  for (const char* title : {"BACKUP", "TIME", "PATH", "CLUSTER"}) table.column(title);
-  for (const char* title : {"FILES", "SIZE"}) table.column(title, TextTable::Align::right);
-  table.column("STATE");
+  TextTable table{"BACKUP", "TIME", "PATH", "CLUSTER", ">FILES", ">SIZE", "STATE"};
   nlohmann::json all = nlohmann::json::array();
   for (const Summary& backup : backups) {
     all.push_back(summary_json(backup));
@@ -417,16 +414,7 @@ Task<Status> run_restore(Remote& at, const cli::Invocation& invocation, cli::Out
                       " not restored completely");
 }
 
-using Run = decltype(cli::Command::run);
-
-Run without_cluster(Task<Status> (*body)(Env&, const cli::Invocation&, cli::Output&)) {
-  return [body](const cli::Invocation& invocation, cli::Output& out) -> Status {
-    ASSIGN_OR_RETURN(const LogLevel level, cli::log_level_of(invocation));
-    return cli::run_in_event_loop([&](Env& env) { return body(env, invocation, out); }, level);
-  };
-}
-
-cli::Command backup_command(std::string name, std::string arguments, std::string summary, Run run,
+cli::Command backup_command(std::string name, std::string arguments, std::string summary, cli::Command::Run run,
                             std::vector<cli::Flag> flags, std::string details) {
   flags.push_back({"--passphrase-file", "FILE", "encrypt or decrypt with the first line of FILE"});
   return cli::declare("Disaster", std::move(name), std::move(arguments), std::move(summary), std::move(run),
@@ -448,12 +436,12 @@ std::vector<cli::Command> backup_commands() {
           "\n"
           "With an administration key (rwa:/) the backup shows a single moment, through a temporary snapshot.\n"
           "Files that cannot be read are listed and left out; then the exit status is 7."),
-      backup_command("backup list", "DIR", "list the backups in a local directory", without_cluster(run_list), {},
+      backup_command("backup list", "DIR", "list the backups in a local directory", cli::with_event_loop(run_list), {},
                      "This needs no cluster. Times are in UTC."),
-      backup_command("backup verify", "DIR", "check that backups can be restored", without_cluster(run_verify),
+      backup_command("backup verify", "DIR", "check that backups can be restored", cli::with_event_loop(run_verify),
                      {{"--remove-damaged", "", "remove damaged objects, so that the next backup saves them again"}},
                      "Reads everything in DIR and needs no cluster. The exit status is 7 if something is damaged."),
-      backup_command("backup prune", "DIR", "remove old backups and free their space", without_cluster(run_prune),
+      backup_command("backup prune", "DIR", "remove old backups and free their space", cli::with_event_loop(run_prune),
                      {{"--keep-last", "N", "keep the N latest backups"},
                       {"--keep-daily", "N", "keep the latest backup of each of N days"},
                       {"--keep-weekly", "N", "keep the latest backup of each of N weeks"},

@@ -28,14 +28,9 @@ std::size_t text_width(std::string_view text) {
 TextTable::TextTable(std::initializer_list<std::string_view> titles) {
   for (std::string_view title : titles) {
     const bool right = title.starts_with('>');
-    column(std::string(title.substr(right ? 1 : 0)), right ? Align::right : Align::left);
+    title.remove_prefix(right ? 1 : 0);
+    columns_.push_back({std::string(title), right, text_width(title)});
   }
-}
-
-void TextTable::column(std::string title, Align align) {
-  CHECK(rows_.empty());
-  std::size_t width = text_width(title);
-  columns_.push_back(Column{std::move(title), align, width});
 }
 
 void TextTable::row(std::vector<std::string> cells) {
@@ -56,7 +51,7 @@ std::string TextTable::to_text() const {
       const std::string& cell = cell_of(i);
       std::string fill(columns_[i].width - text_width(cell), ' ');
       if (i > 0) whole += "  ";
-      whole += columns_[i].align == Align::right ? fill + cell : cell + fill;
+      whole += columns_[i].right ? fill + cell : cell + fill;
     }
     whole.erase(whole.find_last_not_of(' ') + 1);
     text += whole + "\n";

@@ -13,12 +13,9 @@ std::size_t text_width(std::string_view text);
 
 class TextTable {
  public:
-  enum class Align { left, right };
-  // Adds these columns. Those with '>' before the title are aligned to the right.
+  // Columns with '>' before the title are aligned to the right.
   explicit TextTable(std::initializer_list<std::string_view> titles);
-  TextTable() = default;
 
-  void column(std::string title, Align align = Align::left);
   // Takes one cell per column. Removes control characters.
   void row(std::vector<std::string> cells);
   bool empty() const { return rows_.empty(); }
@@ -28,7 +25,7 @@ class TextTable {
  private:
   struct Column {
     std::string title;
-    Align align;
+    bool right;
     std::size_t width;
   };
   std::vector<Column> columns_;

@@ -146,8 +146,7 @@ Task<Status> fetch_file(Remote& from, std::string path, std::string target, Fetc
   Range& range = parameters.range;
   if (target == "-") {
     PipeSink sink(from.env, Descriptor(STDOUT_FILENO, false, "standard output"));
-    auto fetched = co_await fetch_to(from, path, sink, range, nullptr);
-    if (!fetched.ok()) co_return std::move(fetched).error();
+    CO_RETURN_IF_ERROR(co_await fetch_to(from, path, sink, range, nullptr));
     ++done.files;
     co_return Status();
   }

@@ -115,6 +115,8 @@ Status verdict(const Report& report, const Metadata& metadata, cli::Output& out)
 }
 
 Task<Status> run_salvage(Env& env, const cli::Invocation& invocation, cli::Output& out) {
+  if (!invocation.has("--list") && !invocation.has("--to"))
+    co_return Error(Code::invalid_argument, "say where to write the files with --to, or use --list");
   DamageList damage;
   CO_ASSIGN_OR_RETURN(const Sources sources, find_sources(invocation.arguments, damage));
   Report report;
@@ -182,12 +184,7 @@ cli::Command salvage_command() {
       "OUT/report.txt   each file as whole, partial or lost, and the damage that was found\n"
       "\n"
       "The exit status is 7 unless all metadata was found and all files are whole.";
-  command.run = [](const cli::Invocation& invocation, cli::Output& out) -> Status {
-    if (!invocation.has("--list") && !invocation.has("--to"))
-      return Error(Code::invalid_argument, "say where to write the files with --to, or use --list");
-    ASSIGN_OR_RETURN(const LogLevel level, cli::log_level_of(invocation));
-    return cli::run_in_event_loop([&](Env& env) { return run_salvage(env, invocation, out); }, level);
-  };
+  command.run = cli::with_event_loop(run_salvage);
   return command;
 }
 
