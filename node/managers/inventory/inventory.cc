@@ -26,11 +26,6 @@ Id next_id(Id id) {
     if (++id.bytes[i] != 0) break;
   return id;
 }
-Id last_id() {
-  Id id;
-  id.bytes.fill(0xff);
-  return id;
-}
 
 }  // namespace
 
@@ -116,16 +111,8 @@ Task<void> Inventory::run() {
   }
 }
 
-Task<Status> Inventory::wait_for_request() {
-  while (!requested_) {
-    const bool woken = co_await request_.wait();
-    if (!woken) co_return Code::cancelled;
-  }
-  co_return Status();
-}
-
 Task<Status> Inventory::rest_until(Instant until) {
-  (void)(co_await with_deadline<void>(env_, until, wait_for_request())).ok();
+  if (!requested_) (void)(co_await with_deadline<void>(env_, until, request_.notified())).ok();
   if (tasks_.cancelled()) co_return Code::cancelled;
   co_return Status();
 }
@@ -159,8 +146,9 @@ Task<Status> Inventory::pass() {
   while (!last) {
     std::vector<ChunkId> held = store_.list(after, options_.piece_chunks);
     last = held.size() < options_.piece_chunks;
-    Id to = last ? last_id() : held.back();
-    if (!last) after = to;
+    Id to;
+    to.bytes.fill(0xff);
+    if (!last) after = to = held.back();
     stats_.chunks += held.size();
     CO_RETURN_IF_ERROR(co_await report_range(from, to, std::move(held)));
     from = next_id(to);

@@ -22,15 +22,19 @@ Task<Result<net::CompareInventoryResponse>> compare_inventory(Env& env, const Le
                                                               std::uint32_t partitions, NodeId holder,
                                                               net::CompareInventoryRequest piece);
 
-// Access to the leaders of the records. Implemented over the network, and by tests.
-class InventoryPort {
+class PartitionLeaders {
  public:
-  virtual ~InventoryPort() = default;
+  virtual ~PartitionLeaders() = default;
   virtual std::uint32_t partitions() = 0;
   // The partition's leader, if known.
   virtual std::optional<NodeId> leader(dht::PartitionNumber partition) = 0;
   // Asks other nodes for the leader.
   virtual Task<Status> find_leader(dht::PartitionNumber partition) = 0;
+};
+
+// Access to the leaders of the records. Implemented over the network, and by tests.
+class InventoryPort : public PartitionLeaders {
+ public:
   virtual Task<Result<net::CompareInventoryResponse>> compare(NodeId leader, net::CompareInventoryRequest piece) = 0;
   // Reports copies that the node does not have, and copies that have not been recorded for a long time.
   virtual Task<Status> report_copies(NodeId leader, std::vector<net::CopyId> gone, std::vector<net::CopyId> strays) = 0;
@@ -85,7 +89,7 @@ class Inventory {
   Task<void> run();
   // Ends early if an inventory is requested. Fails only with `cancelled`.
   Task<Status> rest_until(Instant until);
-  Task<Status> wait_for_request();
+
   // As they are now: shorter than configured while space is scarce.
   Duration orphan_grace() const;
   Duration period() const;

@@ -9,16 +9,6 @@
 
 namespace vnetfs::node {
 
-// The leaders of the partitions.
-class PartitionLeaders {
- public:
-  virtual ~PartitionLeaders() = default;
-  virtual std::uint32_t partitions() = 0;
-  virtual std::optional<NodeId> leader(dht::PartitionNumber partition) = 0;
-  // Asks other nodes for the leader.
-  virtual Task<Status> find_leader(dht::PartitionNumber partition) = 0;
-};
-
 // The leader's part: handles CompareInventory and ReconcileCopies.
 class InventoryServer {
  public:

@@ -4,8 +4,6 @@
 
 #include "base/hash.h"
 
-#include <algorithm>
-
 namespace vnetfs::node {
 
 namespace {

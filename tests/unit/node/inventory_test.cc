@@ -129,17 +129,6 @@ class BusyNodes final : public RepairPort {
   ChunkId silent;
 };
 
-class OneLeader final : public PartitionLeaders {
- public:
-  explicit OneLeader(FileRig& rig) : rig_(rig) {}
-  std::uint32_t partitions() override { return rig_.partitions.count(); }
-  std::optional<NodeId> leader(dht::PartitionNumber) override { return MemoryHolders::id(1); }
-  Task<Status> find_leader(dht::PartitionNumber) override { co_return Status(); }
-
- private:
-  FileRig& rig_;
-};
-
 }  // namespace
 
 TEST_CASE("an inventory finds nothing if disk and records agree") {
@@ -231,7 +220,7 @@ TEST_CASE("an orphaned copy that cannot be resolved does not delay others, and a
   REQUIRE(told.strays.size() >= 3);
   BusyNodes others;
   others.silent = told.strays[0].chunk;
-  OneLeader leaders(rig);
+  MemoryInventoryPort leaders(rig);
   InventoryServer port(rig.machine.env(), rig.led, rig.chunk_records, rig.placement, others, leaders);
   EXPECT(rig.run([&](Env&) { return port.process(elsewhere, told); }).is(Code::failed));
   for (const net::CopyId& stray : told.strays)
