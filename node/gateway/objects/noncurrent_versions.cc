@@ -87,7 +87,10 @@ Task<Result<bool>> NoncurrentVersions::has_original_of(const node::Inode& curren
   const std::string id = version_id_of(current);
   if (id == kNullVersion) co_return false;
   CO_ASSIGN_OR_RETURN(const auto version, co_await find(id, std::string()));
-  co_return version.has_value() && !is_same_version(current, version->file.inode);
+  if (!version || is_same_version(current, version->file.inode)) co_return false;
+  const auto same = co_await has_same_content(client_, current, version->file);
+  if (!same.ok() && !same.is(Code::precondition_failed)) co_return same.error();
+  co_return same.ok() && !*same;
 }
 
 Task<Status> NoncurrentVersions::make_directory() const {
