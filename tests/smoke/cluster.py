@@ -113,7 +113,7 @@ class Cluster:
             return report
 
         with contextlib.suppress(AssertionError):
-            until("the deep check finds defects", is_sound, 60)
+            until("the deep check finds defects", is_sound, 15)
         return report or self.json("doctor", "--deep")  # which fails with the reason
 
     def wait_replicas_equal(self):
