@@ -5,9 +5,11 @@
 
 namespace vnetfs::node {
 
-Task<Status> SessionRegistry::check_keys_readable(Duration timeout) {
+Task<Status> SessionRegistry::probe(std::uint8_t group, Duration timeout) {
   dht::Key any = key_of(AccessRegistry::keys_partition_key(), RecordKind::session);
   CO_RETURN_IF_ERROR(co_await records_.get(std::move(any), timeout));
+  dht::Batch no_effect{.writes = {{.key = key_of(session_partition_key(group), RecordKind::session)}}};
+  CO_RETURN_IF_ERROR(co_await records_.commit(std::move(no_effect), timeout));
   co_return Status();
 }
 

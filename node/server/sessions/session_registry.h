@@ -24,8 +24,9 @@ class SessionRegistry {
   // Ends the session unless it was renewed after this version. Returns whether it did.
   Task<Result<bool>> end_silent(Id session, dht::Version version, Duration timeout);
   Task<Result<bool>> exists(Id session, Duration timeout);
-  // Fails while access keys cannot be read: then nodes refuse renewals on new connections.
-  Task<Status> check_keys_readable(Duration timeout);
+  // Fails while a client could not renew a session of this group: a new connection needs the access keys, and a new
+  // leader holds back writes until the leases of the old one have ended.
+  Task<Status> probe(std::uint8_t group, Duration timeout);
   // Changes with each renewal; 0 when the session has ended.
   Task<Result<dht::Version>> version(Id session, Duration timeout);
   // Those of the sessions that have ended, except for the last `kKnownFor`.

@@ -10,7 +10,7 @@ namespace vnetfs::node {
 
 namespace {
 constexpr Duration kSessionCheckPeriod = milliseconds(500);
-constexpr Duration kEndTimeout = seconds(5), kKeysTimeout = seconds(1);
+constexpr Duration kEndTimeout = seconds(5), kProbeTimeout = seconds(2);
 // Followers count, too, so that the time does not begin again with a new leader. But clients may not have reached the
 // old one, and get some time to renew their sessions.
 constexpr Duration kFollowerSilentMax = kSessionSilent - kSessionRenewed;
@@ -61,22 +61,15 @@ Task<void> SessionWatch::run() {
   Status slept;
   while (slept.ok()) {
     check_sessions();
-    // The last seconds of a session count only while its client could connect again.
-    Status admitted;
-    auto is_late = [](const auto& entry) { return entry.second.unchanged > kFollowerSilentMax; };
-    if (std::ranges::any_of(seen_, is_late)) admitted = co_await sessions_.check_keys_readable(kKeysTimeout);
-    if (!admitted.ok())
-      for (auto& [id, entry] : seen_) entry.unchanged = std::min(entry.unchanged, kFollowerSilentMax);
-    std::vector<std::pair<Id, dht::Version>> silent;
-    for (const auto& [id, entry] : seen_)
-      if (entry.unchanged >= kSessionSilent) silent.emplace_back(id, entry.version);
-    for (const auto& [id, version] : silent) {
-      // While the partition has no majority, clients cannot renew their sessions: then the time begins again.
-      auto there = co_await sessions_.exists(id, kEndTimeout);
-      if (there.is(Code::cancelled)) co_return;
-      if (!there.ok()) seen_[id].unchanged = Duration(0);
-      if (!there.ok() || !*there) continue;
-      auto ended = co_await sessions_.end_silent(id, version, kEndTimeout);
+    // The last seconds of a session count only while it could be renewed.
+    std::map<std::uint8_t, Status> probed;
+    for (auto& [id, entry] : seen_) {
+      if (entry.unchanged <= kFollowerSilentMax) continue;
+      const auto [probe, is_new] = probed.try_emplace(group_of(id));
+      if (is_new) probe->second = co_await sessions_.probe(probe->first, kProbeTimeout);
+      if (!probe->second.ok()) entry.unchanged = kFollowerSilentMax - kSessionRenewed;
+      if (entry.unchanged < kSessionSilent) continue;
+      auto ended = co_await sessions_.end_silent(id, entry.version, kEndTimeout);
       if (ended.is(Code::cancelled)) co_return;
       const bool done = ended.ok() && *ended;
       if (done) env_.log().info("sessions", "ended a client session that was not renewed", Field("session", id));
