@@ -180,7 +180,8 @@ Task<Attempt> try_put(TreeTransaction& tx, const ChangeTarget& at, const Change&
   if (tx.seen) {
     slot = std::move(*tx.seen);
     tx.seen.reset();
-  } else if (may_be_new && tx.retries() == 0) {
+  } else if (may_be_new && tx.retries() == 0 && !change.is_retry) {
+    // A retry must read the name: if that is a symbolic link, the record of the operation is at its target.
     CO_ASSIGN_OR_RETURN(slot.location, co_await tx.location_to_change(at.directory, at.name));
   } else {
     CO_ASSIGN_OR_RETURN(slot, co_await tx.find_file_to_change(at.directory, at.name, change.only_if.inode));

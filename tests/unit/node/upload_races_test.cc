@@ -42,6 +42,22 @@ Result<Inode> commit(FileRig& rig, OpenUpload& begun, const std::string& path = 
 
 }  // namespace
 
+TEST_CASE("the retry of a commit through a symbolic link finds that it was executed") {
+  FileRig rig;
+  Namespace& names = rig.service.names();
+  REQUIRE(rig.run([&](Env&) { return names.mkdir(Caller::root(), "/d", Attributes(), Change()); }).ok());
+  REQUIRE(rig.run([&](Env&) { return names.symlink(Caller::root(), "/f", "/d/link", Attributes(), Change()); }).ok());
+  const ByteVector content = random_bytes(20'000, 1);
+  OpenUpload begun;
+  REQUIRE(rig.run([&](Env&) { return send_all(&rig, &begun, content); }).ok());
+  Change change;
+  change.operation.emplace().fill(7);
+  for (const bool is_retry : {false, true}) {
+    change.is_retry = is_retry;
+    EXPECT(rig.run([&](Env&) { return rig.files.commit("/d/link", begun.order, change); }).ok());
+  }
+}
+
 TEST_CASE("a store that is slower than the garbage collector fails, leaves nothing behind, and can be repeated") {
   FileRig rig;
   ByteVector content = random_bytes(20'000, 1);
