@@ -60,6 +60,10 @@ def command_line(cluster):
     for command in ("cp", "ln", "mv"):
         refused(cluster, NO_SPACE, full, command, "/free/tree/large", "/team/second")
     refused(cluster, NO_SPACE, full, "mv", "/free/tree", "/team/tree")
+    # Replacing one of two names frees nothing.
+    cluster.run("ln", "/team/ada/first", "/team/linked")
+    refused(cluster, NO_SPACE, full, "mv", "/free/tree/large", "/team/linked")
+    cluster.run("rm", "/team/linked")
     many = "quota exceeded: /team/ada is limited to 1 file"
     refused(cluster, NO_SPACE, many, "mkdir", "/team/ada/more")
     refused(cluster, NO_SPACE, many, "store", "-", "/team/ada/small", stdin=b"x")

@@ -9,8 +9,8 @@ std::optional<Growth> growth_by_rename(const Slot& from, const Slot& to, bool ex
   move.from = from.location.directory;
   move.moved = NamedUsage::of(from.entry);
   if (to.exists()) move.replaced = NamedUsage::of(to.entry);
-  // A directory that is replaced is empty.
-  if (!exchange && to.entry.kind == EntryKind::directory) move.replaced.to_count.reset();
+  // A directory that is replaced is empty, and a file with an inode record of its own may keep other names.
+  if (!exchange) move.replaced.to_count.reset();
   move.exchange = exchange;
   return growth;
 }
