@@ -13,8 +13,9 @@ namespace {
 constexpr std::size_t kPartitionsAtOnce = 1024;
 constexpr int kKeepTries = 3;
 constexpr Duration kRegistryTimeout = seconds(5), kForgetTimeout = seconds(2), kRegistryPollPeriod = milliseconds(50);
-// The coordinator of an epoch that is neither confirmed nor given up after this time has failed.
-constexpr Duration kKeeperFailed = 2 * EpochCoordinator::kConfirmedWithin;
+// The coordinator of an epoch that is neither confirmed nor given up after this time has failed. A client that waits
+// for the next epoch meanwhile is still within its default timeout.
+constexpr Duration kKeeperFailed = EpochCoordinator::kConfirmedWithin;
 
 constexpr std::string_view kPendingName = "pending", kHoldName = "hold";
 // Small, since the other holds of a shared epoch are skipped.

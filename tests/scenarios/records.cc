@@ -210,7 +210,7 @@ void records_on(Run& run, bool moving, bool leases = false, bool epochs = false)
   run.expect(workload.done > before + std::uint64_t(leases ? 3 : 10), FailureKind::liveness,
              "no progress after the faults have ended" + describe_replicas(world, shared));
 
-  // A client that has died while it kept an epoch delays the next one by 40 s.
+  // A client that has died while it kept an epoch delays the next one by 20 s.
   if (epochs) world.run_until([&workload] { return workload.epochs > 3; }, seconds(60));
 
   // The remaining client resolves the transactions that dead clients left.
