@@ -255,7 +255,9 @@ Expected Model::rename(const Caller& caller, const std::string& from, const std:
   add_name(after, caller.key, names.at(from), from, to);
   Expected expected =
       permit(std::move(after), is_optional(*this, caller.key, from) || is_optional(*this, caller.key, to));
-  if (!is_below(from, kQuotaBucket)) expected.quota_needed = needed_at(to, file_at(from)->contents);
+  // A mount first stores what it has buffered.
+  if (!is_below(from, kQuotaBucket) || file_at(from)->buffered)
+    expected.quota_needed = needed_at(to, file_at(from)->contents);
   return expected;
 }
 

@@ -47,9 +47,9 @@ Task<Result<MountActor::Name>> MountActor::look_up_existing(std::string path) {
 
 // For the root, that includes all open files. Their errors concern the programs that use them, which get them, too.
 Task<Status> MountActor::sync(node::MountedInode& directory) {
-  // The changes of a file that is gone are given up at the second attempt.
+  // The changes of a file that is gone are given up at the second attempt, and each loss is reported once.
   bool files_done = &directory != &mount_.names().root();
-  for (unsigned tries = 0; tries < 2 && !files_done; ++tries)
+  for (unsigned tries = 0; tries < 5 && !files_done; ++tries)
     files_done = (co_await mount_.files().write_back().sync_all()).ok();
   co_return co_await mount_.names().sync(directory);
 }
