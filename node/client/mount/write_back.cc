@@ -231,6 +231,9 @@ Task<Status> WriteBack::send(MountedInode& inode) {
       file.write_back.doubt();
       continue;
     }
+    // A file without a handle is written by its name, which may belong to a symbolic link or a directory by now.
+    if (file.handle.empty() && (stored.is(Code::invalid_path) || stored.is(Code::is_directory)))
+      CO_RETURN_IF_ERROR(co_await files_.refresh(inode, DropPages::later));
     if (stored.ok() || !is_outdated(stored.error())) co_return stored;
     if (stored.is(Code::expired) && leased) files_.leases().lose_lease(inode);
     if (stored.is(Code::expired) && !locked.empty())
