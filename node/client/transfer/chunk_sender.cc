@@ -168,7 +168,7 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
     if (next != before && only_zone(pending)) continue;  // the substitute may have failed at once
     if (race.running == 0 || (race.timeouts > 1 && enough())) break;
     // The requests that still run may wait for a dead node, and leave no time for another attempt.
-    if (next == owners.size() && !enough() && !race.busy.empty() && env_.now() < race.retry_until) {
+    if ((next == owners.size() || race.wave > 0) && !enough() && !race.busy.empty() && env_.now() < race.retry_until) {
       ++race.running;
       group.spawn(send_to(race, race.busy.front()));
     }
