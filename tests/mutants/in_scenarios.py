@@ -7,6 +7,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
@@ -96,7 +97,10 @@ def hunt(program, scenarios):
 
 
 def plant_each(build, names):
-    for name in names:
+    def plant(name):
         folder = PATCHES[name]
         with tempfile.TemporaryDirectory() as scratch:
-            yield name, hunt(build_mutant(build, os.path.join(HERE, folder, name + ".patch"), scratch), SCENARIOS[folder])
+            return name, hunt(build_mutant(build, os.path.join(HERE, folder, name + ".patch"), scratch), SCENARIOS[folder])
+
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        yield from pool.map(plant, names)
