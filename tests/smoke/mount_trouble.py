@@ -10,6 +10,7 @@ import contextlib
 import errno
 import fcntl
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -21,6 +22,7 @@ from cluster import WAIT_SECONDS, Cluster, CommandFailed, until
 from mounts import expect, fails, kill_mount, mounted, read, write
 
 WORKERS = 4
+OUTAGE_SECONDS = 8
 
 # Holds a lock, and has written to the file. Then it waits in fsync(), once it reads a line.
 HOLDER = """
@@ -68,7 +70,7 @@ def holding(path):
             holder.kill()
 
 
-def work(here, there, stop):
+def work(here, there, stop, progress):
     """Uses all kinds of calls until it is stopped. Returns the number of rounds and the duration of the longest call."""
     rounds, longest = 0, 0
 
@@ -100,24 +102,33 @@ def work(here, there, stop):
             timed(os.unlink, here + name)
         timed(os.unlink, here + directory + "/done")
         timed(os.rmdir, here + directory)
+        progress.set()
     return rounds, longest
 
 
+def wait_for_rounds(workers):
+    """Until each has finished two more rounds, the second of which began after this call, or has failed."""
+    for _ in range(2):
+        for progress in workers.values():
+            progress.clear()
+        until("a program makes no progress", lambda: all(progress.is_set() or worker.done() for worker, progress in workers.items()))
+
+
 def node_dies(cluster, here, there, index, silently):
-    """No call fails while a node is away for 8 s, or when it returns."""
+    """No call fails while a node is away, or when it returns."""
     stop = threading.Event()
     with concurrent.futures.ThreadPoolExecutor(WORKERS) as pool:
-        workers = [pool.submit(work, here, there, stop) for _ in range(WORKERS)]
+        workers = {pool.submit(work, here, there, stop, progress): progress for progress in (threading.Event() for _ in range(WORKERS))}
         try:
-            time.sleep(1)
+            wait_for_rounds(workers)
             with paused(pids(cluster, index)) if silently else contextlib.nullcontext():
                 if not silently:
                     cluster.run("dev", "kill", str(index))
-                time.sleep(8)
+                time.sleep(OUTAGE_SECONDS)
             if not silently:
                 cluster.run("dev", "start", str(index))
             cluster.wait_healthy()
-            time.sleep(1)
+            wait_for_rounds(workers)
         finally:
             stop.set()
     rounds, longest = zip(*(worker.result() for worker in workers))
@@ -142,6 +153,11 @@ def calls_time_out(cluster, directory, timeout):
           flush=True)
 
 
+def waits_for_mount(program):
+    expect(program.poll() is None, "a program that waits")
+    return re.search(rb"request_wait_answer|fuse", read(f"/proc/{program.pid}/wchan"))
+
+
 def calls_are_ended(cluster, directory):
     """While no node answers, programs wait for longer than a test, but end by Ctrl-C and by a forced unmount."""
     with mounted(cluster, directory + "-patient", "--timeout", "3600") as patient, holding(patient + "/held") as holder, \
@@ -151,8 +167,7 @@ def calls_are_ended(cluster, directory):
             waiting = subprocess.Popen(["mkdir", f"/proc/self/fd/{inside}/waits"], pass_fds=[inside], stderr=subprocess.DEVNULL)
             os.close(inside)
             holder.stdin.write(b"\n")
-            time.sleep(0.5)
-            expect(waiting.poll() is None and holder.poll() is None, "programs that wait")
+            until("programs do not wait for the mount", lambda: waits_for_mount(waiting) and waits_for_mount(holder))
             unmounted = seconds_of(lambda: (cluster.run("unmount", "--force", directory), waiting.wait(WAIT_SECONDS)))
             expect(waiting.returncode == 1, "a call that fails after a forced unmount")
             holder.send_signal(signal.SIGINT)
@@ -232,6 +247,7 @@ def main(programs, *parts):
     parts = parts or ("dies", "silent", "away", "killed", "sqlite")
     with Cluster(programs, 3, transport="plain") as cluster, \
             mounted(cluster, cluster.file("one")) as one, mounted(cluster, cluster.file("two")) as two:
+        cluster.wait_healthy()
         for part in ("dies", "silent"):
             for index in (1, 2, 3) if part in parts else ():
                 node_dies(cluster, one, two, index, part == "silent")
