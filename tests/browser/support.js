@@ -3,7 +3,7 @@ const {execFileSync} = require('node:child_process');
 const fs = require('node:fs');
 const {chromium} = require('playwright-core');
 
-const PATIENCE_MS = process.env.WAIT_SECONDS * 1000;
+const TIMEOUT_MS = process.env.WAIT_SECONDS * 1000;
 
 const run = (words, input) =>
   execFileSync('vortex', ['--timeout', process.env.WAIT_SECONDS, ...words], {input, stdio: 'pipe', maxBuffer: 1 << 26});
@@ -14,16 +14,16 @@ const origin = `http://${nodes[0].http}`;
 
 async function until(what, holds) {
   for (const began = Date.now(); !await holds(); await new Promise(resolve => setTimeout(resolve, 100)))
-    if (Date.now() - began > PATIENCE_MS) throw new Error(`waited in vain: ${what}`);
+    if (Date.now() - began > TIMEOUT_MS) throw new Error(`waited in vain: ${what}`);
 }
 
 // Calls `body` with a page that shows the console. Fails if a script of the page fails, violates its policy, or asks
 // another host.
 async function withConsole(body) {
   const browser =
-    await chromium.launch({executablePath: process.env.CHROMIUM, args: ['--disable-gpu'], timeout: PATIENCE_MS});
+    await chromium.launch({executablePath: process.env.CHROMIUM, args: ['--disable-gpu'], timeout: TIMEOUT_MS});
   const context = await browser.newContext({reducedMotion: 'reduce'});
-  context.setDefaultTimeout(PATIENCE_MS);
+  context.setDefaultTimeout(TIMEOUT_MS);
   const page = await context.newPage(), faults = [];
   page.on('pageerror', error => faults.push(error.stack));
   page.on('console', message => /Content Security Policy|Trusted/.test(message.text()) && faults.push(message.text()));

@@ -105,7 +105,7 @@ class Search {
 
   // Continues all paths, and places every operation without effect that the current state explains: that is never
   // wrong, since it does not change the state. Returns the earliest end.
-  std::int64_t settle(State& state) const {
+  std::int64_t advance(State& state) const {
     while (true) {
       const std::int64_t end = first_end(state);
       bool placed = false;
@@ -145,7 +145,7 @@ class Search {
   }
 
   bool explore(State state) {
-    const std::int64_t end = settle(state);
+    const std::int64_t end = advance(state);
     if (end == std::numeric_limits<std::int64_t>::max()) return true;
     if (++steps_ >= steps_max_ || !seen_.insert(hash(state)).second) return false;
     note_stuck(state, end);

@@ -17,7 +17,7 @@ constexpr Duration kChurnFor = seconds(8);
 constexpr std::uint64_t kServedEnough = 100;
 constexpr Duration kServeWithin = seconds(60);
 // Longer than the timeouts of idle connections and silent peers.
-constexpr Duration kSettle = seconds(150);
+constexpr Duration kIdleTime = seconds(150);
 
 // The operations of all clients. Lives in the scenario.
 struct CallCounts {
@@ -208,7 +208,7 @@ void rpc_churn(Run& run) {
              "calls are not answered after the faults have ended");
   for (Machine* client : clients)
     if (client->running()) client->stop();
-  world.run_for(kSettle);
+  world.run_for(kIdleTime);
   if (!world.violations().empty()) return;
   Process::Usage at_the_end;
   at_the_end.waits = 1;  // run() itself

@@ -13,7 +13,7 @@ from s3_client import S3
 from sample_tree import expect
 
 # For so many seconds a node that stops waits for requests.
-STOP_PATIENCE = 10
+STOP_TIMEOUT = 10
 # The Combined Log Format, then the host and the seconds.
 LOG_LINE = re.compile(r'(\S+) - (\S+) \[\d\d/\w{3}/\d{4}(?::\d\d){3} \+0000\] "([^"]*)" (\d{3}) \d+ "([^"]*)" "([^"]*)" "[^"]*" \d+\.\d{3}')
 
@@ -129,5 +129,5 @@ def graceful_stop(s3, pid):
         with contextlib.suppress(ConnectionError):
             connection.sendall(b"last")
             answer = connection.recv(65536)
-        too_slow = time.monotonic() - signalled >= STOP_PATIENCE
+        too_slow = time.monotonic() - signalled >= STOP_TIMEOUT
         expect(answer.startswith(b"HTTP/1.1 201") or too_slow, f"a node that stops finishes the request: {answer}")

@@ -10,7 +10,7 @@ namespace {
 // The rates of any two clocks differ by a factor of 1.25 at most.
 constexpr double kSlow = 0.9, kFast = 1.125;
 constexpr Duration kStep = milliseconds(2);
-constexpr Duration kMomentMax = milliseconds(2500);
+constexpr Duration kWaitMax = milliseconds(2500);
 }  // namespace
 
 // A leader with a slow clock trusts its lease the longest, and followers with fast clocks give it up the earliest.
@@ -45,7 +45,7 @@ void Cluster::promise_before_vote(int led) {
     auto gone = [this](int node) { return raft(node)->leader().has_value(); };
     return candidate() != voters.end() && std::ranges::none_of(voters, gone);
   };
-  for (Duration waited{}; waited < kMomentMax && !moment() && raft(led)->is_leader(); waited += kStep) run(kStep);
+  for (Duration waited{}; waited < kWaitMax && !moment() && raft(led)->is_leader(); waited += kStep) run(kStep);
   if (!moment()) return;
   int standing = *candidate();
   for (int node : voters) {
@@ -63,7 +63,7 @@ void Cluster::acknowledge_after_vote(int led) {
   slow_down(led);
   cut_off(led);
   auto another = [this, led] { return leader() && *leader() != led; };
-  for (Duration waited{}; waited < kMomentMax && !another() && raft(led)->is_leader(); waited += kStep) run(kStep);
+  for (Duration waited{}; waited < kWaitMax && !another() && raft(led)->is_leader(); waited += kStep) run(kStep);
   if (!another()) return;
   int next = *leader();
   for (int node = 0; node < options_.nodes; ++node) {
@@ -85,7 +85,7 @@ void Cluster::late_transfer(int led) {
   (void)raft(led)->transfer_to(replica(next), nodes_clock(led)).ok();
   poke(led);
   auto standing = [this, next] { return raft(next) && raft(next)->role() == Role::candidate; };
-  for (Duration waited{}; waited < kMomentMax && !standing(); waited += kStep) run(kStep);
+  for (Duration waited{}; waited < kWaitMax && !standing(); waited += kStep) run(kStep);
   if (raft(led)) cut_off(led);
   transfers_late_ = false;
   busy(milliseconds(1200));
@@ -105,7 +105,7 @@ void Cluster::vote_twice(int led) {
   votes_late_ = milliseconds(600 + random_.below(170));
   const std::uint64_t life = health_version_of(deciding_voter);
   auto died = [this, deciding_voter, life] { return health_version_of(deciding_voter) != life; };
-  for (Duration waited{}; waited < kMomentMax && !died(); waited += kStep) run(kStep);
+  for (Duration waited{}; waited < kWaitMax && !died(); waited += kStep) run(kStep);
   // It may vote again before the others have given up.
   for (int node = 0; node < options_.nodes; ++node) set_rate(node, node == deciding_voter ? kFast : kSlow);
   run(milliseconds(1500));

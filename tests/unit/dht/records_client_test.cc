@@ -57,7 +57,7 @@ struct RecordsRig {
         port(e, network, options),
         client(e, port, client_options) {}
   // Waits until no part of any transaction is left.
-  Task<Status> settled() {
+  Task<Status> await_transactions() {
     for (PartitionNumber p = 0; p < partitions.count(); ++p)
       while (partitions.partition(p).intents().size() > 0) CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(1)));
     co_return Status();
@@ -313,7 +313,7 @@ TEST_CASE("readers see a dead coordinator's decision immediately, and undecided 
         both.writes.push_back(write_at(low, "old"));
         both.writes.push_back(write_at(high, "old"));
         CO_RETURN_IF_ERROR(co_await rig.client.commit(both, seconds(5)));
-        CO_RETURN_IF_ERROR(co_await rig.settled());
+        CO_RETURN_IF_ERROR(co_await rig.await_transactions());
         abandoned(p, low, high, is_decided);
         const Instant before = e.now();
         const std::string wanted = is_decided ? "new" : "old";
@@ -334,7 +334,7 @@ TEST_CASE("a writer aborts a transaction whose coordinator does not respond in t
     both.writes.push_back(write_at(low, "old"));
     both.writes.push_back(write_at(high, "old"));
     CO_RETURN_IF_ERROR(co_await rig.client.commit(both, seconds(5)));
-    CO_RETURN_IF_ERROR(co_await rig.settled());
+    CO_RETURN_IF_ERROR(co_await rig.await_transactions());
     TransactionId gone = abandoned(partitions, low, high, false);
     const Instant before = env.now();
     Batch one;
@@ -366,7 +366,7 @@ TEST_CASE(
     both.writes.push_back(write_at(low, "old"));
     both.writes.push_back(write_at(high, "old"));
     CO_RETURN_IF_ERROR(co_await rig.client.commit(both, seconds(5)));
-    CO_RETURN_IF_ERROR(co_await rig.settled());
+    CO_RETURN_IF_ERROR(co_await rig.await_transactions());
     abandoned(partitions, low, high, false);
     Batch one;
     one.writes.push_back(write_at(high, "mine"));

@@ -50,10 +50,10 @@ Task<Status> look_around(FakeKernel& kernel, std::string expected) {
 }
 
 // A new cluster transfers leaderships until they are balanced, and recalls all leases under them.
-constexpr Duration kSettled = seconds(30);
+constexpr Duration kUntilBalanced = seconds(30);
 
 Task<Status> keep_directory(Env& env, MountedCluster cluster) {
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, kSettled));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, kUntilBalanced));
   FakeKernel one(env, cluster), two(env, cluster);
   CO_RETURN_IF_ERROR(co_await one.start());
   CO_RETURN_IF_ERROR(co_await two.start());
@@ -88,7 +88,7 @@ Task<Status> keep_directory(Env& env, MountedCluster cluster) {
 Task<Status> use_expired(Env& env, MountedCluster cluster) {
   MountOptions options;
   options.timeout = seconds(1);
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, kSettled));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, kUntilBalanced));
   FakeKernel kernel(env, cluster, options);
   CO_RETURN_IF_ERROR(co_await kernel.start());
   CO_RETURN_IF_ERROR(co_await store(kernel, "file", "text"));
@@ -111,7 +111,7 @@ Task<Status> use_expired(Env& env, MountedCluster cluster) {
 Task<Status> look_at_open_file(Env& env, MountedCluster cluster) {
   MountOptions options;
   options.files.valid = options.files.keep_after = std::chrono::hours(1);
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, kSettled));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, kUntilBalanced));
   FakeKernel one(env, cluster), two(env, cluster, options);
   CO_RETURN_IF_ERROR(co_await one.start());
   CO_RETURN_IF_ERROR(co_await two.start());
@@ -150,7 +150,7 @@ Task<Status> make_directory(Mount& mount, std::string name) {
 Task<Status> replace_mounted(Env& env, MountedCluster cluster) {
   MountOptions options;
   options.path = "/photos";
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, kSettled));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, kUntilBalanced));
   FakeKernel one(env, cluster), two(env, cluster, options);
   Mount& whole = one.mount;
   CO_RETURN_IF_ERROR(co_await one.start());
@@ -170,7 +170,7 @@ Task<Status> replace_mounted(Env& env, MountedCluster cluster) {
 
 // The node through which the mount keeps a directory is stopped: the mount is told, and uses another node.
 Task<Status> stop_gateway(Env& env, MountedCluster cluster) {
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, kSettled));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, kUntilBalanced));
   FakeKernel kernel(env, cluster);
   CO_RETURN_IF_ERROR(co_await kernel.start());
   CO_RETURN_IF_ERROR(co_await keep_root(env, kernel, "missing"));

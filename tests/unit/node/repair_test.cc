@@ -216,14 +216,14 @@ TEST_CASE("a failed copy is retried without another scan, and the end of the wor
   REQUIRE(all.rig.store("/f", random_bytes(60'000, 1)).ok());
   all.rig.holders.node(1).dead = true;
   all.rig.placement.other_health[MemoryHolders::id(1)] = HolderState::lost;
-  std::size_t settled = 0;
-  all.repair.on_repaired = [&settled](dht::PartitionNumber) { ++settled; };
+  std::size_t repairs = 0;
+  all.repair.on_repaired = [&repairs](dht::PartitionNumber) { ++repairs; };
   EXPECT_GT(all.look().under, 0);
   all.port.failures = 5;
   all.repair.needs(0, all.rig.needs);
   all.rig.world.run_for(seconds(4));
   EXPECT_EQ(all.port.failures, 0);
-  EXPECT_EQ(settled, 1);
+  EXPECT_EQ(repairs, 1);
   EXPECT_EQ(all.look().under, 0);
 }
 

@@ -106,7 +106,7 @@ class SingleAppend final : public Completion {
   std::optional<Status> result;
 };
 
-void refuse_room(Rig& rig, sim::DiskOp op, std::uint64_t skip) {
+void refuse_space(Rig& rig, sim::DiskOp op, std::uint64_t skip) {
   sim::DiskFault fault;
   fault.effect = sim::DiskEffect::no_space;
   fault.op = op;
@@ -120,7 +120,7 @@ void refuse_room(Rig& rig, sim::DiskOp op, std::uint64_t skip) {
 // refuses.
 Task<Status> refuse_note(Rig& rig, wal::Log& log) {
   CO_RETURN_IF_ERROR(co_await append_text(log, 2, "holds the first segment"));
-  refuse_room(rig, sim::DiskOp::allocate, 0);
+  refuse_space(rig, sim::DiskOp::allocate, 0);
   std::vector<Lsn> places;
   Status taken;
   while (taken.ok()) {
@@ -132,7 +132,7 @@ Task<Status> refuse_note(Rig& rig, wal::Log& log) {
   std::size_t last = places.size() - 10;
   while (log.end().offset() < kSegmentBytesMin - 3 * kBlock)
     CO_RETURN_IF_ERROR(co_await log.truncate(1, places[last++]));
-  refuse_room(rig, sim::DiskOp::write, 1);
+  refuse_space(rig, sim::DiskOp::write, 1);
   co_return co_await log.truncate(2, log.end());
 }
 

@@ -47,7 +47,7 @@ Task<int> child(Env& env, std::string directory, ValueModel& model, std::uint64_
   TaskGroup clients(env.loop());
   for (std::uint64_t i = 0; i < 8; ++i)
     clients.spawn(random_client(env, *store, model, sim::Dice(dice.next(), "client", i)));
-  clients.spawn(random_maintenance(env, *store, sim::Dice(dice.next(), "upkeep")));
+  clients.spawn(random_maintenance(env, *store, sim::Dice(dice.next(), "maintenance")));
   co_await clients.join();
   co_return 5;  // only a signal ends it
 }

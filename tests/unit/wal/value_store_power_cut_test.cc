@@ -49,7 +49,7 @@ Task<void> life(Env& env, Trial& trial) {
   if (verified.ok()) {
     for (std::uint64_t i = 0; i < 5; ++i)
       clients.spawn(random_client(env, *store, trial.model, sim::Dice(trial.dice.next(), "client", i)));
-    clients.spawn(random_maintenance(env, *store, sim::Dice(trial.dice.next(), "upkeep")));
+    clients.spawn(random_maintenance(env, *store, sim::Dice(trial.dice.next(), "maintenance")));
     WaitPoint forever(env.loop());
     bool woken = co_await forever.wait();
     static_cast<void>(woken);

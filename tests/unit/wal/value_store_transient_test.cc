@@ -55,7 +55,7 @@ void damage_value(StoreRig& rig, std::uint64_t n) {
   }
 }
 
-sim::DiskFault no_room_for(const std::string& path) {
+sim::DiskFault no_space_for(const std::string& path) {
   sim::DiskFault fault;
   fault.effect = sim::DiskEffect::no_space;
   fault.op = sim::DiskOp::write;
@@ -115,7 +115,7 @@ TEST_CASE("an erasure of a damaged value is refused while the disk accepts no re
     // The header of the first record, so that its number is unknown.
     for (unsigned bit : {1u, 2u}) REQUIRE(rig.machine.drive().flip_bit(path, kSegmentHeaderBytes + 20, bit).ok());
     rig.machine.drive().options().cached = 0;
-    rig.machine.drive().fail(no_room_for(full));
+    rig.machine.drive().fail(no_space_for(full));
     for (int attempt = 0; attempt < 3; ++attempt) {
       auto erased = rig.erase(model_id(0), number);
       EXPECT(erased.is(Code::no_space));
