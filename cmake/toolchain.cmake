@@ -14,7 +14,8 @@ option(VORTEX_PCH "precompile cmake/precompiled.h" OFF)
 # A designated initializer names only the fields that differ from their defaults.
 add_compile_options(-Wall -Wextra -Wshadow -Wconversion -Wno-missing-field-initializers)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-  add_compile_options(-Wno-sign-conversion)
+  # The std::stable_sort of g++ 12's library calls a function that the same library has deprecated.
+  add_compile_options(-Wno-sign-conversion -Wno-deprecated-declarations)
 elseif(VORTEX_WERROR)
   add_compile_options(-Werror)
 endif()
@@ -56,6 +57,8 @@ if(VORTEX_COVERAGE)
   # Relocation lets the counters live in a mapped file.
   add_compile_options(-fprofile-instr-generate -fcoverage-mapping "SHELL:-mllvm -runtime-counter-relocation")
   add_link_options(-fprofile-instr-generate)
+  # Counters make the code large. Less inlining and the quick code generator save a third of the compile time.
+  add_compile_options(-g0 "SHELL:-mllvm -inline-threshold=25 -mllvm -fast-isel -mllvm -optimize-regalloc=0")
 endif()
 if(VORTEX_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link)

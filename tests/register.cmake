@@ -40,7 +40,7 @@ function(vortex_scenario_tests)
   # The scenarios are known only when the simulator is built, so ctest asks it. Sanitizers get the seed that the
   # release build has run: what they report is then their own finding.
   set(seeds --seeds 1..1 --twice)
-  if(VORTEX_SANITIZE)
+  if(VORTEX_SANITIZE OR VORTEX_COVERAGE)
     set(seeds --seeds 1..1)
   endif()
   set(simulator ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/vortex-sim)
