@@ -100,7 +100,7 @@ void RecoveryWatch::poll() {
 void RecoveryWatch::begin_round() {
   std::vector<dht::Member> members = current_members(membership_);
   std::erase_if(members, [this](const dht::Member& member) { return member.id == membership_.id(); });
-  round_.emplace();
+  round_ = Round{};
   round_->until = env_.now() + kRoundTime;
   // Those that are alive first, from a random one on.
   const std::size_t first = env_.random().below(std::max<std::size_t>(members.size(), 1));
