@@ -114,7 +114,7 @@ class Pump final : public TypedCall<Method> {
   void finish() { finishing_ = true; }
   bool running() const { return this->attached(); }
   std::uint64_t answered_count() const { return count_; }
-  bool failed() const { return failed_; }
+  bool has_failed() const { return failed_; }
 
   void done(Result<Reply<Method>> reply) override {
     failed_ = !reply.ok();
@@ -147,7 +147,7 @@ Task<Result<double>> pump(Env& env, Channel& channel, typename Method::Request r
   for (auto& one : pumps) {
     one->finish();
     count += one->answered_count();
-    if (one->failed()) co_return Error(Code::failed, "a call failed");
+    if (one->has_failed()) co_return Error(Code::failed, "a call failed");
   }
   double rate = static_cast<double>(count) / watch.seconds();
   while (channel.calls_in_flight() > 0 && slept.ok()) slept = co_await sleep_for(env, milliseconds(1));

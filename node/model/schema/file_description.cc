@@ -20,9 +20,9 @@ std::string time_text(FileTime time) {
 }
 
 std::string mode_text(const Inode& inode) {
-  static constexpr std::string_view kLetters = "-dlpscb";  // by FileType
+  static constexpr std::string_view kTypeLetters = "-dlpscb";  // by FileType
   std::string text = "-rwxrwxrwx";
-  text[0] = kLetters[static_cast<std::size_t>(inode.type)];
+  text[0] = kTypeLetters[static_cast<std::size_t>(inode.type)];
   for (std::size_t bit = 0; bit < 9; ++bit)
     if ((inode.attributes.mode >> (8 - bit) & 1) == 0) text[bit + 1] = '-';
   return text;

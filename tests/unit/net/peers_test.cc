@@ -209,7 +209,7 @@ TEST_CASE("a connection without authentication is closed after a timeout and can
       auto connection = co_await env.network().connect(at);
       if (connection.ok()) held.push_back(std::move(*connection));
     }
-    co_await sleep_for(env, std::chrono::hours(1));
+    (void)co_await sleep_for(env, std::chrono::hours(1));
   };
   attacker.spawn(hold(attacker.env(), pair.b.address(kPort)));
   bool most_seen = false;

@@ -99,7 +99,7 @@ TEST_CASE("a dead process has no effect any more") {
   World world(1);
   Machine& machine = world.add_machine();
   auto stubborn = [](Env& env) -> Task<void> {
-    co_await sleep_for(env, std::chrono::hours(1));
+    (void)co_await sleep_for(env, std::chrono::hours(1));
     // Cancelled: the process is dead. None of this may reach the disk or the network.
     Status written = co_await put(env, "ghost", "x", true, true);
     EXPECT(written.is(Code::cancelled));
@@ -190,7 +190,7 @@ TEST_CASE("a program that calls fail_stop ends immediately with a reason, and is
   Machine& machine = world.add_machine();
   machine.keep_running(seconds(2));
   auto give_up = [](Env& env) -> Task<void> {
-    co_await sleep_for(env, seconds(1));
+    (void)co_await sleep_for(env, seconds(1));
     env.fail_stop("the disk lies");
     Status written = co_await put(env, "after", "x", true, true);
     EXPECT(written.is(Code::cancelled));
