@@ -1,4 +1,4 @@
-// Pauses and epochs on nodes in the simulated world.
+// Pauses, epochs and abandoned transactions on nodes in the simulated world.
 #include "dht/records_client/epoch_watch.h"
 
 #include "tests/scenarios/records_node.h"
@@ -35,11 +35,22 @@ Task<Status> leave_pending(Env&, Records& records) {
   co_return Status();
 }
 
-// One partition on three nodes.
+// What a prepare command leaves that arrives after its home has aborted the transaction and removed its record.
+Task<Status> leave_intent(Env& env, RecordsClient& client, Key key) {
+  Command command;
+  command.kind = CommandKind::prepare;
+  command.transaction.home = 1;
+  command.transaction.operation.session = 1'000'000;
+  command.batch.writes.push_back(Write{key, ByteVector(1, 1)});
+  CO_RETURN_IF_ERROR(co_await client.operations().run(0, command, env.now() + seconds(5)));
+  co_return Status();
+}
+
+// Three nodes. `leader` and state() concern partition 0.
 struct WatchRig {
-  WatchRig() : world(1) {
+  explicit WatchRig(std::uint32_t partitions = 1) : world(1) {
     shared.use(world);
-    shared.partitions = 1;
+    shared.partitions = partitions;
     for (std::size_t number = 1; number <= shared.nodes; ++number) world.add_machine();
     for (std::size_t number = 1; number <= shared.nodes; ++number) {
       sim::RecordsSetup* all = &shared;
@@ -47,7 +58,7 @@ struct WatchRig {
         return std::make_unique<sim::RecordsNode>(env, *all, number, 1);
       });
     }
-    REQUIRE(world.run_until([this] { return shared.grown.size() == 1; }, seconds(30)));
+    REQUIRE(world.run_until([this] { return shared.grown.size() == shared.partitions; }, seconds(30)));
     world.run_for(seconds(1));
     while (!node(leader).host()->may_read_now(0)) ++leader;
   }
@@ -94,4 +105,15 @@ TEST_CASE("an epoch whose keeper has failed is given up, also if no other epoch 
   auto pending = [&rig] { return rig.state(rig.leader).records().find(EpochCoordinator::pending_key()) != nullptr; };
   EXPECT(pending());
   EXPECT(rig.world.run_until([&] { return !pending(); }, seconds(60)));
+}
+
+TEST_CASE("an intent whose transaction is unknown at its home is dropped, although no client meets it") {
+  WatchRig rig(2);
+  Key key;
+  while (partition_of(key.partition_key, 2) != 0) ++key.partition_key.bytes[0];
+  auto leave = [&](Env& env) { return leave_intent(env, static_cast<RecordsClient&>(rig.node(1).records()), key); };
+  REQUIRE(rig.world.run(rig.world.machine(1), leave).ok());
+  REQUIRE_EQ(rig.state(rig.leader).intents().size(), 1);
+  EXPECT(rig.world.run_until([&] { return rig.state(rig.leader).intents().empty(); }, 3 * kResolvePeriod));
+  EXPECT(rig.state(rig.leader).records().find(key) == nullptr);
 }

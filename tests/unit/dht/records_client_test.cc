@@ -3,6 +3,8 @@
 #include <set>
 
 #include "dht/partition/limits.h"
+#include "dht/records_client/epoch_coordinator.h"
+#include "dht/records_client/epoch_records.h"
 #include "tests/sim/world.h"
 #include "tests/support/local_partition_client.h"
 #include "tests/unit/test.h"
@@ -47,6 +49,7 @@ struct RecordsRig {
   LocalNetwork network;
   LocalPartitionClient port;
   RecordsClient client;
+  EpochCoordinator epochs{env, port, client, client.operations()};
 
   RecordsRig(Env& e, LocalPartitions& p, LocalPartitionClientOptions options = LocalPartitionClientOptions(),
              RecordsClientOptions client_options = RecordsClientOptions())
@@ -61,6 +64,12 @@ struct RecordsRig {
     for (PartitionNumber p = 0; p < partitions.count(); ++p)
       while (partitions.partition(p).intents().size() > 0) CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(1)));
     co_return Status();
+  }
+  Task<Result<SnapshotEpoch>> keep_epoch() { return epochs.keep({}, seconds(30)); }
+  Task<Result<Commit>> confirm(SnapshotEpoch epoch) {
+    Batch batch;
+    EpochCoordinator::confirm(batch, EpochHold{.epoch = epoch});
+    return client.commit(std::move(batch), seconds(5));
   }
   Task<void> stop() {
     co_await client.stop();
@@ -385,4 +394,77 @@ TEST_CASE(
     co_await rig.stop();
     co_return Status();
   });
+}
+
+TEST_CASE("an epoch is either confirmed or given up, whichever comes first") {
+  with_partitions(1, [](Env& env, LocalPartitions& partitions) -> Task<Status> {
+    RecordsRig rig(env, partitions);
+    for (int round = 0; round < 2; ++round) {
+      const bool confirmed = round == 0;
+      CO_ASSIGN_OR_RETURN(const SnapshotEpoch epoch, co_await rig.keep_epoch());
+      if (confirmed) CO_RETURN_IF_ERROR(co_await rig.confirm(epoch));
+      for (int attempt = 0; attempt < 2; ++attempt) {
+        CO_ASSIGN_OR_RETURN(const bool given_up, co_await rig.epochs.give_up(epoch));
+        EXPECT_NE(given_up, confirmed);
+      }
+      CO_ASSIGN_OR_RETURN(const Commit late, co_await rig.confirm(epoch));
+      EXPECT(!late.done);
+      EpochRecords then(env, rig.port, epoch);
+      auto read = co_await then.get(at(1), seconds(5));
+      EXPECT_EQ(read.ok(), confirmed);
+    }
+    co_await rig.stop();
+    co_return Status();
+  });
+}
+
+TEST_CASE("a scan of an epoch finds its records among many later ones, and the epoch cannot be changed") {
+  with_partitions(1, [](Env& env, LocalPartitions& partitions) -> Task<Status> {
+    RecordsRig rig(env, partitions);
+    Batch before, after;
+    for (int n = 1000; n < 1600; ++n) {
+      if (n >= 1200 && n < 1400) before.writes.push_back(write_at(1, "old", std::to_string(n)));
+      if (n % 3 != 0) after.writes.push_back(write_at(1, "new", std::to_string(n)));
+      if (n % 6 == 1) after.writes.back().value.reset();
+    }
+    CO_RETURN_IF_ERROR(co_await rig.client.commit(before, seconds(5)));
+    CO_ASSIGN_OR_RETURN(const SnapshotEpoch epoch, co_await rig.keep_epoch());
+    CO_RETURN_IF_ERROR(co_await rig.client.commit(after, seconds(5)));
+    EpochRecords then(env, rig.port, epoch);
+    auto changed = co_await then.commit(after, seconds(5));
+    EXPECT(changed.is(Code::unsupported));
+    const Id partition_key = at(1).partition_key;
+    const ScanLimits limits{.records = 64};
+    std::vector<Write> found;
+    ByteVector from;
+    do {
+      CO_ASSIGN_OR_RETURN(Page page, co_await then.scan(partition_key, from, ByteVector(), limits, seconds(5)));
+      EXPECT((!page.records.empty() || page.next.empty()));
+      for (const auto& record : page.records) found.push_back(Write{record.key, record.value});
+      from = page.next;
+    } while (!from.empty());
+    EXPECT(encode(found) == encode(before.writes));
+    co_await rig.stop();
+    co_return Status();
+  });
+}
+
+TEST_CASE("at the limit of epochs another one is refused until one is released") {
+  auto body = [](Env& env, LocalPartitions& partitions) -> Task<Status> {
+    RecordsRig rig(env, partitions);
+    SnapshotEpoch epoch = 0;
+    for (std::size_t n = 0; n < kEpochsMax; ++n) {
+      CO_ASSIGN_OR_RETURN(epoch, co_await rig.keep_epoch());
+      CO_RETURN_IF_ERROR(co_await rig.confirm(epoch));
+    }
+    auto refused = co_await rig.keep_epoch();
+    EXPECT(refused.is(Code::failed));
+    Batch batch;
+    EpochCoordinator::release(batch, epoch, Key());
+    CO_RETURN_IF_ERROR(co_await rig.client.commit(batch, seconds(5)));
+    CO_RETURN_IF_ERROR(co_await rig.keep_epoch());
+    co_await rig.stop();
+    co_return Status();
+  };
+  with_partitions(1, body, 1);
 }

@@ -15,6 +15,7 @@ using namespace vnetfs;
 using namespace vnetfs::net;
 using test::FixedRandom;
 using test::Pipe;
+using test::random_bytes;
 
 namespace {
 
@@ -400,4 +401,23 @@ TEST_CASE("a peer that does not speak TLS is distinguished from one that refuses
   world.run();
   REQUIRE(world.server_done);
   EXPECT(world.server_done->is(Code::bad_message));
+}
+
+TEST_CASE("a certificate that another key has signed, or a chain of certificates, proves no identity") {
+  TwoEnds world;
+  SSL_CTX* alice = world.alice_tls.handle();
+  std::string reason;
+  SUBCASE("another key") {
+    REQUIRE(X509_sign(SSL_CTX_get0_certificate(alice), world.bob.key(), nullptr) > 0);
+    reason = "not self-signed";
+  }
+  SUBCASE("a chain") {
+    REQUIRE(SSL_CTX_ctrl(alice, SSL_CTRL_CHAIN_CERT, 1, SSL_CTX_get0_certificate(world.bob_tls.handle())) == 1);
+    reason = "certificate chain";
+  }
+  world.open(world.bob.id());
+  REQUIRE(world.server_done);
+  REQUIRE(world.server_done->is(Code::unauthenticated));
+  EXPECT(world.server_done->error().message().find(reason) != std::string::npos);
+  EXPECT(!world.server->peer_id());
 }

@@ -308,3 +308,18 @@ TEST_CASE("every start reports only damage that no earlier start has reported") 
   EXPECT_EQ(new_damage(), 0);
   EXPECT_EQ(log.rig.inspect()->damaged_ranges.size(), 2);
 }
+
+TEST_CASE("a copy of a segment, or a segment of another log, is refused by name and nothing is lost") {
+  Written log(1), other(2);
+  const std::string path = "wal/000099.wal";
+  for (Written* source : {&log, &other}) {
+    const ByteVector bytes = *source->rig.machine.drive().peek("wal/" + source->file_of(1));
+    REQUIRE(log.rig.world.run(log.rig.machine, [&](Env& env) { return replace_file(env.disk(), path, bytes); }).ok());
+    auto refused = log.rig.reopen();
+    REQUIRE(refused.is(Code::damaged));
+    EXPECT(refused.error().message().find("000099.wal") != std::string::npos);
+    EXPECT(refused.error().message().find(source == &log ? "both claim" : "different logs") != std::string::npos);
+  }
+  REQUIRE(log.rig.world.run(log.rig.machine, [&](Env& env) { return env.disk().remove(path); }).ok());
+  EXPECT(*log.rig.reopen() == log.contents);
+}

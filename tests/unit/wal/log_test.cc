@@ -302,3 +302,19 @@ TEST_CASE("inspecting prints the content and changes nothing") {
   EXPECT(text.ends_with("no damage found\n"));
   EXPECT(*rig.machine.drive().peek("wal/000001.wal") == *before);
 }
+
+TEST_CASE("a log with the most owners refuses a new one, and goes on for the others across segments and starts") {
+  Rig rig;
+  auto body = [](Env&, wal::Log& log) -> Task<Result<Contents>> {
+    const OwnerId most = small_options().owners_max();
+    for (OwnerId owner = 1; owner <= most; ++owner) CO_RETURN_IF_ERROR(co_await append_text(log, owner, "first"));
+    auto refused = co_await append_text(log, most + 1, "refused");
+    EXPECT(refused.is(Code::too_large));
+    for (int i = 0; i < 40; ++i) CO_RETURN_IF_ERROR(co_await append_text(log, 1, "more"));
+    co_return co_await contents(log);
+  };
+  auto written = rig.with_log<Contents>(body);
+  REQUIRE(written.ok());
+  EXPECT_EQ(written->size(), small_options().owners_max());
+  EXPECT(*rig.reopen() == *written);
+}

@@ -4,6 +4,7 @@
 #include "tests/unit/wal/value_store_model.h"
 #include "tests/unit/wal/value_store_rig.h"
 #include "wal/value_store/format.h"
+#include "wal/value_store/inspect.h"
 
 using namespace vnetfs;
 using namespace vnetfs::wal::values;
@@ -448,4 +449,69 @@ TEST_CASE("opening a store with many touches in its index keeps none of them in 
     REQUIRE(value.ok() == (n >= 10));
     if (value.ok()) REQUIRE(value->number == numbers[n]);
   }
+}
+
+TEST_CASE("a truncated segment is reported at the start, and its remaining values are served") {
+  StoreRig rig;
+  rig.options.writers = 1;
+  REQUIRE(rig.open().ok());
+  for (std::uint64_t n = 0; n < 2; ++n) REQUIRE(rig.put(model_id(n), pattern(5000, n)).ok());
+  rig.store->seal_segments();
+  REQUIRE(rig.close().ok());
+  const std::string path = rig.files("segment-").at(0);
+  ByteVector bytes = *rig.machine.drive().peek(path);
+  bytes.resize(place_of(rig, path, pattern(5000, 1)) + 100);
+  write_file(rig, path, bytes);
+  REQUIRE(rig.open().ok());
+  EXPECT_EQ(rig.store->open_report().damaged.size(), 1);
+  EXPECT(rig.get(model_id(0)).ok());
+  EXPECT(rig.get(model_id(1)).is(Code::damaged));
+  REQUIRE(rig.put(model_id(1), pattern(5000, 1)).ok());
+  REQUIRE(rig.reopen().ok());
+  for (std::uint64_t n = 0; n < 2; ++n) EXPECT(rig.get(model_id(n)).ok());
+}
+
+TEST_CASE("a store with a segment under another name is refused until that file is removed") {
+  StoreRig rig;
+  REQUIRE(rig.open().ok());
+  REQUIRE(rig.put(model_id(0), pattern(500, 0)).ok());
+  REQUIRE(rig.close().ok());
+  const std::string copy = "values/" + segment_name(99);
+  write_file(rig, copy, *rig.machine.drive().peek(rig.files("segment-").at(0)));
+  const Status refused = rig.open();
+  REQUIRE(refused.is(Code::damaged));
+  EXPECT(refused.error().message().find(copy) != std::string::npos);
+  REQUIRE(remove_file(rig, copy).ok());
+  REQUIRE(rig.open().ok());
+  EXPECT(rig.get(model_id(0)).ok());
+}
+
+TEST_CASE("inspecting a store names a damaged header, record and index, and finds the values behind them") {
+  StoreRig rig;
+  rig.options.writers = 1;
+  REQUIRE(rig.open().ok());
+  for (std::uint64_t n = 0; n < 3; ++n) REQUIRE(rig.put(model_id(n), pattern(5000, n)).ok());
+  REQUIRE(rig.close().ok());
+  const std::string path = rig.files("segment-").at(0);
+  ByteVector bytes = *rig.machine.drive().peek(path);
+  std::fill_n(bytes.begin(), place_of(rig, path, pattern(5000, 0)), std::uint8_t(0x55));
+  write_file(rig, path, bytes);
+  write_file(rig, rig.files("index.").at(0), pattern(500, 9));
+  auto found = rig.run([](Env& env) { return wal::values::inspect(env, "values"); });
+  REQUIRE(found.ok());
+  EXPECT_EQ(found->values.size(), 2);
+  REQUIRE_EQ(found->findings.size(), 3);
+  EXPECT_EQ(found->findings[0].what, "the segment header is damaged");
+  EXPECT_EQ(found->findings[1].what, "no readable records");
+  EXPECT(found->findings[2].what.starts_with("index."));
+}
+
+TEST_CASE("puts beyond the limit of bytes in flight wait, and none is lost") {
+  StoreRig rig;
+  rig.options.segment_bytes = 32 * kMiB;
+  REQUIRE(rig.open().ok());
+  std::vector<std::uint64_t> done;
+  for (std::uint64_t n = 0; n < 9; ++n) rig.machine.spawn(put_and_forget(*rig.store, n, kValueBytesMax, done));
+  REQUIRE(rig.world.run_until([&] { return done.size() == 9; }, seconds(60)));
+  for (std::uint64_t n : done) EXPECT(rig.get(model_id(n)).ok());
 }
