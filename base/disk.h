@@ -41,8 +41,6 @@ class File {
   virtual Task<Status> write_durable(std::uint64_t offset, std::span<const ByteView> pieces);
   // Reserves space. The file grows as needed; the new range reads as zeros.
   virtual Task<Status> allocate(std::uint64_t offset, std::uint64_t length) = 0;
-  // Releases the space; the range reads as zeros.
-  virtual Task<Status> punch_hole(std::uint64_t offset, std::uint64_t length) = 0;
   virtual Task<Status> truncate(std::uint64_t size) = 0;
   virtual Task<Result<std::uint64_t>> size() = 0;
 };

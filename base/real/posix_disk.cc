@@ -33,7 +33,6 @@ constexpr std::size_t kPiecesPerCall = 256;
 // For larger writes the page cache allocates large blocks, for which the host of a virtual machine may have to find
 // memory first: up to ten times slower than copying.
 constexpr std::size_t kCachedBytesPerCall = 256 << 10;
-constexpr std::size_t kZerosPerCall = 1 << 20;
 
 iovec vector_of(ByteView bytes) { return {const_cast<std::uint8_t*>(bytes.data()), bytes.size()}; }
 
@@ -172,27 +171,6 @@ class PosixFile final : public File {
     });
   }
 
-  Task<Status> punch_hole(std::uint64_t offset, std::uint64_t length) override {
-    return disk_.workers_.run([this, offset, length]() -> Status {
-      constexpr int kMode = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
-      while (::fallocate(descriptor_, kMode, static_cast<off_t>(offset), static_cast<off_t>(length)) != 0) {
-        if (errno == EINTR) continue;
-        if (errno != EOPNOTSUPP) return failure("punch a hole in");
-        // The file system does not support this. Zeros read the same.
-        ASSIGN_OR_RETURN(std::uint64_t size, size_now());
-        std::uint64_t end = std::min(size, offset + length);
-        Buffer zeros = Buffer::allocate(kZerosPerCall);
-        std::ranges::fill(zeros.writable(), std::uint8_t(0));
-        for (std::uint64_t at = offset; at < end; at += kZerosPerCall) {
-          const ByteView piece = zeros.view().first(std::min<std::uint64_t>(kZerosPerCall, end - at));
-          RETURN_IF_ERROR(write_now(at, std::span(&piece, 1)));
-        }
-        break;
-      }
-      return Status();
-    });
-  }
-
   Task<Status> truncate(std::uint64_t size) override {
     return disk_.workers_.run([this, size] {
       return ::ftruncate(descriptor_, static_cast<off_t>(size)) == 0 ? Status() : failure("truncate");
@@ -200,7 +178,11 @@ class PosixFile final : public File {
   }
 
   // The attributes of an open file are in memory.
-  Task<Result<std::uint64_t>> size() override { co_return size_now(); }
+  Task<Result<std::uint64_t>> size() override {
+    struct stat status;
+    if (::fstat(descriptor_, &status) != 0) co_return failure("get the size of");
+    co_return static_cast<std::uint64_t>(status.st_size);
+  }
 
  private:
   // Functions whose names end with `_now` block.
@@ -240,12 +222,6 @@ class PosixFile final : public File {
   }
 
   Status sync_now() const { return ::fdatasync(descriptor_) == 0 ? Status() : failure("sync"); }
-
-  Result<std::uint64_t> size_now() const {
-    struct stat status;
-    if (::fstat(descriptor_, &status) != 0) return failure("get the size of");
-    return static_cast<std::uint64_t>(status.st_size);
-  }
 
   Error failure(const char* action) const { return file_error(errno, action, path_); }
 

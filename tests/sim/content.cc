@@ -175,18 +175,6 @@ bool Content::allocate(std::uint64_t offset, std::uint64_t length) {
   return true;
 }
 
-void Content::punch(std::uint64_t offset, std::uint64_t length) {
-  std::uint64_t end = std::min(offset + length, size_);
-  while (offset < end) {
-    std::uint64_t page = offset / kPage;
-    std::size_t from = offset % kPage;
-    std::size_t to = static_cast<std::size_t>(std::min<std::uint64_t>(kPage, from + (end - offset)));
-    zero(page, from, to);
-    if (to - from == kPage) release(page);
-    offset += to - from;
-  }
-}
-
 void Content::truncate(std::uint64_t size) {
   if (size < size_) {
     if (size % kPage) zero(size / kPage, size % kPage, kPage);

@@ -40,7 +40,6 @@ class Content {
   std::size_t write(std::uint64_t offset, ByteView bytes);
   // Returns false and changes nothing when the drive is too full.
   bool allocate(std::uint64_t offset, std::uint64_t length);
-  void punch(std::uint64_t offset, std::uint64_t length);
   void truncate(std::uint64_t size);
 
   // Begins a sync of what was written before; there is one sync at a time.

@@ -185,13 +185,6 @@ class SimFile final : public File {
     };
     return change(DiskOp::allocate, action);
   }
-  Task<Status> punch_hole(std::uint64_t offset, std::uint64_t length) override {
-    auto action = [this, offset, length] {
-      inode_->content.punch(offset, length);
-      return Status();
-    };
-    return change(DiskOp::punch_hole, action);
-  }
   Task<Status> truncate(std::uint64_t size) override {
     auto action = [this, size] {
       inode_->content.truncate(size);

@@ -8,9 +8,9 @@
 namespace vnetfs::sim {
 
 namespace {
-constexpr std::string_view kOpNames[] = {"open",     "read",  "write",  "sync",   "allocate",         "punch_hole",
-                                         "truncate", "size",  "rename", "remove", "make_directories", "sync_directory",
-                                         "list",     "space", "lock"};
+constexpr std::string_view kOpNames[] = {"open",           "read", "write",  "sync",   "allocate",
+                                         "truncate",       "size", "rename", "remove", "make_directories",
+                                         "sync_directory", "list", "space",  "lock"};
 static_assert(std::size(kOpNames) == static_cast<std::size_t>(DiskOp::lock) + 1);
 }  // namespace
 

@@ -23,7 +23,6 @@ enum class DiskOp : std::uint8_t {
   write,
   sync,
   allocate,
-  punch_hole,
   truncate,
   size,
   rename,

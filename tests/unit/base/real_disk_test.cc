@@ -1,4 +1,3 @@
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -126,7 +125,7 @@ TEST_CASE("a cancelled task waits for its disk operation") {
   in_real_world(body);
 }
 
-TEST_CASE("space can be reserved, released and truncated, and reads as zeros") {
+TEST_CASE("space can be reserved and truncated, and reads as zeros") {
   auto body = [](Env& env) -> Task<void> {
     for (const char* place : kPlaces) {
       TestDirectory directory(place);
@@ -135,22 +134,10 @@ TEST_CASE("space can be reserved, released and truncated, and reads as zeros") {
       EXPECT(status.ok());
       auto size = co_await file->size();
       EXPECT_EQ(*size, 1 << 20);
-      ByteVector content = pattern(1 << 20, 5), back(1 << 20);
-      std::vector<ByteView> pieces(1, ByteView(content));
-      status = co_await file->write_at(0, pieces);
-      EXPECT(status.ok());
-      struct stat before;
-      struct stat after;
-      REQUIRE_EQ(::stat((directory / "file").c_str(), &before), 0);
-      status = co_await file->punch_hole(65536, 524288);
-      EXPECT(status.ok());
-      REQUIRE_EQ(::stat((directory / "file").c_str(), &after), 0);
-      EXPECT(after.st_blocks < before.st_blocks);
-      EXPECT_EQ(after.st_size, 1 << 20);
+      ByteVector back = pattern(1 << 20, 5);
       auto got = co_await file->read_at(0, back);
       EXPECT_EQ(*got, back.size());
-      std::fill_n(content.begin() + 65536, 524288, std::uint8_t(0));
-      EXPECT(back == content);
+      EXPECT(back == ByteVector(1 << 20));
       status = co_await file->truncate(1000);
       EXPECT(status.ok());
       size = co_await file->size();

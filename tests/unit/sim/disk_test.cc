@@ -93,15 +93,13 @@ TEST_CASE("written data can be read, also after holes, truncation and growth") {
     options.create = true;
     CO_ASSIGN_OR_RETURN(auto file, co_await env.disk().open("f", options));
     CO_RETURN_IF_ERROR(co_await write_text(file.get(), 10'000, std::string(10'000, 'x')));
-    CO_RETURN_IF_ERROR(co_await file->punch_hole(12'000, 5'000));
     CO_RETURN_IF_ERROR(co_await file->truncate(19'000));
     CO_RETURN_IF_ERROR(co_await file->allocate(0, 30'000));
     CO_RETURN_IF_ERROR(co_await file->sync());
     co_return co_await env.disk().sync_directory(".");
   };
   REQUIRE(world.run(machine, body).ok());
-  std::string expected = std::string(10'000, '\0') + std::string(2'000, 'x') + std::string(5'000, '\0') +
-                         std::string(2'000, 'x') + std::string(11'000, '\0');
+  std::string expected = std::string(10'000, '\0') + std::string(9'000, 'x') + std::string(11'000, '\0');
   EXPECT(*content(world, machine, "f") == expected);
   machine.power_cut();
   EXPECT(*content(world, machine, "f") == expected);
