@@ -90,7 +90,6 @@ class Log {
   Log& operator=(const Log&) = delete;
 
   bool enabled(LogLevel level) const { return level >= level_; }
-  LogLevel level() const { return level_; }
 
   template <class... Fields>
   void debug(std::string_view area, std::string_view message, Fields&&... fields) {

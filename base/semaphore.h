@@ -27,7 +27,6 @@ class Permit {
 
   void release();
   std::size_t units() const { return units_; }
-  explicit operator bool() const { return window_ != nullptr; }
 
  private:
   friend class Semaphore;

@@ -36,7 +36,6 @@ class WindowShare {
   }
   ~WindowShare() { release(); }
 
-  std::size_t weight() const { return usage_ == nullptr ? 0 : weight_; }
   // Releases it early. The caller must then account for the memory of the result itself.
   void release() {
     if (usage_ == nullptr) return;

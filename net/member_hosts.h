@@ -16,7 +16,6 @@ class MemberHosts {
  public:
   void add(const std::string& host) { entries_.put(host_key(host), true); }
   bool contains(const std::string& key) const { return entries_.contains(key); }
-  std::size_t size() const { return entries_.size(); }
 
  private:
   LruCache<std::string, bool> entries_{kMemberHostsMax};

@@ -33,7 +33,6 @@ struct TlsSecret {
   TlsSecret(const TlsSecret&) = default;
   TlsSecret& operator=(const TlsSecret&) = default;
   ~TlsSecret();
-  ByteView view() const { return ByteView(bytes).first(size); }
 };
 
 // The key of one direction, derived from its secret: AES-128-GCM for secrets of 32 bytes, AES-256-GCM for 48 bytes.

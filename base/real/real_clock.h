@@ -22,8 +22,6 @@ class RealClock final : public Clock {
   TimerId call_at(Instant at, UniqueFunction<void()> action) override;
   void cancel(TimerId timer) override;
 
-  std::size_t pending() const { return heap_.size(); }
-
  private:
   class Alarm;
   struct Slot {

@@ -29,7 +29,7 @@ Task<void> GroupManager::run() {
     }
     std::erase_if(alone_since_, [this](const auto& entry) { return !host_.view(entry.first); });
     misplaced_gauge_.set(misplaced_);
-    if (!paused_ && misplaced_ == 0) balance();
+    if (misplaced_ == 0) balance();
   }
 }
 
@@ -69,7 +69,7 @@ Step GroupManager::next(const GroupView& view) const {
 }
 
 bool GroupManager::try_begin(GroupId group, Step step) {
-  if (paused_ || step.kind == Step::Kind::nothing || busy_.contains(group)) return true;
+  if (step.kind == Step::Kind::nothing || busy_.contains(group)) return true;
   if (busy_.size() >= options_.changes_at_once || !change_rate_.try_take(1)) {
     waiting_.push_back(group);
     return false;

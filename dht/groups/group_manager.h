@@ -40,11 +40,6 @@ class GroupManager {
 
   void start() { tasks_.spawn(run()); }
   Task<void> stop() { return tasks_.stop(); }
-  // While paused, no changes are started.
-  void pause(bool paused) { paused_ = paused; }
-
-  // Groups led by this node whose members are not as wanted.
-  std::size_t misplaced() const { return misplaced_; }
 
  private:
   Task<void> run();
@@ -67,7 +62,6 @@ class GroupManager {
   std::vector<GroupId> waiting_;            // groups to try again; the next one is at the end
   std::map<GroupId, Instant> alone_since_;  // replicas without a leader: since when, or when they last asked
   std::size_t misplaced_ = 0;
-  bool paused_ = false;
   Instant next_balance_{};
   Counter& changes_ = env_.metrics().counter("vortex_raft_membership_changes_total",
                                              "Completed membership changes of groups that this node leads");

@@ -50,7 +50,6 @@ class ReadLeases {
   Instant held_until(const Id& partition_key) const { return leases_.until(partition_key); }
 
   Task<Status> recall(net::RecallLeasesRequest request);
-  std::size_t size() const { return leases_.size(); }
 
  private:
   struct Asked {

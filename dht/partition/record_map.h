@@ -76,7 +76,6 @@ class RecordMap {
   // Inserts the record, or replaces the one with the same key.
   void put(PackedRecordPtr record);
   bool erase(const KeyView& key);
-  void clear() { *this = RecordMap(); }
 
   // Calls f(record) for all records from this key on, in order, until it returns false. `f` must not change the map.
   template <class F>

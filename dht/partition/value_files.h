@@ -34,7 +34,6 @@ class OpenFiles {
   OpenFiles(Env& env, std::size_t limit) : env_(env), files_(limit) {}
   Task<Result<std::shared_ptr<File>>> open(std::string path, bool create);
   void forget(const std::string& path) { files_.erase(path); }
-  std::size_t size() const { return files_.size(); }
 
  private:
   Env& env_;
@@ -77,7 +76,6 @@ class ValueFiles {
   // Removes files without values in use, unless they are referenced.
   Task<void> remove_dead();
   std::uint64_t bytes() const;
-  std::size_t size() const { return files_.size(); }
 
  private:
   std::string path(std::uint32_t number) const;
