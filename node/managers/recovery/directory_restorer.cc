@@ -46,9 +46,12 @@ Task<Result<bool>> DirectoryRestorer::plan_part(BatchPlan& plan, Id directory, P
   CO_ASSIGN_OR_RETURN(const bool exists, co_await part_exists(directory, part));
   if (exists) co_return false;
   bool split = false;
-  for (int side = 0; side < 2 && !split && part.depth < kPartDepthMax; ++side) {
-    CO_ASSIGN_OR_RETURN(split, co_await part_exists(directory, part.child_of(side)));
-  }
+  // Both halves may be lost, too. The search ends after three levels, since all levels have a thousand parts.
+  for (int down = 1; down <= 3 && part.depth + down <= kPartDepthMax; ++down)
+    for (std::uint32_t i = 0; i < 1u << down && !split; ++i) {
+      const Part below{static_cast<std::uint8_t>(part.depth + down), part.prefix << down | i};
+      CO_ASSIGN_OR_RETURN(split, co_await part_exists(directory, below));
+    }
   const Id partition_key = partition_key_of(directory, part);
   plan.require_absent(key_of(partition_key, RecordKind::part));
   plan.require_absent(key_of(partition_key, RecordKind::fork));
@@ -59,14 +62,9 @@ Task<Result<bool>> DirectoryRestorer::plan_part(BatchPlan& plan, Id directory, P
 
 Task<Status> DirectoryRestorer::create_directory(BatchPlan plan, Id id, Id parent, std::string name) {
   const FileTime now = env_.clock().wall_now().time_since_epoch().count();
-  DirectoryHeader header;
-  header.id = id;
-  header.parent = parent;
-  header.name = name;
-  header.version = next_version(0, now);
+  DirectoryHeader header{.id = id, .parent = parent, .version = next_version(0, now), .policy = policy_, .name = name};
   header.attributes.mode = id == kRootDirectory ? kRootMode : kRestoredMode;
   header.attributes.accessed = header.attributes.modified = header.attributes.changed = header.attributes.born = now;
-  header.policy = policy_;
   CO_ASSIGN_OR_RETURN(const auto above, co_await get(key_of(parent, RecordKind::header)));
   if (above) {
     CO_ASSIGN_OR_RETURN(const DirectoryHeader inherited, decode_record<DirectoryHeader>(above->value));
