@@ -5,7 +5,6 @@
 #include "tests/scenarios/whole_recovery.h"
 
 #include <algorithm>
-#include <cstdio>
 
 #include "dht/partition/key_space.h"
 #include "dht/records_client/epoch_coordinator.h"
@@ -135,11 +134,17 @@ Task<Status> store_single_copies(FullClient& at, State&) {
   co_return Status();
 }
 
-std::string chunks_directory(std::size_t number) { return "/d" + std::to_string(number % kDirectories) + "/chunks"; }
-
-void expect_later(State& state, const std::string& directory, const std::string& name, StoredFile file) {
-  file.partitions = {state.directories.at(directory), state.directories.at(directory.substr(0, 3))};
-  state.files[directory + name] = std::move(file);
+// A manifest with nodes, and more files than the check covers with one request.
+Task<Status> store_bulk(FullClient& at, State& state) {
+  const std::string directory = state.snapshot_of.empty() ? chunks_directory(0) : state.snapshot_of;
+  std::string large;
+  for (std::size_t i = 0; i <= chunker::kRootRecordsMax; ++i) large.append(64 * kKiB, static_cast<char>(1 + i));
+  for (std::size_t i = 0; i < 800; ++i) {
+    const std::string name = "/bulk" + std::to_string(i), content = i == 0 ? large : i < 40 ? name : "";
+    CO_RETURN_IF_ERROR(co_await store_file(at, directory + name, content));
+    if (!content.empty()) expect_later(state, directory, name, StoredFile{content, {}, false, false});
+  }
+  co_return Status();
 }
 
 // A step may be repeated, so the change may have been made before.
@@ -227,12 +232,6 @@ Task<Status> delete_snapshot(FullClient& at, State& state) {
     if (in_use) co_return Error(Code::busy, "the chunk of " + file.first + " stays in use");
   }
   co_return Status();
-}
-
-net::RecoverPartitionsRequest request_for(const std::set<std::uint32_t>& partitions) {
-  net::RecoverPartitionsRequest request;
-  for (std::uint32_t partition : partitions) request.partitions.emplace_back().partition = partition;
-  return request;
 }
 
 Task<Status> expect_refusal(FullClient& at, std::set<std::uint32_t> partitions, Code code, std::string why) {
@@ -361,14 +360,6 @@ Task<Status> evict_failed(FullClient& at, State& state) {
   co_return Status();
 }
 
-// Files and names that are lost leave references and inodes behind.
-bool only_wastes_space(const std::string& finding) {
-  unsigned names = 0, links = 0;
-  if (std::sscanf(finding.c_str(), "file %*s has %u names, but a link count of %u", &names, &links) == 2)
-    return names < links;
-  return finding.ends_with("by a removed file") || finding.ends_with("has no names, and no client has it open");
-}
-
 // Any other defect could make the garbage collector erase needed chunks.
 Task<Status> check_metadata(FullClient& at, State& state) {
   CO_ASSIGN_OR_RETURN(const node::AuditReport report, co_await deep_check(at.env, state.plan, state.key));
@@ -461,6 +452,7 @@ class Story {
     predict_partitions();
     if (fate != Fate::destroyed && !step("storing single copies", store_single_copies)) return false;
     if (!step("storing files that are moved", store_movable)) return false;
+    if (world_.seed() % kBulkEvery == 0 && !step("storing many files", store_bulk)) return false;
     world_.run_for(seconds(1));
     if (lagging) {
       survivors.erase(*lagging);

@@ -12,6 +12,7 @@ import signal
 import sys
 
 from cluster import Cluster, until
+from salvage_test import find
 from sample_tree import MIB, expect, expect_same, fetched, flip, store_sample, write
 
 FLAGS = ["--partitions", "16"]
@@ -125,6 +126,7 @@ def damaged_and_pruned(cluster, there):
     flip(there + "/backups/3", 20)
     ends_with(cluster, 7, "backup", "prune", there, "--keep-last", "1")
     ends_with(cluster, 7, "restore", there, "/none")
+    expect(len(ends_with(cluster, 7, "backup", "list", there)["backups"]) == 2, "the other backups are listed")
     expect(len(objects(there)) == before and len(os.listdir(there + "/backups")) == 3, "nothing is removed")
     flip(there + "/backups/3", 20)
     done = cluster.json("backup", "prune", there, "--keep-last", "1")
@@ -183,6 +185,51 @@ def policies(cluster, new):
     expect([one["path"] for one in done["problems"]] == ["/ruled/in/two"] and done["files"] == 2, f"with fewer copies: {done}")
 
 
+def limited_key(cluster):
+    """It saves the policies of the directories that it may read, and restores the files without them."""
+    there, key = cluster.file("limited"), cluster.file("limited.key")
+    write(key, cluster.run("key", "create", "r:/ruled/in", "rw:/copies"))
+    cluster.run("--key", key, "backup", "create", "/ruled/in", there)
+    done = ends_with(cluster, 1, "--key", key, "restore", there, "/copies/limited")
+    expect(done["files"] == 2 and "cannot set its quota" in str(done["problems"]), f"the quota is reported: {done}")
+    ends_with(cluster, 6, "--key", key, "restore", there, "/ruled/in", "--overwrite")
+
+
+def unreadable_files(cluster):
+    """The cluster has a single node. One file is damaged there, and another one in the backup."""
+    there, files = cluster.file("incomplete"), {"large": os.urandom(200_000), "small": os.urandom(100), "whole": b"whole"}
+    cluster.run("mkdir", "/harmed")
+    for name, content in files.items():
+        cluster.run("store", "-", "/harmed/" + name, stdin=content)
+    flip(*find(cluster.data, "node-1/chunks/segment-*", files["large"][1000:1064])[0])
+    done = ends_with(cluster, 7, "backup", "create", "/harmed", there)
+    expect([one["path"] for one in done["left_out"]] == ["/harmed/large"] and done["files"] == 2, f"the others are saved: {done}")
+    flip(*find(there, "objects/*/*", files["small"])[0])
+    process = cluster.start("restore", there, "/rest")
+    told = b"".join(process.communicate())
+    expect(process.returncode == 7 and b"lacks 1 file" in told and b"/rest/small" in told, f"both are reported: {told}")
+    expect([one["path"] for one in cluster.json("ls", "/rest")["entries"]] == ["/rest/whole"], "the third one is restored")
+
+
+def mistakes(cluster):
+    there = cluster.file("mistakes")
+    cluster.run("mkdir", "/few")
+    cluster.run("store", "-", "/few/file", stdin=b"file")
+    cluster.run("backup", "create", "/few", there)
+    write(cluster.file("empty"), b"\n")
+    for status, text, *words in (
+            (3, "not found in the cluster", "backup", "create", there, cluster.file("swapped")),
+            (3, "cannot create", "backup", "create", "/few", cluster.file("not/mounted")),
+            (2, "must be a passphrase", "backup", "create", "/few", cluster.file("open"), "--passphrase-file", cluster.file("empty")),
+            (3, "is not a backup directory", "backup", "list", cluster.data),
+            (2, "cannot be used together", "restore", there, "/few", "--resume", "--overwrite"),
+            (3, "is not below", "restore", there, "/none", "--only", "/fewer"),
+            (4, "it is a directory", "restore", there, "/few", "--only", "/few/file", "--overwrite"),
+            (4, "it is not a directory", "restore", there, "/few/file", "--overwrite")):
+        error = ends_with(cluster, status, *words)["error"]
+        expect(text in error["message"], f"{words}: {error}")
+
+
 def long_paths(cluster):
     """Renames have made a path of 7,500 bytes."""
     half, there, content = ("/" + "d" * 249) * 15, cluster.file("long-backup"), os.urandom(100_000)
@@ -233,7 +280,10 @@ def main(programs):
                 new.run("restore", sealed, "/", "--passphrase-file", secret)
                 expect_same(fetched(new, "/"), sample, "the new cluster")
                 policies(cluster, new)
+                limited_key(cluster)
                 long_paths(new)
+                mistakes(new)
+                unreadable_files(new)
             changed_meanwhile(cluster)
             until("the snapshot of the killed backup stays", lambda: left not in snapshots(cluster, "/killed"))
             expect(len(snapshots(cluster, "/interrupted")) == 1, "the snapshot of a running backup stays")

@@ -8,6 +8,7 @@ Files are changed. Then the two nodes return together: they show the changes, an
 """
 
 import os
+import shutil
 import signal
 import sys
 
@@ -105,6 +106,7 @@ def main(programs):
         cluster.run("mv", "/photos", "/pictures", node=3)
         files = {path.replace("photos", "pictures"): content for path, content in files.items() if "photos" in path}
 
+        outdated = shutil.copytree(f"{cluster.data}/node-1/meta", cluster.file("outdated"))
         cluster.run("dev", "start", "1")
         cluster.run("dev", "start", "2")
         for node in (1, 2):
@@ -115,7 +117,7 @@ def main(programs):
         cluster.check_deeply()
         cluster.run("verify", "/")
         kill_all(cluster)
-        salvaged = cluster.json("salvage", "--list", "--from", *(f"{cluster.data}/node-{node}" for node in (1, 2, 3)))
+        salvaged = cluster.json("salvage", "--list", "--from", outdated, *(f"{cluster.data}/node-{node}" for node in (1, 2, 3)))
         expect(len(salvaged["partitions_recovered"]) == PARTITIONS and salvaged["files"]["whole"] == 2, f"salvage: {salvaged}")
 
 

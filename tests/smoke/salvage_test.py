@@ -83,8 +83,8 @@ def fill(cluster, disks):
     cluster.run("store", "-", "/bulk/0/10", stdin=b"replaced")
 
 
-def expect_everything(cluster, disks, wanted, what):
-    report, out = salvage(cluster, 0, disks)
+def expect_everything(cluster, disks, wanted, what, status=0):
+    report, out = salvage(cluster, status, disks)
     found = describe(out + "/files")
     expect_same({path: facts for path, facts in found.items() if path}, {path: facts for path, facts in wanted.items() if path}, what)
     expect(report["files"]["partial"] == report["files"]["lost"] == 0, f"{what}: {report}")
@@ -183,6 +183,64 @@ def damaged_checkpoint_on_the_only_disk(cluster, disk, wanted):
     expect(report["partitions_incomplete"] and sum(one in found for one in files) > 0.8 * len(files), f"most files: {report}")
 
 
+def refused_log(cluster, disk, wanted):
+    """A node refuses a log in which two files are the same segment. Salvage cannot tell whether it is complete."""
+    original = find(disk, "meta/wal/*.wal", b"replaced")[0][0]
+    copy = shutil.copy(original, original[:-len("999.wal")] + "999.wal")
+    report, _ = expect_everything(cluster, [disk], wanted, "a refused log", 7)
+    expect("both claim to be segment" in str(report["damage"]), f"the reason is reported: {report['damage']}")
+    os.remove(copy)
+
+
+def without_log(cluster, disk, wanted):
+    """The checkpoints have the earlier files."""
+    with without([disk + "/meta/wal"]):
+        report, out = salvage(cluster, 7, [disk])
+    found = describe(out + "/files")
+    expect(len(report["partitions_incomplete"]) == 2, f"later changes may be missing: {report}")
+    expect(all(found[f"/bulk/1/{i}"] == wanted[f"/bulk/1/{i}"] for i in range(500, 1000)), "the earlier files")
+
+
+def without_chunks(cluster, disk):
+    report, out = salvage(cluster, 7, [disk + "/meta"])
+    lost = {one["path"] for one in report["entries"] if one["state"] == "lost"}
+    for path in ("/data/large", "/data/fine/many"):
+        expect(path in lost and not os.path.exists(out + "/files" + path), f"{path} is lost: {lost}")
+    with open(out + "/files/bulk/0/10", "rb") as file:
+        expect(file.read() == b"replaced", "small files need no chunks")
+
+
+def damaged_record_header(cluster, disk, large):
+    """The chunks behind it in the segment are found."""
+    intact_chunks = salvage(cluster, 0, [disk], "--list")[0]["chunks"]
+    headers = []
+    for path, offset in find(disk, "chunks/segment-*", large[:64]):
+        with open(path, "rb") as file:
+            headers.append((path, file.read(offset).rindex(hashlib.sha256(large[:4 * MIB]).digest())))
+    with damaged(headers):
+        report, _ = salvage(cluster, 7, [disk], "--list")
+    expect(report["chunks"] == intact_chunks - 1 and "no readable record" in str(report["damage"]), f"{report['damage']}")
+
+
+def mistakes(cluster, programs, disk):
+    empty = cluster.file("empty")
+    os.mkdir(empty, 0o755)
+    with Cluster(programs, 1, flags=["--partitions", "2"]) as other:
+        other.run("store", "-", "/file", stdin=b"file")
+        kill_all(other)
+        foreign = other.data + "/node-1"
+        for text, *words in (("--to", disk),
+                             ("cannot read", cluster.file("missing"), "--list"),
+                             ("neither the data directory", empty, "--list"),
+                             ("different clusters", disk, foreign, "--list"),
+                             ("not an empty directory", disk, "--to", cluster.file("bulk"))):
+            process = cluster.start("salvage", "--from", *words)
+            errors = process.communicate()[1].decode()
+            expect(process.returncode != 0 and text in errors, f"{words}: {errors}")
+        cluster.run("salvage", "--from", foreign, "--to", empty)
+    expect(os.listdir(empty + "/files") == ["file"] and os.stat(empty).st_mode & 0o777 == 0o700, "an empty directory becomes private")
+
+
 def without_metadata(cluster, disks, large):
     chunks = cluster.json("chunks", "inspect", disks[0] + "/chunks")
     with without([disk + "/meta" for disk in disks]):
@@ -206,7 +264,12 @@ def main(programs):
         damage_on_each_disk(cluster, disks, wanted, large)
         damage_on_the_only_disk(cluster, disks[1], large)
         damaged_checkpoint_on_the_only_disk(cluster, disks[1], wanted)
+        damaged_record_header(cluster, disks[1], large)
+        refused_log(cluster, disks[1], wanted)
+        without_log(cluster, disks[1], wanted)
+        without_chunks(cluster, disks[1])
         without_metadata(cluster, disks, large)
+        mistakes(cluster, programs, disks[1])
     return 0
 
 

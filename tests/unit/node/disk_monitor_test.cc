@@ -2,6 +2,7 @@
 #include "node/server/disks/disk_monitor.h"
 
 #include "base/limits.h"
+#include "tests/scenarios/full_node.h"
 #include "tests/sim/drive.h"
 #include "tests/sim/world.h"
 #include "tests/unit/test.h"
@@ -128,6 +129,32 @@ TEST_CASE("a process whose disk does not respond ends, but not after a short del
   rig.world.run_for(seconds(70));
   EXPECT(!rig.machine.running());
   EXPECT_NE(rig.last_words.find("data has not responded"), std::string::npos);
+}
+
+TEST_CASE("the other nodes report why a node has given up its disk") {
+  sim::World world(1);
+  sim::ClusterPlan plan;
+  plan.partitions = 4;
+  const AccessKeyText key = sim::start_cluster(world, plan);
+  world.run_for(seconds(10));
+  world.machine(3).keep_running(std::chrono::hours(1));
+  // Unlike a failed write to the log, this does not end the process at once.
+  REQUIRE(world.run(world.machine(3), [](Env& env) { return env.disk().remove("data/chunks/STORE"); }).ok());
+  world.run_for(seconds(60));
+  auto ask = [](Env& env, sim::ClusterPlan of, AccessKeyText with) -> Task<Result<net::StatusReport>> {
+    sim::FullClient client(env, of, with);
+    const Status connected = co_await client.session.connect(seconds(10));
+    EXPECT(connected.ok());
+    auto report = co_await client.session.report(net::status::kDisks, seconds(10));
+    co_await client.session.stop();
+    co_return report;
+  };
+  const net::StatusReport report = world.run(world.add_machine(), ask, plan, key).value();
+  REQUIRE_EQ(report.disks.size(), 2);
+  for (const net::DiskReport& disk : report.disks) {
+    REQUIRE_EQ(disk.failures.size(), 1);
+    EXPECT(disk.failures[0].why.starts_with("data has not been accessible"));
+  }
 }
 
 }  // namespace vnetfs::node

@@ -102,6 +102,19 @@ TEST_CASE("salvage combines checkpoints that are damaged in different blocks") {
   EXPECT_EQ(damage.listed().size(), 2);
 }
 
+TEST_CASE("salvage reads the blocks of a checkpoint between two damaged ones") {
+  TestDirectory directory;
+  DamageList damage;
+  REQUIRE(cli::run_in_event_loop([&](Env& env) { return write_checkpoint(env, directory.path(), "state"); }).ok());
+  flip_byte(directory / "state", 1000);
+  flip_byte(directory / "state", std::filesystem::file_size(directory / "state") - 1);
+  const CheckpointRemains remains = read_checkpoint(directory / "state", 0, damage).value();
+  REQUIRE_EQ(remains.lost.size(), 2);
+  EXPECT(!remains.lost.front().after);
+  EXPECT(!remains.lost.back().before);
+  EXPECT_GT(remains.state.records().size(), kCheckpointedRecords / 2);
+}
+
 // The commands of each partition, after the one that opens the session. Without any, the replica has just been created.
 using Commands = std::map<dht::PartitionNumber, std::vector<dht::Command>>;
 
