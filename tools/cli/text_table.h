@@ -18,7 +18,6 @@ class TextTable {
 
   // Takes one cell per column. Removes control characters.
   void row(std::vector<std::string> cells);
-  bool empty() const { return rows_.empty(); }
   // The headings and the rows, one line each. Empty without rows.
   std::string to_text() const;
 

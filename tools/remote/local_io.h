@@ -44,8 +44,6 @@ class DescriptorSource final : public node::ByteSource {
  public:
   DescriptorSource(Env& env, Descriptor descriptor);
   Task<Result<node::Piece>> read(MutableBytes into) override;
-  // The size of a regular file when it was opened; 0 for others.
-  std::uint64_t size() const { return size_; }
 
  private:
   Result<node::Piece> read_now(MutableBytes into);
