@@ -96,10 +96,10 @@ Status fetch_link(Random& random, const node::Inode& inode, const std::string& h
   return rename_local("local link", temporary, here, set_owner(temporary, inode.attributes));
 }
 
-Task<Status> store_hard_link(Remote& to, std::string existing, std::string path) {
+Task<Status> store_hard_link(Remote& to, std::string existing, std::string path, bool if_absent) {
   auto linked = co_await to.names.link(existing, path, to.timeout);
   if (linked.ok()) co_return Status();
-  if (!linked.is(Code::exists)) co_return to.failed(Attempt::link, path, linked.error());
+  if (if_absent || !linked.is(Code::exists)) co_return to.failed(Attempt::link, path, linked.error());
   auto file = co_await to.names.stat(existing, false, to.timeout);
   auto there = co_await to.names.stat(path, false, to.timeout);
   if (file.ok() && there.ok() && file->id == there->id) co_return Status();

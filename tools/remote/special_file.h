@@ -20,7 +20,7 @@ Task<Status> store_link(Remote& to, std::string source, std::string path, bool i
 Status fetch_link(Random& random, const node::Inode& inode, const std::string& here);
 
 // Hard links: another name for `existing`. They replace an existing file, but not a directory.
-Task<Status> store_hard_link(Remote& to, std::string existing, std::string path);
+Task<Status> store_hard_link(Remote& to, std::string existing, std::string path, bool if_absent);
 Status fetch_hard_link(Random& random, const std::string& existing, const std::string& here);
 
 }  // namespace vnetfs::remote

@@ -317,7 +317,8 @@ Task<Status> StoreWalk::run(std::string source, std::string path) {
   if (stored.ok()) stored = co_await new_directories_.wait_for(new_directories_.added());
   co_await new_directories_.stop();
   CO_RETURN_IF_ERROR(std::move(stored));
-  for (const auto& link : links_.take()) CO_RETURN_IF_ERROR(co_await store_hard_link(to_, link.existing, link.path));
+  for (const auto& link : links_.take())
+    CO_RETURN_IF_ERROR(co_await store_hard_link(to_, link.existing, link.path, parameters_.if_absent));
   co_return co_await finish_directories();
 }
 
