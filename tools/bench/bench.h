@@ -18,7 +18,10 @@ struct Options {
   int rounds = 5;         // number of measurements, whose median is used; odd
   std::string directory;  // for temporary files; never empty
   std::string only;       // run only workloads whose name contains this; empty: all
-  bool wanted(const std::string& workload) const { return workload.find(only) != std::string::npos; }
+  // Workloads that run together give their names in lines.
+  bool wanted(const std::string& names) const { return names.find(only) != std::string::npos; }
+  // Measurements of less than a second use less data.
+  std::size_t scaled(std::size_t full) const { return seconds < 1 ? 1 + std::size_t(double(full) * seconds) : full; }
 };
 
 double median(std::vector<double> values);

@@ -108,15 +108,15 @@ struct BareGcm {
   }
 };
 
-Result<Row> identity(const Options& options) {
+Result<Row> identity(const Options& options, const std::string& name) {
   ByteVector bytes = random_content(kChunk);
   auto ours = [&bytes] { keep(hash_chunk(bytes)); };
   auto bare = [&bytes, sha = BareSha256()]() mutable { sha(bytes); };
-  return compare_steps(options, "identity: SHA-256 and XXH3, compared with SHA-256", ours, bare);
+  return compare_steps(options, name, ours, bare);
 }
 
-Result<Row> cutting(const Options& options) {
-  ByteVector bytes = random_content(64 * kMiB);
+Result<Row> cutting(const Options& options, const std::string& name) {
+  ByteVector bytes = random_content(options.scaled(16) * kChunk);
   auto ours = [&bytes] {
     Cutter cutter(CutPolicy::content(1 * kMiB));
     for (std::size_t at = 0; at < bytes.size(); at += Pipeline::kPieceMax) {
@@ -124,11 +124,10 @@ Result<Row> cutting(const Options& options) {
       while (auto end = cutter.scan(piece)) piece = piece.subspan(*end);
     }
   };
-  return measure(options, "split by content, 1 MiB on average", "MB/s", rate(options, bytes.size(), ours),
-                 Goal::at_least(3000));
+  return measure(options, name, "MB/s", rate(options, bytes.size(), ours), Goal::at_least(3000));
 }
 
-Result<Row> compressing_text(const Options& options) {
+Result<Row> compressing_text(const Options& options, const std::string& name) {
   ByteVector bytes = text_content(kChunk), out(packed_max(kChunk)),
              bare_out(static_cast<std::size_t>(LZ4_compressBound(kChunk)));
   auto ours = [&] { keep(compress(Compression::lz4, bytes, out)); };
@@ -136,17 +135,16 @@ Result<Row> compressing_text(const Options& options) {
     keep(LZ4_compress_default(reinterpret_cast<const char*>(bytes.data()), reinterpret_cast<char*>(bare_out.data()),
                               static_cast<int>(bytes.size()), static_cast<int>(bare_out.size())));
   };
-  return compare_steps(options, "compress text, compared with LZ4", ours, bare);
+  return compare_steps(options, name, ours, bare);
 }
 
-Result<Row> declining_random(const Options& options) {
+Result<Row> declining_random(const Options& options, const std::string& name) {
   ByteVector bytes = random_content(kChunk), out(packed_max(kChunk));
   auto ours = [&] { keep(compress(Compression::lz4, bytes, out)); };
-  return measure(options, "skip compression of random data", "MB/s", rate(options, kChunk, ours),
-                 Goal::at_least(20000));
+  return measure(options, name, "MB/s", rate(options, kChunk, ours), Goal::at_least(20000));
 }
 
-Result<Row> unpacking_text(const Options& options) {
+Result<Row> unpacking_text(const Options& options, const std::string& name) {
   ByteVector bytes = text_content(kChunk), packed(packed_max(kChunk)), out(kChunk);
   packed.resize(compress(Compression::lz4, bytes, packed));
   if (packed.empty()) return Error(Code::failed, "the text is not compressible");
@@ -155,10 +153,10 @@ Result<Row> unpacking_text(const Options& options) {
     keep(LZ4_decompress_safe(reinterpret_cast<const char*>(packed.data()), reinterpret_cast<char*>(out.data()),
                              static_cast<int>(packed.size()), static_cast<int>(out.size())));
   };
-  return compare_steps(options, "decompress text, compared with LZ4", ours, bare);
+  return compare_steps(options, name, ours, bare);
 }
 
-Result<Row> sealing(const Options& options) {
+Result<Row> sealing(const Options& options, const std::string& name) {
   ByteVector bytes = random_content(kChunk), copy = bytes;
   OsRandom random;
   Sealer sealer(SecretKey::generate(random), random);
@@ -175,7 +173,7 @@ Result<Row> sealing(const Options& options) {
     keep(tag);
   };
   auto bare = [&copy, gcm = BareGcm()]() mutable { gcm(copy); };
-  return compare_steps(options, "encrypt, compared with AES-256-GCM", ours, bare);
+  return compare_steps(options, name, ours, bare);
 }
 
 // Buffers and tables for ISA-L, which computes `rows` of `matrix` from the first k shards.
@@ -196,7 +194,7 @@ struct BareCode {
   }
 };
 
-Result<Row> coding(const Options& options, int k, int m) {
+Result<Row> coding(const Options& options, const std::string& name, int k, int m) {
   ErasureCode code(CodePolicy{static_cast<std::uint8_t>(k), static_cast<std::uint8_t>(m)});
   Buffer data = Buffer::copy_of(random_content(kChunk));
   const std::size_t full = code.shard_size(kChunk);
@@ -214,12 +212,11 @@ Result<Row> coding(const Options& options, int k, int m) {
   for (int i = 0; i < k; ++i) bare_code.in.push_back(padded.writable().data() + full * static_cast<std::size_t>(i));
   auto ours = [&] { code.encode(data, outs); };
   auto bare = [&] { bare_code(full); };
-  std::string name = "encode " + std::to_string(k) + "+" + std::to_string(m) + ", compared with ISA-L";
   return compare_steps(options, name, ours, bare);
 }
 
 // The first m data shards are lost.
-Result<Row> decoding(const Options& options, int k, int m) {
+Result<Row> decoding(const Options& options, const std::string& name, int k, int m) {
   CodePolicy policy{static_cast<std::uint8_t>(k), static_cast<std::uint8_t>(m)};
   ErasureCode code(policy);
   StoredChunk chunk = pack(ChunkBuffer::copy_of(random_content(kChunk - kHeaderSize)), PackOptions());
@@ -247,8 +244,6 @@ Result<Row> decoding(const Options& options, int k, int m) {
   }
   auto ours = [&] { code.reconstruct(indexes, sources, wanted, outs); };
   auto bare = [&] { bare_code(full); };
-  std::string name =
-      "recover " + std::to_string(m) + " of " + std::to_string(k) + "+" + std::to_string(m) + ", compared with ISA-L";
   return compare_steps(options, name, ours, bare);
 }
 
@@ -307,47 +302,42 @@ Result<double> pipeline_rate(const Options& options, const Policy& policy, ByteV
   return static_cast<double>(total) / watch.seconds() / kChunkerMega;
 }
 
-Result<Row> whole(const Options& options, const std::string& name, const Policy& policy, const ByteVector& bytes) {
+// Half of the data is compressible.
+Result<Row> whole(const Options& options, const std::string& name, const Policy& policy) {
+  ByteVector bytes = text_content(options.scaled(64) * kMiB), noise = random_content(bytes.size());
+  bytes.insert(bytes.end(), noise.begin(), noise.end());
   auto two = [&] { return pipeline_rate(options, policy, bytes, 2); };
   auto one = [&] { return pipeline_rate(options, policy, bytes, 0); };
-  return compare(options, "pipeline, " + name + ": 2 threads compared with 1", "MB/s", two, one,
-                 Goal::ratio_at_least(1.7));
-}
-
-Status add_pipelines(const Options& options, Report& report) {
-  ByteVector bytes = text_content(64 * kMiB), noise = random_content(64 * kMiB);
-  bytes.insert(bytes.end(), noise.begin(), noise.end());
-  Policy plain, content, all;
-  content.cut = CutPolicy::content(1 * kMiB);
-  all.cut = content.cut;
-  all.sealing = Sealing::aes_256_gcm;
-  all.code = CodePolicy{4, 2};
-  using Case = std::pair<std::string, Policy>;
-  for (const auto& [name, policy] :
-       {Case("default policy", plain), Case("split by content", content), Case("everything", all)})
-    if (options.wanted("pipeline, " + name)) RETURN_IF_ERROR(report.add(whole(options, name, policy, bytes)));
-  return Status();
+  return compare(options, name, "MB/s", two, one, Goal::ratio_at_least(1.7));
 }
 
 }  // namespace
 
 Status bench_chunker(const Options& options, Report& report) {
-  using Case = std::pair<const char*, std::function<Result<Row>()>>;
+  using namespace std::placeholders;
+  Policy plain, content, all;
+  all.cut = content.cut = CutPolicy::content(1 * kMiB);
+  all.sealing = Sealing::aes_256_gcm;
+  all.code = CodePolicy{4, 2};
+  using Case = std::pair<const char*, std::function<Result<Row>(const Options&, const std::string&)>>;
   const std::vector<Case> cases = {
-      {"identity", [&] { return identity(options); }},
-      {"cut", [&] { return cutting(options); }},
-      {"compress text", [&] { return compressing_text(options); }},
-      {"decline", [&] { return declining_random(options); }},
-      {"decompress text", [&] { return unpacking_text(options); }},
-      {"seal", [&] { return sealing(options); }},
-      {"encode 4+2", [&] { return coding(options, 4, 2); }},
-      {"encode 10+4", [&] { return coding(options, 10, 4); }},
-      {"recover 4+2", [&] { return decoding(options, 4, 2); }},
-      {"recover 10+4", [&] { return decoding(options, 10, 4); }},
+      {"identity: SHA-256 and XXH3, compared with SHA-256", identity},
+      {"split by content, 1 MiB on average", cutting},
+      {"compress text, compared with LZ4", compressing_text},
+      {"skip compression of random data", declining_random},
+      {"decompress text, compared with LZ4", unpacking_text},
+      {"encrypt, compared with AES-256-GCM", sealing},
+      {"encode 4+2, compared with ISA-L", std::bind(coding, _1, _2, 4, 2)},
+      {"encode 10+4, compared with ISA-L", std::bind(coding, _1, _2, 10, 4)},
+      {"recover 2 of 4+2, compared with ISA-L", std::bind(decoding, _1, _2, 4, 2)},
+      {"recover 4 of 10+4, compared with ISA-L", std::bind(decoding, _1, _2, 10, 4)},
+      {"pipeline, default policy: 2 threads compared with 1", std::bind(whole, _1, _2, plain)},
+      {"pipeline, split by content: 2 threads compared with 1", std::bind(whole, _1, _2, content)},
+      {"pipeline, everything: 2 threads compared with 1", std::bind(whole, _1, _2, all)},
   };
   for (const auto& [name, run] : cases)
-    if (options.wanted(name)) RETURN_IF_ERROR(report.add(run()));
-  return add_pipelines(options, report);
+    if (options.wanted(name)) RETURN_IF_ERROR(report.add(run(options, name)));
+  return Status();
 }
 
 }  // namespace vnetfs::bench

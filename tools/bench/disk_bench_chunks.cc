@@ -41,6 +41,7 @@ struct ChunkLoad {
   std::uint64_t count = 0;       // chunks
   std::size_t size = 0;          // of each
   std::size_t clients = 1;       // concurrent operations
+  double seconds = 0;            // of the mixed load
   bool reclaim = false;          // reclaim space at full speed at the same time
   std::string copy_before_stop;  // copy the files there before the shutdown, as a kill would leave them
 };
@@ -134,9 +135,11 @@ Task<void> erase_half(Work& work) {
   }
 }
 
-// Repeated, since a single pass may be too short to measure.
+// Repeated, since a single pass may be too short to measure, or begin before the segments are sealed.
 Task<void> reclaim(Work& work) {
-  while (!work.stopping && work.status.ok()) {
+  const Instant deadline = work.env.now() + seconds(60);
+  auto awaits_first = [&] { return work.store.stats().reclaimed_segments == 0 && work.env.now() < deadline; };
+  while ((!work.stopping || awaits_first()) && work.status.ok()) {
     auto report = co_await work.store.reclaim();
     work.good(report);
     auto slept = co_await sleep_for(work.env, milliseconds(1));
@@ -199,7 +202,7 @@ Task<Status> work_on(Env& env, ValueStore& store, LoadKind kind, const ChunkLoad
       co_await run_clients(work, get_all, load.clients);
       break;
     case LoadKind::mixed_over_half_dead:
-      work.status = co_await mixed(work, 2.0);
+      work.status = co_await mixed(work, load.seconds);
       break;
   }
   result.seconds = watch.seconds();
@@ -313,8 +316,9 @@ Result<double> raw_small_reads(const std::string& path, std::uint64_t count) {
 // --- rows ---
 
 Status add_large_chunks(const Options& options, Report& report) {
-  const std::string directory = options.directory + "/chunk-bench", file = directory + ".raw";
-  const std::uint64_t bytes = options.seconds < 0.5 ? 256 * kMiB : 1024 * kMiB;
+  const Scratch scratch(options.directory);
+  const std::string directory = scratch.path + "/chunks", file = directory + ".raw";
+  const std::uint64_t bytes = options.scaled(256) * kLarge;
   ChunkLoad load{.directory = directory, .count = bytes / kLarge, .size = kLarge, .clients = 4};
   auto write = [&]() -> Result<double> {
     remove_directory(directory);
@@ -330,16 +334,14 @@ Status add_large_chunks(const Options& options, Report& report) {
   auto raw_r = [&] { return raw_read(file, bytes); };
   RETURN_IF_ERROR(
       report.add(compare(options, "chunks 4 MiB, put and one sync", "MB/s", write, raw_w, Goal::ratio_at_least(0.9))));
-  RETURN_IF_ERROR(report.add(compare(options, "chunks 4 MiB, get", "MB/s", read, raw_r, Goal::ratio_at_least(0.9))));
-  remove_directory(directory);
-  std::filesystem::remove(file);
-  return Status();
+  return report.add(compare(options, "chunks 4 MiB, get", "MB/s", read, raw_r, Goal::ratio_at_least(0.9)));
 }
 
 // Operations per second of processor time of all threads, which other programs do not affect.
 Status add_small_chunks(const Options& options, Report& report) {
-  const std::string directory = std::string(kMemoryDirectory) + "/vortex-chunk-bench-" + std::to_string(::getpid());
-  const auto count = static_cast<std::uint64_t>(std::max(0.1, options.seconds) * 100'000);
+  const Scratch scratch(kMemoryDirectory);
+  const std::string directory = scratch.path + "/chunks";
+  const auto count = static_cast<std::uint64_t>(std::max(0.01, options.seconds) * 100'000);
   ChunkLoad load{.directory = directory, .count = count, .size = kSmall, .clients = 256};
   auto put = [&]() -> Result<double> {
     remove_directory(directory);
@@ -355,51 +357,45 @@ Status add_small_chunks(const Options& options, Report& report) {
   RETURN_IF_ERROR(
       report.add(compare(options, "chunks 4 KiB, put, memory", "puts/core s", put, raw_put, Goal::at_least(150'000))));
   load.clients = 16;
-  RETURN_IF_ERROR(report.add(
-      compare(options, "chunks 4 KiB, warm get, memory", "gets/core s", get, raw_get, Goal::at_least(400'000))));
-  remove_directory(directory);
-  std::filesystem::remove(directory + ".raw");
-  return Status();
+  return report.add(
+      compare(options, "chunks 4 KiB, warm get, memory", "gets/core s", get, raw_get, Goal::at_least(400'000)));
 }
 
 Status add_restart(const Options& options, Report& report) {
-  const std::string directory = options.directory + "/chunk-restart", killed = directory + "-killed";
-  remove_directory(directory);
-  ChunkLoad load{.directory = directory, .count = kManyChunks, .size = 100, .clients = 512, .copy_before_stop = killed};
+  const Scratch scratch(options.directory);
+  const std::string directory = scratch.path + "/chunks", killed = directory + "-killed";
+  const std::uint64_t count = options.scaled(kManyChunks);
+  ChunkLoad load{.directory = directory, .count = count, .size = 100, .clients = 512, .copy_before_stop = killed};
   ASSIGN_OR_RETURN(LoadResult filled, run_load(LoadKind::put, load));
-  const double bytes = double(filled.index_bytes) / double(kManyChunks);
-  report.rows.push_back(
-      {.workload = "chunks, index at 2 million", .unit = "bytes/chunk", .ours = bytes, .goal = Goal::at_most(48)});
+  const double bytes = double(filled.index_bytes) / double(count);
+  report.rows.push_back({.workload = "chunks, index", .unit = "bytes/chunk", .ours = bytes, .goal = Goal::at_most(48)});
   auto open = [&](const std::string& which) -> Result<double> {
     forget_cached(which);
     const ChunkLoad opening{.directory = which, .size = load.size};
     ASSIGN_OR_RETURN(LoadResult result, run_load(LoadKind::nothing, opening));
-    if (result.chunks != kManyChunks) return Error(Code::failed, "some chunks are missing after the restart");
+    if (result.chunks != count) return Error(Code::failed, "some chunks are missing after the restart");
     return result.open_seconds;
   };
   auto orderly = [&] { return open(directory); };
-  RETURN_IF_ERROR(report.add(measure(options, "chunks, restart with 2 million", "s", orderly, Goal::at_most(2))));
+  RETURN_IF_ERROR(report.add(measure(options, "chunks, restart", "s", orderly, Goal::at_most(2))));
   // Opening the store changes the files, so each measurement uses a new copy.
   auto after_kill = [&]() -> Result<double> {
     remove_directory(directory);
     std::filesystem::copy(killed, directory, std::filesystem::copy_options::recursive);
     return open(directory);
   };
-  RETURN_IF_ERROR(
-      report.add(measure(options, "chunks, restart with 2 million after a kill", "s", after_kill, Goal::at_most(2))));
-  remove_directory(directory);
-  remove_directory(killed);
-  return Status();
+  return report.add(measure(options, "chunks, restart after a kill", "s", after_kill, Goal::at_most(2)));
 }
 
 // The latency of a moderate load, with and without reclaiming half-empty segments at full speed.
 Status add_reclaiming(const Options& options, Report& report) {
-  const std::string directory = options.directory + "/chunk-reclaim";
+  const Scratch scratch(options.directory);
   std::vector<double> all, quiet_all;
-  const auto count = static_cast<std::uint64_t>(std::max(0.2, options.seconds) * 60'000);
-  ChunkLoad load{.directory = directory, .count = count, .size = kSmall, .clients = 8};
+  const auto count = static_cast<std::uint64_t>(std::max(0.02, options.seconds) * 60'000);
+  ChunkLoad load{
+      .directory = scratch.path, .count = count, .size = kSmall, .clients = 8, .seconds = 2 * options.seconds};
   auto under = [&](bool reclaiming, std::vector<double>& latencies) -> Result<double> {
-    remove_directory(directory);
+    remove_directory(scratch.path);
     load.reclaim = reclaiming;
     ASSIGN_OR_RETURN(LoadResult result, run_load(LoadKind::mixed_over_half_dead, load));
     if (reclaiming && result.reclaimed == 0) return Error(Code::failed, "nothing was reclaimed");
@@ -413,16 +409,17 @@ Status add_reclaiming(const Options& options, Report& report) {
   row.latency = latency_of(std::move(all));
   row.raw_latency = latency_of(std::move(quiet_all));
   report.rows.push_back(std::move(row));
-  remove_directory(directory);
   return Status();
 }
 }  // namespace
 
 Status add_chunk_rows(const Options& options, Report& report) {
-  if (options.wanted("chunks 4 MiB")) RETURN_IF_ERROR(add_large_chunks(options, report));
-  if (options.wanted("chunks 4 KiB, put, memory") && ::access(kMemoryDirectory, W_OK) == 0)
+  if (options.wanted("chunks 4 MiB, put and one sync\nchunks 4 MiB, get"))
+    RETURN_IF_ERROR(add_large_chunks(options, report));
+  if (options.wanted("chunks 4 KiB, put, memory\nchunks 4 KiB, warm get, memory") &&
+      ::access(kMemoryDirectory, W_OK) == 0)
     RETURN_IF_ERROR(add_small_chunks(options, report));
-  if (options.wanted("chunks, restart")) RETURN_IF_ERROR(add_restart(options, report));
+  if (options.wanted("chunks, index\nchunks, restart after a kill")) RETURN_IF_ERROR(add_restart(options, report));
   if (options.wanted("chunks 4 KiB, p99 while reclaiming")) RETURN_IF_ERROR(add_reclaiming(options, report));
   return Status();
 }

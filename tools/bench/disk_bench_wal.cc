@@ -180,7 +180,7 @@ struct Medium {
 Result<Row> many_writers(const Options& options, const Medium& medium, Style style, Goal goal) {
   std::string workload =
       "wal 1 KiB, 1024 waiting, " + medium.name + (style == Style::completions ? "" : ", a coroutine each");
-  double records_per_group = 1;
+  double records_per_group = 0;
   auto ours = [&]() -> Result<double> {
     remove_directory(medium.directory);
     ASSIGN_OR_RETURN(Done done, measure_log(Setup{medium.directory, options.seconds, style}));
@@ -189,6 +189,7 @@ Result<Row> many_writers(const Options& options, const Medium& medium, Style sty
     return double(done.records) / done.seconds;
   };
   auto raw = [&]() -> Result<double> {
+    if (records_per_group == 0) RETURN_IF_ERROR(ours());
     std::string path = medium.directory + ".raw";
     auto records = static_cast<std::size_t>(records_per_group + 0.5);
     ASSIGN_OR_RETURN(Done done, measure_raw(path, records, options.seconds / 2, false));
@@ -223,14 +224,12 @@ Result<Row> single_writer(const Options& options, const Medium& medium) {
 }  // namespace
 
 Status add_wal_rows(const Options& options, Report& report) {
-  std::vector<Medium> media;
-  media.push_back(Medium{"disk", options.directory + "/wal-bench"});
-  if (::access(kMemoryDirectory, W_OK) == 0)
-    media.push_back(
-        Medium{"memory", std::string(kMemoryDirectory) + "/vortex-wal-bench-" + std::to_string(::getpid())});
+  const Scratch disk(options.directory), memory(kMemoryDirectory);
+  std::vector<Medium> media = {Medium{"disk", disk.path + "/wal"}};
+  if (::access(kMemoryDirectory, W_OK) == 0) media.push_back(Medium{"memory", memory.path + "/wal"});
   for (const Medium& medium : media) {
     Goal goal = medium.name == "disk" ? Goal::ratio_at_least(0.9) : Goal::at_least(500'000);
-    if (options.wanted("wal 1 KiB, 1024 waiting, " + medium.name)) {
+    if (options.wanted("wal 1 KiB, 1024 waiting, " + medium.name + ", a coroutine each")) {
       RETURN_IF_ERROR(report.add(many_writers(options, medium, Style::completions, goal)));
       RETURN_IF_ERROR(report.add(many_writers(options, medium, Style::coroutines, Goal())));
     }

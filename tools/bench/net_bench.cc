@@ -79,7 +79,7 @@ using Body = std::function<Task<Result<double>>(Env&, Channel&)>;
 
 Task<Result<double>> connect_and_measure(Endpoint& client, Address address, Purpose purpose, const Body& body) {
   Peers peers(client.net_context(), client.handshaker());
-  Instant deadline = client.env().now() + seconds(5);
+  Instant deadline = client.env().now() + seconds(60);
   auto channel = co_await peers.channel(Target(address), purpose, deadline);
   Result<double> result = Code::failed;
   if (channel.ok()) result = co_await body(client.env(), **channel);
@@ -235,7 +235,7 @@ Status add_calls(const Options& options, Report& report, const char* name, const
   Measurement raw = [&options, in_flight] { return raw_round_trips(options.seconds, kMessage, in_flight); };
   ASSIGN_OR_RETURN(Row row, compare(options, name, "calls/s", ours, raw, goal));
   std::vector<double> microseconds;
-  RETURN_IF_ERROR(calls(in_flight, options.seconds / 2, &microseconds)().ok() ? Status() : Status(Code::failed));
+  RETURN_IF_ERROR(calls(in_flight, options.seconds / 2, &microseconds)());
   row.latency = latency_of(std::move(microseconds));
   if (in_flight == 1) {
     ASSIGN_OR_RETURN(row.raw_latency, raw_latency(options.seconds / 2, kMessage));

@@ -1,5 +1,4 @@
 #include <jemalloc/jemalloc.h>
-#include <unistd.h>
 
 #include "base/endian.h"
 #include "base/real/process_memory.h"
@@ -11,7 +10,7 @@ namespace vnetfs::bench {
 
 namespace {
 
-constexpr Duration kTimeout = seconds(20);
+constexpr Duration kTimeout = seconds(60);
 constexpr std::size_t kInFlight = 256;
 constexpr std::size_t kValue = 256;
 constexpr std::size_t kSmallValue = 100;
@@ -78,8 +77,8 @@ Task<void> scanner(dht::RecordsClient& client, std::size_t key_number, const Sto
   }
 }
 
-Task<void> loader(dht::RecordsClient& client, std::size_t& next, Status& failed) {
-  while (next < kRecords && failed.ok()) {
+Task<void> loader(dht::RecordsClient& client, std::size_t& next, std::size_t records, Status& failed) {
+  while (next < records && failed.ok()) {
     dht::Batch batch;
     // All records have the same partition key, so that a batch is not a transaction.
     std::size_t key_number = next / kBatch;
@@ -119,15 +118,15 @@ Task<Result<double>> repeat(Env& env, dht::RecordsClient& client, Caller caller,
   co_return static_cast<double>(count) / watch.seconds();
 }
 
-Task<Result<double>> load_all(Env& env, dht::RecordsClient& client) {
+Task<Result<double>> load_all(std::size_t records, Env& env, dht::RecordsClient& client) {
   Status failed;
   std::size_t next = 0;
   Stopwatch watch;
   TaskGroup group(env.loop());
-  for (std::size_t i = 0; i < kInFlight / 4; ++i) group.spawn(loader(client, next, failed));
+  for (std::size_t i = 0; i < kInFlight / 4; ++i) group.spawn(loader(client, next, records, failed));
   co_await group.join();
   if (!failed.ok()) co_return failed.error();
-  co_return static_cast<double>(kRecords) / watch.seconds();
+  co_return static_cast<double>(records) / watch.seconds();
 }
 
 // Returns freed memory to the system first, as a node does by itself.
@@ -136,14 +135,6 @@ double used_bytes() {
     mallctl(("arena." + std::to_string(MALLCTL_ARENAS_ALL) + ".purge").c_str(), nullptr, nullptr, nullptr, 0);
   return static_cast<double>(resident_bytes());
 }
-
-// A temporary directory.
-struct Scratch {
-  explicit Scratch(const Options& options)
-      : path(options.directory + "/vortex-records-" + std::to_string(::getpid())) {}
-  ~Scratch() { remove_directory(path); }
-  const std::string path;
-};
 
 Row row_of(std::string workload, std::string unit, double ours, Goal goal) {
   return {.workload = std::move(workload), .unit = std::move(unit), .ours = ours, .goal = goal};
@@ -158,7 +149,7 @@ Measurement repeated(const RecordsCluster& cluster, Caller caller, std::size_t i
 }
 
 Status add_operations(const Options& options, Report& report) {
-  Scratch scratch(options);
+  Scratch scratch(options.directory);
   RecordsClusterOptions about{.directory = scratch.path};
   ASSIGN_OR_RETURN(auto cluster, RecordsCluster::start(about));
   std::vector<double> microseconds;  // of the last round
@@ -175,43 +166,47 @@ Status add_operations(const Options& options, Report& report) {
 }
 
 Status add_bulk(const Options& options, Report& report) {
-  Scratch scratch(options);
+  Scratch scratch(options.directory);
   RecordsClusterOptions about{.directory = scratch.path, .nodes = 1};
   ASSIGN_OR_RETURN(auto cluster, RecordsCluster::start(about));
+  const std::size_t records = options.scaled(kRecords / kBatch) * kBatch;
   const double before = used_bytes();
-  ASSIGN_OR_RETURN(double rate, BenchClient(cluster->targets()).run(load_all));
+  ASSIGN_OR_RETURN(double rate, BenchClient(cluster->targets()).run(std::bind_front(load_all, records)));
   report.rows.push_back(row_of("load-100B-one-node", "records/s", rate, Goal()));
   const Measurement scans = repeated(*cluster, scanner, kScansInFlight, options.seconds);
   RETURN_IF_ERROR(report.add(measure(options, "scan-100B", "records/s", scans, Goal::at_least(1e6))));
-  const double bytes = (used_bytes() - before) / static_cast<double>(kRecords);
+  const double bytes = (used_bytes() - before) / static_cast<double>(records);
   report.rows.push_back(row_of("memory-100B", "B/record", bytes, Goal::at_most(250)));
   cluster.reset();
   about.boot_epoch = 2;
   double opening = 0;
   ASSIGN_OR_RETURN(cluster, RecordsCluster::start(about, &opening));
-  report.rows.push_back(row_of("restart-1M-records", "s", opening, Goal::at_most(3)));
+  report.rows.push_back(row_of("restart-100B", "s", opening, Goal::at_most(3)));
   return Status();
 }
 
 Status add_idle(const Options& options, Report& report) {
-  Scratch scratch(options);
-  RecordsClusterOptions about{.directory = scratch.path, .nodes = kIdleNodes, .partitions = kIdleGroups};
+  Scratch scratch(options.directory);
+  const auto groups = static_cast<std::uint32_t>(options.scaled(kIdleGroups));
+  RecordsClusterOptions about{.directory = scratch.path, .nodes = kIdleNodes, .partitions = groups};
   ASSIGN_OR_RETURN(auto cluster, RecordsCluster::start(about));
-  std::this_thread::sleep_for(std::chrono::seconds(2));
+  std::this_thread::sleep_for(std::chrono::milliseconds(options.scaled(2000)));
   const double before = cpu_seconds();
   Stopwatch watch;
   std::this_thread::sleep_for(std::chrono::duration<double>(5 * options.seconds));
   const double share = 100 * (cpu_seconds() - before) / watch.seconds() / static_cast<double>(kIdleNodes);
-  report.rows.push_back(row_of("idle-256-groups-5-nodes", "% of a core", share, Goal::at_most(1)));
+  report.rows.push_back(row_of("idle-groups-5-nodes", "% of a core", share, Goal::at_most(1)));
   return Status();
 }
 
 }  // namespace
 
 Status bench_records(const Options& options, Report& report) {
-  if (options.wanted("put-get")) RETURN_IF_ERROR(add_operations(options, report));
-  if (options.wanted("bulk")) RETURN_IF_ERROR(add_bulk(options, report));
-  if (options.wanted("idle")) RETURN_IF_ERROR(add_idle(options, report));
+  if (options.wanted("put-256B-256-in-flight\nget-by-lease-256-in-flight"))
+    RETURN_IF_ERROR(add_operations(options, report));
+  if (options.wanted("load-100B-one-node\nscan-100B\nmemory-100B\nrestart-100B"))
+    RETURN_IF_ERROR(add_bulk(options, report));
+  if (options.wanted("idle-groups-5-nodes")) RETURN_IF_ERROR(add_idle(options, report));
   return Status();
 }
 

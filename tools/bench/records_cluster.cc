@@ -11,7 +11,7 @@ namespace vnetfs::bench {
 
 namespace {
 
-constexpr Duration kStartTimeout = seconds(20);
+constexpr Duration kStartTimeout = seconds(60);
 constexpr Duration kBenchPollPeriod = milliseconds(5);
 
 // A distinct value for each number.

@@ -1,6 +1,7 @@
 // What the component benchmarks need from the system.
 #pragma once
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cstring>
@@ -37,6 +38,15 @@ inline void remove_directory(const std::string& directory) {
   std::error_code ignored;
   std::filesystem::remove_all(directory, ignored);
 }
+
+// A temporary directory of this process, which is removed in the end.
+struct Scratch {
+  explicit Scratch(const std::string& parent) : path(parent + "/vortex-bench-" + std::to_string(::getpid())) {
+    ::mkdir(path.c_str(), 0700);  // a failure shows when it is used
+  }
+  ~Scratch() { remove_directory(path); }
+  const std::string path;
+};
 
 inline double cpu_seconds(clockid_t clock = CLOCK_PROCESS_CPUTIME_ID) {
   timespec now;

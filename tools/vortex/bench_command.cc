@@ -172,7 +172,7 @@ cli::Command bench_command() {
        {"--count", "N", "number of operations"},
        {"--clients", "N", "number of concurrent operations"},
        {"--file", "PATH", "let overwrite destroy the content of this file instead of a temporary one"},
-       {"--seconds", "S", "maximum duration of a measurement"},
+       {"--seconds", "S", "maximum duration of a measurement; below 1, components use less data"},
        {"--rounds", "N", "repeat component measurements N times and use the median"},
        {"--only", "TEXT", "run only component measurements whose name contains TEXT"},
        {"--dir", "DIR", "directory for temporary files (default: TMPDIR or /tmp)"},
