@@ -46,35 +46,11 @@ def configure_with_cmake(source, prefix, scratch):
     expect(os.access(f"{scratch}/cmake/hello", os.X_OK), "hello, built by CMake")
 
 
-def check_completion(prefix):
-    script = f"{prefix}/share/bash-completion/completions/vortex"
-    ask = 'source "$0"; COMP_WORDS=("${@}"); COMP_CWORD=$(($# - 1)); _vortex; echo "${COMPREPLY[@]}"'
-
-    def completed(*words):
-        return run("bash", "-c", ask, script, *words).decode().split()
-
-    expect("store" in completed("vortex", "st") and "stat" in completed("vortex", "st"), "commands")
-    expect(completed("vortex", "token", "") == ["create", "list", "revoke"], "second words")
-    expect(completed("vortex", "--connect", "a:1", "token", "cr") == ["create"], "arguments after options with values")
-    expect("--recursive" in completed("vortex", "store", "--rec"), "options of a command")
-    expect("--json" in completed("vortex", "token", "create", "--js"), "options of all commands")
-    expect(completed("vortex", "store", "file") == [], "no words where the shell completes file names")
-    expect(os.path.getsize(f"{prefix}/share/zsh/vendor-completions/_vortex") > 1000, "a completion for zsh")
-
-
 def check_pages(prefix):
-    shown = run(f"{prefix}/bin/vortex", "help").decode()
-    page = open(f"{prefix}/share/man/man1/vortex.1", encoding="utf-8").read()
-    for command in ("store", "wait healthy", "key create", "dev up"):
-        expect(command in shown and f'.SS "{command}"' in page, f"a manual page with {command}")
-    node_page = open(f"{prefix}/share/man/man8/vortex-node.8", encoding="utf-8").read()
-    expect("\\-\\-advertise" in node_page, "a manual page with --advertise")
-    if shutil.which("man"):
-        for path in (f"{prefix}/share/man/man1/vortex.1", f"{prefix}/share/man/man5/vortex-config.5", f"{prefix}/share/man/man8/vortex-node.8",
-                     f"{prefix}/share/man/man8/mount.vortex.8"):
-            done = subprocess.run(["man", "--warnings", "-E", "UTF-8", "-l", "-Tutf8", path], capture_output=True, check=False,
-                                  env=dict(os.environ, MANWIDTH="200"))
-            expect(done.returncode == 0 and not done.stderr, f"{path} without warnings: {done.stderr.decode()}")
+    """smoke/pages_test.py checks their contents."""
+    for path in ("man/man1/vortex.1", "man/man5/vortex-config.5", "man/man8/vortex-node.8", "man/man8/mount.vortex.8",
+                 "bash-completion/completions/vortex", "zsh/vendor-completions/_vortex"):
+        expect(os.path.getsize(f"{prefix}/share/{path}") > 1000, path)
 
 
 def check_service(prefix):
@@ -119,7 +95,6 @@ def main(build, source):
         expect(headers == ["vortex.h"], f"one header, not {headers}")
         build_with_pkg_config(source, prefix, scratch, ("hello", "pipe", "journal", "embedded"))
         configure_with_cmake(source, prefix, scratch)
-        check_completion(prefix)
         check_pages(prefix)
         check_service(prefix)
         use_examples(prefix, scratch)

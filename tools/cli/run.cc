@@ -27,6 +27,9 @@ Status help(const std::vector<Command>& commands, const Invocation& invocation, 
   if (invocation.arguments.empty()) return show_help(help_text(commands), out);
   const Parsed topic = parse(commands, invocation.arguments);
   if (topic.command != nullptr) return show_help(help_text(*topic.command), out);
+  std::vector<Command> group = commands;
+  std::erase_if(group, [&](const Command& each) { return !each.name.starts_with(invocation.arguments[0] + " "); });
+  if (!group.empty() && invocation.arguments.size() == 1) return show_help(help_text(group), out);
   if (topic.usage_error) return refuse(*topic.usage_error, out);
   return Error(Code::invalid_argument, "not a command");
 }
@@ -74,6 +77,7 @@ int run(const std::vector<Command>& commands, const std::vector<std::string>& wo
   all.back().arguments_max = Command::kAny;  // names have several words
   std::vector<std::string> asked = words;
   if (!asked.empty() && asked.front() == "--version") asked.front() = "version";  // the common spelling
+  if (asked.size() == 2 && (asked[1] == "--help" || asked[1] == "-h")) asked = {"help", asked[0]};  // also for groups
   Parsed parsed = parse(all, asked);
   Output output(parsed.json, out, err);
   return output.finish(run_parsed(all, parsed, output));
