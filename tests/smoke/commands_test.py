@@ -17,6 +17,7 @@ import subprocess
 import sys
 import time
 
+import command_corners
 from cluster import WAIT_SECONDS, Cluster, CommandFailed, until
 
 
@@ -516,10 +517,12 @@ def fields(cluster):
 
 def on_a_terminal(cluster):
     """Long operations show their progress on a terminal, and only results elsewhere."""
-    here = cluster.file("long")
+    os.mkdir(cluster.file("shown"))
+    here = cluster.file("shown/long")
     with open(here, "wb") as file:
         file.write(os.urandom(3_000_000))
-    for words, shown in ((("store", here, "/long"), b"copies"), (("fetch", "/long", here), b"100.0%"), (("verify", "/long"), b"/s")):
+    for words, shown in ((("store", here, "/long"), b"copies"), (("fetch", "/long", here), b"100.0%"), (("verify", "/long"), b"/s"),
+                         (("store", "-r", cluster.file("shown"), "/"), b"100.0%")):
         mine, theirs = os.openpty()
         process = subprocess.Popen([cluster.vortex_program, *words], env=cluster.environment, stdout=subprocess.DEVNULL, stderr=theirs)
         os.close(theirs)
@@ -534,14 +537,6 @@ def on_a_terminal(cluster):
         quiet = cluster.start(*words)
         output, errors = quiet.communicate()
         expect(errors == b"" and (output == b"" or words[0] == "verify"), f"{words[0]} in a pipe prints {output + errors}")
-
-
-def figures(cluster):
-    runs = cluster.json("bench", "store-small", "stat", "delete", "--count", "200", "--clients", "8")["runs"]
-    expect([run["workload"] for run in runs] == ["store-small", "stat", "delete"], "three workloads")
-    expect(all(run["ops"] == 200 and run["cpu_s"]["nodes"] >= 0 and run["latency_ms"]["p50"] > 0 for run in runs), f"{runs}")
-    cluster.run("bench", "rename-race", "stat-deep", "--count", "200")
-    expect(not [e for e in cluster.json("ls", "/")["entries"] if e["path"].startswith("/bench")], "the benchmark leaves no files")
 
 
 def examined(cluster):
@@ -571,7 +566,7 @@ def main(programs):
     with Cluster(programs, 3) as cluster:
         for part in (trees, synchronized, modes, resumed, interrupted, links, keys, secrets, way_back,
                      versions, snapshots, parts, long_names, places, metrics, keeping, looking_around, truth, started_together,
-                     fields, on_a_terminal, figures, examined):
+                     fields, on_a_terminal, *command_corners.PARTS, examined):
             try:
                 part(cluster)
             except Exception as error:  # each part is reported separately

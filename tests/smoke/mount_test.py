@@ -221,6 +221,10 @@ def locks(here, there):
     # A lock that belongs to an open file ends with it.
     whole = struct.pack("hhqqi4x", fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0)
     with open(here + "/locked", "r+b") as one, open(there + "/locked", "r+b") as two:
+        fcntl.lockf(one, fcntl.LOCK_SH, 10, 5)
+        found = struct.unpack("hhqqi4x", fcntl.fcntl(two, fcntl.F_GETLK, whole))
+        expect(found[:4] == (fcntl.F_RDLCK, os.SEEK_SET, 5, 10), f"F_GETLK describes the conflicting lock: {found}")
+        fcntl.lockf(one, fcntl.LOCK_UN, 10, 5)
         fcntl.fcntl(one, fcntl.F_OFD_SETLK, whole)
         fails(errno.EAGAIN, fcntl.lockf, two, fcntl.LOCK_EX | fcntl.LOCK_NB)
         one.close()

@@ -95,6 +95,14 @@ def paths(table, cluster):
     table.expect(2, "completion", "fish", says="fish")
     table.expect(2, "bench", "sotre-small", says="sotre-small")
     table.expect(2, "fetch", "--range", "x-y", "/full/file", "-", says="--range")
+    table.expect(2, "fetch", "--range", "1-2", "--resume", "/full/file", "-", says="cannot be used together")
+    table.expect(2, "store", "--if-absent", "--if-version", "1", "-", "/x", says="cannot be used together")
+    table.expect(1, "fetch", "/full/file", "/full/file", cluster.file("none"), says="is not a directory")
+    table.expect(1, "fetch", "/full", cluster.file("none"), says="vortex fetch -r")
+    table.expect(1, "sync", "--delete", cluster.file("none"), "/full", says="not a local directory")
+    table.expect(3, "mv", "/full/file", "/no/file", says="/no does not exist")
+    table.expect(2, "find", "/", "--type", "x", says="--type")
+    table.expect(2, "policy", "set", "/full", "replicas=many", says="a number of copies")
 
 
 def access(table, cluster):
@@ -119,6 +127,16 @@ def access(table, cluster):
 
 def words(table, cluster):
     table.expect(2, "stroe", says="did you mean")
+    table.expect(2, "trash", says="requires a subcommand")
+    table.expect(2, "help", "trash", "restroe", says="did you mean 'trash restore'")
+    table.expect(2, "backup", "restore", says="did you mean 'restore'")
+    table.expect(2, "ring", "--with", "large", says="SIZE,ZONE")
+    table.expect(2, "topology", "star", says="all-to-all or ring")
+    table.expect(2, "dev", "kill", "first", says="a whole number")
+    table.expect(3, "dev", "kill", "9", says="there is no node 9")
+    table.expect(2, "dev", "up", "--data", cluster.file("second"), "--nodes", "0", says="nodes")
+    table.expect(2, "dev", "up", "--data", cluster.file("second"), "--base-port", "65535", says="--base-port")
+    table.expect(1, "dev", "up", "--data", cluster.file("second"), "--base-port", str(cluster.base_port), says="--base-port")
     table.expect(2, "store", "one", says="SRC")
     table.expect(2, "ls", "--lnog", says="--long")
     table.expect(2, "--connect", "nonsense", "ls", says="nonsense")
@@ -192,6 +210,25 @@ def full(table, cluster, programs):
     process.wait(WAIT_SECONDS)
 
 
+def as_service(table, node, data):
+    """A node starts although it may open few files, and tells systemd when it is ready and when it stops."""
+    words = ["prlimit", "--nofile=1024", node, "--create", "--data", data, "--listen", "127.0.0.1:0", "--partitions", "1"]
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind("\0" + data)
+        systemd.settimeout(WAIT_SECONDS)
+        process = subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=dict(os.environ, NOTIFY_SOCKET="@" + data))
+        try:
+            while systemd.recv(4096) != b"READY=1":
+                pass
+        finally:
+            process.terminate()
+        while systemd.recv(4096) != b"STOPPING=1":
+            pass
+    output, log = process.communicate(timeout=WAIT_SECONDS)
+    if process.returncode != 0 or not output.startswith(b"ready") or b"accepting fewer connections" not in log:
+        table.failures.append(f"a node that was started and stopped ends with {process.returncode}: {output} {log}")
+
+
 def daemon(table, cluster, programs):
     node = os.path.join(programs, "vortex-node")
 
@@ -209,6 +246,7 @@ def daemon(table, cluster, programs):
     start(2, "join token", "--data", data, "--join", "vxjoin1zzzz", "--listen", "127.0.0.1:0")
     start(2, "\"replicas\"", "--data", data, "--create", "--replicas", "4")
     start(2, "did you mean", "--data", data, "--crate")
+    start(2, "together", "--data", data, "--create", "--http-cert", __file__)
     config = cluster.file("node.json")
     for text, says in (('{"colour": 1}', "colour"), ('{"heartbeat": "soon"}', "heartbeat"), ("{", config)):
         with open(config, "w") as file:
@@ -218,13 +256,8 @@ def daemon(table, cluster, programs):
         time.sleep(0.05)
     start(6, "expired", "--data", data, "--listen", "127.0.0.1:0", "--join", expiring)
     other = cluster.file("other")
-    process = subprocess.Popen([node, "--create", "--data", other, "--listen", "127.0.0.1:0", "--partitions", "1"],
-                               stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
-    if not process.stdout.readline().startswith(b"ready"):
-        table.failures.append("a node that creates a cluster did not become ready")
-    process.terminate()
-    if process.wait(WAIT_SECONDS) != 0:
-        table.failures.append("a node that was stopped has an exit status other than 0")
+    as_service(table, node, other)
+    start(1, "cannot serve HTTP", "--data", other, "--listen", "127.0.0.1:0", "--http", cluster.address(1))
     table.expect(6, "--key", os.path.join(other, "root.key"), "ls", "/", says="another cluster")
     with open(os.path.join(other, "identity"), "rb") as file:
         identity = file.read()
