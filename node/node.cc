@@ -397,7 +397,7 @@ Task<Result<net::JoinToken>> Node::Parts::token() {
   const std::string name = options.join.find('/') == std::string::npos ? "" : " " + options.join;
   if (!text.ok())
     co_return Error(Code::bad_config,
-                    "setting \"join\": cannot read the token file" + name + ": " + std::string(text.error().message()));
+                    "setting \"join\": cannot read the token file" + name + ": " + code_info(text.error().code()).text);
   co_return net::JoinToken::parse(as_text(*text));
 }
 

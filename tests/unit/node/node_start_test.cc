@@ -48,3 +48,14 @@ TEST_CASE("only an explicit request creates a cluster, not a configuration file 
   options.create = false;
   EXPECT(world.run(machine, start_and_stop, options).ok());
 }
+
+TEST_CASE("a missing token file is named, but not what may be a mistyped token") {
+  sim::World world(1);
+  node::NodeOptions options = settings();
+  options.join = "missing/token";
+  EXPECT(refused(world.run(world.add_machine(), start_and_stop, options), "token file missing/token"));
+  options.join = "xjoin-secret";
+  const Status started = world.run(world.machine(1), start_and_stop, options);
+  EXPECT(refused(started, "cannot read the token file"));
+  EXPECT(!refused(started, options.join));
+}
