@@ -10,6 +10,7 @@ import hashlib
 import http.client
 import json
 import os
+import shutil
 import signal
 import socket
 import ssl
@@ -438,18 +439,24 @@ def webdav(cluster, s3, ask, own):
     expect(ask("DELETE", "/", **own)[0] == 405, "do not delete everything")
 
 
-def encrypted(programs):
-    """The certificate is read again after a signal, and connections are accepted before and after it."""
+def encrypted(programs, folder):
+    """The certificate is read again after a signal, and connections are accepted before and after it. A broken key is not used."""
     certificate = os.path.join(os.path.dirname(os.path.abspath(__file__)), "localhost.pem")
-    flags = ("--http-cert", certificate, "--http-key", certificate)
+    key = shutil.copyfile(certificate, folder + "/key")
+    flags = ("--http-cert", certificate, "--http-key", key)
     with Cluster(programs, 1, flags=flags) as cluster:
         (node,) = cluster.json("dev", "status", "--data", cluster.data)["nodes"]
         trust = ssl.create_default_context(cafile=certificate)
-        for _ in range(2):
+        trust.set_alpn_protocols(["h2", "http/1.1"])
+        for broken in (False, True, False):
             connection = http.client.HTTPSConnection(node["http"], context=trust, timeout=300)
             connection.request("GET", "/_/metrics")
+            expect(connection.sock.selected_alpn_protocol() == "http/1.1", "the protocol for a browser")
             expect(b"vortex_node_info" in connection.getresponse().read(), "HTTPS")
+            if broken:
+                os.truncate(key, 0)
             os.kill(node["pid"], signal.SIGHUP)
+            until("the log does not name the file", lambda: not broken or f"cannot use the key in {key}" in cluster.end_of_log("node-1.log", 1000))
 
 
 def connect(address):
@@ -519,7 +526,8 @@ def main(programs):
             s3.ask("DELETE", "/photos/" + key)
         expect_status(s3.ask("DELETE", "/photos"), 204, "delete an empty bucket")
         graceful_stop(s3, nodes[0]["pid"])
-    encrypted(programs)
+    with tempfile.TemporaryDirectory() as folder:
+        encrypted(programs, folder)
     print("S3 and plain HTTP work")
 
 

@@ -100,13 +100,15 @@ class S3:
         query["X-Amz-Signature"] = signature
         return encoded(path, "/-._~") + "?" + urllib.parse.urlencode(query, quote_via=urllib.parse.quote)
 
-    def put_in_chunks(self, path, chunks, spoil=False):
-        """Stores an object in signed chunks, as restic does. `spoil`: with a wrong signature."""
+    def put_in_chunks(self, path, chunks, spoil=False, trailer=None):
+        """Stores an object in signed chunks, as restic does. `spoil`: with a wrong signature, of the trailer if there is one."""
         now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
-        payload = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
+        payload = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD" + ("-TRAILER" if trailer else "")
         size = sum(map(len, chunks))
         headers = {"host": self.address, "x-amz-date": now, "x-amz-content-sha256": payload,
                    "x-amz-decoded-content-length": str(size)}
+        if trailer:
+            headers["x-amz-trailer"] = ",".join(trailer)
         scope, names, signature = self.signature("PUT", path, {}, headers, payload, now)
         headers["Authorization"] = (f"AWS4-HMAC-SHA256 Credential={self.key}/{scope}, SignedHeaders={names}, "
                                     f"Signature={signature}")
@@ -114,6 +116,12 @@ class S3:
         for chunk in [*chunks, b""]:
             text = "\n".join(("AWS4-HMAC-SHA256-PAYLOAD", now, scope, signature, digest(b""), digest(chunk)))
             signature = hmac.new(self.signing_key(now[:8]), text.encode(), hashlib.sha256).hexdigest()
-            shown = signature[::-1] if spoil else signature
+            shown = signature[::-1] if spoil and not trailer else signature
             body += f"{len(chunk):x};chunk-signature={shown}\r\n".encode() + chunk + b"\r\n"
+        if trailer:
+            lines = "".join(f"{name}:{value}\n" for name, value in trailer.items())
+            text = "\n".join(("AWS4-HMAC-SHA256-TRAILER", now, scope, signature, digest(lines.encode())))
+            signature = hmac.new(self.signing_key(now[:8]), text.encode(), hashlib.sha256).hexdigest()
+            lines += f"x-amz-trailer-signature:{signature[::-1] if spoil else signature}\n\n"
+            body = body[:-2] + lines.replace("\n", "\r\n").encode()
         return self.send("PUT", path, {}, headers, body)

@@ -29,7 +29,7 @@ bool range_is_wanted(const HttpRequest& request, const node::Inode& file) {
   if (condition.empty()) return true;
   const auto date = parse_http_date(condition);
   // A weak ETag is that of compressed bytes.
-  return date ? modified_s(file) <= *date : !condition.starts_with("W/") && lists_etag(condition, etag_of(file));
+  return date ? modified_s(file) == *date : !condition.starts_with("W/") && lists_etag(condition, etag_of(file));
 }
 
 // Null if the response has no such header.
