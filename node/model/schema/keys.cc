@@ -12,11 +12,6 @@ Id partition_key_of(const Id& directory, Part part) {
   return sha256(text);
 }
 
-const Id& move_lock_partition_key() {
-  static const Id partition_key = sha256(as_bytes("vortex directory moves"));
-  return partition_key;
-}
-
 std::uint32_t hash_of(std::string_view name) { return static_cast<std::uint32_t>(xxh3(as_bytes(name)) >> 32); }
 
 dht::Key key_of(const Id& partition_key, RecordKind kind) { return key_of(partition_key, kind, ByteView()); }

@@ -35,8 +35,6 @@ enum class RecordKind : std::uint8_t {
 
 // The partition key of a directory part.
 Id partition_key_of(const Id& directory, Part part);
-// Where earlier versions kept a lock for moving directories. The record may still be there.
-const Id& move_lock_partition_key();
 // The hash that assigns a name to a part.
 std::uint32_t hash_of(std::string_view name);
 

@@ -64,7 +64,6 @@ void Audit::take(const dht::Record& record) {
     auto header = decode_record<DirectoryHeader>(record.value);
     auto inode = decode_record<Inode>(record.value);
     auto chunk = decode_record<ChunkRecord>(record.value);
-    if (partition_key == move_lock_partition_key()) return;
     if (header.ok() && header->id == partition_key) {
       directories_[partition_key] = std::move(*header);
     } else if (inode.ok() && inode->id == partition_key) {

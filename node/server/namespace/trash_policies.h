@@ -52,8 +52,6 @@ class TrashPolicies {
   // The time that applies in the directory, even if the trash is suspended.
   Task<Result<std::uint32_t>> retention_in(Id directory, Duration timeout);
 
-  // The policy of the directory was changed.
-  void forget(const Id& directory) { known_.erase(directory); }
   // While space is very scarce, nothing is put into the trash.
   void suspend(bool suspended) { suspended_ = suspended; }
 

@@ -264,7 +264,7 @@ void ReplicationCounts::add(const ReplicationCounts& other) {
 Result<std::optional<ChunkRecord>> chunk_record_in(const dht::PackedRecord& record) {
   const dht::KeyView key = record.key();
   const bool header = key.name.size() == 1 && name_in(key.name, RecordKind::header);
-  if (!header || key.partition_key == move_lock_partition_key()) return std::optional<ChunkRecord>();
+  if (!header) return std::optional<ChunkRecord>();
   if (record.in_file()) return Error(Code::damaged, "a large header record was not read");
   // Headers of directories and inodes begin with their own id.
   const ByteView value = record.value();

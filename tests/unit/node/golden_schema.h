@@ -30,7 +30,6 @@ TrashedNames 010200000000000000
 RetentionPolicy 010102000000010000000300000004000000
 )";
 inline constexpr const char* kGoldenPartPlace = "b344cb54";
-inline constexpr const char* kGoldenMovesPlace = "adfa19e9";
 inline constexpr std::uint32_t kGoldenNameHash = 379649541;
 
 }  // namespace vnetfs::node
