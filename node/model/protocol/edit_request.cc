@@ -14,7 +14,7 @@ Result<std::uint64_t> sum_ranges(const EditRequest& request) {
   for (const FileRange& range : request.ranges) {
     if (range.offset > chunker::kFileSizeMax || range.length > chunker::kFileSizeMax - range.offset)
       return beyond_maximum();
-    if (range.offset < end) return Error(Code::invalid_argument, "the ranges of a change must be in request");
+    if (range.offset < end) return Error(Code::invalid_argument, "the ranges of a change must be in order");
     end = range.offset + range.length;
     total += range.length;
   }

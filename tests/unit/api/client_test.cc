@@ -8,6 +8,7 @@
 #include <atomic>
 #include <csignal>
 #include <filesystem>
+#include <fstream>
 #include <future>
 #include <random>
 #include <thread>
@@ -346,6 +347,45 @@ TEST_CASE("a program changes sizes, punches and finds holes, and exchanges names
   REQUIRE(client.make_directory("/directory").ok());
   EXPECT(client.exchange("/large", "/directory").ok());
   EXPECT_EQ(client.stat("/directory")->size, 200'000);
+}
+
+TEST_CASE("asynchronous writes make a sparse file that only a stream can read as a whole") {
+  SingleNodeCluster home;
+  std::promise<bool> written, appended;
+  Client client = home.connect();
+  constexpr std::uint64_t kFar = std::uint64_t(17) << 30;
+  REQUIRE(client.store("/sparse", "begin").ok());
+  client.write_at_async("/sparse", kFar, bytes_of("e"), [&](auto result) { written.set_value(result.ok()); });
+  REQUIRE(written.get_future().get());
+  client.append_async("/sparse", bytes_of("nd"), [&](auto result) { appended.set_value(result.ok()); });
+  REQUIRE(appended.get_future().get());
+  EXPECT(client.fetch("/sparse").is(Code::too_large));
+  vortex::Reader reader = *client.open_reader("/sparse", {.offset = kFar - 100'000});
+  Bytes room = random_bytes(30'000, 1);
+  std::string text;
+  while (const std::size_t count = *reader.read(room)) text += vortex::as_text(room).substr(0, count);
+  EXPECT((text == std::string(100'000, '\0') + "end"));
+}
+
+TEST_CASE("a node with a separate directory for metadata keeps its id and files when it starts again") {
+  SingleNodeCluster home;
+  vortex::NodeOptions options{.data = home.directory + "/other", .listen = "127.0.0.1:0", .create = true};
+  options.settings = {{"partitions", "4"}, {"transport", "plain"}, {"meta-dir", home.directory + "/meta"}};
+  *home.node = *Node::start(options);
+  const std::string id = home.node->id();
+  vortex::ConnectOptions way = home.way();
+  way.key_file.clear();
+  std::ifstream(options.data + "/root.key") >> way.key;
+  REQUIRE(Client::connect(way)->store("/f", "kept").ok());
+  EXPECT(!std::filesystem::exists(options.data + "/meta"));
+  home.node->stop();
+  options.create = false;
+  *home.node = *Node::start(options);
+  EXPECT_EQ(home.node->id(), id);
+  way.addresses = {home.node->address()};
+  EXPECT_EQ(vortex::as_text(*Client::connect(way)->fetch("/f")), "kept");
+  way.timeout = {};
+  EXPECT(Client::connect(way).is(Code::bad_config));
 }
 
 TEST_CASE("a program sets and reads quotas, and can tell them from a full cluster") {

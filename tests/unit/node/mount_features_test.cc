@@ -1,4 +1,4 @@
-// Times of access, watched files, copies of ranges, and the reports of mounts.
+// Times of access, watched files, copies of ranges, long listings, snapshots, and the reports of mounts.
 #include "node/server/sessions/mount_reports.h"
 #include "tests/sim/fabric.h"
 #include "tests/unit/node/mount_rig.h"
@@ -124,6 +124,83 @@ Task<Status> fill_mount_reports(Env& env) {
   co_return slept;
 }
 
+Task<Status> seek_in_long_listing(Env&, FakeKernel& kernel) {
+  constexpr std::uint64_t kFirst = 1000, kCount = 1010;
+  NewInode made;
+  made.type = FileType::directory;
+  CO_ASSIGN_OR_RETURN(const Mount::Entry directory, co_await kernel.mount.make(kernel.mount.root(), "long", made));
+  made.type = FileType::fifo;
+  for (std::uint64_t i = 0; i < kCount; ++i)
+    CO_RETURN_IF_ERROR(co_await kernel.mount.make(*directory.inode, std::to_string(kFirst + i), made));
+  const auto stream = kernel.mount.open_directory(*directory.inode);
+  DirectoryStream::Listed listed;
+  std::vector<std::uint64_t> positions;
+  for (std::uint64_t i = 0; i < kCount; ++i) {
+    positions.push_back(listed.next);
+    CO_ASSIGN_OR_RETURN(listed, co_await stream->read(listed.next));
+    EXPECT((listed.entry && listed.entry->name == std::to_string(kFirst + i)));
+  }
+  CO_RETURN_IF_ERROR(co_await kernel.mount.remove(*directory.inode, std::to_string(kFirst + 5), RemoveWhat::file));
+  const std::array<std::uint64_t, 2> starts = {2, 500};
+  for (const std::uint64_t start : starts) {
+    listed.next = positions[start];
+    for (std::uint64_t i = start; i <= kCount; ++i) {
+      if (i == 5) continue;
+      CO_ASSIGN_OR_RETURN(listed, co_await stream->read(listed.next));
+      EXPECT_EQ(listed.entry ? listed.entry->name : "", i < kCount ? std::to_string(kFirst + i) : "");
+    }
+  }
+  co_return Status();
+}
+
+Task<Status> inherit_directory_group(Env&, FakeKernel& kernel) {
+  NewInode made;
+  made.type = FileType::directory;
+  made.mode = 02775;
+  made.gid = 7;
+  CO_ASSIGN_OR_RETURN(const Mount::Entry shared, co_await kernel.mount.make(kernel.mount.root(), "shared", made));
+  made.mode = 0755;
+  made.gid = 8;
+  CO_ASSIGN_OR_RETURN(const Mount::Entry below, co_await kernel.mount.make(*shared.inode, "below", made));
+  made.type = FileType::regular;
+  CO_RETURN_IF_ERROR(co_await kernel.mount.make(*below.inode, "f", made));
+  CO_RETURN_IF_ERROR(co_await kernel.mount.sync(kernel.mount.root()));
+  CO_ASSIGN_OR_RETURN(const Inode file, co_await kernel.client.names.stat("/shared/below/f", false, seconds(5)));
+  EXPECT_EQ(file.attributes.gid, 7);
+  EXPECT_EQ(file.attributes.mode, 0755);
+  co_return Status();
+}
+
+Task<Status> choose_unused_inodes(Env& env, FakeKernel& kernel) {
+  CO_ASSIGN_OR_RETURN(const OpenFiles::Descriptor open, co_await stored_file(kernel, "open", "text"));
+  NewInode made;
+  made.type = FileType::fifo;
+  CO_ASSIGN_OR_RETURN(const Mount::Entry older, co_await kernel.mount.make(kernel.mount.root(), "older", made));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(5)));
+  CO_RETURN_IF_ERROR(co_await kernel.mount.make(kernel.mount.root(), "newer", made));
+  CO_RETURN_IF_ERROR(co_await kernel.mount.sync(kernel.mount.root()));
+  EXPECT_EQ(kernel.mount.least_used(10).size(), 2);
+  EXPECT((kernel.mount.least_used(1).at(0) == older.inode));
+  co_return Status();
+}
+
+Task<Status> mount_snapshot_as_root(Env& env, MountedCluster cluster) {
+  MountOptions options;
+  options.path = "/.snapshots/then";
+  FakeKernel present(env, cluster), past(env, cluster, options);
+  CO_RETURN_IF_ERROR(co_await present.start());
+  CO_RETURN_IF_ERROR(co_await stored_file(present, "f", "old"));
+  CO_RETURN_IF_ERROR(co_await present.client.names.create_snapshot("/", "then", seconds(30)));
+  CO_RETURN_IF_ERROR(co_await present.mount.remove(present.mount.root(), "f", RemoveWhat::file));
+  CO_RETURN_IF_ERROR(co_await past.start());
+  CO_ASSIGN_OR_RETURN(const std::string text, co_await past.read_all("f"));
+  EXPECT_EQ(text, "old");
+  const auto created = co_await past.create("new");
+  EXPECT(!created.ok());
+  CO_RETURN_IF_ERROR(co_await past.stop());
+  co_return co_await present.stop();
+}
+
 }  // namespace
 
 TEST_CASE("a mount stores the first read after a change as the time of access, and changes nothing else") {
@@ -140,5 +217,12 @@ TEST_CASE("a node keeps the reports of a limited number of mounts for a limited 
   sim::World world(1);
   EXPECT(world.run(world.add_machine(), fill_mount_reports).ok());
 }
+
+TEST_CASE("positions in a listing of several pages stay valid after a removal") {
+  MountRig().run(seek_in_long_listing);
+}
+TEST_CASE("new entries inherit the group of a set-group-ID directory") { MountRig().run(inherit_directory_group); }
+TEST_CASE("a mount gives up the oldest inodes first, and no open ones") { MountRig().run(choose_unused_inodes); }
+TEST_CASE("a snapshot can be the root of a mount") { MountRig().run(mount_snapshot_as_root); }
 
 }  // namespace vnetfs::node
