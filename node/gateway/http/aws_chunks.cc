@@ -88,6 +88,8 @@ Status AwsChunks::check_chunk() {
 
 Status AwsChunks::read_trailer(std::string_view line) {
   if (line.empty()) {
+    if (signatures_ && signed_trailers_ < trailers_.size())
+      return Error(Code::unauthenticated, "a trailer is not signed");
     state_ = State::ended;
     return Status();
   }
@@ -98,6 +100,7 @@ Status AwsChunks::read_trailer(std::string_view line) {
   HttpField field{lower_case(line.substr(0, colon)), std::string(value)};
   if (field.name == kTrailerSignature) {
     if (!signatures_) return Status();
+    signed_trailers_ = trailers_.size();
     std::string signed_fields;
     for (const HttpField& one : trailers_) signed_fields.append(one.name).append(":").append(one.value).append("\n");
     const std::string text = "AWS4-HMAC-SHA256-TRAILER\n" + signatures_->time + "\n" + signatures_->scope + "\n" +

@@ -45,6 +45,7 @@ class AwsChunks {
   std::string signature_;   // of the chunk
   Sha256 digest_;           // of the chunk
   HttpFields trailers_;
+  std::size_t signed_trailers_ = 0;
   bool bare_line_feed_ = false;  // the last line has ended without CR
 };
 

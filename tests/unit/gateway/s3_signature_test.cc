@@ -123,6 +123,7 @@ TEST_CASE("signed chunks are decoded, however they are divided, and a change is 
   changed[1000] = 'b';
   EXPECT(decode_by(changed, 1000).is(Code::unauthenticated));
   EXPECT(decode_by(body.substr(0, body.size() - 2), 1000).is(Code::end_of_stream));
+  EXPECT(decode_by(body.substr(0, body.size() - 2) + "unsigned:1\r\n\r\n", 1000).is(Code::unauthenticated));
   EXPECT(decode_by("zz\r\n", 1000).is(Code::bad_message));
 }
 
