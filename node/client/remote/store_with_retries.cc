@@ -43,11 +43,12 @@ Task<Result<std::vector<Result<Inode>>>> store_with_retries(Env& env, RemoteMeta
   std::vector<std::size_t> indexes(files.size());
   std::iota(indexes.begin(), indexes.end(), std::size_t(0));
   const Instant begun = env.now();
-  while (true) {
+  for (bool first = true;; first = false) {
     const std::size_t asked = files.size();
     auto answers = co_await to.apply_batch(files, timeout);
-    if (!answers.ok() && !in_doubt(answers.error())) co_return std::move(answers).error();
-    if (!answers.ok()) answers = std::vector<Result<Inode>>(asked, Result<Inode>(Code::outcome_unknown));
+    // A repetition that is refused says nothing about the attempts before it.
+    if (!answers.ok() && first && !in_doubt(answers.error())) co_return std::move(answers).error();
+    if (!answers.ok()) answers = std::vector<Result<Inode>>(asked, Result<Inode>(answers.error()));
     record_results(std::move(*answers), files, indexes, results);
     const Instant now = env.now();
     if (files.size() < asked) moved = now;

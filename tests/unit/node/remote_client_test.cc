@@ -84,6 +84,27 @@ Task<Status> store_batch_in_outage(Env& env, MountedCluster cluster) {
   co_return co_await kernel.stop();
 }
 
+Task<void> kill_nodes_later(Env& env, sim::World& world) {
+  EXPECT((co_await sleep_for(env, milliseconds(100))).ok());
+  for (std::size_t number = 1; number <= 3; ++number) world.machine(number).kill();
+}
+
+Task<Status> store_batch_until_nodes_die(Env& env, MountedCluster cluster) {
+  FakeKernel kernel(env, cluster);
+  CO_RETURN_IF_ERROR(co_await kernel.start());
+  std::vector<FileChange> files;
+  for (const char* path : {"/a", "/b"})
+    files.emplace_back(path, op::Store(), kernel.client.names.change(kRemoteTimeout));
+  for (std::size_t number = 1; number <= 3; ++number) cluster.world->machine(number).pause();
+  TaskGroup outage(env.loop());
+  outage.spawn(kill_nodes_later(env, *cluster.world));
+  Instant moved = env.now() + seconds(10);
+  const auto results = co_await store_with_retries(env, kernel.client.files, files, seconds(3), moved);
+  co_await outage.join();
+  EXPECT((results.ok() && results->front().is(Code::outcome_unknown)));
+  co_return co_await kernel.stop();
+}
+
 std::vector<FileOperation> malformed_operations() {
   std::vector<EditRequest> edits(4);
   edits[0].append = true;
@@ -164,6 +185,9 @@ TEST_CASE("an upload continues after its source has paused for minutes") { Mount
 TEST_CASE("a client loses its connections when its key is revoked") { MountRig().run(revoke_connected_key); }
 TEST_CASE("a batch without an answer is repeated, and creates each file once") {
   MountRig().run(store_batch_in_outage);
+}
+TEST_CASE("the outcome of a batch stays unknown if its repetition reaches no node") {
+  MountRig().run(store_batch_until_nodes_die);
 }
 TEST_CASE("malformed changes leave the file as it was") { MountRig().run(send_malformed_changes); }
 TEST_CASE("keys and tokens beyond the limits are refused") { MountRig().run(ask_for_excessive_credentials); }
