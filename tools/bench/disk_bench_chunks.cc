@@ -225,8 +225,12 @@ Task<Result<LoadResult>> open_and_work(Env& env, LoadKind kind, const ChunkLoad&
   result.chunks = store->stats().values;
   result.index_bytes = store->stats().index_bytes;
   result.reclaimed = store->stats().reclaimed_segments;
-  if (!load.copy_before_stop.empty())
-    std::filesystem::copy(load.directory, load.copy_before_stop, std::filesystem::copy_options::recursive);
+  if (!load.copy_before_stop.empty()) {
+    constexpr auto kAll = std::filesystem::copy_options::recursive | std::filesystem::copy_options::overwrite_existing;
+    std::error_code renamed;  // by a checkpoint, which cannot take a second step while this blocks the loop
+    std::filesystem::copy(load.directory, load.copy_before_stop, kAll, renamed);
+    if (renamed) std::filesystem::copy(load.directory, load.copy_before_stop, kAll);
+  }
   Status stopped = co_await store->stop();
   CO_RETURN_IF_ERROR(status);
   CO_RETURN_IF_ERROR(stopped);
