@@ -19,7 +19,7 @@ Status fetch_special(Random& random, const node::Inode& inode, const std::string
 Task<Status> store_link(Remote& to, std::string source, std::string path, bool if_absent, Transfer& done);
 Status fetch_link(Random& random, const node::Inode& inode, const std::string& here);
 
-// Hard links: another name for `existing`. They replace an existing file, but not a directory.
+// Hard links: another name for `existing`. They replace a file, unless `if_absent`, but never a directory.
 Task<Status> store_hard_link(Remote& to, std::string existing, std::string path, bool if_absent);
 Status fetch_hard_link(Random& random, const std::string& existing, const std::string& here);
 
