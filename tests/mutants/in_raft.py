@@ -48,7 +48,8 @@ def compile_units(tree, which, objects):
 
 def link(build, objects, program):
     files = [os.path.join(objects, name) for name in sorted(os.listdir(objects))]
-    libraries = [os.path.join(build, "libvortex_base.a"), "-lcrypto", "-lxxhash", "-lpthread"]
+    libraries = [os.path.join(build, "tests/libvortex_simulation.a"), os.path.join(build, "libvortex_base.a"),
+                 "-lssl", "-lcrypto", "-lxxhash", "-lpthread"]
     subprocess.run(["g++", *files, *libraries, "-o", program], check=True)
 
 
