@@ -96,6 +96,13 @@ std::vector<std::shared_ptr<Segment>> Reclaimer::choose() const {
 
 bool Reclaimer::wanted() const { return !choose().empty(); }
 
+bool Reclaimer::lacks_space() const {
+  auto worth = [this, share = dead_share_wanted()](const auto& segment) {
+    return eligible(*segment) && segment->dead_share() >= share;
+  };
+  return std::ranges::any_of(core_.catalog.segments(), worth) && !wanted();
+}
+
 Task<Result<ReclaimReport>> Reclaimer::step() {
   ReclaimReport report;
   CO_RETURN_IF_ERROR(co_await core_.space.refresh());

@@ -25,6 +25,8 @@ class Reclaimer {
   void set_rate(double bytes_per_second);
   // Space is scarce, and segments that are still being written have much dead data. Only sealed ones can be reclaimed.
   bool should_seal() const;
+  // Segments are worth reclaiming, but the copies of none would fit on the disk.
+  bool lacks_space() const;
 
  private:
   // The share of dead bytes from which on a segment is reclaimed: the less space there is, the smaller.

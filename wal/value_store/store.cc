@@ -20,6 +20,7 @@ constexpr std::size_t kWaitingPutsMax = 16 * 1024;
 constexpr std::uint32_t kBusyRetryMs = 50;
 // Pause after an error in background work.
 constexpr Duration kAfterError = seconds(5);
+constexpr Duration kSpacePollPeriod = seconds(1);
 // Write a checkpoint when the new records reach this share of the store, since the index takes 40 bytes for each value.
 constexpr std::uint64_t kCheckpointRecordShare = 4;
 constexpr std::uint64_t kCheckpointByteShare = 8;
@@ -426,6 +427,12 @@ Task<void> ValueStore::maintain() {
       auto step = co_await reclaim_all();
       if (!step.ok()) status = step.error();
       idle = idle && (!step.ok() || step->segments == 0);
+    }
+    // No event tells when others free space on the disk.
+    if (status.ok() && idle && reclaimer_->lacks_space()) {
+      idle = false;
+      status = co_await sleep_for(core.env, kSpacePollPeriod);
+      if (status.ok()) status = co_await core.space.refresh();
     }
     if (status.is(Code::cancelled) || status.is(Code::closed) || !core.broken.ok()) co_return;
     if (!status.ok()) {
