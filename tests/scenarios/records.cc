@@ -114,6 +114,19 @@ void use_leases(RecordsSetup& shared, RecordsWorkload& workload, Dice& dice) {
   shared.leases.marker_idle = milliseconds(dice.between(100, 5000));
 }
 
+// A replica may have missed the notice of its removal. On a complete node, the GroupManager asks this.
+void ask_for_dismissals(World& world, const RecordsSetup& shared) {
+  for (std::uint32_t partition = 0; partition < shared.partitions; ++partition) {
+    for (std::size_t number = 1; number <= shared.nodes; ++number) {
+      const auto view = view_on(world.machine(number), partition);
+      if (!view || view->leader) continue;
+      for (std::size_t other = 1; other <= shared.nodes; ++other)
+        if (other != number)
+          world.machine(number).as<RecordsNode>().host()->ask_for_dismissal(partition, shared.id(other));
+    }
+  }
+}
+
 // When no record names an epoch any more, all replicas remove what they kept for it.
 void forget_epochs(Run& run, World& world, RecordsSetup& shared, RecordsWorkload& workload) {
   run.expect(workload.epochs > 3, FailureKind::liveness, "too few epochs were kept");
@@ -143,7 +156,8 @@ void forget_epochs(Run& run, World& world, RecordsSetup& shared, RecordsWorkload
       kept += world.machine(number).as<RecordsNode>().epochs_kept();
     return kept == 0;
   };
-  if (!world.run_until(forgotten, seconds(90)))
+  for (int round = 0; round < 9 && !world.run_until(forgotten, seconds(10)); ++round) ask_for_dismissals(world, shared);
+  if (!forgotten())
     run.expect(false, FailureKind::liveness, "released epochs are still kept" + describe_replicas(world, shared));
 }
 
