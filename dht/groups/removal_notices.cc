@@ -6,10 +6,11 @@ namespace vnetfs::dht::groups {
 
 void RemovalNotices::send(Group& group, const raft::Replica& removed) {
   if (!sending_.insert(std::make_pair(group.id(), removed)).second) return;
+  // With the commit index, the notice also supersedes later configurations that were never committed.
   net::RemoveReplicaRequest request{.replica = {group.id(), removed.generation},
                                     .group_epoch = group.base().group_epoch,
                                     .term = group.raft().term(),
-                                    .index = group.raft().configuration_index(),
+                                    .index = std::max(group.raft().configuration_index(), group.raft().commit()),
                                     .configuration = encode(group.raft().configuration())};
   tasks_.spawn(call(removed, std::move(request)));
 }
