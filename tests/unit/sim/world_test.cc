@@ -18,7 +18,7 @@ using namespace vnetfs::sim;
 
 namespace {
 
-constexpr std::uint64_t kHashOfSeed42 = 8583746572888098292u;
+constexpr std::uint64_t kHashOfSeed42 = 8707761628877724960u;
 
 // Uses disk, network, pool, clock and buggify once each.
 Task<Status> with_everything(Env& env, Address peer) {
