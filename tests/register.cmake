@@ -26,8 +26,8 @@ function(vortex_test label name program)
     add_test(NAME ${name} COMMAND ${program} ${ARGN})
     set_tests_properties(${name} PROPERTIES LABELS ${label} ${common_properties} RESOURCE_GROUPS clusters:1)
     if(VORTEX_SANITIZE)
-      # Slow nodes need all processors to answer in time.
-      set_tests_properties(${name} PROPERTIES RUN_SERIAL TRUE)
+      # Slow nodes answer in time only if no other cluster competes with them.
+      set_tests_properties(${name} PROPERTIES RESOURCE_GROUPS clusters:${processors})
     endif()
   else()
     add_test(NAME ${name} COMMAND nice -n 19 ${program} ${ARGN})
