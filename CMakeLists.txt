@@ -23,14 +23,17 @@ pkg_check_modules(PUGIXML REQUIRED IMPORTED_TARGET pugixml)
 
 # One library per module. The dependencies are those of the table in README.md.
 vortex_module(base PUBLIC Threads::Threads OpenSSL::Crypto PRIVATE OpenSSL::SSL PkgConfig::XXHASH nlohmann_json::nlohmann_json)
+# Inlined into our code, the implementation of Asio draws warnings about a field of closed sockets.
+set_source_files_properties(base/asio_impl.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 vortex_module(net PUBLIC vortex_base PRIVATE OpenSSL::SSL)
 vortex_module(wal PUBLIC vortex_base)
 vortex_module(chunker PUBLIC vortex_base PRIVATE PkgConfig::LZ4 PkgConfig::ISAL PkgConfig::XXHASH OpenSSL::Crypto)
 vortex_module(dht PUBLIC vortex_net vortex_wal)
 vortex_module(node PUBLIC vortex_dht vortex_chunker PRIVATE nlohmann_json::nlohmann_json
               EXCEPT gateway
-              UNITS "node disks access schema protocol references" "remote transfer throttle" "service metadata scan"
-                    "sessions leases" "replication inventory admin removal maintenance")
+              UNITS "api mount remote transfer" "namespace quotas references metadata scan"
+                    "service sessions leases throttle access protocol schema"
+                    "node admin disks inventory maintenance recovery removal replication trash")
 foreach(module wal dht node)
   vortex_compile_O1_inline(vortex_${module})
 endforeach()

@@ -1,7 +1,7 @@
 # vortex_module(NAME [PUBLIC libraries…] [PRIVATE libraries…] [EXCEPT folder] [UNITS folders…]): the static library of a
 # top-level folder, from all its .cc files.
 # Without any, it is an interface library. UNITS: the folders in each quoted list are compiled
-# together in a unity build, and any other folder by itself, so that a new file only affects its neighbours.
+# together in a unity build, and any other folder by itself.
 function(vortex_module name)
   cmake_parse_arguments(MODULE "" "EXCEPT" "PUBLIC;PRIVATE;UNITS" ${ARGN})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${name}/*.cc)

@@ -1,37 +1,26 @@
-# vortex_tool(NAME libraries…): what tools/NAME/*.cc holds, without main.cc, as a library that tests can link to.
+# vortex_tool(NAME FOLDERS folders… LIBRARIES libraries…): the .cc files of these folders, without main.cc, as a library
+# that tests can link to.
 function(vortex_tool name)
-  file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${name}/*.cc)
+  cmake_parse_arguments(TOOL "" "" "FOLDERS;LIBRARIES" ${ARGN})
+  list(TRANSFORM TOOL_FOLDERS APPEND /*.cc)
+  file(GLOB sources CONFIGURE_DEPENDS ${TOOL_FOLDERS})
   list(FILTER sources EXCLUDE REGEX "/main\\.cc$")
   add_library(vortex_tools_${name} STATIC ${sources})
-  target_link_libraries(vortex_tools_${name} PUBLIC vortex_node nlohmann_json::nlohmann_json ${ARGN})
+  target_link_libraries(vortex_tools_${name} PUBLIC vortex_node nlohmann_json::nlohmann_json ${TOOL_LIBRARIES})
   vortex_precompile(vortex_tools_${name})
+  vortex_compile_O1(vortex_tools_${name})
 endfunction()
 
-vortex_tool(cli)
-# The benches set our code beside the bare libraries.
-vortex_tool(bench vortex_tools_cli OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4 PkgConfig::ISAL)
-# Local clusters of real processes.
-vortex_tool(dev vortex_tools_cli)
-# Commands that talk to a cluster.
-vortex_tool(remote vortex_tools_cli)
-# Commands that `vortex` and the console share.
-vortex_tool(commands vortex_tools_remote)
-# Backups in local directories, and files from the disks of a dead cluster.
-vortex_tool(backup vortex_tools_remote)
-vortex_tool(salvage vortex_tools_remote)
-# Mounting through FUSE.
-vortex_tool(mount PkgConfig::FUSE3)
-vortex_tool(vortex vortex_tools_cli vortex_tools_bench vortex_tools_dev vortex_tools_commands vortex_tools_mount)
-vortex_compile_O1_inline(vortex_tools_bench)
-foreach(tool backup salvage)
-  target_link_libraries(vortex_tools_vortex PUBLIC vortex_tools_${tool})
-  vortex_compile_O1_inline(vortex_tools_${tool})
-endforeach()
-foreach(commands cli dev remote commands mount vortex)
-  vortex_compile_O1(vortex_tools_${commands})
-endforeach()
-target_compile_definitions(vortex_tools_cli PRIVATE VORTEX_VERSION="${PROJECT_VERSION}" VORTEX_BUILD_TYPE="${CMAKE_BUILD_TYPE}")
+# What `vortex` and the console share.
+vortex_tool(common FOLDERS cli remote commands)
+target_compile_definitions(vortex_tools_common PRIVATE VORTEX_VERSION="${PROJECT_VERSION}" VORTEX_BUILD_TYPE="${CMAKE_BUILD_TYPE}")
 
+# Commands that process much data. The benches set our code beside the bare libraries.
+vortex_tool(data FOLDERS backup bench salvage
+            LIBRARIES vortex_tools_common OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4 PkgConfig::ISAL)
+vortex_compile_O1_inline(vortex_tools_data)
+
+vortex_tool(vortex FOLDERS dev mount vortex LIBRARIES vortex_tools_data PkgConfig::FUSE3)
 add_executable(vortex vortex/main.cc)
 target_link_libraries(vortex PRIVATE vortex_tools_vortex)
 vortex_use_jemalloc(vortex)
@@ -44,10 +33,8 @@ add_custom_command(OUTPUT console_assets.cc DEPENDS ${page_files} console/embed.
           -P ${CMAKE_CURRENT_SOURCE_DIR}/console/embed.cmake)
 add_library(vortex_console_assets STATIC console_assets.cc)
 target_include_directories(vortex_console_assets PRIVATE ${CMAKE_SOURCE_DIR})
-vortex_tool(console vortex_tools_commands vortex_gateway vortex_console_assets)
-vortex_compile_O1(vortex_tools_console)
 
-vortex_tool(vortex-node vortex_tools_cli vortex_tools_console vortex_gateway)
+vortex_tool(vortex-node FOLDERS console vortex-node LIBRARIES vortex_tools_common vortex_gateway vortex_console_assets)
 add_executable(vortex-node vortex-node/main.cc)
 target_link_libraries(vortex-node PRIVATE vortex_tools_vortex-node)
 vortex_use_jemalloc(vortex-node)
