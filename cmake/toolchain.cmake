@@ -37,6 +37,8 @@ endif()
 # No NDEBUG: assertions are active in every build. -g1 is enough for stack traces and halves the link time.
 set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g1")
 set(CMAKE_CXX_FLAGS_DEBUG "-Og -g1 -D_GLIBCXX_ASSERTIONS")
+# The stack traces of a quick build have the names of functions, but no line numbers.
+add_compile_options($<$<BOOL:${VORTEX_QUICK_BUILD}>:-g0>)
 
 if(VORTEX_SANITIZE)
   add_compile_options(-fsanitize=${VORTEX_SANITIZE} -fno-sanitize-recover=all)
