@@ -25,6 +25,12 @@ constexpr Duration kElection = milliseconds(700);
 constexpr Duration kLease = milliseconds(690);
 
 NodeId node_id(int index) { return sha256(as_bytes("node " + std::to_string(index))); }
+
+// A vote that a crash can erase could be given a second time in the same term.
+bool is_volatile_vote(const Message& message, const HardState& durable) {
+  if (message.kind != MessageKind::vote_reply || message.refused) return false;
+  return durable.term <= message.term && durable != HardState{message.term, message.to};
+}
 }  // namespace
 
 struct Cluster::Node final : NodeLiveness {
@@ -183,14 +189,9 @@ void Cluster::crash(int index) {
   node.peers.clear();
 }
 
-// A vote that a crash can erase could be given a second time in the same term.
-void Cluster::check_vote(const Node& voter, const Message& message) {
-  if (message.kind != MessageKind::vote_reply || message.refused || voter.hard_state.term > message.term) return;
-  if (voter.hard_state != HardState{message.term, message.to}) violation("a vote is sent before it is durable");
-}
-
 void Cluster::send(int from, int to, Event event) {
-  if (event.kind == Event::message) check_vote(*nodes_[static_cast<std::size_t>(from)], event.body);
+  if (is_volatile_vote(event.body, nodes_[static_cast<std::size_t>(from)]->hard_state))
+    violation("a vote is sent before it is durable");
   if (to < 0 || cut_.contains({from, to}) || random_.chance(options_.loss)) return;
   if (event.kind == Event::message && mute_.contains({from, to})) return;
   int copies = random_.chance(options_.duplicate) ? 2 : 1;

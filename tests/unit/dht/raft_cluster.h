@@ -89,7 +89,6 @@ class Cluster {
   void snapshot(Node& leader, const Replica& to);
   void check_leader(Node& node);
   void check_reads();
-  void check_vote(const Node& voter, const Message& message);
   void tick(Node& node);
   int index_of(const NodeId& id) const;
   int pick();
