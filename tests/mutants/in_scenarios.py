@@ -54,7 +54,7 @@ def unit_with(path, compiles):
     sys.exit(f"{path} is not part of the simulator")
 
 
-def build_mutant(build, patch, scratch):
+def build_mutant(build, patch, scratch, whole_unit):
     with open(patch, encoding="utf-8") as text:
         path = re.search(r"^\+\+\+ b/(.*)$", text.read(), re.M).group(1)
     compiles, link = commands_of(build)
@@ -63,7 +63,7 @@ def build_mutant(build, patch, scratch):
     subprocess.run(["cp", os.path.join(ROOT, path), mutant], check=True)
     subprocess.run(["patch", "-s", mutant, patch], check=True)
     source = mutant
-    if unit != os.path.join(ROOT, path):
+    if whole_unit and unit != os.path.join(ROOT, path):
         source = os.path.join(scratch, "unit.cxx")
         with open(source, "w", encoding="utf-8") as file:
             file.write(text.replace(os.path.join(ROOT, path), mutant))
@@ -76,15 +76,15 @@ def build_mutant(build, patch, scratch):
     link_words = words(link)
     out = link_words.index("-o")
     link_words[out + 1] = program
-    # Before the libraries, so that the archive's own member is not used.
-    link_words.insert(out + 2, target)
+    # Before the libraries, so that its functions replace theirs.
+    link_words[out + 2:out + 2] = [target, "-Wl,--allow-multiple-definition"]
     subprocess.run(link_words, cwd=build, check=True)
     return program
 
 
-def hunt(program, scenarios):
+def hunt(program, scenarios, rounds):
     began = time.monotonic()
-    for number in range(ROUNDS):
+    for number in range(rounds):
         for scenario, step in scenarios:
             first = 1 + number * step
             ended = subprocess.run([program, "--scenario", scenario, "--seeds", f"{first}..{first + step - 1}"],
@@ -99,9 +99,11 @@ def hunt(program, scenarios):
 
 def plant_each(build, names):
     def plant(name):
-        folder = PATCHES[name]
+        patch, scenarios = os.path.join(HERE, PATCHES[name], name + ".patch"), SCENARIOS[PATCHES[name]]
         with tempfile.TemporaryDirectory() as scratch:
-            return name, hunt(build_mutant(build, os.path.join(HERE, folder, name + ".patch"), scratch), SCENARIOS[folder])
+            # The patched file alone compiles five times as fast, but its unit may have inlined the original functions.
+            return name, (hunt(build_mutant(build, patch, scratch, whole_unit=False), scenarios, 1)
+                          or hunt(build_mutant(build, patch, scratch, whole_unit=True), scenarios, ROUNDS))
 
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         yield from pool.map(plant, names)
