@@ -79,7 +79,7 @@ Task<Result<net::AcquireLeasesResponse>> ReadLeases::send(net::Target leader, ne
 }
 
 Task<Result<bool>> ReadLeases::ask(Asked asked, Instant deadline) {
-  HeldLeases::Request taking(leases_);
+  HeldReadLeases::Request taking(leases_);
   // The leader grants the lease later than this.
   const Instant sent = env_.now();
   const NodeId node = asked.leader.id;

@@ -13,7 +13,7 @@
 #include "base/env.h"
 #include "base/metrics.h"
 #include "base/task_group.h"
-#include "dht/leases/held_leases.h"
+#include "dht/leases/held_read_leases.h"
 #include "dht/leases/lease_table.h"
 #include "dht/records_client/remote_partition_client.h"
 #include "net/messages/leases.h"
@@ -76,7 +76,7 @@ class ReadLeases {
   NodeId self_;
   LeaseServer* local_ = nullptr;
   OnRecall on_recall_;
-  HeldLeases leases_;
+  HeldReadLeases leases_;
   std::set<NodeId> renewing_;  // leaders that are being asked by renew()
   Gauge& held_gauge_;
   TaskGroup tasks_;

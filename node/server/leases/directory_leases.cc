@@ -8,8 +8,8 @@
 #include "node/model/protocol/client_lease_messages.h"
 #include "node/model/schema/session.h"
 #include "node/server/admin/ask_members.h"
+#include "node/server/leases/leased_directory.h"
 #include "node/server/leases/write_lease_service.h"
-#include "node/server/namespace/leased_directory.h"
 
 namespace vnetfs::node {
 

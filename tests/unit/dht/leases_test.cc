@@ -1,5 +1,5 @@
 // Read leases: the leader's table, the holder's, and both on nodes in the simulated world.
-#include "dht/leases/held_leases.h"
+#include "dht/leases/held_read_leases.h"
 #include "dht/leases/lease_table.h"
 #include "tests/scenarios/records_node.h"
 #include "tests/unit/test.h"
@@ -120,8 +120,8 @@ TEST_CASE("the number of leases in a partition is limited") {
 }
 
 TEST_CASE("a lease is uninterrupted if it is extended before it ends") {
-  HeldLeases leases;
-  HeldLeases::Request request(leases);
+  HeldReadLeases leases;
+  HeldReadLeases::Request request(leases);
   leases.take(request, kKey, kBegin + seconds(2), kBegin);
   const std::uint64_t first = leases.held(kKey, kBegin);
   EXPECT_NE(first, 0);
@@ -136,10 +136,10 @@ TEST_CASE("a lease is uninterrupted if it is extended before it ends") {
 }
 
 TEST_CASE("a lease is not taken from a response that may have crossed its recall") {
-  HeldLeases leases;
-  HeldLeases::Request before(leases);
+  HeldReadLeases leases;
+  HeldReadLeases::Request before(leases);
   leases.recall(kKey);
-  HeldLeases::Request after(leases);
+  HeldReadLeases::Request after(leases);
   leases.take(before, kKey, kBegin + seconds(2), kBegin);
   EXPECT_EQ(leases.held(kKey, kBegin), 0);
   leases.take(after, kKey, kBegin + seconds(2), kBegin);
@@ -149,8 +149,8 @@ TEST_CASE("a lease is not taken from a response that may have crossed its recall
 }
 
 TEST_CASE("only leases that are used are extended") {
-  HeldLeases leases;
-  HeldLeases::Request request(leases);
+  HeldReadLeases leases;
+  HeldReadLeases::Request request(leases);
   for (std::uint8_t number = 1; number <= 3; ++number)
     leases.take(request, lease_key(number), kBegin + seconds(number), kBegin);
   leases.held(lease_key(3), kBegin + milliseconds(1500));

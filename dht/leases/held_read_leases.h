@@ -13,19 +13,19 @@
 
 namespace vnetfs::dht {
 
-class HeldLeases {
+class HeldReadLeases {
  public:
   // A request for leases that is in flight. A lease that is recalled meanwhile is not taken from the response, which
   // may have been sent before the recall.
   class Request {
    public:
-    explicit Request(HeldLeases& leases) : all_(leases.requests_), at_(all_.insert(all_.end(), this)) {}
+    explicit Request(HeldReadLeases& leases) : all_(leases.requests_), at_(all_.insert(all_.end(), this)) {}
     ~Request() { all_.erase(at_); }
     Request(const Request&) = delete;
     Request& operator=(const Request&) = delete;
 
    private:
-    friend class HeldLeases;
+    friend class HeldReadLeases;
     std::list<Request*>& all_;
     const std::list<Request*>::iterator at_;
     std::set<Id> recalled_;

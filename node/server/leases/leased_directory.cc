@@ -1,4 +1,4 @@
-#include "node/server/namespace/leased_directory.h"
+#include "node/server/leases/leased_directory.h"
 
 #include "node/model/schema/last_batch.h"
 #include "node/model/schema/session.h"
