@@ -154,8 +154,9 @@ Task<Status> Namespace::step(Walk& walk, std::string name, bool last, FollowSyml
   }
   if (slot.exists() && entry.type == FileType::symlink)
     co_return co_await follow_link(walk, std::move(name), std::move(slot.entry), last, timeout);
-  // Reading finds snapshots before it comes here.
+  // Reading finds snapshots before it comes here, unless only the target of a link names them.
   const bool in_snapshot = !last && !slot.exists() && name == kSnapshotsName && !base_;
+  if (in_snapshot && walk.links > 0) co_return Error(Code::unsupported, "symbolic links cannot lead into snapshots");
   if (in_snapshot) co_return snapshots_are_read_only();
   if (!last && !slot.exists()) co_return Code::not_found;
   if (!last) co_return Code::not_directory;
