@@ -118,7 +118,27 @@ def schedule(cluster):
     expect(not cluster.json("xattr", "list", "/album")["xattrs"], "the directory has no access control list")
     expect(described(cluster, "/album") == before, "the snapshot is restored in place")
     refused(cluster, 2, "cp", "-r", "/copy", "/copy/in")
+    cluster.run("ln", "-s", snapshot, "/latest")
+    errors = cluster.start("cat", "/latest/small").communicate()[1]
+    expect(b"cannot lead into snapshots" in errors, f"a link into a snapshot is explained: {errors}")
     return snapshot
+
+
+def limited_copies(cluster):
+    """`cp -r` into a directory with a quota, and with a key that may not read the target."""
+    for directory, content in (("/from", LARGE), ("/to", b"old")):
+        cluster.run("mkdir", directory)
+        cluster.run("store", "-", directory + "/file", stdin=content)
+    cluster.run("ln", "/to/file", "/to/other")
+    cluster.run("quota", "set", "/to", "--bytes", "1KiB")
+    refused(cluster, 10, "cp", "-r", "/from/.", "/to")
+    expect(cluster.run("cat", "/to/file") == b"old", "a refused copy leaves its target")
+    cluster.run("quota", "set", "/to", "--bytes", "1GiB")
+    cluster.run("cp", "-r", "/from/.", "/to")
+    expect(cluster.run("cat", "/to/file") == LARGE and cluster.run("cat", "/to/other") == b"old", "one name is replaced")
+    expect(len(cluster.json("ls", "/to")["entries"]) == 2, "no temporary file is left")
+    write(cluster.file("writer.key"), cluster.run("key", "create", "r:/from", "w:/to"))
+    cluster.run("--key", cluster.file("writer.key"), "cp", "-r", "/from/file", "/to/new")
 
 
 def over_http(cluster, snapshot):
@@ -223,6 +243,7 @@ def main(programs):
         snapshot = schedule(cluster)
         over_http(cluster, snapshot)
         mounted(cluster, snapshot)
+        limited_copies(cluster)
         emptied(cluster)
     print("trash: ok")
 

@@ -10,6 +10,7 @@
 #include "node/client/remote/remote_quotas.h"
 #include "node/client/remote/remote_trash.h"
 #include "node/client/remote/store_with_retries.h"
+#include "node/client/remote/temporary_name.h"
 #include "node/client/transfer/storer.h"
 #include "node/client/transfer/stream.h"
 #include "node/model/protocol/directory_address.h"
@@ -19,7 +20,6 @@
 #include "tools/backup/entry_reader.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/parallel_transfers.h"
-#include "tools/remote/temporary_name.h"
 
 namespace vnetfs::backup {
 namespace {
@@ -211,7 +211,7 @@ Task<Status> FileRestorer::restore(FileToRestore file) {
 
 // Renaming replaces any kind of file at once, follows no link, and leaves its other names as they are.
 Task<Status> FileRestorer::replace(const FileToRestore& file) {
-  const std::string temporary = remote::temporary_beside(to_.env.random(), file.path);
+  const std::string temporary = node::temporary_beside(to_.env.random(), file.path);
   CO_RETURN_IF_ERROR(co_await make(file, temporary));
   const Status renamed = co_await to_.names.rename(temporary, file.path, false, to_.timeout);
   // Renaming also leaves both names if they belong to the same file.

@@ -148,6 +148,7 @@ std::vector<cli::Command> file_commands() {
       "No data is transferred: the copy refers to the same chunks.\n"
       "\n"
       "-r keeps owners, modes, times and links. It merges into an existing directory, and replaces files there.\n"
+      "Replaced content becomes no version of an S3 bucket.\n"
       "If SRC ends in /. its contents are copied: 'vortex cp -r /a/.snapshots/monday/. /a' restores a snapshot."));
   all.push_back(cli::declare("Files", "ln", "SRC PATH", "create a hard link, or a symbolic link with -s",
                              remote::with_files(ln),

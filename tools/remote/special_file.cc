@@ -6,9 +6,9 @@
 #include <cerrno>
 #include <filesystem>
 
+#include "node/client/remote/temporary_name.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/local_io.h"
-#include "tools/remote/temporary_name.h"
 
 namespace vnetfs::remote {
 
@@ -19,12 +19,9 @@ Task<Status> make(Remote& to, struct stat about, std::string path) {
   return to.files.apply_for_status(std::move(path), std::move(file), to.names.change(to.timeout));
 }
 
-// Renames a new entry over the existing one, so that the path is never missing. Leaves no temporary entry behind.
 Task<Status> rename_over(Remote& to, Attempt attempt, std::string temporary, std::string path) {
-  Status renamed = co_await to.names.rename(temporary, path, false, to.timeout);
-  if (renamed.ok()) co_return Status();
-  (void)co_await to.names.remove(temporary, node::RemoveWhat::file, to.timeout);
-  co_return to.failed(attempt, path, renamed.error());
+  Status renamed = co_await to.names.rename_temporary(temporary, path, to.timeout);
+  co_return renamed.ok() ? renamed : to.failed(attempt, path, renamed.error());
 }
 
 // The same for a local entry, unless it could not be prepared.
@@ -42,7 +39,7 @@ Task<Status> store_special(Remote& to, struct stat about, std::string path, bool
   if (made.is(Code::exists) && !if_absent) {
     auto there = co_await to.names.stat(path, false, to.timeout);
     if (there.ok() && unchanged(*there, about, std::string())) co_return Status();
-    std::string temporary = temporary_beside(to.env.random(), path);
+    std::string temporary = node::temporary_beside(to.env.random(), path);
     made = co_await make(to, about, temporary);
     if (made.ok()) CO_RETURN_IF_ERROR(co_await rename_over(to, Attempt::create, temporary, path));
   }
@@ -54,7 +51,7 @@ Task<Status> store_special(Remote& to, struct stat about, std::string path, bool
 Status fetch_special(Random& random, const node::Inode& inode, const std::string& here, Transfer& done) {
   struct stat about {};
   if (::lstat(here.c_str(), &about) == 0 && unchanged(inode, about, std::string())) return Status();
-  std::string temporary = temporary_beside(random, here);
+  std::string temporary = node::temporary_beside(random, here);
   const mode_t mode = format_of(inode.type) | 0600;
   if (::mknod(temporary.c_str(), mode, inode.device.value_or(0)) != 0) {
     if (errno != EPERM) return local_error(errno, "create", local_file(here));
@@ -81,7 +78,7 @@ Task<Status> store_link(Remote& to, std::string source, std::string path, bool i
   auto existing = co_await to.names.stat(path, false, to.timeout);
   bool same = existing.ok() && existing->type == node::FileType::symlink && existing->target == target;
   if (same) co_return Status();
-  std::string temporary = temporary_beside(to.env.random(), path);
+  std::string temporary = node::temporary_beside(to.env.random(), path);
   made = co_await to.names.make_symlink(target, temporary, attributes, to.timeout);
   if (!made.ok()) co_return to.failed(Attempt::create, path, made.error());
   co_return co_await rename_over(to, Attempt::create, temporary, path);
@@ -90,7 +87,7 @@ Task<Status> store_link(Remote& to, std::string source, std::string path, bool i
 Status fetch_link(Random& random, const node::Inode& inode, const std::string& here) {
   std::error_code unread;
   if (std::filesystem::read_symlink(here, unread) == inode.target && !unread) return Status();
-  std::string temporary = temporary_beside(random, here);
+  std::string temporary = node::temporary_beside(random, here);
   if (::symlink(inode.target.c_str(), temporary.c_str()) != 0)
     return local_error(errno, "create", "local link " + here);
   return rename_local("local link", temporary, here, set_owner(temporary, inode.attributes));
@@ -103,7 +100,7 @@ Task<Status> store_hard_link(Remote& to, std::string existing, std::string path,
   auto file = co_await to.names.stat(existing, false, to.timeout);
   auto there = co_await to.names.stat(path, false, to.timeout);
   if (file.ok() && there.ok() && file->id == there->id) co_return Status();
-  std::string temporary = temporary_beside(to.env.random(), path);
+  std::string temporary = node::temporary_beside(to.env.random(), path);
   linked = co_await to.names.link(existing, temporary, to.timeout);
   if (!linked.ok()) co_return to.failed(Attempt::link, path, linked.error());
   co_return co_await rename_over(to, Attempt::link, temporary, path);
@@ -115,7 +112,7 @@ Status fetch_hard_link(Random& random, const std::string& existing, const std::s
   const bool same = ::lstat(existing.c_str(), &file) == 0 && ::lstat(here.c_str(), &there) == 0 &&
                     file.st_dev == there.st_dev && file.st_ino == there.st_ino;
   if (same) return Status();
-  std::string temporary = temporary_beside(random, here);
+  std::string temporary = node::temporary_beside(random, here);
   if (::link(existing.c_str(), temporary.c_str()) != 0) return local_error(errno, "create", "local link " + here);
   return rename_local("local link", temporary, here, Status());
 }

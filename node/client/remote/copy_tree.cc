@@ -5,6 +5,7 @@
 #include "base/bounded_tasks.h"
 #include "node/client/remote/directory_cursor.h"
 #include "node/client/remote/hard_links.h"
+#include "node/client/remote/temporary_name.h"
 #include "node/model/schema/content_attributes.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/posix_acl.h"
@@ -33,7 +34,11 @@ class TreeCopy {
  public:
   // `in_snapshot`: the source cannot contain the target, although it may contain a directory with its id.
   TreeCopy(Env& env, RemoteNamespace& names, CopyTreeOptions options, bool in_snapshot)
-      : names_(names), options_(std::move(options)), in_snapshot_(in_snapshot), files_(env.loop(), options_.at_once) {}
+      : random_(env.random()),
+        names_(names),
+        options_(std::move(options)),
+        in_snapshot_(in_snapshot),
+        files_(env.loop(), options_.at_once) {}
   Task<Result<std::uint64_t>> run(std::string from, std::string to, Inode inode);
 
  private:
@@ -47,14 +52,16 @@ class TreeCopy {
   Task<Status> copy_directory(std::string from, std::string to, Inode inode);
   Task<Status> copy_file(std::string from, std::string to, Inode inode, bool fresh);
   Task<Result<Inode>> make(std::string from, std::string to, const Inode& inode);
-  // Removes what is at the path, unless it is a regular file and may stay.
-  Task<Status> clear_target(std::string to, bool regular_stays);
+  // Where to create a file: at `to`, or beside a file there that cannot be overwritten, so that a failure leaves it.
+  Task<Result<std::string>> staging_path(std::string to, bool regular);
+  Task<Status> move_into_place(std::string staged, std::string to);
   Task<Status> set_attributes(std::string path, Attributes attributes, std::vector<std::string> xattrs_gone);
   Task<Status> finish();
   Error failed(const std::string& paths, const Error& error) const {
     return options_.explain ? options_.explain(paths, error) : error;
   }
 
+  Random& random_;
   RemoteNamespace& names_;
   const CopyTreeOptions options_;
   const bool in_snapshot_;
@@ -79,14 +86,20 @@ Task<Status> TreeCopy::set_attributes(std::string path, Attributes attributes, s
   co_return Status();
 }
 
-Task<Status> TreeCopy::clear_target(std::string to, bool regular_stays) {
+Task<Result<std::string>> TreeCopy::staging_path(std::string to, bool regular) {
   auto there = co_await names_.stat(to, false, options_.timeout);
-  if (there.is(Code::not_found)) co_return Status();
+  if (there.is(Code::not_found) || there.is(Code::permission_denied)) co_return to;
+  if (there.ok() && there->type == FileType::directory) there = Error(Code::is_directory);
   if (!there.ok()) co_return failed(to, there.error());
   // Another name of the file may be one that is to get other content.
-  if (regular_stays && there->type == FileType::regular && there->links == 1) co_return Status();
-  Status removed = co_await names_.remove(to, RemoveWhat::file, options_.timeout);
-  if (!removed.ok()) co_return failed(to, removed.error());
+  if (regular && there->type == FileType::regular && there->links == 1) co_return to;
+  co_return temporary_beside(random_, to);
+}
+
+Task<Status> TreeCopy::move_into_place(std::string staged, std::string to) {
+  if (staged == to) co_return Status();
+  Status moved = co_await names_.rename_temporary(staged, to, options_.timeout);
+  if (!moved.ok()) co_return failed(to, moved.error());
   co_return Status();
 }
 
@@ -100,9 +113,12 @@ Task<Result<Inode>> TreeCopy::make(std::string from, std::string to, const Inode
 
 Task<Status> TreeCopy::copy_file(std::string from, std::string to, Inode inode, bool fresh) {
   const bool regular = inode.type == FileType::regular;
-  if (!fresh) CO_RETURN_IF_ERROR(co_await clear_target(to, regular));
-  auto made = co_await make(from, to, inode);
+  Result<std::string> staged = to;
+  if (!fresh) staged = co_await staging_path(to, regular);
+  if (!staged.ok()) co_return staged.error();
+  auto made = co_await make(from, *staged, inode);
   if (!made.ok()) co_return failed(from + " to " + to, made.error());
+  CO_RETURN_IF_ERROR(co_await move_into_place(*staged, to));
   if (!regular || !options_.archive) co_return Status();
   // They were copied together with the content, which may be a newer one.
   std::erase_if(inode.attributes.xattrs, describes_content);
@@ -151,9 +167,10 @@ Task<Status> TreeCopy::copy(std::string from, std::string to, Inode inode, bool 
 Task<Status> TreeCopy::finish() {
   const std::vector<HardLinks<Id>::Link> links = links_.take();
   for (const HardLinks<Id>::Link& link : links) {
-    CO_RETURN_IF_ERROR(co_await clear_target(link.path, false));
-    auto linked = co_await names_.link(link.existing, link.path, options_.timeout);
+    CO_ASSIGN_OR_RETURN(const std::string staged, co_await staging_path(link.path, false));
+    auto linked = co_await names_.link(link.existing, staged, options_.timeout);
     if (!linked.ok()) co_return failed(link.existing + " to " + link.path, linked.error());
+    CO_RETURN_IF_ERROR(co_await move_into_place(staged, link.path));
   }
   for (Directory& directory : directories_)
     CO_RETURN_IF_ERROR(co_await set_attributes(std::move(directory.path), std::move(directory.attributes),

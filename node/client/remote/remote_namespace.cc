@@ -82,6 +82,12 @@ Task<Status> RemoteNamespace::rename(std::string path, std::string to, bool no_r
   return files_.apply_for_status(std::move(path), op::Rename{std::move(to), mode}, change(timeout));
 }
 
+Task<Status> RemoteNamespace::rename_temporary(std::string temporary, std::string to, Duration timeout) {
+  Status renamed = co_await rename(temporary, std::move(to), false, timeout);
+  if (!renamed.ok()) (void)co_await remove(temporary, RemoveWhat::file, timeout);
+  co_return renamed;
+}
+
 Task<Status> RemoteNamespace::exchange(std::string path, std::string to, Duration timeout) {
   return files_.apply_for_status(std::move(path), op::Rename{std::move(to), RenameMode::exchange}, change(timeout));
 }

@@ -24,6 +24,8 @@ class RemoteNamespace {
   Task<Result<Inode>> link(std::string path, std::string to, Duration timeout);
   Task<Result<Inode>> copy(std::string path, std::string to, Duration timeout);
   Task<Status> rename(std::string path, std::string to, bool no_replace, Duration timeout);
+  // Replaces `to` with a new file, so that the path is never missing. If that fails, removes the new file.
+  Task<Status> rename_temporary(std::string temporary, std::string to, Duration timeout);
   // Exchanges two existing names atomically, whatever the types of their files.
   Task<Status> exchange(std::string path, std::string to, Duration timeout);
   // `follow`: follow a symbolic link in the last component.

@@ -5,11 +5,11 @@
 
 #include "base/random.h"
 
-namespace vnetfs::remote {
+namespace vnetfs::node {
 
 // In the same directory, and not derived from the file name, which may already have the maximum length.
 inline std::string temporary_beside(Random& random, const std::string& path) {
   return path.substr(0, path.rfind('/') + 1) + ".vortex-" + random.id().hex().substr(0, 12);
 }
 
-}  // namespace vnetfs::remote
+}  // namespace vnetfs::node
