@@ -9,7 +9,7 @@ namespace vnetfs::net {
 
 struct ChunkCounts {
   std::uint64_t chunks = 0, condemned = 0, lost = 0, endangered = 0, under = 0, misplaced = 0, bytes = 0;
-  VORTEX_FIELDS(chunks, condemned, lost, endangered, under, misplaced, bytes)
+  VORTEX_FIELDS(chunks, condemned, lost, endangered, under, misplaced, bytes, kExtensions)
 };
 
 struct WorkReport {
@@ -19,14 +19,14 @@ struct WorkReport {
   std::uint64_t bytes_done = 0, bytes_left = 0;
   std::uint64_t rate_bytes = 0;  // bytes per second
   std::string waits;             // why work is waiting, if it is
-  VORTEX_FIELDS(active, paused, done, left, bytes_done, bytes_left, rate_bytes, waits)
+  VORTEX_FIELDS(active, paused, done, left, bytes_done, bytes_left, rate_bytes, waits, kExtensions)
 };
 
 struct ScrubWork {
   bool active = false;
   std::uint64_t passes = 0, bytes = 0, values = 0, damaged = 0;  // of the current pass, or of the last one
   std::int64_t finished_ns = 0;                                  // wall time when the last pass ended; 0: none
-  VORTEX_FIELDS(active, passes, bytes, values, damaged, finished_ns)
+  VORTEX_FIELDS(active, passes, bytes, values, damaged, finished_ns, kExtensions)
 };
 
 // The state of the partitions that a node leads, as seen by its managers.
@@ -38,7 +38,7 @@ struct MaintenanceReport {
   std::uint64_t under_peak = 0;
   WorkReport repair, rebalance;
   ScrubWork scrub;
-  VORTEX_FIELDS(node, partitions_led, partitions_seen, counts, under_peak, repair, rebalance, scrub)
+  VORTEX_FIELDS(node, partitions_led, partitions_seen, counts, under_peak, repair, rebalance, scrub, kExtensions)
 };
 
 struct EventReport {
@@ -46,7 +46,7 @@ struct EventReport {
   NodeId node;
   std::string kind;
   std::string text;
-  VORTEX_FIELDS(time_ns, node, kind, text)
+  VORTEX_FIELDS(time_ns, node, kind, text, kExtensions)
 };
 
 // How many nodes, or else how many zones, may fail at the same time, whichever they are, while some data stays
@@ -59,7 +59,7 @@ struct FailureTolerance {
     nodes = std::min(nodes, other.nodes);
     zones = std::min(zones, other.zones);
   }
-  VORTEX_FIELDS(nodes, zones)
+  VORTEX_FIELDS(nodes, zones, kExtensions)
 };
 
 // What a node knows about a partition of which it has a replica, but no leader.
@@ -71,7 +71,7 @@ struct LeaderlessPartition {
   std::uint64_t records = 0;
   bool counted = false;  // `counts` are valid
   ChunkCounts counts;
-  VORTEX_FIELDS(id, term, applied, age_s, voters, records, counted, counts)
+  VORTEX_FIELDS(id, term, applied, age_s, voters, records, counted, counts, kExtensions)
 };
 
 struct ReplicationReport {
@@ -88,13 +88,13 @@ struct ReplicationReport {
   FailureTolerance degraded;     // the same, of chunks that tolerate less than their own number of copies could
   std::uint64_t unreadable = 0;  // chunk records and references that cannot be read
   VORTEX_FIELDS(node, below_policy, copies_wanted, counted_ms, capacity_given, leaderless, metadata, chunks, degraded,
-                unreadable)
+                unreadable, kExtensions)
 };
 
 struct TrashTotals {
   std::uint64_t items = 0, bytes = 0;
   std::uint32_t kept_permille = 1000;  // of the time that policies ask for; less when space is scarce
-  VORTEX_FIELDS(items, bytes, kept_permille)
+  VORTEX_FIELDS(items, bytes, kept_permille, kExtensions)
 };
 
 }  // namespace vnetfs::net

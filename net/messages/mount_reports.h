@@ -18,7 +18,7 @@ struct MountCounts {
   std::uint64_t errors = 0;  // requests that failed because of the cluster: unreachable, full or damaged
   std::uint64_t losses = 0;  // how often the changes of a file were given up
   bool operator==(const MountCounts&) const = default;
-  VORTEX_FIELDS(operations, bytes_read, bytes_written, errors, losses)
+  VORTEX_FIELDS(operations, bytes_read, bytes_written, errors, losses, kExtensions)
 };
 struct MountActivity {
   std::string host, mount_point;
@@ -27,7 +27,7 @@ struct MountActivity {
   std::uint64_t recent_ms = 0;
   std::uint64_t buffered = 0;  // bytes that are not stored yet
   std::uint64_t waiting = 0;   // requests of the kernel that are not answered yet
-  VORTEX_FIELDS(host, mount_point, total, recent, recent_ms, buffered, waiting)
+  VORTEX_FIELDS(host, mount_point, total, recent, recent_ms, buffered, waiting, kExtensions)
 };
 
 // To any member, which keeps the report for some seconds.
@@ -46,7 +46,7 @@ struct MountReport {
   Id session;  // its id
   std::uint64_t age_ms = 0;
   MountActivity activity;
-  VORTEX_FIELDS(session, age_ms, activity)
+  VORTEX_FIELDS(session, age_ms, activity, kExtensions)
 };
 struct ListMountReportsResponse {
   std::vector<MountReport> reports;

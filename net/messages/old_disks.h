@@ -42,7 +42,7 @@ struct WaitingNode {
   NodeId node;
   std::uint32_t needed_for = 0;  // groups that have no leader without its old disk; 0 if its start is being confirmed
   bool operator==(const WaitingNode&) const = default;
-  VORTEX_FIELDS(node, needed_for)
+  VORTEX_FIELDS(node, needed_for, kExtensions)
 };
 
 // clang-format off

@@ -21,7 +21,7 @@ struct NodeReport {
   std::uint32_t leads = 0;
   std::uint64_t metadata_bytes = 0;  // memory used by metadata
   VORTEX_FIELDS(id, version, uptime_s, capacity, used, disk_available, chunks, chunks_damaged, groups, leads,
-                metadata_bytes)
+                metadata_bytes, kExtensions)
 };
 
 struct PartitionReplica {
@@ -39,7 +39,7 @@ struct PartitionReport {
   std::uint64_t lag = 0;  // entries that the slowest member lags behind
   std::uint64_t records = 0;
   std::uint64_t bytes = 0;
-  VORTEX_FIELDS(id, leader, term, members, applied, lag, records, bytes)
+  VORTEX_FIELDS(id, leader, term, members, applied, lag, records, bytes, kExtensions)
 };
 
 // Replicas with damaged or outdated data, which take no part in their groups until they are replaced.
@@ -47,7 +47,7 @@ struct DamagedReplicas {
   NodeId node;
   std::uint32_t count = 0;
   std::vector<std::uint32_t> groups;  // the first of them
-  VORTEX_FIELDS(node, count, groups)
+  VORTEX_FIELDS(node, count, groups, kExtensions)
 };
 
 struct DiskFailure {
@@ -61,7 +61,7 @@ struct MetadataUsage {
   std::uint64_t bytes = 0;                   // records and small files
   std::uint64_t memory = 0, memory_max = 0;  // at the limit, the partitions that the node leads accept no files or data
   bool snapshots_full = false;               // the same, since records for snapshots take up their share of the memory
-  VORTEX_FIELDS(bytes, memory, memory_max, snapshots_full)
+  VORTEX_FIELDS(bytes, memory, memory_max, snapshots_full, kExtensions)
 };
 
 struct DiskReport {
@@ -74,7 +74,8 @@ struct DiskReport {
   std::vector<std::string> problems;  // found by the last start
   std::vector<DiskFailure> failures;  // of other nodes, as they announced before they ended
   MetadataUsage metadata;
-  VORTEX_FIELDS(node, available, nearly_full, full, bytes_dead, bytes_condemned, problems, failures, metadata)
+  VORTEX_FIELDS(node, available, nearly_full, full, bytes_dead, bytes_condemned, problems, failures, metadata,
+                kExtensions)
 };
 
 // One interval. The samples of several nodes are added, except for the times.
@@ -90,13 +91,13 @@ struct HistorySample {
   // The highest number that was seen.
   std::uint64_t chunks_under = 0;
   VORTEX_FIELDS(time_s, seconds, bytes_received, bytes_sent, requests, requests_us, bytes_copied, used, capacity,
-                chunks_under)
+                chunks_under, kExtensions)
 };
 
 struct HistoryReport {
   std::uint32_t step_s = 0;            // the length of an interval
   std::vector<HistorySample> samples;  // the oldest first
-  VORTEX_FIELDS(step_s, samples)
+  VORTEX_FIELDS(step_s, samples, kExtensions)
 };
 
 // The sections of a report, as bits.
