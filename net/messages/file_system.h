@@ -12,6 +12,7 @@
   X(129, ListFiles, ListFilesRequest, node::DetailedListing, kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(146, LocateFile, LocateFileRequest, LocateFileResponse, 256 * kKiB, 0, 0, frame, true, client, normal) \
   X(163, LookUpFile, LookUpFileRequest, LookUpFileResponse, 256 * kKiB, 0, 0, frame, true, client, normal) \
+  X(169, ReadPath, ReadPathRequest, ReadPathResponse, 512 * kKiB, 0, 0, frame, true, member, normal) \
   X(250, ListTree, ListTreeRequest, node::TreePage, kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(283, ReadSmallFiles, ReadSmallFilesRequest, ReadSmallFilesResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(284, IdentifyFile, IdentifyFileRequest, IdentifyFileResponse, 64 * kKiB, 0, 0, frame, true, client, normal)
@@ -49,7 +50,8 @@
   X(223, ListTrash, ListTrashRequest, ListTrashResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(225, EmptyTrash, EmptyTrashRequest, EmptyTrashResponse, 64 * kKiB, 0, 0, frame, false, client, normal) \
   X(227, GetRetention, GetRetentionRequest, RetentionResponse, 64 * kKiB, 0, 0, frame, true, client, normal) \
-  X(228, SetRetention, SetRetentionRequest, RetentionResponse, 64 * kKiB, 0, 0, frame, false, client, normal)
+  X(228, SetRetention, SetRetentionRequest, RetentionResponse, 64 * kKiB, 0, 0, frame, false, client, normal) \
+  X(256, ListPolicies, ListPoliciesRequest, ListPoliciesResponse, kFrameBodyMax, 0, 0, frame, true, client, normal)
 
 #define VORTEX_CLIENT_LEASE_MESSAGES(X) \
   X(158, WatchLeases, WatchLeasesRequest, WatchLeasesResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \

@@ -11,9 +11,7 @@
 #include "net/messages/leases.h"
 #include "net/messages/members.h"
 #include "net/messages/mount_reports.h"
-#include "net/messages/names.h"
 #include "net/messages/old_disks.h"
-#include "net/messages/policies.h"
 #include "net/messages/quotas.h"
 #include "net/messages/raft.h"
 #include "net/messages/read_records.h"
@@ -32,7 +30,6 @@
   VORTEX_RAFT_MESSAGES(X)          \
   VORTEX_RECORDS_MESSAGES(X)       \
   VORTEX_LEASES_MESSAGES(X)        \
-  VORTEX_NAMES_MESSAGES(X)         \
   VORTEX_STATUS_MESSAGES(X)        \
   VORTEX_ADMIN_MESSAGES(X)         \
   VORTEX_READ_RECORDS_MESSAGES(X)  \
@@ -41,7 +38,6 @@
   VORTEX_RECOVERY_MESSAGES(X)      \
   VORTEX_QUOTAS_MESSAGES(X)        \
   VORTEX_FILE_RECORDS_MESSAGES(X)  \
-  VORTEX_POLICIES_MESSAGES(X)      \
   VORTEX_MOUNT_REPORTS_MESSAGES(X) \
   VORTEX_CHANGE_MESSAGES(X)        \
   VORTEX_LOOKUP_MESSAGES(X)        \

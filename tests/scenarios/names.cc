@@ -1,7 +1,6 @@
 // Several clients of a cluster change the same few names at the same time (create, rename, exchange, copy, link,
 // write, truncate, remove, also directories that paths lead through) while nodes fail, join and are drained. Every
 // history must be linearizable.
-#include "net/messages/names.h"
 #include "node/model/protocol/change_messages.h"
 #include "tests/checkers/tree_history.h"
 #include "tests/scenarios/full_node.h"

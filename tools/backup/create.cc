@@ -14,11 +14,11 @@
 #include "base/pending_result.h"
 #include "base/semaphore.h"
 #include "base/token_bucket.h"
-#include "net/messages/policies.h"
 #include "node/client/remote/directory_cursor.h"
 #include "node/client/transfer/cached_nodes.h"
 #include "node/client/transfer/file_extents.h"
 #include "node/model/protocol/directory_address.h"
+#include "node/model/protocol/trash_messages.h"
 #include "node/model/schema/patches.h"
 #include "tools/backup/entry_reader.h"
 #include "tools/remote/file_text.h"
@@ -331,8 +331,11 @@ Task<Result<std::map<Id, DirectoryPolicies>>> read_policies(remote::Remote& from
   net::ListPoliciesRequest request;
   while (true) {
     CO_ASSIGN_OR_RETURN(auto page, co_await from.files.call<net::ListPolicies>(request, true, from.timeout));
-    for (const net::ListedPolicy& listed : page.policies)
-      CO_RETURN_IF_ERROR(all[listed.directory].take(listed.quota, listed.record));
+    for (const net::ListedPolicy& listed : page.policies) {
+      DirectoryPolicies& own = all[listed.directory];
+      if (const auto* quota = std::get_if<node::QuotaRecord>(&listed.record)) own.quota = *quota;
+      if (const auto* retention = std::get_if<node::RetentionPolicy>(&listed.record)) own.retention = *retention;
+    }
     if (!page.next) co_return all;
     request.from = std::move(*page.next);
   }

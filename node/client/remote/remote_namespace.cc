@@ -1,6 +1,5 @@
 #include "node/client/remote/remote_namespace.h"
 
-#include "net/messages/names.h"
 #include "node/model/protocol/lookup_messages.h"
 #include "node/model/protocol/refer_time.h"
 #include "node/model/schema/snapshot.h"

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "net/messages/policies.h"
 #include "net/typed_handlers.h"
 #include "node/model/schema/quota.h"
 #include "node/server/quotas/ancestry.h"
@@ -81,11 +80,17 @@ Task<Result<net::ListPoliciesResponse>> list_policies(FileService& files, Respon
     CO_ASSIGN_OR_RETURN(dht::Page page, co_await read_policies(tree, at, time_left(env, context)));
     for (dht::Record& record : page.records) {
       if (record.key.name.size() != 1 + Id::kSize) continue;
-      net::ListedPolicy listed{.quota = quota, .record = std::move(record.value)};
+      net::ListedPolicy listed;
       std::copy(record.key.name.begin() + 1, record.key.name.end(), listed.directory.bytes.begin());
       CO_ASSIGN_OR_RETURN(const bool shown,
                           co_await may_read_directory(caller, ancestry, listed.directory, time_left(env, context)));
-      if (shown) response.policies.push_back(std::move(listed));
+      if (!shown) continue;
+      if (quota) {
+        CO_ASSIGN_OR_RETURN(listed.record, decode_record<QuotaRecord>(record.value));
+      } else {
+        CO_ASSIGN_OR_RETURN(listed.record, decode_record<RetentionPolicy>(record.value));
+      }
+      response.policies.push_back(std::move(listed));
     }
     if (at.range <= bins && (response.policies.size() >= kPoliciesAtOnce || env.now() >= enough)) response.next = at;
   }

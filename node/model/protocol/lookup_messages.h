@@ -84,6 +84,24 @@ struct IdentifyFileResponse {
   VORTEX_FIELDS(file, leader)
 };
 
+// Asks the leader of a directory's partition for the entries of these names, each in the directory that the one before
+// refers to. Returns those that it holds, at one moment; none if it does not lead the partition.
+struct ReadPathRequest {
+  Id directory;
+  std::vector<std::string> names;
+  VORTEX_FIELDS(directory, names)
+};
+struct PathStep {
+  std::uint64_t version = 0;  // of the entry; 0: it does not exist
+  std::optional<node::Entry> entry;
+  std::uint64_t part_version = 0;  // of the part header of the directory that it refers to; 0: not known
+  VORTEX_FIELDS(version, entry, part_version)
+};
+struct ReadPathResponse {
+  std::vector<PathStep> steps;
+  VORTEX_FIELDS(steps)
+};
+
 VORTEX_LOOKUP_MESSAGES(VORTEX_MESSAGE_TAG)
 
 }  // namespace vnetfs::net

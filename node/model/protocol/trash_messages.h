@@ -3,6 +3,7 @@
 
 #include "net/messages/file_system.h"
 #include "node/model/protocol/change.h"
+#include "node/model/schema/quota.h"
 #include "node/model/schema/trash.h"
 
 namespace vnetfs::net {
@@ -58,6 +59,29 @@ struct SetRetentionRequest {
   node::RetentionPolicy policy;
   bool trash = false, snapshots = false;  // the parts of it that are set
   VORTEX_FIELDS(path, policy, trash, snapshots)
+};
+
+// A directory with both kinds is listed twice.
+struct ListedPolicy {
+  Id directory;
+  std::variant<node::QuotaRecord, node::RetentionPolicy> record;
+  VORTEX_FIELDS(directory, record)
+};
+struct PolicyPosition {
+  std::uint32_t range = 0;  // the bin of each partition, then the quotas
+  ByteVector name;
+  VORTEX_FIELDS(range, name)
+};
+
+// For backups: lists the policies that are not a part of inodes, of all directories that the caller may read.
+struct ListPoliciesRequest {
+  PolicyPosition from;
+  VORTEX_FIELDS(from)
+};
+struct ListPoliciesResponse {
+  std::vector<ListedPolicy> policies;
+  std::optional<PolicyPosition> next;
+  VORTEX_FIELDS(policies, next)
 };
 
 VORTEX_TRASH_MESSAGES(VORTEX_MESSAGE_TAG)

@@ -92,7 +92,7 @@ struct Entry {
   Id id;
   FileType type = FileType::regular;
   std::optional<Inode> inode;
-  VORTEX_FIELDS(kind, id, type, inode)
+  VORTEX_FIELDS(kind, id, type, inode, kExtensions)
 };
 // Makes an entry that contains the inode, and one that refers to an inode or a directory.
 Entry entry_with(Inode inode);

@@ -33,7 +33,7 @@ bool exceeds(const TreeUsage& used, const TreeUsage& added, const TreeUsage& lim
 struct QuotaRecord {
   static constexpr std::uint8_t kFormat = 1;
   TreeUsage limit;
-  VORTEX_FIELDS(limit)
+  VORTEX_FIELDS(limit, kExtensions)
 };
 inline constexpr std::size_t kQuotasMax = 10'000;
 

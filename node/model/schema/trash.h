@@ -68,7 +68,7 @@ struct RetentionPolicy {
   static constexpr std::uint8_t kFormat = 1;
   std::optional<std::uint32_t> trash_s;  // none: as in the directory above
   std::vector<SnapshotRule> snapshots;
-  VORTEX_FIELDS(trash_s, snapshots)
+  VORTEX_FIELDS(trash_s, snapshots, kExtensions)
 
   std::uint64_t snapshots_kept() const;
 };

@@ -53,10 +53,14 @@ net::ReadPathResponse PathReader::read(const net::ReadPathRequest& request) {
     net::PathStep& step = response.steps.emplace_back();
     if (!record) break;
     step.version = record->version();
-    step.entry = to_vector(record->value());
-    auto entry = decode_entry(step.entry);
-    if (!entry.ok() || entry->kind != EntryKind::directory) break;
-    directory = entry->id;
+    auto entry = decode_entry(record->value());
+    if (!entry.ok()) {
+      response.steps.pop_back();
+      break;
+    }
+    step.entry = std::move(*entry);
+    if (step.entry->kind != EntryKind::directory) break;
+    directory = step.entry->id;
     if (dht::partition_of(directory, table_.partitions()) != partition) break;
     const dht::ReadResult part = state->get(key_of(directory, RecordKind::part));
     if (const dht::PackedRecord* header = certain(part)) step.part_version = header->version();
@@ -65,31 +69,16 @@ net::ReadPathResponse PathReader::read(const net::ReadPathRequest& request) {
 }
 
 Task<std::vector<PathStep>> PathReader::read_path(Id directory, std::vector<std::string> names, Duration timeout) {
-  std::vector<PathStep> steps;
-  if (table_.partitions() == 0) co_return steps;
+  if (table_.partitions() == 0) co_return std::vector<PathStep>();
   const dht::PartitionNumber partition = dht::partition_of(directory, table_.partitions());
   net::ReadPathRequest request{directory, std::move(names)};
-  net::ReadPathResponse response;
-  if (leads(partition)) {
-    response = read(request);
-  } else {
-    auto leader = table_.next_target(partition, std::vector<NodeId>(), address_of_);
-    if (!leader) co_return steps;
-    const net::CallOptions options(std::min(timeout, kPathTimeout));
-    auto reply = co_await peers_.call<net::ReadPath>(std::move(*leader), std::move(request), options);
-    if (!reply.ok()) co_return steps;
-    response = std::move(reply->response);
-  }
-  for (net::PathStep& read : response.steps) {
-    PathStep step{.version = read.version, .part_version = read.part_version};
-    if (read.version != 0) {
-      auto entry = decode_entry(read.entry);
-      if (!entry.ok()) break;
-      step.entry = std::move(*entry);
-    }
-    steps.push_back(std::move(step));
-  }
-  co_return steps;
+  if (leads(partition)) co_return read(request).steps;
+  auto leader = table_.next_target(partition, std::vector<NodeId>(), address_of_);
+  if (!leader) co_return std::vector<PathStep>();
+  const net::CallOptions options(std::min(timeout, kPathTimeout));
+  auto reply = co_await peers_.call<net::ReadPath>(std::move(*leader), std::move(request), options);
+  if (!reply.ok()) co_return std::vector<PathStep>();
+  co_return std::move(reply->response.steps);
 }
 
 }  // namespace vnetfs::node

@@ -6,7 +6,6 @@
 #include "dht/partition/partition.h"
 #include "dht/records_client/partition_table.h"
 #include "net/dispatcher.h"
-#include "net/messages/names.h"
 #include "node/server/namespace/path_source.h"
 
 namespace vnetfs::node {

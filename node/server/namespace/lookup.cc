@@ -27,8 +27,9 @@ Task<Result<std::vector<Slot>>> Tree::slots(Id directory, std::vector<std::strin
     std::vector<PathStep> steps = co_await options_.paths->read_path(directory, names, timeout);
     Id at = directory;
     for (std::size_t i = 0; i < std::min(steps.size(), names.size()); ++i) {
-      const Id next = steps[i].entry.id;
-      slots.push_back({parts_.locate(at, names[i]), steps[i].version, std::move(steps[i].entry)});
+      Entry entry = std::move(steps[i].entry).value_or(Entry());
+      const Id next = entry.id;
+      slots.push_back({parts_.locate(at, names[i]), steps[i].version, std::move(entry)});
       if (steps[i].part_version != 0)
         parts_.note_parent(next, FoundDirectory(next, at, names[i]), steps[i].part_version);
       at = next;

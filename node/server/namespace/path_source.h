@@ -6,16 +6,12 @@
 
 #include "base/task.h"
 #include "base/time.h"
+#include "node/model/protocol/lookup_messages.h"
 #include "node/server/namespace/entry_location.h"
 
 namespace vnetfs::node {
 
-struct PathStep {
-  dht::Version version = 0;  // of the entry; 0: it does not exist
-  Entry entry;
-  // For a directory: the version of its part header at the same moment; 0: not known.
-  dht::Version part_version = 0;
-};
+using net::PathStep;
 
 class PathSource {
  public:

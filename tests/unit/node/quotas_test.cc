@@ -233,7 +233,7 @@ TEST_CASE("a quota's account does not rely on one count, and makes no change wai
 TEST_CASE("the records of quotas have their original bytes") {
   QuotaRecord record;
   record.limit = {0x0102, kUnlimited};
-  EXPECT_EQ(to_hex(encode_record(record)), "010201000000000000ffffffffffffffff");
+  EXPECT_EQ(to_hex(encode_record(record)), "010201000000000000ffffffffffffffff00");
   EXPECT_EQ(to_hex(quota_key(kRootDirectory).name), "70" + to_hex(kRootDirectory.bytes));
   EXPECT_EQ(to_hex(quotas_changed_key().name), "71");
 }

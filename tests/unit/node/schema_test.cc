@@ -71,8 +71,8 @@ void expect_golden(const std::string& name) {
   REQUIRE(again.ok());
   EXPECT_EQ(to_hex(encode_record(*again)), to_hex(bytes));
   // Extensions at the end may be missing.
-  if (name == "Inode" || name == "Entry") bytes.pop_back();
-  if (name == "SnapshotRecord") bytes.resize(bytes.size() - 2);
+  if (name == "Inode" || name == "RetentionPolicy") bytes.pop_back();
+  if (name == "Entry" || name == "SnapshotRecord") bytes.resize(bytes.size() - 2);
   for (std::size_t size = 0; size < bytes.size(); ++size) EXPECT(!decode_record<T>(ByteView(bytes).first(size)).ok());
   bytes[0] = T::kFormat + 1;
   EXPECT(decode_record<T>(bytes).is(Code::unsupported_version));
