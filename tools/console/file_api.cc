@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "node/client/remote/directory_cursor.h"
 #include "node/gateway/http/dates.h"
 #include "node/gateway/http/uri.h"
 #include "node/gateway/objects/download.h"
@@ -91,21 +92,23 @@ Task<Reply> search_files(ApiRequest& request) {
   const Instant deadline = request.client.env.now() + kSearchTime;
   nlohmann::json found = nlohmann::json::array();
   std::deque<std::string> waiting(1, top);
-  std::string after;
+  std::optional<node::DirectoryCursor> cursor;  // in the first of `waiting`
   bool skipped = false;
   for (std::size_t searched = 0; !waiting.empty();) {
     if (searched >= kSearchedMax || found.size() >= kFoundMax || request.client.env.now() >= deadline) break;
     const std::string directory = waiting.front();
-    auto page = co_await request.client.names.list(directory, after, kListed, kApiTimeout);
+    if (!cursor) cursor.emplace(request.client.names, directory, kApiTimeout);
+    auto page = co_await cursor->next(kListed);
     // Directories can be removed meanwhile.
     const bool gone = page.is(Code::not_found) && directory != top;
     if (!page.ok() && !gone) co_return file_error(request, Attempt::list, directory, page.error());
-    const bool more = page.ok() && page->more && !page->entries.empty();
-    after = more ? page->entries.back().name : std::string();
-    if (!more) waiting.pop_front();
+    if (gone || !cursor->more()) {
+      cursor.reset();
+      waiting.pop_front();
+    }
     if (gone) continue;
-    searched += page->entries.size();
-    for (const auto& entry : page->entries) {
+    searched += page->size();
+    for (const auto& entry : *page) {
       const std::string path = remote::below(directory, entry.name);
       if (gateway::lower_case(entry.name).find(wanted) != std::string::npos)
         found.push_back(node::file_json(path, entry.inode));

@@ -12,6 +12,7 @@
 #include "base/join_or_cancel.h"
 #include "base/limits.h"
 #include "base/task_group.h"
+#include "node/client/remote/directory_cursor.h"
 #include "node/client/remote/remote_trash.h"
 #include "node/client/transfer/fetcher.h"
 #include "node/client/transfer/storer.h"
@@ -21,7 +22,6 @@ namespace vnetfs::remote {
 namespace {
 
 constexpr std::size_t kPatternSize = 8 * kMiB;
-constexpr std::uint32_t kListPage = 1000;
 constexpr std::size_t kOverwritten = 4 * kKiB;
 
 // Incompressible data without duplicate chunks.
@@ -210,13 +210,10 @@ Task<Status> Run::stat(std::uint64_t index) {
 // Lists the whole directory. Each entry counts as an operation.
 Task<Status> Run::list(std::uint64_t) {
   std::uint64_t seen = 0;
-  bool more = true;
-  std::string last;
-  while (more) {
-    CO_ASSIGN_OR_RETURN(const auto page, co_await on_.names.list(directory_, last, kListPage, on_.timeout));
-    seen += page.entries.size();
-    more = page.more && !page.entries.empty();
-    if (more) last = page.entries.back().name;
+  node::DirectoryCursor cursor(on_.names, directory_, on_.timeout);
+  while (cursor.more()) {
+    CO_ASSIGN_OR_RETURN(const auto page, co_await cursor.next());
+    seen += page.size();
   }
   run_.ops += seen;
   co_return Status();

@@ -10,12 +10,12 @@ class DirectoryCursor {
  public:
   static constexpr std::uint32_t kPageEntries = 1000;
 
-  // `timeout` applies to each page.
-  DirectoryCursor(RemoteNamespace& names, std::string path, Duration timeout)
-      : names_(names), path_(std::move(path)), timeout_(timeout) {}
+  // `timeout` applies to each page. The listing begins behind the name `after`.
+  DirectoryCursor(RemoteNamespace& names, std::string path, Duration timeout, std::string after = std::string())
+      : names_(names), path_(std::move(path)), timeout_(timeout), after_(std::move(after)) {}
 
   bool more() const { return more_; }
-  Task<Result<std::vector<ListedInode>>> next();
+  Task<Result<std::vector<ListedInode>>> next(std::uint32_t entries_max = kPageEntries);
 
  private:
   RemoteNamespace& names_;

@@ -39,15 +39,13 @@ Task<Result<bool>> has_same_content(node::ClientParts& client, const node::Inode
 
 Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::Reader::next() {
   node::ClientParts& client = versions_.client_;
-  while (at_ < page_.size() || more_) {
+  while (at_ < page_.size() || cursor_.more()) {
     if (at_ == page_.size()) {
-      auto listing = co_await client.names.list(versions_.directory_, after_, page_size_, client.timeout);
+      auto listing = co_await cursor_.next(page_size_);
       if (!listing.ok() && is_absent(listing.error())) break;
       if (!listing.ok()) co_return listing.error();
-      page_ = std::move(listing->entries);
+      page_ = std::move(*listing);
       at_ = 0;
-      more_ = listing->more && !page_.empty();
-      if (more_) after_ = page_.back().name;
       page_size_ = std::min(4 * page_size_, kVersionsPageMax);
       continue;
     }

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "node/client/remote/directory_cursor.h"
 #include "node/gateway/objects/file_changes.h"
 #include "node/gateway/objects/version_label.h"
 
@@ -23,7 +24,9 @@ class NoncurrentVersions {
    public:
     // `after`: the name of a version, or empty.
     Reader(const NoncurrentVersions& versions, std::string after, std::uint32_t page)
-        : versions_(versions), after_(std::move(after)), page_size_(page) {}
+        : versions_(versions),
+          cursor_(versions.client_.names, versions.directory_, versions.client_.timeout, std::move(after)),
+          page_size_(page) {}
     // Removes the entries that do not count, which interrupted operations have left, as it passes them.
     void remove_leftovers() { removes_ = true; }
     // Nothing at the end.
@@ -31,11 +34,11 @@ class NoncurrentVersions {
 
    private:
     const NoncurrentVersions& versions_;
-    std::string after_;
+    node::DirectoryCursor cursor_;
     std::uint32_t page_size_;
     std::vector<node::ListedInode> page_;
     std::size_t at_ = 0;
-    bool more_ = true, removes_ = false;
+    bool removes_ = false;
   };
 
   NoncurrentVersions(node::ClientParts& client, std::string directory)
