@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <tuple>
 
-#include "base/join_or_cancel.h"
+#include "base/bounded_tasks.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"
 
@@ -15,24 +15,21 @@ namespace {
 constexpr std::size_t kNodesAskedAtOnce = 16, kBusiestShown = 10;
 constexpr Duration kMountReportsTimeout = seconds(1);
 
-Task<void> ask_for_reports(remote::Remote& from, std::vector<net::Target>& left, MountActivities& all) {
-  while (!left.empty()) {
-    const net::Target node = left.back();
-    left.pop_back();
-    net::ListMountReportsRequest request;
-    const net::CallOptions options(kMountReportsTimeout);
-    for (bool more = true; more;) {
-      auto reply = co_await from.session.peers().call<net::ListMountReports>(node, request, options);
-      if (!reply.ok()) break;
-      more = reply->response.more && !reply->response.reports.empty();
-      for (const net::MountReport& report : reply->response.reports) {
-        request.after = report.session;
-        // The mount may have reported to another node before.
-        net::MountReport& known = all.try_emplace(report.session, report).first->second;
-        if (report.age_ms < known.age_ms) known = report;
-      }
+Task<Status> ask_for_reports(remote::Remote& from, net::Target node, MountActivities& all) {
+  net::ListMountReportsRequest request;
+  const net::CallOptions options(kMountReportsTimeout);
+  for (bool more = true; more;) {
+    auto reply = co_await from.session.peers().call<net::ListMountReports>(node, request, options);
+    if (!reply.ok()) break;
+    more = reply->response.more && !reply->response.reports.empty();
+    for (const net::MountReport& report : reply->response.reports) {
+      request.after = report.session;
+      // The mount may have reported to another node before.
+      net::MountReport& known = all.try_emplace(report.session, report).first->second;
+      if (report.age_ms < known.age_ms) known = report;
     }
   }
+  co_return Status();
 }
 
 std::uint64_t per_second(const net::MountActivity& activity, std::uint64_t count) {
@@ -42,13 +39,13 @@ std::uint64_t per_second(const net::MountActivity& activity, std::uint64_t count
 }  // namespace
 
 Task<MountActivities> read_mount_activities(remote::Remote& from) {
-  std::vector<net::Target> left;
+  std::vector<net::Target> nodes;
   for (const net::Member& member : from.session.members().members)
-    if (member.health == net::Health::alive) left.emplace_back(member.id, member.address);
+    if (member.health == net::Health::alive) nodes.emplace_back(member.id, member.address);
   MountActivities all;
-  TaskGroup requests(from.env.loop());
-  for (std::size_t i = 0; i < kNodesAskedAtOnce; ++i) requests.spawn(ask_for_reports(from, left, all));
-  co_await join_or_cancel(requests);
+  BoundedTasks requests(from.env.loop(), kNodesAskedAtOnce);
+  for (const net::Target& node : nodes) co_await requests.start(ask_for_reports(from, node, all));
+  (void)(co_await requests.join()).ok();
   co_return all;
 }
 

@@ -1,7 +1,7 @@
 #include "node/client/mount/access_times.h"
 
+#include "base/bounded_tasks.h"
 #include "base/deadline.h"
-#include "base/join_or_cancel.h"
 #include "node/client/mount/open_file.h"
 #include "node/model/protocol/access_time.h"
 
@@ -54,34 +54,31 @@ Task<void> AccessTimes::store_later() {
 }
 
 Task<Status> AccessTimes::store_all() {
-  std::vector<Id> left;
-  for (const auto& [file, pending] : pending_) left.push_back(file);
+  std::vector<Id> files;
+  for (const auto& [file, pending] : pending_) files.push_back(file);
   std::set<Id> refused;
-  TaskGroup requests(env_.loop());
-  for (std::size_t i = 0; i < kAccessesAtOnce; ++i) requests.spawn(store_some(left, refused));
-  co_await join_or_cancel(requests);
-  if (requests.cancelled()) co_return Code::cancelled;
+  BoundedTasks requests(env_.loop(), kAccessesAtOnce);
+  for (std::size_t i = 0; i < files.size() && requests.ok(); ++i) co_await requests.start(store(files[i], refused));
+  const Status stored = co_await requests.join();
+  if (stored.is(Code::cancelled)) co_return stored;
   co_return Status();
 }
 
-Task<void> AccessTimes::store_some(std::vector<Id>& left, std::set<Id>& refused) {
-  while (!left.empty()) {
-    const Id file = left.back();
-    left.pop_back();
-    auto found = pending_.find(file);
-    if (found == pending_.end()) continue;
-    const Pending pending = found->second;
-    if (!refused.contains(pending.directory)) {
-      auto set =
-          co_await client_.names().set(pending.handle, false, access_by_reading(pending.read), client_.timeout());
-      if (set.is(Code::cancelled)) co_return;
-      if (set.is(Code::permission_denied)) refused.insert(pending.directory);
-      // The cluster is in trouble: this one is given up, and the others wait.
-      if (!set.ok() && may_succeed(set.error())) left.clear();
-    }
-    found = pending_.find(file);
-    if (found != pending_.end() && found->second.read == pending.read) pending_.erase(found);
+Task<Status> AccessTimes::store(Id file, std::set<Id>& refused) {
+  auto found = pending_.find(file);
+  if (found == pending_.end()) co_return Status();
+  const Pending pending = found->second;
+  Status status;
+  if (!refused.contains(pending.directory)) {
+    auto set = co_await client_.names().set(pending.handle, false, access_by_reading(pending.read), client_.timeout());
+    if (set.is(Code::cancelled)) co_return Code::cancelled;
+    if (set.is(Code::permission_denied)) refused.insert(pending.directory);
+    // The cluster is in trouble: this one is given up, and the others wait.
+    if (!set.ok() && may_succeed(set.error())) status = set.error();
   }
+  found = pending_.find(file);
+  if (found != pending_.end() && found->second.read == pending.read) pending_.erase(found);
+  co_return status;
 }
 
 Task<void> AccessTimes::stop() {

@@ -5,7 +5,6 @@
 #include <map>
 #include <set>
 #include <string>
-#include <vector>
 
 #include "base/task_group.h"
 #include "node/client/mount/file_status.h"
@@ -40,8 +39,8 @@ class AccessTimes {
   };
   Task<void> store_later();
   Task<Status> store_all();
-  // Takes files from `left`. `refused`: directories in which the access key may not write.
-  Task<void> store_some(std::vector<Id>& left, std::set<Id>& refused);
+  // `refused`: directories in which the access key may not write. Fails if further requests should wait.
+  Task<Status> store(Id file, std::set<Id>& refused);
 
   Env& env_;
   MountClient& client_;

@@ -1,7 +1,7 @@
 // Handlers of the requests that read names and attributes.
 #include <algorithm>
 
-#include "base/join_or_cancel.h"
+#include "base/bounded_tasks.h"
 #include "node/model/access/file_layout.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/protocol/kill_points.h"
@@ -88,27 +88,24 @@ struct SmallFilesRead {
   Caller caller;
   net::ReadSmallFilesRequest request;
   Instant deadline;
-  std::size_t next = 0, bytes = 0;
-  bool ended = false;
+  std::size_t bytes = 0;
   net::ReadSmallFilesResponse response;
 };
 
-// Files that are left out are requested by themselves, which shows their errors.
-Task<void> read_next_small_files(FileService& service, SmallFilesRead& read) {
-  while (!read.ended && read.next < read.request.names.size() && service.env().now() < read.deadline) {
-    net::ReadSmallFile file{.name = std::move(read.request.names[read.next++])};
-    if (!check_name(file.name).ok()) continue;
-    std::string path = (read.request.directory == "/" ? "" : read.request.directory) + "/" + file.name;
-    const Duration timeout = read.deadline - service.env().now();
-    auto small = co_await service.names().read_small(read.caller, std::move(path), timeout);
-    if (small.is(Code::cancelled)) co_return;
-    if (!small.ok() || small->inode.manifest) continue;
-    file.inode = std::move(small->inode);
-    file.content = std::move(small->bytes);
-    read.bytes += file.name.size() + estimated_size(file.inode) + file.content.size();
-    read.ended = read.bytes > net::kSmallFilesBytesMax;
-    if (!read.ended) read.response.files.push_back(std::move(file));
-  }
+// Fails if no further file should be read.
+Task<Status> add_small_file(FileService& service, SmallFilesRead& read, std::string name) {
+  const Duration timeout = read.deadline - service.env().now();
+  if (timeout <= Duration::zero()) co_return Code::timed_out;
+  std::string path = (read.request.directory == "/" ? "" : read.request.directory) + "/" + name;
+  auto small = co_await service.names().read_small(read.caller, std::move(path), timeout);
+  if (!small.ok() || small->inode.manifest) co_return Status();
+  net::ReadSmallFile file{.name = std::move(name)};
+  file.inode = std::move(small->inode);
+  file.content = std::move(small->bytes);
+  read.bytes += file.name.size() + estimated_size(file.inode) + file.content.size();
+  if (read.bytes > net::kSmallFilesBytesMax) co_return Code::too_large;
+  read.response.files.push_back(std::move(file));
+  co_return Status();
 }
 
 Task<Result<net::ReadSmallFilesResponse>> read_small_files(FileService& service, ResponseMemory& memory,
@@ -121,9 +118,11 @@ Task<Result<net::ReadSmallFilesResponse>> read_small_files(FileService& service,
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(read.caller.key, bytes_max));
   read.request = std::move(request);
   read.deadline = service.env().now() + time_left(service.env(), context);
-  TaskGroup group(service.env().loop());
-  for (std::size_t i = 0; i < kSmallFilesAtOnce; ++i) group.spawn(read_next_small_files(service, read));
-  co_await join_or_cancel(group);
+  BoundedTasks reads(service.env().loop(), kSmallFilesAtOnce);
+  for (const std::string& name : read.request.names)
+    if (check_name(name).ok()) co_await reads.start(add_small_file(service, read, name));
+  // Files that are left out are requested by themselves, which shows their errors.
+  (void)(co_await reads.join()).ok();
   timed.sent(read.bytes);
   co_return std::move(read.response);
 }
