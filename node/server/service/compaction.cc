@@ -126,6 +126,7 @@ Task<Status> FileService::Compaction::Rewrite::store_nodes() {
 
 Task<Result<std::uint64_t>> FileService::Compaction::Rewrite::add_block(std::uint64_t begin) {
   const std::uint64_t size = reader_.inode().size;
+  CHECK(begin < size);
   const std::uint64_t end = std::min(size, begin - begin % kCompactedBlock + kCompactedBlock);
   CO_ASSIGN_OR_RETURN(std::vector<FilePart> parts, co_await reader_.find(begin, end, SIZE_MAX));
   if (parts.size() == 1 && parts.front().is_hole()) {
@@ -190,6 +191,7 @@ Task<Status> FileService::Compaction::wait_until_due() {
 
 Task<Status> FileService::Compaction::try_commit(const Logged& compacted, const chunker::Manifest& base,
                                                  UploadRun& run) {
+  CHECK(compacted.patches.has_logged());
   CO_ASSIGN_OR_RETURN(Logged now, co_await read_logged());
   const Inode& inode = now.file.inode;
   WriteLog& log = *now.patches.log;

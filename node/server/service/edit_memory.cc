@@ -33,8 +33,9 @@ Status EditMemory::Part::resize(std::size_t bytes) {
 
 void EditMemory::Part::set(std::size_t bytes) {
   if (bytes == bytes_) return;
-  memory_.used_ += bytes - bytes_;
   std::size_t& own = memory_.by_key_[access_key_];
+  CHECK(bytes_ <= own && own <= memory_.used_);
+  memory_.used_ += bytes - bytes_;
   own += bytes - bytes_;
   if (own == 0) memory_.by_key_.erase(access_key_);
   bytes_ = bytes;
