@@ -15,7 +15,7 @@ namespace vnetfs::net {
 
 namespace {
 // After this time, the other frames of a client wait for their next turn. One read can bring thousands of requests.
-constexpr Duration kClientTurn = milliseconds(2);
+constexpr Duration kClientTimeSlice = milliseconds(2);
 
 // The methods that help to find out why a cluster does not work, and to recover it. They use no records, and they are
 // served to clients whose access key cannot be looked up because a majority of the nodes is missing. Those for recovery
@@ -69,10 +69,10 @@ Status Channel::handle_frames() {
   Status status;
   writer_.cork();
   more_frames_ = false;
-  const bool in_turns = peer_.role != Role::member;
-  const Instant turn_ends = env_.now() + kClientTurn;
+  const bool time_sliced = peer_.role != Role::member;
+  const Instant slice_ends = env_.now() + kClientTimeSlice;
   while (open()) {
-    if (unread_.must_stop_reading() || (in_turns && count > 0 && env_.now() >= turn_ends)) {
+    if (unread_.must_stop_reading() || (time_sliced && count > 0 && env_.now() >= slice_ends)) {
       more_frames_ = true;
       break;
     }

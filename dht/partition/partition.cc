@@ -209,7 +209,7 @@ bool Partition::move_value(const KeyView& key, Version version, ByteView locatio
 
 std::vector<const RecordMap*> Partition::all_records() const {
   std::vector<const RecordMap*> all(1, &records_);
-  for (const SnapshotEpochs::Kept& kept : epochs_.kept()) all.push_back(&kept.changed);
+  for (const SnapshotEpochs::RetainedEpoch& kept : epochs_.kept()) all.push_back(&kept.changed);
   return all;
 }
 

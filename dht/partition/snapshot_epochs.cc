@@ -31,10 +31,10 @@ bool ScanResult::add(const PackedRecord& record, ScanLimits limits) {
   return true;
 }
 
-const SnapshotEpochs::Kept* SnapshotEpochs::find(SnapshotEpoch epoch) const {
-  auto same = [epoch](const Kept& kept) { return kept.id == epoch && !kept.forgotten; };
-  const auto at = std::find_if(kept_.begin(), kept_.end(), same);
-  return at == kept_.end() ? nullptr : &*at;
+const SnapshotEpochs::RetainedEpoch* SnapshotEpochs::find(SnapshotEpoch epoch) const {
+  auto same = [epoch](const RetainedEpoch& retained) { return retained.id == epoch && !retained.forgotten; };
+  const auto at = std::find_if(retained_.begin(), retained_.end(), same);
+  return at == retained_.end() ? nullptr : &*at;
 }
 
 bool SnapshotEpochs::pause(SnapshotEpoch epoch) {
@@ -50,27 +50,27 @@ bool SnapshotEpochs::keep(SnapshotEpoch epoch, Version index) {
   if (find(epoch)) return true;
   if (epoch == 0 || paused_for_ != epoch) return false;
   paused_for_ = 0;
-  kept_.push_back({.id = epoch, .position = index});
+  retained_.push_back({.id = epoch, .position = index});
   return true;
 }
 
 void SnapshotEpochs::forget(SnapshotEpoch epoch) {
   resume(epoch);
   latest_ = std::max(latest_, epoch);
-  for (Kept& kept : kept_)
-    if (kept.id == epoch) kept.forgotten = true;
+  for (RetainedEpoch& retained : retained_)
+    if (retained.id == epoch) retained.forgotten = true;
 }
 
 void SnapshotEpochs::before_change(const PackedRecord& record) {
-  auto needed = [](const Kept& kept) { return !kept.forgotten; };
-  const auto latest = std::find_if(kept_.rbegin(), kept_.rend(), needed);
+  auto needed = [](const RetainedEpoch& retained) { return !retained.forgotten; };
+  const auto latest = std::find_if(retained_.rbegin(), retained_.rend(), needed);
   // Earlier epochs find it here, too.
-  if (latest != kept_.rend() && record.version() <= latest->position) latest->changed.put(PackedRecordPtr(&record));
+  if (latest != retained_.rend() && record.version() <= latest->position) latest->changed.put(PackedRecordPtr(&record));
 }
 
 std::optional<ScanResult> SnapshotEpochs::scan(SnapshotEpoch epoch, const RecordMap& present, const Id& partition_key,
                                                const ByteVector& from, const ByteVector& end, ScanLimits limits) const {
-  const Kept* const first = find(epoch);
+  const RetainedEpoch* const first = find(epoch);
   if (!first) return std::nullopt;
   const std::size_t looked_at_max = std::clamp<std::size_t>(limits.records, kLookedAtMin, kPageRecordsMax);
   // What a key had at the epoch is in the first map that contains it. Each map is read up to a limit, and the page
@@ -92,7 +92,8 @@ std::optional<ScanResult> SnapshotEpochs::scan(SnapshotEpoch epoch, const Record
     };
     records.visit(KeyView(partition_key, from), take);
   };
-  for (const Kept* kept = first; kept != kept_.data() + kept_.size(); ++kept) examine(kept->changed);
+  for (const RetainedEpoch* retained = first; retained != retained_.data() + retained_.size(); ++retained)
+    examine(retained->changed);
   examine(present);
 
   ScanResult page;
@@ -107,14 +108,14 @@ std::optional<ScanResult> SnapshotEpochs::scan(SnapshotEpoch epoch, const Record
 const PackedRecord* SnapshotEpochs::find_used(const KeyView& from, const ByteVector& end) const {
   const PackedRecord* used = nullptr;
   Version position = 0;  // of the latest epoch so far that is needed
-  for (const Kept& kept : kept_) {
-    if (!kept.forgotten) position = kept.position;
+  for (const RetainedEpoch& retained : retained_) {
+    if (!retained.forgotten) position = retained.position;
     auto examine = [&](const PackedRecord& record) {
       if (!is_before(record.key(), from.partition_key, end)) return false;
       if (record.version() <= position) used = &record;
       return used == nullptr;
     };
-    kept.changed.visit(from, examine);
+    retained.changed.visit(from, examine);
     if (used) return used;
   }
   return nullptr;
@@ -122,15 +123,17 @@ const PackedRecord* SnapshotEpochs::find_used(const KeyView& from, const ByteVec
 
 bool SnapshotEpochs::full() const {
   // Not the number of all: replicas remove forgotten epochs at different times.
-  const auto needed = std::count_if(kept_.begin(), kept_.end(), [](const Kept& kept) { return !kept.forgotten; });
+  const auto needed = std::count_if(retained_.begin(), retained_.end(),
+                                    [](const RetainedEpoch& retained) { return !retained.forgotten; });
   return static_cast<std::size_t>(needed) >= kEpochsInPartitionMax;
 }
 
-bool SnapshotEpochs::has_forgotten() const { return std::ranges::any_of(kept_, &Kept::forgotten); }
+bool SnapshotEpochs::has_forgotten() const { return std::ranges::any_of(retained_, &RetainedEpoch::forgotten); }
 
 bool SnapshotEpochs::clean_up(std::size_t records_max) {
-  const auto at = std::find_if(kept_.begin(), kept_.end(), [](const Kept& kept) { return kept.forgotten; });
-  if (at == kept_.end()) return false;
+  const auto at = std::find_if(retained_.begin(), retained_.end(),
+                               [](const RetainedEpoch& retained) { return retained.forgotten; });
+  if (at == retained_.end()) return false;
   std::vector<PackedRecordPtr> records;
   auto take = [&records, records_max](const PackedRecord& record) {
     records.emplace_back(&record);
@@ -140,18 +143,18 @@ bool SnapshotEpochs::clean_up(std::size_t records_max) {
   for (PackedRecordPtr& record : records) {
     at->changed.erase(record->key());
     // The epoch before may need it.
-    if (at != kept_.begin() && record->version() <= std::prev(at)->position)
+    if (at != retained_.begin() && record->version() <= std::prev(at)->position)
       std::prev(at)->changed.put(std::move(record));
   }
-  if (at->changed.size() == 0) kept_.erase(at);
+  if (at->changed.size() == 0) retained_.erase(at);
   return has_forgotten();
 }
 
 bool SnapshotEpochs::move_value(const KeyView& key, Version version, ByteView location) {
-  for (Kept& kept : kept_) {
-    const PackedRecord* record = kept.changed.find(key);
+  for (RetainedEpoch& retained : retained_) {
+    const PackedRecord* record = retained.changed.find(key);
     if (!record || record->version() != version) continue;
-    kept.changed.put(PackedRecord::make(key, version, location, true));
+    retained.changed.put(PackedRecord::make(key, version, location, true));
     return true;
   }
   return false;
@@ -159,31 +162,32 @@ bool SnapshotEpochs::move_value(const KeyView& key, Version version, ByteView lo
 
 std::size_t SnapshotEpochs::footprint() const {
   std::size_t bytes = 0;
-  for (const Kept& kept : kept_) bytes += kEpochBytes + kept.changed.footprint();
+  for (const RetainedEpoch& retained : retained_) bytes += kEpochBytes + retained.changed.footprint();
   return bytes;
 }
 
 void SnapshotEpochs::encode(Encoder& out) const {
-  out(latest_, paused_for_, static_cast<std::uint32_t>(kept_.size()));
-  for (const Kept& kept : kept_) out(kept.id, kept.position, kept.forgotten);
+  out(latest_, paused_for_, static_cast<std::uint32_t>(retained_.size()));
+  for (const RetainedEpoch& retained : retained_) out(retained.id, retained.position, retained.forgotten);
 }
 
 bool SnapshotEpochs::decode(Decoder& in) {
   std::uint32_t count = 0;
   in(latest_, paused_for_, count);
   for (std::uint32_t i = 0; i < count && in.ok(); ++i) {
-    Kept kept;
-    in(kept.id, kept.position, kept.forgotten);
-    const bool later = kept_.empty() || (kept_.back().id < kept.id && kept_.back().position < kept.position);
-    if (!later || kept.id > latest_) return false;
-    kept_.push_back(std::move(kept));
+    RetainedEpoch retained;
+    in(retained.id, retained.position, retained.forgotten);
+    const bool later =
+        retained_.empty() || (retained_.back().id < retained.id && retained_.back().position < retained.position);
+    if (!later || retained.id > latest_) return false;
+    retained_.push_back(std::move(retained));
   }
   return in.ok() && latest_ != 0 && paused_for_ <= latest_;
 }
 
 bool SnapshotEpochs::restore(std::size_t number, PackedRecordPtr record) {
-  if (number >= kept_.size() || record->version() > kept_[number].position) return false;
-  kept_[number].changed.put(std::move(record));
+  if (number >= retained_.size() || record->version() > retained_[number].position) return false;
+  retained_[number].changed.put(std::move(record));
   return true;
 }
 

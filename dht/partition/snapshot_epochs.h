@@ -26,7 +26,7 @@ struct ScanResult {
 
 class SnapshotEpochs {
  public:
-  struct Kept {
+  struct RetainedEpoch {
     SnapshotEpoch id = 0;
     Version position = 0;    // the log index: records of the epoch have at most this version
     bool forgotten = false;  // its records are being removed
@@ -64,7 +64,7 @@ class SnapshotEpochs {
 
   // False if the partition has never had an epoch.
   bool used() const { return latest_ != 0; }
-  const std::vector<Kept>& kept() const { return kept_; }
+  const std::vector<RetainedEpoch>& kept() const { return retained_; }
   std::size_t footprint() const;
   // Everything except the records.
   void encode(Encoder& out) const;
@@ -74,10 +74,10 @@ class SnapshotEpochs {
   bool restore(std::size_t number, PackedRecordPtr record);
 
  private:
-  const Kept* find(SnapshotEpoch epoch) const;
+  const RetainedEpoch* find(SnapshotEpoch epoch) const;
 
-  std::vector<Kept> kept_;    // in the order of their ids and positions
-  SnapshotEpoch latest_ = 0;  // of all that a command has named
+  std::vector<RetainedEpoch> retained_;  // in the order of their ids and positions
+  SnapshotEpoch latest_ = 0;             // of all that a command has named
   SnapshotEpoch paused_for_ = 0;
 };
 

@@ -151,7 +151,7 @@ def encrypted(cluster, there, secret):
     write(cluster.file("reader.key"), cluster.run("key", "create", "r:/data"))
     process = cluster.start("--key", cluster.file("reader.key"), "backup", "create", "/data", there, "--passphrase-file", secret)
     errors = process.communicate()[1]
-    expect(process.returncode == 0 and b"not show a single moment" in errors, f"a warning: {errors}")
+    expect(process.returncode == 0 and b"not be point-in-time" in errors, f"a warning: {errors}")
     listed = cluster.json("backup", "list", there, "--passphrase-file", secret)
     expect(listed["encrypted"] and not listed["backups"][0]["consistent"], f"the list: {listed}")
     for path in objects(there) + [there + "/backups/1"]:

@@ -203,7 +203,7 @@ Task<Result<bool>> take_snapshot(TemporarySnapshot& snapshot, std::string path, 
     taken = co_await snapshot.create();
   if (taken.ok() && node::is_unconfirmed(*taken)) out.warn(std::string(node::kUnconfirmedSnapshot));
   if (taken.ok() || taken.is(Code::permission_denied)) co_return taken.ok();
-  out.hint("try again, or use --no-snapshot if the backup need not show a single moment");
+  out.hint("try again, or use --no-snapshot if the backup need not be point-in-time");
   co_return remote::about("cannot take a snapshot of " + printable(path), taken.error());
 }
 
@@ -217,7 +217,7 @@ Task<Status> save_tree(Remote& at, const Repository& repository, TemporarySnapsh
     if (summary.from_snapshot) options.read_at = snapshot.path();
     if (!summary.from_snapshot)
       out.warn(
-          "this backup will not show a single moment: a snapshot needs an administration key (rwa:/). Files that are "
+          "this backup will not be point-in-time: a snapshot needs an administration key (rwa:/). Files that are "
           "renamed meanwhile may be missing or appear twice");
   }
   summary.time = at.env.clock().wall_now().time_since_epoch().count();
@@ -272,7 +272,7 @@ Task<Status> run_list(Env& env, const cli::Invocation& invocation, cli::Output& 
   nlohmann::json all = nlohmann::json::array();
   for (const Summary& backup : backups) {
     all.push_back(summary_json(backup));
-    std::string state = backup.from_snapshot ? "consistent" : "not of one moment";
+    std::string state = backup.from_snapshot ? "consistent" : "not point-in-time";
     if (backup.left_out > 0) state += ", " + std::to_string(backup.left_out) + " left out";
     table.row({std::to_string(backup.number), node::time_text(backup.time), printable(backup.path),
                backup.cluster.short_hex(), std::to_string(backup.files), human_size(backup.bytes), state});
@@ -434,7 +434,7 @@ std::vector<cli::Command> backup_commands() {
           "incremental, and the same command continues an interrupted one. The first backup decides whether DIR is\n"
           "encrypted.\n"
           "\n"
-          "With an administration key (rwa:/) the backup shows a single moment, through a temporary snapshot.\n"
+          "With an administration key (rwa:/) the backup is point-in-time, through a temporary snapshot.\n"
           "Files that cannot be read are listed and left out; then the exit status is 7."),
       backup_command("backup list", "DIR", "list the backups in a local directory", cli::with_event_loop(run_list), {},
                      "This needs no cluster. Times are in UTC."),

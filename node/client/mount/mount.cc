@@ -33,7 +33,7 @@ class PausedWriteBack {
   OpenFiles::Descriptor use_;
 };
 
-// False if another client has given the name to another file. That one is not open here, so it must not be kept for
+// False if another client has given the name to another file. That one is not open here, so it must not be pinned for
 // this mount when it is removed: it would never be released.
 Task<bool> still_named(MountClient& client, const MountedInode& inode, MountedInode& directory, std::string name) {
   auto found = co_await client.look_up(directory, std::move(name), false);

@@ -50,7 +50,7 @@ class MountClient {
   // expired and its path belongs to another directory. After it was removed, the next one at its path takes its place.
   Task<Status> find_root();
   Task<Result<LookedUp>> look_up(MountedInode& directory, std::string name, bool content);
-  // Looks the inode up by one of its names, or by its handle if it is a directory or the cluster keeps the file.
+  // Looks the inode up by one of its names, or by its handle if it is a directory or a pinned file.
   // `stale` when it has no name any more, or only names that this mount does not know.
   Task<Result<LookedUp>> find(MountedInode& inode, bool content);
 
@@ -67,7 +67,7 @@ class MountClient {
 
   // The paths for requests.
   Task<Result<std::string>> path_of(MountedInode& inode);
-  // By a present name of a file: the handle of one that is kept may contain an old name.
+  // By a present name of a file: the handle of one that is pinned may contain an old name.
   Task<Result<std::string>> name_of(MountedInode& inode);
   Task<Result<std::string>> path_in(MountedInode& directory, std::string name);
 

@@ -16,7 +16,7 @@ struct OpenFilesOptions {
   // A file with more changes is stored although it is still being written.
   std::size_t store_from = 32 * kMiB;
   // A file that is open for this long stays accessible when another client removes or renames it.
-  Duration keep_after = seconds(2);
+  Duration pin_after = seconds(2);
   // Other clients see at once the changes of a file that is open for this long.
   Duration lease_after = seconds(1);
 

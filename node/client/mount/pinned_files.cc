@@ -13,9 +13,9 @@ constexpr Duration kReleaseAgain = seconds(1);
 // Only files that are open for some time: for the others, it would cost more than opening and reading them.
 Task<void> PinnedFiles::pin_open_files() {
   while (true) {
-    Status slept = co_await sleep_for(env_, options_.keep_after / kPinChecksPerPeriod);
+    Status slept = co_await sleep_for(env_, options_.pin_after / kPinChecksPerPeriod);
     if (!slept.ok()) co_return;
-    const Instant before = env_.now() - options_.keep_after;
+    const Instant before = env_.now() - options_.pin_after;
     auto due = [this, before](const MountedInode* inode) {
       const OpenFile& file = *inode->file;
       return !inode->snapshot && !file.pinned && file.looked <= before && !releasing_.contains(inode->id);

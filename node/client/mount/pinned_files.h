@@ -1,4 +1,4 @@
-// Open files stay accessible when any client removes or renames them: the cluster keeps them for the client session.
+// Open files stay accessible when any client removes or renames them: the cluster pins them for the client session.
 #pragma once
 
 #include "node/client/mount/open_files_part.h"
@@ -13,7 +13,7 @@ class PinnedFiles : OpenFilesPart {
   Task<Status> pin(FileUse& use);
   // True if the file must outlive its last name, because it is open or has changes. Its handle is known then.
   Task<Result<bool>> must_pin(MountedInode* inode);
-  // After a file that is held has lost a name. `pinned`: by a request that keeps it.
+  // After a file that is held has lost a name. `pinned`: by a request that pins it.
   Task<void> name_gone(MountedInode& inode, bool pinned);
   Task<void> pin_open_files();
   void release_later(const Id& file);
@@ -22,7 +22,7 @@ class PinnedFiles : OpenFilesPart {
 
  private:
   Task<Status> pin_open(MountedInode& inode);
-  // A file must not be released after it was kept again.
+  // A file must not be released after it was pinned again.
   Task<Status> wait_for_release(Id file);
   Task<void> release_pinned(Id file);
 

@@ -54,7 +54,7 @@ Task<void> WatchedFiles::watch_once(std::unique_ptr<FileUse> use) {
 Task<Status> WatchedFiles::refresh_watched(FileUse& use) {
   Status current = co_await files_.refresh(use.inode(), DropPages::later);
   if (!current.is(Code::stale) && !current.is(Code::not_found)) co_return current;
-  // Another client has removed or replaced the file before it was kept. What is left of it can be read.
+  // Another client has removed or replaced the file before it was pinned. What is left of it can be read.
   use->watch.wanted = false;
   co_return Status();
 }

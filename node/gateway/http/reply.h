@@ -53,7 +53,7 @@ inline constexpr S3Error kNoSuchUpload{"NoSuchUpload", 404, "The upload does not
 inline constexpr S3Error kNoSuchVersion{"NoSuchVersion", 404, "The object has no such version"};
 inline constexpr S3Error kNotImplemented{"NotImplemented", 501, "Not implemented"};
 inline constexpr S3Error kPreconditionFailed{"PreconditionFailed", 412, "A condition of the request does not hold"};
-inline constexpr S3Error kQuotaExceeded{"QuotaExceeded", 507, "A quota has no room for this"};
+inline constexpr S3Error kQuotaExceeded{"QuotaExceeded", 507, "The request would exceed a quota"};
 inline constexpr S3Error kRequestTimeTooSkewed{"RequestTimeTooSkewed", 403, "The clocks differ too much"};
 inline constexpr S3Error kSignatureDoesNotMatch{"SignatureDoesNotMatch", 403, "The signature does not match"};
 inline constexpr S3Error kSlowDown{"SlowDown", 503, "The cluster is busy; try again"};

@@ -92,7 +92,7 @@ Task<Result<std::uint64_t>> ObjectVersions::retire_current(const std::optional<O
   }
   const auto label = label_of(current->inode);
   if (!label || !node::is_quota_exceeded(greatest.error())) co_return greatest;
-  // A quota has no room for the copy, so the file itself becomes the noncurrent version.
+  // The copy would exceed a quota, so the file itself becomes the noncurrent version.
   CO_ASSIGN_OR_RETURN(const auto latest, co_await noncurrent_.latest());
   std::string kept = paths_.versions + "/" + label->name();
   CO_RETURN_IF_ERROR(co_await make_directories_above(client_, kept, 0));

@@ -1,4 +1,4 @@
-// Client sessions, their locks, and the files that they keep open.
+// Client sessions, their locks, and the files that they pin.
 //
 // `session` is a random secret of the client. The session's id is derived from it and the access key, so that no other
 // client can use the session (node/model/schema/session.h).
@@ -43,13 +43,13 @@ struct ListSessionsResponse {
   VORTEX_FIELDS(sessions, next)
 };
 
-// Requests of a client session that change the locks of a file, or whether it is kept open. Each is an attempt with a
+// Requests of a client session that change the locks of a file, or whether it is pinned. Each is an attempt with a
 // number that the client uses only once, so that it can cancel the request (node/server/sessions/README.md).
 
-// Keeps a file for the session, whichever client removes its last name; or releases it.
+// Pins a file for the session, whichever client removes its last name; or releases it.
 struct PinOpenFileRequest {
   Id session;
-  std::string handle;  // of the file to be kept; empty to release `file`
+  std::string handle;  // of the file to be pinned; empty to release `file`
   Id file;             // inode id
   std::uint64_t attempt = 0;
   VORTEX_FIELDS(session, handle, file, attempt)

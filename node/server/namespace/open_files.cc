@@ -47,7 +47,7 @@ Task<Result<bool>> plan_open(TreeTransaction& tx, NamespacePlan& plan, Id file, 
                              const std::optional<Id>& session, bool read_only) {
   const dht::Key key = key_of(file, RecordKind::open_file);
   StoredRecord<OpenFileRecord> stored;
-  // Files without an inode record of their own are not kept for any session.
+  // Files without an inode record of their own are not pinned for any session.
   if (own_record) {
     CO_ASSIGN_OR_RETURN(stored, co_await read_stored<OpenFileRecord>(tx.records(), key, tx.left()));
   }

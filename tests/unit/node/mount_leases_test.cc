@@ -110,7 +110,7 @@ Task<Status> use_expired(Env& env, MountedCluster cluster) {
 // What the mount knows of an open file may be used for long, but not if the directory shows that it is outdated.
 Task<Status> look_at_open_file(Env& env, MountedCluster cluster) {
   MountOptions options;
-  options.files.valid = options.files.keep_after = std::chrono::hours(1);
+  options.files.valid = options.files.pin_after = std::chrono::hours(1);
   CO_RETURN_IF_ERROR(co_await sleep_for(env, kUntilBalanced));
   FakeKernel one(env, cluster), two(env, cluster, options);
   CO_RETURN_IF_ERROR(co_await one.start());

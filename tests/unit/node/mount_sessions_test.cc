@@ -53,7 +53,7 @@ Task<Status> change_names_elsewhere(Env& env, FakeKernel& one, FakeKernel& two) 
   CO_RETURN_IF_ERROR(co_await one.write(*log, 0, "first "));
   CO_RETURN_IF_ERROR(co_await one.write(*data, 0, "data"));
   const OpenFilesOptions usual;
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * usual.keep_after));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * usual.pin_after));
   // Another machine rotates the log, and removes the data.
   Mount& other = two.mount;
   CO_RETURN_IF_ERROR(co_await other.rename(other.root(), "log", other.root(), "log.1", RenameMode::replace));
@@ -273,7 +273,7 @@ Task<Status> link_renamed(Env& env, FakeKernel& kernel) {
   CO_RETURN_IF_ERROR(co_await kernel.write(*log, 0, lines));
   CO_RETURN_IF_ERROR(co_await kernel.store(*log));
   const OpenFilesOptions usual;
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * usual.keep_after));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * usual.pin_after));
   CO_RETURN_IF_ERROR(co_await mount.rename(mount.root(), "log", mount.root(), "log.1", RenameMode::replace));
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor fresh, co_await kernel.create("log"));
   CO_ASSIGN_OR_RETURN(Mount::Entry linked, co_await mount.link(log->inode(), mount.root(), "archive"));
@@ -292,7 +292,7 @@ Task<Status> remove_new_log(Env& env, FakeKernel& one, FakeKernel& two) {
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor log, co_await one.create("log"));
   CO_RETURN_IF_ERROR(co_await one.write(*log, 0, "first "));
   const OpenFilesOptions usual;
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * usual.keep_after));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * usual.pin_after));
   Mount& other = two.mount;
   CO_RETURN_IF_ERROR(co_await other.rename(other.root(), "log", other.root(), "log.1", RenameMode::replace));
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor fresh, co_await two.create("log"));

@@ -81,7 +81,7 @@ Task<void> keep_asking(Env* env, FakeKernel* kernel, MountedInode* inode, const 
 Task<Status> rename_while_asking(Env& env, MountedCluster cluster) {
   MountOptions options;
   options.files.valid = Duration(0);
-  options.files.keep_after = std::chrono::hours(1);
+  options.files.pin_after = std::chrono::hours(1);
   FakeKernel kernel(env, cluster, options);
   Mount& mount = kernel.mount;
   CO_RETURN_IF_ERROR(co_await kernel.start());

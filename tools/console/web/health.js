@@ -38,7 +38,7 @@ export function health() {
   if (status.rebalance?.left && !status.rebalance.paused)
     return say('busy', 'Rebalancing', 'The cluster is moving chunks to their new owners.');
   if (problem && (status.repair || status.nodes_alive < nodes.length))
-    return say('busy', 'Settling', `${capital(problem)}.`);
+    return say('busy', 'Recovering', `${capital(problem)}.`);
   const up = nodes.length === 1 ? 'The only node is up' : `All ${nodes.length} nodes are up`;
   return say('good', 'Healthy', status.repair ? `${up}, and every chunk has all its copies.` : `${up}.`);
 }
