@@ -158,7 +158,7 @@ const PackedRecord* Partition::find_violation(const Condition& condition, bool& 
 
 void Partition::write(Version version, const std::vector<Write>& writes) {
   for (const Write& change : writes) {
-    if (!epochs_.kept().empty())
+    if (!epochs_.retained().empty())
       if (const PackedRecord* record = records_.find(change.key)) epochs_.before_change(*record);
     if (change.value) {
       records_.put(PackedRecord::make(change.key, version, *change.value, false));
@@ -209,7 +209,7 @@ bool Partition::move_value(const KeyView& key, Version version, ByteView locatio
 
 std::vector<const RecordMap*> Partition::all_records() const {
   std::vector<const RecordMap*> all(1, &records_);
-  for (const SnapshotEpochs::RetainedEpoch& kept : epochs_.kept()) all.push_back(&kept.changed);
+  for (const SnapshotEpochs::RetainedEpoch& kept : epochs_.retained()) all.push_back(&kept.changed);
   return all;
 }
 

@@ -197,7 +197,7 @@ PartitionMachine::~PartitionMachine() {
   machines_.memory_ -= memory_;
   machines_.memory_gauge_.set(machines_.memory_);
   machines_.kept_memory_ -= kept_memory_;
-  machines_.kept_gauge_.set(machines_.kept_memory_);
+  machines_.retained_gauge_.set(machines_.kept_memory_);
 }
 
 void PartitionMachine::account() {
@@ -208,7 +208,7 @@ void PartitionMachine::account() {
   if (!state_.epochs().used()) return;
   const std::size_t kept = state_.epochs().footprint();
   machines_.kept_memory_ += kept - kept_memory_;
-  machines_.kept_gauge_.set(machines_.kept_memory_);
+  machines_.retained_gauge_.set(machines_.kept_memory_);
   kept_memory_ = kept;
 }
 
@@ -349,8 +349,8 @@ PartitionMachineFactory::PartitionMachineFactory(Env& env, Options options)
       options_(options),
       open_(env, options.open_files_max),
       memory_gauge_(env.metrics().gauge("vortex_metadata_memory_bytes", "Memory used by metadata records")),
-      kept_gauge_(env.metrics().gauge("vortex_metadata_kept_bytes",
-                                      "Memory used by changed metadata records that snapshots need")) {
+      retained_gauge_(env.metrics().gauge("vortex_metadata_retained_bytes",
+                                          "Memory used by changed metadata records that snapshots need")) {
   env.metrics()
       .gauge("vortex_metadata_memory_limit_bytes", "Memory limit for metadata records")
       .set(options.memory_max);

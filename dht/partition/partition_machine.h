@@ -108,7 +108,7 @@ class PartitionMachineFactory final : public groups::StateMachineFactory {
   std::size_t memory_ = 0, kept_memory_ = 0;
   OnPause on_pause_;
   Gauge& memory_gauge_;
-  Gauge& kept_gauge_;
+  Gauge& retained_gauge_;
 };
 
 }  // namespace vnetfs::dht

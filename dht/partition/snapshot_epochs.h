@@ -64,13 +64,13 @@ class SnapshotEpochs {
 
   // False if the partition has never had an epoch.
   bool used() const { return latest_ != 0; }
-  const std::vector<RetainedEpoch>& kept() const { return retained_; }
+  const std::vector<RetainedEpoch>& retained() const { return retained_; }
   std::size_t footprint() const;
   // Everything except the records.
   void encode(Encoder& out) const;
   // False if invalid.
   bool decode(Decoder& in);
-  // Restores a record of the epoch kept()[number]. False if invalid.
+  // Restores a record of the epoch retained()[number]. False if invalid.
   bool restore(std::size_t number, PackedRecordPtr record);
 
  private:

@@ -123,7 +123,7 @@ Status StateReader::take_next_map(ByteView content) {
   std::uint32_t map = 0;
   Decoder decoder(content);
   decoder.get(map);
-  if (!decoder.finished() || map != map_ + 1 || map > partition_.epochs().kept().size())
+  if (!decoder.finished() || map != map_ + 1 || map > partition_.epochs().retained().size())
     return broken("records of an unknown epoch");
   map_ = map;
   last_.reset();

@@ -57,7 +57,7 @@ std::vector<std::pair<PartitionNumber, SnapshotEpoch>> EpochWatch::kept_here() c
   for (PartitionNumber partition : host_.led()) {
     const SnapshotEpochs* here = epochs(partition);
     if (!here) continue;
-    for (const SnapshotEpochs::RetainedEpoch& kept : here->kept())
+    for (const SnapshotEpochs::RetainedEpoch& kept : here->retained())
       if (!kept.forgotten) kept_here.emplace_back(partition, kept.id);
   }
   return kept_here;

@@ -63,7 +63,7 @@ std::size_t RecordsNode::epochs_kept() const {
   std::size_t kept = 0;
   for (dht::groups::GroupId group : host_->groups())
     if (const auto* machine = static_cast<const dht::PartitionMachine*>(host_->machine(group)))
-      kept += machine->state().epochs().kept().size();
+      kept += machine->state().epochs().retained().size();
   return kept;
 }
 

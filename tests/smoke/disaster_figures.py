@@ -293,7 +293,7 @@ def gauge(cluster, name):
 def space(options):
     with Cluster(options.programs, 3, folder=options.folder, flags=["--trash", "0", "--reclaim-grace", "1s"]) as cluster:
         def usage():
-            return gauge(cluster, "vortex_metadata_kept_bytes") / MIB, cluster.json("df")["bytes_stored"] / MIB
+            return gauge(cluster, "vortex_metadata_retained_bytes") / MIB, cluster.json("df")["bytes_stored"] / MIB
 
         store_large(cluster, options.mib)
         store_small(cluster, options.files, 100)

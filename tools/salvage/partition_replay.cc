@@ -122,7 +122,7 @@ Result<CheckpointRemains> read_checkpoint(const std::string& path, dht::Partitio
   // The tables precede the present records, and these precede the records of epochs.
   remains.has_tables = remains.state.records().size() > 0;
   if (!remains.has_tables) remains.state = dht::Partition(number);
-  for (const dht::SnapshotEpochs::RetainedEpoch& kept : remains.state.epochs().kept())
+  for (const dht::SnapshotEpochs::RetainedEpoch& kept : remains.state.epochs().retained())
     if (kept.changed.size() > 0) return remains;
   add_later_runs(runs, remains);
   return remains;

@@ -126,7 +126,7 @@ class PartitionScanner {
   // Whether a snapshot has a reference to the chunk that does not exist any more.
   bool in_snapshot(const ChunkId& chunk) const {
     const dht::Partition* state = records_.state(partition_);
-    if (!state || state->epochs().kept().empty()) return false;
+    if (!state || state->epochs().retained().empty()) return false;
     const ByteVector from = begin_of(RecordKind::reference);
     return state->epochs().find_used(dht::KeyView(chunk, from), end_of(RecordKind::reference)) != nullptr;
   }

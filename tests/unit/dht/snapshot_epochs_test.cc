@@ -145,7 +145,7 @@ TEST_CASE("every epoch that is kept stays as it was") {
     for (const auto& [id, content] : model) rig.epoch(CommandKind::forget, id);
     while (rig.partition.clean_up_epochs(10)) {
     }
-    EXPECT(rig.partition.epochs().kept().empty());
+    EXPECT(rig.partition.epochs().retained().empty());
     EXPECT_EQ(rig.partition.epochs().footprint(), 0);
   }
 }
@@ -293,7 +293,7 @@ Task<Status> keep_large_values(Env& env) {
   forget.kind = CommandKind::forget;
   for (forget.epoch = 1; forget.epoch <= 6; ++forget.epoch) apply(forget);
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
-  EXPECT(machine.state().epochs().kept().empty());
+  EXPECT(machine.state().epochs().retained().empty());
   // The first checkpoint finds files that are hardly in use, the second one moves the rest of their values.
   for (int i = 0; i < 3; ++i) {
     CO_RETURN_IF_ERROR(co_await save(env, machine));
