@@ -97,7 +97,7 @@ bool RepairManager::backs_off(const RepairTask& need) const {
 
 void RepairManager::failed(const Item& item, const Error& why, Duration took) {
   if (backoffs_.size() >= kFailedMax && !backoffs_.contains(item.need.chunk)) return;
-  Backoff& retry = backoffs_[item.need.chunk];
+  FailedRepair& retry = backoffs_[item.need.chunk];
   retry.partition = item.partition;
   retry.urgency = std::min(retry.urgency, item.need.urgency);
   retry.length = std::clamp<Duration>(retry.length * 2, kQuickDelayMin, kQuickDelayMax);

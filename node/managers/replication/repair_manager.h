@@ -75,7 +75,7 @@ class RepairManager {
     dht::PartitionNumber partition = 0;
     auto operator<=>(const Item&) const = default;
   };
-  struct Backoff {
+  struct FailedRepair {
     dht::PartitionNumber partition = 0;
     Urgency urgency = Urgency::misplaced;  // the highest one at which it failed
     Instant until{};
@@ -141,7 +141,7 @@ class RepairManager {
   // Chunks in progress. If a chunk becomes endangered while a copy of it waits for clients, an urgent task for it runs
   // concurrently.
   std::set<std::pair<ChunkId, Urgency>> busy_;
-  std::map<ChunkId, Backoff> backoffs_;  // chunks that failed and are retried later
+  std::map<ChunkId, FailedRepair> backoffs_;  // chunks that failed and are retried later
   Counters repair_, rebalance_;
   Event changed_;
   std::uint64_t next_source_ = 0;  // distributes reads over the sources
