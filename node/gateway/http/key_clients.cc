@@ -1,7 +1,5 @@
 #include "node/gateway/http/key_clients.h"
 
-#include <algorithm>
-
 namespace vnetfs::gateway {
 
 namespace {
@@ -30,37 +28,32 @@ KeyClients::KeyClients(Env& env, FindKey find, node::SessionOptions common)
       find_(std::move(find)),
       common_(std::move(common)),
       lookups_(env.loop(), kLookupsAtOnce),
+      known_(kKnownMax),
+      guesses_(kGuessersMax),
       disconnecting_(env.loop()) {}
 
 bool KeyClients::may_guess(const std::string& peer) {
   const Instant now = env_.now();
-  std::erase_if(guesses_, [now](const auto& each) { return now - each.second.since >= kGuessesWithin; });
-  if (guesses_.size() >= kGuessersMax) guesses_.erase(guesses_.begin());
   Guesses& guesses = guesses_[peer];
-  if (guesses.count == 0) guesses.since = now;
+  if (guesses.count == 0 || now - guesses.since >= kGuessesWithin) guesses = {.count = 0, .since = now};
   if (guesses.count >= kGuessesMax) return false;
   ++guesses.count;
   return true;
 }
 
 Task<Result<net::AccessKey>> KeyClients::find(std::string id, std::string peer) {
-  auto known = known_.find(id);
-  if (known != known_.end() && env_.now() - known->second.found < kKnownFor) co_return known->second.key;
-  const bool guess = known == known_.end();
+  const Known* known = known_.find(id);
+  if (known && env_.now() - known->found < kKnownFor) co_return known->key;
+  const bool guess = !known;
   if (guess && !may_guess(peer))
     co_return Error(Code::busy, "too many requests with unknown access keys came from this address; try again");
   CO_ASSIGN_OR_RETURN(Permit permit, co_await lookups_.acquire(1));
   auto key = co_await find_(id);
-  auto guesses = guesses_.find(peer);
-  const bool counted = guess && guesses != guesses_.end() && guesses->second.count > 0;
-  if (counted && !key.is(Code::not_found)) --guesses->second.count;
+  Guesses* guesses = guesses_.find(peer);
+  if (guess && guesses && guesses->count > 0 && !key.is(Code::not_found)) --guesses->count;
   if (!key.ok()) {
     known_.erase(id);
     co_return key;
-  }
-  if (known_.size() >= kKnownMax) {
-    auto by_age = [](const auto& a, const auto& b) { return a.second.found < b.second.found; };
-    known_.erase(std::ranges::min_element(known_, by_age));
   }
   known_[id] = {.key = *key, .found = env_.now()};
   co_return key;
@@ -83,8 +76,8 @@ Task<void> KeyClients::disconnect(std::shared_ptr<KeyClient> client) { co_await 
 
 Task<Result<std::shared_ptr<KeyClient>>> KeyClients::client(std::string id, net::Secret secret) {
   if (clients_.find(id) == clients_.end()) {
-    const auto known = known_.find(id);
-    const bool administrator = known != known_.end() && is_administrator(known->second.key);
+    const Known* known = known_.find(id);
+    const bool administrator = known && is_administrator(known->key);
     Status free_space = make_space();
     if (!free_space.ok() && !administrator) co_return free_space.error();
     node::SessionOptions options = common_;

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "base/lru_cache.h"
 #include "base/semaphore.h"
 #include "base/task_group.h"
 #include "net/credentials.h"
@@ -62,8 +63,8 @@ class KeyClients {
   const FindKey find_;
   const node::SessionOptions common_;
   Semaphore lookups_;
-  std::map<std::string, Known> known_;
-  std::map<std::string, Guesses> guesses_;  // by address
+  LruCache<std::string, Known> known_;
+  LruCache<std::string, Guesses> guesses_;  // by address
   std::map<std::string, std::shared_ptr<KeyClient>> clients_;
   TaskGroup disconnecting_;
 };
