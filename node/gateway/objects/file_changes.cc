@@ -25,6 +25,13 @@ node::Change if_unchanged(node::ClientParts& client, const ObjectFile& file) {
 
 }  // namespace
 
+Task<Status> ConflictLoop::next(const char* message) {
+  if (++calls_ < 3) co_return Status();
+  if (calls_ == 3) backoff_.emplace(env_, env_.now() + limit_, milliseconds(4), milliseconds(200));
+  if (backoff_->expired()) co_return Error(Code::busy, message);
+  co_return co_await backoff_->pause();
+}
+
 Task<Status> remove_file(node::ClientParts& client, std::string path, node::Precondition only_if) {
   node::Change change = client.names.change(client.timeout);
   change.only_if = std::move(only_if);

@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "base/backoff.h"
 #include "node/client/remote/client_parts.h"
 
 namespace vnetfs::gateway {
@@ -14,6 +15,25 @@ struct ObjectFile {
 
   ObjectFile() {}
   ObjectFile(std::string at, node::Inode found) : path(std::move(at)), inode(std::move(found)) {}
+};
+
+// Paces an operation that reads again and repeats its change because another client has interfered.
+class ConflictLoop {
+ public:
+  // kBrief is for a conflict that a permanent condition can look like, such as a dangling symbolic link.
+  static constexpr Duration kBrief = seconds(2), kLong = seconds(15);
+
+  explicit ConflictLoop(Env& env, Duration limit = kLong) : env_(env), limit_(limit) {}
+  // Precedes an attempt. The pauses and the time limit begin with the third call. `busy` after the limit.
+  Task<Status> next(const char* message = "other clients change the object all the time; try again");
+  unsigned calls() const { return calls_; }
+  void restart() { calls_ = 0; }
+
+ private:
+  Env& env_;
+  const Duration limit_;
+  unsigned calls_ = 0;
+  std::optional<Backoff> backoff_;
 };
 
 // Removes a file, if the condition holds.

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "node/client/remote/directory_cursor.h"
-#include "node/gateway/objects/file_changes.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_path.h"
 #include "node/model/access/link_rights.h"
@@ -12,8 +11,6 @@
 namespace vnetfs::gateway {
 
 namespace {
-
-constexpr unsigned kDirectoryTries = 10;
 
 std::string bucket_in(const std::string& path) { return path.substr(0, path.find('/', 1)); }
 
@@ -38,7 +35,7 @@ Task<Status> move_aside(node::ClientParts& client, std::string path) {
   if (inode->type != node::FileType::regular || natural_directories(key) != key)
     co_return Error(Code::invalid_path, path + " is neither a directory nor an object");
   const std::string to = escaped_path_of(path);
-  CO_RETURN_IF_ERROR(co_await make_directories_above(client, to, 0));
+  CO_RETURN_IF_ERROR(co_await make_directories_above(client, to));
   const ObjectFile file(std::move(path), std::move(*inode));
   Status moved = co_await move_unchanged(client, file, to, node::RenameMode::replace);
   if (moved.is(Code::precondition_failed)) co_return Status();
@@ -74,8 +71,8 @@ Task<Result<node::Inode>> set_metadata(node::ClientParts& client, std::string pa
 
 }  // namespace
 
-Task<Status> make_directories_above(node::ClientParts& client, std::string path, unsigned tries) {
-  if (tries >= kDirectoryTries) co_return Error(Code::busy, "other clients remove the directory; try again");
+Task<Status> make_directories_above(node::ClientParts& client, std::string path, ConflictLoop* loop) {
+  if (loop) CO_RETURN_IF_ERROR(co_await loop->next("other clients remove the directory; try again"));
   const std::string directory = parent_of(path), bucket = bucket_in(path);
   auto there = co_await client.names.stat(bucket, true, client.timeout);
   // A key may have rights for a part of the bucket only.
@@ -108,8 +105,8 @@ Task<void> remove_implied(node::ClientParts& client, std::string directory) {
 
 Task<Result<node::Inode>> make_directory_key(node::ClientParts& client, std::string path,
                                              std::vector<node::Xattr> metadata) {
-  for (unsigned tries = 0;; ++tries) {
-    CO_RETURN_IF_ERROR(co_await make_directories_above(client, path, tries));
+  for (ConflictLoop loop(client.env, ConflictLoop::kBrief);;) {
+    CO_RETURN_IF_ERROR(co_await make_directories_above(client, path, &loop));
     auto made = co_await make_one_directory(client, path, metadata);
     if (made.ok()) made = co_await set_metadata(client, path, std::move(*made), metadata);
     if (!made.is(Code::not_found)) co_return made;

@@ -3,15 +3,14 @@
 
 #include <string>
 
-#include "node/client/remote/client_parts.h"
+#include "node/gateway/objects/file_changes.h"
 
 namespace vnetfs::gateway {
 
 // For an operation that failed because of a missing directory: creates the directories above the path, so that the
-// operation can be repeated. A file that has the name of one of them gets its escaped name. `tries`: how often the
-// operation was repeated. `not_found` if the bucket does not exist, and `busy` if other clients remove the directories
-// again and again, with the last objects in them.
-Task<Status> make_directories_above(node::ClientParts& client, std::string path, unsigned tries);
+// operation can be repeated. A file that has the name of one of them gets its escaped name. `not_found` if the bucket
+// does not exist. With the operation's `loop`: `busy` if other clients remove the directories again and again.
+Task<Status> make_directories_above(node::ClientParts& client, std::string path, ConflictLoop* loop = nullptr);
 // Removes this directory and those above it in its bucket, as far as they are empty, were not created on purpose, and
 // have nothing but what S3 has given them. A directory that stays for another reason does no harm.
 Task<void> remove_implied(node::ClientParts& client, std::string directory);

@@ -95,7 +95,7 @@ Task<Status> NoncurrentVersions::make_directory() const {
   auto inode = co_await client_.names.stat(directory_ + "/", true, client_.timeout);
   if (inode.ok()) co_return Status();
   if (!is_absent(inode.error())) co_return inode.error();
-  co_return co_await make_directories_above(client_, directory_ + "/version", 0);
+  co_return co_await make_directories_above(client_, directory_ + "/version");
 }
 
 Task<Status> NoncurrentVersions::copy_attributes(const ObjectFile& file, const ObjectFile& copy) const {
@@ -142,8 +142,8 @@ Task<Status> NoncurrentVersions::keep(const ObjectFile& file, VersionLabel label
 Task<Status> NoncurrentVersions::add_marker(VersionLabel label) const {
   node::Attributes attributes;
   attributes.xattrs.push_back(label.attribute());
-  for (unsigned tries = 0;; ++tries) {
-    CO_RETURN_IF_ERROR(co_await wait_to_repeat(client_.env, tries));
+  for (ConflictLoop loop(client_.env);;) {
+    CO_RETURN_IF_ERROR(co_await loop.next());
     CO_RETURN_IF_ERROR(co_await make_directory());
     node::Change change = client_.names.change(client_.timeout);
     change.only_if.absent = true;
@@ -154,10 +154,10 @@ Task<Status> NoncurrentVersions::add_marker(VersionLabel label) const {
 }
 
 Task<Status> NoncurrentVersions::remove_nulls_before(VersionLabel label) const {
-  for (unsigned tries = 0;; ++tries) {
+  for (ConflictLoop loop(client_.env);;) {
     CO_ASSIGN_OR_RETURN(auto earlier, co_await find(std::string(kNullVersion), label.name()));
     if (!earlier) co_return Status();
-    CO_RETURN_IF_ERROR(co_await wait_to_repeat(client_.env, tries));
+    CO_RETURN_IF_ERROR(co_await loop.next());
     Status removed = co_await remove_unchanged(client_, earlier->file);
     if (!removed.ok() && !removed.is(Code::precondition_failed)) co_return removed;
     co_await remove_if_empty();

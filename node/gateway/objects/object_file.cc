@@ -1,7 +1,5 @@
 #include "node/gateway/objects/object_file.h"
 
-#include <algorithm>
-
 #include "node/gateway/objects/bucket_directories.h"
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/object_metadata.h"
@@ -9,9 +7,6 @@
 namespace vnetfs::gateway {
 
 namespace {
-
-constexpr unsigned kRepeatsMax = 60;
-constexpr Duration kRepeatPauseMin = milliseconds(2), kRepeatPauseMax = milliseconds(250);
 
 // A key with rights for one file cannot use its escaped path.
 bool lacks_escaped(const KeyPaths& paths, const Error& error) {
@@ -119,14 +114,6 @@ Status ObjectConditions::check(const node::Inode& file) const {
                      (!modified_s || *modified_s == file.attributes.modified / 1'000'000'000) &&
                      (!file_version || *file_version == file.version);
   return holds ? Status() : Error(Code::precondition_failed, "a condition of the request does not hold");
-}
-
-Task<Status> wait_to_repeat(Env& env, unsigned tries) {
-  if (tries >= kRepeatsMax) co_return Error(Code::busy, "other clients change the object all the time; try again");
-  if (tries == 0) co_return Status();
-  const Duration longest = std::min<Duration>(kRepeatPauseMin * (1 << std::min(tries, 10u)), kRepeatPauseMax);
-  const auto pause = env.random().next() % static_cast<std::uint64_t>(longest.count());
-  co_return co_await sleep_for(env, Duration(static_cast<std::int64_t>(pause)));
 }
 
 }  // namespace vnetfs::gateway

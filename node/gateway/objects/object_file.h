@@ -42,8 +42,4 @@ struct ObjectConditions {
   Status check(const node::Inode& file) const;
 };
 
-// Waits for a random time before an operation is repeated that another client has interfered with. `busy` if that has
-// happened too often.
-Task<Status> wait_to_repeat(Env& env, unsigned tries);
-
 }  // namespace vnetfs::gateway

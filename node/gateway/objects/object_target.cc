@@ -69,7 +69,7 @@ Task<Status> ObjectTarget::prepare(node::Change& change, node::Attributes& attri
       co_return Status();
     }
     if (!label.is(Code::precondition_failed)) co_return label.error();
-    CO_RETURN_IF_ERROR(co_await wait_to_repeat(client_.env, conflicts_++));
+    CO_RETURN_IF_ERROR(co_await conflicts_.next());
   }
 }
 
@@ -79,19 +79,19 @@ Task<Status> ObjectTarget::recover(Error error) {
     co_return Status();
   }
   if (error.is(Code::not_found) || error.is(Code::not_directory)) {
-    if (missing_ > 0) {
+    if (missing_.calls() > 0) {
       // The directories of the key were made. What is missing may be that of the target of a symbolic link.
       auto place = co_await locate_object(client_, versions_.paths(), SymbolicLinks::refuse);
       if (place.is(Code::invalid_path))
         co_return Error(Code::invalid_path, path_ + " is a symbolic link into a directory that does not exist");
     }
-    co_return co_await make_directories_above(client_, path_, missing_++);
+    co_return co_await make_directories_above(client_, path_, &missing_);
   }
   // The directory has given its name to a file meanwhile.
   if (error.is(Code::exists) && !conditional_ && path_ == versions_.paths().escaped &&
       !versions_.paths().natural.empty()) {
     path_ = versions_.paths().natural;
-    co_return co_await wait_to_repeat(client_.env, conflicts_++);
+    co_return co_await conflicts_.next();
   }
   if (!conditional_ || (!error.is(Code::precondition_failed) && !error.is(Code::exists))) co_return error;
   if (error.is(Code::exists) && conditions_.none_match == "*") {
@@ -99,7 +99,7 @@ Task<Status> ObjectTarget::recover(Error error) {
     auto place = co_await locate_object(client_, versions_.paths(), SymbolicLinks::follow);
     if (!place.ok() || place->file) co_return error;
   }
-  co_return co_await wait_to_repeat(client_.env, conflicts_++);
+  co_return co_await conflicts_.next();
 }
 
 Task<Status> ObjectTarget::finish() {

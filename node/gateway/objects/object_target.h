@@ -23,6 +23,8 @@ class ObjectTarget {
   // client has stored a later version meanwhile.
   Task<Status> fix_version();
 
+  // The time of the transfer must not count for conflicts that came before it.
+  void begin_commit() { conflicts_.restart(), missing_.restart(); }
   // The steps of one attempt to commit: prepare() sets the path, and adds to the change and the attributes; recover()
   // removes the cause of a failure, or returns the error for the request; finish() follows the success.
   Task<Status> prepare(node::Change& change, node::Attributes& attributes);
@@ -45,8 +47,8 @@ class ObjectTarget {
   const ObjectConditions conditions_;
   std::string path_;
   std::optional<VersionLabel> label_, announced_;
-  unsigned conflicts_ = 0, missing_ = 0;  // failed attempts
-  bool conditional_ = false;              // the last attempt depends on what was read
+  ConflictLoop conflicts_{client_.env}, missing_{client_.env, ConflictLoop::kBrief};
+  bool conditional_ = false;  // the last attempt depends on what was read
   bool lacks_object_ = false;
 };
 

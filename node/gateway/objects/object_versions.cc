@@ -42,7 +42,7 @@ VersionLabel ObjectVersions::new_label(std::uint64_t sequence, bool null) {
 // the file was the same before and after the directory was read.
 Task<Result<std::optional<ObjectFile>>> ObjectVersions::find(std::string id) {
   std::optional<std::uint64_t> before;
-  for (unsigned tries = 0;; ++tries) {
+  for (ConflictLoop loop(client_.env);;) {
     auto located = co_await locate_object(client_, paths_, SymbolicLinks::refuse);
     // A symbolic link or a special file that has taken the name is no version, and hides none.
     if (located.is(Code::invalid_path)) located = ObjectLocation();
@@ -54,7 +54,7 @@ Task<Result<std::optional<ObjectFile>>> ObjectVersions::find(std::string id) {
     const std::uint64_t now = place.file ? place.file->inode.version : 0;
     if (before == now) co_return std::nullopt;
     before = now;
-    if (tries > 1) CO_RETURN_IF_ERROR(co_await wait_to_repeat(client_.env, tries));
+    CO_RETURN_IF_ERROR(co_await loop.next());
     CO_ASSIGN_OR_RETURN(auto version, co_await noncurrent_.find(id, std::string()));
     if (version) co_return std::move(version->file);
   }
@@ -95,7 +95,7 @@ Task<Result<std::uint64_t>> ObjectVersions::retire_current(const std::optional<O
   // The copy would exceed a quota, so the file itself becomes the noncurrent version.
   CO_ASSIGN_OR_RETURN(const auto latest, co_await noncurrent_.latest());
   std::string kept = paths_.versions + "/" + label->name();
-  CO_RETURN_IF_ERROR(co_await make_directories_above(client_, kept, 0));
+  CO_RETURN_IF_ERROR(co_await make_directories_above(client_, kept));
   CO_RETURN_IF_ERROR(co_await move_object_file(client_, paths_, *current, std::move(kept)));
   co_return std::max(label->sequence, latest ? latest->label.sequence : 0);
 }
@@ -113,8 +113,8 @@ Task<Result<VersionLabel>> ObjectVersions::prepare_replacement(const std::option
 }
 
 Task<Result<Deletion>> ObjectVersions::remove_unversioned(ObjectConditions conditions) {
-  for (unsigned tries = 0; conditions.any(); ++tries) {
-    CO_RETURN_IF_ERROR(co_await wait_to_repeat(client_.env, tries));
+  for (ConflictLoop loop(client_.env); conditions.any();) {
+    CO_RETURN_IF_ERROR(co_await loop.next());
     CO_ASSIGN_OR_RETURN(const ObjectLocation place, co_await locate_object(client_, paths_, SymbolicLinks::refuse));
     if (!place.file) co_return Deletion();
     CO_RETURN_IF_ERROR(conditions.check(place.file->inode));
@@ -127,8 +127,8 @@ Task<Result<Deletion>> ObjectVersions::remove_unversioned(ObjectConditions condi
 }
 
 Task<Result<Deletion>> ObjectVersions::add_marker(Versioning versioning, ObjectConditions conditions) {
-  for (unsigned tries = 0;; ++tries) {
-    CO_RETURN_IF_ERROR(co_await wait_to_repeat(client_.env, tries));
+  for (ConflictLoop loop(client_.env);;) {
+    CO_RETURN_IF_ERROR(co_await loop.next());
     CO_ASSIGN_OR_RETURN(const ObjectLocation place, co_await locate_object(client_, paths_, SymbolicLinks::refuse));
     if (place.file) {
       CO_RETURN_IF_ERROR(conditions.check(place.file->inode));
@@ -186,12 +186,12 @@ Task<Result<Deletion>> ObjectVersions::remove_version(std::string id, ObjectCond
   std::uint64_t sequence = named ? named->sequence : UINT64_MAX;
   std::optional<node::Inode> gone;
   // The current version can have a copy among the others.
-  for (unsigned tries = 0;; ++tries) {
+  for (ConflictLoop loop(client_.env);;) {
     CO_ASSIGN_OR_RETURN(const auto file, co_await find(id));
     if (!file) break;
     // A null version can hide an earlier one, which the client has not seen.
     if (gone && id == kNullVersion && !is_same_version(*gone, file->inode)) break;
-    CO_RETURN_IF_ERROR(co_await wait_to_repeat(client_.env, tries));
+    CO_RETURN_IF_ERROR(co_await loop.next());
     CO_RETURN_IF_ERROR(conditions.check(file->inode));
     Status removed;
     if (parent_of(file->path) == paths_.versions) {
@@ -219,7 +219,7 @@ Task<Result<Deletion>> ObjectVersions::remove_version(std::string id, ObjectCond
 }
 
 Task<Status> ObjectVersions::expose_latest(std::uint64_t removed, bool caused) {
-  for (unsigned tries = 0;; ++tries) {
+  for (ConflictLoop loop(client_.env);;) {
     CO_ASSIGN_OR_RETURN(const ObjectLocation place, co_await locate_object(client_, paths_, SymbolicLinks::refuse));
     if (place.file && !caused) co_return Status();
     CO_ASSIGN_OR_RETURN(const auto latest, co_await noncurrent_.latest());
@@ -228,13 +228,13 @@ Task<Status> ObjectVersions::expose_latest(std::uint64_t removed, bool caused) {
     const bool hides = place.file && label.marker && sequence_of(*place.file) < label.sequence;
     const bool shows = !place.file && !label.marker && label.sequence < removed;
     if (!hides && !shows) co_return Status();
-    CO_RETURN_IF_ERROR(co_await wait_to_repeat(client_.env, tries));
+    CO_RETURN_IF_ERROR(co_await loop.next());
     Status step;
     if (hides) {
       auto retired = co_await retire_current(place.file, Versioning::enabled);
       if (!retired.ok()) step = retired.error();
     } else {
-      if (place.path == paths_.escaped) step = co_await make_directories_above(client_, place.path, 0);
+      if (place.path == paths_.escaped) step = co_await make_directories_above(client_, place.path);
       const std::string other_name = paths_.other_name(place.path);
       if (step.ok())
         step = co_await move_unchanged(client_, latest->file, place.path, node::RenameMode::no_replace, other_name);

@@ -8,8 +8,6 @@ namespace {
 
 // With a smaller window, storing waits for the disks most of the time.
 constexpr std::size_t kStoreWindowMin = 8 * kMiB, kStoreWindowMax = 48 * kMiB, kStorePipeline = 16 * kMiB;
-// How often a store is repeated because other clients change the attributes of the file.
-constexpr unsigned kKeepTries = 20;
 
 }  // namespace
 
@@ -41,6 +39,7 @@ Task<Result<node::OpenedFile>> ObjectWriter::open(std::string path, Duration tim
 }
 
 Task<Result<node::Inode>> ObjectWriter::commit_to_target(node::Change change, node::Attributes& attributes, Send send) {
+  target_->begin_commit();
   while (true) {
     CO_RETURN_IF_ERROR(co_await target_->prepare(change, attributes));
     auto stored = co_await send(target_->path(), change);
@@ -57,7 +56,7 @@ Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Chan
   change.only_this_name = true;
   if (target_) co_return co_await commit_to_target(std::move(change), attributes, std::move(send));
   const node::Precondition wanted = change.only_if;
-  for (unsigned tries = 0;; ++tries) {
+  for (ConflictLoop loop(client_.env, ConflictLoop::kBrief);;) {
     if (find_preserved_) {
       CO_ASSIGN_OR_RETURN(const PreservedAttributes kept, co_await find_preserved_());
       if (wanted.absent && kept.version) co_return Code::exists;
@@ -68,11 +67,11 @@ Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Chan
     }
     auto stored = co_await send(path, change);
     const bool changed = stored.is(Code::precondition_failed) || stored.is(Code::exists);
-    if (changed && find_preserved_ && tries < kKeepTries) continue;
-    if (!stored.is(Code::not_found)) co_return stored;
-    if (wanted.version) co_return Code::precondition_failed;
-    // The file was removed.
-    if (!change.only_if.version || tries >= kKeepTries) co_return stored;
+    const bool removed = stored.is(Code::not_found) && change.only_if.version;
+    if (removed && wanted.version) co_return Code::precondition_failed;
+    if (!removed && !(changed && find_preserved_)) co_return stored;
+    Status again = co_await loop.next();
+    if (!again.ok()) co_return stored;
   }
 }
 

@@ -85,7 +85,7 @@ Task<Reply> open_requested(S3Request& request, node::OpenedFile& into) {
   const NamedObject name = requested_object(request);
   const auto paths = paths_of(name.bucket, name.key);
   if (!paths.ok()) co_return refuse(s3::kNoSuchKey);
-  for (unsigned tries = 0;; ++tries) {
+  for (ConflictLoop loop(request.client.env);;) {
     ObjectFile found;
     if (name.version || may_be_in_snapshot(request, name)) {
       CO_RETURN_IF_REFUSED(co_await find_object(request, name, found));
@@ -107,7 +107,7 @@ Task<Reply> open_requested(S3Request& request, node::OpenedFile& into) {
       into = std::move(*file);
       co_return Reply();
     }
-    CO_EXPLAIN_IF_ERROR(co_await wait_to_repeat(request.client.env, tries), s3::kNoSuchVersion);
+    CO_EXPLAIN_IF_ERROR(co_await loop.next(), s3::kNoSuchVersion);
   }
 }
 

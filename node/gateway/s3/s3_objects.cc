@@ -17,8 +17,7 @@ namespace vnetfs::gateway {
 
 namespace {
 
-// How often a copy begins again because its source has changed.
-constexpr unsigned kCopyTries = 5;
+constexpr const char* kSourceChanges = "other clients change the object while it is copied; try again";
 
 Reply copy_result(const ContentLabels& labels, std::int64_t modified) {
   XmlWriter xml("CopyObjectResult");
@@ -81,13 +80,9 @@ Task<std::optional<Reply>> copy_file(S3Request& request, const ObjectFile& sourc
   co_return reply;
 }
 
-Reply refuse_changing_source() {
-  return refuse(s3::kSlowDown, "other clients change the object while it is copied; try again");
-}
-
 Task<Reply> without_repetition(Task<std::optional<Reply>> copy) {
   std::optional<Reply> reply = co_await std::move(copy);
-  co_return reply ? std::move(*reply) : refuse_changing_source();
+  co_return reply ? std::move(*reply) : refuse(s3::kSlowDown, kSourceChanges);
 }
 
 // Reads the source, to compute a checksum that it does not have.
@@ -97,7 +92,7 @@ Task<Reply> copy_with_checksum(S3Request& request, const ObjectFile& source, Obj
   HttpResponse head;
   if (is_long_copy(range)) {
     const Status fixed = co_await target.fix_version();
-    if (guarded && fixed.is(Code::precondition_failed)) co_return refuse_changing_source();
+    if (guarded && fixed.is(Code::precondition_failed)) co_return refuse(s3::kSlowDown, kSourceChanges);
     if (!fixed.ok()) co_return explain_store(fixed.error(), target);
     if (!target.version_id().empty()) head.add("x-amz-version-id", target.version_id());
     describe_source(source, head);
@@ -221,11 +216,11 @@ Result<NamedObject> copied_object(const HttpRequest& request) {
 Task<Reply> copy_object(S3Request& request) {
   CO_ASSIGN_OR_EXPLAIN(const auto source, copied_object(request.head), s3::kNoSuchKey);
   CO_ASSIGN_OR_EXPLAIN(const auto to, paths_of_new(request), s3::kNoSuchKey);
-  for (unsigned tries = 0; tries < kCopyTries; ++tries) {
+  for (ConflictLoop loop(request.client.env, ConflictLoop::kBrief);;) {
+    CO_EXPLAIN_IF_ERROR(co_await loop.next(kSourceChanges), s3::kNoSuchKey);
     std::optional<Reply> reply = co_await copy_once(request, source, to);
     if (reply) co_return std::move(*reply);
   }
-  co_return refuse_changing_source();
 }
 
 }  // namespace vnetfs::gateway

@@ -86,11 +86,11 @@ Task<Reply> spread(S3Request& request, Status changed, unsigned status) {
 // Gives the holder an attribute, or removes it.
 Task<Reply> set_attribute_of(S3Request& request, ObjectFile holder, std::string_view name, std::string value,
                              unsigned status) {
-  for (unsigned tries = 0;; ++tries) {
+  for (ConflictLoop loop(request.client.env);;) {
     node::AttributeChange change;
     if (!value.empty()) change.xattrs.push_back(text_attribute(name, value));
     if (value.empty() && !text_in(holder.inode.attributes.xattrs, name).empty()) change.xattrs_gone.emplace_back(name);
-    Status set = co_await wait_to_repeat(request.client.env, tries);
+    Status set = co_await loop.next();
     // The path may belong to another version by now.
     if (set.ok() && (!value.empty() || !change.xattrs_gone.empty()))
       set = co_await set_unchanged(request.client, holder, std::move(change));

@@ -32,8 +32,6 @@ constexpr std::string_view kWhole = "FULL_OBJECT", kComposite = "COMPOSITE";
 constexpr std::string_view kPartName = "part-";
 // Joining more than this gets a slow response.
 constexpr std::uint64_t kLongJoin = 4 * kGiB;
-// How often joining begins again because a part was replaced meanwhile.
-constexpr unsigned kJoinTries = 3;
 
 // The time, so that the uploads of one key are listed in the order in which they began; the length of the prefix whose
 // directory has the parts, plus flags; and random bytes. In the name of the directory of a private upload they end with
@@ -102,8 +100,9 @@ Task<Status> make_upload_directory(S3Request& request, std::string directory, no
   const bool guest = node::is_in_guest_upload(dynamic_cast<const node::Rights&>(*request.access.rights), directory);
   auto made = co_await names.make_directory(directory, guest, attributes, request.client.timeout);
   // `not_found` after an attempt without an answer is an unknown outcome. No other request uses this name.
-  for (unsigned tries = 0; made.is(Code::not_found) || (made.is(Code::outcome_unknown) && tries == 0); ++tries) {
-    CO_RETURN_IF_ERROR(co_await make_directories_above(request.client, directory, tries));
+  ConflictLoop loop(request.client.env, ConflictLoop::kBrief);
+  while (made.is(Code::not_found) || (made.is(Code::outcome_unknown) && loop.calls() == 0)) {
+    CO_RETURN_IF_ERROR(co_await make_directories_above(request.client, directory, &loop));
     made = co_await names.make_directory(directory, guest, attributes, request.client.timeout);
   }
   if (!made.ok() && !made.is(Code::exists)) co_return made.error();
@@ -312,8 +311,10 @@ void name_operation(const std::string& upload_id, const std::vector<PartClaim>& 
 Task<Reply> join_parts(S3Request& request, Completion object, ObjectTarget& target) {
   auto known = [&object] { return object.labels; };
   Result<node::Inode> stored(Code::stale);
-  for (unsigned tries = 0; stored.is(Code::stale) && tries < kJoinTries; ++tries) {
-    if (tries > 0) {
+  for (ConflictLoop loop(request.client.env, ConflictLoop::kBrief); stored.is(Code::stale);) {
+    Status again = co_await loop.next();
+    if (!again.ok()) break;
+    if (loop.calls() > 1) {
       Reply reply = co_await find_ranges(request, object);
       if (object.ranges.empty()) co_return reply;
     }

@@ -7,6 +7,7 @@
 #include "node/client/remote/directory_cursor.h"
 #include "node/gateway/http/uri.h"
 #include "node/gateway/http/xml.h"
+#include "node/gateway/objects/file_changes.h"
 #include "node/gateway/objects/object_body.h"
 #include "node/gateway/objects/object_path.h"
 #include "node/model/access/rights.h"
@@ -20,7 +21,7 @@ constexpr std::string_view kTokenPrefix = "opaquelocktoken:";
 // Clients renew their locks.
 constexpr std::int64_t kLockSeconds = 600, kLockSecondsMax = 3600;
 constexpr std::size_t kLocksMax = 32, kLockBodyMax = 16 * kKiB, kOwnerMax = 1 * kKiB;
-constexpr unsigned kLockTries = 20;
+constexpr const char* kLockContended = "other clients change the file all the time";
 // Locks below a directory are looked for among so many files.
 constexpr std::size_t kLookedThroughMax = 100'000;
 
@@ -129,7 +130,9 @@ Reply lock_reply(unsigned status, const DavLock& lock, std::int64_t now_s) {
 Task<Reply> renew_lock(node::ClientParts& client, const IfHeader& condition, std::string path, std::int64_t seconds) {
   const std::set<std::string> named = condition.tokens();
   for (std::string at = path;; at = parent_of(at)) {
-    for (unsigned tries = 0; tries < kLockTries; ++tries) {
+    for (ConflictLoop loop(client.env, ConflictLoop::kBrief);;) {
+      Status again = co_await loop.next();
+      if (!again.ok()) break;
       auto file = co_await client.names.stat(at, true, client.timeout);
       if (!file.ok()) break;
       const std::int64_t now_s = wall_seconds(client.env);
@@ -157,7 +160,8 @@ Task<Reply> find_conflict(DavGuard& guard, const DavLock& wanted) {
 
 // Returns whether the file at this path had the lock.
 Task<Result<bool>> release_lock(node::ClientParts& client, std::string path, std::string token) {
-  for (unsigned tries = 0; tries < kLockTries; ++tries) {
+  for (ConflictLoop loop(client.env, ConflictLoop::kBrief);;) {
+    CO_RETURN_IF_ERROR(co_await loop.next(kLockContended));
     CO_ASSIGN_OR_RETURN(node::Inode file, co_await client.names.stat(path, true, client.timeout));
     std::vector<DavLock> locks = locks_of(file, path, wall_seconds(client.env));
     if (std::erase_if(locks, [&token](const DavLock& lock) { return lock.token == token; }) == 0) co_return false;
@@ -165,11 +169,11 @@ Task<Result<bool>> release_lock(node::ClientParts& client, std::string path, std
     if (set.ok()) co_return true;
     if (!set.is(Code::precondition_failed)) co_return set.error();
   }
-  co_return Error(Code::busy, "other clients change the file all the time");
 }
 
 Task<Reply> acquire_lock(node::ClientParts& client, DavGuard& guard, DavLock lock) {
-  for (unsigned tries = 0; tries < kLockTries; ++tries) {
+  for (ConflictLoop loop(client.env, ConflictLoop::kBrief);;) {
+    CO_EXPLAIN_IF_ERROR(co_await loop.next(kLockContended), s3::kNoParent);
     CO_RETURN_IF_REFUSED(co_await find_conflict(guard, lock));
     const std::int64_t now_s = wall_seconds(client.env);
     auto file = co_await client.names.stat(lock.path, true, client.timeout);
@@ -194,11 +198,9 @@ Task<Reply> acquire_lock(node::ClientParts& client, DavGuard& guard, DavLock loc
       (void)(co_await release_lock(client, lock.path, lock.token)).ok();
       co_return refused;
     }
-    // Another client was faster.
-    const bool again = done.is(Code::precondition_failed) || done.is(Code::exists);
-    if (!again) co_return explain(done.error(), s3::kNoParent);
+    // These two mean that another client was faster.
+    if (!done.is(Code::precondition_failed) && !done.is(Code::exists)) co_return explain(done.error(), s3::kNoParent);
   }
-  co_return refuse(s3::kSlowDown, "other clients change the file all the time");
 }
 
 }  // namespace

@@ -31,7 +31,6 @@ constexpr std::string_view kDav = "DAV:";
 constexpr std::size_t kPropertiesBodyMax = 64 * kKiB;
 // Responses are sent in pieces of about this size.
 constexpr std::size_t kPropertiesPiece = 64 * kKiB;
-constexpr unsigned kChangeTries = 10;
 // Those that clients cannot set.
 constexpr std::array<std::string_view, 8> kProperties = {"creationdate", "getcontentlength", "getcontenttype",
                                                          "getetag",      "getlastmodified",  "lockdiscovery",
@@ -191,7 +190,9 @@ Task<Reply> change_properties(HttpConnection& http, node::ClientParts& client, T
   };
   const bool possible = std::ranges::none_of(*changes, refused);
   Result<node::Inode> changed = Code::not_found;
-  for (unsigned tries = 0; changed.is(Code::not_found) && tries < kChangeTries; ++tries) {
+  for (ConflictLoop loop(client.env, ConflictLoop::kBrief); changed.is(Code::not_found);) {
+    Status again = co_await loop.next();
+    if (!again.ok()) break;
     changed = co_await client.names.stat(path, true, client.timeout);
     if (!changed.ok()) co_return explain(changed.error(), s3::kNoSuchKey);
     // `not_found` if another client has removed a property meanwhile.
