@@ -28,7 +28,8 @@ node::Change if_unchanged(node::ClientParts& client, const ObjectFile& file) {
 Task<Status> ConflictLoop::next(const char* message) {
   if (++calls_ < 3) co_return Status();
   if (calls_ == 3) backoff_.emplace(env_, env_.now() + limit_, milliseconds(4), milliseconds(200));
-  if (backoff_->expired()) co_return Error(Code::busy, message);
+  constexpr unsigned kAttemptsMin = 10;  // also if a slow cluster needs longer for them
+  if (calls_ > kAttemptsMin && backoff_->expired()) co_return Error(Code::busy, message);
   co_return co_await backoff_->pause();
 }
 
