@@ -9,6 +9,9 @@ import threading
 from cluster import until
 from mounts import expect, fails, kill_mount, mounted, read, write
 
+# A tree begins with these: a slow machine does not fill directories quickly enough to get a lease on their parent.
+EMPTY_DIRECTORIES = 16
+
 
 def buffered(cluster):
     """How many entries mounts have buffered and stored."""
@@ -26,6 +29,8 @@ def make_tree(top, directories):
         made[path] = (about.st_ino, about.st_mode, about.st_mtime_ns, content)
 
     os.mkdir(top)
+    for number in range(EMPTY_DIRECTORIES):
+        os.mkdir(f"{top}/empty-{number}")
     for directory in map(str, range(directories)):
         os.mkdir(f"{top}/{directory}", 0o700)
         for number in range(12):
@@ -46,7 +51,7 @@ def expect_tree(top, made):
         about = os.lstat(f"{top}/{path}")
         content = None if wanted[-1] is None else read(f"{top}/{path}")
         expect((about.st_ino, about.st_mode, about.st_mtime_ns, content) == wanted, f"{top}/{path} differs: {about}")
-    found = sum(len(directories) + len(files) for _, directories, files in os.walk(top))
+    found = sum(len(directories) + len(files) for _, directories, files in os.walk(top)) - EMPTY_DIRECTORIES
     expect(found == len(made), f"{top} has {found} entries instead of {len(made)}")
 
 
