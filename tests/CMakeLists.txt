@@ -156,6 +156,10 @@ if(NOT VORTEX_SANITIZE STREQUAL "thread")
   foreach(name ${smoke_tests})
     vortex_test(cluster smoke_${name} ${python} ${here}/smoke/${name}.py ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${${name}_arguments})
   endforeach()
+  if(VORTEX_SANITIZE)
+    # Three slow nodes and two slow mounts need all processors.
+    set_tests_properties(smoke_mount_test PROPERTIES RUN_SERIAL TRUE)
+  endif()
 endif()
 
 if(NOT VORTEX_SANITIZE)
