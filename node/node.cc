@@ -142,7 +142,7 @@ Task<Status> Node::Parts::open() {
                                         .listen = options.listen,
                                         .advertise = options.advertise,
                                         .transport = options.transport,
-                                        .zone = options.zone};
+                                        .location = options.location};
   CO_ASSIGN_OR_RETURN(member_options.capacity, co_await capacity());
   member_options.rereplicate_after = options.rereplicate_after;
   CO_ASSIGN_OR_RETURN(member_options.seeds, contacts_of(options));

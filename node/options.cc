@@ -10,8 +10,8 @@ namespace vnetfs::node {
 namespace {
 
 Status check_zone(const std::string& zone) {
-  if (zone.size() > dht::kZoneNameMax)
-    return Error(Code::bad_config, "must be at most " + std::to_string(dht::kZoneNameMax) + " bytes");
+  if (zone.size() > net::NodeLocation::kNameMax)
+    return Error(Code::bad_config, "must be at most " + std::to_string(net::NodeLocation::kNameMax) + " bytes");
   auto allowed = [](char c) { return c > ' ' && c < 127; };
   if (!std::ranges::all_of(zone, allowed))
     return Error(Code::bad_config, "must not contain spaces or control characters");
@@ -63,7 +63,7 @@ void declare(Settings& settings, NodeOptions& options) {
                   "use plain only in a trusted network");
   settings.text("contact", options.contact, "comma-separated members to contact if all known addresses have changed",
                 &check_contact);
-  settings.text("zone", options.zone, "failure domain, such as a rack; copies are placed in different zones",
+  settings.text("zone", options.location.zone, "failure domain, such as a rack; copies are placed in different zones",
                 &check_zone);
   settings.size("capacity", options.capacity, 0, std::uint64_t(1) << 60, "space for file data; 0 means the whole disk");
   settings.size("metadata-memory", options.metadata_memory, 16 * kMiB, std::uint64_t(1) << 44,

@@ -42,7 +42,7 @@ struct NodeOptions {
   net::Transport transport = net::Transport::tls;
   // Comma-separated host:port of members, for a node that cannot reach any address that it remembers.
   std::string contact;
-  std::string zone;
+  net::NodeLocation location;
   std::uint64_t capacity = 0;  // bytes for chunks; 0: the size of the disk
   // Memory for metadata records. When it is full, writes of metadata to partitions led by this node fail with "metadata
   // full"; reads and removals still work.

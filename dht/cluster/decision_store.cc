@@ -15,7 +15,9 @@ constexpr int kDecideTries = 50;
 constexpr std::size_t kDecisionsRestoredAtOnce = 1000;
 
 // Member directories reject longer names, so such a decision must not be recorded.
-Error zone_too_long() { return Error(Code::invalid_argument, "the zone name is too long"); }
+Error location_too_long() {
+  return Error(Code::invalid_argument, "a name of the zone, machine, disk or class is too long");
+}
 
 constexpr std::uint8_t kDecisionFormat = 1;
 
@@ -107,14 +109,14 @@ Batch missing_decisions(const KnownDecisions& known, const ClusterDecisions& sto
 }  // namespace
 
 MembershipDecision decision_of(const Member& member) {
-  return {member.decision_version, member.state, member.capacity, member.zone};
+  return {member.decision_version, member.state, member.capacity, member.location};
 }
 
 void set_decision(Member& member, const MembershipDecision& decision) {
   member.decision_version = decision.decision_version;
   member.state = decision.state;
   member.capacity = decision.capacity;
-  member.zone = decision.zone;
+  member.location = decision.location;
 }
 
 Id DecisionStore::partition_key() { return sha256(as_bytes("vortex decisions")); }
@@ -169,17 +171,18 @@ Task<Result<MembershipDecision>> DecisionStore::decide(NodeId id, Change change,
   co_return Error(Code::busy, "too many concurrent changes of this member");
 }
 
-Task<Result<MembershipDecision>> DecisionStore::admit(NodeId id, std::string zone, std::uint64_t capacity,
+Task<Result<MembershipDecision>> DecisionStore::admit(NodeId id, NodeLocation location, std::uint64_t capacity,
                                                       Duration timeout) {
-  if (zone.size() > kZoneNameMax) co_return zone_too_long();
-  Change change = [zone = std::move(zone), capacity](std::optional<MembershipDecision>& decision) -> Result<bool> {
+  if (!location.valid()) co_return location_too_long();
+  Change change = [location = std::move(location),
+                   capacity](std::optional<MembershipDecision>& decision) -> Result<bool> {
     if (!decision) decision.emplace();
     if (decision->state == MembershipState::evicted)
       return Error(Code::permission_denied, "this node was evicted from the cluster");
     bool in = is_member(decision->state) && decision->state != MembershipState::joining;
     if (in) return false;
     decision->state = MembershipState::active;
-    decision->zone = zone;
+    decision->location = location;
     decision->capacity = capacity;
     return true;
   };
@@ -199,14 +202,15 @@ Task<Result<MembershipDecision>> DecisionStore::set_membership_state(NodeId id, 
   return decide(id, std::move(change), timeout, as_of);
 }
 
-Task<Result<MembershipDecision>> DecisionStore::set_attributes(NodeId id, std::string zone, std::uint64_t capacity,
+Task<Result<MembershipDecision>> DecisionStore::set_attributes(NodeId id, NodeLocation location, std::uint64_t capacity,
                                                                Duration timeout) {
-  if (zone.size() > kZoneNameMax) co_return zone_too_long();
-  Change change = [zone = std::move(zone), capacity](std::optional<MembershipDecision>& decision) -> Result<bool> {
+  if (!location.valid()) co_return location_too_long();
+  Change change = [location = std::move(location),
+                   capacity](std::optional<MembershipDecision>& decision) -> Result<bool> {
     if (!decision) return Error(Code::not_found, "no such member");
     if (!is_member(decision->state)) return Error(Code::permission_denied, "no longer a member");
-    if (decision->zone == zone && decision->capacity == capacity) return false;
-    decision->zone = zone;
+    if (decision->location == location && decision->capacity == capacity) return false;
+    decision->location = location;
     decision->capacity = capacity;
     return true;
   };

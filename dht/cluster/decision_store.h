@@ -19,9 +19,9 @@ struct MembershipDecision {
   std::uint64_t decision_version = 0;
   MembershipState state = MembershipState::joining;
   std::uint64_t capacity = 0;  // bytes
-  std::string zone;
+  NodeLocation location;
   bool operator==(const MembershipDecision&) const = default;
-  VORTEX_FIELDS(decision_version, state, capacity, zone)
+  VORTEX_FIELDS(decision_version, state, capacity, location, kExtensions)
 };
 MembershipDecision decision_of(const Member& member);
 void set_decision(Member& member, const MembershipDecision& decision);
@@ -53,14 +53,14 @@ class DecisionStore {
 
   // Admits a node that has proven a join token. No effect if it is a member already. `permission_denied`: the node was
   // evicted.
-  Task<Result<MembershipDecision>> admit(NodeId id, std::string zone, std::uint64_t capacity, Duration timeout);
+  Task<Result<MembershipDecision>> admit(NodeId id, NodeLocation location, std::uint64_t capacity, Duration timeout);
   // `not_found`: there is no such member. `precondition_failed`: the member was evicted, which is permanent. An
   // eviction also makes a new cluster secret due. `as_of` is for decisions that depend on others: if any decision was
   // made since that version, the call has no effect and returns `stale`.
   Task<Result<MembershipDecision>> set_membership_state(NodeId id, MembershipState state, Duration timeout,
                                                         std::optional<Version> as_of = std::nullopt);
   // Sets what the administrator configured on the node.
-  Task<Result<MembershipDecision>> set_attributes(NodeId id, std::string zone, std::uint64_t capacity,
+  Task<Result<MembershipDecision>> set_attributes(NodeId id, NodeLocation location, std::uint64_t capacity,
                                                   Duration timeout);
   // All other settings keep their values.
   Task<Result<net::ClusterSettings>> change_settings(Topology topology, std::uint32_t heartbeat_ms, Duration timeout);

@@ -91,7 +91,7 @@ Task<Status> Membership::create(net::ClusterSettings settings) {
   state_.keys.push_back({.epoch = 1, .secret = net::Secret::random(env_.random())});
   state_.settings = settings;
   state_.settings.version = 1;
-  set_decision(state_.self, {1, MembershipState::active, options_.capacity, options_.zone});
+  set_decision(state_.self, {1, MembershipState::active, options_.capacity, options_.location});
   Status saved = co_await save_state();
   if (!saved.ok()) {
     state_.cluster = ClusterId();
@@ -109,8 +109,8 @@ Task<Status> Membership::resume() {
     co_return Error(Code::permission_denied,
                     "this node was permanently evicted from its cluster; with an empty data directory it can join as a "
                     "new one");
-  // If the configured zone or capacity has changed, the decision about this node must be updated.
-  attributes_changed_ = state_.self.zone != options_.zone || state_.self.capacity != options_.capacity;
+  // If the configured location or capacity has changed, the decision about this node must be updated.
+  attributes_changed_ = state_.self.location != options_.location || state_.self.capacity != options_.capacity;
   std::vector<Member> contacts = co_await store_.load_contacts();
   for (const Member& member : contacts) {
     auto merged = directory_.merge(member);

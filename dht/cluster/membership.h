@@ -38,7 +38,7 @@ struct MembershipOptions {
   Address listen;
   Address advertise;  // empty: the listen address
   net::Transport transport = net::Transport::tls;
-  std::string zone;
+  NodeLocation location;
   std::uint64_t capacity = 0;
   // Configured addresses of other nodes, in case the saved ones are outdated.
   std::vector<Address> seeds;
@@ -196,7 +196,7 @@ class Membership final : private StartingNode {
   Version applied_version_ = 0;                     // all decisions up to this version are applied
   std::map<NodeId, MembershipDecision> unapplied_;  // decisions about members that are unknown here
   Version due_keys_ = 0;                            // version of the keys to be replaced; 0: none
-  bool attributes_changed_ = false;                 // the configured zone or capacity is not recorded yet
+  bool attributes_changed_ = false;                 // the configured location or capacity is not recorded yet
   std::set<NodeId> refusals_;                       // members that report this node as evicted
   Absences absences_;
   bool takes_part_ = false, outdated_ = false;

@@ -77,20 +77,20 @@ bool Membership::apply_decision(const NodeId& id, const MembershipDecision& deci
 }
 
 Task<void> Membership::publish_attributes() {
-  auto describing = decisions_->set_attributes(id(), options_.zone, options_.capacity, kDescribeWithin);
+  auto describing = decisions_->set_attributes(id(), options_.location, options_.capacity, kDescribeWithin);
   auto decision = co_await std::move(describing);
   if (decision.ok()) {
     apply_decision(id(), *decision);
     attributes_changed_ = false;
   } else if (!decision.is(Code::cancelled)) {
-    env_.log().info("members", "cannot publish the zone and capacity of this node yet",
+    env_.log().info("members", "cannot publish the location and capacity of this node yet",
                     Field("error", decision.error()));
   }
 }
 
 // While this node was away, a new node joined at its address, and this one was recorded as having left.
 Task<void> Membership::rejoin() {
-  auto admitting = decisions_->admit(id(), options_.zone, options_.capacity, kDescribeWithin);
+  auto admitting = decisions_->admit(id(), options_.location, options_.capacity, kDescribeWithin);
   auto decision = co_await std::move(admitting);
   if (decision.ok()) {
     env_.log().info("members", "this node rejoined the cluster");

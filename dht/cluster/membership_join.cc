@@ -46,7 +46,7 @@ void add_latest(const MemberDirectory& directory, std::vector<Member>& members) 
   std::size_t bytes = 0;
   auto add = [&](std::size_t index, std::uint32_t) {
     members.push_back(directory.at(index));
-    bytes += kLateMemberBytes + members.back().address.host.size() + members.back().zone.size();
+    bytes += kLateMemberBytes + members.back().address.host.size() + members.back().location.bytes();
     return bytes < kLateBytes;
   };
   directory.changed_since(directory.position() - kLateChanges, add);
@@ -83,8 +83,10 @@ Task<Status> Membership::join(net::JoinToken token, Duration timeout) {
 // Tries the addresses one after the other until the deadline.
 Task<Result<net::JoinResponse>> Membership::ask_to_join(net::JoinToken token, Instant deadline) {
   net::SecureHandshaker joiner(env_.random(), local_end(), credentials_, token.present());
-  net::JoinRequest request{
-      .address = address(), .zone = options_.zone, .capacity = options_.capacity, .boot_epoch = state_.boot_epoch};
+  net::JoinRequest request{.address = address(),
+                           .location = options_.location,
+                           .capacity = options_.capacity,
+                           .boot_epoch = state_.boot_epoch};
   std::vector<Address> addresses = options_.seeds;
   addresses.insert(addresses.end(), token.addresses.begin(), token.addresses.end());
   while (true) {
@@ -115,7 +117,7 @@ Task<Result<net::Reply<net::Join>>> Membership::serve_join(net::RequestContext c
   if (directory_.size() >= kMembersMax && !directory_.knows(newcomer))
     co_return Error(Code::busy, "the member directory is full");
   CO_RETURN_IF_ERROR(co_await replace_at(request.address, newcomer));
-  auto admitting = decisions_->admit(newcomer, request.zone, request.capacity, kDecideWithin);
+  auto admitting = decisions_->admit(newcomer, request.location, request.capacity, kDecideWithin);
   CO_ASSIGN_OR_RETURN(MembershipDecision decision, co_await std::move(admitting));
   Member member{.id = newcomer, .address = request.address, .boot_epoch = request.boot_epoch};
   set_decision(member, decision);

@@ -230,7 +230,7 @@ std::uint32_t Membership::add_evicted(std::size_t first, std::vector<Member>& me
     if (directory_.state_at(index) != MembershipState::evicted) continue;
     if (bytes > kEvictedBytes) return static_cast<std::uint32_t>(index);
     members.push_back(directory_.at(index));
-    bytes += kEvictedMemberBytes + members.back().address.host.size() + members.back().zone.size();
+    bytes += kEvictedMemberBytes + members.back().address.host.size() + members.back().location.bytes();
   }
   return 0;
 }

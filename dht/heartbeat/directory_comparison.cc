@@ -15,7 +15,7 @@ static_assert(kPageBytes + MemberDirectory::kBuckets * 4 + 64 < kFrameBodyMax);
 constexpr Duration kComparisonPause = seconds(5);
 constexpr Duration kCompareWithin = seconds(10);
 
-std::size_t page_bytes(const Member& member) { return 96 + member.address.host.size() + member.zone.size(); }
+std::size_t page_bytes(const Member& member) { return 96 + member.address.host.size() + member.location.bytes(); }
 }  // namespace
 
 DirectoryComparison::DirectoryComparison(Env& env, net::Peers& peers, MemberDirectory& directory, Isolation& isolation,

@@ -9,7 +9,7 @@ namespace {
 constexpr std::size_t kMemberBytes = 80;
 
 std::size_t change_bytes(const Member& member) {
-  return kMemberBytes + member.address.host.size() + member.zone.size();
+  return kMemberBytes + member.address.host.size() + member.location.bytes();
 }
 
 // Is `a` before `b`? Positions wrap around.

@@ -9,8 +9,10 @@
 
 namespace vnetfs::dht {
 
+using net::FailureDomains;
 using net::Health;
 using net::Member;
+using net::NodeLocation;
 using net::Topology;
 using MembershipState = net::MembershipState;
 
@@ -43,8 +45,6 @@ inline constexpr Duration kHeartbeatInterval = milliseconds(300);
 inline constexpr Duration kHeartbeatMin = milliseconds(20), kHeartbeatMax = seconds(10);
 // Capacity of the directory; further ids are refused. Nodes that left remain listed, evicted ones forever.
 inline constexpr std::size_t kMembersMax = 65'535;
-inline constexpr std::size_t kZoneNameMax = 64;
-inline constexpr std::size_t kZonesMax = 4096;
 inline constexpr std::size_t kHostNameMax = 255;
 
 }  // namespace vnetfs::dht

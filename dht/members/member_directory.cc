@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "base/check.h"
+#include "base/codec.h"
 #include "base/hash.h"
 
 namespace vnetfs::dht {
@@ -59,7 +60,7 @@ Status check_member(const Member& member) {
   if (member.id.is_zero()) return Error(Code::invalid_argument, "member without id");
   if (member.boot_epoch > kEpochMax) return Error(Code::invalid_argument, "boot epoch out of range");
   if (member.decision_version > kDecidedMax) return Error(Code::invalid_argument, "decision version out of range");
-  if (member.zone.size() > kZoneNameMax) return Error(Code::invalid_argument, "zone name too long");
+  if (!member.location.valid()) return Error(Code::invalid_argument, "location name too long");
   if (member.address.host.size() > kHostNameMax) return Error(Code::invalid_argument, "host name too long");
   return Status();
 }
@@ -71,7 +72,7 @@ struct MemberDirectory::Entry {
   std::uint32_t incarnation = 0;
   std::uint32_t host = 0;  // an IPv4 address, or a number in hosts_
   std::uint16_t port = 0;
-  std::uint16_t zone = 0;
+  std::uint16_t location = 0;
   std::uint32_t changed = 0;  // position of the latest change
   std::uint32_t capacity_mib = 0;
   std::uint64_t decision_version : 55 = 0;
@@ -127,13 +128,13 @@ std::size_t MemberDirectory::add(const NodeId& id) {
 }
 
 Address MemberDirectory::address_of(const Entry& entry) const {
-  return Address{entry.named ? hosts_.name(entry.host) : ipv4_text(entry.host), entry.port};
+  return Address{entry.named ? hosts_.at(entry.host) : ipv4_text(entry.host), entry.port};
 }
 
 // Without building a string: most received entries are already known.
 bool MemberDirectory::same_address(const Entry& entry, const Address& address) const {
   if (entry.port != address.port) return false;
-  if (entry.named) return hosts_.name(entry.host) == address.host;
+  if (entry.named) return hosts_.at(entry.host) == address.host;
   return parse_ipv4(address.host) == entry.host;
 }
 
@@ -147,22 +148,23 @@ Status MemberDirectory::set_address(Entry& entry, const Address& address) {
   return Status();
 }
 
-Status MemberDirectory::set_zone(Entry& entry, const std::string& zone) {
-  auto number = zones_.intern(zone);
-  if (!number) return Error(Code::busy, "too many different zones");
-  entry.zone = static_cast<std::uint16_t>(*number);
+Status MemberDirectory::set_location(Entry& entry, const NodeLocation& location) {
+  auto number = locations_.intern(location);
+  if (!number) return Error(Code::busy, "too many different locations");
+  entry.location = static_cast<std::uint16_t>(*number);
   return Status();
 }
 
 void MemberDirectory::forget_unused_names() {
-  StringPool hosts(kMembersMax), zones(kZonesMax);
+  InternPool<std::string> hosts(kMembersMax);
+  InternPool<NodeLocation> locations(kMembersMax);
   for (std::size_t index = 0; index < size_; ++index) {
     Entry& it = entry(index);
-    if (it.named) it.host = *hosts.intern(hosts_.name(it.host));
-    it.zone = static_cast<std::uint16_t>(*zones.intern(zones_.name(it.zone)));
+    if (it.named) it.host = *hosts.intern(hosts_.at(it.host));
+    it.location = static_cast<std::uint16_t>(*locations.intern(locations_.at(it.location)));
   }
   hosts_ = std::move(hosts);
-  zones_ = std::move(zones);
+  locations_ = std::move(locations);
 }
 
 Member MemberDirectory::expand(const Entry& it) const {
@@ -174,7 +176,7 @@ Member MemberDirectory::expand(const Entry& it) const {
                 .decision_version = it.decision_version,
                 .state = it.state_now(),
                 .capacity = std::uint64_t(it.capacity_mib) << kMiBBits,
-                .zone = zones_.name(it.zone)};
+                .location = locations_.at(it.location)};
 }
 
 Member MemberDirectory::expand_as_observed(const Entry& it) const {
@@ -189,9 +191,9 @@ std::uint32_t MemberDirectory::digest_of(const Entry& it) const {
   words[1] = std::uint64_t(it.boot_epoch) << 32 | it.incarnation;
   words[2] = std::uint64_t(it.port) << 8 | it.health;
   words[3] = std::uint64_t(it.state) << 56 | it.decision_version;
-  words[4] = it.named ? xxh3(as_bytes(hosts_.name(it.host))) : it.host;
+  words[4] = it.named ? xxh3(as_bytes(hosts_.at(it.host))) : it.host;
   words[5] = it.capacity_mib;
-  if (it.zone != 0) words[5] ^= xxh3(as_bytes(zones_.name(it.zone)));
+  if (it.location != 0) words[5] ^= xxh3(encode(locations_.at(it.location)));
   std::uint64_t sum = xxh3(ByteView(reinterpret_cast<const std::uint8_t*>(words.data()), sizeof words));
   return static_cast<std::uint32_t>(sum);
 }
@@ -243,11 +245,11 @@ Status MemberDirectory::merge_health(Entry& it, const Member& member, MemberChan
 
 Status MemberDirectory::merge_decision(Entry& it, const Member& member, MemberChange& change) {
   std::uint32_t capacity = to_mib(member.capacity);
-  const std::string& zone = zones_.name(it.zone);
-  auto known = std::tuple(std::uint64_t(it.decision_version), it.state_now(), it.capacity_mib, std::string_view(zone));
-  auto heard = std::tuple(member.decision_version, member.state, capacity, std::string_view(member.zone));
+  const NodeLocation& location = locations_.at(it.location);
+  auto known = std::tuple(std::uint64_t(it.decision_version), it.state_now(), it.capacity_mib, location);
+  auto heard = std::tuple(member.decision_version, member.state, capacity, member.location);
   if (heard <= known) return Status();
-  RETURN_IF_ERROR(set_zone(it, member.zone));
+  RETURN_IF_ERROR(set_location(it, member.location));
   it.decision_version = member.decision_version & kDecidedMax;
   it.state = static_cast<unsigned>(member.state) & 7;
   it.capacity_mib = capacity;
@@ -262,7 +264,7 @@ bool MemberDirectory::nothing_new(const Entry& it, const Member& member) const {
   if (heard == known && (member.health > it.gossiped_health() || !same_address(it, member.address))) return false;
   if (member.decision_version < it.decision_version) return true;
   return member.state == it.state_now() && to_mib(member.capacity) == it.capacity_mib &&
-         member.zone == zones_.name(it.zone);
+         member.location == locations_.at(it.location);
 }
 
 bool MemberDirectory::states_the_same(const Entry& it, const Member& member) const {
@@ -273,7 +275,7 @@ bool MemberDirectory::states_the_same(const Entry& it, const Member& member) con
 
 Status MemberDirectory::fill(Entry& it, const Member& member) {
   RETURN_IF_ERROR(set_address(it, member.address));
-  RETURN_IF_ERROR(set_zone(it, member.zone));
+  RETURN_IF_ERROR(set_location(it, member.location));
   it.boot_epoch = static_cast<std::uint32_t>(member.boot_epoch);
   it.incarnation = member.incarnation;
   it.set_health(member.health);
@@ -285,7 +287,7 @@ Status MemberDirectory::fill(Entry& it, const Member& member) {
 
 Result<MemberChange> MemberDirectory::merge(const Member& member) {
   RETURN_IF_ERROR(check_member(member));
-  if (hosts_.full() || zones_.full()) forget_unused_names();
+  if (hosts_.full() || locations_.full()) forget_unused_names();
   MemberChange change;
   auto index = index_of(member.id);
   Status merged;
@@ -348,6 +350,11 @@ std::optional<Member> MemberDirectory::find(const NodeId& id) const {
 HealthVersion MemberDirectory::health_version(const NodeId& id) const {
   auto index = index_of(id);
   return index ? HealthVersion{entry(*index).boot_epoch, entry(*index).incarnation} : HealthVersion();
+}
+
+const NodeLocation& MemberDirectory::location(const NodeId& id) const {
+  auto index = index_of(id);
+  return locations_.at(index ? entry(*index).location : 0);
 }
 
 Health MemberDirectory::health(const NodeId& id) const {

@@ -1,9 +1,9 @@
-// The member directory: every member of the cluster in about 64 bytes. Each node has a complete copy, merged from
-// gossip.
+// The member directory: every member of the cluster in 64 bytes and its names. Each node has a complete copy, merged
+// from gossip.
 //
 // Two parts of an entry are versioned separately. Address and health are versioned by (boot epoch, incarnation), which
 // only the member itself raises; for equal versions the more severe health wins, so a member refutes a suspicion by
-// raising its incarnation. Membership state, zone and capacity are decided by the cluster and versioned by the
+// raising its incarnation. Membership state, location and capacity are decided by the cluster and versioned by the
 // decision. Merging is commutative: nodes that have received the same statements have equal directories.
 #pragma once
 
@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "base/random.h"
+#include "dht/members/intern_pool.h"
 #include "dht/members/member.h"
-#include "dht/members/string_pool.h"
 
 namespace vnetfs::dht {
 
@@ -29,7 +29,7 @@ struct MemberChange {
   bool address = false;
   bool health = false;
   bool returned = false;  // was dead in this node's view and is not any more; `health` is set as well
-  bool decision = false;  // membership state, zone or capacity
+  bool decision = false;  // membership state, location or capacity
   bool exact = false;     // the directory now states exactly what was merged
   bool any() const { return added || new_incarnation || address || health || decision; }
 };
@@ -57,6 +57,10 @@ class MemberDirectory {
   // Without copying the entry. An unknown member is reported as dead and left.
   Health health(const NodeId& id) const;
   MembershipState membership_state(const NodeId& id) const;
+  // An unknown member has the empty location. The reference is valid until the next merge.
+  const NodeLocation& location(const NodeId& id) const;
+  std::string name(const NodeId& id) const { return node_name(id, location(id)); }
+  FailureDomains domains(const NodeId& id) const { return domains_of(id, location(id)); }
 
   std::size_t size() const { return size_; }
   // Number of members that are not dead, and of all members. Nodes that left or were evicted do not count.
@@ -86,7 +90,7 @@ class MemberDirectory {
   void set_lost(const NodeId& id, bool lost);
   bool lost(const NodeId& id) const;
 
-  // Counters: changes of any kind, and changes that affect the ring (membership, zone, capacity, lost).
+  // Counters: changes of any kind, and changes that affect the ring (membership, location, capacity, lost).
   std::uint64_t changes() const { return changes_; }
   std::uint64_t placement_changes() const { return placement_changes_; }
 
@@ -127,7 +131,7 @@ class MemberDirectory {
   Address address_of(const Entry& entry) const;
   bool same_address(const Entry& entry, const Address& address) const;
   Status set_address(Entry& entry, const Address& address);
-  Status set_zone(Entry& entry, const std::string& zone);
+  Status set_location(Entry& entry, const NodeLocation& location);
   void forget_unused_names();
   bool nothing_new(const Entry& entry, const Member& member) const;
   bool states_the_same(const Entry& entry, const Member& member) const;
@@ -143,7 +147,8 @@ class MemberDirectory {
   std::vector<std::unique_ptr<Entry[]>> blocks_;  // entries never move
   std::size_t size_ = 0;
   std::vector<std::uint32_t> slots_;  // open addressing; index + 1 of the entry, 0: free
-  StringPool hosts_{kMembersMax}, zones_{kZonesMax};
+  InternPool<std::string> hosts_{kMembersMax};
+  InternPool<NodeLocation> locations_{kMembersMax};
   std::size_t alive_ = 0, member_count_ = 0;
   std::uint64_t changes_ = 0, placement_changes_ = 0;
   std::vector<std::uint32_t> log_;  // the latest changes: index of the entry, at [position % kLogMax]

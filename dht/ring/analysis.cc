@@ -33,7 +33,7 @@ std::map<std::string, ZoneSum> sum_zones(const Ring& ring, std::size_t copies) {
   double total = 0;
   for (std::size_t i = 0; i < ring.size(); ++i) total += static_cast<double>(ring.node(i).weight);
   for (std::size_t i = 0; i < ring.size(); ++i) {
-    ZoneSum& zone = zones[ring.node(i).zone];
+    ZoneSum& zone = zones[ring.node(i).location.zone];
     zone.capacity += static_cast<double>(ring.node(i).weight) / total;
     zone.share += share[i];
     ++zone.nodes;

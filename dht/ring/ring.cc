@@ -44,7 +44,7 @@ Ring::Ring(std::vector<RingNode> nodes) : nodes_(std::move(nodes)) {
   for (const RingNode& node : nodes_) {
     auto scale = (static_cast<unsigned __int128>(largest) << kScaleBits) / node.weight;
     lanes_.add(xxh3(node.id.bytes), static_cast<std::uint64_t>(std::min<unsigned __int128>(scale, kScaleMax)));
-    zone_.push_back(zones.emplace(node.zone, static_cast<std::uint32_t>(zones.size())).first->second);
+    zone_.push_back(zones.emplace(node.location.zone, static_cast<std::uint32_t>(zones.size())).first->second);
   }
   zone_count_ = zones.size();
   if (zone_count_ < 2) return;
@@ -182,7 +182,7 @@ std::vector<NodeId> Ring::owners(const Id& position, std::size_t count) const {
 }
 
 bool Ring::zones_too_few(std::size_t count) const {
-  bool named = zone_count_ > 1 || (zone_count_ == 1 && !nodes_.front().zone.empty());
+  bool named = zone_count_ > 1 || (zone_count_ == 1 && !nodes_.front().location.zone.empty());
   return named && zone_count_ < std::min(count, size());
 }
 

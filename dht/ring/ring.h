@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/id.h"
+#include "net/messages/location.h"
 
 namespace vnetfs::dht {
 
@@ -21,7 +22,7 @@ inline constexpr std::size_t kOwnersMax = 32;
 struct RingNode {
   NodeId id;
   std::uint64_t weight = 1;  // its capacity; 0: owns nothing
-  std::string zone;
+  net::NodeLocation location;
 };
 
 class Ring {

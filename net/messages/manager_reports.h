@@ -49,17 +49,18 @@ struct EventReport {
   VORTEX_FIELDS(time_ns, node, kind, text, kExtensions)
 };
 
-// How many nodes, or else how many zones, may fail at the same time, whichever they are, while some data stays
+// How many disks, or else machines, or else zones, may fail at the same time, whichever they are, while some data stays
 // available. Without any data, there is no limit.
 struct FailureTolerance {
   static constexpr std::uint8_t kUnlimited = 255;
-  std::uint8_t nodes = kUnlimited, zones = kUnlimited;
+  std::uint8_t disks = kUnlimited, machines = kUnlimited, zones = kUnlimited;
   // Adds more data.
   void lower_to(const FailureTolerance& other) {
-    nodes = std::min(nodes, other.nodes);
+    disks = std::min(disks, other.disks);
+    machines = std::min(machines, other.machines);
     zones = std::min(zones, other.zones);
   }
-  VORTEX_FIELDS(nodes, zones, kExtensions)
+  VORTEX_FIELDS(disks, machines, zones, kExtensions)
 };
 
 // What a node knows about a partition of which it has a replica, but no leader.

@@ -8,6 +8,7 @@
 #include "base/codec.h"
 #include "base/id.h"
 #include "base/network.h"
+#include "net/messages/location.h"
 #include "net/messages/message_row.h"
 #include "net/messages/secret.h"
 
@@ -36,10 +37,12 @@ struct Member {
   std::uint64_t decision_version = 0;  // version of the decision
   MembershipState state = MembershipState::joining;
   std::uint64_t capacity = 0;  // bytes
-  std::string zone;
+  NodeLocation location;
 
+  std::string name() const { return node_name(id, location); }
+  FailureDomains domains() const { return domains_of(id, location); }
   bool operator==(const Member&) const = default;
-  VORTEX_FIELDS(id, address, boot_epoch, incarnation, health, decision_version, state, capacity, zone)
+  VORTEX_FIELDS(id, address, boot_epoch, incarnation, health, decision_version, state, capacity, location, kExtensions)
 };
 
 // The sender has advanced to this term in a Raft group.
@@ -169,10 +172,10 @@ struct ClusterSettings {
 // Admits a joiner, which has proven a token and its id. It receives the cluster secret and some contacts.
 struct JoinRequest {
   Address address;
-  std::string zone;
+  NodeLocation location;
   std::uint64_t capacity = 0;
   std::uint64_t boot_epoch = 0;
-  VORTEX_FIELDS(address, zone, capacity, boot_epoch)
+  VORTEX_FIELDS(address, location, capacity, boot_epoch)
 };
 struct JoinResponse {
   std::vector<ClusterKey> keys;  // newest first

@@ -64,7 +64,7 @@ Status check_zones(FullClient& admin, const std::string& what, const std::vector
       return violation(what + " still counts on an evicted node");
   std::map<std::string, std::size_t> in_zone;
   for (const net::Member& member : admin.session.members().members)
-    in_zone[member.zone] += static_cast<std::size_t>(std::ranges::count(nodes, member.id));
+    in_zone[member.location.zone] += static_cast<std::size_t>(std::ranges::count(nodes, member.id));
   for (const auto& [zone, count] : in_zone)
     if (2 * count >= nodes.size())
       return violation(what + " has " + std::to_string(count) + " of " + std::to_string(nodes.size()) +

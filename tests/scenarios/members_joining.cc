@@ -316,7 +316,8 @@ void members_unheard(Run& run) {
   dht::LocalRecords records(env, cluster.plan.records);
   dht::DecisionStore book(env, records);
   std::optional<Result<dht::MembershipDecision>> admitted;
-  bool ended = finish(world, cluster.machine(1), book.admit(unheard, "", 1 << 30, seconds(5)), admitted);
+  bool ended =
+      finish(world, cluster.machine(1), book.admit(unheard, net::NodeLocation(), 1 << 30, seconds(5)), admitted);
   if (!run.expect(ended && admitted->ok(), FailureKind::liveness, "no node could be admitted")) return;
   world.run_for(seconds(5));
   std::optional<Result<dht::Member>> decided;

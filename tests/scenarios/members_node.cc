@@ -34,7 +34,7 @@ Task<Status> MemberNode::live() {
   options.directory = plan_.directory;
   options.listen = static_cast<Process&>(env_).machine().address(port_);
   options.transport = plan_.transport;
-  options.zone = zone_;
+  options.location.zone = zone_;
   options.capacity = std::uint64_t(1) << 40;
   options.seeds = plan_.seeds;
   options.rereplicate_after = plan_.rereplicate_after;

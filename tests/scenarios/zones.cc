@@ -105,7 +105,7 @@ Status check_spread(const ZonedCluster& cluster, const std::vector<NodeId>& node
   std::set<std::string> zones;
   for (const net::Member& member : cluster.state.members.members)
     if (member.state == net::MembershipState::active && std::ranges::count(nodes, member.id) > 0)
-      zones.insert(member.zone);
+      zones.insert(member.location.zone);
   if (nodes.size() == kZoneCount && zones.size() == kZoneCount) return Status();
   return Error(Code::damaged, what + " has " + std::to_string(nodes.size()) + " copies in " +
                                   std::to_string(zones.size()) + " zones, though the cluster is healthy");
@@ -195,7 +195,7 @@ class ZonesScenario {
     options.transport = cluster_.plan.transport;
     options.partitions = cluster_.plan.partitions;
     options.capacity = dice_.between(1, 10) * kGiB;
-    options.zone = "zone" + std::to_string(zone);
+    options.location.zone = "zone" + std::to_string(zone);
     options.create = cluster_.token.empty();
     options.join = cluster_.token;
     machine.start([options](Env& env) { return std::make_unique<FullNode>(env, options, nullptr); });

@@ -132,7 +132,7 @@ std::string chunks_text(const ClusterState& state) {
 std::string tolerance_text(const ClusterState& state) {
   const net::FailureTolerance tolerates = state.tolerates();
   std::string text = "may fail    " + counted(tolerates.nodes, "node", "nodes");
-  auto has_zone = [](const net::Member& member) { return !member.zone.empty(); };
+  auto has_zone = [](const net::Member& member) { return !member.location.zone.empty(); };
   if (std::ranges::any_of(state.members.members, has_zone)) text += ", or " + counted(tolerates.zones, "zone", "zones");
   return text + "\n";
 }

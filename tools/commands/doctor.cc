@@ -383,7 +383,7 @@ class Doctor {
   void check_dead_zones() {
     std::map<std::string, std::vector<const Member*>> zones;
     for (const Member& member : state_.members.members)
-      if (!member.zone.empty()) zones[member.zone].push_back(&member);
+      if (!member.location.zone.empty()) zones[member.location.zone].push_back(&member);
     auto is_dead = [this](const Member* member) { return member->health == Health::dead && !waits(member->id); };
     auto is_lost = [this](const Member* member) { return lost(member->id); };
     for (const auto& [zone, members] : zones)
@@ -407,7 +407,7 @@ class Doctor {
     std::size_t voters = 0;
     for (const Member& member : state_.members.members) {
       if (member.state != MembershipState::active) continue;
-      zones.insert(member.zone);
+      zones.insert(member.location.zone);
       if (voters < state_.members.settings.replicas) ++voters;
     }
     if (voters % 2 == 0 && voters > 0) --voters;

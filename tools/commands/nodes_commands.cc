@@ -35,7 +35,7 @@ std::vector<NodeView> node_views(const ClusterState& state) {
     NodeView& view = views.emplace_back();
     view.id = member.id;
     view.address = member.address.to_string();
-    view.zone = member.zone;
+    view.zone = member.location.zone;
     view.health = dht::to_string(member.health);
     view.state = dht::to_string(member.state);
     view.capacity = member.capacity;
@@ -64,7 +64,7 @@ RingView view_of(const ClusterState& state) {
     bool lost = std::ranges::find(state.members.lost, member.id) != state.members.lost.end();
     node.id = member.id;
     node.address = member.address.to_string();
-    node.zone = member.zone;
+    node.zone = member.location.zone;
     node.weight = member.state == net::MembershipState::active && !lost ? member.capacity : 0;
     node.used = reports[member.id].used;
     node.alive = member.health == net::Health::alive;

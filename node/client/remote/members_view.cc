@@ -7,7 +7,7 @@ const dht::Ring& MembersView::ring() {
   std::vector<dht::RingNode> nodes;
   directory_.for_each([&](const dht::Member& member) {
     if (!dht::takes_data(member.state) || directory_.lost(member.id)) return;
-    nodes.push_back({.id = member.id, .weight = member.capacity, .zone = member.zone});
+    nodes.push_back({.id = member.id, .weight = member.capacity, .location = member.location});
   });
   ring_ = dht::Ring(std::move(nodes));
   ring_at_ = directory_.placement_changes();

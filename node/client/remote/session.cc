@@ -328,7 +328,7 @@ dht::Ring ring_of(const net::ListMembersResponse& members) {
   for (const net::Member& member : members.members) {
     bool lost = std::ranges::find(members.lost, member.id) != members.lost.end();
     if (member.state != net::MembershipState::active || lost) continue;
-    nodes.push_back({.id = member.id, .weight = member.capacity, .zone = member.zone});
+    nodes.push_back({.id = member.id, .weight = member.capacity, .location = member.location});
   }
   return dht::Ring(std::move(nodes));
 }

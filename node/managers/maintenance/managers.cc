@@ -108,7 +108,8 @@ void publish_replication(Metrics& metrics, const net::MaintenanceReport& report)
 void publish_tolerance(Metrics& metrics, const net::ReplicationReport& report) {
   net::FailureTolerance tolerance = report.metadata;
   tolerance.lower_to(report.chunks);
-  for (const auto& [domain, failures] : {std::pair("node", tolerance.nodes), std::pair("zone", tolerance.zones)})
+  for (const auto& [domain, failures] : {std::pair("disk", tolerance.disks), std::pair("machine", tolerance.machines),
+                                         std::pair("zone", tolerance.zones)})
     metrics
         .gauge("vortex_tolerated_failures", "Failures that the partitions led by this node and their chunks survive",
                one_label("domain", domain))

@@ -185,7 +185,7 @@ Task<Result<dht::Member>> NodeRemoval::set_membership_state(NodeId node, Members
       member.decision_version = decision.decision_version;
       member.state = decision.state;
       member.capacity = decision.capacity;
-      member.zone = decision.zone;
+      member.location = decision.location;
       CO_RETURN_IF_ERROR(co_await may_set(std::move(member), state, all, force, deadline));
     }
     // The check is valid only if nothing else has been decided since, so the write requires that.

@@ -54,7 +54,7 @@ void RemovalCheck::adopt(const dht::Member& told) {
     known.decision_version = told.decision_version;
     known.state = told.state;
     known.capacity = told.capacity;
-    known.zone = told.zone;
+    known.location = told.location;
   }
   (void)directory.merge(known).ok();
 }

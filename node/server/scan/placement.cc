@@ -22,7 +22,7 @@ std::size_t MemberPlacement::zone(const NodeId& node) const {
   if (std::exchange(zones_at_, directory_.placement_changes()) != directory_.placement_changes()) {
     std::map<std::string, std::size_t> numbers;
     directory_.for_each([&](const dht::Member& member) {
-      zones_[member.id] = numbers.emplace(member.zone, numbers.size()).first->second;
+      zones_[member.id] = numbers.emplace(member.location.zone, numbers.size()).first->second;
     });
   }
   const auto known = zones_.find(node);

@@ -20,7 +20,7 @@ Member member(std::size_t i) {
   it.state = MembershipState::active;
   it.decision_version = 1;
   it.capacity = std::uint64_t(1) << 40;
-  it.zone = "z" + std::to_string(i % 3);
+  it.location.zone = "z" + std::to_string(i % 3);
   return it;
 }
 
@@ -44,7 +44,7 @@ Member random_claim(Random& random) {
   it.health = static_cast<Health>(random.below(3));
   it.decision_version = random.below(3);
   it.state = static_cast<MembershipState>(random.below(5));
-  it.zone = "z" + std::to_string(random.below(2));
+  it.location.zone = "z" + std::to_string(random.below(2));
   it.capacity = (1 + random.below(2)) << 30;
   it.address.port = static_cast<std::uint16_t>(random.below(2));
   return it;
@@ -118,13 +118,13 @@ TEST_CASE("decisions about a member and its health are independent") {
   draining.health = Health::dead;
   draining.decision_version = 2;
   draining.state = MembershipState::draining;
-  draining.zone = "elsewhere";
+  draining.location.zone = "elsewhere";
   MemberChange change = take(directory, draining);
   EXPECT(change.decision);
   EXPECT(!change.health);
   Member known = *directory.find(draining.id);
   EXPECT(known.state == MembershipState::draining);
-  EXPECT(known.zone == "elsewhere");
+  EXPECT(known.location.zone == "elsewhere");
   EXPECT(known.health == Health::alive);
 }
 
@@ -153,7 +153,7 @@ TEST_CASE("every difference changes the digests") {
   variants[2].decision_version = 2;
   variants[3].state = MembershipState::left;
   variants[4].capacity *= 2;
-  variants[5].zone = "zz";
+  variants[5].location.zone = "zz";
   variants[6].address.port = 9999;
   variants[7].boot_epoch = 2;
   for (const Member& variant : variants) {
@@ -230,7 +230,7 @@ TEST_CASE("members with invalid fields are refused and change nothing") {
   bad[0].id = NodeId();
   bad[1].boot_epoch = std::uint64_t(1) << 40;
   bad[2].decision_version = ~std::uint64_t(0);
-  bad[3].zone.assign(kZoneNameMax + 1, 'z');
+  bad[3].location.zone.assign(NodeLocation::kNameMax + 1, 'z');
   bad[4].address.host.assign(kHostNameMax + 1, 'h');
   for (const Member& it : bad) EXPECT(directory.merge(it).is(Code::invalid_argument));
   EXPECT(directory.size() == 0);
@@ -239,13 +239,13 @@ TEST_CASE("members with invalid fields are refused and change nothing") {
 
 TEST_CASE("unused names of hosts and zones are freed") {
   MemberDirectory directory;
-  for (std::uint64_t i = 1; i <= 2 * kZonesMax; ++i) {
+  for (std::uint64_t i = 1; i <= 2 * kMembersMax; ++i) {
     Member it = member(1);
     it.decision_version = i;
-    it.zone = "zone" + std::to_string(i);
+    it.location.zone = "zone" + std::to_string(i);
     take(directory, it);
   }
-  EXPECT(directory.find(member(1).id)->zone == "zone" + std::to_string(2 * kZonesMax));
+  EXPECT(directory.find(member(1).id)->location.zone == "zone" + std::to_string(2 * kMembersMax));
 }
 
 TEST_CASE("a member takes about 64 bytes") {

@@ -17,6 +17,8 @@ using namespace vnetfs::dht;
 
 namespace {
 
+NodeLocation in_zone(std::string zone) { return {.zone = std::move(zone)}; }
+
 constexpr const char* kDirectory = "data";
 constexpr const char* kGoldenContacts =
     "56584d420100010000009f507a0f3580912ea7f1323a0397fc06fee4096e5c147d839813596a29dfeb4d0800000031302e302e302e31"
@@ -30,7 +32,7 @@ Member known(std::size_t i) {
   it.decision_version = 2;
   it.state = MembershipState::active;
   it.capacity = 5 << 20;
-  it.zone = "rack";
+  it.location.zone = "rack";
   return it;
 }
 
@@ -93,7 +95,7 @@ Task<Status> found_by_first(Env& env, DecisionStore& decisions) {
 Task<void> decide_much(Env& env, DecisionStore& decisions, std::size_t about, std::size_t* done) {
   constexpr std::array kStates = {MembershipState::draining, MembershipState::active};
   for (std::size_t i = 0; i < 6; ++i) {
-    auto admitted = co_await decisions.admit(node(about), "rack", 1000 + about, kSoon);
+    auto admitted = co_await decisions.admit(node(about), in_zone("rack"), 1000 + about, kSoon);
     EXPECT((admitted.ok() || admitted.is(Code::busy) || admitted.is(Code::timed_out)));
     auto decided = co_await decisions.set_membership_state(node(about), kStates[i % 2], kSoon);
     if (decided.ok()) EXPECT(decided->state == kStates[i % 2]);
@@ -116,16 +118,16 @@ Task<Status> decide_as_rivals(Env& env, LocalPartitions* partitions) {
   for (std::size_t i = 0; i < 16; ++i) rivals.spawn(decide_much(env, decisions, 1 + i % 8, &done));
   co_await rivals.join();
   EXPECT_EQ(done, 16u);
-  auto refused = co_await decisions.admit(node(20), std::string(kZoneNameMax + 1, 'z'), 1, kSoon);
+  auto refused = co_await decisions.admit(node(20), in_zone(std::string(NodeLocation::kNameMax + 1, 'z')), 1, kSoon);
   EXPECT(refused.is(Code::invalid_argument));
-  refused = co_await decisions.set_attributes(node(1), std::string(kZoneNameMax + 1, 'z'), 1, kSoon);
+  refused = co_await decisions.set_attributes(node(1), in_zone(std::string(NodeLocation::kNameMax + 1, 'z')), 1, kSoon);
   EXPECT(refused.is(Code::invalid_argument));
   records.set_options(LocalRecordsOptions());
   CO_ASSIGN_OR_RETURN(ClusterDecisions all, co_await decisions.all(kSoon));
   EXPECT_EQ(all.members.size(), 9u);
   for (const auto& [id, decision] : all.members) {
     EXPECT(is_member(decision.state));
-    if (id != node(0)) EXPECT_EQ(decision.zone, "rack");
+    if (id != node(0)) EXPECT_EQ(decision.location.zone, "rack");
   }
   EXPECT(all.keys.size() == 1);
   EXPECT(!all.secret_is_due);
@@ -137,7 +139,7 @@ Task<Status> evict_and_replace(Env& env, LocalPartitions* partitions) {
   DecisionStore decisions(env, records);
   CO_RETURN_IF_ERROR(co_await found_by_first(env, decisions));
   for (std::size_t i = 1; i < 4; ++i) {
-    auto in = co_await decisions.admit(node(i), "", 1, kSoon);
+    auto in = co_await decisions.admit(node(i), in_zone(""), 1, kSoon);
     EXPECT(in.ok());
   }
   auto out = co_await decisions.set_membership_state(node(2), MembershipState::evicted, kSoon);
@@ -159,7 +161,7 @@ Task<Status> evict_and_replace(Env& env, LocalPartitions* partitions) {
   EXPECT(after.keys.size() == 2);
   EXPECT(after.keys.front().epoch == 2);
   EXPECT(after.keys.back().secret == before.keys.front().secret);
-  auto back = co_await decisions.admit(node(2), "", 1, kSoon);
+  auto back = co_await decisions.admit(node(2), in_zone(""), 1, kSoon);
   EXPECT(back.is(Code::permission_denied));
   auto active = co_await decisions.set_membership_state(node(2), MembershipState::active, kSoon);
   EXPECT(active.is(Code::precondition_failed));
@@ -196,7 +198,7 @@ Task<Status> decide_as_of(Env& env, LocalPartitions* partitions) {
   DecisionStore decisions(env, records);
   CO_RETURN_IF_ERROR(co_await found_by_first(env, decisions));
   for (std::size_t i = 1; i < 4; ++i) {
-    auto in = co_await decisions.admit(node(i), "", 1, kSoon);
+    auto in = co_await decisions.admit(node(i), in_zone(""), 1, kSoon);
     EXPECT(in.ok());
   }
   CO_ASSIGN_OR_RETURN(ClusterDecisions seen, co_await decisions.all(kSoon));
@@ -226,12 +228,12 @@ Task<Status> change_topology(DecisionStore& decisions, Topology topology) {
 }
 
 Task<Status> admit_one(DecisionStore& decisions, std::size_t i) {
-  auto admitted = co_await decisions.admit(node(i), "", 1, kSoon);
+  auto admitted = co_await decisions.admit(node(i), in_zone(""), 1, kSoon);
   co_return status_of(admitted);
 }
 
 Task<Status> describe_one(DecisionStore& decisions, std::size_t i) {
-  auto described = co_await decisions.set_attributes(node(i), "room", 7, kSoon);
+  auto described = co_await decisions.set_attributes(node(i), in_zone("room"), 7, kSoon);
   if (described.ok()) EXPECT(described->decision_version == 2);
   co_return status_of(described);
 }

@@ -97,7 +97,7 @@ TEST_CASE("a preview warns only of what a change would make worse") {
   Ring three = ring_of({{"a", 3}, {"b", 3}, {"c", 1}});
   NodeId last;
   for (std::size_t i = 0; i < three.size(); ++i)
-    if (three.node(i).zone == "c") last = three.node(i).id;
+    if (three.node(i).location.zone == "c") last = three.node(i).id;
   RingPreview worse = preview_bytes(three, without_node(three, last), 3, kTiB);
   REQUIRE_EQ(worse.warnings.size(), 1);
   EXPECT(worse.warnings[0].find("must share a zone") != std::string::npos);

@@ -110,14 +110,14 @@ TEST_CASE("a node without capacity owns nothing, and an empty ring has no owners
 TEST_CASE("copies use different zones if there are enough, and are distributed evenly otherwise") {
   for (std::size_t zones : {1, 2, 3, 5}) {
     std::vector<RingNode> nodes = equal_nodes(40);
-    for (std::size_t i = 0; i < nodes.size(); ++i) nodes[i].zone = "rack" + std::to_string(i % zones);
+    for (std::size_t i = 0; i < nodes.size(); ++i) nodes[i].location.zone = "rack" + std::to_string(i % zones);
     Ring ring(nodes);
     EXPECT_EQ(ring.zones_too_few(3), zones <= 2);
     for (std::size_t i = 0; i < 2000; ++i) {
       std::map<std::string, std::size_t> used;
       for (const NodeId& id : ring.owners(numbered("chunk", i), 4)) {
         auto node = std::find_if(nodes.begin(), nodes.end(), [&id](const RingNode& n) { return n.id == id; });
-        ++used[node->zone];
+        ++used[node->location.zone];
       }
       EXPECT_EQ(used.size(), std::min<std::size_t>(zones, 4));
       for (const auto& [zone, count] : used) EXPECT_LE(count, (4 + zones - 1) / zones);

@@ -172,7 +172,7 @@ TEST_CASE("data that would not survive what the policy intends is reported") {
   remote::ClusterState state = well(6);
   state.metadata_tolerates = net::FailureTolerance{1, 0};
   EXPECT(diagnose(state, {}).empty());
-  for (std::size_t i = 0; i < 6; ++i) state.members.members[i].zone = "zone" + std::to_string(i % 3);
+  for (std::size_t i = 0; i < 6; ++i) state.members.members[i].location.zone = "zone" + std::to_string(i % 3);
   EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of 1 zone now: some metadata", "wait healthy"));
   state.metadata_tolerates.zones = 1;
   // A directory may ask for a single copy.
@@ -237,7 +237,7 @@ TEST_CASE("a node that is alive but accepts no connections at its address is rep
 TEST_CASE("a zone is named first when all of its nodes are dead") {
   remote::ClusterState state = well(6);
   std::vector<net::Member>& members = state.members.members;
-  for (std::size_t i = 0; i < 6; ++i) members[i].zone = "rack" + std::to_string(i / 2);
+  for (std::size_t i = 0; i < 6; ++i) members[i].location.zone = "rack" + std::to_string(i / 2);
   members[0].health = members[2].health = net::Health::dead;
   EXPECT(!says(diagnose(state, {}), Finding::Severity::critical, "all nodes of zone", ""));
   members[3].health = net::Health::dead;
@@ -251,7 +251,7 @@ TEST_CASE("a zone is named first when all of its nodes are dead") {
 
 TEST_CASE("fewer zones than copies are reported") {
   remote::ClusterState state = well(4);
-  for (std::size_t i = 0; i < 4; ++i) state.members.members[i].zone = i < 2 ? "east" : "west";
+  for (std::size_t i = 0; i < 4; ++i) state.members.members[i].location.zone = i < 2 ? "east" : "west";
   EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "zone", "--zone"));
 }
 

@@ -37,7 +37,7 @@ TEST_CASE("command-line flags and the configuration file use the same names") {
   EXPECT_EQ(settings->node.data, "/d");
   EXPECT(settings->node.create);
   EXPECT_EQ(settings->node.listen.to_string(), "127.0.0.1:1");
-  EXPECT_EQ(settings->node.zone, "rack-7");
+  EXPECT_EQ(settings->node.location.zone, "rack-7");
   EXPECT_EQ(settings->node.capacity, std::uint64_t(2) << 40);
   EXPECT((settings->node.heartbeat == milliseconds(100)));
   EXPECT_EQ(settings->node.replicas, 3);
@@ -46,7 +46,7 @@ TEST_CASE("command-line flags and the configuration file use the same names") {
   std::ofstream(file) << R"({"zone": "rack-8", "replicas": 5, "log-json": true, "heartbeat": "1s"})";
   settings = read_node_settings({"--data", "/d", "--config", file, "--zone", "rack-7"});
   REQUIRE(settings.ok());
-  EXPECT_EQ(settings->node.zone, "rack-7");
+  EXPECT_EQ(settings->node.location.zone, "rack-7");
   EXPECT_EQ(settings->node.replicas, 5);
   EXPECT((settings->log_format == LogFormat::json));
 
