@@ -324,6 +324,7 @@ Task<Status> Node::Parts::create() {
   CO_RETURN_IF_ERROR(co_await write_file(kFounding, std::string()));
   net::ClusterSettings settings{.topology = options.topology,
                                 .heartbeat_ms = static_cast<std::uint32_t>(to_ms(options.heartbeat)),
+                                .metadata_replicas = options.replicas,
                                 .partitions = options.partitions,
                                 .replicas = options.replicas};
   CO_RETURN_IF_ERROR(co_await membership->create(settings));

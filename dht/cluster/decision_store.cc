@@ -109,7 +109,7 @@ Batch missing_decisions(const KnownDecisions& known, const ClusterDecisions& sto
 }  // namespace
 
 MembershipDecision decision_of(const Member& member) {
-  return {member.decision_version, member.state, member.capacity, member.location};
+  return {member.decision_version, member.state, member.capacity, member.location, member.maintenance};
 }
 
 void set_decision(Member& member, const MembershipDecision& decision) {
@@ -117,6 +117,7 @@ void set_decision(Member& member, const MembershipDecision& decision) {
   member.state = decision.state;
   member.capacity = decision.capacity;
   member.location = decision.location;
+  member.maintenance = decision.maintenance;
 }
 
 Id DecisionStore::partition_key() { return sha256(as_bytes("vortex decisions")); }

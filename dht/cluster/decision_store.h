@@ -20,8 +20,9 @@ struct MembershipDecision {
   MembershipState state = MembershipState::joining;
   std::uint64_t capacity = 0;  // bytes
   NodeLocation location;
+  bool maintenance = false;
   bool operator==(const MembershipDecision&) const = default;
-  VORTEX_FIELDS(decision_version, state, capacity, location, kExtensions)
+  VORTEX_FIELDS(decision_version, state, capacity, location, maintenance, kExtensions)
 };
 MembershipDecision decision_of(const Member& member);
 void set_decision(Member& member, const MembershipDecision& decision);

@@ -81,6 +81,7 @@ struct MemberDirectory::Entry {
   std::uint64_t named : 1 = 1;  // host is a number in hosts_
   std::uint64_t lost : 1 = 0;
   std::uint64_t unreachable : 1 = 0;
+  std::uint64_t maintenance : 1 = 0;
   // As gossiped, and in this node's view.
   Health gossiped_health() const { return static_cast<Health>(health); }
   Health observed_health() const { return unreachable ? Health::dead : gossiped_health(); }
@@ -176,7 +177,8 @@ Member MemberDirectory::expand(const Entry& it) const {
                 .decision_version = it.decision_version,
                 .state = it.state_now(),
                 .capacity = std::uint64_t(it.capacity_mib) << kMiBBits,
-                .location = locations_.at(it.location)};
+                .location = locations_.at(it.location),
+                .maintenance = it.maintenance != 0};
 }
 
 Member MemberDirectory::expand_as_observed(const Entry& it) const {
@@ -190,7 +192,7 @@ std::uint32_t MemberDirectory::digest_of(const Entry& it) const {
   words[0] = it.id.prefix();
   words[1] = std::uint64_t(it.boot_epoch) << 32 | it.incarnation;
   words[2] = std::uint64_t(it.port) << 8 | it.health;
-  words[3] = std::uint64_t(it.state) << 56 | it.decision_version;
+  words[3] = std::uint64_t(it.state) << 56 | std::uint64_t(it.maintenance) << 55 | it.decision_version;
   words[4] = it.named ? xxh3(as_bytes(hosts_.at(it.host))) : it.host;
   words[5] = it.capacity_mib;
   if (it.location != 0) words[5] ^= xxh3(encode(locations_.at(it.location)));
@@ -246,12 +248,13 @@ Status MemberDirectory::merge_health(Entry& it, const Member& member, MemberChan
 Status MemberDirectory::merge_decision(Entry& it, const Member& member, MemberChange& change) {
   std::uint32_t capacity = to_mib(member.capacity);
   const NodeLocation& location = locations_.at(it.location);
-  auto known = std::tuple(std::uint64_t(it.decision_version), it.state_now(), it.capacity_mib, location);
-  auto heard = std::tuple(member.decision_version, member.state, capacity, member.location);
+  auto known = std::tuple(std::uint64_t(it.decision_version), it.state_now(), it.capacity_mib, location, it.maintenance != 0);
+  auto heard = std::tuple(member.decision_version, member.state, capacity, member.location, member.maintenance);
   if (heard <= known) return Status();
   RETURN_IF_ERROR(set_location(it, member.location));
   it.decision_version = member.decision_version & kDecidedMax;
   it.state = static_cast<unsigned>(member.state) & 7;
+  it.maintenance = member.maintenance;
   it.capacity_mib = capacity;
   change.decision = true;
   return Status();
@@ -264,7 +267,7 @@ bool MemberDirectory::nothing_new(const Entry& it, const Member& member) const {
   if (heard == known && (member.health > it.gossiped_health() || !same_address(it, member.address))) return false;
   if (member.decision_version < it.decision_version) return true;
   return member.state == it.state_now() && to_mib(member.capacity) == it.capacity_mib &&
-         member.location == locations_.at(it.location);
+         member.location == locations_.at(it.location) && member.maintenance == (it.maintenance != 0);
 }
 
 bool MemberDirectory::states_the_same(const Entry& it, const Member& member) const {
@@ -281,6 +284,7 @@ Status MemberDirectory::fill(Entry& it, const Member& member) {
   it.set_health(member.health);
   it.decision_version = member.decision_version & kDecidedMax;
   it.state = static_cast<unsigned>(member.state) & 7;
+  it.maintenance = member.maintenance;
   it.capacity_mib = to_mib(member.capacity);
   return Status();
 }
@@ -307,7 +311,7 @@ Result<MemberChange> MemberDirectory::merge(const Member& member) {
     }
     change.returned = dead && it.observed_health() != Health::dead;
     add_to_totals(it);
-    if (it.observed_health() != Health::dead && it.lost) set_lost(member.id, false);
+    if ((it.observed_health() != Health::dead || it.maintenance) && it.lost) set_lost(member.id, false);
   } else {
     if (size_ >= kMembersMax) return Error(Code::busy, "the member directory is full");
     Entry fresh;
@@ -365,6 +369,11 @@ Health MemberDirectory::health(const NodeId& id) const {
 MembershipState MemberDirectory::membership_state(const NodeId& id) const {
   auto index = index_of(id);
   return index ? entry(*index).state_now() : MembershipState::left;
+}
+
+bool MemberDirectory::in_maintenance(const NodeId& id) const {
+  auto index = index_of(id);
+  return index && entry(*index).maintenance != 0;
 }
 
 Member MemberDirectory::at(std::size_t index) const { return expand(entry(index)); }

@@ -29,7 +29,7 @@ struct MemberChange {
   bool address = false;
   bool health = false;
   bool returned = false;  // was dead in this node's view and is not any more; `health` is set as well
-  bool decision = false;  // membership state, location or capacity
+  bool decision = false;  // membership state, maintenance, location or capacity
   bool exact = false;     // the directory now states exactly what was merged
   bool any() const { return added || new_incarnation || address || health || decision; }
 };
@@ -57,6 +57,7 @@ class MemberDirectory {
   // Without copying the entry. An unknown member is reported as dead and left.
   Health health(const NodeId& id) const;
   MembershipState membership_state(const NodeId& id) const;
+  bool in_maintenance(const NodeId& id) const;
   // An unknown member has the empty location. The reference is valid until the next merge.
   const NodeLocation& location(const NodeId& id) const;
   std::string name(const NodeId& id) const { return node_name(id, location(id)); }
@@ -87,6 +88,7 @@ class MemberDirectory {
   bool unreachable(const NodeId& id) const;
 
   // Marks a member as dead for so long that its data must be re-replicated. This node's view only; not gossiped.
+  // It ends when the member returns or its maintenance starts.
   void set_lost(const NodeId& id, bool lost);
   bool lost(const NodeId& id) const;
 

@@ -80,17 +80,27 @@ struct RevokeKeyRequest {
   VORTEX_FIELDS(id)
 };
 
-// Changes the membership state of a node: drain, activate or evict. Eviction is refused if partitions would be lost
-// with the node, unless it is forced.
+// Nodes in one request. All of them are changed, or none.
+inline constexpr std::size_t kNodesAtOnceMax = 256;
+
+// Changes the membership state of nodes: drain, activate or evict. Eviction is refused if data would be lost with the
+// nodes, unless it is forced.
 struct SetMembershipStateRequest {
-  NodeId id;
+  std::vector<NodeId> ids;
   MembershipState state = MembershipState::active;
   bool force = false;
-  VORTEX_FIELDS(id, state, force)
+  VORTEX_FIELDS(ids, state, force)
 };
-struct SetMembershipStateResponse {
-  Member member;
-  VORTEX_FIELDS(member)
+// Starts or stops the maintenance of nodes. The start is refused if the cluster needs them now, unless it is forced.
+struct SetMaintenanceRequest {
+  std::vector<NodeId> ids;
+  bool maintenance = false;
+  bool force = false;
+  VORTEX_FIELDS(ids, maintenance, force)
+};
+struct ChangedMembers {
+  std::vector<Member> members;
+  VORTEX_FIELDS(members)
 };
 
 // clang-format off
@@ -102,7 +112,8 @@ struct SetMembershipStateResponse {
   X(182, CreateKey,        CreateKeyRequest,        CreateKeyResponse,        kFrameBodyMax, 0, 0, frame, false, admin, normal) \
   X(183, ListKeys,         ListKeysRequest,         ListKeysResponse,         kFrameBodyMax, 0, 0, frame, true,  admin, normal) \
   X(184, RevokeKey,        RevokeKeyRequest,        Empty,        1 * kKiB,      0, 0, frame, true,  admin, normal) \
-  X(185, SetMembershipState,      SetMembershipStateRequest,      SetMembershipStateResponse,      4 * kKiB,      0, 0, frame, true,  admin, normal)
+  X(185, SetMembershipState,      SetMembershipStateRequest,      ChangedMembers,      kFrameBodyMax, 0, 0, frame, true,  admin, normal) \
+  X(69, SetMaintenance,    SetMaintenanceRequest,   ChangedMembers,           kFrameBodyMax, 0, 0, frame, true,  admin, normal)
 // clang-format on
 VORTEX_ADMIN_MESSAGES(VORTEX_MESSAGE_TAG)
 

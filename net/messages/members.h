@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -38,11 +39,13 @@ struct Member {
   MembershipState state = MembershipState::joining;
   std::uint64_t capacity = 0;  // bytes
   NodeLocation location;
+  bool maintenance = false;  // it may be switched off: it leads nothing, and never becomes lost
 
   std::string name() const { return node_name(id, location); }
   FailureDomains domains() const { return domains_of(id, location); }
   bool operator==(const Member&) const = default;
-  VORTEX_FIELDS(id, address, boot_epoch, incarnation, health, decision_version, state, capacity, location, kExtensions)
+  VORTEX_FIELDS(id, address, boot_epoch, incarnation, health, decision_version, state, capacity, location, maintenance,
+                kExtensions)
 };
 
 // The sender has advanced to this term in a Raft group.
@@ -162,11 +165,12 @@ struct ClusterSettings {
   std::uint32_t version = 0;
   Topology topology = Topology::all_to_all;
   std::uint32_t heartbeat_ms = 300;
+  std::uint32_t metadata_replicas = 3;  // of each partition; odd
   // Fixed when the cluster is created.
   std::uint32_t partitions = 256;
-  std::uint32_t replicas = 3;
+  std::uint32_t replicas = 3;  // copies of chunks in the first policy of the root directory
   bool operator==(const ClusterSettings&) const = default;
-  VORTEX_FIELDS(version, topology, heartbeat_ms, partitions, replicas)
+  VORTEX_FIELDS(version, topology, heartbeat_ms, metadata_replicas, partitions, replicas)
 };
 
 // Admits a joiner, which has proven a token and its id. It receives the cluster secret and some contacts.
@@ -199,11 +203,13 @@ struct CatchUpResponse {
   VORTEX_FIELDS(keys, settings, evicted, next)
 };
 
-// Changes the settings that administrators may change.
+// Changes the settings that it names, and returns all.
 struct ChangeSettingsRequest {
-  Topology topology = Topology::all_to_all;
-  std::uint32_t heartbeat_ms = 300;
-  VORTEX_FIELDS(topology, heartbeat_ms)
+  std::optional<Topology> topology;
+  std::optional<std::uint32_t> heartbeat_ms;
+  std::optional<std::uint32_t> metadata_replicas;
+  bool force = false;  // even if the replicas cannot be spread, or small files lose copies
+  VORTEX_FIELDS(topology, heartbeat_ms, metadata_replicas, force)
 };
 struct ChangeSettingsResponse {
   ClusterSettings settings;

@@ -56,7 +56,7 @@ void note_refusal(AdminState& admin, const Error& error) {
 
 Task<Status> decide_about(FullClient& at, const net::Member& node, net::MembershipState state, AdminState& admin) {
   net::SetMembershipStateRequest request;
-  request.id = node.id;
+  request.ids.assign(1, node.id);
   request.state = state;
   auto decided = co_await at.session.ask<net::SetMembershipState>(request, kAdminTimeout);
   if (decided.ok()) co_return Status();

@@ -31,7 +31,7 @@ Task<Status> set_membership_state(FullClient& at, std::string host, net::Members
   for (const net::Member& member : at.session.members().members) {
     if (member.address.host != host) continue;
     net::SetMembershipStateRequest request;
-    request.id = member.id;
+    request.ids.assign(1, member.id);
     request.state = state;
     request.force = force;
     auto answer = co_await at.session.ask<net::SetMembershipState>(request, kDecisionTimeout);

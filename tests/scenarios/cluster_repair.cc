@@ -104,7 +104,7 @@ Task<Status> evict_victim(Env& env, FullClient& client, ClusterFiles&) {
   net::SetMembershipStateRequest request;
   request.state = net::MembershipState::evicted;
   for (const net::Member& member : client.session.members().members)
-    if (member.address.host == "m" + std::to_string(kVictim)) request.id = member.id;
+    if (member.address.host == "m" + std::to_string(kVictim)) request.ids.assign(1, member.id);
   Status evicted;
   const Instant give_up = env.now() + seconds(60);
   do {

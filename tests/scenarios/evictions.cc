@@ -41,7 +41,7 @@ struct Evictions {
 // Like the command, repeats the request while the answer is "not yet".
 Task<Status> decide_with_retries(FullClient& at, NodeId node, net::MembershipState state, bool force) {
   net::SetMembershipStateRequest request;
-  request.id = node;
+  request.ids.assign(1, node);
   request.state = state;
   request.force = force;
   const Instant until = at.env.now() + kEvictWithin;

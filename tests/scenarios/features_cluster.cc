@@ -52,7 +52,7 @@ Task<Status> set_state(FullClient& admin, std::string host, NodeId& id, net::Mem
     if (member.address.host == host) id = member.id;
   if (id.is_zero()) co_return Error(Code::busy, "it is not listed");
   net::SetMembershipStateRequest request;
-  request.id = id;
+  request.ids.assign(1, id);
   request.state = state;
   CO_RETURN_IF_ERROR(co_await admin.session.ask<net::SetMembershipState>(request, kAdminRequestTimeout));
   co_return Status();

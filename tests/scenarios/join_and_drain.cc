@@ -28,7 +28,7 @@ Task<void> drain_after_join(Env& env, ClusterPlan plan, node::AccessKeyText key,
     for (const net::Member& member : members) {
       if (member.address.host != host || members.size() == plan.nodes) continue;
       net::SetMembershipStateRequest request;
-      request.id = member.id;
+      request.ids.assign(1, member.id);
       request.state = net::MembershipState::draining;
       auto decided = co_await client.session.ask<net::SetMembershipState>(request, kMembershipTimeout);
       *drained = decided.ok();

@@ -351,7 +351,7 @@ Task<Status> evict_failed(FullClient& at, State& state) {
   for (const auto& [id, machine] : state.machines) {
     if (!state.failed.contains(machine)) continue;
     net::SetMembershipStateRequest request;
-    request.id = id;
+    request.ids.assign(1, id);
     request.state = net::MembershipState::evicted;
     request.force = true;
     CO_ASSIGN_OR_RETURN(const auto decided, co_await at.session.ask<net::SetMembershipState>(request, kRequest));

@@ -58,7 +58,7 @@ Task<Status> drain_in_zone(remote::Remote& at, ZonedCluster& cluster) {
   net::SetMembershipStateRequest request;
   request.state = net::MembershipState::draining;
   for (const net::Member& member : cluster.state.members.members)
-    if (member.address.host == "m" + std::to_string(cluster.drained)) request.id = member.id;
+    if (member.address.host == "m" + std::to_string(cluster.drained)) request.ids.assign(1, member.id);
   while (true) {
     auto decided = co_await at.session.ask<net::SetMembershipState>(request, kZoneTimeout);
     if (decided.ok()) co_return Status();
