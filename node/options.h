@@ -68,7 +68,7 @@ struct NodeOptions {
 };
 
 inline constexpr std::uint16_t kDefaultPort = 7400;
-inline constexpr std::uint32_t kGroupSizeMax = 7;
+inline constexpr std::uint32_t kGroupSizeMax = net::kMetadataReplicasMax;
 
 // Declares all settings. `options` must outlive `settings`.
 void declare(Settings& settings, NodeOptions& options);

@@ -15,7 +15,7 @@ constexpr int kStableReturnShare = 4;
 }  // namespace
 
 void Absences::note(const Member& member) {
-  if (!is_member(member.state)) {
+  if (!is_member(member.state) || (member.maintenance && member.health != Health::dead)) {
     absent_.erase(member.id);
   } else if (member.health == Health::dead) {
     auto [known, fresh] = absent_.try_emplace(member.id, Absence{clock_.now(), clock_.now(), std::nullopt});
@@ -32,7 +32,8 @@ void Absences::mark_lost(MemberDirectory& directory) {
     return it.second.back_since && now - *it.second.back_since >= lost_after_ / kStableReturnShare;
   });
   for (const auto& [member, absence] : absent_)
-    if (!absence.back_since && now - absence.since >= lost_after_) directory.set_lost(member, true);
+    if (!absence.back_since && now - absence.since >= lost_after_ && !directory.in_maintenance(member))
+      directory.set_lost(member, true);
 }
 
 std::optional<Instant> Absences::dead_since(const NodeId& member) const {

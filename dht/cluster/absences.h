@@ -9,7 +9,8 @@
 
 namespace vnetfs::dht {
 
-// A member that is alive only briefly now and then counts as absent throughout.
+// A member that is alive only briefly now and then counts as absent throughout. One in maintenance does not become
+// lost, and any return ends its absence.
 class Absences {
  public:
   Absences(const Clock& clock, Duration lost_after) : clock_(clock), lost_after_(lost_after) {}

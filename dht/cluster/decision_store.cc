@@ -106,7 +106,35 @@ Batch missing_decisions(const KnownDecisions& known, const ClusterDecisions& sto
   return batch;
 }
 
+Error decided_meanwhile() { return Error(Code::stale, "another decision was made in the meantime"); }
+
+bool machine_in_maintenance(const ClusterDecisions& all, const std::string& machine) {
+  bool found = false;
+  for (const auto& [id, decision] : all.members) {
+    if (!is_member(decision.state) || decision.location.machine != machine) continue;
+    if (!decision.maintenance) return false;
+    found = true;
+  }
+  return found;
+}
+
 }  // namespace
+
+MembershipDecision StateChange::applied_to(MembershipDecision decision) const {
+  decision.state = state.value_or(decision.state);
+  decision.maintenance = is_member(decision.state) && maintenance.value_or(decision.maintenance);
+  return decision;
+}
+
+Status check_settings(const net::ChangeSettingsRequest& request) {
+  if (const auto ms = request.heartbeat_ms;
+      ms && (milliseconds(*ms) < kHeartbeatMin || milliseconds(*ms) > kHeartbeatMax))
+    return Error(Code::invalid_argument, "the heartbeat interval must be from 20 ms to 10 s");
+  if (const auto count = request.metadata_replicas; count && (*count % 2 == 0 || *count > net::kMetadataReplicasMax))
+    return Error(Code::invalid_argument,
+                 "metadata-replicas must be an odd number from 1 to " + std::to_string(net::kMetadataReplicasMax));
+  return Status();
+}
 
 MembershipDecision decision_of(const Member& member) {
   return {member.decision_version, member.state, member.capacity, member.location, member.maintenance};
@@ -148,25 +176,31 @@ Task<Status> DecisionStore::initialize(NodeId maker, MembershipDecision about, n
   co_return Status();
 }
 
-Task<Result<MembershipDecision>> DecisionStore::decide(NodeId id, Change change, Duration timeout,
-                                                       std::optional<Version> as_of) {
+Task<Result<std::vector<MembershipDecision>>> DecisionStore::decide(std::vector<NodeId> ids, Change change,
+                                                                    Duration timeout, std::optional<Version> as_of) {
   Instant deadline = env_.now() + timeout;
   for (int i = 0; i < kDecideTries && env_.now() < deadline; ++i) {
-    CO_ASSIGN_OR_RETURN(auto known, co_await read<MembershipDecision>(member_name(id), deadline - env_.now()));
-    std::optional<MembershipDecision>& decision = known.second;
-    bool was_out = decision && decision->state == MembershipState::evicted;
-    CO_ASSIGN_OR_RETURN(bool changes, change(decision));
-    if (!changes) co_return *decision;
-    if (as_of && i > 0) co_return Error(Code::stale, "another membership decision was made in the meantime");
-    ++decision->decision_version;
+    std::vector<MembershipDecision> decided;
     Batch batch;
+    bool evicts = false;
+    for (const NodeId& id : ids) {
+      CO_ASSIGN_OR_RETURN(auto known, co_await read<MembershipDecision>(member_name(id), deadline - env_.now()));
+      std::optional<MembershipDecision>& decision = known.second;
+      CO_ASSIGN_OR_RETURN(bool changes, change(decision));
+      expect_version(batch, member_name(id), known.first);
+      if (changes) {
+        ++decision->decision_version;
+        put_decision(batch, member_name(id), *decision);
+        evicts = evicts || decision->state == MembershipState::evicted;
+      }
+      decided.push_back(std::move(*decision));
+    }
+    if (batch.writes.empty()) co_return decided;
+    if (as_of && i > 0) co_return decided_meanwhile();
     if (as_of) expect_version(batch, latest_name(), *as_of);
-    expect_version(batch, member_name(id), known.first);
-    put_decision(batch, member_name(id), *decision);
-    if (decision->state == MembershipState::evicted && !was_out)
-      CO_RETURN_IF_ERROR(co_await add_secret_request(batch, deadline - env_.now()));
+    if (evicts) CO_RETURN_IF_ERROR(co_await add_secret_request(batch, deadline - env_.now()));
     CO_ASSIGN_OR_RETURN(bool done, co_await try_decision(records_, std::move(batch), deadline - env_.now()));
-    if (done) co_return *decision;
+    if (done) co_return decided;
   }
   if (env_.now() >= deadline) co_return Code::timed_out;
   co_return Error(Code::busy, "too many concurrent changes of this member");
@@ -175,7 +209,13 @@ Task<Result<MembershipDecision>> DecisionStore::decide(NodeId id, Change change,
 Task<Result<MembershipDecision>> DecisionStore::admit(NodeId id, NodeLocation location, std::uint64_t capacity,
                                                       Duration timeout) {
   if (!location.valid()) co_return location_too_long();
-  Change change = [location = std::move(location),
+  const Instant deadline = env_.now() + timeout;
+  std::optional<Version> maintenance_as_of;
+  if (!location.machine.empty()) {
+    CO_ASSIGN_OR_RETURN(const ClusterDecisions known, co_await all(timeout));
+    if (machine_in_maintenance(known, location.machine)) maintenance_as_of = known.as_of;
+  }
+  Change change = [location = std::move(location), maintenance_as_of,
                    capacity](std::optional<MembershipDecision>& decision) -> Result<bool> {
     if (!decision) decision.emplace();
     if (decision->state == MembershipState::evicted)
@@ -183,24 +223,29 @@ Task<Result<MembershipDecision>> DecisionStore::admit(NodeId id, NodeLocation lo
     bool in = is_member(decision->state) && decision->state != MembershipState::joining;
     if (in) return false;
     decision->state = MembershipState::active;
+    decision->maintenance = maintenance_as_of.has_value();
     decision->location = location;
     decision->capacity = capacity;
     return true;
   };
-  co_return co_await decide(id, std::move(change), timeout);
+  auto deciding = decide({id}, std::move(change), deadline - env_.now(), maintenance_as_of);
+  CO_ASSIGN_OR_RETURN(auto decided, co_await std::move(deciding));
+  co_return decided.front();
 }
 
-Task<Result<MembershipDecision>> DecisionStore::set_membership_state(NodeId id, MembershipState state, Duration timeout,
-                                                                     std::optional<Version> as_of) {
-  Change change = [state](std::optional<MembershipDecision>& decision) -> Result<bool> {
+Task<Result<std::vector<MembershipDecision>>> DecisionStore::change_states(std::vector<NodeId> ids, StateChange wanted,
+                                                                           Duration timeout,
+                                                                           std::optional<Version> as_of) {
+  Change change = [wanted](std::optional<MembershipDecision>& decision) -> Result<bool> {
     if (!decision) return Error(Code::not_found, "no such member");
-    if (decision->state == state) return false;
+    MembershipDecision next = wanted.applied_to(*decision);
+    if (next == *decision) return false;
     if (decision->state == MembershipState::evicted)
       return Error(Code::precondition_failed, "an evicted node cannot become a member again");
-    decision->state = state;
+    decision = std::move(next);
     return true;
   };
-  return decide(id, std::move(change), timeout, as_of);
+  return decide(std::move(ids), std::move(change), timeout, as_of);
 }
 
 Task<Result<MembershipDecision>> DecisionStore::set_attributes(NodeId id, NodeLocation location, std::uint64_t capacity,
@@ -215,21 +260,27 @@ Task<Result<MembershipDecision>> DecisionStore::set_attributes(NodeId id, NodeLo
     decision->capacity = capacity;
     return true;
   };
-  co_return co_await decide(id, std::move(change), timeout);
+  auto deciding = decide({id}, std::move(change), timeout);
+  CO_ASSIGN_OR_RETURN(auto decided, co_await std::move(deciding));
+  co_return decided.front();
 }
 
-Task<Result<net::ClusterSettings>> DecisionStore::change_settings(Topology topology, std::uint32_t heartbeat_ms,
-                                                                  Duration timeout) {
+Task<Result<net::ClusterSettings>> DecisionStore::change_settings(net::ChangeSettingsRequest request, Duration timeout,
+                                                                  std::optional<Version> as_of) {
+  CO_RETURN_IF_ERROR(check_settings(request));
   Instant deadline = env_.now() + timeout;
   for (int i = 0; i < kDecideTries && env_.now() < deadline; ++i) {
     CO_ASSIGN_OR_RETURN(auto known, co_await read<net::ClusterSettings>(settings_name(), deadline - env_.now()));
     if (!known.second) co_return Error(Code::damaged, "the record of the cluster settings is missing");
-    net::ClusterSettings& settings = *known.second;
-    if (settings.topology == topology && settings.heartbeat_ms == heartbeat_ms) co_return settings;
+    net::ClusterSettings settings = *known.second;
+    settings.topology = request.topology.value_or(settings.topology);
+    settings.heartbeat_ms = request.heartbeat_ms.value_or(settings.heartbeat_ms);
+    settings.metadata_replicas = request.metadata_replicas.value_or(settings.metadata_replicas);
+    if (settings == *known.second) co_return settings;
+    if (as_of && i > 0) co_return decided_meanwhile();
     ++settings.version;
-    settings.topology = topology;
-    settings.heartbeat_ms = heartbeat_ms;
     Batch batch;
+    if (as_of) expect_version(batch, latest_name(), *as_of);
     expect_version(batch, settings_name(), known.first);
     put_decision(batch, settings_name(), settings);
     CO_ASSIGN_OR_RETURN(bool done, co_await try_decision(records_, std::move(batch), deadline - env_.now()));

@@ -27,6 +27,17 @@ struct MembershipDecision {
 MembershipDecision decision_of(const Member& member);
 void set_decision(Member& member, const MembershipDecision& decision);
 
+// What it does not name stays as it is. Maintenance ends with the membership.
+struct StateChange {
+  std::optional<MembershipState> state;
+  std::optional<bool> maintenance;
+
+  MembershipDecision applied_to(MembershipDecision decision) const;
+};
+
+// `invalid_argument`, naming the setting and its valid values. `as_of` as above.
+Status check_settings(const net::ChangeSettingsRequest& request);
+
 struct ClusterDecisions {
   std::vector<std::pair<NodeId, MembershipDecision>> members;
   std::optional<net::ClusterSettings> settings;
@@ -53,18 +64,21 @@ class DecisionStore {
                           std::vector<net::ClusterKey> keys, Duration timeout);
 
   // Admits a node that has proven a join token. No effect if it is a member already. `permission_denied`: the node was
-  // evicted.
+  // evicted. A new node of a machine in maintenance is in maintenance, too.
   Task<Result<MembershipDecision>> admit(NodeId id, NodeLocation location, std::uint64_t capacity, Duration timeout);
+  // Changes all these members, which must be distinct, or none; returns the decisions in their order.
   // `not_found`: there is no such member. `precondition_failed`: the member was evicted, which is permanent. An
   // eviction also makes a new cluster secret due. `as_of` is for decisions that depend on others: if any decision was
   // made since that version, the call has no effect and returns `stale`.
-  Task<Result<MembershipDecision>> set_membership_state(NodeId id, MembershipState state, Duration timeout,
-                                                        std::optional<Version> as_of = std::nullopt);
+  Task<Result<std::vector<MembershipDecision>>> change_states(std::vector<NodeId> ids, StateChange wanted,
+                                                              Duration timeout,
+                                                              std::optional<Version> as_of = std::nullopt);
   // Sets what the administrator configured on the node.
   Task<Result<MembershipDecision>> set_attributes(NodeId id, NodeLocation location, std::uint64_t capacity,
                                                   Duration timeout);
-  // All other settings keep their values.
-  Task<Result<net::ClusterSettings>> change_settings(Topology topology, std::uint32_t heartbeat_ms, Duration timeout);
+  // All other settings keep their values. `as_of` as above.
+  Task<Result<net::ClusterSettings>> change_settings(net::ChangeSettingsRequest request, Duration timeout,
+                                                     std::optional<Version> as_of = std::nullopt);
   // Makes a new cluster secret due, like an eviction.
   Task<Status> request_secret(Duration timeout);
   // Creates the next key if one is due and no node was evicted since `keys_version`. The caller must ensure that no
@@ -80,11 +94,11 @@ class DecisionStore {
   Task<Result<std::pair<Version, std::optional<T>>>> read(ByteVector name, Duration timeout);
   // Adds the request for a new cluster secret to a batch.
   Task<Status> add_secret_request(Batch& batch, Duration timeout);
-  // Applies `change` to the decision about a member, again after each concurrent change. `change` returns false if
+  // Applies `change` to the decision about each member, again after each concurrent change. `change` returns false if
   // there is nothing to change.
   using Change = UniqueFunction<Result<bool>(std::optional<MembershipDecision>&)>;
-  Task<Result<MembershipDecision>> decide(NodeId id, Change change, Duration timeout,
-                                          std::optional<Version> as_of = std::nullopt);
+  Task<Result<std::vector<MembershipDecision>>> decide(std::vector<NodeId> ids, Change change, Duration timeout,
+                                                       std::optional<Version> as_of = std::nullopt);
 
   Env& env_;
   Records& records_;

@@ -250,7 +250,6 @@ void Membership::apply_settings(const net::ClusterSettings& settings) {
   configure_heartbeats();
 }
 
-// Applies and saves those that are newer than the known ones.
 Task<Status> Membership::adopt(net::ClusterSettings settings, std::vector<net::ClusterKey> keys) {
   const auto known = std::pair(state_.settings.version, key_epoch());
   apply_settings(settings);

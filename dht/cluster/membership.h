@@ -115,10 +115,14 @@ class Membership final : private StartingNode {
   // if they exist already.
   Task<Status> initialize(Duration timeout);
   Task<Result<net::JoinToken>> create_token(TokenLimits limits, Duration timeout);
-  // `as_of` as in DecisionStore::set_membership_state().
-  Task<Result<Member>> decide(NodeId id, MembershipState state, Duration timeout,
-                              std::optional<Version> as_of = std::nullopt);
-  Task<Result<net::ClusterSettings>> change_settings(Topology topology, Duration heartbeat, Duration timeout);
+  Task<Result<Member>> decide(NodeId id, MembershipState state, Duration timeout);
+  // `as_of` as in DecisionStore::change_states().
+  Task<Result<std::vector<Member>>> decide(std::vector<NodeId> ids, StateChange change, Duration timeout,
+                                           std::optional<Version> as_of);
+  Task<Result<net::ClusterSettings>> change_settings(net::ChangeSettingsRequest request, Duration timeout,
+                                                     std::optional<Version> as_of = std::nullopt);
+  // Applies and saves those that are newer than the known ones.
+  Task<Status> adopt(net::ClusterSettings settings, std::vector<net::ClusterKey> keys);
 
   // Since when a member has been dead; it still counts as absent if it has been back only briefly. Deaths before this
   // node started are known from other members.
@@ -136,7 +140,6 @@ class Membership final : private StartingNode {
   void on_member_change(const Member& now, const MemberChange& change);
   Task<Status> save_state();
   void apply_settings(const net::ClusterSettings& settings);
-  Task<Status> adopt(net::ClusterSettings settings, std::vector<net::ClusterKey> keys);
   Task<void> save_own_decision(Member now);
   net::LocalEndpoint local_end() const { return {state_.identity, state_.boot_epoch, address(), options_.transport}; }
   void configure_heartbeats();

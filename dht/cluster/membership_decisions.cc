@@ -39,24 +39,31 @@ Task<Result<net::JoinToken>> Membership::create_token(TokenLimits limits, Durati
   co_return token;
 }
 
-Task<Result<Member>> Membership::decide(NodeId id, MembershipState state, Duration timeout,
-                                        std::optional<Version> as_of) {
-  if (!started_ || !decisions_) co_return not_begun();
-  CO_ASSIGN_OR_RETURN(MembershipDecision decision,
-                      co_await decisions_->set_membership_state(id, state, timeout, as_of));
-  if (!apply_decision(id, decision))
-    co_return Error(Code::not_found, "the change was made, but this node does not know the member");
-  if (!is_member(state)) CO_RETURN_IF_ERROR(co_await remember_contacts());
-  co_return *directory_.find(id);
+Task<Result<Member>> Membership::decide(NodeId id, MembershipState state, Duration timeout) {
+  auto deciding = decide({id}, {.state = state}, timeout, std::nullopt);
+  CO_ASSIGN_OR_RETURN(std::vector<Member> members, co_await std::move(deciding));
+  co_return members.front();
 }
 
-Task<Result<net::ClusterSettings>> Membership::change_settings(Topology topology, Duration heartbeat,
-                                                               Duration timeout) {
+Task<Result<std::vector<Member>>> Membership::decide(std::vector<NodeId> ids, StateChange change, Duration timeout,
+                                                     std::optional<Version> as_of) {
   if (!started_ || !decisions_) co_return not_begun();
-  if (heartbeat < kHeartbeatMin || heartbeat > kHeartbeatMax)
-    co_return Error(Code::invalid_argument, "the heartbeat interval must be from 20 ms to 10 s");
-  auto heartbeat_ms = static_cast<std::uint32_t>(to_ms(heartbeat));
-  auto changing = decisions_->change_settings(topology, heartbeat_ms, timeout);
+  CO_ASSIGN_OR_RETURN(auto decided, co_await decisions_->change_states(ids, change, timeout, as_of));
+  std::vector<Member> members;
+  for (std::size_t i = 0; i < ids.size(); ++i) {
+    apply_decision(ids[i], decided[i]);
+    // A member that joined a moment ago may not be known here yet.
+    members.push_back(directory_.find(ids[i]).value_or(Member{.id = ids[i]}));
+    set_decision(members.back(), decided[i]);
+  }
+  if (change.state && !is_member(*change.state)) CO_RETURN_IF_ERROR(co_await remember_contacts());
+  co_return members;
+}
+
+Task<Result<net::ClusterSettings>> Membership::change_settings(net::ChangeSettingsRequest request, Duration timeout,
+                                                               std::optional<Version> as_of) {
+  if (!started_ || !decisions_) co_return not_begun();
+  auto changing = decisions_->change_settings(request, timeout, as_of);
   CO_ASSIGN_OR_RETURN(net::ClusterSettings settings, co_await std::move(changing));
   apply_settings(settings);
   CO_RETURN_IF_ERROR(co_await save_state());

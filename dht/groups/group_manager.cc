@@ -49,7 +49,7 @@ void GroupManager::check_leaderless(const GroupView& view) {
   auto [at, fresh] = alone_since_.try_emplace(view.group, env_.now());
   if (fresh || env_.now() < at->second + kAloneFor) return;
   at->second = env_.now();
-  for (const NodeId& node : placement_.owners(view.group, options_.replicas))
+  for (const NodeId& node : placement_.owners(view.group, placement_.replicas()))
     if (node != view.self.node) host_.ask_for_dismissal(view.group, node);
 }
 
@@ -57,14 +57,21 @@ Step GroupManager::next(const GroupView& view) const {
   if (view.configuration.joint()) return Step();
   GroupFacts facts{.configuration = view.configuration,
                    .self = view.self,
-                   .wanted = placement_.owners(view.group, options_.replicas),
+                   .wanted = placement_.owners(view.group, placement_.replicas()),
                    .lost = host_.lost_members(view.group)};
   facts.state = [this](const NodeId& node) { return placement_.state(node); };
-  facts.may_lead = [this](const NodeId& node) { return host_.leads_of(node) != kLeadsNoMore; };
+  facts.may_lead = [this](const NodeId& node) {
+    return host_.leads_of(node) != kLeadsNoMore && !placement_.in_maintenance(node);
+  };
   facts.caught_up = [this, &view](const raft::Replica& replica) {
     auto lag = host_.lag_of(view.group, replica);
     return lag && *lag <= options_.lag_max;
   };
+  if (placement_.in_maintenance(view.self.node)) {
+    // A random choice spreads the load, and gets past a voter that fails to take over.
+    const std::vector<NodeId> others = possible_leaders(facts);
+    if (!others.empty()) return {.kind = Step::Kind::transfer, .node = others[env_.random().below(others.size())]};
+  }
   return next_step(facts);
 }
 
@@ -131,6 +138,7 @@ void GroupManager::balance() {
     for (const raft::Replica& voter : view.configuration.voters) {
       auto theirs = host_.leads_of(voter.node);
       if (voter == view.self || !theirs || placement_.state(voter.node) != NodeAvailability::available) continue;
+      if (placement_.in_maintenance(voter.node)) continue;
       std::size_t count = *theirs + given[voter.node];
       // The transfer must reduce the difference.
       if (count + 1 >= least || host_.lag_of(view.group, voter).value_or(options_.lag_max + 1) > options_.lag_max)

@@ -20,10 +20,13 @@ class PlacementView {
   // The nodes that should hold the group, best first; at most `count`. They are available or temporarily unavailable.
   virtual std::vector<NodeId> owners(GroupId group, std::size_t count) const = 0;
   virtual NodeAvailability state(const NodeId& node) const = 0;
+  // How many nodes should hold each group. It may change at any time.
+  virtual std::size_t replicas() const = 0;
+  // Such a node keeps its replicas, but leads only groups that no other voter can lead.
+  virtual bool in_maintenance(const NodeId&) const { return false; }
 };
 
 struct GroupManagerOptions {
-  std::size_t replicas = 3;
   Duration period = milliseconds(300);
   std::size_t changes_at_once = 8;
   double changes_per_second = 50;

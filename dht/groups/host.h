@@ -30,6 +30,8 @@ struct HostOptions {
   // Whether the disk is nearly full. If so, this node receives no leaderships, and counts as full in has_space(). May
   // be empty.
   std::function<bool()> disk_nearly_full;
+  // Whether a node is likely to keep running when this one stops. hand_over() prefers such nodes.
+  std::function<bool(const NodeId&)> stays_up = [](const NodeId&) { return true; };
 };
 
 // Called on the loop thread, outside of any call into the host.

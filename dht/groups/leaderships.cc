@@ -7,6 +7,8 @@ namespace vnetfs::dht::groups {
 namespace {
 // How long a node's report of the groups that it leads is used.
 constexpr Duration kReportValid = seconds(10);
+// A voter that lacks more entries may not catch up before a transfer is given up.
+constexpr Index kSuccessorLagMax = 1024;
 }  // namespace
 
 void Leaderships::count_own(std::size_t leading, bool disk_full) {
@@ -53,13 +55,17 @@ Task<Status> Leaderships::transfer(GroupId id, NodeId to, Instant deadline) {
   }
 }
 
-// The voter with the most complete log can take over first.
+// Of the voters that stay up, the one with the most complete log can take over first.
 void Leaderships::begin_transfer(Group& group) {
   raft::Raft& raft = group.raft();
+  auto rank = [&](const raft::Replica& voter) {
+    const Index match = raft.match_of(voter).value_or(0);
+    return std::pair(context_.options.stays_up(voter.node) && match + kSuccessorLagMax >= raft.commit(), match);
+  };
   std::optional<raft::Replica> best;
   for (const raft::Replica& voter : raft.configuration().voters) {
     if (voter == group.base().self || of(voter.node) == kLeadsNoMore) continue;
-    if (!best || raft.match_of(voter) > raft.match_of(*best)) best = voter;
+    if (!best || rank(voter) > rank(*best)) best = voter;
   }
   if (best) (void)raft.transfer_to(*best, context_.env.now()).ok();
   context_.schedule(group);

@@ -74,7 +74,9 @@ std::vector<Replica> unwanted_voters(const GroupFacts& facts, std::size_t learne
     } else if (state == NodeAvailability::gone) {
       gone.push_back(voter);
     } else if (is_listed(facts.wanted, voter.node)) {
-      ++successors;
+      // A group that shrinks must not come to depend on voters that are down.
+      if (state != NodeAvailability::unavailable || facts.configuration.voters.size() <= votes_wanted(facts))
+        ++successors;
     } else if (state == NodeAvailability::unavailable) {
       unavailable.push_back(voter);
     } else {
@@ -91,12 +93,9 @@ std::vector<Replica> unwanted_voters(const GroupFacts& facts, std::size_t learne
 // would transfer it back.
 std::optional<Step> hand_over(const GroupFacts& facts, const Configuration& target) {
   for (bool only_wanted : {true, false})
-    for (const Replica& voter : facts.configuration.voters) {
-      if (voter == facts.self || !is_listed(target.voters, voter) || is_listed(facts.lost, voter)) continue;
-      NodeAvailability state = facts.state(voter.node);
-      if (state != NodeAvailability::available || !facts.may_lead(voter.node) || !facts.caught_up(voter)) continue;
-      if (only_wanted && !is_listed(facts.wanted, voter.node)) continue;
-      return Step{.kind = Step::Kind::transfer, .node = voter.node};
+    for (const NodeId& node : possible_leaders(facts)) {
+      if (std::ranges::count(target.voters, node, &Replica::node) == 0) continue;
+      if (!only_wanted || is_listed(facts.wanted, node)) return Step{.kind = Step::Kind::transfer, .node = node};
     }
   return std::nullopt;
 }
@@ -133,8 +132,10 @@ std::optional<Step> move_votes(const GroupFacts& facts) {
   return change_to(std::move(target));
 }
 
-// If there are more voters than wanted, the last ones become learners.
+// If there are more voters than wanted, the last ones become learners. Voters on other nodes have to go first.
 std::optional<Step> take_votes(const GroupFacts& facts) {
+  auto stays = [&facts](const Replica& voter) { return is_listed(facts.wanted, voter.node); };
+  if (!std::ranges::all_of(facts.configuration.voters, stays)) return std::nullopt;
   std::size_t wanted = votes_wanted(facts);
   Configuration target = facts.configuration;
   for (auto node = facts.wanted.rbegin(); node != facts.wanted.rend() && target.voters.size() > wanted; ++node) {
@@ -148,6 +149,16 @@ std::optional<Step> take_votes(const GroupFacts& facts) {
 }
 
 }  // namespace
+
+std::vector<NodeId> possible_leaders(const GroupFacts& facts) {
+  std::vector<NodeId> nodes;
+  for (const Replica& voter : facts.configuration.voters) {
+    if (voter == facts.self || is_listed(facts.lost, voter)) continue;
+    if (facts.state(voter.node) == NodeAvailability::available && facts.may_lead(voter.node) && facts.caught_up(voter))
+      nodes.push_back(voter.node);
+  }
+  return nodes;
+}
 
 Step next_step(const GroupFacts& facts) {
   if (facts.wanted.empty()) return Step();

@@ -29,6 +29,9 @@ struct GroupFacts {
   std::function<bool(const raft::Replica&)> caught_up;
 };
 
+// The other voters that can take over the leadership now.
+std::vector<NodeId> possible_leaders(const GroupFacts& facts);
+
 struct Step {
   enum class Kind : std::uint8_t { nothing, add_learner, change, transfer };
   Kind kind = Kind::nothing;

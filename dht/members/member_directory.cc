@@ -248,10 +248,12 @@ Status MemberDirectory::merge_health(Entry& it, const Member& member, MemberChan
 Status MemberDirectory::merge_decision(Entry& it, const Member& member, MemberChange& change) {
   std::uint32_t capacity = to_mib(member.capacity);
   const NodeLocation& location = locations_.at(it.location);
-  auto known = std::tuple(std::uint64_t(it.decision_version), it.state_now(), it.capacity_mib, location, it.maintenance != 0);
+  auto known =
+      std::tuple(std::uint64_t(it.decision_version), it.state_now(), it.capacity_mib, location, it.maintenance != 0);
   auto heard = std::tuple(member.decision_version, member.state, capacity, member.location, member.maintenance);
   if (heard <= known) return Status();
   RETURN_IF_ERROR(set_location(it, member.location));
+  change.maintenance = member.maintenance != (it.maintenance != 0);
   it.decision_version = member.decision_version & kDecidedMax;
   it.state = static_cast<unsigned>(member.state) & 7;
   it.maintenance = member.maintenance;

@@ -28,9 +28,10 @@ struct MemberChange {
   bool restarted = false;        // a higher boot epoch: promises and staged state of the previous one are void
   bool address = false;
   bool health = false;
-  bool returned = false;  // was dead in this node's view and is not any more; `health` is set as well
-  bool decision = false;  // membership state, maintenance, location or capacity
-  bool exact = false;     // the directory now states exactly what was merged
+  bool returned = false;     // was dead in this node's view and is not any more; `health` is set as well
+  bool decision = false;     // membership state, maintenance, location or capacity
+  bool maintenance = false;  // has started or stopped; `decision` is set as well
+  bool exact = false;        // the directory now states exactly what was merged
   bool any() const { return added || new_incarnation || address || health || decision; }
 };
 

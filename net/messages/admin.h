@@ -113,7 +113,7 @@ struct ChangedMembers {
   X(183, ListKeys,         ListKeysRequest,         ListKeysResponse,         kFrameBodyMax, 0, 0, frame, true,  admin, normal) \
   X(184, RevokeKey,        RevokeKeyRequest,        Empty,        1 * kKiB,      0, 0, frame, true,  admin, normal) \
   X(185, SetMembershipState,      SetMembershipStateRequest,      ChangedMembers,      kFrameBodyMax, 0, 0, frame, true,  admin, normal) \
-  X(69, SetMaintenance,    SetMaintenanceRequest,   ChangedMembers,           kFrameBodyMax, 0, 0, frame, true,  admin, normal)
+  X(187, SetMaintenance,   SetMaintenanceRequest,   ChangedMembers,           kFrameBodyMax, 0, 0, frame, true,  admin, normal)
 // clang-format on
 VORTEX_ADMIN_MESSAGES(VORTEX_MESSAGE_TAG)
 

@@ -160,6 +160,8 @@ struct ClusterKey {
   VORTEX_FIELDS(epoch, secret)
 };
 
+inline constexpr std::uint32_t kMetadataReplicasMax = 7;
+
 // Settings that apply to the whole cluster.
 struct ClusterSettings {
   std::uint32_t version = 0;

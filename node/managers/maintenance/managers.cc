@@ -123,11 +123,14 @@ void publish_tolerance(Metrics& metrics, const net::ReplicationReport& report) {
 void publish_members(Metrics& metrics, dht::Membership& membership) {
   std::map<net::Health, std::size_t> counts = {
       {net::Health::alive, 0}, {net::Health::suspect, 0}, {net::Health::dead, 0}};
+  std::size_t in_maintenance = 0;
   membership.directory().for_each([&](const dht::Member& member) {
+    if (member.maintenance) ++in_maintenance;
     if (dht::is_member(member.state)) ++counts[member.health];
     if (member.id == membership.id())
       metrics.gauge("vortex_space_capacity_bytes", "Space for chunks on this node").set(member.capacity);
   });
+  metrics.gauge("vortex_members_in_maintenance", "Members that are in maintenance").set(in_maintenance);
   for (const auto& [health, count] : counts)
     metrics.gauge("vortex_members_known", "Members as this node sees them", one_label("health", dht::to_string(health)))
         .set(count);
@@ -191,6 +194,7 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
   });
   scanner_.on_needs(std::bind_front(&RepairManager::needs, &repair_));
   repair_.on_event = [this](std::string kind, std::string text) { events_.add(std::move(kind), std::move(text)); };
+  removal_.on_event = repair_.on_event;
   repair_.on_repaired = [this](dht::PartitionNumber partition) { scanner_.prioritize(partition); };
   inventory_server_.on_gone = [this](const NodeId& node, const ChunkId& chunk) {
     events_.add("missing", "node " + node.short_hex() + " has lost its copy of chunk " + chunk.short_hex());
@@ -267,7 +271,9 @@ void Managers::member_changed(const dht::Member& now, const dht::MemberChange& c
   std::string who = "node " + now.id.short_hex() + " at " + now.address.to_string();
   if (change.added) events_.add("member", who + " joined");
   if (change.health) events_.add("health", who + " is " + std::string(dht::to_string(now.health)));
-  if (change.decision && !change.added)
+  if (change.maintenance && dht::is_member(now.state))
+    events_.add("maintenance", who + (now.maintenance ? " is in maintenance" : " is no longer in maintenance"));
+  else if (change.decision && !change.added)
     events_.add("membership", who + " is " + std::string(dht::to_string(now.state)));
 }
 
@@ -299,10 +305,10 @@ Task<void> Managers::watch_disk() {
     if (!active || !failing_now) continue;
     const std::string failing = "the disk of node " + membership_.id().short_hex() + " reports errors";
     // Without this node, there would be too few nodes for all copies.
-    bool needed = placement_.size() <= membership_.settings().replicas;
+    bool needed = placement_.size() <= membership_.settings().metadata_replicas;
     if (!needed) {
-      auto draining =
-          removal_.set_membership_state(membership_.id(), dht::MembershipState::draining, false, kDecideTimeout);
+      auto draining = removal_.change({membership_.id()}, {.state = dht::MembershipState::draining}, false,
+                                      env_.now() + kDecideTimeout);
       auto decided = co_await std::move(draining);
       needed = decided.is(Code::precondition_failed);
       if (!needed && !decided.ok()) continue;

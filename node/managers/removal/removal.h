@@ -1,24 +1,31 @@
-// Drains and evicts nodes, and cancels draining, unless data would be lost. README.md specifies the conditions.
+// Decides on the changes that can endanger data: draining, evicting and maintenance of nodes, and the number of
+// metadata replicas. README.md specifies the conditions.
 #pragma once
 
 #include "dht/cluster/decision_store.h"
 #include "net/messages/admin.h"
 #include "node/managers/removal/removal_check.h"
+#include "node/managers/removal/resources.h"
 
 namespace vnetfs::node {
 
 class NodeRemoval {
  public:
+  using Nodes = std::vector<dht::Member>;
+
   // The arguments must outlive it.
   NodeRemoval(Env& env, dht::Membership& membership, dht::Records& records, RemovalCheck& own)
       : env_(env), membership_(membership), decisions_(env, records), own_(own) {}
-  // Handles SetMembershipState, which requires administration rights.
+  // Handles SetMembershipState, SetMaintenance and ChangeSettings, which require administration rights.
   void serve(net::Dispatcher& dispatcher);
 
-  // Fails with `busy` if the change is not possible yet: try again. Fails with `precondition_failed` if data would be
-  // lost. Both errors say what depends on the node. `force` evicts it anyway, or drains it although fewer nodes remain
-  // than copies are required.
-  Task<Result<dht::Member>> set_membership_state(NodeId node, dht::MembershipState state, bool force, Duration timeout);
+  // Both fail with `busy` if the change is not possible yet: try again. They fail with `precondition_failed` if it
+  // would endanger data, unless it is forced. These errors say why, and nothing is changed.
+  Task<Result<net::ChangedMembers>> change(std::vector<NodeId> ids, dht::StateChange wanted, bool force,
+                                           Instant deadline);
+  Task<Result<net::ChangeSettingsResponse>> change_settings(net::ChangeSettingsRequest request, Instant deadline);
+
+  std::function<void(std::string kind, std::string text)> on_event;
 
  private:
   // The combined responses of all members.
@@ -30,15 +37,26 @@ class NodeRemoval {
   };
   Task<Answers> ask_all(net::CheckRemovalRequest request, Instant deadline);
   Task<void> ask(net::Target member, net::CheckRemovalRequest request, Duration answer_timeout, Answers& all);
+  // Tells the members of a decision, sooner than gossip would.
+  Task<void> announce(Nodes nodes, Instant deadline);
   // Why a dead member may still record copies. Empty if it does not.
   std::string may_be_paused(const dht::Member& dead) const;
 
-  Task<Status> may_set(dht::Member node, dht::MembershipState state, const dht::ClusterDecisions& all, bool force,
-                       Instant deadline);
-  Task<Status> may_drain(dht::Member node, const dht::ClusterDecisions& all, bool force, Instant deadline);
-  Task<Status> may_evict(dht::Member node, const dht::ClusterDecisions& all, Instant deadline);
-  // The number of other nodes that store data and respond.
-  std::size_t remaining(const NodeId& without, const dht::ClusterDecisions& all) const;
+  Task<Result<dht::ClusterDecisions>> read_decisions(Instant deadline);
+  Nodes members_of(const dht::ClusterDecisions& all) const;
+  bool responds(const dht::Member& node) const;
+  net::CheckRemovalRequest request_about(Nodes nodes, const dht::ClusterDecisions& all) const;
+  // Of the other nodes that store data and respond.
+  Resources remaining(const Nodes& without, const dht::ClusterDecisions& all) const;
+
+  Task<Status> may_change(Nodes nodes, dht::StateChange wanted, const dht::ClusterDecisions& all, bool force,
+                          Instant deadline);
+  Task<Status> may_drain(Nodes nodes, const dht::ClusterDecisions& all, bool force, Instant deadline);
+  Task<Status> may_evict(Nodes nodes, const dht::ClusterDecisions& all, Instant deadline);
+  Task<Status> may_switch_off(Nodes nodes, const dht::ClusterDecisions& all, Instant deadline);
+  Task<Status> may_replicate(std::uint32_t replicas, const dht::ClusterDecisions& all, Instant deadline);
+  // Names one of the other members that are down or in maintenance. Empty if there is none.
+  std::string other_absence(const Nodes& nodes, const dht::ClusterDecisions& all) const;
 
   Env& env_;
   dht::Membership& membership_;

@@ -3,12 +3,17 @@
 #include <algorithm>
 
 #include "base/deadline.h"
+#include "dht/partition/key_space.h"
 #include "net/typed_handlers.h"
 #include "node/server/scan/partition_scan.h"
 
 namespace vnetfs::node {
 
-void count_copies(const dht::PackedRecord& record, const NodeId& node, const Placement& placement,
+bool is_among(const std::vector<dht::Member>& nodes, const NodeId& id) {
+  return std::ranges::find(nodes, id, &dht::Member::id) != nodes.end();
+}
+
+void count_copies(const dht::PackedRecord& record, const net::CheckRemovalRequest& request, const Placement& placement,
                   net::CheckRemovalResponse& found) {
   if (!name_in(record.key().name, RecordKind::header)) return;
   const auto decoded = chunk_record_in(record);
@@ -19,29 +24,47 @@ void count_copies(const dht::PackedRecord& record, const NodeId& node, const Pla
   const std::optional<ChunkRecord>& chunk = *decoded;
   if (!chunk) {
     auto directory = decode_record<DirectoryHeader>(record.value());
-    if (directory.ok() && directory->policy) found.replicas = std::max(found.replicas, directory->policy->replicas);
+    if (!directory.ok() || !directory->policy) return;
+    found.replicas = std::max(found.replicas, directory->policy->replicas);
+    found.replicas_min = std::max(found.replicas_min, directory->policy->replicas_min);
     return;
   }
   if (chunk->unreferenced_since != 0) return;
   found.replicas = std::max(found.replicas, chunk->replicas);
-  if (!holder_of(*chunk, node)) return;
-  ++found.chunks;
-  found.bytes += chunk->stored_size;
-  auto responds = [&](const Holder& holder) {
-    return holder.node != node && placement.health(holder.node) == HolderState::available;
-  };
-  if (std::ranges::none_of(chunk->holders, responds)) ++found.last_copies;
+  found.bytes_once += chunk->stored_size;
+  found.bytes_wanted += std::uint64_t(chunk->stored_size) * chunk->replicas;
+  bool held = false, running = false, elsewhere = false;
+  for (const Holder& holder : chunk->holders) {
+    if (is_among(request.nodes, holder.node)) {
+      held = true;
+      running = running || std::ranges::count(request.running, holder.node) > 0;
+    } else if (placement.health(holder.node) == HolderState::available) {
+      elsewhere = true;
+    }
+  }
+  if (!held) return;
+  if (running) {
+    ++found.chunks;
+    found.bytes += chunk->stored_size;
+  }
+  if (!elsewhere) ++found.last_copies;
+  if (!elsewhere && !running) ++found.unavailable;
 }
 
 void add(net::CheckRemovalResponse& sum, const net::CheckRemovalResponse& one) {
   sum.partitions.insert(sum.partitions.end(), one.partitions.begin(), one.partitions.end());
   sum.votes += one.votes;
   sum.lost += one.lost;
+  sum.lost_later += one.lost_later;
   sum.with_removed_voter += one.with_removed_voter;
   sum.chunks += one.chunks;
   sum.bytes += one.bytes;
   sum.last_copies += one.last_copies;
   sum.unreadable += one.unreadable;
+  sum.unavailable += one.unavailable;
+  sum.bytes_once += one.bytes_once;
+  sum.bytes_wanted += one.bytes_wanted;
+  sum.replicas_min = std::max(sum.replicas_min, one.replicas_min);
   sum.replicas = std::max(sum.replicas, one.replicas);
 }
 
@@ -50,50 +73,57 @@ void add(net::CheckRemovalResponse& sum, const net::CheckRemovalResponse& one) {
 void RemovalCheck::adopt(const dht::Member& told) {
   dht::MemberDirectory& directory = membership_.directory();
   dht::Member known = directory.find(told.id).value_or(told);
-  if (told.decision_version > known.decision_version) {
-    known.decision_version = told.decision_version;
-    known.state = told.state;
-    known.capacity = told.capacity;
-    known.location = told.location;
-  }
+  if (told.decision_version > known.decision_version) dht::set_decision(known, dht::decision_of(told));
   (void)directory.merge(known).ok();
 }
 
-void RemovalCheck::count_votes(dht::PartitionNumber partition, const NodeId& node,
+void RemovalCheck::count_votes(dht::PartitionNumber partition, const net::CheckRemovalRequest& request,
                                net::CheckRemovalResponse& found) const {
   auto view = host_.view(partition);
   if (!view) return;
   const dht::MemberDirectory& directory = membership_.directory();
   const std::vector<dht::raft::Replica> lost = host_.lost_members(partition);
   auto usable = [&](const dht::raft::Replica& replica) {
-    return replica.node != node && dht::is_member(directory.membership_state(replica.node)) &&
+    return !is_among(request.nodes, replica.node) && dht::is_member(directory.membership_state(replica.node)) &&
            directory.health(replica.node) != dht::Health::dead && std::ranges::count(lost, replica) == 0;
   };
-  bool votes = false, with_removed_voter = false, majority = true;
+  bool votes = false, running_votes = false, with_removed_voter = false, majority = true;
   // The next leader may undo an uncommitted configuration, so the committed one counts as well.
   for (const dht::raft::Configuration* each : {&view->decided, &view->configuration}) {
     for (const auto* half : {&each->voters, &each->outgoing})
       for (const dht::raft::Replica& replica : *half) {
-        votes = votes || replica.node == node;
+        const bool leaves = is_among(request.nodes, replica.node);
+        votes = votes || leaves;
+        running_votes = running_votes || std::ranges::count(request.running, replica.node) > 0;
         with_removed_voter =
-            with_removed_voter || (replica.node != node && !dht::is_member(directory.membership_state(replica.node)));
+            with_removed_voter || (!leaves && !dht::is_member(directory.membership_state(replica.node)));
       }
     majority = majority && each->majority(usable);
   }
-  found.votes += votes ? 1 : 0;
+  found.votes += running_votes ? 1 : 0;
   found.lost += votes && !majority ? 1 : 0;
   // A dead node without a vote cannot cost the majority, and may be the very replacement that the partition waits for.
-  found.with_removed_voter += with_removed_voter && (votes || directory.health(node) != dht::Health::dead) ? 1 : 0;
+  found.with_removed_voter += with_removed_voter && (votes || !request.running.empty()) ? 1 : 0;
 }
 
-Task<Status> RemovalCheck::check_partition(dht::PartitionNumber partition, NodeId node, net::CheckRemovalResponse& all,
-                                           Instant deadline) {
+bool RemovalCheck::owners_need(dht::PartitionNumber partition, const net::CheckRemovalRequest& request) const {
+  const net::ClusterSettings& settings = membership_.settings();
+  const std::vector<NodeId> owners =
+      placement_.owners(dht::partition_id(partition, settings.partitions), settings.metadata_replicas);
+  auto leaves = [&](const NodeId& node) { return is_among(request.nodes, node); };
+  auto usable = [&](const NodeId& node) { return !leaves(node) && placement_.health(node) == HolderState::available; };
+  return std::ranges::any_of(owners, leaves) && 2 * std::ranges::count_if(owners, usable) <= std::ssize(owners);
+}
+
+Task<Status> RemovalCheck::check_partition(dht::PartitionNumber partition, const net::CheckRemovalRequest& request,
+                                           net::CheckRemovalResponse& all, Instant deadline) {
   CO_RETURN_IF_ERROR(co_await host_.read_barrier(partition, deadline));
   net::CheckRemovalResponse found;
   found.partitions.push_back(partition);
-  count_votes(partition, node, found);
+  count_votes(partition, request, found);
+  if (owners_need(partition, request)) ++found.lost_later;
   VisitRecord visit = [&](const dht::PackedRecord& record) {
-    count_copies(record, node, placement_, found);
+    count_copies(record, request, placement_, found);
     return true;
   };
   dht::Key first;
@@ -112,18 +142,22 @@ Task<Status> RemovalCheck::confirm_copies(Instant deadline) {
 }
 
 Task<Result<net::CheckRemovalResponse>> RemovalCheck::check(net::CheckRemovalRequest request, Instant deadline) {
-  adopt(request.node);
+  if (!membership_.takes_part()) co_return Error(Code::busy, "it does not take part in the cluster yet");
+  for (const dht::Member& node : request.nodes) adopt(node);
+  CO_RETURN_IF_ERROR(co_await membership_.adopt(request.settings, std::vector<net::ClusterKey>()));
+  net::CheckRemovalResponse all;
+  if (request.step == net::RemovalStep::announce) co_return all;
   if (membership_.key_epoch() < request.key_epoch)
     co_return Error(Code::busy, "the node has not received the last eviction yet");
-  if (request.last_check) {
+  if (request.step == net::RemovalStep::last_check) {
     CO_RETURN_IF_ERROR(co_await confirm_copies(deadline));
     const Duration left = deadline - env_.now();
     const Instant decided_by = env_.now() + kTimeoutShare * left;
-    CO_RETURN_IF_ERROR(co_await files_.copies().refuse_copies_on(request.node.id, decided_by, left));
+    for (const dht::Member& node : request.nodes)
+      CO_RETURN_IF_ERROR(co_await files_.copies().refuse_copies_on(node.id, decided_by, deadline - env_.now()));
   }
-  net::CheckRemovalResponse all;
   for (dht::PartitionNumber partition : records_.led()) {
-    Status checked = co_await check_partition(partition, request.node.id, all, deadline);
+    Status checked = co_await check_partition(partition, request, all, deadline);
     if (checked.is(Code::cancelled)) co_return Code::cancelled;
   }
   co_return all;

@@ -1,4 +1,4 @@
-// Counts what depends on a node in the partitions that this member leads: votes, and copies of chunks (message 199).
+// Counts what depends on nodes in the partitions that this member leads: votes, and copies of chunks (message 199).
 #pragma once
 
 #include "dht/cluster/membership.h"
@@ -15,8 +15,10 @@ namespace vnetfs::node {
 // Members have this share of the remaining time to respond. An eviction asks them three times.
 inline constexpr int kTimeoutShare = 3;
 
+bool is_among(const std::vector<dht::Member>& nodes, const NodeId& id);
+
 // Adds a record to `found`, if it is that of a chunk or the header of a directory.
-void count_copies(const dht::PackedRecord& record, const NodeId& node, const Placement& placement,
+void count_copies(const dht::PackedRecord& record, const net::CheckRemovalRequest& request, const Placement& placement,
                   net::CheckRemovalResponse& found);
 
 class RemovalCheck {
@@ -40,9 +42,12 @@ class RemovalCheck {
  private:
   void adopt(const dht::Member& told);
   Task<Status> confirm_copies(Instant deadline);
-  void count_votes(dht::PartitionNumber partition, const NodeId& node, net::CheckRemovalResponse& found) const;
-  Task<Status> check_partition(dht::PartitionNumber partition, NodeId node, net::CheckRemovalResponse& all,
-                               Instant deadline);
+  void count_votes(dht::PartitionNumber partition, const net::CheckRemovalRequest& request,
+                   net::CheckRemovalResponse& found) const;
+  // Whether too few of the nodes that should hold the partition are available without these.
+  bool owners_need(dht::PartitionNumber partition, const net::CheckRemovalRequest& request) const;
+  Task<Status> check_partition(dht::PartitionNumber partition, const net::CheckRemovalRequest& request,
+                               net::CheckRemovalResponse& all, Instant deadline);
 
   Env& env_;
   dht::Membership& membership_;

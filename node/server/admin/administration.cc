@@ -143,19 +143,11 @@ Task<Status> Administration::answer(net::RevokeTokenRequest request, Duration ti
   return registry_.revoke_token(std::move(request.id), timeout);
 }
 
-Task<Result<net::ChangeSettingsResponse>> Administration::answer(net::ChangeSettingsRequest request, Duration timeout) {
-  net::ChangeSettingsResponse response;
-  CO_ASSIGN_OR_RETURN(response.settings, co_await membership_.change_settings(
-                                             request.topology, milliseconds(request.heartbeat_ms), timeout));
-  co_return response;
-}
-
 void Administration::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::CreateToken, net::ListTokens, net::RevokeToken, net::CreateKey, net::ListKeys, net::RevokeKey,
-                net::ReplaceSecret, net::ChangeSettings, net::ReadRecords>(
-      [this](net::RequestContext context, auto request) {
-        return answer(std::move(request), context.deadline - env_.now());
-      });
+                net::ReplaceSecret, net::ReadRecords>([this](net::RequestContext context, auto request) {
+    return answer(std::move(request), context.deadline - env_.now());
+  });
 }
 
 }  // namespace vnetfs::node

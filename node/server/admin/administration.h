@@ -28,7 +28,6 @@ class Administration {
   Task<Result<net::CreateKeyResponse>> answer(net::CreateKeyRequest request, Duration timeout);
   Task<Result<net::ListKeysResponse>> answer(net::ListKeysRequest request, Duration timeout);
   Task<Status> answer(net::RevokeKeyRequest request, Duration timeout);
-  Task<Result<net::ChangeSettingsResponse>> answer(net::ChangeSettingsRequest request, Duration timeout);
   Task<Result<net::ReadRecordsResponse>> answer(net::ReadRecordsRequest request, Duration timeout);
   Task<Status> answer(net::ReplaceSecretRequest, Duration timeout) { return decisions_.request_secret(timeout); }
 

@@ -79,6 +79,11 @@ Task<Result<std::unique_ptr<Metadata>>> Metadata::open(Env& env, net::Dispatcher
       .self = membership.id(), .boot_epoch = membership.boot_epoch(), .directory = std::move(directory)};
   options.wal.disk_reserve = [&disk] { return disk.margins().log + disk.needs(); };
   options.disk_nearly_full = [&disk] { return disk.nearly_full(); };
+  // The nodes of a machine are usually stopped together.
+  options.stays_up = [&members = membership.directory(), own = membership.id()](const NodeId& node) {
+    return members.health(node) == dht::Health::alive && !members.in_maintenance(node) &&
+           members.domains(node).machine != members.domains(own).machine;
+  };
   CO_ASSIGN_OR_RETURN(metadata->host_, co_await dht::groups::Host::open(env, options, metadata->machines_,
                                                                         membership.failure_detector().liveness(),
                                                                         dispatcher, membership.peers(), address_of));
@@ -119,9 +124,8 @@ Task<Status> Metadata::create(std::uint32_t partitions) {
 void Metadata::start() {
   const net::ClusterSettings& settings = membership_.settings();
   table_.set_partitions(settings.partitions);
-  neighbours_ = std::make_unique<Neighbours>(membership_.directory(), settings.partitions);
-  dht::groups::GroupManagerOptions options{
-      .replicas = settings.replicas, .changes_at_once = kChangesAtOnce, .changes_per_second = kChangesPerSecond};
+  neighbours_ = std::make_unique<Neighbours>(membership_.directory(), settings);
+  dht::groups::GroupManagerOptions options{.changes_at_once = kChangesAtOnce, .changes_per_second = kChangesPerSecond};
   options.before_transfer = [this](dht::groups::GroupId group, Instant deadline) {
     return lease_server_->release(group, std::min(deadline, env_.now() + kReleaseTime));
   };

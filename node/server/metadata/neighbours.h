@@ -15,17 +15,21 @@ namespace vnetfs::node {
 
 class Neighbours final : public dht::groups::PlacementView {
  public:
-  Neighbours(const dht::MemberDirectory& directory, std::uint32_t partitions)
-      : directory_(directory), partitions_(partitions), members_(directory) {}
+  // Follows the changes of both arguments, which must outlive it.
+  Neighbours(const dht::MemberDirectory& directory, const net::ClusterSettings& settings)
+      : directory_(directory), settings_(settings), partitions_(settings.partitions), members_(directory) {}
 
   // The owners of the partition's id in the ring, so replicas follow zones and capacities like the copies of chunks.
   std::vector<NodeId> owners(dht::groups::GroupId group, std::size_t count) const override;
   dht::groups::NodeAvailability state(const NodeId& node) const override;
+  std::size_t replicas() const override { return settings_.metadata_replicas; }
+  bool in_maintenance(const NodeId& node) const override { return directory_.in_maintenance(node); }
   // The members that a Kademlia lookup of the partition's id finds, nearest first.
   std::vector<NodeId> nearest(dht::groups::GroupId group, std::size_t count) const;
 
  private:
   const dht::MemberDirectory& directory_;
+  const net::ClusterSettings& settings_;
   const std::uint32_t partitions_;
   mutable MembersView members_;
   // Cached owners by group and count, valid until the ring changes.
@@ -50,7 +54,7 @@ class NearestNodes final : public dht::NodeLookup {
       if (target.id != membership_.id() && std::ranges::count(targets, target.id, &net::Target::id) == 0)
         targets.push_back(std::move(target));
     };
-    for (const NodeId& owner : members_.ring().owners(id, membership_.settings().replicas))
+    for (const NodeId& owner : members_.ring().owners(id, membership_.settings().metadata_replicas))
       if (!members_.dead(owner)) add(members_.target(owner));
     if (found.ok())
       for (const dht::Contact& contact : found->nearest) add(net::Target(contact.id, contact.address));
