@@ -366,7 +366,7 @@ class Doctor {
       find(Severity::warning,
            std::to_string(state_.nodes_total) + " nodes use the all-to-all topology, which is made for up to " +
                std::to_string(kAllToAllMax),
-           "switch to the ring topology: vortex topology ring");
+           "switch to the ring topology: vortex cluster set topology=ring");
     if (state_.without_leader > 0)
       find(Severity::critical,
            counted(state_.without_leader, "partition has", "partitions have") +

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/units.h"
 #include "tools/cli/output.h"
+#include "tools/commands/node_arguments.h"
 #include "tools/commands/nodes_view.h"
 #include "tools/commands/ring_view.h"
 #include "tools/commands/shared_commands.h"
@@ -93,8 +94,8 @@ Result<dht::Ring> ring_after(const RingView& view, const net::ListMembersRespons
     ring = dht::with_node(ring, std::move(node));
   }
   if (auto leaves = invocation.text("--without")) {
-    ASSIGN_OR_RETURN(net::Member member, member_named(members, *leaves));
-    ring = dht::without_node(ring, member.id);
+    ASSIGN_OR_RETURN(const std::vector<net::Member> leaving, members_named(members, *leaves));
+    for (const net::Member& member : leaving) ring = dht::without_node(ring, member.id);
   }
   return ring;
 }
@@ -115,32 +116,6 @@ Task<Status> ring(Remote& from, const cli::Invocation& invocation, cli::Output& 
   co_return Status();
 }
 
-// Shows the settings, after changing those that are given.
-Task<Status> topology(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
-  CO_RETURN_IF_ERROR(co_await from.session.refresh(from.timeout));
-  net::ClusterSettings settings = from.session.members().settings;
-  net::ChangeSettingsRequest request{.topology = settings.topology, .heartbeat_ms = settings.heartbeat_ms};
-  if (!invocation.arguments.empty()) {
-    const std::string& word = invocation.arguments[0];
-    if (word != "ring" && word != "all-to-all")
-      co_return Error(Code::invalid_argument, "invalid topology '" + word + "': expected all-to-all or ring");
-    request.topology = word == "ring" ? net::Topology::ring : net::Topology::all_to_all;
-  }
-  if (auto said = invocation.text("--heartbeat")) {
-    CO_ASSIGN_OR_RETURN(Duration heartbeat, parse_duration(*said));
-    request.heartbeat_ms = static_cast<std::uint32_t>(std::max<std::int64_t>(0, to_ms(heartbeat)));
-  }
-  if (!invocation.arguments.empty() || invocation.has("--heartbeat")) {
-    CO_ASSIGN_OR_RETURN(const auto changed, co_await from.session.ask<net::ChangeSettings>(request, from.timeout));
-    settings = changed.settings;
-  }
-  std::string name(dht::to_string(settings.topology));
-  out.text(name + ", heartbeat interval " + std::to_string(settings.heartbeat_ms) + " ms\n");
-  out.put("topology", name);
-  out.put("heartbeat_ms", settings.heartbeat_ms);
-  co_return Status();
-}
-
 }  // namespace
 
 nlohmann::json nodes_json(const ClusterState& state) { return nodes_json(node_views(state)); }
@@ -150,10 +125,8 @@ std::vector<cli::Command> nodes_commands() {
       cli::declare("Monitoring", "nodes", "", "list nodes", remote::with_cluster(nodes)),
       cli::declare("Monitoring", "ring", "", "show how data is distributed over the nodes", remote::with_cluster(ring),
                    {{"--with", "SIZE[,ZONE]", "preview the addition of a node with this capacity"},
-                    {"--without", "NODE", "preview the removal of this node"}},
-                   "--with and --without change nothing: they show how much data such a change would move."),
-      cli::declare("Administration", "topology", "[all-to-all|ring]", "show or change the heartbeat topology",
-                   remote::with_cluster(topology), {{"--heartbeat", "TIME", "heartbeat interval, from 20ms to 10s"}})};
+                    {"--without", "NODE", "preview the removal of this node or machine"}},
+                   "--with and --without change nothing: they show how much data such a change would move.")};
 }
 
 }  // namespace vnetfs

@@ -32,7 +32,4 @@ nlohmann::json nodes_json(std::vector<NodeView> nodes);
 // The number of leading digits (at least 8) that distinguish these ids.
 std::size_t distinct_digits(const std::vector<NodeId>& ids);
 
-// The member with this address, or whose id starts with `name`.
-Result<net::Member> member_named(const net::ListMembersResponse& members, const std::string& name);
-
 }  // namespace vnetfs

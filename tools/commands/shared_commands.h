@@ -16,6 +16,7 @@ std::vector<cli::Command> nodes_commands();
 std::vector<cli::Command> policy_commands();
 std::vector<cli::Command> removal_commands();
 std::vector<cli::Command> repair_commands();
+std::vector<cli::Command> settings_commands();
 cli::Command where_command();
 
 }  // namespace vnetfs

@@ -56,6 +56,10 @@ std::vector<Offered> offered_commands() {
           {"drain", Effect::cluster, {"--force"}},
           {"undrain", Effect::cluster},
           {"evict", Effect::cluster, {"--force"}},
+          {"maintenance start", Effect::cluster, {"--force"}},
+          {"maintenance stop", Effect::cluster},
+          {"cluster get", Effect::none},
+          {"cluster set", Effect::cluster, {"--force", "--no-wait"}},
           {"repair pause", Effect::cluster},
           {"repair resume", Effect::cluster, {"--anyway"}},
           {"rebalance pause", Effect::cluster},
@@ -71,7 +75,7 @@ std::vector<Offered> offered_commands() {
 std::vector<cli::Command> declared_commands() {
   std::vector<cli::Command> all = {doctor_command(), where_command()};
   for (auto family : {access_commands, cluster_commands, file_commands, nodes_commands, policy_commands,
-                      removal_commands, repair_commands})
+                      removal_commands, settings_commands, repair_commands})
     std::ranges::move(family(), std::back_inserter(all));
   TrashCommandOptions trash{.listed_max = kTrashListedMax, .restored_max = kTrashRestoredMax};
   std::ranges::move(trash_commands_with(trash), std::back_inserter(all));

@@ -98,7 +98,7 @@ void summarize_placement(ClusterState& state) {
   const dht::Ring ring = node::ring_of(state.members);
   for (const net::PartitionReport& partition : state.partitions) {
     const std::vector<NodeId> owners =
-        ring.owners(dht::partition_id(partition.id, settings.partitions), settings.replicas);
+        ring.owners(dht::partition_id(partition.id, settings.partitions), settings.metadata_replicas);
     for (const NodeId& owner : owners) ++state.owned[owner];
     std::vector<NodeId> members;
     for (const net::PartitionReplica& replica : partition.members) members.push_back(replica.node);
@@ -121,7 +121,7 @@ void summarize(ClusterState& state) {
   state.without_leader = settings.partitions > led ? settings.partitions - led : 0;
   if (state.without_leader > 0) state.metadata_tolerates = net::FailureTolerance{0, 0};
   // A group has an odd number of voters, on different nodes.
-  std::size_t wanted = std::min<std::size_t>(settings.replicas, state.nodes_total);
+  std::size_t wanted = std::min<std::size_t>(settings.metadata_replicas, state.nodes_total);
   if (wanted % 2 == 0 && wanted > 0) --wanted;
   auto votes = [&dead](const net::PartitionReplica& replica) { return replica.voter && !dead.contains(replica.node); };
   for (const net::PartitionReport& partition : state.partitions) {

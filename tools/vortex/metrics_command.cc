@@ -4,7 +4,7 @@
 
 #include "net/messages/status.h"
 #include "tools/cli/output.h"
-#include "tools/commands/nodes_view.h"
+#include "tools/commands/node_arguments.h"
 #include "tools/remote/remote.h"
 #include "tools/vortex/commands.h"
 

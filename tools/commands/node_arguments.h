@@ -1,0 +1,20 @@
+// Finds the nodes that an argument of a command names.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "net/messages/admin.h"
+
+namespace vnetfs {
+
+// Of a dead and a running node with one name, as after a disk was replaced.
+enum class Prefer { running, dead };
+
+// The nodes of a machine or a disk, or the node with this name or address, or whose id starts with `name`.
+Result<std::vector<net::Member>> members_named(const net::ListMembersResponse& members, const std::string& name,
+                                               Prefer prefer = Prefer::running);
+// The same for a single node. The name of a disk means its first node.
+Result<net::Member> member_named(const net::ListMembersResponse& members, const std::string& name);
+
+}  // namespace vnetfs
