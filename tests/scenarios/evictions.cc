@@ -1,8 +1,10 @@
 // Several administrators drain and evict nodes at the same moment, and another machine is lost right after an eviction;
 // or one evicts running nodes by force, each as soon as the previous one is removed. Evicted machines are switched off.
+// In some runs, most machines have two disks, and their nodes are evicted and lost together.
 // Enough nodes must remain for all copies, every partition must keep a majority, and every file must stay readable.
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <set>
 
 #include "base/hash.h"
@@ -28,6 +30,7 @@ struct Evictions {
   World* world = nullptr;
   ClusterPlan plan;  // its contacts are the remaining nodes
   node::AccessKeyText key;
+  std::map<std::size_t, std::size_t> second_disks;  // the number of the other node of a machine
   bool by_force = false, with_chunks = false;
   Duration spread{0};  // between the first and the last administrator
   // After this many evictions, this one of the remaining machines is lost.
@@ -39,9 +42,9 @@ struct Evictions {
 };
 
 // Like the command, repeats the request while the answer is "not yet".
-Task<Status> decide_with_retries(FullClient& at, NodeId node, net::MembershipState state, bool force) {
+Task<Status> decide_with_retries(FullClient& at, std::vector<NodeId> nodes, net::MembershipState state, bool force) {
   net::SetMembershipStateRequest request;
-  request.ids.assign(1, node);
+  request.ids = std::move(nodes);
   request.state = state;
   request.force = force;
   const Instant until = at.env.now() + kEvictWithin;
@@ -53,19 +56,19 @@ Task<Status> decide_with_retries(FullClient& at, NodeId node, net::MembershipSta
   }
 }
 
-Task<Status> evict_normally(FullClient& at, NodeId node, Evictions& all) {
-  CO_RETURN_IF_ERROR(co_await decide_with_retries(at, node, net::MembershipState::draining, false));
+Task<Status> evict_normally(FullClient& at, std::vector<NodeId> nodes, Evictions& all) {
+  CO_RETURN_IF_ERROR(co_await decide_with_retries(at, nodes, net::MembershipState::draining, false));
   ++all.drained;
-  if (all.plan.nodes - all.drained < kPartitionCopies)
+  if (all.plan.nodes - all.second_disks.size() - all.drained < kPartitionCopies)
     all.world->violation(FailureKind::safety, "so many nodes are drained that too few remain for all copies");
-  co_return co_await decide_with_retries(at, node, net::MembershipState::evicted, false);
+  co_return co_await decide_with_retries(at, nodes, net::MembershipState::evicted, false);
 }
 
 // `vortex evict --force` waits for earlier evictions, too.
-Task<Status> evict_by_force(FullClient& at, NodeId node) {
-  Status checked = co_await decide_with_retries(at, node, net::MembershipState::evicted, false);
+Task<Status> evict_by_force(FullClient& at, std::vector<NodeId> nodes) {
+  Status checked = co_await decide_with_retries(at, nodes, net::MembershipState::evicted, false);
   if (!checked.is(Code::precondition_failed)) co_return checked;
-  co_return co_await decide_with_retries(at, node, net::MembershipState::evicted, true);
+  co_return co_await decide_with_retries(at, nodes, net::MembershipState::evicted, true);
 }
 
 void switch_off(Machine& machine) {
@@ -77,12 +80,14 @@ void switch_off(Machine& machine) {
 void note_eviction(Evictions& all, Machine& machine) {
   ++all.evicted;
   std::set<std::size_t>& remaining = all.plan.contacts;
-  remaining.erase(machine.number());
-  switch_off(machine);
+  auto remove = [&](std::size_t number) {
+    remaining.erase(number);
+    switch_off(all.world->machine(number));
+    if (all.second_disks.contains(number)) switch_off(all.world->machine(all.second_disks[number]));
+  };
+  remove(machine.number());
   if (all.by_force || all.evicted != all.lost_after) return;
-  const std::size_t number = *std::next(remaining.begin(), all.lost_next);
-  remaining.erase(number);
-  switch_off(all.world->machine(number));
+  remove(*std::next(remaining.begin(), all.lost_next));
   all.lost = true;
 }
 
@@ -100,10 +105,17 @@ Task<Result<NodeId>> find_node(FullClient& at, std::string host) {
 
 Task<Status> evict_machine(FullClient& at, Machine& machine, Instant start, Evictions& all) {
   CO_RETURN_IF_ERROR(co_await at.session.connect(kRequestTimeout));
-  CO_ASSIGN_OR_RETURN(const NodeId node, co_await find_node(at, machine.name()));
+  std::vector<std::string> hosts(1, machine.name());
+  if (all.second_disks.contains(machine.number()))
+    hosts.push_back(all.world->machine(all.second_disks[machine.number()]).name());
+  std::vector<NodeId> nodes;
+  for (const std::string& host : hosts) {
+    CO_ASSIGN_OR_RETURN(const NodeId node, co_await find_node(at, host));
+    nodes.push_back(node);
+  }
   if (at.env.now() < start) CO_RETURN_IF_ERROR(co_await sleep_for(at.env, start - at.env.now()));
-  if (all.by_force) co_return co_await evict_by_force(at, node);
-  co_return co_await evict_normally(at, node, all);
+  if (all.by_force) co_return co_await evict_by_force(at, nodes);
+  co_return co_await evict_normally(at, nodes, all);
 }
 
 // Evicts the machines one after another. Each session may lead to another node.
@@ -211,6 +223,16 @@ bool succeeds(Run& run, FailureKind otherwise, const std::string& what, Start st
                     what + ": " + first_error.value_or("this took too long"));
 }
 
+void add_second_disks(Evictions& all) {
+  constexpr std::size_t kMachinesWithTwo = 4;
+  for (std::size_t number = 1; number <= all.plan.nodes; ++number)
+    all.plan.locations.push_back({.machine = "box" + std::to_string(number), .disk = "disk1"});
+  for (std::size_t number = 1; number <= kMachinesWithTwo; ++number) {
+    all.plan.locations.push_back({.machine = "box" + std::to_string(number), .disk = "disk2"});
+    all.second_disks[number] = ++all.plan.nodes;
+  }
+}
+
 void evictions(Run& run) {
   World& world = run.make_world(WorldOptions());
   Dice dice = world.dice("evictions");
@@ -223,12 +245,13 @@ void evictions(Run& run) {
   all.spread = dice.one_in(2) ? Duration(0) : seconds(1);
   all.lost_after = 1 + dice.below(all.plan.nodes - kPartitionCopies);
   all.lost_next = static_cast<std::ptrdiff_t>(dice.below(kPartitionCopies));
+  if (world.dice("disks").one_in(3)) add_second_disks(all);
   Archive archive;
   KilledAtEnd killed(world);
   all.key = start_cluster(world, all.plan);
   if (world.failure() != FailureKind::none) return;
   std::vector<Machine*> machines;
-  for (std::size_t number = 1; number <= all.plan.nodes; ++number) {
+  for (std::size_t number = 1; number <= all.plan.nodes - all.second_disks.size(); ++number) {
     all.plan.contacts.insert(number);
     machines.push_back(&world.machine(number));
   }
@@ -238,7 +261,7 @@ void evictions(Run& run) {
   for (std::size_t i = machines.size() - 1; i > 0; --i) std::swap(machines[i], machines[dice.below(i + 1)]);
   // By force, as many as may be removed. Otherwise one more, which must be refused.
   std::vector<std::vector<Machine*>> work;
-  machines.resize(all.plan.nodes - kPartitionCopies + (all.by_force ? 0 : 1));
+  machines.resize(machines.size() - kPartitionCopies + (all.by_force ? 0 : 1));
   if (all.by_force) work.push_back(machines);
   for (Machine* machine : machines)
     if (!all.by_force) work.push_back({machine});
@@ -276,7 +299,8 @@ Task<void> evict_when_dead(Env& env, Evictions* all, Machine* machine, std::opti
     done = co_await sleep_for(env, milliseconds(20));
     if (done.ok()) done = co_await end.session.refresh(kRequestTimeout);
   }
-  if (done.ok()) done = co_await decide_with_retries(end, *node, net::MembershipState::evicted, false);
+  if (done.ok())
+    done = co_await decide_with_retries(end, std::vector<NodeId>(1, *node), net::MembershipState::evicted, false);
   co_await end.session.stop();
   outcome->emplace(std::move(done));
 }

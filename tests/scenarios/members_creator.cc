@@ -83,8 +83,8 @@ void members_creator_gone(Run& run) {
              "an eviction was lost with the node that recorded it");
 
   auto topology = cluster.plan.topology == dht::Topology::ring ? dht::Topology::all_to_all : dht::Topology::ring;
-  auto changed =
-      ask(world, cluster.machine(1), cluster.member(1)->change_settings(topology, milliseconds(250), kDecidedWithin));
+  auto changed = ask(world, cluster.machine(1),
+                     cluster.member(1)->change_settings({.topology = topology, .heartbeat_ms = 250}, kDecidedWithin));
   run.expect(changed.ok(), FailureKind::liveness, "the settings could not be changed");
   cluster.machine(2).start();
   auto knows = [&](dht::Membership& it) {

@@ -368,7 +368,7 @@ void members_switch(Run& run) {
     return;
   for (dht::Topology topology : {dht::Topology::ring, dht::Topology::all_to_all}) {
     std::optional<Result<net::ClusterSettings>> changed;
-    auto task = cluster.member(7)->change_settings(topology, milliseconds(300), seconds(5));
+    auto task = cluster.member(7)->change_settings({.topology = topology, .heartbeat_ms = 300}, seconds(5));
     bool ended = finish(world, cluster.machine(7), std::move(task), changed);
     if (!run.expect(ended && changed->ok(), FailureKind::liveness, "the topology could not be changed")) return;
     world.run_for(seconds(90));

@@ -49,6 +49,7 @@ class RaftMember : public TestNode, private dht::groups::PlacementView {
  private:
   Task<void> close(bool orderly) final;
   std::vector<NodeId> owners(dht::groups::GroupId group, std::size_t count) const override;
+  std::size_t replicas() const override { return 3; }
   dht::groups::NodeAvailability state(const NodeId& node) const override;
 
   const RaftCluster& cluster_;

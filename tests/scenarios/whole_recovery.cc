@@ -355,7 +355,7 @@ Task<Status> evict_failed(FullClient& at, State& state) {
     request.state = net::MembershipState::evicted;
     request.force = true;
     CO_ASSIGN_OR_RETURN(const auto decided, co_await at.session.ask<net::SetMembershipState>(request, kRequest));
-    if (decided.member.state != net::MembershipState::evicted) co_return wrong("an eviction has no effect");
+    if (decided.members.at(0).state != net::MembershipState::evicted) co_return wrong("an eviction has no effect");
   }
   co_return Status();
 }

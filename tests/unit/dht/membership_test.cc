@@ -78,6 +78,13 @@ NodeId node(std::size_t i) { return known(i).id; }
 
 constexpr Duration kSoon = seconds(5);
 
+Task<Result<MembershipDecision>> set_state(DecisionStore& decisions, NodeId id, MembershipState state, Duration timeout,
+                                           std::optional<Version> as_of = std::nullopt) {
+  auto changing = decisions.change_states({id}, {.state = state}, timeout, as_of);
+  CO_ASSIGN_OR_RETURN(auto decided, co_await std::move(changing));
+  co_return decided.front();
+}
+
 // Creates a cluster with node 0 and one key.
 Task<Status> found_by_first(Env& env, DecisionStore& decisions) {
   std::vector<net::ClusterKey> keys(1);
@@ -97,7 +104,7 @@ Task<void> decide_much(Env& env, DecisionStore& decisions, std::size_t about, st
   for (std::size_t i = 0; i < 6; ++i) {
     auto admitted = co_await decisions.admit(node(about), in_zone("rack"), 1000 + about, kSoon);
     EXPECT((admitted.ok() || admitted.is(Code::busy) || admitted.is(Code::timed_out)));
-    auto decided = co_await decisions.set_membership_state(node(about), kStates[i % 2], kSoon);
+    auto decided = co_await set_state(decisions, node(about), kStates[i % 2], kSoon);
     if (decided.ok()) EXPECT(decided->state == kStates[i % 2]);
     (void)co_await sleep_for(env, milliseconds(5));
   }
@@ -142,12 +149,12 @@ Task<Status> evict_and_replace(Env& env, LocalPartitions* partitions) {
     auto in = co_await decisions.admit(node(i), in_zone(""), 1, kSoon);
     EXPECT(in.ok());
   }
-  auto out = co_await decisions.set_membership_state(node(2), MembershipState::evicted, kSoon);
+  auto out = co_await set_state(decisions, node(2), MembershipState::evicted, kSoon);
   EXPECT(out.ok());
   CO_ASSIGN_OR_RETURN(ClusterDecisions before, co_await decisions.all(kSoon));
   EXPECT(before.secret_is_due);
   // Another member is evicted before the secret is replaced: the state read before is outdated.
-  auto another = co_await decisions.set_membership_state(node(3), MembershipState::evicted, kSoon);
+  auto another = co_await set_state(decisions, node(3), MembershipState::evicted, kSoon);
   EXPECT(another.ok());
   Status too_old = co_await decisions.replace_secret(before.keys_version, kSoon);
   EXPECT(too_old.ok());
@@ -163,9 +170,9 @@ Task<Status> evict_and_replace(Env& env, LocalPartitions* partitions) {
   EXPECT(after.keys.back().secret == before.keys.front().secret);
   auto back = co_await decisions.admit(node(2), in_zone(""), 1, kSoon);
   EXPECT(back.is(Code::permission_denied));
-  auto active = co_await decisions.set_membership_state(node(2), MembershipState::active, kSoon);
+  auto active = co_await set_state(decisions, node(2), MembershipState::active, kSoon);
   EXPECT(active.is(Code::precondition_failed));
-  auto stranger = co_await decisions.set_membership_state(node(7), MembershipState::draining, kSoon);
+  auto stranger = co_await set_state(decisions, node(7), MembershipState::draining, kSoon);
   EXPECT(stranger.is(Code::not_found));
   co_return Status();
 }
@@ -202,17 +209,78 @@ Task<Status> decide_as_of(Env& env, LocalPartitions* partitions) {
     EXPECT(in.ok());
   }
   CO_ASSIGN_OR_RETURN(ClusterDecisions seen, co_await decisions.all(kSoon));
-  auto first = co_await decisions.set_membership_state(node(1), MembershipState::evicted, kSoon, seen.as_of);
+  auto first = co_await set_state(decisions, node(1), MembershipState::evicted, kSoon, seen.as_of);
   EXPECT(first.ok());
-  auto late = co_await decisions.set_membership_state(node(2), MembershipState::evicted, kSoon, seen.as_of);
+  auto late = co_await set_state(decisions, node(2), MembershipState::evicted, kSoon, seen.as_of);
   EXPECT(late.is(Code::stale));
   // What is decided already is no change.
-  auto again = co_await decisions.set_membership_state(node(1), MembershipState::evicted, kSoon, seen.as_of);
+  auto again = co_await set_state(decisions, node(1), MembershipState::evicted, kSoon, seen.as_of);
   EXPECT(again.ok());
   CO_ASSIGN_OR_RETURN(seen, co_await decisions.all(kSoon));
   EXPECT(seen.secret_is_due);
-  auto drained = co_await decisions.set_membership_state(node(2), MembershipState::draining, kSoon, seen.as_of);
+  auto drained = co_await set_state(decisions, node(2), MembershipState::draining, kSoon, seen.as_of);
   EXPECT(drained.ok());
+  co_return Status();
+}
+
+Task<Status> decide_about_machine(Env& env, LocalPartitions* partitions) {
+  LocalRecords records(env, *partitions);
+  DecisionStore decisions(env, records);
+  CO_RETURN_IF_ERROR(co_await found_by_first(env, decisions));
+  const NodeLocation alpha{.machine = "alpha"};
+  const std::vector<NodeId> both = {node(1), node(2)}, with_stranger = {node(1), node(9)};
+  for (const NodeId& id : both) CO_RETURN_IF_ERROR(co_await decisions.admit(id, alpha, 1, kSoon));
+  const StateChange start{.maintenance = true}, evict{.state = MembershipState::evicted};
+  auto refused = co_await decisions.change_states(with_stranger, evict, kSoon);
+  EXPECT(refused.is(Code::not_found));
+  CO_ASSIGN_OR_RETURN(auto decided, co_await decisions.change_states(both, start, kSoon));
+  for (const MembershipDecision& one : decided) EXPECT((one.maintenance && one.state == MembershipState::active));
+  CO_ASSIGN_OR_RETURN(const MembershipDecision added, co_await decisions.admit(node(3), alpha, 1, kSoon));
+  EXPECT(added.maintenance);
+  CO_ASSIGN_OR_RETURN(decided, co_await decisions.change_states(both, evict, kSoon));
+  for (const MembershipDecision& one : decided) EXPECT((!one.maintenance && one.state == MembershipState::evicted));
+  co_return Status();
+}
+
+Task<Status> change_named_settings(Env& env, LocalPartitions* partitions) {
+  LocalRecords records(env, *partitions);
+  DecisionStore decisions(env, records);
+  CO_RETURN_IF_ERROR(co_await found_by_first(env, decisions));
+  CO_ASSIGN_OR_RETURN(const Version first, co_await decisions.latest(kSoon));
+  const net::ChangeSettingsRequest ring{.topology = Topology::ring}, four{.metadata_replicas = 4},
+      five{.metadata_replicas = 5};
+  CO_RETURN_IF_ERROR(co_await decisions.change_settings(ring, kSoon));
+  auto even = co_await decisions.change_settings(four, kSoon);
+  EXPECT(even.is(Code::invalid_argument));
+  auto late = co_await decisions.change_settings(five, kSoon, first);
+  EXPECT(late.is(Code::stale));
+  CO_ASSIGN_OR_RETURN(const net::ClusterSettings now, co_await decisions.change_settings(five, kSoon));
+  EXPECT((now.topology == Topology::ring && now.metadata_replicas == 5 && now.replicas == 3));
+  co_return Status();
+}
+
+Task<Status> stay_away_in_maintenance(Env& env) {
+  MemberDirectory directory;
+  Absences absences(env.clock(), seconds(10));
+  directory.observe([&absences](const Member& now, const MemberChange&) { absences.note(now); });
+  Member member = known(1);
+  auto lost_as = [&](Health health, bool maintenance) {
+    ++member.incarnation;
+    ++member.decision_version;
+    member.health = health;
+    member.maintenance = maintenance;
+    EXPECT(directory.merge(member).ok());
+    absences.mark_lost(directory);
+    return directory.lost(member.id);
+  };
+  EXPECT(!lost_as(Health::dead, true));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(20)));
+  EXPECT(!lost_as(Health::dead, true));
+  EXPECT(lost_as(Health::dead, false));
+  EXPECT(!lost_as(Health::dead, true));
+  // A restart soon after the maintenance is a new absence.
+  EXPECT(!lost_as(Health::alive, true));
+  EXPECT(!lost_as(Health::dead, false));
   co_return Status();
 }
 
@@ -222,7 +290,8 @@ Status status_of(const Result<T>& result) {
 }
 
 Task<Status> change_topology(DecisionStore& decisions, Topology topology) {
-  auto changed = co_await decisions.change_settings(topology, 300, kSoon);
+  const net::ChangeSettingsRequest request{.topology = topology};
+  auto changed = co_await decisions.change_settings(request, kSoon);
   if (changed.ok()) EXPECT(changed->version == 2);
   co_return status_of(changed);
 }
@@ -421,6 +490,23 @@ TEST_CASE("a decision that depends on others is refused when one of them has cha
   sim::World world(1);
   LocalPartitions partitions;
   REQUIRE(world.run(world.add_machine(), decide_as_of, &partitions).ok());
+}
+
+TEST_CASE("the nodes of a machine change together or not at all, and a new one shares their maintenance") {
+  sim::World world(1);
+  LocalPartitions partitions;
+  REQUIRE(world.run(world.add_machine(), decide_about_machine, &partitions).ok());
+}
+
+TEST_CASE("a change of settings keeps those that it does not name") {
+  sim::World world(1);
+  LocalPartitions partitions;
+  REQUIRE(world.run(world.add_machine(), change_named_settings, &partitions).ok());
+}
+
+TEST_CASE("a member does not become lost while it is in maintenance") {
+  sim::World world(1);
+  REQUIRE(world.run(world.add_machine(), stay_away_in_maintenance).ok());
 }
 
 TEST_CASE("a single record tells a follower whether there are new decisions") {

@@ -56,6 +56,18 @@ std::vector<std::uint8_t> voters_at_end(GroupFacts& facts) {
 
 }  // namespace
 
+TEST_CASE("a group grows to five voters, and shrinks only when the remaining ones are up") {
+  GroupFacts facts = moving_to({3, 4, 5, 1, 2}, {});
+  EXPECT_EQ(voters_at_end(facts).size(), 5);
+  facts.wanted.resize(3);
+  facts.state = [](const NodeId& node) {
+    return node.bytes[0] > 3 ? NodeAvailability::unavailable : NodeAvailability::available;
+  };
+  EXPECT_EQ(voters_at_end(facts).size(), 5);
+  facts.state = [](const NodeId&) { return NodeAvailability::available; };
+  EXPECT((voters_at_end(facts) == std::vector<std::uint8_t>{3, 4, 5}));
+}
+
 TEST_CASE("a leader that is to be removed transfers its leadership to a voter that can lead") {
   GroupFacts facts = leader_to_go();
   Step step = next_step(facts);

@@ -65,8 +65,10 @@ class OneChunk final : public LedRecords {
   }
   net::CheckRemovalResponse check_removal(std::size_t holder) {
     net::CheckRemovalResponse found;
+    net::CheckRemovalRequest request;
+    request.nodes.emplace_back().id = MemoryHolders::id(holder);
     VisitRecord visit = [&](const dht::PackedRecord& record) {
-      count_copies(record, MemoryHolders::id(holder), placement_, found);
+      count_copies(record, request, placement_, found);
       return true;
     };
     REQUIRE(rig_.run([&](Env& env) { return walk_records(env, *this, 0, dht::Key(), visit); }).ok());

@@ -121,7 +121,8 @@ TEST_CASE("too few nodes, too many for all-to-all, and groups without a leader a
   findings = diagnose(few, {});
   EXPECT(says(findings, Finding::Severity::critical, "7 partitions have no leader", "restart the dead nodes"));
   remote::ClusterState many = well(400);
-  EXPECT(says(diagnose(many, {}), Finding::Severity::warning, "all-to-all topology", "vortex topology ring"));
+  EXPECT(
+      says(diagnose(many, {}), Finding::Severity::warning, "all-to-all topology", "vortex cluster set topology=ring"));
 }
 
 TEST_CASE("space that is promised but not available is reported in advance") {
