@@ -6,6 +6,7 @@
 #include "base/join_or_cancel.h"
 #include "base/log.h"
 #include "dht/cluster/call_once.h"
+#include "dht/ring/spread.h"
 #include "net/typed_handlers.h"
 
 namespace vnetfs::dht {
@@ -34,6 +35,17 @@ constexpr std::size_t kReplicasAnswered = 16'384;
 // A node with an old disk asks again within this time.
 constexpr Duration kOldDiskReported = seconds(10);
 constexpr std::uint64_t kWaitingMsMax = std::uint64_t(1000) * 60 * 60 * 24 * 365;
+
+// The disks of a machine may have been restored together, so they vouch for each other only if there are too few other
+// machines to ask.
+bool is_independent(const MemberDirectory& directory, const NodeId& self, const NodeId& other,
+                    const std::set<NodeId>& witnesses) {
+  if (!directory.are_siblings(self, other)) return true;
+  Spread machines = spread_of(witnesses, directory);
+  machines.add(directory.domains(self));
+  return machines.distinct(Spread::kMachine) < 3;
+}
+
 }  // namespace
 
 struct StartCheck::Answers {
@@ -185,7 +197,9 @@ Task<void> StartCheck::ask(net::Target whom, Duration timeout, Answers& answers)
   if (answer.ok()) {
     answers.missing.erase(whom.id);
     answers.responded.push_back(whom);
-    answers.informed = answers.informed || answers.witnesses.contains(whom.id) || answer->seen.start != 0;
+    const bool knows = answers.witnesses.contains(whom.id) || answer->seen.start != 0;
+    answers.informed =
+        answers.informed || (knows && is_independent(directory_, node_.id(), whom.id, answers.witnesses));
     answers.boot_epoch = std::max(answers.boot_epoch, answer->boot_epoch);
     answers.marks.emplace_back(whom.id, answer->seen);
     answers.marks.emplace_back(whom.id, net::LogMark{.boot_epoch = answer->boot_epoch});

@@ -60,6 +60,7 @@ Step GroupManager::next(const GroupView& view) const {
                    .wanted = placement_.owners(view.group, options_.replicas),
                    .lost = host_.lost_members(view.group)};
   facts.state = [this](const NodeId& node) { return placement_.state(node); };
+  facts.domains = [this](const NodeId& node) { return placement_.domains(node); };
   facts.may_lead = [this](const NodeId& node) { return host_.leads_of(node) != kLeadsNoMore; };
   facts.caught_up = [this, &view](const raft::Replica& replica) {
     auto lag = host_.lag_of(view.group, replica);

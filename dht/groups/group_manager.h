@@ -19,6 +19,7 @@ class PlacementView {
   virtual ~PlacementView() = default;
   // The nodes that should hold the group, best first; at most `count`. They are available or temporarily unavailable.
   virtual std::vector<NodeId> owners(GroupId group, std::size_t count) const = 0;
+  virtual net::FailureDomains domains(const NodeId& node) const { return net::domains_of(node, {}); }
   virtual NodeAvailability state(const NodeId& node) const = 0;
 };
 

@@ -1,4 +1,5 @@
 #include "dht/groups/plan.h"
+#include "dht/ring/spread.h"
 
 #include <algorithm>
 #include <utility>
@@ -39,16 +40,41 @@ std::optional<Step> drop_learners(const GroupFacts& facts) {
   return change_to(std::move(target));
 }
 
+bool is_away(const GroupFacts& facts, const Replica& voter) {
+  return !is_listed(facts.wanted, voter.node) && facts.state(voter.node) == NodeAvailability::unavailable;
+}
+
 // A voter that may return keeps its vote while no node can take its place. Otherwise three voters of which one is
 // away would become a single one, whose disk alone would have what is committed.
 std::size_t votes_wanted(const GroupFacts& facts) {
-  auto is_away = [&facts](const Replica& voter) {
-    return !is_listed(facts.wanted, voter.node) && facts.state(voter.node) == NodeAvailability::unavailable;
-  };
+  auto may_return = std::bind_front(is_away, std::cref(facts));
   const std::vector<Replica>& voters = facts.configuration.voters;
-  const auto away = static_cast<std::size_t>(std::ranges::count_if(voters, is_away));
+  const auto away = static_cast<std::size_t>(std::ranges::count_if(voters, may_return));
   const std::size_t count = std::max(facts.wanted.size(), std::min(facts.wanted.size() + away, voters.size()));
   return count % 2 == 1 ? count : std::max<std::size_t>(count, 2) - 1;
+}
+
+// A machine gets a majority only if the cluster has too few machines for good. While one is just away, its voters stay:
+// the two others then both have what is committed.
+std::size_t votes_per_machine(const GroupFacts& facts) {
+  const std::vector<Replica>& voters = facts.configuration.voters;
+  const Spread wanted = spread_of(facts.wanted, facts), now = spread_of(voters, facts, &Replica::node);
+  const bool machine_away = std::ranges::any_of(voters, [&](const Replica& voter) {
+    return is_away(facts, voter) && wanted.beside(facts.domains(voter.node), Spread::kMachine) == 0;
+  });
+  return std::max(votes_wanted(facts) / 2, (machine_away ? now : wanted).most(Spread::kMachine));
+}
+
+// Gives a vote to the learner that spreads the voters best. False if none may get one.
+bool give_vote(const GroupFacts& facts, std::vector<Replica> ready, Configuration& target) {
+  const Spread voters = spread_of(target.voters, facts, &Replica::node);
+  auto crowding = [&](const Replica& learner) { return voters.crowding(facts.domains(learner.node)); };
+  std::erase_if(ready, [&](const Replica& learner) { return is_listed(target.voters, learner); });
+  const auto best = std::ranges::min_element(ready, {}, crowding);
+  if (best == ready.end() || crowding(*best).first >= votes_per_machine(facts)) return false;
+  std::erase(target.learners, *best);
+  target.voters.push_back(*best);
+  return true;
 }
 
 // Learners that may become voters now, best first.
@@ -104,31 +130,25 @@ std::optional<Step> hand_over(const GroupFacts& facts, const Configuration& targ
 std::optional<Step> move_votes(const GroupFacts& facts) {
   std::vector<Replica> ready = ready_learners(facts), unwanted = unwanted_voters(facts, ready.size());
   Configuration target = facts.configuration;
-  auto remove_vote = [&target](const Replica& voter) { std::erase(target.voters, voter); };
-  auto give_vote = [&target](const Replica& learner) {
-    std::erase(target.learners, learner);
-    target.voters.push_back(learner);
-  };
   std::size_t wanted = votes_wanted(facts);
   for (const Replica& voter : unwanted) {
     bool lost = is_listed(facts.lost, voter);
     bool spare = target.voters.size() > wanted;
-    if (ready.empty() && !spare && !lost) break;
+    Configuration without = target;
+    std::erase(without.voters, voter);
+    const bool replaced = !spare && give_vote(facts, ready, without);
+    if (!replaced && !spare && !lost) continue;
     if (voter == facts.self) {
       if (auto other = hand_over(facts, target)) return other;
       // One of the new voters may lead afterwards.
       if (target != facts.configuration) break;
     }
-    if (target.voters.size() == 1 && ready.empty()) break;
-    remove_vote(voter);
-    if (ready.empty() || target.voters.size() >= wanted) continue;
-    give_vote(ready.front());
-    ready.erase(ready.begin());
+    if (without.voters.empty()) break;
+    target = std::move(without);
   }
   // Add voters, but keep their number odd.
-  std::size_t more = target.voters.size() < wanted ? std::min(wanted - target.voters.size(), ready.size()) : 0;
-  if ((target.voters.size() + more) % 2 == 0 && more > 0) --more;
-  for (std::size_t i = 0; i < more; ++i) give_vote(ready[i]);
+  for (Configuration more = target; more.voters.size() < wanted && give_vote(facts, ready, more);)
+    if (more.voters.size() % 2 == 1) target = more;
   if (target == facts.configuration) return std::nullopt;
   return change_to(std::move(target));
 }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "dht/raft/configuration.h"
+#include "net/messages/location.h"
 
 namespace vnetfs::dht::groups {
 
@@ -23,6 +24,9 @@ struct GroupFacts {
   std::vector<NodeId> wanted;         // the nodes that should hold the group, best first
   std::vector<raft::Replica> lost;    // members that have lost their data
   std::function<NodeAvailability(const NodeId&)> state;
+  std::function<net::FailureDomains(const NodeId&)> domains = [](const NodeId& node) {
+    return net::domains_of(node, {});
+  };
   // Can the node write, as far as known, and so be elected?
   std::function<bool(const NodeId&)> may_lead;
   // Is the member's log almost up to date?
@@ -41,7 +45,7 @@ struct Step {
 //
 // A learner gets a vote only when its log is almost up to date. A voter loses its vote only when another member can
 // take its place, unless there are more voters than wanted or it has lost its data. A leader transfers its leadership
-// before it loses its vote, if another voter can lead.
+// before it loses its vote, if another voter can lead. No step on the way gives one machine a majority.
 Step next_step(const GroupFacts& facts);
 
 }  // namespace vnetfs::dht::groups

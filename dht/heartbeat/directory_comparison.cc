@@ -65,7 +65,7 @@ Task<Status> DirectoryComparison::run(net::Target peer, Duration timeout) {
     net::CallOptions options(deadline - env_.now());
     auto reply = co_await peers_.call<net::CompareMembers>(peer, std::move(request), std::move(options));
     if (!reply.ok()) co_return std::move(reply).error();
-    isolation_.contacted(env_.now());
+    isolation_.contacted(reply->response.id, env_.now());
     net::CompareMembersResponse& answer = reply->response;
     bool invalid = answer.buckets.size() != MemberDirectory::kBuckets || answer.next > MemberDirectory::kBuckets ||
                    (first < MemberDirectory::kBuckets && answer.next <= first);

@@ -34,7 +34,7 @@ FailureDetector::FailureDetector(Env& env, net::Peers& peers, net::Dispatcher& d
       directory_(directory),
       options_(options),
       selection_(directory, env.random(), options.self, options.topology),
-      isolation_(directory),
+      isolation_(directory, options_.self),
       comparison_(env, peers, directory, isolation_, options.self, *this),
       beats_(env.metrics().counter("vortex_heartbeats_sent_total", "Heartbeats sent")),
       suspicions_(env.metrics().counter("vortex_members_suspected_total", "Members suspected by this node")),
@@ -268,7 +268,7 @@ bool FailureDetector::note_heard(Link& link, std::uint64_t boot_epoch, Instant n
   if (!liveness_.note_heard(link.id, boot_epoch, now)) return false;
   link.monitor.heard(now);
   link.last_exchange = now;
-  isolation_.contacted(now);
+  isolation_.contacted(link.id, now);
   if (before != 0 && boot_epoch != before) {
     link.gossip.reset();
     if (on_lease_in_doubt_) on_lease_in_doubt_(link.id);

@@ -61,9 +61,14 @@ void FailureDetector::declare_dead(Link& link, Instant now) {
 
 // Only the existing connection may be broken, so this node also tries a new one.
 void FailureDetector::request_probes(Link& link) {
+  // The nodes of either machine are behind the same fault.
+  auto can_help = [&](const NodeId& id) {
+    const bool third = !directory_.are_siblings(id, link.id) && !directory_.are_siblings(id, options_.self);
+    return id != link.id && (third || directory_.are_siblings(link.id, options_.self));
+  };
   std::vector<NodeId> helpers;
   for (const auto& [id, other] : links_) {
-    bool good = id != link.id && other->monitor.state() == MemberMonitor::State::healthy &&
+    bool good = can_help(id) && other->monitor.state() == MemberMonitor::State::healthy &&
                 directory_.health(id) == Health::alive;
     if (good && peers_.connected(id, net::Purpose::control)) helpers.push_back(id);
   }
@@ -71,8 +76,8 @@ void FailureDetector::request_probes(Link& link) {
   if (helpers.size() > kHelpers) helpers.resize(kHelpers);
   if (helpers.size() < kHelpers)
     for (const Member& it : sample_alive(directory_, options_.self, kHelpers + 1, env_.random())) {
-      bool known = it.id == link.id || std::find(helpers.begin(), helpers.end(), it.id) != helpers.end();
-      if (!known && helpers.size() < kHelpers) helpers.push_back(it.id);
+      bool known = std::find(helpers.begin(), helpers.end(), it.id) != helpers.end();
+      if (!known && can_help(it.id) && helpers.size() < kHelpers) helpers.push_back(it.id);
     }
   ++link.round;
   link.monitor.probes_requested(helpers.size(), env_.now());
@@ -91,7 +96,7 @@ Task<void> FailureDetector::request_probe(NodeId helper, NodeId about, std::size
   net::Target target(helper, asked->address);
   auto reply = co_await peers_.call<net::Probe>(std::move(target), std::move(request), net::CallOptions(timeout));
   auto found = links_.find(about);
-  if (reply.ok()) isolation_.contacted(env_.now());
+  if (reply.ok()) isolation_.contacted(helper, env_.now());
   if (!reply.ok() || found == links_.end() || found->second->round != round) co_return;
   found->second->monitor.probe_returned(reply->response.reached, env_.now(), times_of(*found->second));
 }

@@ -9,9 +9,16 @@ namespace {
 constexpr Duration kDoubtReturnedFor = seconds(10);
 }  // namespace
 
-void Isolation::contacted(Instant now) {
-  reached_at_ = now;
-  for (const NodeId& id : std::exchange(unreachable_, {})) directory_.set_unreachable(id, false);
+void Isolation::contacted(const NodeId& other, Instant now) {
+  const bool local = directory_.are_siblings(self_, other);
+  if (!local) reached_at_ = now;
+  for (const NodeId& id : std::exchange(unreachable_, {})) {
+    if (local && !directory_.are_siblings(self_, id)) {
+      unreachable_.push_back(id);
+    } else {
+      directory_.set_unreachable(id, false);
+    }
+  }
 }
 
 bool Isolation::suspected(const MemberMonitor& silent) const {

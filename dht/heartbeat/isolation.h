@@ -12,10 +12,11 @@ namespace vnetfs::dht {
 // Isolation of this node, and of members that were dead until recently.
 class Isolation {
  public:
-  explicit Isolation(MemberDirectory& directory) : directory_(directory) {}
+  Isolation(MemberDirectory& directory, const NodeId& self) : directory_(directory), self_(self) {}
 
   // This node reached another one. Members that were marked as unreachable are checked again, with probes.
-  void contacted(Instant now);
+  // A node on the same machine proves nothing about the network.
+  void contacted(const NodeId& other, Instant now);
   // The monitored member is silent. Is this node isolated, rather than the member dead? It is if it reaches no
   // other node.
   bool suspected(const MemberMonitor& silent) const;
@@ -30,8 +31,9 @@ class Isolation {
 
  private:
   MemberDirectory& directory_;
+  const NodeId self_;
   std::vector<NodeId> unreachable_;
-  Instant reached_at_;  // when this node last reached any node
+  Instant reached_at_;  // when this node last reached another machine
   std::map<NodeId, Instant> returned_;
 };
 

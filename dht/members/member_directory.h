@@ -61,6 +61,10 @@ class MemberDirectory {
   const NodeLocation& location(const NodeId& id) const;
   std::string name(const NodeId& id) const { return node_name(id, location(id)); }
   FailureDomains domains(const NodeId& id) const { return domains_of(id, location(id)); }
+  // Whether two different nodes are on one machine.
+  bool are_siblings(const NodeId& a, const NodeId& b) const {
+    return a != b && !location(a).machine.empty() && domains(a).machine == domains(b).machine;
+  }
 
   std::size_t size() const { return size_; }
   // Number of members that are not dead, and of all members. Nodes that left or were evicted do not count.

@@ -12,8 +12,8 @@ namespace vnetfs::dht {
 
 namespace {
 
-// A zone that would hold this many times its share of the capacity fills up long before the others.
-constexpr double kZoneOverloaded = 1.25;
+// A zone or machine that would hold this many times its share of the capacity fills up long before the others.
+constexpr double kOverloaded = 1.25;
 
 std::string percent(double share) {
   std::array<char, 32> text{};
@@ -21,24 +21,25 @@ std::string percent(double share) {
   return text.data();
 }
 
-struct ZoneSum {
-  double capacity = 0;  // of the total
-  double share = 0;
-  std::size_t nodes = 0;
-};
-
-std::map<std::string, ZoneSum> sum_zones(const Ring& ring, std::size_t copies) {
-  std::map<std::string, ZoneSum> zones;
-  std::vector<double> share = shares(ring, copies);
+// `kind` is "Zone" or "Machine".
+void warn_of_small(const Ring& ring, const std::vector<double>& share, const std::string& kind,
+                   std::string net::NodeLocation::*name_of, std::vector<std::string>& warnings) {
+  struct Sum {
+    double capacity = 0, share = 0;  // of the total
+  };
+  std::map<std::string, Sum> sums;
   double total = 0;
-  for (std::size_t i = 0; i < ring.size(); ++i) total += static_cast<double>(ring.node(i).weight);
+  for (const RingNode& node : ring.nodes()) total += static_cast<double>(node.weight);
   for (std::size_t i = 0; i < ring.size(); ++i) {
-    ZoneSum& zone = zones[ring.node(i).location.zone];
-    zone.capacity += static_cast<double>(ring.node(i).weight) / total;
-    zone.share += share[i];
-    ++zone.nodes;
+    Sum& sum = sums[ring.node(i).location.*name_of];
+    sum.capacity += static_cast<double>(ring.node(i).weight) / total;
+    sum.share += share[i];
   }
-  return zones;
+  for (const auto& [name, sum] : sums)
+    if (sum.share >= kOverloaded * sum.capacity)
+      warnings.push_back(kind + " \"" + name + "\" is too small: it must hold " + percent(sum.share) +
+                         " of all copies with " + percent(sum.capacity) +
+                         " of the capacity, so it will be full before the others.");
 }
 
 // What some nodes gain, others lose; nothing else has to move.
@@ -73,7 +74,7 @@ std::vector<double> shares(const Ring& ring, std::size_t copies, std::size_t sam
   if (ring.size() == 0 || copies == 0) return share;
   copies = std::min(copies, kOwnersMax);
   std::array<std::uint32_t, kOwnersMax> owners;
-  double each = 1.0 / (static_cast<double>(samples) * static_cast<double>(std::min(copies, ring.size())));
+  double each = 1.0 / (static_cast<double>(samples) * static_cast<double>(std::min(copies, ring.disks())));
   for (std::size_t i = 0; i < samples; ++i) {
     std::size_t found = ring.owners(sample_position(i), copies, owners);
     for (std::size_t k = 0; k < found; ++k) share[owners[k]] += each;
@@ -81,26 +82,23 @@ std::vector<double> shares(const Ring& ring, std::size_t copies, std::size_t sam
   return share;
 }
 
-std::vector<std::string> zone_warnings(const Ring& ring, std::size_t copies) {
+std::vector<std::string> placement_warnings(const Ring& ring, std::size_t copies) {
   std::vector<std::string> warnings;
-  if (copies < 2 || (ring.zones() < 2 && !ring.zones_too_few(copies))) return warnings;
-  std::map<std::string, ZoneSum> zones = sum_zones(ring, copies);
+  if (copies < 2) return warnings;
   if (ring.zones_too_few(copies))
     warnings.push_back(
         std::to_string(copies) + " copies must share a zone: there " +
         (ring.zones() == 1 ? "is only one zone" : "are only " + std::to_string(ring.zones()) + " zones") +
         ". If one zone fails, more than one copy is unavailable.");
-  if (ring.zones() < 2) return warnings;
-  if (auto unnamed = zones.find(std::string()); unnamed != zones.end())
-    warnings.push_back(std::to_string(unnamed->second.nodes) +
-                       (unnamed->second.nodes == 1 ? " node has" : " nodes have") +
+  const auto unnamed = std::ranges::count_if(ring.nodes(), [](const RingNode& it) { return it.location.zone.empty(); });
+  if (ring.zones() > 1 && unnamed > 0)
+    warnings.push_back(std::to_string(unnamed) + (unnamed == 1 ? " node has" : " nodes have") +
                        " no zone although others do. Together they count as one zone.");
-  for (const auto& [name, zone] : zones) {
-    if (zone.share < kZoneOverloaded * zone.capacity) continue;
-    std::string text =
-        "Zone \"" + name + "\" is too small: it must hold " + percent(zone.share) + " of all copies with ";
-    warnings.push_back(text + percent(zone.capacity) + " of the capacity, so it will be full before the others.");
-  }
+  const std::vector<double> share = shares(ring, copies);
+  const std::size_t before = warnings.size();
+  warn_of_small(ring, share, "Zone", &net::NodeLocation::zone, warnings);
+  // The machines of a small zone would only repeat the warning.
+  if (warnings.size() == before) warn_of_small(ring, share, "Machine", &net::NodeLocation::machine, warnings);
   return warnings;
 }
 
@@ -129,8 +127,8 @@ RingPreview preview_bytes(const Ring& before, const Ring& after, std::size_t cop
   std::ranges::stable_sort(result.moves, std::greater(), [&counts](const RingPreview::Move& move) {
     return counts.at({move.from, move.to});
   });
-  std::vector<std::string> now = zone_warnings(before, copies);
-  for (std::string& warning : zone_warnings(after, copies))
+  std::vector<std::string> now = placement_warnings(before, copies);
+  for (std::string& warning : placement_warnings(after, copies))
     if (std::find(now.begin(), now.end(), warning) == now.end()) result.warnings.push_back(std::move(warning));
   return result;
 }

@@ -1,5 +1,5 @@
 // What a ring means for the operator: the share of each node, the data that a change would move, and problems with
-// zones.
+// zones and machines.
 #pragma once
 
 #include <cstdint>
@@ -15,8 +15,8 @@ namespace vnetfs::dht {
 std::vector<double> shares(const Ring& ring, std::size_t copies, std::size_t samples = 20'000);
 
 // Warnings for the operator, as complete sentences: copies must share a zone; some nodes have no zone while others do;
-// a zone will be full long before the others. Empty if there is none.
-std::vector<std::string> zone_warnings(const Ring& ring, std::size_t copies);
+// a zone or machine will be full long before the others. Empty if there is none.
+std::vector<std::string> placement_warnings(const Ring& ring, std::size_t copies);
 
 // The effect of a change of the ring, in bytes. `stored` is the current size of all copies.
 struct RingPreview {
@@ -30,7 +30,7 @@ struct RingPreview {
   // The lower bound for any placement rule: the sum of what nodes gain in fair share.
   double ideal = 0;
   std::vector<Move> moves;            // largest first
-  std::vector<std::string> warnings;  // those of zone_warnings() that the change would add
+  std::vector<std::string> warnings;  // those of placement_warnings() that the change would add
 };
 RingPreview preview_bytes(const Ring& before, const Ring& after, std::size_t copies, std::uint64_t stored,
                           std::size_t samples = 50'000);

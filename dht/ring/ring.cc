@@ -40,22 +40,17 @@ Ring::Ring(std::vector<RingNode> nodes) : nodes_(std::move(nodes)) {
   std::sort(nodes_.begin(), nodes_.end(), [](const RingNode& a, const RingNode& b) { return a.id < b.id; });
   std::uint64_t largest = 1;
   for (const RingNode& node : nodes_) largest = std::max(largest, node.weight);
-  std::map<std::string, std::uint32_t> zones;
+  std::map<std::uint64_t, std::uint64_t> zones, machines, disks;
+  auto number = [](auto& numbers, std::uint64_t domain) {
+    return numbers.emplace(domain, numbers.size()).first->second;
+  };
   for (const RingNode& node : nodes_) {
     auto scale = (static_cast<unsigned __int128>(largest) << kScaleBits) / node.weight;
     lanes_.add(xxh3(node.id.bytes), static_cast<std::uint64_t>(std::min<unsigned __int128>(scale, kScaleMax)));
-    zone_.push_back(zones.emplace(node.location.zone, static_cast<std::uint32_t>(zones.size())).first->second);
+    const net::FailureDomains at = domains_of(node.id, node.location);
+    domains_.push_back({number(zones, at.zone), number(machines, at.machine), number(disks, at.disk)});
   }
-  zone_count_ = zones.size();
-  if (zone_count_ < 2) return;
-  for (std::uint32_t zone = 0; zone < zone_count_; ++zone) {
-    for (std::uint32_t i = 0; i < nodes_.size(); ++i) {
-      if (zone_[i] != zone) continue;
-      zone_lanes_.add(lanes_.seeds[i], lanes_.scales[i]);
-      zone_nodes_.push_back(i);
-    }
-    zone_ends_.push_back(zone_nodes_.size());
-  }
+  counts_ = {zones.size(), machines.size(), disks.size()};
 }
 
 namespace {
@@ -119,56 +114,41 @@ std::size_t Ring::best(const Position& position, std::size_t count, Candidate* c
   return found;
 }
 
-// If there are enough zones, only the best node of each zone can be chosen.
-std::size_t Ring::best_of_zones(const Position& position, std::size_t count, Candidate* candidates) const {
-  std::size_t found = 0, lane = 0;
-  std::uint64_t limit = std::numeric_limits<std::uint64_t>::max();
-  for (std::size_t end : zone_ends_) {
-    Candidate first{limit, std::numeric_limits<std::uint32_t>::max()};
-    for (; lane < end; ++lane) {
-      std::uint64_t uniform = uniform_draw(zone_lanes_.seeds[lane], position);
-      if (bound_of(uniform, zone_lanes_.bounds[lane]) > first.cost) continue;
-      Candidate draw{exponential(uniform) * zone_lanes_.scales[lane], zone_nodes_[lane]};
-      first = std::min(first, draw);
-    }
-    if (first.index == std::numeric_limits<std::uint32_t>::max()) continue;
-    insert_sorted(first, count, candidates, found);
-    if (found == count) limit = candidates[count - 1].cost;
-  }
-  return found;
-}
-
-// For fewer zones than copies: goes over the sorted scores repeatedly; after round r a zone owns at most r copies.
-std::size_t Ring::share_zones(const Position& position, std::size_t count, std::span<std::uint32_t> indices) const {
+// Each copy goes to the machine with the fewest copies so far, then to the zone with the fewest, then to the best
+// score.
+std::size_t Ring::best_spread(const Position& position, std::size_t count, std::span<std::uint32_t> indices) const {
   std::vector<Candidate> draws;
   draws.reserve(nodes_.size());
   for (std::uint32_t i = 0; i < nodes_.size(); ++i)
     draws.push_back(Candidate{exponential(uniform_draw(lanes_.seeds[i], position)) * lanes_.scales[i], i});
-  std::sort(draws.begin(), draws.end());
-  std::vector<std::size_t> used(zone_count_, 0);
-  std::size_t found = 0;
-  for (std::size_t round = 1; found < count && !draws.empty(); ++round) {
-    auto taken = [&](const Candidate& draw) {
-      std::size_t& zone = used[zone_[draw.index]];
-      if (found == count || zone == round) return false;
-      ++zone;
-      indices[found++] = draw.index;
-      return true;
-    };
-    draws.erase(std::remove_if(draws.begin(), draws.end(), taken), draws.end());
+  std::vector<std::uint8_t> on_machine(machines()), in_zone(zones());
+  for (std::size_t found = 0; found < count; ++found) {
+    Candidate next{};
+    std::size_t least = std::numeric_limits<std::size_t>::max();
+    for (const Candidate& draw : draws) {
+      const net::FailureDomains& at = domains_[draw.index];
+      const std::size_t crowding = on_machine[at.machine] * kOwnersMax + in_zone[at.zone];
+      if (crowding > least || (crowding == least && next < draw)) continue;
+      least = crowding;
+      next = draw;
+    }
+    indices[found] = next.index;
+    const net::FailureDomains& taken = domains_[next.index];
+    ++on_machine[taken.machine];
+    ++in_zone[taken.zone];
+    std::erase_if(draws, [&](const Candidate& draw) { return domains_[draw.index].disk == taken.disk; });
   }
-  return found;
+  return count;
 }
 
 std::size_t Ring::owners(const Id& position, std::size_t count, std::span<std::uint32_t> indices) const {
   CHECK(count <= kOwnersMax && count <= indices.size());
-  count = std::min(count, nodes_.size());
+  count = std::min(count, disks());
   if (count == 0) return 0;
   Position prepared(position.prefix());
-  if (zone_count_ > 1 && count > zone_count_) return share_zones(prepared, count, indices);
+  if (zones() > 1 || machines() < size()) return best_spread(prepared, count, indices);
   std::array<Candidate, kOwnersMax> candidates;
-  std::size_t found =
-      zone_count_ > 1 ? best_of_zones(prepared, count, candidates.data()) : best(prepared, count, candidates.data());
+  std::size_t found = best(prepared, count, candidates.data());
   for (std::size_t i = 0; i < found; ++i) indices[i] = candidates[i].index;
   return found;
 }
@@ -182,8 +162,8 @@ std::vector<NodeId> Ring::owners(const Id& position, std::size_t count) const {
 }
 
 bool Ring::zones_too_few(std::size_t count) const {
-  bool named = zone_count_ > 1 || (zone_count_ == 1 && !nodes_.front().location.zone.empty());
-  return named && zone_count_ < std::min(count, size());
+  bool named = zones() > 1 || (zones() == 1 && !nodes_.front().location.zone.empty());
+  return named && zones() < std::min(count, disks());
 }
 
 }  // namespace vnetfs::dht

@@ -1,4 +1,4 @@
-// The ring: decides which nodes should store a chunk, as a pure function of the nodes' ids, weights and zones.
+// The ring: decides which nodes should store a chunk, as a pure function of the nodes' ids, weights and locations.
 //
 // It uses weighted rendezvous hashing: each node has a pseudorandom score for each position, and the lowest scores own
 // it. Scores are exponentially distributed with the weight as rate, so each node's share is proportional to its weight,
@@ -32,12 +32,15 @@ class Ring {
   explicit Ring(std::vector<RingNode> nodes);
 
   std::size_t size() const { return nodes_.size(); }
-  std::size_t zones() const { return zone_count_; }
+  std::size_t zones() const { return counts_.zone; }
+  std::size_t machines() const { return counts_.machine; }
+  std::size_t disks() const { return counts_.disk; }
   const std::vector<RingNode>& nodes() const { return nodes_; }
   const RingNode& node(std::size_t index) const { return nodes_[index]; }
 
-  // The first `count` owners of the position, best first, in as many zones as possible and otherwise spread evenly over
-  // them. Fewer if there are fewer nodes. Returns the number written to `indices`.
+  // The first `count` owners of the position, best first: on as many machines and in as many zones as possible, and
+  // beyond that spread evenly. No two share a disk, so there are fewer if there are fewer disks. Returns the number
+  // written to `indices`.
   std::size_t owners(const Id& position, std::size_t count, std::span<std::uint32_t> indices) const;
   std::vector<NodeId> owners(const Id& position, std::size_t count) const;
 
@@ -62,17 +65,12 @@ class Ring {
   std::size_t best(const Position& position, std::size_t count, Candidate* candidates) const;
   std::uint64_t first_limit(const Position& position, std::size_t count, std::uint64_t* bounds,
                             std::size_t nodes) const;
-  std::size_t best_of_zones(const Position& position, std::size_t count, Candidate* candidates) const;
-  std::size_t share_zones(const Position& position, std::size_t count, std::span<std::uint32_t> indices) const;
+  std::size_t best_spread(const Position& position, std::size_t count, std::span<std::uint32_t> indices) const;
 
-  std::vector<RingNode> nodes_;      // sorted by id, so that equal directories produce equal rings
-  Lanes lanes_;                      // in the order of nodes_
-  std::vector<std::uint32_t> zone_;  // of nodes_[i]
-  std::size_t zone_count_ = 0;
-  // With several zones: the values grouped by zone, and the index of each one's node.
-  Lanes zone_lanes_;
-  std::vector<std::uint32_t> zone_nodes_;
-  std::vector<std::size_t> zone_ends_;
+  std::vector<RingNode> nodes_;               // sorted by id, so that equal directories produce equal rings
+  Lanes lanes_;                               // in the order of nodes_
+  std::vector<net::FailureDomains> domains_;  // of nodes_[i], numbered from 0
+  net::FailureDomains counts_;                // how many there are
 };
 
 }  // namespace vnetfs::dht

@@ -37,7 +37,7 @@ void try_chunk(ByteView input) {
   if (!record.ok()) return;
   StoredCopies stored;
   stored.stored_by = record->stored_by;
-  auto merged = with_copies(*record, stored, 0);
+  auto merged = with_copies(*record, stored, {.required = {0, 0}});
   CHECK(merged.ok());
   while (!record->holders.empty() && begin_drop(*record, NodeId(record->holders.front().node))) {
   }

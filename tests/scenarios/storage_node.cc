@@ -22,7 +22,7 @@ dht::Ring ring_of(const ClusterFacts& facts) {
 
 node::FileServiceOptions service_options(node::ClusterView& view, node::ChunkHolders& holders) {
   node::FileServiceOptions options;
-  options.active_nodes = [&view] { return view.ring().size(); };
+  options.active = [&view] { return node::Redundancy::of(view.ring().disks(), view.ring().machines()); };
   options.holders = &holders;
   options.prove = [&holders](NodeId node, ChunkId chunk, Duration timeout) {
     return node::prove(holders, node, chunk, timeout);

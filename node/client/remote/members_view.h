@@ -13,8 +13,7 @@ class MembersView final : public ClusterView {
   const dht::Ring& ring() override;
   net::Target target(const NodeId& node) override;
   bool dead(const NodeId& node) override { return directory_.health(node) == dht::Health::dead; }
-  // The number of members that store data.
-  std::size_t places() { return ring().size(); }
+  net::FailureDomains domains(const NodeId& node) override { return directory_.domains(node); }
 
  private:
   const dht::MemberDirectory& directory_;

@@ -14,13 +14,6 @@ std::vector<NodeId> RemoteHolders::owners(const ChunkId& chunk, std::size_t coun
   return owners;
 }
 
-std::optional<std::string> RemoteHolders::zone(const NodeId& node) {
-  const dht::Ring& ring = view_.ring();
-  for (std::size_t i = 0; ring.zones() > 1 && i < ring.size(); ++i)
-    if (ring.node(i).id == node) return ring.node(i).location.zone;
-  return std::nullopt;
-}
-
 template <class Method>
 Task<Result<net::Reply<Method>>> RemoteHolders::call(NodeId node, typename Method::Request request,
                                                      net::CallOptions options) {

@@ -20,6 +20,7 @@ class ClusterView {
   virtual Task<void> discover(NodeId, Instant) { co_return; }
   // Nodes that are considered dead are tried last.
   virtual bool dead(const NodeId& node) = 0;
+  virtual net::FailureDomains domains(const NodeId& node) { return net::domains_of(node, {}); }
   // Of a client with an access key.
   virtual TokenCache* tokens() { return nullptr; }
   // The node considers the token for this chunk expired.
@@ -32,7 +33,8 @@ class RemoteHolders final : public ChunkHolders {
 
   std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override;
   bool dead(const NodeId& node) override { return view_.dead(node); }
-  std::optional<std::string> zone(const NodeId& node) override;
+  net::FailureDomains domains(const NodeId& node) override { return view_.domains(node); }
+  bool has_zones() override { return view_.ring().zones() > 1; }
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
   Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) override;
   Task<Result<std::vector<Receipt>>> sync(NodeId node, std::vector<Receipt> staged, Duration timeout) override;

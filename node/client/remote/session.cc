@@ -323,6 +323,11 @@ bool Session::dead(const NodeId& node) {
   return !known || known->health == net::Health::dead || failed_recently(known->address);
 }
 
+net::FailureDomains Session::domains(const NodeId& node) {
+  const net::Member* known = member(node);
+  return known ? known->domains() : ClusterView::domains(node);
+}
+
 dht::Ring ring_of(const net::ListMembersResponse& members) {
   std::vector<dht::RingNode> nodes;
   for (const net::Member& member : members.members) {

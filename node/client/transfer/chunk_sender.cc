@@ -77,12 +77,28 @@ Task<void> ChunkSender::send_to(Race& race, NodeId node) {
   race.changed.notify_all();
 }
 
-std::optional<std::string> ChunkSender::only_zone(const PendingChunk& pending) {
-  if (options_.copies_min < 2 || pending.copies() < options_.copies_min) return std::nullopt;
-  const auto zone = holders_.zone((pending.staged.empty() ? pending.durable : pending.staged).front().node);
-  auto there = [&](const Receipt& receipt) { return holders_.zone(receipt.node) == zone; };
-  return std::ranges::all_of(pending.staged, there) && std::ranges::all_of(pending.durable, there) ? zone
-                                                                                                   : std::nullopt;
+dht::Spread ChunkSender::spread(const PendingChunk& pending) {
+  dht::Spread copies = dht::spread_of(pending.staged, holders_, &Receipt::node);
+  for (const Receipt& receipt : pending.durable) copies.add(holders_.domains(receipt.node));
+  return copies;
+}
+
+bool ChunkSender::enough(const PendingChunk& pending) {
+  const dht::Spread copies = spread(pending);
+  return copies.distinct(dht::Spread::kDisk) >= options_.required.disks &&
+         copies.distinct(dht::Spread::kMachine) >= options_.required.machines;
+}
+
+dht::Spread::Level ChunkSender::too_narrow(const PendingChunk& pending) {
+  if (options_.required.disks < 2 || pending.copies() < options_.required.disks) return nullptr;
+  const dht::Spread copies = spread(pending);
+  if (copies.distinct(dht::Spread::kMachine) < options_.required.machines) return dht::Spread::kMachine;
+  if (copies.distinct(dht::Spread::kDisk) < options_.required.disks) return dht::Spread::kDisk;
+  return holders_.has_zones() && copies.distinct(dht::Spread::kZone) == 1 ? dht::Spread::kZone : nullptr;
+}
+
+bool ChunkSender::is_elsewhere(const PendingChunk& pending, const NodeId& node, dht::Spread::Level level) {
+  return spread(pending).beside(holders_.domains(node), level) == 0;
 }
 
 Task<Status> ChunkSender::stage(PendingChunk& pending) {
@@ -93,17 +109,20 @@ Task<Status> ChunkSender::stage(PendingChunk& pending) {
     race.retry_until = retry_until;
     race.repeated = env_.now() > begun + options_.slow_after;
     CO_RETURN_IF_ERROR(co_await ask_owners(race));
-    if (pending.copies() >= options_.copies_min) {
-      const std::optional<std::string> zone = only_zone(pending);
-      pending.staged_in_one_zone = zone.has_value();
-      auto elsewhere = [&](const NodeId& node) { return holders_.zone(node) != zone; };
+    const dht::Spread::Level narrow = too_narrow(pending);
+    // Without an error, the missing machine has joined so recently that this client does not know it yet.
+    const bool may_widen = narrow && race.last.is(Code::too_few_nodes);
+    if (enough(pending)) {
+      pending.staged_in_one_zone = narrow != nullptr;
+      auto elsewhere = [&](const NodeId& node) { return is_elsewhere(pending, node, narrow); };
       const bool in_time = env_.now() < std::min(retry_until, begun + 2 * options_.slow_after);
-      if (!zone || !in_time || std::ranges::none_of(race.busy, elsewhere)) co_return Status();
+      if (!narrow || !in_time || std::ranges::none_of(race.busy, elsewhere)) co_return Status();
     } else if (race.last.is(Code::no_space) || race.last.is(Code::permission_denied)) {
       co_return race.last;
-    } else if (!for_now(race.last) || env_.now() >= retry_until) {
+    } else if ((!for_now(race.last) && !may_widen) || env_.now() >= retry_until) {
+      const std::size_t counted = narrow ? spread(pending).distinct(narrow) : pending.copies();
       co_return Error(Code::too_few_nodes,
-                      "only " + std::to_string(pending.copies()) + " of " + std::to_string(options_.copies_min) +
+                      "only " + std::to_string(counted) + " of " + std::to_string(options_.required.disks) +
                           " required copies of a chunk could be stored (last error: " + race.last.to_string() + ")");
     }
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kAskOwnersAgain));
@@ -120,14 +139,14 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
   const auto is_alive = [this](const NodeId& node) { return !holders_.dead(node); };
   const auto alive =
       static_cast<std::size_t>(std::stable_partition(owners.begin(), owners.end(), is_alive) - owners.begin());
-  const std::size_t copies = std::min(options_.copies, std::max(alive, options_.copies_min));
+  const std::size_t copies = std::min(options_.copies, std::max<std::size_t>(alive, options_.required.disks));
   const std::size_t wanted = copies - std::min(copies, pending.durable.size());
-  auto enough = [&] { return pending.copies() >= options_.copies_min; };
+  if (alive < owners.size()) dht::spread_first(std::span(owners).first(alive), copies, holders_);
   auto last_resort = [&] {
     // If a live node has failed, the other copies may all be in one zone.
-    if (enough()) return race.running == 0;
+    if (enough(pending)) return race.running == 0;
     const bool failed = race.running == 0 && (race.repeated || !race.last.is(Code::busy));
-    return alive < options_.copies_min || race.wave > 0 || failed;
+    return alive < options_.required.disks || race.wave > 0 || failed;
   };
   auto launch = [&](std::size_t count) {
     for (; next < owners.size() && count > 0; ++next) {
@@ -147,12 +166,12 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
   bool cancelled = false;
   while (!cancelled) {
     std::size_t missing = wanted - std::min(wanted, pending.staged.size());
-    const std::optional<std::string> zone = only_zone(pending);
-    if (missing == 0 && !zone) break;
-    if (zone && next < alive) {
-      // Other zones come first, even for a surplus copy. Not before there are enough copies: those zones may be dying.
-      auto elsewhere = [&](const NodeId& node) { return holders_.zone(node) != zone; };
-      std::stable_partition(owners.data() + next, owners.data() + alive, elsewhere);
+    const dht::Spread::Level narrow = too_narrow(pending);
+    if (missing == 0 && !narrow) break;
+    if (const std::size_t end = enough(pending) ? alive : owners.size(); narrow && next < end) {
+      // Other domains come first, even for a surplus copy. Not before there are enough copies: they may be dying.
+      auto elsewhere = [&](const NodeId& node) { return is_elsewhere(pending, node, narrow); };
+      std::stable_partition(owners.data() + next, owners.data() + end, elsewhere);
       if (missing == 0 && elsewhere(owners[next])) missing = 1;
     }
     std::size_t before = next;
@@ -165,10 +184,11 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
     std::size_t on_time = race.running - race.late;
     if (on_time < missing) launch(missing - on_time);
     if (next != before) ++stats_.substituted;
-    if (next != before && only_zone(pending)) continue;  // the substitute may have failed at once
-    if (race.running == 0 || (race.timeouts > 1 && enough())) break;
+    if (next != before && too_narrow(pending)) continue;  // the substitute may have failed at once
+    if (race.running == 0 || (race.timeouts > 1 && enough(pending))) break;
     // The requests that still run may wait for a dead node, and leave no time for another attempt.
-    if ((next == owners.size() || race.wave > 0) && !enough() && !race.busy.empty() && env_.now() < race.retry_until) {
+    if ((next == owners.size() || race.wave > 0) && !enough(pending) && !race.busy.empty() &&
+        env_.now() < race.retry_until) {
       ++race.running;
       group.spawn(send_to(race, race.busy.front()));
     }
@@ -222,8 +242,8 @@ Task<Status> ChunkSender::make_durable(std::vector<std::unique_ptr<PendingChunk>
     bool lacking = false;
     for (auto& pending : pending_chunks) {
       const bool lost_zone =
-          round == 0 && env_.now() < spread_until && !pending->staged_in_one_zone && only_zone(*pending);
-      if (pending->durable.size() >= options_.copies_min && !lost_zone) continue;
+          round == 0 && env_.now() < spread_until && !pending->staged_in_one_zone && too_narrow(*pending);
+      if (enough(*pending) && !lost_zone) continue;
       lacking = true;
       CO_RETURN_IF_ERROR(co_await stage(*pending));
     }

@@ -8,13 +8,16 @@
 #include "base/env.h"
 #include "base/task_group.h"
 #include "chunker/pack.h"
+#include "dht/ring/spread.h"
 #include "node/model/protocol/chunk_holders.h"
 #include "node/model/protocol/metadata_client.h"
+#include "node/model/schema/redundancy.h"
 
 namespace vnetfs::node {
 
 struct SendOptions {
-  std::size_t copies = 3, copies_min = 2;
+  std::size_t copies = 3;
+  Redundancy required{2, 1};
   Duration put_timeout = seconds(20);
   // When an owner takes longer, a substitute is tried as well.
   Duration slow_after = seconds(2);
@@ -50,7 +53,7 @@ class ChunkSender {
  public:
   ChunkSender(Env& env, ChunkHolders& holders, SendOptions options) : env_(env), holders_(holders), options_(options) {}
 
-  // Stages the chunk on `copies` nodes, or at least on `copies_min`. `too_few_nodes` when that fails until `retry_for`
+  // Stages the chunk on `copies` nodes, or at least as `required`. `too_few_nodes` when that fails until `retry_for`
   // is over. All copies are in one zone only if no candidate in another zone takes one within twice `slow_after`.
   Task<Status> stage(PendingChunk& pending);
   // Makes all copies durable, with one sync per node. Copies that were lost by a restart are staged and synced again.
@@ -59,8 +62,11 @@ class ChunkSender {
 
  private:
   struct Race;
-  // The zone of the copies, if there are enough of them, but all in one of several zones.
-  std::optional<std::string> only_zone(const PendingChunk& pending);
+  dht::Spread spread(const PendingChunk& pending);
+  bool enough(const PendingChunk& pending);
+  // If the number of copies suffices, but not their spread: whether another machine, disk or zone needs one; else null.
+  dht::Spread::Level too_narrow(const PendingChunk& pending);
+  bool is_elsewhere(const PendingChunk& pending, const NodeId& node, dht::Spread::Level level);
   // Sends the chunk to owners that do not have it, until enough have it. Fails only when cancelled.
   Task<Status> ask_owners(Race& race);
   Task<void> send_to(Race& race, NodeId node);

@@ -13,7 +13,7 @@ constexpr std::size_t kCopiesPerRequest = 64;
 
 SendOptions send_options(const OpenedUpload& upload, SendOptions options) {
   options.copies = upload.policy.replicas;
-  options.copies_min = std::clamp<std::size_t>(upload.copies_min, 1, std::max<std::size_t>(upload.policy.replicas, 1));
+  options.required = upload.required;
   return options;
 }
 
@@ -101,7 +101,6 @@ Status UploadRun::close_batch() {
 
 Task<void> UploadRun::record_batch(std::unique_ptr<Batch> batch) {
   co_await join_or_cancel(batch->staging);
-  const std::size_t copies_min = send_options(upload_, options_.send).copies_min;
   Status recorded = status_;
   if (recorded.ok()) recorded = co_await sender_.make_durable(batch->pending_chunks);
   kill_point(env_, kill_points::kClientSynced);
@@ -109,7 +108,8 @@ Task<void> UploadRun::record_batch(std::unique_ptr<Batch> batch) {
     std::vector<StoredCopies> copies;
     for (std::size_t i = at; i < std::min(at + kCopiesPerRequest, batch->pending_chunks.size()); ++i) {
       PendingChunk& pending = *batch->pending_chunks[i];
-      CHECK_MSG(pending.durable.size() >= copies_min, "only chunks with enough durable copies are recorded");
+      CHECK_MSG(pending.durable.size() >= upload_.required.disks,
+                "only chunks with enough durable copies are recorded");
       StoredCopies stored{.chunk = pending.chunk,
                           .stored_size = pending.durable.front().length,
                           .form = pending.durable.front().form,

@@ -65,11 +65,11 @@ net::FailureTolerance tolerance_of_group(dht::groups::Host& host, dht::groups::G
   if (!view) return tolerance;
   const std::vector<dht::raft::Replica> lost = host.lost_members(group);
   for (const auto* voters : {&view->configuration.voters, &view->configuration.outgoing}) {
-    std::vector<std::size_t> zones;
+    dht::Spread available;
     for (const dht::raft::Replica& voter : *voters)
       if (placement.health(voter.node) == HolderState::available && std::ranges::count(lost, voter) == 0)
-        zones.push_back(placement.zone(voter.node));
-    if (!voters->empty()) tolerance.lower_to(tolerance_of(std::move(zones), voters->size() / 2 + 1));
+        available.add(placement.domains(voter.node));
+    if (!voters->empty()) tolerance.lower_to(tolerance_of(available, voters->size() / 2 + 1));
   }
   return tolerance;
 }
@@ -373,7 +373,8 @@ net::ReplicationReport Managers::replication_report() const {
   // Without a majority, no node would report on the partition.
   for (dht::groups::GroupId group : metadata_.host().groups())
     if (const auto view = metadata_.host().view(group);
-        view && !view->leader && !view->damaged && placement_.silent() > 0)
+        view && !view->leader && !view->damaged &&
+        membership_.directory().alive() < membership_.directory().member_count())
       own.metadata.lower_to(tolerance_of_group(metadata_.host(), group, placement_));
   return own;
 }

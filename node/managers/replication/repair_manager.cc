@@ -21,7 +21,7 @@ constexpr Duration kFailedDelayMax = std::chrono::minutes(1);
 // to the chunk.
 constexpr Duration kQuickDelayMin = milliseconds(500), kQuickDelayMax = seconds(5);
 constexpr std::size_t kFailedMax = 64 * 1024;
-// If more than a third of the members, and more than one, died recently, a network fault is the likely cause.
+// If more than a third of the machines, and more than one, died recently, a network fault is the likely cause.
 constexpr std::size_t kDeadShare = 3;
 // One in this many concurrent tasks is reserved for endangered chunks.
 constexpr std::size_t kUrgentShare = 4;
@@ -159,7 +159,7 @@ std::string RepairManager::blocked_reason() const {
   if (settings_.repair_paused) return "paused";
   if (too_many_dead() && !settings_.anyway)
     return std::to_string(placement_.silent()) + " of " + std::to_string(placement_.members()) +
-           " members appear to be dead, which is usually a network fault; if they are lost, run 'vortex repair "
+           " machines appear to be dead, which is usually a network fault; if they are lost, run 'vortex repair "
            "resume --anyway'";
   return "";
 }
@@ -286,8 +286,8 @@ std::optional<NodeId> RepairManager::substitute(const ChunkId& chunk, const Repl
                                                 const std::set<NodeId>& asked) {
   if (need.good.empty()) return std::nullopt;
   for (const NodeId& node : placement_.owners(chunk, need.wanted + kSubstituteOwners)) {
-    const bool has_it = std::ranges::find(need.good, node) != need.good.end();
-    if (has_it || asked.contains(node) || placement_.full(node)) continue;
+    const bool helps = protects(dht::spread_of(need.good, placement_), placement_.domains(node), placement_);
+    if (!helps || asked.contains(node) || placement_.full(node)) continue;
     if (placement_.health(node) == HolderState::available) return node;
   }
   return std::nullopt;

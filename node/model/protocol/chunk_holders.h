@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/task.h"
 #include "base/time.h"
+#include "net/messages/location.h"
 #include "node/model/protocol/token_cache.h"
 #include "node/model/schema/receipt.h"
 
@@ -25,8 +26,10 @@ class ChunkHolders {
   virtual std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) = 0;
   // As far as the caller knows; it may have returned.
   virtual bool dead(const NodeId&) { return false; }
-  // Nothing if it is unknown, or if all nodes are in one zone.
-  virtual std::optional<std::string> zone(const NodeId&) { return std::nullopt; }
+  // An unknown node is a machine of its own.
+  virtual net::FailureDomains domains(const NodeId& node) { return net::domains_of(node, {}); }
+  // Whether there are several.
+  virtual bool has_zones() { return false; }
 
   // Receipts for staged copies. touch() fails with `not_found` when the node does not have the bytes; they must be put
   // then.

@@ -23,9 +23,8 @@ struct OpenedFile {
 struct OpenedUpload {
   UploadKey upload;
   FilePolicy policy;
-  std::uint8_t copies_min =
-      1;  // copies that must be durable: as the policy says, or one on every node if there are fewer nodes
-  VORTEX_FIELDS(upload, policy, copies_min)
+  Redundancy required;  // of durable copies: as the policy says, unless the cluster is too small for that
+  VORTEX_FIELDS(upload, policy, required)
 };
 
 // What reading chunks needs.

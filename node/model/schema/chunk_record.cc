@@ -1,4 +1,5 @@
 #include "node/model/schema/chunk_record.h"
+#include "dht/ring/spread.h"
 
 #include <algorithm>
 
@@ -47,7 +48,8 @@ std::uint16_t form_of(const chunker::ChunkHeader& header) {
   return form;
 }
 
-Result<ChunkRecord> with_copies(std::optional<ChunkRecord> before, const StoredCopies& stored, std::size_t copies_min) {
+Result<ChunkRecord> with_copies(std::optional<ChunkRecord> before, const StoredCopies& stored,
+                                const CopyRequirement& rule) {
   ChunkRecord record{.replicas = stored.replicas};
   // A record without references and holders only carries its drops over: the chunk is stored anew.
   if (before && before->unreferenced_since != 0 && before->holders.empty()) {
@@ -70,14 +72,17 @@ Result<ChunkRecord> with_copies(std::optional<ChunkRecord> before, const StoredC
   }
   record.replicas = std::max(record.replicas, stored.replicas);
   record.unreferenced_since = 0;
-  std::vector<NodeId> counted;
-  for (const Receipt& receipt : stored.receipts) {
-    if (!receipt.durable || receipt.chunk != stored.chunk || !add_copy(record, receipt)) continue;
-    if (std::find(counted.begin(), counted.end(), receipt.node) == counted.end()) counted.push_back(receipt.node);
-  }
-  if (counted.size() < copies_min)
-    return Error(Code::too_few_nodes, std::to_string(copies_min) + " durable copies are required, there are " +
-                                          std::to_string(counted.size()));
+  dht::Spread copies;
+  for (const Receipt& receipt : stored.receipts)
+    if (receipt.durable && receipt.chunk == stored.chunk && add_copy(record, receipt))
+      copies.add(rule.domains(receipt.node));
+  const std::size_t disks = copies.distinct(dht::Spread::kDisk), machines = copies.distinct(dht::Spread::kMachine);
+  if (disks < rule.required.disks)
+    return Error(Code::too_few_nodes, std::to_string(rule.required.disks) + " durable copies are required, there are " +
+                                          std::to_string(disks));
+  if (machines < rule.required.machines)
+    return Error(Code::too_few_nodes, "durable copies on " + std::to_string(rule.required.machines) +
+                                          " machines are required, they are on " + std::to_string(machines));
   return record;
 }
 

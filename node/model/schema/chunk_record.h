@@ -3,10 +3,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <vector>
 
+#include "net/messages/location.h"
 #include "node/model/schema/receipt.h"
 #include "node/model/schema/upload.h"
 
@@ -76,10 +78,19 @@ struct StoredCopies {
   VORTEX_FIELDS(chunk, stored_size, form, code, replicas, stored_by, receipts)
 };
 
+// What the copies of a store must amount to.
+struct CopyRequirement {
+  Redundancy required;
+  std::function<net::FailureDomains(const NodeId&)> domains = [](const NodeId& node) {
+    return net::domains_of(node, {});
+  };
+};
+
 // Adds these copies to the record; an unreferenced chunk becomes referenced again. Errors: `too_few_nodes` when fewer
-// than `copies_min` receipts count (a copy that a drop may erase does not count); `permission_denied` when the chunk
+// than the required receipts count (a copy that a drop may erase does not count); `permission_denied` when the chunk
 // cannot be shared with this access key until every copy has been verified.
-Result<ChunkRecord> with_copies(std::optional<ChunkRecord> before, const StoredCopies& stored, std::size_t copies_min);
+Result<ChunkRecord> with_copies(std::optional<ChunkRecord> before, const StoredCopies& stored,
+                                const CopyRequirement& rule);
 // Adds a durable copy. False when a drop under way may erase it.
 bool add_copy(ChunkRecord& record, const Receipt& receipt);
 // Removes the node as a holder of copies up to this number. False when it is not recorded as a holder, or with a newer

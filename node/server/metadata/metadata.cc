@@ -8,6 +8,7 @@
 #include "base/random.h"
 #include "dht/groups/old_disk_recovery.h"
 #include "dht/groups/term_exchange.h"
+#include "dht/ring/spread.h"
 #include "node/model/schema/keys.h"
 
 namespace vnetfs::node {
@@ -218,14 +219,21 @@ Task<void> Metadata::stop() {
   co_await host_->stop();
 }
 
-std::size_t Metadata::durable_at(const Id& partition_key) const {
-  if (table_.partitions() == 0) return 1;
+Redundancy Metadata::durable_at(const Id& partition_key) const {
+  if (table_.partitions() == 0) return {};
   const auto partition = dht::partition_of(partition_key, table_.partitions());
-  if (auto view = host_->view(partition)) return view->configuration.voters.size() / 2 + 1;
-  const net::PartitionLocation* known = table_.find(partition);
-  if (!known) return 1;
-  const auto voters = std::ranges::count_if(known->members, [](const auto& member) { return member.voter; });
-  return static_cast<std::size_t>(voters) / 2 + 1;
+  const dht::MemberDirectory& members = membership_.directory();
+  dht::Spread voters;
+  if (auto view = host_->view(partition)) {
+    voters = dht::spread_of(view->configuration.voters, members, &dht::raft::Replica::node);
+  } else if (const net::PartitionLocation* known = table_.find(partition)) {
+    for (const auto& member : known->members)
+      if (member.voter) voters.add(members.domains(member.id));
+  }
+  if (voters.size() == 0) return {};
+  const std::size_t majority = voters.size() / 2 + 1;
+  return Redundancy::of(voters.fewest_with(majority, dht::Spread::kDisk),
+                        voters.fewest_with(majority, dht::Spread::kMachine));
 }
 
 net::MetadataUsage Metadata::usage() const {

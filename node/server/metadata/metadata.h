@@ -20,6 +20,7 @@
 #include "dht/records_client/remote_partition_client.h"
 #include "dht/records_client/transaction_resolver.h"
 #include "net/messages/status.h"
+#include "node/model/schema/redundancy.h"
 #include "node/server/disks/disk_monitor.h"
 #include "node/server/metadata/neighbours.h"
 #include "node/server/metadata/partition_sizes.h"
@@ -64,9 +65,8 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
   // This node's duty for decisions about members, settings and the cluster secret: the leader of their partition
   // distributes them.
   dht::DecisionDuty duty() const;
-  // The number of nodes on which a write with this partition key is durable when it is acknowledged: a majority of the
-  // partition's voters, or 1 if these are unknown.
-  std::size_t durable_at(const Id& partition_key) const;
+  // Where an acknowledged write with this partition key is at least, as far as this node knows.
+  Redundancy durable_at(const Id& partition_key) const;
   // The value of a record in this node's replica, which may be outdated; nothing if the record does not exist.
   // `not_leader` if this node has no replica, or the value is not in memory.
   Result<std::optional<ByteVector>> read_locally(const dht::Key& key) const;

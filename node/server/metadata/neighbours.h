@@ -20,6 +20,7 @@ class Neighbours final : public dht::groups::PlacementView {
 
   // The owners of the partition's id in the ring, so replicas follow zones and capacities like the copies of chunks.
   std::vector<NodeId> owners(dht::groups::GroupId group, std::size_t count) const override;
+  net::FailureDomains domains(const NodeId& node) const override { return directory_.domains(node); }
   dht::groups::NodeAvailability state(const NodeId& node) const override;
   // The members that a Kademlia lookup of the partition's id finds, nearest first.
   std::vector<NodeId> nearest(dht::groups::GroupId group, std::size_t count) const;

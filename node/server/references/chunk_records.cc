@@ -90,7 +90,7 @@ Task<Result<UploadKey>> ChunkRecords::open_upload(Id partition_key, Upload uploa
 Task<Status> ChunkRecords::open_upload_as(UploadKey name, Upload upload_record, Duration timeout) {
   Upload upload;
   upload.replicas = upload_record.replicas;
-  upload.copies_min = upload_record.copies_min;
+  upload.required = upload_record.required;
   upload.stored_by = upload_record.stored_by;
   upload.opened = upload.renewed = wall_now();
   BatchPlan plan;
@@ -140,7 +140,7 @@ Task<Status> ChunkRecords::abort_upload(UploadKey name, Duration timeout) {
 }
 
 // Assumes first that chunk and reference are new, which takes a single commit.
-Task<Status> ChunkRecords::add_copies(StoredCopies stored, UploadKey upload, std::size_t copies_min, Duration timeout) {
+Task<Status> ChunkRecords::add_copies(StoredCopies stored, UploadKey upload, CopyRequirement rule, Duration timeout) {
   const ChunkId chunk = stored.chunk;
   Versioned known;
   dht::Version referred = 0;
@@ -148,7 +148,7 @@ Task<Status> ChunkRecords::add_copies(StoredCopies stored, UploadKey upload, std
   Reference pending{.upload = upload, .replicas = stored.replicas};
   if (!stored.by_member) pending.stored_by = stored.stored_by.prefix();
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
-    CO_ASSIGN_OR_RETURN(ChunkRecord record, with_copies(known.record, stored, copies_min));
+    CO_ASSIGN_OR_RETURN(ChunkRecord record, with_copies(known.record, stored, rule));
     BatchPlan plan;
     plan.adds_data();
     plan.require_version(key, known.version);

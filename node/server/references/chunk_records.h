@@ -38,7 +38,7 @@ class ChunkRecords {
   // The same during long work, if the last renewal is old. Fails only with `expired` or `cancelled`.
   Task<Status> renew_if_due(UploadKey upload, Instant& renewed, Duration timeout);
   // Records the copies, and a reference of the upload to the chunk.
-  Task<Status> add_copies(StoredCopies stored, UploadKey upload, std::size_t copies_min, Duration timeout);
+  Task<Status> add_copies(StoredCopies stored, UploadKey upload, CopyRequirement rule, Duration timeout);
   // Adds a reference to a chunk that has one already. `not_found` when the chunk is gone or unreferenced. `stored_by`:
   // the hash of the access key whose client may read the chunk and refer to it in a manifest; zero if a member refers.
   Task<Status> add_reference(ChunkId chunk, UploadKey upload, std::uint8_t replicas, Id stored_by, Duration timeout);

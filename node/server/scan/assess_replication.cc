@@ -16,31 +16,44 @@ bool among(const std::vector<NodeId>& nodes, const NodeId& node) {
   return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
 }
 
-// Reorders the candidates so that the first `count` are in as many zones as possible, and otherwise keeps their order.
-void spread_over_zones(std::vector<NodeId>& candidates, std::size_t count, const Placement& placement) {
-  std::map<std::size_t, std::size_t> chosen;
-  auto chosen_beside = [&](const NodeId& node) { return chosen[placement.zone(node)]; };
-  for (auto next = candidates.begin(); next != candidates.end() && count > 0; ++next, --count) {
-    const auto best = std::ranges::min_element(next, candidates.end(), {}, chosen_beside);
-    std::rotate(next, best, best + 1);
-    ++chosen[placement.zone(*next)];
+// The largest failure that another copy can guard against.
+dht::Spread::Level largest_domain(Placement& placement) {
+  return placement.machines() > 1 ? dht::Spread::kMachine : dht::Spread::kDisk;
+}
+
+// Returns the owners, and their substitutes in `substitutes`. A full node is no owner of chunks that it does not have.
+std::vector<NodeId> owners_with_space(const ChunkId& chunk, const ChunkRecord& record, std::size_t wanted,
+                                      Placement& placement, std::vector<NodeId>& substitutes) {
+  std::vector<NodeId> nodes = placement.owners(chunk, wanted + kSubstitutes);
+  auto cannot = [&](const NodeId& node) { return placement.full(node) && holder_of(record, node) == nullptr; };
+  if (std::ranges::any_of(nodes, cannot)) {
+    nodes = placement.owners(chunk, dht::kOwnersMax);
+    std::erase_if(nodes, cannot);
+    dht::spread_first(nodes, wanted, placement);
+    // A second copy on another machine does not replace the one that a full machine should have.
+    const std::size_t machines = dht::spread_of(nodes, placement).distinct(dht::Spread::kMachine);
+    if (machines < placement.machines()) wanted = std::min(wanted, machines);
   }
+  wanted = std::min(wanted, nodes.size());
+  substitutes.assign(nodes.begin() + static_cast<std::ptrdiff_t>(wanted), nodes.end());
+  nodes.resize(wanted);
+  return nodes;
 }
 
 }  // namespace
+
+bool protects(const dht::Spread& copies, const net::FailureDomains& node, Placement& placement) {
+  const dht::Spread::Level level = largest_domain(placement);
+  return copies.distinct(level) < kSafeCopies && copies.beside(node, level) == 0;
+}
 
 ReplicationAssessment assess_replication(const ChunkId& chunk, const ChunkRecord& record, Placement& placement) {
   ReplicationAssessment need;
   // Shards of an erasure-coded chunk differ, so they cannot replace each other.
   if (record.code.coded()) return need;
   need.wanted = std::min<std::size_t>(record.replicas, placement.size());
-  std::vector<NodeId> owners = placement.owners(chunk, need.wanted + kSubstitutes);
-  // A full node is no owner of chunks that it does not have yet.
-  auto cannot = [&](const NodeId& node) { return placement.full(node) && holder_of(record, node) == nullptr; };
-  if (std::erase_if(owners, cannot) > 0) spread_over_zones(owners, need.wanted, placement);
-  std::vector<NodeId> substitutes(owners.begin() + static_cast<std::ptrdiff_t>(std::min(need.wanted, owners.size())),
-                                  owners.end());
-  owners.resize(std::min(need.wanted, owners.size()));
+  std::vector<NodeId> substitutes;
+  const std::vector<NodeId> owners = owners_with_space(chunk, record, need.wanted, placement, substitutes);
   std::size_t held = 0;
   bool waiting = false;
   std::vector<NodeId> left;
@@ -60,7 +73,8 @@ ReplicationAssessment assess_replication(const ChunkId& chunk, const ChunkRecord
   // Until there are enough other copies, those of a node that left may be needed.
   if (need.wanted > 0 && !need.under()) std::ranges::for_each(left, forget);
   need.lost = held == 0;
-  need.endangered = need.good.size() < std::min(kSafeCopies, need.wanted);
+  dht::Spread copies = dht::spread_of(need.good, placement);
+  need.endangered = copies.distinct(largest_domain(placement)) < std::min(kSafeCopies, need.wanted);
 
   std::size_t in_place = 0;
   for (const NodeId& owner : owners) {
@@ -68,11 +82,15 @@ ReplicationAssessment assess_replication(const ChunkId& chunk, const ChunkRecord
       ++in_place;
     } else if (placement.health(owner) == HolderState::available) {
       need.add.push_back(owner);
+      copies.add(placement.domains(owner));
     }
   }
   for (const NodeId& node : substitutes) {
-    if (!need.endangered || need.good.size() + need.add.size() >= kSafeCopies) break;
-    if (!among(need.good, node) && placement.health(node) == HolderState::available) need.add.push_back(node);
+    if (!need.endangered) break;
+    if (placement.health(node) != HolderState::available || !protects(copies, placement.domains(node), placement))
+      continue;
+    need.add.push_back(node);
+    copies.add(placement.domains(node));
   }
   // Without an available copy there is nothing to copy from.
   if (need.good.empty()) need.add.clear();

@@ -132,11 +132,9 @@ class PartitionScanner {
   }
 
   void count_tolerance(const std::vector<NodeId>& holders) {
-    std::vector<std::size_t> zones(holders.size());
-    std::ranges::transform(holders, zones.begin(), [this](const NodeId& node) { return placement_.zone(node); });
-    net::FailureTolerance tolerance = tolerance_of(std::move(zones), 1);
+    net::FailureTolerance tolerance = tolerance_of(dht::spread_of(holders, placement_), 1);
     found_.counts.tolerance.lower_to(tolerance);
-    for (std::uint8_t* failures : {&tolerance.nodes, &tolerance.zones})
+    for (std::uint8_t* failures : {&tolerance.disks, &tolerance.machines, &tolerance.zones})
       if (*failures + 1 >= record_.replicas) *failures = net::FailureTolerance::kUnlimited;
     found_.counts.degraded.lower_to(tolerance);
   }

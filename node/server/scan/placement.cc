@@ -18,29 +18,22 @@ HolderState MemberPlacement::health(const NodeId& node) const {
   return directory_.health(node) == dht::Health::dead ? HolderState::unavailable : HolderState::available;
 }
 
-std::size_t MemberPlacement::zone(const NodeId& node) const {
-  if (std::exchange(zones_at_, directory_.placement_changes()) != directory_.placement_changes()) {
-    std::map<std::string, std::size_t> numbers;
-    directory_.for_each([&](const dht::Member& member) {
-      zones_[member.id] = numbers.emplace(member.location.zone, numbers.size()).first->second;
-    });
-  }
-  const auto known = zones_.find(node);
-  return known == zones_.end() ? 0 : known->second;
-}
-
-MemberPlacement::Dead MemberPlacement::dead() const {
+MemberPlacement::Census MemberPlacement::census() const {
   refresh();
-  Dead dead;
-  const Instant now = clock_.now();
-  for (std::size_t index = 0; index < dead_since_.size(); ++index) {
-    if (!dead_since_[index] || !dht::is_member(directory_.state_at(index))) continue;
+  auto lives = [this](std::size_t index) { return !dead_since_[index]; };
+  auto died_recently = [this, now = clock_.now()](std::size_t index) {
     Instant since = *dead_since_[index];
     if (const auto told = reported_dead_since_ ? reported_dead_since_(directory_.id_at(index)) : std::nullopt)
       since = std::min(since, *told);
-    ++(now - since < kRecentDeath ? dead.recent : dead.long_since);
+    return now - since < kRecentDeath;
+  };
+  Census census;
+  for (const auto& [machine, nodes] : machines_) {
+    const bool alive = std::ranges::any_of(nodes, lives), silent = !alive && std::ranges::any_of(nodes, died_recently);
+    census.machines += alive || silent;
+    census.silent += silent;
   }
-  return dead;
+  return census;
 }
 
 // Of all changes that members report about themselves (restarts, suspicions, addresses), only deaths affect placement.
@@ -50,7 +43,10 @@ void MemberPlacement::refresh() const {
   heard_ = directory_.changes();
   placed_ = directory_.placement_changes();
   dead_since_.resize(directory_.size());
+  machines_.clear();
   for (std::size_t index = 0; index < dead_since_.size(); ++index) {
+    if (dht::is_member(directory_.state_at(index)))
+      machines_[domains(directory_.id_at(index)).machine].push_back(index);
     bool dead = directory_.health_at(index) == dht::Health::dead;
     if (dead == dead_since_[index].has_value()) continue;
     changed = true;

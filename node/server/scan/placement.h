@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/id.h"
 #include "dht/members/member_directory.h"
+#include "dht/ring/spread.h"
 #include "node/client/remote/members_view.h"
 
 namespace vnetfs::node {
@@ -63,15 +64,15 @@ class Placement {
   // The first `count` owners, or fewer if there are fewer nodes. Unavailable nodes are included, lost ones are not.
   virtual std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) = 0;
   virtual HolderState health(const NodeId& node) const = 0;
-  // Equal for the nodes of one zone.
-  virtual std::size_t zone(const NodeId&) const { return 0; }
+  virtual net::FailureDomains domains(const NodeId& node) const { return net::domains_of(node, {}); }
   // Whether the node has recently refused a copy for lack of space.
   virtual bool full(const NodeId& node) const = 0;
   virtual void note_full(const NodeId& node) = 0;
   virtual std::vector<NodeId> all_full() const = 0;
-  // The number of nodes that own chunks.
+  // The numbers of disks and of machines that own chunks.
   virtual std::size_t size() = 0;
-  // The number of members, without those that died long ago, and how many of these do not respond.
+  virtual std::size_t machines() { return size(); }
+  // The number of machines, without those that died long ago, and on how many of these no node responds.
   virtual std::size_t members() const = 0;
   virtual std::size_t silent() const = 0;
   // Increases whenever a result of the above methods changes, and only then. Earlier counts are outdated then.
@@ -90,20 +91,21 @@ class MemberPlacement final : public Placement {
       : clock_(clock), directory_(directory), reported_dead_since_(std::move(told)), view_(directory), full_(clock) {}
   std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override;
   HolderState health(const NodeId& node) const override;
-  std::size_t zone(const NodeId& node) const override;
+  net::FailureDomains domains(const NodeId& node) const override { return directory_.domains(node); }
   bool full(const NodeId& node) const override { return full_.full(node); }
   void note_full(const NodeId& node) override { full_.note(node); }
   std::vector<NodeId> all_full() const override { return full_.all(); }
-  std::size_t size() override { return view_.places(); }
-  std::size_t members() const override { return directory_.member_count() - dead().long_since; }
-  std::size_t silent() const override { return dead().recent; }
+  std::size_t size() override { return view_.ring().disks(); }
+  std::size_t machines() override { return view_.ring().machines(); }
+  std::size_t members() const override { return census().machines; }
+  std::size_t silent() const override { return census().silent; }
   std::uint64_t changes() const override;
 
  private:
-  struct Dead {
-    std::size_t recent = 0, long_since = 0;
+  struct Census {
+    std::size_t machines = 0, silent = 0;
   };
-  Dead dead() const;
+  Census census() const;
   // Updates the cached state from the directory.
   void refresh() const;
 
@@ -116,8 +118,7 @@ class MemberPlacement final : public Placement {
   // directory that are included.
   mutable std::vector<std::optional<Instant>> dead_since_;
   mutable std::uint64_t heard_ = 0, placed_ = 0, changes_ = 1;
-  mutable std::map<NodeId, std::size_t> zones_;  // as of placement change `zones_at_` of the directory
-  mutable std::uint64_t zones_at_ = 0;
+  mutable std::map<std::uint64_t, std::vector<std::size_t>> machines_;  // the indices of the members on each
 };
 
 }  // namespace vnetfs::node

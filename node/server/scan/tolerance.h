@@ -2,13 +2,13 @@
 #pragma once
 
 #include <cstddef>
-#include <vector>
 
+#include "dht/ring/spread.h"
 #include "net/messages/status.h"
 
 namespace vnetfs::node {
 
-// `zones`: for each available copy, a number for the zone of its node. `needed` of the copies must remain.
-net::FailureTolerance tolerance_of(std::vector<std::size_t> zones, std::size_t needed);
+// `needed` of the available copies must remain.
+net::FailureTolerance tolerance_of(const dht::Spread& copies, std::size_t needed);
 
 }  // namespace vnetfs::node

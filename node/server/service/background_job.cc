@@ -9,10 +9,8 @@ namespace vnetfs::node {
 Task<Result<OpenedUpload>> FileService::open_own_upload(Id directory, std::string name, Id upload, Duration timeout) {
   OpenedUpload opened;
   CO_ASSIGN_OR_RETURN(opened.policy, co_await policy_in(names_.tree(), directory, timeout));
-  std::size_t nodes = opened.policy.replicas;
-  if (options_.active_nodes) nodes = std::max<std::size_t>(options_.active_nodes(), 1);
-  opened.copies_min = static_cast<std::uint8_t>(std::min<std::size_t>(opened.policy.replicas_min, nodes));
-  Upload upload_record{.replicas = opened.policy.replicas, .copies_min = opened.copies_min};
+  opened.required = options_.required_for(opened.policy.replicas_min);
+  Upload upload_record{.replicas = opened.policy.replicas, .required = opened.required};
   opened.upload.partition_key = names_.tree().upload_partition_key(directory, name);
   opened.upload.id = upload;
   CO_RETURN_IF_ERROR(co_await chunks_.open_upload_as(opened.upload, upload_record, timeout));

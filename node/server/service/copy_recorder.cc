@@ -57,11 +57,11 @@ Task<Status> prove_all(Env& env, ChunkRecords& chunks, const FileServiceOptions&
 }
 
 Task<Status> add_checked(Env& env, ChunkRecords& chunks, const FileServiceOptions& options, StoredCopies stored,
-                         UploadKey upload, std::size_t copies_min, Duration timeout) {
-  Status added = co_await chunks.add_copies(stored, upload, copies_min, timeout);
+                         UploadKey upload, CopyRequirement rule, Duration timeout) {
+  Status added = co_await chunks.add_copies(stored, upload, rule, timeout);
   if (!added.is(Code::permission_denied) || !options.prove) co_return added;
   CO_RETURN_IF_ERROR(co_await prove_all(env, chunks, options, stored, timeout));
-  co_return co_await chunks.add_copies(std::move(stored), upload, copies_min, timeout);
+  co_return co_await chunks.add_copies(std::move(stored), upload, rule, timeout);
 }
 
 // Size and form are taken from a receipt, since the client's own statement is not trusted.
@@ -121,13 +121,14 @@ Task<Status> CopyRecorder::record_copies(UploadKey upload, std::vector<StoredCop
     CO_RETURN_IF_ERROR(take_facts(stored));
   }
   CO_ASSIGN_OR_RETURN(Upload upload_record, co_await chunks_.open_upload_record(upload, timeout));
+  CopyRequirement rule{upload_record.required};
+  if (options_.holders) rule.domains = std::bind_front(&ChunkHolders::domains, options_.holders);
   kill_point(env_, kill_points::kAddingCopies);
   BoundedTasks tasks(env_.loop(), kChunksAtOnce);
   for (StoredCopies& stored : copies) {
     stored.stored_by = upload_record.stored_by;
     stored.replicas = upload_record.replicas;
-    co_await tasks.start(
-        add_checked(env_, chunks_, options_, std::move(stored), upload, upload_record.copies_min, timeout));
+    co_await tasks.start(add_checked(env_, chunks_, options_, std::move(stored), upload, rule, timeout));
   }
   const Status status = co_await tasks.join();
   kill_point(env_, kill_points::kCopiesAdded);

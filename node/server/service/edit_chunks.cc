@@ -177,7 +177,7 @@ Task<Result<UploadRun*>> FileService::Edit::uploading() {
     CO_ASSIGN_OR_RETURN(opened.policy, co_await policy_in(service_.names().tree(), target_.directory.id, left()));
     opened.upload = *request_.upload;
     opened.policy.replicas = upload_record.replicas;
-    opened.copies_min = upload_record.copies_min;
+    opened.required = upload_record.required;
   } else {
     CO_ASSIGN_OR_RETURN(opened, co_await service_.open_upload(caller_, path_, 0, left()));
   }

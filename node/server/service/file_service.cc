@@ -66,8 +66,8 @@ Task<void> FileService::stop() {
 }
 
 bool FileService::is_durable(const Id& partition_key, std::size_t copies) const {
-  if (options_.active_nodes) copies = std::min(copies, options_.active_nodes());
-  return !options_.durable_at || options_.durable_at(partition_key) >= copies;
+  const Redundancy required = options_.required_for(static_cast<std::uint8_t>(copies));
+  return !options_.durable_at || options_.durable_at(partition_key).meets(required);
 }
 
 Caller FileService::caller_of(const net::RequestContext& context) const {
@@ -157,8 +157,7 @@ Task<Result<OpenedUpload>> FileService::open_upload(Caller caller, std::string p
   CO_ASSIGN_OR_RETURN(Resolved at, co_await names_.resolve_file(caller, std::move(path), FollowSymlinks::yes, timeout));
   OpenedUpload opened;
   CO_ASSIGN_OR_RETURN(opened.policy, co_await policy_in(names_.tree(), at.directory.id, timeout));
-  std::size_t nodes = opened.policy.replicas;
-  if (options_.active_nodes) nodes = options_.active_nodes();
+  const std::size_t nodes = options_.active().disks;
   if (nodes == 0) co_return Error(Code::too_few_nodes, "no node accepts data");
   if (replicas > 0) {
     CO_RETURN_IF_ERROR(caller.check_replicas(replicas));
@@ -169,9 +168,8 @@ Task<Result<OpenedUpload>> FileService::open_upload(Caller caller, std::string p
       co_return Error(Code::too_few_nodes, std::to_string(replicas) + " copies require as many nodes, but only " +
                                                std::to_string(nodes) + " accept data");
   }
-  opened.copies_min = static_cast<std::uint8_t>(std::min<std::size_t>(opened.policy.replicas_min, nodes));
-  Upload upload_record{
-      .replicas = opened.policy.replicas, .copies_min = opened.copies_min, .stored_by = stored_by(caller)};
+  opened.required = options_.required_for(opened.policy.replicas_min);
+  Upload upload_record{.replicas = opened.policy.replicas, .required = opened.required, .stored_by = stored_by(caller)};
   Id partition_key = names_.tree().upload_partition_key(at.directory.id, at.name);
   CO_ASSIGN_OR_RETURN(opened.upload, co_await chunks_.open_upload(partition_key, upload_record, timeout));
   kill_point(env_, kill_points::kUploadOpened);

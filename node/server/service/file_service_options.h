@@ -5,6 +5,7 @@
 #include "net/dispatcher.h"
 #include "node/model/access/chunk_tokens.h"
 #include "node/model/protocol/chunk_holders.h"
+#include "node/model/schema/redundancy.h"
 #include "node/server/namespace/caller.h"
 #include "node/server/service/edit_memory.h"
 #include "node/server/throttle/copy_throttle.h"
@@ -19,11 +20,11 @@ struct FileServiceOptions {
   unsigned follow_up_workers = 4;
   // What takes longer is left to the garbage collector as well, so that it does not delay the rest.
   Duration follow_up_timeout = seconds(20);
-  // The number of members that store chunks now: a store never requires more copies than that.
-  std::function<std::size_t()> active_nodes;
-  // The number of nodes on which a write with this partition key is durable when it is acknowledged. If not set, this
+  // The disks and machines that store chunks now: a store never requires more than that.
+  std::function<Redundancy()> active = [] { return Redundancy{UINT8_MAX, UINT8_MAX}; };
+  // Where a write with this partition key is durable when it is acknowledged. If not set, this
   // is assumed to be enough.
-  std::function<std::size_t(const Id& partition_key)> durable_at;
+  std::function<Redundancy(const Id& partition_key)> durable_at;
   // Has a holder verify its copy and make it durable, and returns a receipt for that. `not_found` when it has none, or
   // a damaged one. If not set, chunks are not shared between access keys.
   std::function<Task<Result<Receipt>>(NodeId, ChunkId, Duration)> prove;
@@ -46,6 +47,10 @@ struct FileServiceOptions {
   std::function<std::uint32_t()> replicas;
 
   FileServiceOptions() {}
+  Redundancy required_for(std::uint8_t copies) const {
+    const Redundancy now = active();
+    return {std::min(copies, now.disks), std::min(copies, now.machines)};
+  }
 };
 
 }  // namespace vnetfs::node

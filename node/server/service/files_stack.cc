@@ -57,7 +57,10 @@ FileServiceOptions FilesStack::service_options(DurableAt durable_at) {
   options.holders = &holders_;
   options.snapshots = &snapshots_;
   options.tokens = &tokens_;
-  options.active_nodes = [this] { return std::max<std::size_t>(view_.places(), 1); };
+  options.active = [this] {
+    const dht::Ring& ring = view_.ring();
+    return ring.size() == 0 ? Redundancy() : Redundancy::of(ring.disks(), ring.machines());
+  };
   options.durable_at = std::move(durable_at);
   options.prove = [this](NodeId node, ChunkId chunk, Duration timeout) {
     return vnetfs::node::prove(holders_, node, chunk, timeout);

@@ -16,7 +16,7 @@ namespace vnetfs::node {
 class FilesStack {
  public:
   // The number of nodes on which a write with this partition key is durable when it is acknowledged.
-  using DurableAt = std::function<std::size_t(const Id& partition_key)>;
+  using DurableAt = std::function<Redundancy(const Id& partition_key)>;
 
   // The arguments must outlive it. Registers its message handlers, so the dispatcher must not be in use yet.
   FilesStack(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, dht::Records& records,

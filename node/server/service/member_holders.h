@@ -14,7 +14,8 @@ class MemberHolders final : public ChunkHolders {
 
   std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override { return others_.owners(chunk, count); }
   bool dead(const NodeId& node) override { return others_.dead(node); }
-  std::optional<std::string> zone(const NodeId& node) override { return others_.zone(node); }
+  net::FailureDomains domains(const NodeId& node) override { return others_.domains(node); }
+  bool has_zones() override { return others_.has_zones(); }
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
   Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) override;
   Task<Result<std::vector<Receipt>>> sync(NodeId node, std::vector<Receipt> staged, Duration timeout) override;

@@ -93,8 +93,8 @@ TEST_CASE("without a ring, all living members are selected") {
 
 TEST_CASE("a node that reaches no other considers itself isolated until it reaches any node") {
   SelectionRig rig(Topology::all_to_all);
-  Isolation isolation(rig.directory);
-  isolation.contacted(kBegin);
+  Isolation isolation(rig.directory, node_at(0));
+  isolation.contacted(node_at(2), kBegin);
   MemberMonitor silent(kBegin);
   silent.probes_requested(3, kBegin + seconds(2));
   EXPECT(isolation.suspected(silent));
@@ -104,14 +104,14 @@ TEST_CASE("a node that reaches no other considers itself isolated until it reach
   MemberMonitor next(kBegin);
   next.probes_requested(0, kBegin + seconds(3));
   EXPECT(isolation.suspected(next));
-  isolation.contacted(kBegin + seconds(4));
+  isolation.contacted(node_at(2), kBegin + seconds(4));
   EXPECT(!rig.directory.unreachable(node_at(1)));
   EXPECT(!isolation.suspected(next));
 }
 
 TEST_CASE("a member that was dead until recently may have been isolated") {
   SelectionRig rig(Topology::all_to_all);
-  Isolation isolation(rig.directory);
+  Isolation isolation(rig.directory, node_at(0));
   EXPECT(!isolation.was_isolated(node_at(1), kBegin));
   rig.report(1, Health::dead, 0);
   EXPECT(isolation.was_isolated(node_at(1), kBegin));
@@ -119,4 +119,19 @@ TEST_CASE("a member that was dead until recently may have been isolated") {
   isolation.member_returned(node_at(1), kBegin);
   EXPECT(isolation.was_isolated(node_at(1), kBegin + seconds(5)));
   EXPECT(!isolation.was_isolated(node_at(1), kBegin + seconds(11)));
+}
+
+TEST_CASE("a node that reaches only the nodes of its own machine is isolated") {
+  MemberDirectory directory;
+  for (std::uint8_t i = 1; i <= 4; ++i)
+    REQUIRE(directory.merge({.id = node_at(i), .location = {.machine = i < 4 ? "alpha" : "beta"}}).ok());
+  Isolation isolation(directory, node_at(1));
+  MemberMonitor silent(kBegin);
+  silent.probes_requested(3, kBegin + seconds(2));
+  isolation.mark_unreachable(node_at(3));
+  isolation.mark_unreachable(node_at(4));
+  isolation.contacted(node_at(2), kBegin + seconds(3));
+  EXPECT(isolation.suspected(silent));
+  EXPECT(!directory.unreachable(node_at(3)));
+  EXPECT(directory.unreachable(node_at(4)));
 }

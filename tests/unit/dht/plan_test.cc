@@ -1,5 +1,6 @@
 #include "dht/groups/plan.h"
 
+#include "dht/ring/spread.h"
 #include "tests/unit/test.h"
 
 using namespace vnetfs;
@@ -38,8 +39,10 @@ GroupFacts moving_to(const std::vector<std::uint8_t>& wanted, const std::vector<
   return facts;
 }
 
+net::FailureDomains on_three_machines(const NodeId& node) { return {0, node.bytes[0] % 3u, node.bytes[0]}; }
+
 // Carries out steps until none is left, and returns the nodes of the voters.
-std::vector<std::uint8_t> voters_at_end(GroupFacts& facts) {
+std::vector<std::uint8_t> voters_at_end(GroupFacts& facts, std::size_t per_machine = 1) {
   for (int steps = 0;; ++steps) {
     REQUIRE(steps < 10);
     const Step step = next_step(facts);
@@ -48,6 +51,7 @@ std::vector<std::uint8_t> voters_at_end(GroupFacts& facts) {
     if (step.kind == Step::Kind::change) facts.configuration = step.target;
     if (step.kind == Step::Kind::transfer) facts.self = replica_on(step.node.bytes[0]);
     REQUIRE(facts.configuration.is_voter(facts.self));
+    REQUIRE(spread_of(facts.configuration.voters, facts, &raft::Replica::node).most(Spread::kMachine) <= per_machine);
   }
   std::vector<std::uint8_t> numbers;
   for (const raft::Replica& voter : facts.configuration.voters) numbers.push_back(voter.node.bytes[0]);
@@ -103,4 +107,22 @@ TEST_CASE("working voters are replaced together, and one that is down at once") 
   EXPECT(voters_at_end(facts) == std::vector<std::uint8_t>{1, 2, 4});
   facts.caught_up = [](const raft::Replica&) { return true; };
   EXPECT(voters_at_end(facts) == std::vector<std::uint8_t>{1, 4, 5});
+}
+
+TEST_CASE("no machine has two votes while a group moves to other disks of its machines") {
+  GroupFacts facts = moving_to({4, 5, 6}, {4});
+  facts.domains = on_three_machines;
+  SUBCASE("all voters work") {}
+  SUBCASE("a voter has lost its data") { facts.lost.push_back(replica_on(3)); }
+  EXPECT(voters_at_end(facts) == std::vector<std::uint8_t>{4, 5, 6});
+}
+
+TEST_CASE("the third of three machines keeps its vote until it is evicted") {
+  GroupFacts facts = moving_to({1, 2, 4}, {4});
+  facts.domains = on_three_machines;
+  NodeAvailability third = NodeAvailability::unavailable;
+  facts.state = [&](const NodeId& node) { return node.bytes[0] == 3 ? third : NodeAvailability::available; };
+  EXPECT(voters_at_end(facts) == std::vector<std::uint8_t>{1, 2, 3});
+  third = NodeAvailability::gone;
+  EXPECT(voters_at_end(facts, 2) == std::vector<std::uint8_t>{1, 2, 4});
 }

@@ -13,7 +13,7 @@ namespace {
 constexpr std::uint64_t kTiB = std::uint64_t(1) << 40;
 
 RingNode node_in(std::size_t number, const std::string& zone, std::uint64_t weight = kTiB) {
-  return RingNode{sha256(as_bytes("node" + std::to_string(number))), weight, zone};
+  return RingNode{sha256(as_bytes("node" + std::to_string(number))), weight, {zone}};
 }
 
 // A ring with this many nodes in each zone.
@@ -40,35 +40,35 @@ TEST_CASE("shares add up to one and follow the weights") {
 }
 
 TEST_CASE("there is no warning if zones are balanced or not used") {
-  EXPECT(zone_warnings(ring_of({{"", 5}}), 3).empty());
-  EXPECT(zone_warnings(ring_of({{"a", 3}, {"b", 3}, {"c", 3}}), 3).empty());
-  EXPECT(zone_warnings(ring_of({{"a", 1}, {"b", 1}, {"c", 1}, {"d", 1}}), 3).empty());
-  EXPECT(zone_warnings(Ring(), 3).empty());
+  EXPECT(placement_warnings(ring_of({{"", 5}}), 3).empty());
+  EXPECT(placement_warnings(ring_of({{"a", 3}, {"b", 3}, {"c", 3}}), 3).empty());
+  EXPECT(placement_warnings(ring_of({{"a", 1}, {"b", 1}, {"c", 1}, {"d", 1}}), 3).empty());
+  EXPECT(placement_warnings(Ring(), 3).empty());
 }
 
 TEST_CASE("copies that must share a zone cause a warning") {
-  std::vector<std::string> warnings = zone_warnings(ring_of({{"a", 4}, {"b", 4}}), 3);
+  std::vector<std::string> warnings = placement_warnings(ring_of({{"a", 4}, {"b", 4}}), 3);
   REQUIRE_EQ(warnings.size(), 1);
   EXPECT(warnings[0].find("3 copies must share a zone") != std::string::npos);
-  EXPECT(zone_warnings(ring_of({{"a", 4}, {"b", 4}}), 2).empty());
+  EXPECT(placement_warnings(ring_of({{"a", 4}, {"b", 4}}), 2).empty());
 }
 
 TEST_CASE("copies that must share the only zone cause a warning if it has a name") {
-  std::vector<std::string> warnings = zone_warnings(ring_of({{"a", 4}}), 3);
+  std::vector<std::string> warnings = placement_warnings(ring_of({{"a", 4}}), 3);
   REQUIRE_EQ(warnings.size(), 1);
   EXPECT(warnings[0].find("3 copies must share a zone: there is only one zone") != std::string::npos);
-  EXPECT(zone_warnings(ring_of({{"a", 1}}), 3).empty());
+  EXPECT(placement_warnings(ring_of({{"a", 1}}), 3).empty());
 }
 
 TEST_CASE("nodes without a zone cause a warning if others have one") {
-  std::vector<std::string> warnings = zone_warnings(ring_of({{"a", 3}, {"b", 3}, {"", 3}}), 3);
+  std::vector<std::string> warnings = placement_warnings(ring_of({{"a", 3}, {"b", 3}, {"", 3}}), 3);
   REQUIRE_EQ(warnings.size(), 1);
   EXPECT(warnings[0].find("3 nodes have no zone") != std::string::npos);
 }
 
 TEST_CASE("a zone that is too small for its share causes a warning") {
   // Each of three zones holds a copy of everything; the third has a ninth of the capacity.
-  std::vector<std::string> warnings = zone_warnings(ring_of({{"a", 4}, {"b", 4}, {"c", 1}}), 3);
+  std::vector<std::string> warnings = placement_warnings(ring_of({{"a", 4}, {"b", 4}, {"c", 1}}), 3);
   REQUIRE_EQ(warnings.size(), 1);
   EXPECT(warnings[0].find("Zone \"c\" is too small: it must hold 33%") != std::string::npos);
 }
@@ -112,4 +112,13 @@ TEST_CASE("a node that grows takes data from all others and moves nothing else")
   RingPreview preview = preview_bytes(before, with_node(before, grown), 3, kTiB);
   EXPECT_GT(preview.moved, 0);
   for (const RingPreview::Move& move : preview.moves) EXPECT_EQ(move.to, grown.id);
+}
+
+TEST_CASE("a machine that is too small for its share causes a warning") {
+  std::vector<RingNode> nodes;
+  for (const char* machine : {"a", "a", "b", "b", "c"})
+    nodes.emplace_back(node_in(nodes.size(), "")).location.machine = machine;
+  const std::vector<std::string> warnings = placement_warnings(Ring(nodes), 3);
+  REQUIRE_EQ(warnings.size(), 1);
+  EXPECT(warnings[0].starts_with("Machine \"c\" is too small: it must hold 33%"));
 }

@@ -8,6 +8,7 @@
 #include "dht/ring/analysis.h"
 #include "dht/ring/draw.h"
 #include "dht/ring/ring.h"
+#include "dht/ring/spread.h"
 #include "tests/scenarios/processor_time.h"
 #include "tests/unit/test.h"
 
@@ -19,7 +20,7 @@ Id numbered(const std::string& kind, std::size_t i) { return sha256(as_bytes(kin
 
 std::vector<RingNode> equal_nodes(std::size_t count) {
   std::vector<RingNode> nodes;
-  for (std::size_t i = 0; i < count; ++i) nodes.push_back(RingNode{numbered("node", i), 1'000'000, ""});
+  for (std::size_t i = 0; i < count; ++i) nodes.push_back(RingNode{numbered("node", i), 1'000'000});
   return nodes;
 }
 
@@ -63,7 +64,7 @@ TEST_CASE("the owners of a position do not depend on the order of the nodes") {
 TEST_CASE("a join moves only the new node's share") {
   std::vector<RingNode> nodes = equal_nodes(100);
   Ring before(nodes);
-  nodes.push_back(RingNode{numbered("node", 1000), 1'000'000, ""});
+  nodes.push_back(RingNode{numbered("node", 1000), 1'000'000});
   Ring after(nodes);
   RingPreview change = preview_bytes(before, after, 3, 0, 100'000);
   EXPECT_LE(change.share, 1.1 / 101);
@@ -77,7 +78,7 @@ TEST_CASE("weights are respected within 10%, small and large ones") {
   for (std::size_t i = 0; i < 100; ++i) {
     std::uint64_t weight = (i % 4 + 1) * 500'000'000'000;
     total += static_cast<double>(weight);
-    nodes.push_back(RingNode{numbered("node", i), weight, ""});
+    nodes.push_back(RingNode{numbered("node", i), weight});
   }
   std::map<NodeId, double> share = sampled_shares(Ring(nodes), 3, 300'000);
   for (const RingNode& node : nodes) {
@@ -89,8 +90,8 @@ TEST_CASE("weights are respected within 10%, small and large ones") {
 
 TEST_CASE("a small node beside very large ones owns no more than its share") {
   std::vector<RingNode> nodes;
-  for (std::size_t i = 0; i < 3; ++i) nodes.push_back(RingNode{numbered("node", i), std::uint64_t(10) << 40, ""});
-  for (std::size_t i = 3; i < 103; ++i) nodes.push_back(RingNode{numbered("node", i), std::uint64_t(4) << 30, ""});
+  for (std::size_t i = 0; i < 3; ++i) nodes.push_back(RingNode{numbered("node", i), std::uint64_t(10) << 40});
+  for (std::size_t i = 3; i < 103; ++i) nodes.push_back(RingNode{numbered("node", i), std::uint64_t(4) << 30});
   double small = 0;
   std::map<NodeId, double> share = sampled_shares(Ring(nodes), 1, 300'000);
   for (std::size_t i = 3; i < 103; ++i) small += share[nodes[i].id];
@@ -141,4 +142,33 @@ TEST_CASE("finding the owners among 100 nodes is fast") {
   const double took = sim::processor_seconds() - start;
   DOCTEST_MESSAGE("owners() a second: ", static_cast<long>(kRounds / took), " ", sum % 2);
   EXPECT_GT(kRounds / took, 50'000);  // far below the speed of an optimized build, so that sanitizers pass too
+}
+
+TEST_CASE("copies are spread over zones and machines, and never share a disk") {
+  for (std::size_t machines : {1, 2, 3, 7}) {
+    std::vector<RingNode> nodes = equal_nodes(4 * machines);
+    for (std::size_t i = 0; i < nodes.size(); ++i)
+      nodes[i].location = {
+          .zone = i < 4 ? "small" : "large", .machine = std::to_string(i / 4), .shared_disk = 1 + i % 2};
+    const Ring ring(nodes);
+    for (std::size_t i = 0; i < 500; ++i) {
+      std::array<std::uint32_t, 3> owners;
+      Spread spread;
+      for (std::uint32_t owner : std::span(owners).first(ring.owners(numbered("chunk", i), 3, owners)))
+        spread.add(domains_of(ring.node(owner).id, ring.node(owner).location));
+      REQUIRE_EQ(spread.size(), std::min<std::size_t>(2 * machines, 3));
+      REQUIRE_EQ(spread.most(Spread::kDisk), 1);
+      REQUIRE_EQ(spread.distinct(Spread::kMachine), std::min<std::size_t>(machines, 3));
+      REQUIRE_EQ(spread.distinct(Spread::kZone), std::min<std::size_t>(machines, 2));
+    }
+  }
+}
+
+TEST_CASE("the disks of a machine divide its share by their sizes") {
+  std::vector<RingNode> nodes;
+  for (std::size_t i = 0; i < 12; ++i)
+    nodes.push_back({numbered("node", i), 1 + i % 4, {.machine = std::to_string(i / 4)}});
+  std::map<NodeId, double> share = sampled_shares(Ring(nodes), 3, 50'000);
+  for (const RingNode& node : nodes)
+    EXPECT_LE(std::abs(share[node.id] * 30 / static_cast<double>(node.weight) - 1), 0.05);
 }

@@ -18,7 +18,9 @@ class TwoZones final : public ChunkHolders {
     for (std::size_t i = 1; i <= count; ++i) nodes.push_back(MemoryHolders::id(i));
     return nodes;
   }
-  std::optional<std::string> zone(const NodeId& node) override { return node.bytes[0] % 2 == 1 ? "near" : "far"; }
+  static std::string zone(const NodeId& node) { return node.bytes[0] % 2 == 1 ? "near" : "far"; }
+  net::FailureDomains domains(const NodeId& node) override { return net::domains_of(node, {zone(node), machine}); }
+  bool has_zones() override { return machine.empty(); }
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t, Buffer, Duration) override {
     const bool far = zone(node) == "far";
     Duration takes = far ? delay : Duration(milliseconds(5));
@@ -39,6 +41,7 @@ class TwoZones final : public ChunkHolders {
   }
   Task<Result<HeldBytes>> get_to_copy(NodeId, ChunkId, Duration) override { co_return Code::unsupported; }
 
+  std::string machine;  // if set, each zone is one machine
   int responding = 7;
   // Of the zone "far".
   Duration delay = milliseconds(1);
@@ -52,14 +55,16 @@ class TwoZones final : public ChunkHolders {
 std::size_t zones_after_store(FileRig& rig, TwoZones& holders) {
   Env& env = rig.machine.env();
   const Instant begun = env.now();
-  ChunkSender sender(env, holders, SendOptions());
+  SendOptions options;
+  options.required = {2, 2};
+  ChunkSender sender(env, holders, options);
   std::vector<std::unique_ptr<PendingChunk>> chunks;
   PendingChunk& chunk = *chunks.emplace_back(std::make_unique<PendingChunk>());
   REQUIRE(rig.run([&](Env&) { return sender.stage(chunk); }).ok());
   REQUIRE(rig.run([&](Env&) { return sender.make_durable(chunks); }).ok());
   EXPECT(env.now() < begun + seconds(5));
   std::set<std::string> zones;
-  for (const Receipt& receipt : chunk.durable) zones.insert(*holders.zone(receipt.node));
+  for (const Receipt& receipt : chunk.durable) zones.insert(holders.zone(receipt.node));
   return zones.size();
 }
 
@@ -89,4 +94,27 @@ TEST_CASE("a store succeeds in one zone if the other one takes no copy") {
   SUBCASE("it does not respond") { holders.delay = seconds(60); }
   SUBCASE("it never syncs") { holders.restarts = 1000; }
   EXPECT_EQ(zones_after_store(rig, holders), 1);
+}
+
+TEST_CASE("a store does not succeed with copies on one machine") {
+  FileRig rig;
+  TwoZones holders(rig.machine.env());
+  holders.machine = "alpha";
+  holders.refusals = 10;
+  holders.restarts = 2;
+  EXPECT_EQ(zones_after_store(rig, holders), 2);
+
+  holders.refusals = 100'000;
+  SendOptions options;
+  options.required = {2, 2};
+  ChunkSender sender(rig.machine.env(), holders, options);
+  PendingChunk chunk;
+  EXPECT(rig.run([&](Env&) { return sender.stage(chunk); }).is(Code::too_few_nodes));
+
+  // Nor does a member record them.
+  StoredCopies stored{.receipts = chunk.staged};
+  for (Receipt& receipt : stored.receipts) receipt.durable = true;
+  EXPECT(with_copies(std::nullopt, stored, {options.required}).ok());
+  EXPECT(with_copies(std::nullopt, stored, {options.required, std::bind_front(&TwoZones::domains, &holders)})
+             .is(Code::too_few_nodes));
 }

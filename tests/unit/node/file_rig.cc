@@ -194,8 +194,8 @@ FilePolicy FileRig::small_chunks() {
 
 FileServiceOptions FileRig::service_options(std::size_t nodes) {
   FileServiceOptions options;
-  options.active_nodes = [nodes] { return nodes; };
-  options.durable_at = [this](const Id&) { return durable; };
+  options.active = [nodes] { return Redundancy::of(nodes, nodes); };
+  options.durable_at = [this](const Id&) { return Redundancy::of(durable, durable); };
   options.holders = &holders;
   options.snapshots = &snapshots;
   options.prove = [this](NodeId node, ChunkId chunk, Duration timeout) { return prove(holders, node, chunk, timeout); };

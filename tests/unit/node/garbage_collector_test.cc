@@ -128,13 +128,13 @@ TEST_CASE("bytes that are stored again while their record is being removed are a
   ChunkRecord stray;
   stray.unreferenced_since = 1;
   EXPECT(begin_orphan_drop(stray, receipt.node, CopyNumber(1, 5)));
-  auto taken = with_copies(stray, stored, 1);
+  auto taken = with_copies(stray, stored, {});
   REQUIRE(taken.ok());
   EXPECT_EQ(taken->stored_size, 77);
   EXPECT_EQ(taken->unreferenced_since, 0);
   EXPECT_EQ(taken->drops.size(), 1);
   stored.receipts[0].copy = CopyNumber(1, 5);
-  EXPECT(with_copies(stray, stored, 1).is(Code::too_few_nodes));
+  EXPECT(with_copies(stray, stored, {}).is(Code::too_few_nodes));
 }
 
 TEST_CASE("a jump of the wall clock by years ends no grace period") {
@@ -265,7 +265,8 @@ TEST_CASE("a receipt for a copy that was just erased as orphaned is refused") {
   auto record = [](Env&, FileRig* of, StoredCopies copies) -> Task<Status> {
     Upload scan_options;
     CO_ASSIGN_OR_RETURN(UploadKey upload, co_await of->chunk_records.open_upload(Id(), scan_options, seconds(1)));
-    co_return co_await of->chunk_records.add_copies(std::move(copies), upload, 1, seconds(1));
+    const CopyRequirement one_copy;
+    co_return co_await of->chunk_records.add_copies(std::move(copies), upload, one_copy, seconds(1));
   };
   EXPECT(rig.world.run(rig.machine, record, &rig, stored).is(Code::too_few_nodes));
   // A newer copy is not affected.
@@ -320,7 +321,8 @@ TEST_CASE("where space is scarce, chunks are erased sooner, but late receipts ar
   auto record = [](Env&, FileRig* of, StoredCopies copies) -> Task<Status> {
     Upload upload;
     CO_ASSIGN_OR_RETURN(UploadKey name, co_await of->chunk_records.open_upload(Id(), upload, seconds(1)));
-    co_return co_await of->chunk_records.add_copies(std::move(copies), name, 1, seconds(1));
+    const CopyRequirement one_copy;
+    co_return co_await of->chunk_records.add_copies(std::move(copies), name, one_copy, seconds(1));
   };
   EXPECT(rig.world.run(rig.machine, record, &rig, stored).is(Code::too_few_nodes));
   rig.look(std::chrono::minutes(70), true, scan_options);

@@ -95,7 +95,8 @@ struct InventoryRig {
     stored.receipts.push_back(receipt);
     UploadKey upload;
     upload.id.bytes[0] = 1;
-    co_return co_await rig.chunk_records.add_copies(std::move(stored), upload, 1, seconds(1));
+    const CopyRequirement one_copy;
+    co_return co_await rig.chunk_records.add_copies(std::move(stored), upload, one_copy, seconds(1));
   }
   void say_held(std::uint64_t number) {
     ChunkId id = chunk(number);

@@ -19,8 +19,13 @@ class ZonedPlacement final : public Placement {
     for (std::size_t number = 1; number <= count; ++number) nodes.push_back(MemoryHolders::id(number));
     return nodes;
   }
-  HolderState health(const NodeId&) const override { return HolderState::available; }
-  std::size_t zone(const NodeId& node) const override { return node.bytes[0] % 3; }
+  HolderState health(const NodeId& node) const override {
+    return dead.contains(node.bytes[0]) ? HolderState::unavailable : HolderState::available;
+  }
+  net::FailureDomains domains(const NodeId& node) const override {
+    return {node.bytes[0] % 3u, node.bytes[0] % machine_count, node.bytes[0]};
+  }
+  std::size_t machines() override { return machine_count; }
   bool full(const NodeId& node) const override { return node == full_node; }
   void note_full(const NodeId& node) override { full_node = node; }
   std::vector<NodeId> all_full() const override { return {full_node}; }
@@ -30,6 +35,8 @@ class ZonedPlacement final : public Placement {
   std::uint64_t changes() const override { return 0; }
 
   NodeId full_node;
+  std::size_t machine_count = 9;
+  std::set<int> dead;
 };
 
 ChunkRecord record_held_by(const std::vector<std::size_t>& numbers) {
@@ -114,8 +121,10 @@ TEST_CASE("a chunk whose reference cannot be decoded is still repaired") {
 
 TEST_CASE("the failures that data tolerates follow from the zones of its available copies") {
   auto tolerates = [](std::vector<std::size_t> zones, std::size_t needed, int nodes, int whole_zones) {
-    const net::FailureTolerance tolerance = tolerance_of(std::move(zones), needed);
-    return tolerance.nodes == nodes && tolerance.zones == whole_zones;
+    dht::Spread copies;
+    for (std::size_t zone : zones) copies.add({zone, zone, copies.size()});
+    const net::FailureTolerance tolerance = tolerance_of(copies, needed);
+    return tolerance.disks == nodes && tolerance.machines == whole_zones && tolerance.zones == whole_zones;
   };
   EXPECT(tolerates({1, 2, 3}, 2, 1, 1));
   EXPECT(tolerates({1, 2, 2}, 2, 1, 0));
@@ -124,9 +133,18 @@ TEST_CASE("the failures that data tolerates follow from the zones of its availab
   EXPECT(tolerates({1}, 2, 0, 0));
   EXPECT(tolerates({}, 1, 0, 0));
   const ReplicationCounts one_zone = OneChunk(encode_record(record_held_by({1, 4, 7})), false).scan().counts;
-  EXPECT_EQ(one_zone.tolerance.nodes, 2);
-  EXPECT_EQ(one_zone.degraded.nodes, net::FailureTolerance::kUnlimited);
+  EXPECT_EQ(one_zone.tolerance.disks, 2);
+  EXPECT_EQ(one_zone.degraded.disks, net::FailureTolerance::kUnlimited);
   EXPECT_EQ(one_zone.degraded.zones, 0);
+}
+
+TEST_CASE("a chunk on two disks of one machine is endangered, and gets a copy on another machine") {
+  ZonedPlacement placement;
+  placement.machine_count = 3;
+  placement.dead = {2, 3, 5};
+  const ReplicationAssessment need = assess_replication(ChunkId(), record_held_by({1, 2, 7}), placement);
+  EXPECT(need.endangered);
+  EXPECT(need.add == std::vector<NodeId>{MemoryHolders::id(6)});
 }
 
 TEST_CASE("the copy that a full node cannot store stays in its zone") {

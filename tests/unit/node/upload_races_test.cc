@@ -323,12 +323,12 @@ TEST_CASE("a receipt for a copy that may be erased is refused") {
   receipt.node.bytes[0] = 1;
   receipt.copy = CopyNumber(1, 5);
   stored.receipts.push_back(receipt);
-  auto record = with_copies(std::nullopt, stored, 1);
+  auto record = with_copies(std::nullopt, stored, {});
   REQUIRE(record.ok());
   REQUIRE(begin_drop(*record, receipt.node));
-  EXPECT(with_copies(*record, stored, 1).is(Code::too_few_nodes));
+  EXPECT(with_copies(*record, stored, {}).is(Code::too_few_nodes));
   stored.receipts[0].copy = CopyNumber(1, 6);
-  auto again = with_copies(*record, stored, 1);
+  auto again = with_copies(*record, stored, {});
   REQUIRE(again.ok());
   EXPECT_EQ(again->drops.size(), 1);
   EXPECT(!end_drop(*again, receipt.node, CopyNumber(1, 4)));
@@ -359,17 +359,17 @@ TEST_CASE("copies that were never compared with the id are not shared with anoth
   receipt.node.bytes[0] = 1;
   receipt.copy = CopyNumber(1, 5);
   stored.receipts.push_back(receipt);
-  auto record = with_copies(std::nullopt, stored, 1);
+  auto record = with_copies(std::nullopt, stored, {});
   REQUIRE(record.ok());
   EXPECT(!record->checked);
-  EXPECT(with_copies(*record, stored, 1).ok());
+  EXPECT(with_copies(*record, stored, {}).ok());
   stored.stored_by.bytes[0] = 2;
-  EXPECT(with_copies(*record, stored, 1).is(Code::permission_denied));
+  EXPECT(with_copies(*record, stored, {}).is(Code::permission_denied));
   record->checked = true;
-  EXPECT(with_copies(*record, stored, 1).is(Code::permission_denied));
+  EXPECT(with_copies(*record, stored, {}).is(Code::permission_denied));
   stored.receipts[0].checked = true;
-  EXPECT(with_copies(*record, stored, 1).ok());
-  auto anew = with_copies(std::nullopt, stored, 1);
+  EXPECT(with_copies(*record, stored, {}).ok());
+  auto anew = with_copies(std::nullopt, stored, {});
   REQUIRE(anew.ok());
   EXPECT(anew->checked);
 }
@@ -399,7 +399,8 @@ Status plant(FileRig& rig, const chunker::StoredChunk& chunk, std::size_t true_o
     CO_ASSIGN_OR_RETURN(UploadKey upload, co_await of->chunk_records.open_upload(Id(), terms, seconds(1)));
     stored.stored_size = stored.receipts[0].length;
     if (out) *out = stored;
-    co_return co_await of->chunk_records.add_copies(std::move(stored), upload, 1, seconds(1));
+    const CopyRequirement one_copy;
+    co_return co_await of->chunk_records.add_copies(std::move(stored), upload, one_copy, seconds(1));
   };
   return rig.world.run(rig.machine, body, &rig, &chunk, true_ones, false_ones, also);
 }
