@@ -29,7 +29,9 @@ QuotaAccount::Verdict QuotaAccount::judge(const Request& request, Instant now) c
   }
   const TreeUsage most{std::max(last_.bytes, previous_.bytes), std::max(last_.files, previous_.files)};
   if (exceeds(most + changing_ + changed_, request.added, request.limit)) return Verdict::wait_for_count;
-  const bool allowed = current || ((large_ || is_valid(now)) && within_share(request, 1));
+  // After a count, a single change may go beyond the share: other nodes have seen the same room.
+  const Request earlier{.limit = request.limit, .nodes = request.nodes};
+  const bool allowed = current ? within_share(earlier, 1) : (large_ || is_valid(now)) && within_share(request, 1);
   return allowed ? Verdict::allow : Verdict::wait_for_count;
 }
 

@@ -230,6 +230,16 @@ TEST_CASE("a quota's account does not rely on one count, and makes no change wai
   EXPECT(account.judge(request, later) == Verdict::wait_for_count);
 }
 
+TEST_CASE("changes that have waited for one count do not use up the room that other nodes see as well") {
+  QuotaAccount account;
+  const QuotaAccount::Request request{{10, 1}, {kUnlimited, 20}, 3, 0};
+  account.begin_count();
+  account.end_count({}, Instant());
+  EXPECT(account.judge(request, Instant()) == QuotaAccount::Verdict::allow);
+  account.begin_change(request.added);
+  EXPECT(account.judge(request, Instant()) == QuotaAccount::Verdict::wait_for_count);
+}
+
 TEST_CASE("the records of quotas have their original bytes") {
   QuotaRecord record;
   record.limit = {0x0102, kUnlimited};
