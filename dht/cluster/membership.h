@@ -115,7 +115,6 @@ class Membership final : private StartingNode {
   // if they exist already.
   Task<Status> initialize(Duration timeout);
   Task<Result<net::JoinToken>> create_token(TokenLimits limits, Duration timeout);
-  Task<Result<Member>> decide(NodeId id, MembershipState state, Duration timeout);
   // `as_of` as in DecisionStore::change_states().
   Task<Result<std::vector<Member>>> decide(std::vector<NodeId> ids, StateChange change, Duration timeout,
                                            std::optional<Version> as_of);
@@ -216,5 +215,8 @@ class Membership final : private StartingNode {
   std::vector<net::Target> first_contacts_;  // members to contact first after joining
   TaskGroup tasks_;
 };
+
+// Membership::decide() for one member, whatever else was decided.
+Task<Result<Member>> decide_state(Membership& membership, NodeId id, MembershipState state, Duration timeout);
 
 }  // namespace vnetfs::dht

@@ -39,8 +39,8 @@ Task<Result<net::JoinToken>> Membership::create_token(TokenLimits limits, Durati
   co_return token;
 }
 
-Task<Result<Member>> Membership::decide(NodeId id, MembershipState state, Duration timeout) {
-  auto deciding = decide({id}, {.state = state}, timeout, std::nullopt);
+Task<Result<Member>> decide_state(Membership& membership, NodeId id, MembershipState state, Duration timeout) {
+  auto deciding = membership.decide({id}, {.state = state}, timeout, std::nullopt);
   CO_ASSIGN_OR_RETURN(std::vector<Member> members, co_await std::move(deciding));
   co_return members.front();
 }

@@ -157,7 +157,7 @@ Task<Status> Membership::replace_at(Address address, NodeId newcomer) {
       co_return Error(Code::busy, "member " + name + ", which has this address, is not confirmed dead yet");
     env_.log().info("members", "a new member replaces a dead one with the same address", Field("old", old),
                     Field("new", newcomer));
-    CO_RETURN_IF_ERROR(co_await decide(old, MembershipState::left, kDecideWithin));
+    CO_RETURN_IF_ERROR(co_await decide_state(*this, old, MembershipState::left, kDecideWithin));
   }
   co_return Status();
 }

@@ -60,7 +60,7 @@ void members_creator_gone(Run& run) {
   // The node that records the second decision dies immediately, so that others must propagate it.
   NodeId drained = cluster.id(1), evicted = cluster.id(4);
   auto decided = ask(world, cluster.machine(5),
-                     cluster.member(5)->decide(drained, dht::MembershipState::draining, kDecidedWithin));
+                     dht::decide_state(*cluster.member(5), drained, dht::MembershipState::draining, kDecidedWithin));
   run.expect(decided.ok(), FailureKind::liveness, "no node could be drained");
   auto drains = [&](dht::Membership& it) {
     return it.directory().membership_state(drained) == dht::MembershipState::draining;
@@ -68,7 +68,7 @@ void members_creator_gone(Run& run) {
   run.expect(all_agree(run, cluster, drains), FailureKind::liveness, "a drained node is not known everywhere");
 
   Task<Result<dht::Member>> evicting =
-      cluster.member(2)->decide(evicted, dht::MembershipState::evicted, kDecidedWithin);
+      dht::decide_state(*cluster.member(2), evicted, dht::MembershipState::evicted, kDecidedWithin);
   std::uint64_t commits = cluster.plan.records.commits();
   auto forget = [](Task<Result<dht::Member>> task) -> Task<void> { (void)co_await std::move(task); };
   cluster.machine(2).spawn(forget(std::move(evicting)));

@@ -85,7 +85,8 @@ void members_address_taken(Run& run) {
   run.expect(cluster.id(3) != away, FailureKind::safety, "two data directories have the same identity");
   if (dice.one_in(2)) {
     std::optional<Result<dht::Member>> decided;
-    Task<Result<dht::Member>> task = cluster.member(1)->decide(thrown_out, dht::MembershipState::evicted, seconds(5));
+    Task<Result<dht::Member>> task =
+        dht::decide_state(*cluster.member(1), thrown_out, dht::MembershipState::evicted, seconds(5));
     bool ended = finish(world, cluster.machine(1), std::move(task), decided);
     run.expect(ended && decided->ok(), FailureKind::liveness, "a member could not be evicted");
     auto rekeyed = [&] { return cluster.member(1)->key_epoch() == 2 && !cluster.machine(4).running(); };
@@ -200,7 +201,7 @@ void members_moved_behind(Run& run) {
   for (std::size_t out : {4, 5}) {
     std::optional<Result<dht::Member>> decided;
     Task<Result<dht::Member>> task =
-        cluster.member(1)->decide(cluster.id(out), dht::MembershipState::evicted, seconds(5));
+        dht::decide_state(*cluster.member(1), cluster.id(out), dht::MembershipState::evicted, seconds(5));
     bool ended = finish(world, cluster.machine(1), std::move(task), decided);
     if (!run.expect(ended && decided->ok(), FailureKind::liveness, "eviction fails")) return;
     ++epoch;
@@ -231,7 +232,8 @@ void members_evicted(Run& run) {
   // A member that is down misses the new secret.
   cluster.machine(3).kill();
   std::optional<Result<dht::Member>> decided;
-  Task<Result<dht::Member>> task = cluster.member(1)->decide(thrown_out, dht::MembershipState::evicted, seconds(5));
+  Task<Result<dht::Member>> task =
+      dht::decide_state(*cluster.member(1), thrown_out, dht::MembershipState::evicted, seconds(5));
   bool ended = finish(world, cluster.machine(1), std::move(task), decided);
   if (!run.expect(ended && decided->ok(), FailureKind::liveness, "eviction fails")) return;
   auto rekeyed = [&] {
@@ -276,7 +278,7 @@ void members_stolen(Run& run) {
   for (std::size_t out : {kStolen, kOther}) {
     std::optional<Result<dht::Member>> decided;
     Task<Result<dht::Member>> task =
-        cluster.member(1)->decide(cluster.id(out), dht::MembershipState::evicted, seconds(5));
+        dht::decide_state(*cluster.member(1), cluster.id(out), dht::MembershipState::evicted, seconds(5));
     bool ended = finish(world, cluster.machine(1), std::move(task), decided);
     if (!run.expect(ended && decided->ok(), FailureKind::liveness, "eviction fails")) return;
     ++epoch;
@@ -321,7 +323,8 @@ void members_unheard(Run& run) {
   if (!run.expect(ended && admitted->ok(), FailureKind::liveness, "no node could be admitted")) return;
   world.run_for(seconds(5));
   std::optional<Result<dht::Member>> decided;
-  Task<Result<dht::Member>> task = cluster.member(1)->decide(unheard, dht::MembershipState::evicted, seconds(5));
+  Task<Result<dht::Member>> task =
+      dht::decide_state(*cluster.member(1), unheard, dht::MembershipState::evicted, seconds(5));
   ended = finish(world, cluster.machine(1), std::move(task), decided);
   run.expect(ended && decided->ok(), FailureKind::liveness, "an unknown member could not be evicted");
   run.expect(all_see(run, cluster, unheard, dht::MembershipState::evicted), FailureKind::liveness,
