@@ -22,6 +22,8 @@ MemberPlacement::Census MemberPlacement::census() const {
   refresh();
   auto lives = [this](std::size_t index) { return !dead_since_[index]; };
   auto died_recently = [this, now = clock_.now()](std::size_t index) {
+    // A planned absence is no sign of a network fault.
+    if (directory_.in_maintenance(directory_.id_at(index))) return false;
     Instant since = *dead_since_[index];
     if (const auto told = reported_dead_since_ ? reported_dead_since_(directory_.id_at(index)) : std::nullopt)
       since = std::min(since, *told);
