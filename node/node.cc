@@ -146,6 +146,7 @@ Task<Status> Node::Parts::open() {
   CO_ASSIGN_OR_RETURN(member_options.capacity, co_await capacity());
   member_options.rereplicate_after = options.rereplicate_after;
   CO_ASSIGN_OR_RETURN(member_options.seeds, contacts_of(options));
+  member_options.connections = options.connections;
   member_options.accept_old_data = options.accept_old_data;
   CO_ASSIGN_OR_RETURN(membership, co_await dht::Membership::open(env, dispatcher, member_options));
   CO_RETURN_IF_ERROR(co_await open_chunks());
