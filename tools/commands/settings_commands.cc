@@ -92,6 +92,14 @@ Task<Status> set_cluster_settings(Remote& at, const cli::Invocation& invocation,
   co_return placed;
 }
 
+Task<Status> change_topology(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+  cli::Invocation general = invocation;
+  for (std::string& word : general.arguments) word = "topology=" + word;
+  if (auto interval = invocation.text("--heartbeat")) general.arguments.push_back("heartbeat=" + *interval);
+  if (general.arguments.empty()) co_return co_await get_cluster_settings(at, general, out);
+  co_return co_await set_cluster_settings(at, general, out);
+}
+
 }  // namespace
 
 std::vector<cli::Command> settings_commands() {
@@ -105,7 +113,11 @@ std::vector<cli::Command> settings_commands() {
                        "topology=NAME         which nodes exchange heartbeats: all-to-all or ring\n"
                        "heartbeat=TIME        the heartbeat interval, from 20ms to 10s\n"
                        "\n"
-                       "Settings that are not named keep their values.")};
+                       "Settings that are not named keep their values."),
+          cli::declare("Administration", "topology", "[all-to-all|ring]", "show or change the heartbeat topology",
+                       remote::with_cluster(change_topology),
+                       {{"--heartbeat", "TIME", "heartbeat interval, from 20ms to 10s"}},
+                       "A short form of 'vortex cluster get' and 'vortex cluster set'.")};
 }
 
 }  // namespace vnetfs
