@@ -32,6 +32,8 @@ class Node {
   Address address() const;
   // Why the node does not take part in its cluster yet, for administrators; empty if it does.
   const std::string& waits_for() const;
+  // A token that admits one node within the next minutes.
+  Task<Result<std::string>> create_join_token();
   // For programs that serve clients in their own way. `not_found` if the key does not exist or was revoked.
   Task<Result<net::AccessKey>> find_access_key(std::string id);
   // A file or directory; symbolic links at the end are not followed. The caller decides who may see it.

@@ -70,7 +70,16 @@ struct NodeOptions {
 inline constexpr std::uint16_t kDefaultPort = 7400;
 inline constexpr std::uint32_t kGroupSizeMax = 7;
 
-// Declares all settings. `options` must outlive `settings`.
+// Leaves room for the suffixes that make the names of a machine's nodes unique.
+inline constexpr std::size_t kDiskNameMax = net::NodeLocation::kNameMax - 8;
+
+// Names of machines and disks consist of letters, digits, '.', '_' and '-'. Replaces all other characters.
+std::string to_name(std::string text);
+Status check_name(const std::string& name, std::size_t bytes_max);
+// "disk2" for /mnt/disk2 and for /mnt/disk2/vortex.
+std::string default_disk_name(std::string path);
+
+// Declares all settings but "data". `options` must outlive `settings`.
 void declare(Settings& settings, NodeOptions& options);
 // Parses `contact`.
 Result<std::vector<Address>> contacts_of(const NodeOptions& options);

@@ -270,7 +270,7 @@ Task<Result<std::unique_ptr<Connection>>> TcpNetwork::connect_one(Address to, Ad
   co_return std::make_unique<TcpConnection>(loop_, std::move(socket));
 }
 
-Result<std::unique_ptr<Listener>> TcpNetwork::listen(const Address& at) {
+Result<int> open_listening_socket(Loop& loop, const Address& at) {
   Address endpoint{"0.0.0.0", at.port};
   if (is_numeric(at.host)) {
     endpoint.host = at.host;
@@ -285,14 +285,28 @@ Result<std::unique_ptr<Listener>> TcpNetwork::listen(const Address& at) {
                                        " resolves to the loopback address " + endpoint.host +
                                        ", which other machines cannot reach. Listen on 0.0.0.0 or on a numeric "
                                        "address (--advertise may be a name), or correct /etc/hosts");
-  TcpAcceptor acceptor(loop_.context());
+  TcpAcceptor acceptor(loop.context());
   asio::error_code error;
   acceptor.open(local.protocol(), error);
   if (!error) acceptor.set_option(asio::socket_base::reuse_address(true), error);
   if (!error) acceptor.bind(local, error);
   if (!error) acceptor.listen(asio::socket_base::max_listen_connections, error);
   if (error) return system_error(error.value(), "listen on", at.to_string());
-  return std::make_unique<TcpListener>(loop_, std::move(acceptor));
+return acceptor.release();
+}
+
+Result<std::unique_ptr<Listener>> TcpNetwork::listen(const Address& at) {
+ASSIGN_OR_RETURN(const int socket, listening_socket_ < 0 ? open_listening_socket(loop_, at) : Result<int>(::dup(listening_socket_)));
+if (socket < 0) return system_error(errno, "listen on", at.to_string());
+tcp::endpoint local;
+auto size = static_cast<socklen_t>(local.capacity());
+::getsockname(socket, local.data(), &size);
+TcpAcceptor acceptor(loop_.context());
+asio::error_code error;
+acceptor.assign(local.protocol(), socket, error);
+if (!error) return std::make_unique<TcpListener>(loop_, std::move(acceptor));
+::close(socket);
+return system_error(error.value(), "listen on", at.to_string());
 }
 
 }  // namespace vnetfs

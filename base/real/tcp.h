@@ -12,7 +12,7 @@ namespace vnetfs {
 
 class TcpNetwork final : public Network {
  public:
-  TcpNetwork(Loop& loop, Clock& clock) : loop_(loop), clock_(clock), resolver_(loop) {}
+  TcpNetwork(Loop& loop, Clock& clock, int listening_socket = -1) : loop_(loop), clock_(clock), resolver_(loop), listening_socket_(listening_socket) {}
 
   // If a name has several addresses, they are tried one after another, all but the last for at most kAttemptMax.
   Task<Result<std::unique_ptr<Connection>>> connect(Address to) override;
@@ -25,6 +25,10 @@ class TcpNetwork final : public Network {
   Loop& loop_;
   Clock& clock_;
   Resolver resolver_;
+const int listening_socket_;
 };
+
+// For RealOptions::listening_socket of several processes. The caller owns the descriptor.
+Result<int> open_listening_socket(Loop& loop, const Address& at);
 
 }  // namespace vnetfs

@@ -3,6 +3,7 @@
 #include <future>
 
 #include "base/log.h"
+#include "base/real/host.h"
 #include "base/real/loop_thread.h"
 #include "node/api/convert.h"
 
@@ -29,6 +30,9 @@ RealOptions real_options(CallbackSink& sink) {
 
 vnetfs::Result<node::NodeOptions> options_of(const NodeOptions& from) {
   node::NodeOptions options;
+options.data = from.data;
+options.location.machine = node::to_name(vnetfs::host_name());
+options.location.disk = node::default_disk_name(from.data);
   Settings settings;
   node::declare(settings, options);
   std::vector<std::string> arguments;
@@ -36,7 +40,6 @@ vnetfs::Result<node::NodeOptions> options_of(const NodeOptions& from) {
     if (!value.empty()) arguments.push_back("--" + name + "=" + value);
   };
   for (const auto& [name, value] : from.settings) say(name, value);
-  say("data", from.data);
   say("listen", from.listen);
   say("advertise", from.advertise);
   say("join", from.join);

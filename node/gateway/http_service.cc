@@ -23,7 +23,7 @@ Task<void> redirect_to_console(HttpConnection& http) {
 
 HttpService::HttpService(Env& env, Metrics& metrics, KeyClients& keys, BucketCache& buckets, FindFile find,
                          std::string domain)
-    : metrics_(metrics),
+    : metrics_text_([&metrics] { return prometheus_text(metrics); }),
       buckets_(buckets),
       domain_(std::move(domain)),
       limits_(env.loop()),
@@ -92,7 +92,7 @@ Task<void> HttpService::serve_node_page(HttpConnection& http) {
     body = ready.ok() ? "ok\n" : "this node cannot read the metadata now\n";
   } else if (page == "metrics") {
     response.add("Content-Type", "text/plain; version=0.0.4");
-    body = prometheus_text(metrics_);
+    body = metrics_text_();
     const bool all = co_await rest_.may_read_everything(http);
     if (!all) body = node::limited_metrics(body);
   } else {

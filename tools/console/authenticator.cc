@@ -1,6 +1,8 @@
 #include "tools/console/authenticator.h"
 
 #include <algorithm>
+#include <map>
+#include <span>
 
 #include "base/hash.h"
 #include "tools/console/cookie.h"
@@ -21,42 +23,53 @@ bool is_from_console(const gateway::HttpRequest& request) {
   return request.method == "GET" || request.method == "HEAD" || !request.header(kConsoleHeader).empty();
 }
 
+SessionSlot& slot_to_reuse(std::span<SessionSlot> slots, Instant now) {
+std::map<std::string_view, std::size_t> counts;
+for (SessionSlot& slot : slots) {
+if (slot.key.front() == 0 || slot.expires <= now) return slot;
+++counts[slot.key.data()];
+}
+auto goes_before = [&counts](const SessionSlot& a, const SessionSlot& b) {
+const std::size_t of_a = counts[a.key.data()], of_b = counts[b.key.data()];
+return of_a != of_b ? of_a > of_b : a.opened < b.opened;
+};
+return *std::ranges::min_element(slots, goes_before);
+}
+
 }  // namespace
 
 std::string Sessions::open(std::string key, Duration life) {
-  make_space();
-  Id secret;
-  env_.random().fill(secret.bytes);
-  std::string token = secret.hex();
-  sessions_[sha256(as_bytes(token))] = Session{std::move(key), env_.now(), env_.now() + life};
-  return token;
-}
-
-void Sessions::make_space() {
-  std::erase_if(sessions_, [now = env_.now()](const auto& each) { return each.second.expires <= now; });
-  if (sessions_.size() < kSessionsMax) return;
-  std::map<std::string_view, std::size_t> counts;
-  for (const auto& [hash, session] : sessions_) ++counts[session.key];
-  auto goes_before = [&counts](const auto& a, const auto& b) {
-    const std::size_t of_a = counts[a.second.key], of_b = counts[b.second.key];
-    return of_a != of_b ? of_a > of_b : a.second.opened < b.second.opened;
-  };
-  sessions_.erase(std::ranges::min_element(sessions_, goes_before));
+Id secret;
+env_.random().fill(secret.bytes);
+std::string token = secret.hex();
+SessionSlot session{sha256(as_bytes(token)), {}, env_.now(), env_.now() + life};
+CHECK(key.size() < session.key.size());
+std::ranges::copy(key, session.key.begin());
+const auto slots = table_->lock();
+slot_to_reuse(*slots, session.opened) = session;
+return token;
 }
 
 std::string Sessions::key_of(std::string_view token) const {
-  auto found = sessions_.find(sha256(as_bytes(token)));
-  return found != sessions_.end() && env_.now() < found->second.expires ? found->second.key : std::string();
+const Id hash = sha256(as_bytes(token));
+const auto slots = table_->lock();
+const auto found = std::ranges::find(*slots, hash, &SessionSlot::token_hash);
+return found != slots->end() && env_.now() < found->expires ? found->key.data() : "";
 }
 
-void Sessions::close(std::string_view token) { sessions_.erase(sha256(as_bytes(token))); }
+void Sessions::close(std::string_view token) {
+const Id hash = sha256(as_bytes(token));
+const auto slots = table_->lock();
+std::ranges::replace(*slots, hash, SessionSlot(), &SessionSlot::token_hash);
+}
 
 void Sessions::close_all_of(const std::string& key) {
-  std::erase_if(sessions_, [&key](const auto& each) { return each.second.key == key; });
+const auto slots = table_->lock();
+std::ranges::replace_if(*slots, [&key](const SessionSlot& slot) { return slot.key.data() == key; }, SessionSlot());
 }
 
-Authenticator::Authenticator(Env& env, gateway::KeyClients& keys, std::string cookie, bool encrypted)
-    : keys_(keys), cookie_(std::move(cookie)), encrypted_(encrypted), sessions_(env), confirming_(env.loop(), 1) {}
+Authenticator::Authenticator(Env& env, gateway::KeyClients& keys, std::string cookie, bool encrypted, std::shared_ptr<SessionTable> sessions)
+    : keys_(keys), cookie_(std::move(cookie)), encrypted_(encrypted), sessions_(env, std::move(sessions)), confirming_(env.loop(), 1) {}
 
 Task<Result<Viewer>> Authenticator::authenticate(const gateway::HttpRequest& request, std::string peer) {
   Viewer viewer;

@@ -2,13 +2,14 @@
 #pragma once
 
 #include <cstddef>
-#include <map>
+#include <array>
 #include <memory>
 #include <string>
 #include <string_view>
 
 #include "base/env.h"
 #include "base/id.h"
+#include "base/real/shared_memory.h"
 #include "node/gateway/http/http_message.h"
 #include "node/gateway/http/key_clients.h"
 #include "node/model/access/rights.h"
@@ -17,10 +18,18 @@ namespace vnetfs::console {
 
 inline constexpr std::size_t kSessionsMax = 1024;
 
-// The sessions of the console at one node. They are kept in memory, and end when the node stops.
+struct SessionSlot {
+Id token_hash; // so that the time of a lookup tells nothing about tokens
+std::array<char, 72> key; // its id, ended by a zero; empty: the slot is free
+Instant opened, expires;
+};
+using SessionTable = SharedMemory<std::array<SessionSlot, kSessionsMax>>;
+
+// The sessions of the console at one machine. They are kept in memory, and end when its service stops.
 class Sessions {
  public:
-  explicit Sessions(Env& env) : env_(env) {}
+// Without a table, the sessions are not shared.
+explicit Sessions(Env& env, std::shared_ptr<SessionTable> table = nullptr) : env_(env), table_(table ? std::move(table) : std::make_shared<SessionTable>()) {}
 
   // Returns the secret token. If there are too many sessions, the key with the most loses its oldest one, so that a
   // key cannot push out the few sessions of others.
@@ -31,15 +40,8 @@ class Sessions {
   void close_all_of(const std::string& key);
 
  private:
-  struct Session {
-    std::string key;
-    Instant opened, expires;
-  };
-  void make_space();
-
-  Env& env_;
-  // By the hash of the token, so that the time of a lookup tells nothing about tokens.
-  std::map<Id, Session> sessions_;
+Env& env_;
+const std::shared_ptr<SessionTable> table_;
 };
 
 // Browsers let other pages send a header of their choice only if the server permits it, which the console never does.
@@ -57,7 +59,7 @@ struct Viewer {
 class Authenticator {
  public:
   // `cookie`: its name. `encrypted`: clients connect with TLS.
-  Authenticator(Env& env, gateway::KeyClients& keys, std::string cookie, bool encrypted);
+  Authenticator(Env& env, gateway::KeyClients& keys, std::string cookie, bool encrypted, std::shared_ptr<SessionTable> sessions = nullptr);
 
   // By the access key as Bearer credentials, or else by the cookie of a session. Secrets for S3 are not accepted: they
   // must not lead to administration. Fails with `unauthenticated`, with `permission_denied` if another web page may

@@ -57,14 +57,12 @@ Reply asset_reply(const HttpRequest& request, std::string_view name) {
 
 class Console final : public gateway::NodePages {
  public:
-  // Browsers share cookies between the ports of a host, so each node has a name of its own for them.
-  Console(Env& env, gateway::KeyClients& keys, gateway::TransferLimits& limits, gateway::RestService& rest, NodeId node,
-          bool encrypted)
+  Console(Env& env, gateway::KeyClients& keys, gateway::TransferLimits& limits, gateway::RestService& rest, const ConsoleOptions& options)
       : keys_(keys),
         limits_(limits),
         rest_(rest),
-        node_(node),
-        authenticator_(env, keys, "vortex-" + node.short_hex(), encrypted),
+        node_(options.node),
+        authenticator_(env, keys, options.cookie, options.encrypted, options.sessions),
         commands_(env),
         reports_(env, keys, authenticator_) {}
 
@@ -149,9 +147,9 @@ class Console final : public gateway::NodePages {
 
 }  // namespace
 
-gateway::MakePages pages(NodeId node, bool encrypted) {
+gateway::MakePages pages(ConsoleOptions options) {
   return [=](Env& env, gateway::KeyClients& keys, gateway::TransferLimits& limits, gateway::RestService& rest) {
-    return std::make_unique<Console>(env, keys, limits, rest, node, encrypted);
+    return std::make_unique<Console>(env, keys, limits, rest, options);
   };
 }
 

@@ -26,7 +26,7 @@ struct Started {
 };
 Result<Started> start_child(const std::vector<std::string>& command, const std::string& log, Duration timeout);
 
-// Sends the signal and waits until the process has exited. Succeeds if it was not running.
+// Sends the signal and waits until the process and its children have exited. Succeeds if it was not running.
 Status end_child(const Child& child, int signal, Duration timeout);
 
 // The directory of the running program.

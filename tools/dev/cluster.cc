@@ -5,6 +5,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -71,8 +72,27 @@ std::string DevNode::http() const {
   return loopback(port > UINT16_MAX - kHttpPorts ? port - kHttpPorts : port + kHttpPorts);
 }
 
+std::string DevNode::machine() const {
+constexpr const char* kNames[] = {"alpha", "beta", "gamma", "delta", "epsilon", "zeta", "eta", "theta", "iota", "kappa", "lambda", "mu"};
+return index - 1 < std::size(kNames) ? kNames[index - 1] : "machine" + std::to_string(index);
+}
+
+std::vector<DevDisk> Cluster::disks_of(const DevNode& node) const {
+if (options_.disks == 0) return {DevDisk{"disk1", node.address, node.data}};
+std::vector<DevDisk> disks;
+for (std::size_t i = 0; i < options_.disks; ++i) {
+const std::string name = "disk" + std::to_string(i + 1);
+disks.push_back({name, loopback(options_.base_port + (node.index - 1) * options_.disks + i), node.data + "/" + name});
+}
+return disks;
+}
+
+std::string Cluster::zone_of(const DevNode& node) const {
+return options_.zones == 0 ? "" : "zone-" + std::to_string((node.index - 1) % options_.zones + 1);
+}
+
 Result<Cluster> Cluster::create(std::string directory, ClusterOptions options) {
-  if (options.nodes < 1 || options.nodes > kDevNodesMax)
+  if (options.nodes < 1 || options.nodes > kDevNodesMax / std::max<std::size_t>(options.disks, 1))
     return Error(Code::invalid_argument, "a test cluster has 1 to " + std::to_string(kDevNodesMax) + " nodes");
   if (fs::exists(directory + kStateFile)) return Error(Code::exists, directory + " already contains a test cluster");
   std::error_code error;
@@ -98,6 +118,7 @@ Result<Cluster> Cluster::open(std::string directory) {
   json state = json::parse(*text, nullptr, false);
   try {
     cluster.options_.base_port = state.at("base_port").get<std::uint16_t>();
+cluster.options_.disks = state.at("disks").get<std::size_t>();
     cluster.options_.zones = state.at("zones").get<std::size_t>();
     cluster.options_.topology = state.at("topology").get<std::string>();
     cluster.options_.transport = state.at("transport").get<std::string>();
@@ -125,13 +146,13 @@ Status Cluster::save() const {
                      {"address", node.address},
                      {"data", node.data}});
   json state = {{"base_port", options_.base_port}, {"zones", options_.zones}, {"topology", options_.topology},
-                {"transport", options_.transport}, {"more", options_.more},   {"nodes", nodes}};
+                {"transport", options_.transport}, {"more", options_.more},   {"disks", options_.disks}, {"nodes", nodes}};
   return write_text(directory_ + kStateFile, state.dump(2));
 }
 
 Status Cluster::save_client() const {
   json addresses = json::array();
-  for (const DevNode& node : nodes_) addresses.push_back(node.address);
+  for (const DevNode& node : nodes_) for (const DevDisk& disk : disks_of(node)) addresses.push_back(disk.address);
   json client = {{"connect", addresses}, {"key", nodes_.front().data + "/root.key"}, {"transport", options_.transport}};
   return write_text(client_config(), client.dump(2));
 }
@@ -151,12 +172,12 @@ Result<DevNode*> Cluster::find(std::size_t index) {
 }
 
 Status Cluster::launch(DevNode& node, const std::vector<std::string>& first_time) {
-  std::vector<std::string> command = {program_directory() + "/vortex-node", "--data", node.data, "--listen",
-                                      node.address};
-  command.insert(command.end(), {"--topology", options_.topology, "--transport", options_.transport});
-  command.insert(command.end(), {"--http", node.http()});
-  if (options_.zones > 0)
-    command.insert(command.end(), {"--zone", "zone-" + std::to_string((node.index - 1) % options_.zones + 1)});
+std::vector<std::string> command = {program_directory() + "/vortex-node", "--listen", node.address};
+for (const DevDisk& disk : disks_of(node)) command.insert(command.end(), {"--data", disk.data + ",mounted=no,name=" + disk.name});
+if (options_.disks > 0) command.insert(command.end(), {"--nodes-per-disk", "1"});
+const std::pair<std::string, std::string> defaults[] = {{"--topology", options_.topology}, {"--transport", options_.transport}, {"--http", node.http()}, {"--machine", node.machine()}, {"--zone", zone_of(node)}, {"--state-dir", node.data}};
+for (const auto& [name, value] : defaults)
+if (!value.empty() && std::ranges::count(options_.more, name) == 0) command.insert(command.end(), {name, value});
   command.insert(command.end(), options_.more.begin(), options_.more.end());
   command.insert(command.end(), first_time.begin(), first_time.end());
   ASSIGN_OR_RETURN(Started started, start_child(command, node.data + ".log", kStartTimeout));
@@ -214,10 +235,10 @@ Result<std::size_t> Cluster::add() {
   auto current = open(directory_);
   if (current.ok()) nodes_ = std::move(current->nodes_);
   DevNode node{.index = nodes_.empty() ? 1 : nodes_.back().index + 1};
-  std::uint64_t port = options_.base_port + node.index - 1;
+  std::uint64_t port = options_.base_port + (node.index - 1) * std::max<std::size_t>(options_.disks, 1);
   if (port > 65535) return Error(Code::invalid_argument, "port " + std::to_string(port) + " is out of range");
   node.address = loopback(port);
-  node.data = directory_ + "/node-" + std::to_string(node.index);
+  node.data = directory_ + "/" + (options_.disks > 0 ? node.machine() : "node-" + std::to_string(node.index));
   std::vector<std::string> first_time = {"--create"};
   if (!nodes_.empty()) {
     ASSIGN_OR_RETURN(const std::string token, join_token_file());

@@ -1,6 +1,6 @@
 // A test cluster of real processes on the local machine. Everything is in one directory: cluster.json (the processes),
 // client.json (for `vortex --config`), s3.env (variables for S3 clients, to be sourced), and node-1, node-2, ... with
-// the data of each node, beside its log.
+// the data of each node, beside its log. Machines with several disks have alpha/disk1, alpha/disk2, ... instead.
 #pragma once
 
 #include <cstdint>
@@ -12,6 +12,7 @@
 
 namespace vnetfs::dev {
 
+// A machine: one vortex-node, which is a node itself or supervises one for each disk.
 struct DevNode {
   std::size_t index = 0;  // from 1
   Child child;
@@ -20,10 +21,17 @@ struct DevNode {
 
   // Where the node serves HTTP: 1000 ports above its address, or below if that would exceed 65535.
   std::string http() const;
+// alpha, beta, ...
+std::string machine() const;
+};
+
+struct DevDisk {
+std::string name, address, data;
 };
 
 struct ClusterOptions {
-  std::size_t nodes = 5;
+  std::size_t nodes = 5; // machines
+std::size_t disks = 0; // of each machine; 0: one, without a supervisor
   std::size_t zones = 0;           // the nodes are assigned to zone-1, zone-2, … in turn; 0: to none
   std::uint16_t base_port = 7400;  // node I listens on base_port + I - 1
   std::string topology = "all-to-all";
@@ -41,6 +49,9 @@ class Cluster {
   static Result<Cluster> open(std::string directory);
 
   const std::vector<DevNode>& nodes() const { return nodes_; }
+std::vector<DevDisk> disks_of(const DevNode& node) const;
+std::string zone_of(const DevNode& node) const;
+bool has_several_disks() const { return options_.disks > 1; }
   std::string client_config() const { return directory_ + "/client.json"; }
   std::string s3_environment() const { return directory_ + "/s3.env"; }
 

@@ -7,11 +7,17 @@
 #include "base/log.h"
 #include "base/real/log_sink.h"
 #include "node/options.h"
+#include "tools/vortex-node/disk_setting.h"
 
 namespace vnetfs {
 
 struct NodeSettings {
-  node::NodeOptions node;
+  node::NodeOptions node; // for the first disk
+std::vector<DiskSetting> disks;
+bool supervised = false; // each node is a child process
+std::size_t nodes_per_disk = 0; // 0: automatic
+std::string state_dir; // empty unless it is configured or systemd provides one
+std::string given_json; // the command line as a configuration file
   Address http;  // where S3 and REST are served; empty: nowhere
   std::string http_certificate, http_key;
   std::string http_domain;      // its subdomains are buckets
@@ -23,10 +29,19 @@ struct NodeSettings {
   LogFormat log_format = LogFormat::text;
   bool help = false;
   bool version = false;
+
+// Enters the options of the disk into `node`.
+void use_disk(const DiskSetting& disk);
+std::string node_name() const { return node.location.machine + "/" + node.location.disk; }
+std::string state_dir_or_default() const { return state_dir.empty() ? "/var/lib/vortex" : state_dir; }
 };
 
+enum class ConfigFile { read, ignore };
+
 // Reads the command line and the configuration file that it names, if any. Errors are bad_config and name the setting.
-Result<NodeSettings> read_node_settings(const std::vector<std::string>& arguments);
+Result<NodeSettings> read_node_settings(const std::vector<std::string>& arguments, ConfigFile file = ConfigFile::read);
+// Resolves "--join -".
+Status read_join_from_input(NodeSettings& settings);
 // One line per option.
 std::string node_options_help();
 // The output of --help.

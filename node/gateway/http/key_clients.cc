@@ -94,7 +94,7 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::client(std::string id, net:
   co_return client;
 }
 
-Task<void> KeyClients::disconnect_unused() {
+Task<void> KeyClients::disconnect_unused(std::size_t gateways) {
   constexpr Duration kCheckEvery = seconds(5), kUnusedMax = std::chrono::minutes(10);
   auto unused_for = [this](const std::string& id) {
     const auto client = clients_.find(id);
@@ -112,7 +112,8 @@ Task<void> KeyClients::disconnect_unused() {
       if (key.is(Code::cancelled)) co_return;
       const bool revoked = key.is(Code::not_found);
       if (revoked) known_.erase(id);
-      if (unused_for(id) <= (revoked ? Duration(0) : kUnusedMax)) continue;
+const Duration kept = clients_.size() * gateways > kClientsMax ? kCheckEvery : kUnusedMax;
+      if (unused_for(id) <= (revoked ? Duration(0) : kept)) continue;
       disconnecting_.spawn(disconnect(std::move(clients_.extract(id).mapped())));
     }
   }

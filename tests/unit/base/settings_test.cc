@@ -57,7 +57,8 @@ TEST_CASE("settings are accepted on the command line in all usual notations") {
   EXPECT(node.heartbeat == milliseconds(1500));
   EXPECT_EQ(node.inline_max, 4096);
   EXPECT(node.settings.given("data"));
-  REQUIRE(node.arguments({"--create=false", "--partitions", "8", "--partitions", "4"}).ok());
+  EXPECT(complains(node.arguments({"--partitions", "8", "--partitions", "4"}), {"partitions", "twice"}));
+  REQUIRE(node.arguments({"--create=false", "--partitions", "4"}).ok());
   EXPECT(!node.create);
   EXPECT_EQ(node.partitions, 4);
 }

@@ -1,0 +1,262 @@
+#include "tools/vortex-node/node_process.h"
+
+#include <signal.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdlib>
+#include <cstring>
+#include <memory>
+#include <optional>
+#include <ostream>
+#include <string_view>
+
+#include "base/prometheus.h"
+#include "base/real/descriptors.h"
+#include "base/real/host.h"
+#include "tools/cli/text.h"
+#include "tools/vortex-node/disk_access.h"
+#include "base/real/runner.h"
+#include "base/real/signals.h"
+#include "base/task_group.h"
+#include "node/gateway/gateway.h"
+#include "node/node.h"
+#include "tools/cli/version.h"
+#include "tools/console/console.h"
+#include "tools/vortex-node/huge_pages.h"
+#include "tools/vortex-node/log_file.h"
+#include "tools/vortex-node/own_address.h"
+#include "tools/vortex-node/settings.h"
+
+namespace vnetfs {
+
+namespace {
+
+constexpr int kSignals[] = {SIGINT, SIGTERM, SIGHUP};
+
+// Descriptors reserved for files; half of all if the limit is below twice this number.
+constexpr std::size_t kOpenFiles = 1024;
+
+net::ConnectionLimits raise_descriptor_limit(Log& log) {
+  net::ConnectionLimits limits;
+  std::size_t wanted = limits.total() + kOpenFiles;
+  std::size_t descriptors = raise_descriptors_max(wanted);
+  if (descriptors >= wanted) {
+    log.info("node", "the limit of open files is sufficient", Field("descriptors", descriptors));
+    return limits;
+  }
+  limits = net::ConnectionLimits::within(descriptors - std::min(kOpenFiles, descriptors / 2));
+  log.warn("node", "accepting fewer connections, because the limit of open files is low",
+           Field("descriptors", descriptors), Field("wanted", wanted), Field("connections", limits.total()));
+  return limits;
+}
+
+// Creates join tokens for the other disks of the machine.
+Task<void> provide_tokens(Env& env, node::Node& node, Signals& requests, ProcessChannel channel) {
+  while (true) {
+    const auto request = co_await requests.next();
+    if (!request.ok()) co_return;
+    const auto token = co_await node.create_join_token();
+    if (token.is(Code::cancelled)) co_return;
+    if (!token.ok()) env.log().warn("machine", "cannot create a join token for a new disk", Field("error", token.error()));
+    channel.send(ProcessChannel::Kind::token, token.ok() ? *token : std::string());
+  }
+}
+
+Task<void> publish_metrics(Env& env, const Supervision& supervision, std::string name) {
+  Status slept;
+  while (slept.ok()) {
+    supervision.http->metrics.publish(supervision.slot, name, prometheus_text(env.metrics()));
+    slept = co_await sleep_for(env, seconds(1));
+  }
+}
+
+// Copies new credentials to the state directory, where they are easy to find and outlive the disk.
+void export_credentials(Log& log, const NodeSettings& settings) {
+const std::string& directory = settings.state_dir.empty() ? settings.node.data : settings.state_dir;
+  for (const std::string name : {"root.key", "join.token"}) {
+    const bool is_new = settings.node.create || (settings.node.new_root_key && name == "root.key");
+    const std::string path = directory + "/" + name;
+    const auto text = cli::read_text_file(settings.node.data + "/" + name);
+    if (!is_new || !text.ok()) continue;
+    const Status saved = directory == settings.node.data ? Status() : save_text_file(path, *text);
+    if (saved.ok()) log.info("node", "credentials of the cluster", Field("file", path));
+    if (!saved.ok()) log.warn("node", name + " is only in " + settings.node.data, Field("error", saved.error()));
+  }
+}
+
+// Waits for a signal to stop. SIGHUP reopens the log files and reads the certificate for HTTP again.
+Task<void> wait_for_stop_signal(Env& env, Signals& signals, LogFiles& logs, gateway::Gateway* http) {
+  while (true) {
+    auto number = co_await signals.next();
+    if (!number.ok()) co_return;
+    if (*number != SIGHUP) {
+      env.log().info("node", "shutting down; repeat the signal to exit immediately", Field("signal", *number));
+      co_return;
+    }
+    Status reloaded;
+    if (http) reloaded = http->reload_certificate();
+    if (!reloaded.ok()) env.log().error("http", "the old certificate stays in use", Field("error", reloaded.error()));
+    logs.reopen(env.log());
+  }
+}
+
+// Exits at the second signal. This is safe: acknowledged data does not depend on a graceful shutdown.
+Task<void> exit_on_second_signal(Signals& signals) {
+  while (true) {
+    auto number = co_await signals.next();
+    if (!number.ok()) co_return;
+    if (*number != SIGHUP) ::_exit(128 + *number);
+  }
+}
+
+Task<void> manage_memory(Env& env) {
+  Status slept;
+  while (slept.ok()) {
+    adapt_huge_pages();
+    slept = co_await sleep_for(env, seconds(1));
+  }
+}
+
+// Tells the administrator why the node does not take part in its cluster yet.
+Task<void> report_waits(Env& env, const node::Node& node, bool supervised, std::ostream& err) {
+  std::string reported;
+  Status slept;
+  while (slept.ok()) {
+    const std::string& reason = node.waits_for();
+const bool is_new = reason != reported && !reason.empty();
+if (is_new && supervised) env.log().warn("node", "not taking part in the cluster yet", Field("reason", reason));
+if (is_new && !supervised)
+      err << "vortex-node: this node does not take part in the cluster yet: " << reason << std::endl;
+    if (reason != reported) notify_service_manager("STATUS=" + (reason.empty() ? "in service" : "waiting: " + reason));
+    reported = reason;
+    slept = co_await sleep_for(env, seconds(1));
+  }
+}
+
+// The HTTP server of this node, which is a client of it.
+std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const NodeSettings& settings,
+                                               const RealOptions& real, const LogFiles& logs, const Supervision* supervision) {
+  if (settings.http.host.empty()) return nullptr;
+  gateway::GatewayOptions options{.listen = settings.http,
+                                  .certificate = settings.http_certificate,
+                                  .key = settings.http_key,
+                                  .domain = settings.http_domain,
+                                  .lifecycle_day = settings.http_lifecycle_day,
+                                  .node = settings.node.listen};
+  if (is_wildcard(options.node.host)) options.node.host = options.node.host == "::" ? "::1" : "127.0.0.1";
+  if (options.node.port == 0) options.node.port = node.address().port;
+  options.transport = settings.node.transport;
+  options.real = real;
+  if (logs.access) options.access_log = [&logs](std::string_view line) { logs.access->append(line); };
+// Browsers share cookies between the ports of a host, so each server has a name of its own for them.
+console::ConsoleOptions pages{node.id(), "vortex-" + node.id().short_hex(), !options.certificate.empty()};
+if (supervision) {
+SharedHttp* shared = supervision->http;
+options.real.listening_socket = shared->listener;
+options.metrics_text = [shared] { return shared->metrics.text(); };
+options.gateways = supervision->nodes;
+pages.cookie = "vortex-" + settings.node.location.machine + "-" + std::to_string(settings.http.port);
+pages.sessions = shared->sessions;
+}
+options.pages = console::pages(std::move(pages));
+  return std::make_unique<gateway::Gateway>(env, node, std::move(options));
+}
+
+struct RunningNode {
+  std::unique_ptr<node::Node> node;
+  std::unique_ptr<gateway::Gateway> gateway;  // may be null
+std::string ready; // the line that announces it
+};
+
+Task<Result<RunningNode>> start_node(Env& env, const NodeSettings& settings, const RealOptions& real,
+                                     const LogFiles& logs, const Supervision* supervision) {
+  RunningNode running;
+  CO_ASSIGN_OR_RETURN(running.node, co_await node::Node::start(env, settings.node));
+export_credentials(env.log(), settings);
+  running.gateway = make_gateway(env, *running.node, settings, real, logs, supervision);
+  running.ready = "ready id=" + running.node->id().hex() + " listen=" + running.node->address().to_string();
+  if (running.gateway) {
+    auto http = co_await running.gateway->start();
+    if (!http.ok()) {
+      co_await running.node->stop();
+      co_return std::move(http).error().with_context("cannot serve HTTP");
+    }
+running.ready += " http=" + http->to_string();
+  }
+  co_return running;
+}
+
+Task<int> run_node(Env& env, NodeSettings settings, RealOptions real, LogFiles& logs, const Supervision* supervision, std::ostream& out,
+                   std::ostream& err) {
+  Signals signals(env.loop(), {kSignals[0], kSignals[1], kSignals[2]});
+Signals token_requests(env.loop(), {kTokenSignal});
+  settings.node.version = cli::version().version;
+  if (is_wildcard(settings.node.listen.host) && settings.node.advertise.host.empty()) {
+    settings.node.advertise = settings.node.listen;
+    settings.node.advertise.host = own_address();
+  }
+  auto started = co_await start_node(env, settings, real, logs, supervision);
+if (!started.ok() && supervision) co_return supervision->channel.fail(started.error());
+  if (!started.ok()) {
+    err << "vortex-node: " << started.error().message() << std::endl;
+    co_return code_info(started.error().code()).exit_status;
+  }
+  const RunningNode running = std::move(*started);
+TaskGroup watching(env.loop());
+if (supervision) {
+watching.spawn(provide_tokens(env, *running.node, token_requests, supervision->channel));
+if (supervision->http) watching.spawn(publish_metrics(env, *supervision, settings.node_name()));
+supervision->channel.send(ProcessChannel::Kind::ready, running.ready);
+} else {
+out << running.ready << std::endl;
+notify_service_manager("READY=1");
+}
+  watching.spawn(manage_memory(env));
+  watching.spawn(report_waits(env, *running.node, supervision != nullptr, err));
+  co_await wait_for_stop_signal(env, signals, logs, running.gateway.get());
+  notify_service_manager("STOPPING=1");
+  co_await watching.stop();
+  TaskGroup second_signal(env.loop());
+  second_signal.spawn(exit_on_second_signal(signals));
+  if (running.gateway) co_await running.gateway->stop();
+  co_await running.node->stop();
+  co_await second_signal.stop();
+  co_return 0;
+}
+
+}  // namespace
+
+void notify_service_manager(std::string_view state) {
+  const char* name = std::getenv("NOTIFY_SOCKET");
+  if (name == nullptr) return;
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  std::size_t length = std::strlen(name);
+  if (length < 2 || length >= sizeof(address.sun_path)) return;
+  std::memcpy(address.sun_path, name, length);
+  if (address.sun_path[0] == '@') address.sun_path[0] = 0;  // in the abstract namespace
+  int socket = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  if (socket < 0) return;
+  auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + length);
+  (void)::sendto(socket, state.data(), state.size(), MSG_NOSIGNAL, reinterpret_cast<sockaddr*>(&address), size);
+  ::close(socket);
+}
+
+int run_node_process(NodeSettings settings, LogFiles& logs, const Supervision* supervision, std::ostream& out, std::ostream& err) {
+SourceLogSink sink(logs, settings.log_format, supervision ? settings.node_name() : "");
+  RealOptions real;
+  real.log_sink = &sink;
+  real.log_level = settings.log_level;
+if (supervision) real.pool_threads = (usable_cores() + supervision->nodes - 1) / supervision->nodes;
+  Runner runner(real);
+  settings.node.connections = raise_descriptor_limit(runner.env().log());
+  int status = runner.run_without_signals(run_node(runner.env(), settings, real, logs, supervision, out, err));
+  runner.env().log().flush_suppressed();
+  return status;
+}
+
+}  // namespace vnetfs

@@ -1,0 +1,39 @@
+// Runs one node and its HTTP server in this process, alone or under a supervisor.
+#pragma once
+
+#include <csignal>
+#include <iosfwd>
+
+#include "tools/console/authenticator.h"
+#include "tools/vortex-node/log_file.h"
+#include "tools/vortex-node/machine_metrics.h"
+#include "tools/vortex-node/settings.h"
+#include "tools/vortex-node/subprocess.h"
+
+namespace vnetfs {
+
+// What makes the HTTP servers of a machine appear as one.
+struct SharedHttp {
+  int listener = -1;
+  std::shared_ptr<console::SessionTable> sessions = std::make_shared<console::SessionTable>();
+  MachineMetrics metrics;
+};
+
+struct Supervision {
+  ProcessChannel channel;
+  SharedHttp* http = nullptr;  // null without HTTP
+  std::size_t slot = 0;        // the node's port offset
+  std::size_t nodes = 1;       // of the machine
+};
+
+// Makes a supervised node send a join token over its channel, or an empty text if it cannot create one.
+inline constexpr int kTokenSignal = SIGUSR1;
+
+// Returns the exit status. With `supervision`, which may be null, the node reports to that instead of to the streams.
+int run_node_process(NodeSettings settings, LogFiles& logs, const Supervision* supervision, std::ostream& out,
+                     std::ostream& err);
+
+// Sends a state such as "READY=1" to systemd, if that has started the process. Errors are ignored.
+void notify_service_manager(std::string_view state);
+
+}  // namespace vnetfs
