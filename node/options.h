@@ -22,6 +22,7 @@ struct NodeOptions {
 
   std::string data;      // data directory, created if it does not exist
   std::string meta_dir;  // empty: in `data`
+  std::string device;    // a formatted block device for the chunks; empty: they are in `data`
 
   // For the first start, at most one of the two. `join` is a token or the name of a file that contains one.
   bool create = false;
