@@ -58,13 +58,13 @@ void Settings::path(std::string name, std::string& value, std::string value_name
 }
 
 void Settings::list(std::string name, List& value, std::string value_name, std::string help) {
-auto parse = [&value](const std::string& given) {
-value.values.push_back(given);
-value.is_list = value.values.size() > 1;
-return Status();
-};
-add({std::move(name), std::move(value_name), "", std::move(help), Kind::text, std::move(parse)});
-settings_.back().list = &value;
+  auto parse = [&value](const std::string& given) {
+    value.values.push_back(given);
+    value.is_list = value.values.size() > 1;
+    return Status();
+  };
+  add({std::move(name), std::move(value_name), "", std::move(help), Kind::text, std::move(parse)});
+  settings_.back().list = &value;
 }
 
 void Settings::flag(std::string name, bool& value, std::string help) {
@@ -142,11 +142,11 @@ Error Settings::unknown(std::string_view name, std::string_view dashes) const {
 }
 
 Status Settings::set(Setting& setting, const std::string& value, Origin origin) {
-if (setting.list && setting.origin != origin) *setting.list = List();
+  if (setting.list && setting.origin != origin) *setting.list = List();
   Status parsed = setting.parse(value);
   if (!parsed.ok()) return wrong_setting(setting.name, parsed.error().message());
   setting.origin = origin;
-setting.value = value;
+  setting.value = value;
   return Status();
 }
 
@@ -171,14 +171,14 @@ Status Settings::read_json(std::string_view json, std::string_view source) {
   for (const auto& [name, value] : object.items()) {
     Setting* setting = find(name);
     if (setting == nullptr) return unknown(name, "").with_context(source);
-if (setting->list && value.is_array() && std::all_of(value.begin(), value.end(), std::mem_fn(&Json::is_string))) {
-if (setting->origin == Origin::command_line) continue;
-*setting->list = List{value.get<std::vector<std::string>>(), true};
-setting->origin = Origin::file;
-continue;
-}
-const char* wanted = nullptr;
-if (setting->kind == Kind::choice && !value.is_string() && !value.is_number()) wanted = "text in quotes";
+    if (setting->list && value.is_array() && std::all_of(value.begin(), value.end(), std::mem_fn(&Json::is_string))) {
+      if (setting->origin == Origin::command_line) continue;
+      *setting->list = List{value.get<std::vector<std::string>>(), true};
+      setting->origin = Origin::file;
+      continue;
+    }
+    const char* wanted = nullptr;
+    if (setting->kind == Kind::choice && !value.is_string() && !value.is_number()) wanted = "text in quotes";
     if (setting->kind == Kind::flag && !value.is_boolean()) wanted = "true or false";
     if (setting->kind == Kind::text && !value.is_string()) wanted = "text in quotes";
     if (setting->kind == Kind::number && !value.is_number_integer()) wanted = "a whole number";
@@ -194,7 +194,7 @@ if (setting->kind == Kind::choice && !value.is_string() && !value.is_number()) w
 
 Result<std::vector<std::string>> Settings::read_arguments(std::span<const std::string> arguments) {
   std::vector<std::string> rest;
-std::set<std::string_view> seen;
+  std::set<std::string_view> seen;
   for (std::size_t i = 0; i < arguments.size(); ++i) {
     std::string_view argument = arguments[i];
     if (argument == "--") {
@@ -216,7 +216,8 @@ std::set<std::string_view> seen;
         return wrong_setting(name, "the value is missing, use --" + setting->name + " " + setting->value_name);
       value = arguments[++i];
     }
-if (!seen.insert(name).second && !setting->list && value != setting->value) return wrong_setting(name, "it is given twice, with different values");
+    if (!seen.insert(name).second && !setting->list && value != setting->value)
+      return wrong_setting(name, "it is given twice, with different values");
     RETURN_IF_ERROR(set(*setting, value, Origin::command_line));
   }
   return rest;
@@ -229,15 +230,15 @@ bool Settings::given(std::string_view name) const {
 }
 
 std::string Settings::arguments_as_json() const {
-nlohmann::json object = nlohmann::json::object();
-for (const Setting& setting : settings_) {
-if (setting.origin != Origin::command_line) continue;
-nlohmann::json& value = object[setting.name] = setting.value;
-if (setting.list) value = setting.list->values;
-if (setting.kind == Kind::flag) value = setting.value == "true";
-if (setting.kind == Kind::number) value = std::stoll(setting.value);
-}
-return object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  nlohmann::json object = nlohmann::json::object();
+  for (const Setting& setting : settings_) {
+    if (setting.origin != Origin::command_line) continue;
+    nlohmann::json& value = object[setting.name] = setting.value;
+    if (setting.list) value = setting.list->values;
+    if (setting.kind == Kind::flag) value = setting.value == "true";
+    if (setting.kind == Kind::number) value = std::stoll(setting.value);
+  }
+  return object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
 std::string Settings::help() const {

@@ -24,12 +24,12 @@ class Settings {
   void text(std::string name, std::string& value, std::string help, Check check = Check());
   // A text for which the help shows `value_name`: FILE or DIR.
   void path(std::string name, std::string& value, std::string value_name, std::string help);
-struct List {
-std::vector<std::string> values;
-bool is_list = false; // repeated, or a JSON list of any length
-};
-// The only kind of setting that may be repeated. In a file it is a text or a list of texts.
-void list(std::string name, List& value, std::string value_name, std::string help);
+  struct List {
+    std::vector<std::string> values;
+    bool is_list = false;  // repeated, or a JSON list of any length
+  };
+  // The only kind of setting that may be repeated. In a file it is a text or a list of texts.
+  void list(std::string name, List& value, std::string value_name, std::string help);
   void flag(std::string name, bool& value, std::string help);
   template <class N>
   void number(std::string name, N& value, std::int64_t least, std::int64_t most, std::string help) {
@@ -61,8 +61,8 @@ void list(std::string name, List& value, std::string value_name, std::string hel
 
   // True if the setting was given in a file or on the command line.
   bool given(std::string_view name) const;
-// What the command line has set, as the content of a file.
-std::string arguments_as_json() const;
+  // What the command line has set, as the content of a file.
+  std::string arguments_as_json() const;
   // One line per setting, with its default.
   std::string help() const;
 
@@ -74,8 +74,8 @@ std::string arguments_as_json() const;
     Kind kind = Kind::text;
     Check parse;  // and store
     Origin origin = Origin::initial;
-std::string value{}; // as it was given
-List* list = nullptr;
+    std::string value{};  // as it was given
+    List* list = nullptr;
   };
 
   void add(Setting setting);

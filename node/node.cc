@@ -468,10 +468,10 @@ NodeId Node::id() const { return parts_->membership->id(); }
 ClusterId Node::cluster() const { return parts_->membership->cluster(); }
 Address Node::address() const { return parts_->membership->address(); }
 Task<Result<std::string>> Node::create_join_token() {
-dht::TokenLimits limits;
-limits.lifetime = 10 * kJoinTimeout;
-CO_ASSIGN_OR_RETURN(net::JoinToken token, co_await parts_->membership->create_token(limits, kLookupTimeout));
-co_return token.to_text();
+  dht::TokenLimits limits;
+  limits.lifetime = 10 * kJoinTimeout;
+  CO_ASSIGN_OR_RETURN(net::JoinToken token, co_await parts_->membership->create_token(limits, kLookupTimeout));
+  co_return token.to_text();
 }
 Task<Result<net::AccessKey>> Node::find_access_key(std::string id) {
   if (id == parts_->registry->recovery_key_id()) co_return Code::not_found;

@@ -47,30 +47,33 @@ NodeOptions::NodeOptions() {
 }
 
 std::string to_name(std::string text) {
-std::ranges::replace_if(text, [](unsigned char c) { return c > 127 || (!std::isalnum(c) && c != '.' && c != '_'); }, '-');
-return text;
+  std::ranges::replace_if(
+      text, [](unsigned char c) { return c > 127 || (!std::isalnum(c) && c != '.' && c != '_'); }, '-');
+  return text;
 }
 
 Status check_name(const std::string& name, std::size_t bytes_max) {
-if (!name.empty() && name.size() <= bytes_max && name == to_name(name)) return Status();
-return Error(Code::bad_config, "must be 1 to " + std::to_string(bytes_max) + " letters, digits, '.', '_' or '-'");
+  if (!name.empty() && name.size() <= bytes_max && name == to_name(name)) return Status();
+  return Error(Code::bad_config, "must be 1 to " + std::to_string(bytes_max) + " letters, digits, '.', '_' or '-'");
 }
 
 std::string default_disk_name(std::string path) {
-constexpr std::string_view kGeneric[] = {"", ".", "..", "vortex", "data", "var", "lib", "srv", "mnt"};
-while (!path.empty()) {
-const std::size_t slash = path.rfind('/');
-const std::string last = path.substr(slash + 1);
-// Long names of devices end with the serial number.
-if (std::ranges::count(kGeneric, last) == 0) return to_name(last.substr(last.size() - std::min(last.size(), kDiskNameMax)));
-path.resize(slash == std::string::npos ? 0 : slash);
-}
-return "disk";
+  constexpr std::string_view kGeneric[] = {"", ".", "..", "vortex", "data", "var", "lib", "srv", "mnt"};
+  while (!path.empty()) {
+    const std::size_t slash = path.rfind('/');
+    const std::string last = path.substr(slash + 1);
+    // Long names of devices end with the serial number.
+    if (std::ranges::count(kGeneric, last) == 0)
+      return to_name(last.substr(last.size() - std::min(last.size(), kDiskNameMax)));
+    path.resize(slash == std::string::npos ? 0 : slash);
+  }
+  return "disk";
 }
 
 void declare(Settings& settings, NodeOptions& options) {
-settings.text("machine", options.location.machine, "name of this machine; copies are placed on different machines (default: the host name)",
-[](const std::string& name) { return check_name(name, net::NodeLocation::kNameMax); });
+  settings.text("machine", options.location.machine,
+                "name of this machine; copies are placed on different machines (default: the host name)",
+                [](const std::string& name) { return check_name(name, net::NodeLocation::kNameMax); });
   settings.path("meta-dir", options.meta_dir, "DIR", "directory for metadata, to keep it on another disk");
   settings.flag("create", options.create, "create a new cluster; only on the command line");
   settings.path("join", options.join, "FILE", "join a cluster: file with a join token, or - for standard input");

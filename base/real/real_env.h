@@ -18,7 +18,7 @@ struct RealOptions {
   LogLevel log_level = LogLevel::info;
   std::size_t disk_threads = 16;  // started on demand; measurements: base/README.md
   std::size_t pool_threads = 0;   // 0: one per core
-int listening_socket = -1; // if set, Network::listen() accepts from it instead of opening one; not owned
+  int listening_socket = -1;      // if set, Network::listen() accepts from it instead of opening one; not owned
 
   RealOptions() {}
 };

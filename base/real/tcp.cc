@@ -292,21 +292,22 @@ Result<int> open_listening_socket(Loop& loop, const Address& at) {
   if (!error) acceptor.bind(local, error);
   if (!error) acceptor.listen(asio::socket_base::max_listen_connections, error);
   if (error) return system_error(error.value(), "listen on", at.to_string());
-return acceptor.release();
+  return acceptor.release();
 }
 
 Result<std::unique_ptr<Listener>> TcpNetwork::listen(const Address& at) {
-ASSIGN_OR_RETURN(const int socket, listening_socket_ < 0 ? open_listening_socket(loop_, at) : Result<int>(::dup(listening_socket_)));
-if (socket < 0) return system_error(errno, "listen on", at.to_string());
-tcp::endpoint local;
-auto size = static_cast<socklen_t>(local.capacity());
-::getsockname(socket, local.data(), &size);
-TcpAcceptor acceptor(loop_.context());
-asio::error_code error;
-acceptor.assign(local.protocol(), socket, error);
-if (!error) return std::make_unique<TcpListener>(loop_, std::move(acceptor));
-::close(socket);
-return system_error(error.value(), "listen on", at.to_string());
+  ASSIGN_OR_RETURN(const int socket,
+                   listening_socket_ < 0 ? open_listening_socket(loop_, at) : Result<int>(::dup(listening_socket_)));
+  if (socket < 0) return system_error(errno, "listen on", at.to_string());
+  tcp::endpoint local;
+  auto size = static_cast<socklen_t>(local.capacity());
+  ::getsockname(socket, local.data(), &size);
+  TcpAcceptor acceptor(loop_.context());
+  asio::error_code error;
+  acceptor.assign(local.protocol(), socket, error);
+  if (!error) return std::make_unique<TcpListener>(loop_, std::move(acceptor));
+  ::close(socket);
+  return system_error(error.value(), "listen on", at.to_string());
 }
 
 }  // namespace vnetfs

@@ -12,7 +12,8 @@ namespace vnetfs {
 
 class TcpNetwork final : public Network {
  public:
-  TcpNetwork(Loop& loop, Clock& clock, int listening_socket = -1) : loop_(loop), clock_(clock), resolver_(loop), listening_socket_(listening_socket) {}
+  TcpNetwork(Loop& loop, Clock& clock, int listening_socket = -1)
+      : loop_(loop), clock_(clock), resolver_(loop), listening_socket_(listening_socket) {}
 
   // If a name has several addresses, they are tried one after another, all but the last for at most kAttemptMax.
   Task<Result<std::unique_ptr<Connection>>> connect(Address to) override;
@@ -25,7 +26,7 @@ class TcpNetwork final : public Network {
   Loop& loop_;
   Clock& clock_;
   Resolver resolver_;
-const int listening_socket_;
+  const int listening_socket_;
 };
 
 // For RealOptions::listening_socket of several processes. The caller owns the descriptor.

@@ -30,9 +30,9 @@ RealOptions real_options(CallbackSink& sink) {
 
 vnetfs::Result<node::NodeOptions> options_of(const NodeOptions& from) {
   node::NodeOptions options;
-options.data = from.data;
-options.location.machine = node::to_name(vnetfs::host_name());
-options.location.disk = node::default_disk_name(from.data);
+  options.data = from.data;
+  options.location.machine = node::to_name(vnetfs::host_name());
+  options.location.disk = node::default_disk_name(from.data);
   Settings settings;
   node::declare(settings, options);
   std::vector<std::string> arguments;

@@ -72,7 +72,7 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   background.spawn(lifecycle.run());
   background.spawn(keys.disconnect_unused(options_.gateways));
   HttpService service(env, env_.metrics(), keys, buckets, find_file, options_.domain);
-if (options_.metrics_text) service.serve_metrics_from(options_.metrics_text);
+  if (options_.metrics_text) service.serve_metrics_from(options_.metrics_text);
   if (options_.pages) service.add_pages(options_.pages, env, keys);
   auto serve = [&service](HttpConnection& http) { return service.serve(http); };
   HttpServer server(env, env_.metrics(), serve);

@@ -28,9 +28,9 @@ struct GatewayOptions {
   MakePages pages;   // may be empty
   // Gets a line for each request, on the gateway's thread; may be empty.
   std::function<void(std::string_view)> access_log;
-// The content of /_/metrics, on the gateway's thread; empty: the metrics of this node.
-std::function<std::string()> metrics_text;
-std::size_t gateways = 1; // that share the port
+  // The content of /_/metrics, on the gateway's thread; empty: the metrics of this node.
+  std::function<std::string()> metrics_text;
+  std::size_t gateways = 1;  // that share the port
 };
 
 class Gateway {

@@ -47,6 +47,24 @@ test -e /var/lib/vortex/log
 kill -TERM $pid
 wait $pid
 
+# Two new disks that belong to root, with the user and the capabilities of the unit.
+rm /etc/vortex/node.json
+mkdir -p /srv/disk1 /srv/disk2
+for disk in /srv/disk1 /srv/disk2; do mount -t tmpfs -o mode=755 tmpfs $disk; mkdir $disk/lost+found; done
+vortex-node setup --data /srv/disk1 --data /srv/disk2/vortex --listen $ADDRESS --partitions 4 --nodes-per-disk 1 --create
+caps=$(sed -n 's/^AmbientCapabilities=//p' /lib/systemd/system/vortex-node.service | sed 's/CAP_/+/g' | tr 'A-Z ' a-z,)
+setpriv --reuid=vortex --regid=vortex --clear-groups --inh-caps=$caps --ambient-caps=$caps \
+  vortex-node --config /etc/vortex/node.json >/tmp/machine &
+pid=$!
+trap 'kill $pid' EXIT
+for i in $(seq 3000); do grep -q ready /tmp/machine && break; kill -0 $pid; sleep 0.1; done
+grep nodes=2/2 /tmp/machine
+test ! -e /var/lib/vortex/create
+vortex nodes | grep /disk2
+trap - EXIT
+kill -TERM $pid
+wait $pid
+
 dpkg -L vortexnetfs >/tmp/files
 dpkg -r vortexnetfs
 while read -r file; do test ! -f "$file" || { echo "$file stayed"; exit 1; }; done </tmp/files

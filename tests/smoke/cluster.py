@@ -78,6 +78,11 @@ class Cluster:
     def address(self, index):
         return f"127.0.0.1:{self.base_port + index - 1}"
 
+    def location(self, index):
+        """The options with which a node that is started by hand has its directory and its name."""
+        node = self.json("dev", "status")["nodes"][int(index) - 1]
+        return ["--data", node["data"] + ",name=disk1", "--machine", node["machine"]]
+
     def index_of(self, address):
         return int(address.rsplit(":", 1)[1]) - self.base_port + 1
 

@@ -278,7 +278,7 @@ def way_back(cluster):
     cluster.run("dev", "stop", "2")
     data = os.path.join(cluster.data, "node-2")
     program = os.path.join(os.path.dirname(cluster.vortex_program), "vortex-node")
-    words = [program, "--data", data, "--listen", cluster.address(2), "--new-root-key"]
+    words = [program, *cluster.location(2), "--listen", cluster.address(2), "--new-root-key"]
     with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as node:
         try:
             expect(node.stdout.readline().startswith(b"ready"), "the node starts")

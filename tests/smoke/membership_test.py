@@ -44,7 +44,7 @@ class Node:
         return f"127.0.0.1:{self.port}"
 
     def spawn(self, *flags):
-        words = [self.program, "--data", self.data, "--listen", self.address(), *flags]
+        words = [self.program, "--data", self.data, "--listen", self.address(), "--machine", self.name, *flags]
         with open(self.log, "a", encoding="utf-8") as log:
             self.process = subprocess.Popen(words, stdout=subprocess.PIPE, stderr=log, text=True)
 

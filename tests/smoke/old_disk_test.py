@@ -63,7 +63,7 @@ def replace_data(cluster, node, backup):
 
 def start_with(cluster, programs, node, *flags):
     """Starts a node directly and returns when it is ready."""
-    command = [os.path.join(programs, "vortex-node"), "--data", os.path.join(cluster.data, f"node-{node}"), "--listen",
+    command = [os.path.join(programs, "vortex-node"), *cluster.location(node), "--listen",
                cluster.address(node), "--transport", "plain", *flags]
     with open(cluster.file(f"direct-{node}.log"), "w") as log:
         process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True)

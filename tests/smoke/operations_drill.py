@@ -54,7 +54,7 @@ def await_dead(cluster, count):
 @contextlib.contextmanager
 def started_by_hand(cluster, number, *flags):
     program = os.path.join(os.path.dirname(cluster.vortex_program), "vortex-node")
-    words = [program, "--data", f"{cluster.data}/node-{number}", "--listen", cluster.address(number), *flags]
+    words = [program, *cluster.location(number), "--listen", cluster.address(number), *flags]
     with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as node:
         try:
             expect(node.stdout.readline().startswith(b"ready"), "the node starts")

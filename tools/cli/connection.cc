@@ -64,11 +64,12 @@ Status read_config(const std::string& path, Sources& into) {
 
 std::optional<std::string> default_config(const Environment& environment) {
   auto home = environment("HOME");
-std::vector<std::string> paths = {"/etc/vortex/client.json"};
-if (home) paths.insert(paths.begin(), *home + "/.config/vortex/client.json");
-std::error_code error;
-for (const std::string& path : paths) if (std::filesystem::exists(path, error)) return path;
-return std::nullopt;
+  std::vector<std::string> paths = {"/etc/vortex/client.json"};
+  if (home) paths.insert(paths.begin(), *home + "/.config/vortex/client.json");
+  std::error_code error;
+  for (const std::string& path : paths)
+    if (std::filesystem::exists(path, error)) return path;
+  return std::nullopt;
 }
 
 Result<Sources> collect(const Invocation& invocation, const Environment& environment) {

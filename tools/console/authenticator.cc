@@ -24,52 +24,58 @@ bool is_from_console(const gateway::HttpRequest& request) {
 }
 
 SessionSlot& slot_to_reuse(std::span<SessionSlot> slots, Instant now) {
-std::map<std::string_view, std::size_t> counts;
-for (SessionSlot& slot : slots) {
-if (slot.key.front() == 0 || slot.expires <= now) return slot;
-++counts[slot.key.data()];
-}
-auto goes_before = [&counts](const SessionSlot& a, const SessionSlot& b) {
-const std::size_t of_a = counts[a.key.data()], of_b = counts[b.key.data()];
-return of_a != of_b ? of_a > of_b : a.opened < b.opened;
-};
-return *std::ranges::min_element(slots, goes_before);
+  std::map<std::string_view, std::size_t> counts;
+  for (SessionSlot& slot : slots) {
+    if (slot.key.front() == 0 || slot.expires <= now) return slot;
+    ++counts[slot.key.data()];
+  }
+  auto goes_before = [&counts](const SessionSlot& a, const SessionSlot& b) {
+    const std::size_t of_a = counts[a.key.data()], of_b = counts[b.key.data()];
+    return of_a != of_b ? of_a > of_b : a.opened < b.opened;
+  };
+  return *std::ranges::min_element(slots, goes_before);
 }
 
 }  // namespace
 
 std::string Sessions::open(std::string key, Duration life) {
-Id secret;
-env_.random().fill(secret.bytes);
-std::string token = secret.hex();
-SessionSlot session{sha256(as_bytes(token)), {}, env_.now(), env_.now() + life};
-CHECK(key.size() < session.key.size());
-std::ranges::copy(key, session.key.begin());
-const auto slots = table_->lock();
-slot_to_reuse(*slots, session.opened) = session;
-return token;
+  Id secret;
+  env_.random().fill(secret.bytes);
+  std::string token = secret.hex();
+  SessionSlot session{sha256(as_bytes(token)), {}, env_.now(), env_.now() + life};
+  CHECK(key.size() < session.key.size());
+  std::ranges::copy(key, session.key.begin());
+  const auto slots = table_->lock();
+  slot_to_reuse(*slots, session.opened) = session;
+  return token;
 }
 
 std::string Sessions::key_of(std::string_view token) const {
-const Id hash = sha256(as_bytes(token));
-const auto slots = table_->lock();
-const auto found = std::ranges::find(*slots, hash, &SessionSlot::token_hash);
-return found != slots->end() && env_.now() < found->expires ? found->key.data() : "";
+  const Id hash = sha256(as_bytes(token));
+  const auto slots = table_->lock();
+  const auto found = std::ranges::find(*slots, hash, &SessionSlot::token_hash);
+  return found != slots->end() && env_.now() < found->expires ? found->key.data() : "";
 }
 
 void Sessions::close(std::string_view token) {
-const Id hash = sha256(as_bytes(token));
-const auto slots = table_->lock();
-std::ranges::replace(*slots, hash, SessionSlot(), &SessionSlot::token_hash);
+  const Id hash = sha256(as_bytes(token));
+  const auto slots = table_->lock();
+  std::ranges::replace(*slots, hash, SessionSlot(), &SessionSlot::token_hash);
 }
 
 void Sessions::close_all_of(const std::string& key) {
-const auto slots = table_->lock();
-std::ranges::replace_if(*slots, [&key](const SessionSlot& slot) { return slot.key.data() == key; }, SessionSlot());
+  const auto slots = table_->lock();
+  std::ranges::replace_if(
+      *slots, [&key](const SessionSlot& slot) { return slot.key.data() == key; }, SessionSlot());
 }
 
-Authenticator::Authenticator(Env& env, gateway::KeyClients& keys, std::string cookie, bool encrypted, std::shared_ptr<SessionTable> sessions)
-    : keys_(keys), cookie_(std::move(cookie)), encrypted_(encrypted), sessions_(env, std::move(sessions)), confirming_(env.loop(), 1) {}
+Authenticator::Authenticator(Env& env, gateway::KeyClients& keys, std::string cookie, bool encrypted,
+                             std::shared_ptr<SessionTable> sessions)
+    : keys_(keys),
+      cookie_(std::move(cookie)),
+      encrypted_(encrypted),
+      sessions_(env, std::move(sessions)),
+      confirming_(env.loop(), 1) {}
 
 Task<Result<Viewer>> Authenticator::authenticate(const gateway::HttpRequest& request, std::string peer) {
   Viewer viewer;

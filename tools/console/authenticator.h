@@ -1,8 +1,8 @@
 // Finds out with which access key a request is made, and that no other web page has made it.
 #pragma once
 
-#include <cstddef>
 #include <array>
+#include <cstddef>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -19,17 +19,18 @@ namespace vnetfs::console {
 inline constexpr std::size_t kSessionsMax = 1024;
 
 struct SessionSlot {
-Id token_hash; // so that the time of a lookup tells nothing about tokens
-std::array<char, 72> key; // its id, ended by a zero; empty: the slot is free
-Instant opened, expires;
+  Id token_hash;             // so that the time of a lookup tells nothing about tokens
+  std::array<char, 72> key;  // its id, ended by a zero; empty: the slot is free
+  Instant opened, expires;
 };
 using SessionTable = SharedMemory<std::array<SessionSlot, kSessionsMax>>;
 
 // The sessions of the console at one machine. They are kept in memory, and end when its service stops.
 class Sessions {
  public:
-// Without a table, the sessions are not shared.
-explicit Sessions(Env& env, std::shared_ptr<SessionTable> table = nullptr) : env_(env), table_(table ? std::move(table) : std::make_shared<SessionTable>()) {}
+  // Without a table, the sessions are not shared.
+  explicit Sessions(Env& env, std::shared_ptr<SessionTable> table = nullptr)
+      : env_(env), table_(table ? std::move(table) : std::make_shared<SessionTable>()) {}
 
   // Returns the secret token. If there are too many sessions, the key with the most loses its oldest one, so that a
   // key cannot push out the few sessions of others.
@@ -40,8 +41,8 @@ explicit Sessions(Env& env, std::shared_ptr<SessionTable> table = nullptr) : env
   void close_all_of(const std::string& key);
 
  private:
-Env& env_;
-const std::shared_ptr<SessionTable> table_;
+  Env& env_;
+  const std::shared_ptr<SessionTable> table_;
 };
 
 // Browsers let other pages send a header of their choice only if the server permits it, which the console never does.
@@ -59,7 +60,8 @@ struct Viewer {
 class Authenticator {
  public:
   // `cookie`: its name. `encrypted`: clients connect with TLS.
-  Authenticator(Env& env, gateway::KeyClients& keys, std::string cookie, bool encrypted, std::shared_ptr<SessionTable> sessions = nullptr);
+  Authenticator(Env& env, gateway::KeyClients& keys, std::string cookie, bool encrypted,
+                std::shared_ptr<SessionTable> sessions = nullptr);
 
   // By the access key as Bearer credentials, or else by the cookie of a session. Secrets for S3 are not accepted: they
   // must not lead to administration. Fails with `unauthenticated`, with `permission_denied` if another web page may

@@ -57,7 +57,8 @@ Reply asset_reply(const HttpRequest& request, std::string_view name) {
 
 class Console final : public gateway::NodePages {
  public:
-  Console(Env& env, gateway::KeyClients& keys, gateway::TransferLimits& limits, gateway::RestService& rest, const ConsoleOptions& options)
+  Console(Env& env, gateway::KeyClients& keys, gateway::TransferLimits& limits, gateway::RestService& rest,
+          const ConsoleOptions& options)
       : keys_(keys),
         limits_(limits),
         rest_(rest),

@@ -8,10 +8,10 @@
 namespace vnetfs::console {
 
 struct ConsoleOptions {
-NodeId node;
-std::string cookie; // its name
-bool encrypted = false; // the gateway serves HTTPS
-std::shared_ptr<SessionTable> sessions{}; // of all nodes on the port; may be null
+  NodeId node;
+  std::string cookie;                        // its name
+  bool encrypted = false;                    // the gateway serves HTTPS
+  std::shared_ptr<SessionTable> sessions{};  // of all nodes on the port; may be null
 };
 
 // For the gateway of a node.

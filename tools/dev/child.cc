@@ -50,14 +50,14 @@ std::uint64_t start_of(int pid) {
 
 // The process and its children.
 std::vector<Child> family_of(const Child& parent) {
-std::vector<Child> family = {parent};
-std::error_code error;
-for (std::filesystem::directory_iterator each("/proc", error), end; !error && each != end; each.increment(error)) {
-const int pid = std::atoi(each->path().filename().c_str());
-const std::vector<std::string> fields = stat_fields(pid);
-if (fields.size() > 1 && fields[1] == std::to_string(parent.pid)) family.push_back({pid, start_of(pid)});
-}
-return family;
+  std::vector<Child> family = {parent};
+  std::error_code error;
+  for (std::filesystem::directory_iterator each("/proc", error), end; !error && each != end; each.increment(error)) {
+    const int pid = std::atoi(each->path().filename().c_str());
+    const std::vector<std::string> fields = stat_fields(pid);
+    if (fields.size() > 1 && fields[1] == std::to_string(parent.pid)) family.push_back({pid, start_of(pid)});
+  }
+  return family;
 }
 
 class Pipe {
@@ -143,7 +143,7 @@ Result<Started> start_child(const std::vector<std::string>& command, const std::
 
 Status end_child(const Child& child, int signal, Duration timeout) {
   if (!child.alive()) return Status();
-const std::vector<Child> family = family_of(child);
+  const std::vector<Child> family = family_of(child);
   if (::kill(child.pid, signal) != 0 && errno != ESRCH)
     return failure("cannot send a signal to process " + std::to_string(child.pid));
   SteadyClock::time_point end = SteadyClock::now() + timeout;

@@ -73,22 +73,24 @@ std::string DevNode::http() const {
 }
 
 std::string DevNode::machine() const {
-constexpr const char* kNames[] = {"alpha", "beta", "gamma", "delta", "epsilon", "zeta", "eta", "theta", "iota", "kappa", "lambda", "mu"};
-return index - 1 < std::size(kNames) ? kNames[index - 1] : "machine" + std::to_string(index);
+  constexpr const char* kNames[] = {"alpha", "beta",  "gamma", "delta", "epsilon", "zeta",
+                                    "eta",   "theta", "iota",  "kappa", "lambda",  "mu"};
+  return index - 1 < std::size(kNames) ? kNames[index - 1] : "machine" + std::to_string(index);
 }
 
 std::vector<DevDisk> Cluster::disks_of(const DevNode& node) const {
-if (options_.disks == 0) return {DevDisk{"disk1", node.address, node.data}};
-std::vector<DevDisk> disks;
-for (std::size_t i = 0; i < options_.disks; ++i) {
-const std::string name = "disk" + std::to_string(i + 1);
-disks.push_back({name, loopback(options_.base_port + (node.index - 1) * options_.disks + i), node.data + "/" + name});
-}
-return disks;
+  if (options_.disks == 0) return {DevDisk{"disk1", node.address, node.data}};
+  std::vector<DevDisk> disks;
+  for (std::size_t i = 0; i < options_.disks; ++i) {
+    const std::string name = "disk" + std::to_string(i + 1);
+    disks.push_back(
+        {name, loopback(options_.base_port + (node.index - 1) * options_.disks + i), node.data + "/" + name});
+  }
+  return disks;
 }
 
 std::string Cluster::zone_of(const DevNode& node) const {
-return options_.zones == 0 ? "" : "zone-" + std::to_string((node.index - 1) % options_.zones + 1);
+  return options_.zones == 0 ? "" : "zone-" + std::to_string((node.index - 1) % options_.zones + 1);
 }
 
 Result<Cluster> Cluster::create(std::string directory, ClusterOptions options) {
@@ -118,7 +120,7 @@ Result<Cluster> Cluster::open(std::string directory) {
   json state = json::parse(*text, nullptr, false);
   try {
     cluster.options_.base_port = state.at("base_port").get<std::uint16_t>();
-cluster.options_.disks = state.at("disks").get<std::size_t>();
+    cluster.options_.disks = state.at("disks").get<std::size_t>();
     cluster.options_.zones = state.at("zones").get<std::size_t>();
     cluster.options_.topology = state.at("topology").get<std::string>();
     cluster.options_.transport = state.at("transport").get<std::string>();
@@ -145,14 +147,20 @@ Status Cluster::save() const {
                      {"started", node.child.started},
                      {"address", node.address},
                      {"data", node.data}});
-  json state = {{"base_port", options_.base_port}, {"zones", options_.zones}, {"topology", options_.topology},
-                {"transport", options_.transport}, {"more", options_.more},   {"disks", options_.disks}, {"nodes", nodes}};
+  json state = {{"base_port", options_.base_port},
+                {"zones", options_.zones},
+                {"topology", options_.topology},
+                {"transport", options_.transport},
+                {"more", options_.more},
+                {"disks", options_.disks},
+                {"nodes", nodes}};
   return write_text(directory_ + kStateFile, state.dump(2));
 }
 
 Status Cluster::save_client() const {
   json addresses = json::array();
-  for (const DevNode& node : nodes_) for (const DevDisk& disk : disks_of(node)) addresses.push_back(disk.address);
+  for (const DevNode& node : nodes_)
+    for (const DevDisk& disk : disks_of(node)) addresses.push_back(disk.address);
   json client = {{"connect", addresses}, {"key", nodes_.front().data + "/root.key"}, {"transport", options_.transport}};
   return write_text(client_config(), client.dump(2));
 }
@@ -172,12 +180,15 @@ Result<DevNode*> Cluster::find(std::size_t index) {
 }
 
 Status Cluster::launch(DevNode& node, const std::vector<std::string>& first_time) {
-std::vector<std::string> command = {program_directory() + "/vortex-node", "--listen", node.address};
-for (const DevDisk& disk : disks_of(node)) command.insert(command.end(), {"--data", disk.data + ",mounted=no,name=" + disk.name});
-if (options_.disks > 0) command.insert(command.end(), {"--nodes-per-disk", "1"});
-const std::pair<std::string, std::string> defaults[] = {{"--topology", options_.topology}, {"--transport", options_.transport}, {"--http", node.http()}, {"--machine", node.machine()}, {"--zone", zone_of(node)}, {"--state-dir", node.data}};
-for (const auto& [name, value] : defaults)
-if (!value.empty() && std::ranges::count(options_.more, name) == 0) command.insert(command.end(), {name, value});
+  std::vector<std::string> command = {program_directory() + "/vortex-node", "--listen", node.address};
+  for (const DevDisk& disk : disks_of(node))
+    command.insert(command.end(), {"--data", disk.data + ",mounted=no,name=" + disk.name});
+  if (options_.disks > 0) command.insert(command.end(), {"--nodes-per-disk", "1"});
+  const std::pair<std::string, std::string> defaults[] = {
+      {"--topology", options_.topology}, {"--transport", options_.transport}, {"--http", node.http()},
+      {"--machine", node.machine()},     {"--zone", zone_of(node)},           {"--state-dir", node.data}};
+  for (const auto& [name, value] : defaults)
+    if (!value.empty() && std::ranges::count(options_.more, name) == 0) command.insert(command.end(), {name, value});
   command.insert(command.end(), options_.more.begin(), options_.more.end());
   command.insert(command.end(), first_time.begin(), first_time.end());
   ASSIGN_OR_RETURN(Started started, start_child(command, node.data + ".log", kStartTimeout));

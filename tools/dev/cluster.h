@@ -21,17 +21,17 @@ struct DevNode {
 
   // Where the node serves HTTP: 1000 ports above its address, or below if that would exceed 65535.
   std::string http() const;
-// alpha, beta, ...
-std::string machine() const;
+  // alpha, beta, ...
+  std::string machine() const;
 };
 
 struct DevDisk {
-std::string name, address, data;
+  std::string name, address, data;
 };
 
 struct ClusterOptions {
-  std::size_t nodes = 5; // machines
-std::size_t disks = 0; // of each machine; 0: one, without a supervisor
+  std::size_t nodes = 5;           // machines
+  std::size_t disks = 0;           // of each machine; 0: one, without a supervisor
   std::size_t zones = 0;           // the nodes are assigned to zone-1, zone-2, … in turn; 0: to none
   std::uint16_t base_port = 7400;  // node I listens on base_port + I - 1
   std::string topology = "all-to-all";
@@ -49,9 +49,9 @@ class Cluster {
   static Result<Cluster> open(std::string directory);
 
   const std::vector<DevNode>& nodes() const { return nodes_; }
-std::vector<DevDisk> disks_of(const DevNode& node) const;
-std::string zone_of(const DevNode& node) const;
-bool has_several_disks() const { return options_.disks > 1; }
+  std::vector<DevDisk> disks_of(const DevNode& node) const;
+  std::string zone_of(const DevNode& node) const;
+  bool has_several_disks() const { return options_.disks > 1; }
   std::string client_config() const { return directory_ + "/client.json"; }
   std::string s3_environment() const { return directory_ + "/s3.env"; }
 

@@ -23,6 +23,19 @@ void add_once(std::vector<std::string>& list, const std::string& path) {
   if (std::ranges::count(list, path) == 0) list.push_back(path);
 }
 
+// A disk that is divided among nodes has the directories of the further ones in that of the first.
+std::vector<std::string> with_parts(const std::vector<std::string>& directories) {
+  std::vector<std::string> all = directories;
+  for (const std::string& directory : directories) {
+    std::error_code error;
+    for (std::filesystem::directory_iterator each(directory, error), end; !error && each != end; each.increment(error))
+      if (each->path().filename().string().starts_with("part-") &&
+          (is_there(each->path() / "meta") || is_there(each->path() / "chunks")))
+        add_once(all, each->path());
+  }
+  return all;
+}
+
 Status lock_against_nodes(const std::string& directory, Sources& sources) {
   for (const char* name : {"/LOCK", "/meta.lock"}) {
     auto file = remote::open_to_read(directory + name);
@@ -53,7 +66,7 @@ Status add_directory(const std::string& directory, Sources& sources, DamageList&
 Result<Sources> find_sources(const std::vector<std::string>& directories, DamageList& damage) {
   Sources sources;
   std::optional<std::pair<ClusterId, std::string>> first;
-  for (const std::string& given : directories) {
+  for (const std::string& given : with_parts(directories)) {
     std::error_code error;
     const std::string directory = std::filesystem::canonical(given, error).string();
     if (error) return remote::local_error(error.value(), "read", "local directory " + given);

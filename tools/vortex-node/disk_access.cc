@@ -23,8 +23,9 @@ constexpr const char* kDiskLabelFile = "/disk.json";
 Error access_error(const std::string& action, const std::string& path, int number) {
   std::string text = "cannot " + action + " " + path + ": " + std::strerror(number);
   if (number == EACCES || number == EPERM || number == EROFS)
-    text += ". It must be writable for the user of the node; the packaged service cannot use /home, /root, /usr and "
-            "/etc unless 'systemctl edit vortex-node' sets ProtectHome=no or ReadWritePaths=";
+    text +=
+        ". It must be writable for the user of the node; the packaged service cannot use /home, /root, /usr and "
+        "/etc unless 'systemctl edit vortex-node' sets ProtectHome=no or ReadWritePaths=";
   return Error(Code::io_error, std::move(text));
 }
 
@@ -64,7 +65,8 @@ Status inspect_file_system(DiskFacts& facts) {
   while (at.has_relative_path() && is_absent(at)) at = at.parent_path();
   struct stat own, above;
   if (::stat(at.c_str(), &own) != 0) return access_error("read", at, errno);
-  facts.inode = std::to_string(own.st_dev) + ":" + std::to_string(own.st_ino) + ":" + real.lexically_relative(at).string();
+  facts.inode =
+      std::to_string(own.st_dev) + ":" + std::to_string(own.st_ino) + ":" + real.lexically_relative(at).string();
   facts.bytes = fs::space(at, error).capacity;
   if (error) return access_error("read", at, error.value());
   while (at.has_relative_path() && ::stat(at.parent_path().c_str(), &above) == 0 && above.st_dev == own.st_dev)
@@ -90,11 +92,19 @@ bool has_no_files(const fs::path& directory) {
   return !error;
 }
 
+Status sync_parent_of(const fs::path& path) {
+  const int directory = ::open(path.parent_path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const Status synced = directory >= 0 && ::fsync(directory) == 0 ? Status() : access_error("write", path, errno);
+  if (directory >= 0) ::close(directory);
+  return synced;
+}
+
 // A new file system belongs to root.
 Status claim_directory(const fs::path& path) {
   if (is_absent(path) && path.has_relative_path()) {
     RETURN_IF_ERROR(claim_directory(path.parent_path()));
     if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) return access_error("create", path, errno);
+    RETURN_IF_ERROR(sync_parent_of(path));
   }
   if (::access(path.c_str(), W_OK) == 0) return Status();
   const int why = errno;
@@ -181,10 +191,7 @@ Status save_text_file(const std::string& path, const std::string& text, unsigned
     ::unlink(fresh.c_str());
     return access_error("write", path, why);
   }
-  const int directory = ::open(fs::path(path).parent_path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  const Status synced = directory >= 0 && ::fsync(directory) == 0 ? Status() : access_error("write", path, errno);
-  if (directory >= 0) ::close(directory);
-  return synced;
+  return sync_parent_of(path);
 }
 
 }  // namespace vnetfs

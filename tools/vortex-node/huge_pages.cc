@@ -71,6 +71,11 @@ void enable_huge_pages() {
   growing = true;
 }
 
+void restart_allocator_thread() {
+  bool enable = true;
+  if (mallctl) mallctl("background_thread", nullptr, nullptr, &enable, sizeof(enable));
+}
+
 void adapt_huge_pages() {
   static std::size_t before = 0, least = 0;  // resident bytes: one second ago, and the minimum since it is idle
   static std::size_t disabled = 0;           // regions without huge pages

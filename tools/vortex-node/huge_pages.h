@@ -8,5 +8,7 @@ void enable_huge_pages();
 // Call it every second: stops using new huge pages while the process does not grow, since each takes 2 MiB even if
 // little of it is used.
 void adapt_huge_pages();
+// After fork(), which ends the thread that returns unused memory to the system.
+void restart_allocator_thread();
 
 }  // namespace vnetfs

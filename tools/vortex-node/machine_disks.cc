@@ -151,8 +151,10 @@ Status MachineDisks::check_unique(const MachineDisk& disk) const {
 
 Status MachineDisks::check_mounted(const MachineDisk& disk, const ListedDisk& listed) const {
   const std::string &path = disk.setting.path, &point = disk.facts.mount_point;
-  if (!disk.facts.is_new() || !disk.setting.check_mount || point.empty() || point == listed.mount_point) return Status();
-  if (is_within(listed.mount_point, point)) return not_mounted(path, "it was mounted at " + listed.mount_point + " before");
+  if (!disk.facts.is_new() || !disk.setting.check_mount || point.empty() || point == listed.mount_point)
+    return Status();
+  if (is_within(listed.mount_point, point))
+    return not_mounted(path, "it was mounted at " + listed.mount_point + " before");
   if (path == settings_.state_dir_or_default()) return Status();
   if (point == "/" && (is_within(path, "/mnt") || is_within(path, "/media")))
     return not_mounted(path, "it is on the root file system");
@@ -182,8 +184,10 @@ Status MachineDisks::admit(MachineDisk& disk) {
   RETURN_IF_ERROR(check_unique(disk));
   if (list_.cluster.empty()) list_.cluster = facts.cluster;
   if (!facts.cluster.empty() && facts.cluster != list_.cluster)
-    return Error(Code::wrong_cluster, disk.setting.path + " belongs to another cluster than this machine: erase it, or "
-                                      "remove machine.json from the state directory and the disks to change clusters");
+    return Error(Code::wrong_cluster,
+                 disk.setting.path +
+                     " belongs to another cluster than this machine: erase it, or "
+                     "remove machine.json from the state directory and the disks to change clusters");
   ASSIGN_OR_RETURN(ListedDisk * listed, list_.reserve(disk.setting, 1));
   RETURN_IF_ERROR(check_mounted(disk, *listed));
   if (facts.label.id == 0) facts.label = new_label(disk, *listed);

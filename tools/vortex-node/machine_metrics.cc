@@ -13,8 +13,8 @@ void add_node_label(std::string& sample, const std::string& label) {
   const std::size_t end = sample.find_first_of("{ ");
   if (end == std::string::npos) return;
   // Prometheus resolves conflicts of labels in the same way.
-  for (const char* taken : {"{node=\"", ",node=\""})
-    if (const std::size_t at = sample.find(taken); at != std::string::npos) sample.insert(at + 1, "exported_");
+  for (const char* existing : {"{node=\"", ",node=\""})
+    if (const std::size_t at = sample.find(existing); at != std::string::npos) sample.insert(at + 1, "exported_");
   sample.replace(end, 1, "{" + label + (sample[end] == '{' ? "," : "} "));
 }
 

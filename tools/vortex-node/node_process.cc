@@ -17,15 +17,15 @@
 #include "base/prometheus.h"
 #include "base/real/descriptors.h"
 #include "base/real/host.h"
-#include "tools/cli/text.h"
-#include "tools/vortex-node/disk_access.h"
 #include "base/real/runner.h"
 #include "base/real/signals.h"
 #include "base/task_group.h"
 #include "node/gateway/gateway.h"
 #include "node/node.h"
+#include "tools/cli/text.h"
 #include "tools/cli/version.h"
 #include "tools/console/console.h"
+#include "tools/vortex-node/disk_access.h"
 #include "tools/vortex-node/huge_pages.h"
 #include "tools/vortex-node/log_file.h"
 #include "tools/vortex-node/own_address.h"
@@ -61,7 +61,8 @@ Task<void> provide_tokens(Env& env, node::Node& node, Signals& requests, Process
     if (!request.ok()) co_return;
     const auto token = co_await node.create_join_token();
     if (token.is(Code::cancelled)) co_return;
-    if (!token.ok()) env.log().warn("machine", "cannot create a join token for a new disk", Field("error", token.error()));
+    if (!token.ok())
+      env.log().warn("machine", "cannot create a join token for a new disk", Field("error", token.error()));
     channel.send(ProcessChannel::Kind::token, token.ok() ? *token : std::string());
   }
 }
@@ -76,7 +77,7 @@ Task<void> publish_metrics(Env& env, const Supervision& supervision, std::string
 
 // Copies new credentials to the state directory, where they are easy to find and outlive the disk.
 void export_credentials(Log& log, const NodeSettings& settings) {
-const std::string& directory = settings.state_dir.empty() ? settings.node.data : settings.state_dir;
+  const std::string& directory = settings.state_dir.empty() ? settings.node.data : settings.state_dir;
   for (const std::string name : {"root.key", "join.token"}) {
     const bool is_new = settings.node.create || (settings.node.new_root_key && name == "root.key");
     const std::string path = directory + "/" + name;
@@ -127,9 +128,9 @@ Task<void> report_waits(Env& env, const node::Node& node, bool supervised, std::
   Status slept;
   while (slept.ok()) {
     const std::string& reason = node.waits_for();
-const bool is_new = reason != reported && !reason.empty();
-if (is_new && supervised) env.log().warn("node", "not taking part in the cluster yet", Field("reason", reason));
-if (is_new && !supervised)
+    const bool is_new = reason != reported && !reason.empty();
+    if (is_new && supervised) env.log().warn("node", "not taking part in the cluster yet", Field("reason", reason));
+    if (is_new && !supervised)
       err << "vortex-node: this node does not take part in the cluster yet: " << reason << std::endl;
     if (reason != reported) notify_service_manager("STATUS=" + (reason.empty() ? "in service" : "waiting: " + reason));
     reported = reason;
@@ -139,7 +140,8 @@ if (is_new && !supervised)
 
 // The HTTP server of this node, which is a client of it.
 std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const NodeSettings& settings,
-                                               const RealOptions& real, const LogFiles& logs, const Supervision* supervision) {
+                                               const RealOptions& real, const LogFiles& logs,
+                                               const Supervision* supervision) {
   if (settings.http.host.empty()) return nullptr;
   gateway::GatewayOptions options{.listen = settings.http,
                                   .certificate = settings.http_certificate,
@@ -152,31 +154,31 @@ std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const
   options.transport = settings.node.transport;
   options.real = real;
   if (logs.access) options.access_log = [&logs](std::string_view line) { logs.access->append(line); };
-// Browsers share cookies between the ports of a host, so each server has a name of its own for them.
-console::ConsoleOptions pages{node.id(), "vortex-" + node.id().short_hex(), !options.certificate.empty()};
-if (supervision) {
-SharedHttp* shared = supervision->http;
-options.real.listening_socket = shared->listener;
-options.metrics_text = [shared] { return shared->metrics.text(); };
-options.gateways = supervision->nodes;
-pages.cookie = "vortex-" + settings.node.location.machine + "-" + std::to_string(settings.http.port);
-pages.sessions = shared->sessions;
-}
-options.pages = console::pages(std::move(pages));
+  // Browsers share cookies between the ports of a host, so each server has a name of its own for them.
+  console::ConsoleOptions pages{node.id(), "vortex-" + node.id().short_hex(), !options.certificate.empty()};
+  if (supervision) {
+    SharedHttp* shared = supervision->http;
+    options.real.listening_socket = shared->listener;
+    options.metrics_text = [shared] { return shared->metrics.text(); };
+    options.gateways = supervision->nodes;
+    pages.cookie = "vortex-" + settings.node.location.machine + "-" + std::to_string(settings.http.port);
+    pages.sessions = shared->sessions;
+  }
+  options.pages = console::pages(std::move(pages));
   return std::make_unique<gateway::Gateway>(env, node, std::move(options));
 }
 
 struct RunningNode {
   std::unique_ptr<node::Node> node;
   std::unique_ptr<gateway::Gateway> gateway;  // may be null
-std::string ready; // the line that announces it
+  std::string ready;                          // the line that announces it
 };
 
 Task<Result<RunningNode>> start_node(Env& env, const NodeSettings& settings, const RealOptions& real,
                                      const LogFiles& logs, const Supervision* supervision) {
   RunningNode running;
   CO_ASSIGN_OR_RETURN(running.node, co_await node::Node::start(env, settings.node));
-export_credentials(env.log(), settings);
+  export_credentials(env.log(), settings);
   running.gateway = make_gateway(env, *running.node, settings, real, logs, supervision);
   running.ready = "ready id=" + running.node->id().hex() + " listen=" + running.node->address().to_string();
   if (running.gateway) {
@@ -185,36 +187,36 @@ export_credentials(env.log(), settings);
       co_await running.node->stop();
       co_return std::move(http).error().with_context("cannot serve HTTP");
     }
-running.ready += " http=" + http->to_string();
+    running.ready += " http=" + http->to_string();
   }
   co_return running;
 }
 
-Task<int> run_node(Env& env, NodeSettings settings, RealOptions real, LogFiles& logs, const Supervision* supervision, std::ostream& out,
-                   std::ostream& err) {
+Task<int> run_node(Env& env, NodeSettings settings, RealOptions real, LogFiles& logs, const Supervision* supervision,
+                   std::ostream& out, std::ostream& err) {
   Signals signals(env.loop(), {kSignals[0], kSignals[1], kSignals[2]});
-Signals token_requests(env.loop(), {kTokenSignal});
+  Signals token_requests(env.loop(), {kTokenSignal});
   settings.node.version = cli::version().version;
   if (is_wildcard(settings.node.listen.host) && settings.node.advertise.host.empty()) {
     settings.node.advertise = settings.node.listen;
     settings.node.advertise.host = own_address();
   }
   auto started = co_await start_node(env, settings, real, logs, supervision);
-if (!started.ok() && supervision) co_return supervision->channel.fail(started.error());
+  if (!started.ok() && supervision) co_return supervision->channel.fail(started.error());
   if (!started.ok()) {
     err << "vortex-node: " << started.error().message() << std::endl;
     co_return code_info(started.error().code()).exit_status;
   }
   const RunningNode running = std::move(*started);
-TaskGroup watching(env.loop());
-if (supervision) {
-watching.spawn(provide_tokens(env, *running.node, token_requests, supervision->channel));
-if (supervision->http) watching.spawn(publish_metrics(env, *supervision, settings.node_name()));
-supervision->channel.send(ProcessChannel::Kind::ready, running.ready);
-} else {
-out << running.ready << std::endl;
-notify_service_manager("READY=1");
-}
+  TaskGroup watching(env.loop());
+  if (supervision) {
+    watching.spawn(provide_tokens(env, *running.node, token_requests, supervision->channel));
+    if (supervision->http) watching.spawn(publish_metrics(env, *supervision, settings.node_name()));
+    supervision->channel.send(ProcessChannel::Kind::ready, running.ready);
+  } else {
+    out << running.ready << std::endl;
+    notify_service_manager("READY=1");
+  }
   watching.spawn(manage_memory(env));
   watching.spawn(report_waits(env, *running.node, supervision != nullptr, err));
   co_await wait_for_stop_signal(env, signals, logs, running.gateway.get());
@@ -246,12 +248,13 @@ void notify_service_manager(std::string_view state) {
   ::close(socket);
 }
 
-int run_node_process(NodeSettings settings, LogFiles& logs, const Supervision* supervision, std::ostream& out, std::ostream& err) {
-SourceLogSink sink(logs, settings.log_format, supervision ? settings.node_name() : "");
+int run_node_process(NodeSettings settings, LogFiles& logs, const Supervision* supervision, std::ostream& out,
+                     std::ostream& err) {
+  SourceLogSink sink(logs, settings.log_format, supervision ? settings.node_name() : "");
   RealOptions real;
   real.log_sink = &sink;
   real.log_level = settings.log_level;
-if (supervision) real.pool_threads = (usable_cores() + supervision->nodes - 1) / supervision->nodes;
+  if (supervision) real.pool_threads = (usable_cores() + supervision->nodes - 1) / supervision->nodes;
   Runner runner(real);
   settings.node.connections = raise_descriptor_limit(runner.env().log());
   int status = runner.run_without_signals(run_node(runner.env(), settings, real, logs, supervision, out, err));

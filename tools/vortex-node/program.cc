@@ -38,13 +38,13 @@ int run_node_program(const std::vector<std::string>& arguments, std::ostream& ou
     return code_info(error.code()).exit_status;
   };
   if (!arguments.empty() && (arguments.front() == "format" || arguments.front() == "setup")) {
-const std::vector<std::string> rest(arguments.begin() + 1, arguments.end());
-if (arguments.front() == "format") return run_format_command(rest, out, err);
-const Status done = run_setup_command(rest, out);
-return done.ok() ? 0 : fail(done.error());
-}
-auto settings = read_node_settings(arguments);
-if (!settings.ok()) {
+    const std::vector<std::string> rest(arguments.begin() + 1, arguments.end());
+    if (arguments.front() == "format") return run_format_command(rest, out, err);
+    const Status done = run_setup_command(rest, out);
+    return done.ok() ? 0 : fail(done.error());
+  }
+  auto settings = read_node_settings(arguments);
+  if (!settings.ok()) {
     const int status = fail(settings.error());
     const bool has_file = std::ranges::find(arguments, "--config") != arguments.end();
     if (!has_file) err << "hint: 'vortex-node --help' lists all options" << std::endl;

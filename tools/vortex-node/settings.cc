@@ -13,31 +13,34 @@ namespace {
 
 // Settings that NodeSettings has in another form.
 struct UnparsedSettings {
-Settings::List data;
-bool log_json = false;
+  Settings::List data;
+  bool log_json = false;
 };
 
 Status read_disks(const std::vector<std::string>& texts, NodeSettings& into) {
-for (const std::string& text : texts) {
-ASSIGN_OR_RETURN(DiskSetting disk, DiskSetting::parse(text));
-if (disk.capacity == 0) disk.capacity = into.node.capacity;
-if (disk.meta_dir.empty() && !into.node.meta_dir.empty()) disk.meta_dir = normal_path(into.node.meta_dir);
-for (const DiskSetting& other : into.disks) {
-const std::string twice = other.path == disk.path ? disk.path : other.name == disk.name ? disk.name : "";
-if (!twice.empty()) return Error(Code::bad_config, "setting \"data\": " + twice + " is given twice");
-}
-into.disks.push_back(std::move(disk));
-}
-if (!into.disks.empty()) into.use_disk(into.disks.front());
-return Status();
+  for (const std::string& text : texts) {
+    ASSIGN_OR_RETURN(DiskSetting disk, DiskSetting::parse(text));
+    if (disk.capacity == 0) disk.capacity = into.node.capacity;
+    if (disk.meta_dir.empty() && !into.node.meta_dir.empty()) disk.meta_dir = normal_path(into.node.meta_dir);
+    for (const DiskSetting& other : into.disks) {
+      const std::string twice = other.path == disk.path ? disk.path : other.name == disk.name ? disk.name : "";
+      if (!twice.empty()) return Error(Code::bad_config, "setting \"data\": " + twice + " is given twice");
+    }
+    into.disks.push_back(std::move(disk));
+  }
+  if (!into.disks.empty()) into.use_disk(into.disks.front());
+  return Status();
 }
 
 void declare_all(Settings& settings, NodeSettings& into, UnparsedSettings& unparsed) {
-settings.list("data", unparsed.data, "PATH", "directory or raw device, once for each disk; may be followed by ,name= ,class= ,capacity= ,meta-dir= ,mounted=no");
-std::vector<std::pair<std::string, std::size_t>> counts = {{"auto", 0}};
-for (std::size_t count = 1; count <= kNodesPerDiskMax; ++count) counts.emplace_back(std::to_string(count), count);
-settings.choice("nodes-per-disk", into.nodes_per_disk, counts, "divide each new disk among nodes, to use more cores");
-settings.path("state-dir", into.state_dir, "DIR", "directory on the system disk for keys, the list of disks and the metadata of raw devices");
+  settings.list("data", unparsed.data, "PATH",
+                "directory or raw device, once for each disk; may be followed by ,name= ,class= ,capacity= ,meta-dir= "
+                ",mounted=no");
+  std::vector<std::pair<std::string, std::size_t>> counts = {{"auto", 0}};
+  for (std::size_t count = 1; count <= kNodesPerDiskMax; ++count) counts.emplace_back(std::to_string(count), count);
+  settings.choice("nodes-per-disk", into.nodes_per_disk, counts, "divide each new disk among nodes, to use more cores");
+  settings.path("state-dir", into.state_dir, "DIR",
+                "directory on the system disk for keys, the list of disks and the metadata of raw devices");
   node::declare(settings, into.node);
   settings.address("http", into.http, "serve S3 and plain HTTP on this address (default: not at all)");
   settings.path("http-cert", into.http_certificate, "FILE", "encrypt HTTP with the certificate in this PEM file");
@@ -61,16 +64,16 @@ settings.path("state-dir", into.state_dir, "DIR", "directory on the system disk 
 }  // namespace
 
 void NodeSettings::use_disk(const DiskSetting& disk) {
-node.data = disk.path;
-node.meta_dir = disk.meta_dir;
-node.capacity = disk.capacity;
-node.location.disk = disk.name.empty() ? node::default_disk_name(disk.path) : disk.name;
-node.location.disk_class = disk.disk_class;
+  node.data = disk.path;
+  node.meta_dir = disk.meta_dir;
+  node.capacity = disk.capacity;
+  node.location.disk = disk.name.empty() ? node::default_disk_name(disk.path) : disk.name;
+  node.location.disk_class = disk.disk_class;
 }
 
 Result<NodeSettings> read_node_settings(const std::vector<std::string>& arguments, ConfigFile file) {
   NodeSettings into;
-UnparsedSettings unparsed;
+  UnparsedSettings unparsed;
   Settings settings;
   declare_all(settings, into, unparsed);
   ASSIGN_OR_RETURN(std::vector<std::string> rest, settings.read_arguments(arguments));
@@ -78,35 +81,35 @@ UnparsedSettings unparsed;
     return Error(Code::bad_config, "unexpected argument \"" + rest.front() + "\": all options start with --");
   if (into.help || into.version) return into;
   const bool create = into.node.create;
-into.given_json = settings.arguments_as_json();
-if (!into.config.empty() && file == ConfigFile::read) {
+  into.given_json = settings.arguments_as_json();
+  if (!into.config.empty() && file == ConfigFile::read) {
     ASSIGN_OR_RETURN(std::string json, cli::read_text_file(into.config));
     RETURN_IF_ERROR(settings.read_json(json, into.config));
   }
   into.node.create_in_file = into.node.create && !create;
   into.node.create = create;
-RETURN_IF_ERROR(read_disks(unparsed.data.values, into));
-into.supervised = unparsed.data.is_list || settings.given("nodes-per-disk");
-if (into.node.location.machine.empty()) into.node.location.machine = node::to_name(host_name());
-if (const char* state = std::getenv("STATE_DIRECTORY"); state && into.state_dir.empty()) into.state_dir = state;
-if (!into.state_dir.empty()) into.state_dir = normal_path(into.state_dir);
-if (unparsed.log_json) into.log_format = LogFormat::json;
+  RETURN_IF_ERROR(read_disks(unparsed.data.values, into));
+  into.supervised = unparsed.data.is_list || settings.given("nodes-per-disk");
+  if (into.node.location.machine.empty()) into.node.location.machine = node::to_name(host_name());
+  if (const char* state = std::getenv("STATE_DIRECTORY"); state && into.state_dir.empty()) into.state_dir = state;
+  if (!into.state_dir.empty()) into.state_dir = normal_path(into.state_dir);
+  if (unparsed.log_json) into.log_format = LogFormat::json;
   RETURN_IF_ERROR(node::validate(into.node));
   if (into.http_certificate.empty() != into.http_key.empty())
     return Error(Code::bad_config, "settings \"http-cert\" and \"http-key\" must be given together");
-return into;
+  return into;
 }
 
 Status read_join_from_input(NodeSettings& settings) {
-std::string& join = settings.node.join;
-if (join == "-" && (!std::getline(std::cin, join) || join.empty()))
+  std::string& join = settings.node.join;
+  if (join == "-" && (!std::getline(std::cin, join) || join.empty()))
     return Error(Code::bad_config, "setting \"join\": standard input contains no join token");
   return Status();
 }
 
 std::string node_options_help() {
   NodeSettings unused;
-UnparsedSettings unparsed;
+  UnparsedSettings unparsed;
   Settings settings;
   declare_all(settings, unused, unparsed);
   return settings.help();
@@ -115,9 +118,9 @@ UnparsedSettings unparsed;
 std::string node_help() {
   return "Usage: vortex-node --data DIR (--create | --join FILE)    first start\n"
          "       vortex-node --data DIR                             later starts\n"
-"       vortex-node setup OPTIONS                          configure the packaged service\n"
-"       vortex-node format DEVICE                          prepare a raw device\n\n"
-"Run the nodes of this machine in a VortexNetFS cluster. Repeat --data for each disk.\n\n"
+         "       vortex-node setup OPTIONS                          configure the packaged service\n"
+         "       vortex-node format DEVICE                          prepare a raw device\n\n"
+         "Run the nodes of this machine in a VortexNetFS cluster. Repeat --data for each disk.\n\n"
          "Options:\n" +
          node_options_help();
 }

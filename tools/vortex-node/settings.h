@@ -12,13 +12,13 @@
 namespace vnetfs {
 
 struct NodeSettings {
-  node::NodeOptions node; // for the first disk
-std::vector<DiskSetting> disks;
-bool supervised = false; // each node is a child process
-std::size_t nodes_per_disk = 0; // 0: automatic
-std::string state_dir; // empty unless it is configured or systemd provides one
-std::string given_json; // the command line as a configuration file
-  Address http;  // where S3 and REST are served; empty: nowhere
+  node::NodeOptions node;  // for the first disk
+  std::vector<DiskSetting> disks;
+  bool supervised = false;         // each node is a child process
+  std::size_t nodes_per_disk = 0;  // 0: automatic
+  std::string state_dir;           // empty unless it is configured or systemd provides one
+  std::string given_json;          // the command line as a configuration file
+  Address http;                    // where S3 and REST are served; empty: nowhere
   std::string http_certificate, http_key;
   std::string http_domain;      // its subdomains are buckets
   std::string http_access_log;  // empty: none
@@ -30,10 +30,10 @@ std::string given_json; // the command line as a configuration file
   bool help = false;
   bool version = false;
 
-// Enters the options of the disk into `node`.
-void use_disk(const DiskSetting& disk);
-std::string node_name() const { return node.location.machine + "/" + node.location.disk; }
-std::string state_dir_or_default() const { return state_dir.empty() ? "/var/lib/vortex" : state_dir; }
+  // Enters the options of the disk into `node`.
+  void use_disk(const DiskSetting& disk);
+  std::string node_name() const { return node.location.machine + "/" + node.location.disk; }
+  std::string state_dir_or_default() const { return state_dir.empty() ? "/var/lib/vortex" : state_dir; }
 };
 
 enum class ConfigFile { read, ignore };

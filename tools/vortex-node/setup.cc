@@ -42,7 +42,8 @@ Status set_up_disks(const NodeSettings& settings) {
     if (facts.device.empty()) directories.push_back(disk.path);
     if (!disk.meta_dir.empty()) directories.push_back(disk.meta_dir);
   }
-  if (has_cluster && settings.node.create) return Error(Code::exists, "a disk already belongs to a cluster: omit --create");
+  if (has_cluster && settings.node.create)
+    return Error(Code::exists, "a disk already belongs to a cluster: omit --create");
   if (!has_cluster && !settings.node.create && settings.node.join.empty())
     return Error(Code::bad_config, "use --create on the first machine, and --join TOKEN on the others");
   for (const std::string& directory : directories) RETURN_IF_ERROR(make_service_directory(directory));
@@ -66,7 +67,8 @@ nlohmann::json local_client_config(const NodeSettings& settings) {
   if (settings.node.transport == net::Transport::plain) client["transport"] = "plain";
   Address address = settings.node.listen;
   if (is_wildcard(address.host)) address.host = address.host == "::" ? "::1" : "127.0.0.1";
-  for (std::size_t i = 0; i < settings.disks.size(); ++i, ++address.port) client["connect"].push_back(address.to_string());
+  for (std::size_t i = 0; i < settings.disks.size(); ++i, ++address.port)
+    client["connect"].push_back(address.to_string());
   return client;
 }
 
@@ -83,13 +85,15 @@ Status run_setup_command(const std::vector<std::string>& arguments, std::ostream
   const auto file = std::filesystem::absolute(settings.config.empty() ? kServiceConfig : settings.config, error);
   const std::string directory = file.parent_path(), state = settings.state_dir_or_default();
   if (std::filesystem::exists(file, error))
-    return Error(Code::exists, file.string() + " exists: edit it and run 'systemctl reload vortex-node', or remove it first");
+    return Error(Code::exists,
+                 file.string() + " exists: edit it and run 'systemctl reload vortex-node', or remove it first");
   if (::access(directory.c_str(), W_OK) != 0)
     return Error(Code::io_error, "cannot write to " + directory + ": " + std::strerror(errno) + ". Run setup as root");
   nlohmann::json config = nlohmann::json::parse(settings.given_json);
   for (const char* once : {"create", "config", "new-root-key", "accept-old-data"}) config.erase(once);
   for (const nlohmann::json& disk : config["data"])
-    if (!disk.get<std::string>().starts_with('/')) return Error(Code::bad_config, "setting \"data\": use absolute paths");
+    if (!disk.get<std::string>().starts_with('/'))
+      return Error(Code::bad_config, "setting \"data\": use absolute paths");
   RETURN_IF_ERROR(set_up_disks(settings));
   config["machine"] = settings.node.location.machine;
   config["state-dir"] = state;

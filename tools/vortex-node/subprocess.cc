@@ -55,7 +55,9 @@ int ProcessChannel::fail(const Error& error) const {
 
 Result<std::unique_ptr<Subprocess>> Subprocess::start(std::vector<int> keep,
                                                       const std::function<int(ProcessChannel)>& body) {
-  auto failure = [](int why) { return Error(Code::failed, std::string("cannot start a process: ") + std::strerror(why)); };
+  auto failure = [](int why) {
+    return Error(Code::failed, std::string("cannot start a process: ") + std::strerror(why));
+  };
   int ends[2];
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) != 0) return failure(errno);
   const pid_t parent = ::getpid(), pid = ::fork();

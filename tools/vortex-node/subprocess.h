@@ -31,7 +31,8 @@ class Subprocess {
  public:
   // The parent must have one thread. The child has the standard descriptors and those in `keep`, ignores SIGHUP, and
   // exits with the result of `body`.
-  static Result<std::unique_ptr<Subprocess>> start(std::vector<int> keep, const std::function<int(ProcessChannel)>& body);
+  static Result<std::unique_ptr<Subprocess>> start(std::vector<int> keep,
+                                                   const std::function<int(ProcessChannel)>& body);
   // Kills the child without waiting for it: it may hang in the kernel.
   ~Subprocess();
   Subprocess(const Subprocess&) = delete;

@@ -48,7 +48,8 @@ void SupervisedNode::fail(Log& log, ServiceFailure why) {
               Field("error", why.text));
   } else {
     start_at = SupervisorClock::now() + pause;
-    log.error("machine", name + " has failed and will be restarted", Field("error", why.text), Field("pause_ms", pause));
+    log.error("machine", name + " has failed and will be restarted", Field("error", why.text),
+              Field("pause_ms", pause));
     pause = std::min(2 * pause, kRestartPauseMax);
   }
   failure = std::move(why);

@@ -10,11 +10,9 @@
 
 #include "base/real/real_clock.h"
 #include "base/real/tcp.h"
+#include "tools/vortex-node/huge_pages.h"
 #include "tools/vortex-node/machine_disks.h"
 #include "tools/vortex-node/node_process.h"
-
-// Null without jemalloc.
-extern "C" [[gnu::weak]] int mallctl(const char*, void*, std::size_t*, void*, std::size_t);
 
 namespace vnetfs {
 
@@ -27,7 +25,8 @@ constexpr Duration kTokenAnswerTimeout = seconds(10);
 constexpr Duration kAbandonAfter = SupervisedNode::kStopTimeout + seconds(5);
 
 // The settings of one node among `nodes` on the machine.
-Result<NodeSettings> settings_of_node(NodeSettings settings, const MachineDisk& disk, std::size_t part, std::size_t nodes) {
+Result<NodeSettings> settings_of_node(NodeSettings settings, const MachineDisk& disk, std::size_t part,
+                                      std::size_t nodes) {
   node::NodeOptions& options = settings.node;
   const DiskLabel& label = disk.facts.label;
   const std::string suffix = part == 0 ? "" : "." + std::to_string(part + 1);
@@ -54,7 +53,12 @@ class Supervisor {
  public:
   Supervisor(NodeSettings settings, const std::vector<std::string>& arguments, LogFiles& logs, Log& log,
              std::ostream& out, std::ostream& err)
-      : settings_(std::move(settings)), arguments_(arguments), logs_(logs), log_(log), out_(out), err_(err),
+      : settings_(std::move(settings)),
+        arguments_(arguments),
+        logs_(logs),
+        log_(log),
+        out_(out),
+        err_(err),
         disks_(settings_, log) {
     ::sigemptyset(&signals_);
     for (int number : {SIGINT, SIGTERM, SIGHUP, SIGCHLD}) ::sigaddset(&signals_, number);
@@ -207,14 +211,14 @@ class Supervisor {
     own.node.join = own.node.create ? "" : join;
     own.node.new_root_key = std::exchange(new_root_key_, false);
     if (create_ && !own.node.create && !node.member && join.empty())
-      return Error(Code::bad_config, "this machine has belonged to a cluster: mount its disks, or use --join. To create "
-                                     "a new cluster, remove machine.json from the state directory and the disks");
+      return Error(Code::bad_config,
+                   "this machine has belonged to a cluster: mount its disks, or use --join. To create "
+                   "a new cluster, remove machine.json from the state directory and the disks");
     std::vector<int> keep = logs_.descriptors();
     if (http_) keep.push_back(http_->listener);
     auto body = [&](ProcessChannel channel) {
       drop_disk_capabilities();
-      bool enable = true;  // fork() has ended the thread that returns memory to the system
-      if (mallctl) mallctl("background_thread", nullptr, nullptr, &enable, sizeof(enable));
+      restart_allocator_thread();
       const auto label = read_disk_label(disk.facts.directory);
       if (!label.ok()) return channel.fail(label.error());
       if (label->id != disk.label_id) return channel.fail(Error(Code::io_error, disk.setting.path + " was removed"));
@@ -226,7 +230,8 @@ class Supervisor {
   }
 
   void report_status() {
-    std::string status = "STATUS=" + std::to_string(serving().size()) + " of " + std::to_string(node_count()) + " nodes run";
+    std::string status =
+        "STATUS=" + std::to_string(serving().size()) + " of " + std::to_string(node_count()) + " nodes run";
     for (const MachineDisk& disk : disks_.all())
       if (disk.failure) status += "; waiting for " + disk.setting.path;
     if (std::exchange(status_, status) != status) notify_service_manager(status);
@@ -241,7 +246,8 @@ class Supervisor {
     settings_.nodes_per_disk = fresh->nodes_per_disk;
     if (fresh->node.join != "-") settings_.node.join = fresh->node.join;
     disks_.configure();
-    log_.info("machine", "reloaded the list of disks; other settings need a restart", Field("disks", fresh->disks.size()));
+    log_.info("machine", "reloaded the list of disks; other settings need a restart",
+              Field("disks", fresh->disks.size()));
   }
 
   int shut_down() {

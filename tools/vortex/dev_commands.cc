@@ -42,14 +42,23 @@ void show(const Cluster& cluster, cli::Output& out) {
   TextTable table{"NODE", "NAME", "ZONE", "STATE", "ADDRESS", "PID", "DATA"};
   for (const DevNode& node : cluster.nodes()) {
     bool alive = node.child.alive();
-const std::string zone = cluster.zone_of(node);
-for (const dev::DevDisk& disk : cluster.disks_of(node)) {
-const std::size_t index = nodes.size() + 1;
-const std::string name = node.machine() + "/" + disk.name;
-nodes.push_back({{"index", index}, {"name", name}, {"machine", node.machine()}, {"zone", zone}, {"pid", node.child.pid}, {"address", disk.address}, {"http", node.http()}, {"data", disk.data}, {"alive", alive}});
-table.row({std::to_string(index), name, zone.empty() ? "-" : zone, alive ? "alive" : "down", disk.address, alive ? std::to_string(node.child.pid) : "-", disk.data});
-}
-}
+    const std::string zone = cluster.zone_of(node);
+    for (const dev::DevDisk& disk : cluster.disks_of(node)) {
+      const std::size_t index = nodes.size() + 1;
+      const std::string name = node.machine() + "/" + disk.name;
+      nodes.push_back({{"index", index},
+                       {"name", name},
+                       {"machine", node.machine()},
+                       {"zone", zone},
+                       {"pid", node.child.pid},
+                       {"address", disk.address},
+                       {"http", node.http()},
+                       {"data", disk.data},
+                       {"alive", alive}});
+      table.row({std::to_string(index), name, zone.empty() ? "-" : zone, alive ? "alive" : "down", disk.address,
+                 alive ? std::to_string(node.child.pid) : "-", disk.data});
+    }
+  }
   out.text(table.to_text());
   out.put("nodes", nodes);
 }
@@ -59,12 +68,13 @@ Status up(const cli::Invocation& invocation, cli::Output& out) {
   if (!directory) return Error(Code::invalid_argument, "--data DIR is required");
   dev::ClusterOptions options;
   ASSIGN_OR_RETURN(options.nodes, whole_number(invocation.text("--nodes").value_or("5"), "--nodes"));
-if (invocation.text("--machines") || invocation.text("--disks")) {
-if (invocation.text("--nodes")) return Error(Code::invalid_argument, "--nodes cannot be combined with --machines or --disks");
-ASSIGN_OR_RETURN(options.nodes, whole_number(invocation.text("--machines").value_or("3"), "--machines"));
-ASSIGN_OR_RETURN(options.disks, whole_number(invocation.text("--disks").value_or("1"), "--disks"));
-if (options.disks == 0) return cli::invalid_value("--disks", "0", "at least 1");
-}
+  if (invocation.text("--machines") || invocation.text("--disks")) {
+    if (invocation.text("--nodes"))
+      return Error(Code::invalid_argument, "--nodes cannot be combined with --machines or --disks");
+    ASSIGN_OR_RETURN(options.nodes, whole_number(invocation.text("--machines").value_or("3"), "--machines"));
+    ASSIGN_OR_RETURN(options.disks, whole_number(invocation.text("--disks").value_or("1"), "--disks"));
+    if (options.disks == 0) return cli::invalid_value("--disks", "0", "at least 1");
+  }
   ASSIGN_OR_RETURN(options.zones, whole_number(invocation.text("--zones").value_or("0"), "--zones"));
   ASSIGN_OR_RETURN(std::uint64_t port, whole_number(invocation.text("--base-port").value_or("7400"), "--base-port"));
   if (port < 1 || port + options.nodes > 65536)
@@ -98,12 +108,15 @@ using NodeAction = Status (Cluster::*)(std::size_t);
 
 Status act_on_node(NodeAction action, const cli::Invocation& invocation, cli::Output& out) {
   ASSIGN_OR_RETURN(Cluster cluster, open_cluster(invocation, out));
-const auto machine = invocation.text("--machine");
-if (machine.has_value() != invocation.arguments.empty()) return Error(Code::invalid_argument, "this command requires NODE or --machine, but not both");
-if (!machine && cluster.has_several_disks()) return Error(Code::invalid_argument, "the machines of this cluster restart their nodes: use --machine");
-std::string which = machine ? *machine : invocation.arguments[0];
-for (const DevNode& node : cluster.nodes()) if (node.machine() == which) which = std::to_string(node.index);
-ASSIGN_OR_RETURN(std::uint64_t index, whole_number(which, machine ? "--machine" : "NODE"));
+  const auto machine = invocation.text("--machine");
+  if (machine.has_value() != invocation.arguments.empty())
+    return Error(Code::invalid_argument, "this command requires NODE or --machine, but not both");
+  if (!machine && cluster.has_several_disks())
+    return Error(Code::invalid_argument, "the machines of this cluster restart their nodes: use --machine");
+  std::string which = machine ? *machine : invocation.arguments[0];
+  for (const DevNode& node : cluster.nodes())
+    if (node.machine() == which) which = std::to_string(node.index);
+  ASSIGN_OR_RETURN(std::uint64_t index, whole_number(which, machine ? "--machine" : "NODE"));
   Status done = (cluster.*action)(index);
   if (done.is(Code::not_found)) out.hint("'vortex dev status' lists the nodes");
   RETURN_IF_ERROR(done);
@@ -131,14 +144,15 @@ std::vector<cli::Command> dev_commands() {
     return cli::declare("Test cluster", name, "", summary, std::move(run), {kDirectory});
   };
   auto node_command = [](const char* name, const char* summary, NodeAction action) {
-    return cli::declare("Test cluster", name, "[NODE]", summary, std::bind_front(act_on_node, action), {kDirectory, {"--machine", "I", "all nodes of the machine with this number or name"}});
+    return cli::declare("Test cluster", name, "[NODE]", summary, std::bind_front(act_on_node, action),
+                        {kDirectory, {"--machine", "I", "all nodes of the machine with this number or name"}});
   };
   const cli::Command start = cli::declare(
       "Test cluster", "dev up", "[-- NODE_OPTIONS...]", "start a test cluster on this machine", up,
       {{"--data", "DIR", "directory for the data and logs of the cluster (required)"},
        {"--nodes", "N", "number of nodes, each a machine of its own (default: 5)"},
-{"--machines", "N", "number of machines, instead of --nodes (default with --disks: 3)"},
-{"--disks", "N", "number of disks of each machine (default: 1)"},
+       {"--machines", "N", "number of machines, instead of --nodes (default with --disks: 3)"},
+       {"--disks", "N", "number of disks of each machine (default: 1)"},
        {"--zones", "N", "assign the machines to this many zones in turn (default: none)"},
        {"--base-port", "PORT", "port of the first node; the others use the following ports (default: 7400)"},
        {"--topology", "all-to-all|ring", "nodes that exchange heartbeats (default: all-to-all)"},

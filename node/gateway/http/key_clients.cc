@@ -112,7 +112,7 @@ Task<void> KeyClients::disconnect_unused(std::size_t gateways) {
       if (key.is(Code::cancelled)) co_return;
       const bool revoked = key.is(Code::not_found);
       if (revoked) known_.erase(id);
-const Duration kept = clients_.size() * gateways > kClientsMax ? kCheckEvery : kUnusedMax;
+      const Duration kept = clients_.size() * gateways > kClientsMax ? kCheckEvery : kUnusedMax;
       if (unused_for(id) <= (revoked ? Duration(0) : kept)) continue;
       disconnecting_.spawn(disconnect(std::move(clients_.extract(id).mapped())));
     }

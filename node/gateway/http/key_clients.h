@@ -36,7 +36,8 @@ class KeyClients {
   Task<void> stop();
 
   // Disconnects clients that have not been used for long, or whose keys were revoked: they would try to connect again
-  // and again. Runs until it is cancelled. The `gateways` of a machine together keep as many idle clients as a single one, since nodes limit their connections.
+  // and again. Runs until it is cancelled. The `gateways` of a machine together keep as many idle clients as a single
+  // one, since nodes limit their connections.
   Task<void> disconnect_unused(std::size_t gateways = 1);
 
   // Keys are remembered for a short time. `busy` if clients at the address `peer` have named too many unknown keys.

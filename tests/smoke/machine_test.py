@@ -1,0 +1,158 @@
+#!/usr/bin/env python3
+"""One service for several disks: joining, one HTTP port, and disks that fail, are replaced, added and removed.
+
+usage: machine_test.py PROGRAMS   (the folder with vortex and vortex-node)
+"""
+
+import contextlib
+import http.client
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+from cluster import WAIT_SECONDS, Cluster, until
+from ports import HTTP_OFFSET
+
+FIRST = 10  # the machine under test has the ports from that of this node on
+
+
+def expect(what, wanted):
+    if not what:
+        raise AssertionError(wanted)
+
+
+class Machine:
+    def __init__(self, programs, cluster):
+        self.cluster = cluster
+        self.base = Path(cluster.file("omega"))
+        self.base.mkdir()
+        self.log = Path(cluster.data, "omega.log")
+        self.http = cluster.address(FIRST + HTTP_OFFSET)
+        self.command = [os.path.join(programs, "vortex-node"), "--config", self.base / "node.json"]
+        self.token = cluster.json("token", "create")["token"]  # for one use
+
+    def configure(self, *disks, nodes=1):
+        (self.base / "node.json").write_text(json.dumps({
+            "data": [str(self.base / disk) for disk in disks], "machine": "omega", "nodes-per-disk": nodes,
+            "listen": self.cluster.address(FIRST), "http": self.http, "transport": "plain", "join": self.token}))
+
+    @contextlib.contextmanager
+    def running(self, nodes):
+        with self.log.open("a") as log, subprocess.Popen(self.command, stdout=subprocess.PIPE, stderr=log, text=True) as process:
+            try:
+                line = process.stdout.readline()
+                expect(line.startswith("ready id=") and line.endswith(f" nodes={nodes}\n"), f"ready with {nodes}: {line}")
+                yield process
+                process.terminate()
+                expect(process.wait(WAIT_SECONDS) == 0 and not process.stdout.read(), "a quiet, graceful exit")
+            finally:
+                process.kill()
+
+    def pids(self, disk):
+        return [int(pid) for pid in re.findall(rf"omega/{disk} is ready pid=(\d+)", self.log.read_text())]
+
+    def members(self):
+        return [node for node in self.cluster.json("nodes")["nodes"] if node["machine"] == "omega"]
+
+    def ports(self):
+        return {node["name"].split("/")[1]: self.cluster.index_of(node["address"]) - FIRST for node in self.members()}
+
+    def request(self, method, page, **headers):
+        with contextlib.closing(http.client.HTTPConnection(self.http, timeout=WAIT_SECONDS)) as connection:
+            connection.request(method, "/_/" + page, headers={"x-vortex-console": "1", **headers})
+            response = connection.getresponse()
+            return response, response.read().decode()
+
+    @contextlib.contextmanager
+    def paused(self, disk):
+        pid = self.pids(disk)[-1]
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            until("the node does not pause",
+                  lambda: all(") T " in stat.read_text() for stat in Path(f"/proc/{pid}/task").glob("*/stat")))
+            yield
+        finally:
+            os.kill(pid, signal.SIGCONT)
+
+
+def one_http_port(machine):
+    until("metrics lack a node",
+          lambda: {"a", "b"} == set(re.findall(r'\{node="omega/(\w+)"', machine.request("GET", "metrics")[1])))
+    key = Path(machine.cluster.data, "alpha", "root.key").read_text().strip()
+    with machine.paused("a"):
+        cookie = machine.request("POST", "api/session", Authorization="Bearer " + key)[0].getheader("Set-Cookie").split(";")[0]
+    with machine.paused("b"):
+        expect(machine.request("DELETE", "api/session", Cookie=cookie)[0].status == 200, "another node knows the session")
+    with machine.paused("a"):
+        expect(machine.request("GET", "api/session", Cookie=cookie)[0].status == 401, "the session ends on all nodes")
+    second = subprocess.run(machine.command, capture_output=True, text=True, timeout=WAIT_SECONDS, check=False)
+    expect(second.returncode != 0 and "cannot serve HTTP" in second.stderr, second.stderr)
+
+
+def failure_and_replacement(machine):
+    os.kill(machine.pids("a")[-1], signal.SIGKILL)
+    until("a killed node is not restarted", lambda: len(machine.pids("a")) == 2)
+    (machine.base / "a").rename(machine.base / "broken")
+    with contextlib.suppress(ProcessLookupError):
+        os.kill(machine.pids("a")[-1], signal.SIGKILL)
+    (machine.base / "a" / "lost+found").mkdir(parents=True)
+    until("the new disk does not join", lambda: len(machine.pids("a")) == 3)
+    machine.cluster.wait_healthy()
+    expect(machine.cluster.json("status")["nodes_total"] == 6, "the old node is retired")
+
+
+def reload(machine, process):
+    machine.configure("c", "b", nodes=2)
+    process.send_signal(signal.SIGHUP)
+    until("the added disk does not join", lambda: machine.pids("c") and machine.pids("c.2"))
+    until("the removed disk still runs", lambda: not os.path.exists(f"/proc/{machine.pids('a')[-1]}"))
+    until("ports are reused", lambda: machine.ports() == {"a": 0, "b": 1, "c": 2, "c.2": 3})
+    expect(len(machine.pids("b")) == 1, "the other disk has served all the time")
+
+
+def unmounted_disk(machine):
+    """The other disks remember that the first had a file system of its own."""
+    (machine.base / "a").rename(machine.base / "unmounted")
+    (machine.base / "a").mkdir()
+    for disk in "bc":
+        path = machine.base / disk / "machine.json"
+        listed = json.loads(path.read_text())
+        listed["disks"][0]["mount_point"] = str(machine.base / "a")
+        path.write_text(json.dumps(listed))
+    machine.configure("c", "a", "b")
+    with machine.running("3/4"):
+        expect("is not mounted" in machine.log.read_text() and not os.listdir(machine.base / "a"), "the mount point is unused")
+        (machine.base / "unmounted").rename(machine.base / "a")
+        until("the mounted disk does not start", lambda: len(machine.pids("a")) == 4)
+
+
+def main(programs):
+    cluster = Cluster(programs, 2, transport="plain", flags=("--partitions", "4"))
+    at = cluster.up.index("--nodes")
+    cluster.up[at:at + 1] = ["--disks", "2", "--machines"]
+    with cluster:
+        machine = Machine(programs, cluster)
+        machine.configure("a", "b")
+        content = os.urandom(300_000)
+        with machine.running("2/2") as process:
+            cluster.wait_healthy()
+            cluster.run("store", "-", "/file", stdin=content)
+            cluster.run("dev", "kill", "--machine", "1")
+            expect(cluster.run("cat", "/file") == content, "the file survives a machine")
+            cluster.run("dev", "start", "--machine", "alpha")
+            cluster.wait_healthy()
+            one_http_port(machine)
+            failure_and_replacement(machine)
+            reload(machine, process)
+        unmounted_disk(machine)
+        expect(cluster.run("cat", "/file") == content, "the file is intact")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    main(sys.argv[1])
