@@ -164,7 +164,8 @@ class Cluster:
         slow, fast = f"{machine.address}:{SLOW_PORT}", f"{machine.address}:{PORT}"
         delays = ["--delay-ms", str(DELAY_MS), "--jitter-ms", str(JITTER_MS)]
         start_ready(machine, sys.executable, "-B", proxy, slow, fast, *delays)
-        words = [self.node, "--data", self.data(machine), "--listen", fast, "--advertise", slow, *first_time]
+        words = [self.node, "--data", self.data(machine), "--listen", fast, "--advertise", slow, "--machine", machine.name,
+                 *first_time]
         with open(self.log(machine), "w", encoding="utf-8") as log:
             process = machine.start(*words, stdout=subprocess.PIPE, stderr=log)
         line = process.stdout.readline()
