@@ -44,7 +44,7 @@ class Node:
         return f"127.0.0.1:{self.port}"
 
     def spawn(self, *flags):
-        words = [self.program, "--data", self.data, "--listen", self.address(), *flags]
+        words = [self.program, "--data", self.data, "--listen", self.address(), "--machine", self.name, *flags]
         with open(self.log, "a", encoding="utf-8") as log:
             self.process = subprocess.Popen(words, stdout=subprocess.PIPE, stderr=log, text=True)
 
@@ -198,7 +198,7 @@ class Test:
         e = self.node("e")
         e.start("--join", token)
         self.wait_for_members([b, c, d, e])
-        self.vortex(d, "cluster", "set", "topology=ring", "heartbeat=200ms")
+        self.vortex(d, "topology", "ring", "--heartbeat", "200ms")
         self.wait(lambda: all(self.vortex(n, "cluster", "get")["heartbeat_ms"] == 200 for n in (b, c, d, e)), "the settings reach all")
         self.vortex(e, "drain", c.id)
         self.wait(lambda: self.seen_by(b).get(c.id, {}).get("state") == "draining", "c is drained")
