@@ -1,6 +1,7 @@
 // All features at once. Mounts, S3, WebDAV and the library use one small tree with a trash, snapshots, versions, a
 // quota, symbolic and hard links, open files, uploads in parts, limited keys and a public bucket. Meanwhile nodes fail
-// and are evicted, a zone loses power, and then all of them. Every answer must agree with one model (features_model.h).
+// and are evicted, the metadata replicas change, a machine is in maintenance, a machine or a zone loses power, and then
+// all of them. Every answer must agree with one model (features_model.h).
 #include "tests/scenarios/features_cluster.h"
 #include "tests/scenarios/features_workload.h"
 #include "tests/scenarios/killed_at_end.h"
@@ -70,16 +71,29 @@ bool work_under_faults(Run& run, ZonedCluster& cluster, Phases& phases) {
   if (!enter_phase(run, phases, Phase::steps, 100)) return false;
   for (std::uint64_t left = run.world().dice("evictions").below(3); left > 0; --left)
     if (!cluster.evict_node()) return false;
-  if (!enter_phase(run, phases, Phase::steps, 50)) return false;
+  if (!cluster.set_metadata_replicas(5) || !enter_phase(run, phases, Phase::steps, 50)) return false;
   run.stop_faults();
-  return true;
+  return cluster.restore_power() && cluster.set_metadata_replicas(3);
 }
 
-bool work_without_zone(Run& run, ZonedCluster& cluster, Phases& phases) {
+bool work_when_spread(Run& run, ZonedCluster& cluster, Phases& phases) {
   if (!enter_phase(run, phases, Phase::idle, 0) || !cluster.restore_power() || !cluster.wait_until_spread())
     return false;
+  return enter_phase(run, phases, Phase::answered_steps, 20);
+}
+
+bool work_during_maintenance(Run& run, ZonedCluster& cluster, Phases& phases) {
+  const std::string machine = cluster.any_machine();
+  if (!work_when_spread(run, cluster, phases) || !cluster.set_maintenance(machine, true)) return false;
   if (!enter_phase(run, phases, Phase::answered_steps, 20)) return false;
-  cluster.cut_power_of_zone();
+  cluster.cut_power_of_machine(machine);
+  return enter_phase(run, phases, Phase::answered_steps, 30) && cluster.restore_power() &&
+         cluster.set_maintenance(machine, false);
+}
+
+bool work_without_domain(Run& run, ZonedCluster& cluster, Phases& phases) {
+  if (!work_when_spread(run, cluster, phases)) return false;
+  cluster.cut_power_of_domain();
   return enter_phase(run, phases, Phase::answered_steps, 100) && cluster.restore_power();
 }
 
@@ -97,7 +111,8 @@ void all_features(Run& run) {
   if (!enter_phase(run, phases, Phase::idle, 0) || !cluster.read_keys()) return;
   if (!enter_phase(run, phases, Phase::answered_steps, 200)) return;
   if (!enter_phase(run, phases, Phase::steps, 0) || !work_under_faults(run, cluster, phases)) return;
-  if (!work_without_zone(run, cluster, phases) || !enter_phase(run, phases, Phase::closing_files, 0)) return;
+  if (run.seed() % 2 == 1 && !work_during_maintenance(run, cluster, phases)) return;
+  if (!work_without_domain(run, cluster, phases) || !enter_phase(run, phases, Phase::closing_files, 0)) return;
   cluster.cut_power_of_all();
   if (!cluster.restore_power() || !enter_phase(run, phases, Phase::reading_everything, 0)) return;
   run.measure("steps", phases.steps);

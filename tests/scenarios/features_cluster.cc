@@ -9,7 +9,7 @@ namespace vnetfs::sim::features {
 namespace {
 
 constexpr Duration kAdministeredWithin = seconds(240), kAdminRequestTimeout = seconds(10), kScannedWithin = seconds(60);
-const std::array<std::string, 3> kZoneNames = {"east", "north", "west"};
+const std::array<std::string, 3> kDomainNames = {"east", "north", "west"};
 
 using AdminWork = std::function<Task<Status>(FullClient&)>;
 
@@ -58,17 +58,37 @@ Task<Status> set_state(FullClient& admin, std::string host, NodeId& id, net::Mem
   co_return Status();
 }
 
-Status check_zones(FullClient& admin, const std::string& what, const std::vector<NodeId>& nodes) {
+Task<Status> ask_for_maintenance(FullClient& admin, std::string machine, bool maintenance) {
+  net::SetMaintenanceRequest request;
+  request.maintenance = maintenance;
+  for (const net::Member& member : admin.session.members().members)
+    if (member.location.machine == machine) request.ids.push_back(member.id);
+  CO_RETURN_IF_ERROR(co_await admin.session.ask<net::SetMaintenance>(request, kAdminRequestTimeout));
+  co_return Status();
+}
+
+Task<Status> ask_for_replicas(FullClient& admin, std::uint32_t replicas) {
+  net::ChangeSettingsRequest request;
+  request.metadata_replicas = replicas;
+  CO_RETURN_IF_ERROR(co_await admin.session.ask<net::ChangeSettings>(request, kAdminRequestTimeout));
+  co_return Status();
+}
+
+const std::string& domain_of(const net::NodeLocation& location) {
+  return location.zone.empty() ? location.machine : location.zone;
+}
+
+Status check_domains(FullClient& admin, const std::string& what, const std::vector<NodeId>& nodes) {
   for (const NodeId& node : nodes)
     if (std::ranges::count(admin.session.members().members, node, &net::Member::id) == 0)
       return violation(what + " still counts on an evicted node");
-  std::map<std::string, std::size_t> in_zone;
+  std::map<std::string, std::size_t> in_domain;
   for (const net::Member& member : admin.session.members().members)
-    in_zone[member.location.zone] += static_cast<std::size_t>(std::ranges::count(nodes, member.id));
-  for (const auto& [zone, count] : in_zone)
+    in_domain[domain_of(member.location)] += static_cast<std::size_t>(std::ranges::count(nodes, member.id));
+  for (const auto& [domain, count] : in_domain)
     if (2 * count >= nodes.size())
-      return violation(what + " has " + std::to_string(count) + " of " + std::to_string(nodes.size()) +
-                       " copies in the zone " + zone);
+      return violation(what + " has " + std::to_string(count) + " of " + std::to_string(nodes.size()) + " copies in " +
+                       domain);
   return Status();
 }
 
@@ -79,7 +99,9 @@ Task<Status> check_spread(FullClient& admin) {
     std::vector<NodeId> voters;
     for (const net::PartitionReplica& replica : partition.members)
       if (replica.voter) voters.push_back(replica.node);
-    CO_RETURN_IF_ERROR(check_zones(admin, "partition " + std::to_string(partition.id), voters));
+    if (voters.size() != admin.session.members().settings.metadata_replicas)
+      co_return violation("a partition has " + std::to_string(voters.size()) + " voters");
+    CO_RETURN_IF_ERROR(check_domains(admin, "partition " + std::to_string(partition.id), voters));
   }
   CO_ASSIGN_OR_RETURN(const auto records, co_await read_all_records(admin, report.partitions_total));
   // The references of a chunk follow its record.
@@ -90,7 +112,7 @@ Task<Status> check_spread(FullClient& admin) {
     CO_ASSIGN_OR_RETURN(const auto chunk, node::decode_record<node::ChunkRecord>(records[i].value));
     std::vector<NodeId> holders;
     for (const node::Holder& holder : chunk.holders) holders.push_back(holder.node);
-    CO_RETURN_IF_ERROR(check_zones(admin, "a chunk", holders));
+    CO_RETURN_IF_ERROR(check_domains(admin, "a chunk", holders));
   }
   co_return Status();
 }
@@ -100,13 +122,18 @@ Task<void> stay_idle(Env& env) { (void)(co_await sleep_for(env, std::chrono::hou
 }  // namespace
 
 ZonedCluster::ZonedCluster(Run& run) : run_(run), world_(run.world()), dice_(world_.dice("cluster")) {
-  plan_.nodes = dice_.between(4, 6);
+  plan_.nodes = dice_.between(4, 7);
   plan_.partitions = 8;
   plan_.reclaim_grace = seconds(20);
   plan_.trash = std::chrono::hours(24 * 30);  // clocks jump by up to days
+  const bool has_zones = run.seed() % 3 != 0;
   for (std::size_t i = 0; i < plan_.nodes; ++i) {
-    plan_.zones.push_back(kZoneNames[i < kZoneNames.size() ? i : dice_.below(kZoneNames.size())]);
-    std::swap(plan_.zones[i], plan_.zones[dice_.below(i + 1)]);
+    const std::string& domain = kDomainNames[i < kDomainNames.size() ? i : dice_.below(kDomainNames.size())];
+    const bool second = has_zones && i >= kDomainNames.size() && !dice_.one_in(4);
+    plan_.locations.push_back({.zone = has_zones ? domain : "",
+                               .machine = second ? domain + "2" : domain,
+                               .disk = "disk" + std::to_string(i)});
+    std::swap(plan_.locations[i], plan_.locations[dice_.below(i + 1)]);
     plan_.contacts.insert(i + 1);
   }
 }
@@ -146,8 +173,8 @@ bool ZonedCluster::administer(const std::string& what, AdminWork work) {
 bool ZonedCluster::evict_node() {
   std::vector<std::size_t> spare;
   for (std::size_t number : plan_.contacts) {
-    auto in_same_zone = [&](std::size_t other) { return plan_.zones[other - 1] == plan_.zones[number - 1]; };
-    if (std::ranges::count_if(plan_.contacts, in_same_zone) > 1) spare.push_back(number);
+    auto in_same_domain = [&](std::size_t other) { return domain_of(location(other)) == domain_of(location(number)); };
+    if (std::ranges::count_if(plan_.contacts, in_same_domain) > 1) spare.push_back(number);
   }
   if (spare.empty()) return true;
   Machine& machine = world_.machine(spare[dice_.below(spare.size())]);
@@ -163,12 +190,38 @@ bool ZonedCluster::evict_node() {
   return true;
 }
 
-bool ZonedCluster::wait_until_spread() { return administer("the cluster would not survive a zone", check_spread); }
+bool ZonedCluster::wait_until_spread() {
+  return administer("the cluster would not survive the loss of a domain", check_spread);
+}
 
-void ZonedCluster::cut_power_of_zone() {
-  const std::string& zone = kZoneNames[dice_.below(kZoneNames.size())];
+bool ZonedCluster::set_metadata_replicas(std::uint32_t replicas) {
+  std::map<std::string, std::size_t> disks;
+  std::size_t in_minorities = 0;
+  for (std::size_t number : plan_.contacts) in_minorities += ++disks[location(number).machine] <= replicas / 2;
+  if (in_minorities < replicas) return true;
+  return administer("changing the metadata replicas",
+                    [replicas](FullClient& admin) { return ask_for_replicas(admin, replicas); });
+}
+
+std::string ZonedCluster::any_machine() {
+  const std::vector<std::size_t> numbers(plan_.contacts.begin(), plan_.contacts.end());
+  return location(numbers[dice_.below(numbers.size())]).machine;
+}
+
+bool ZonedCluster::set_maintenance(const std::string& machine, bool maintenance) {
+  return administer("maintenance of " + machine,
+                    [=](FullClient& admin) { return ask_for_maintenance(admin, machine, maintenance); });
+}
+
+void ZonedCluster::cut_power_of_machine(const std::string& machine) {
   for (std::size_t number : plan_.contacts)
-    if (plan_.zones[number - 1] == zone) world_.machine(number).power_cut();
+    if (location(number).machine == machine) world_.machine(number).power_cut();
+}
+
+void ZonedCluster::cut_power_of_domain() {
+  const std::string& domain = kDomainNames[dice_.below(kDomainNames.size())];
+  for (std::size_t number : plan_.contacts)
+    if (domain_of(location(number)) == domain) world_.machine(number).power_cut();
 }
 
 void ZonedCluster::cut_power_of_all() {

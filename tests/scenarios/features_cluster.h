@@ -1,5 +1,5 @@
-// The cluster of `all-features`, in three zones of different sizes, and what its administrator does to it. A function
-// that fails reports a violation, and returns false.
+// The cluster of `all-features`, and what its administrator does to it. It has three failure domains of different
+// sizes: zones of one or two machines, or just machines. A function that fails reports a violation, and returns false.
 #pragma once
 
 #include <functional>
@@ -20,11 +20,16 @@ class ZonedCluster {
   bool read_keys();
   const KeyRecords& key_records() const { return key_records_; }
 
-  // Drains and evicts a node of a zone that has several, if there is one. That replaces the cluster's secret.
+  // Drains and evicts a node of a domain that has several, if there is one. That replaces the cluster's secret.
   bool evict_node();
-  // Waits until no zone has the majority of the voters of a partition, or of the copies of a chunk.
+  // Waits until no domain has the majority of the voters of a partition, or of the copies of a chunk.
   bool wait_until_spread();
-  void cut_power_of_zone();
+  // Does nothing if one machine would have a majority of them.
+  bool set_metadata_replicas(std::uint32_t replicas);
+  std::string any_machine();
+  bool set_maintenance(const std::string& machine, bool maintenance);
+  void cut_power_of_machine(const std::string& machine);
+  void cut_power_of_domain();
   void cut_power_of_all();
   // Starts the nodes that are off, and waits until all are ready.
   bool restore_power();
@@ -32,6 +37,7 @@ class ZonedCluster {
   bool check_deeply();
 
  private:
+  const net::NodeLocation& location(std::size_t number) const { return plan_.locations[number - 1]; }
   // Runs the work as a client with the administrator's key, and repeats it while it fails, for a limited time.
   bool administer(const std::string& what, std::function<Task<Status>(FullClient&)> work);
 
