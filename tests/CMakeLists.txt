@@ -167,8 +167,9 @@ if(NOT VORTEX_SANITIZE)
   vortex_test(cluster install ${python} ${here}/install/test_install.py ${CMAKE_BINARY_DIR} ${CMAKE_SOURCE_DIR})
   vortex_test(cluster package ${python} ${here}/install/test_package.py ${CMAKE_BINARY_DIR})
   vortex_test(cluster netns ${python} ${here}/netns/test_netns.py ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
-  # It requires that no node is late, so nothing else may use the processors.
-  set_tests_properties(netns PROPERTIES RUN_SERIAL TRUE)
+  vortex_test(cluster netns_machines ${python} ${here}/netns/test_machines.py ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+  # They require that no node is late, so nothing else may use the processors.
+  set_tests_properties(netns netns_machines PROPERTIES RUN_SERIAL TRUE)
   # The longest tests start first.
   set_tests_properties(smoke_kill_points_test smoke_mount_test unit_dht unit_node PROPERTIES COST 200)
 endif()

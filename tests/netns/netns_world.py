@@ -3,9 +3,11 @@
 Everything runs in a network namespace and a mount namespace created for this run: the host is not affected and nothing is left
 behind."""
 
+import contextlib
 import ctypes
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -29,13 +31,13 @@ def run(*words, check=True, **more):
     return done
 
 
-def enter():
+def enter(*more_flags):
     """Moves this process and its children into their own namespaces. Exits if that is not permitted."""
-    for tool in ("ip", "nft", "unshare"):
+    for tool in ("ip", "nft", "nsenter", "unshare"):
         if not shutil.which(tool):
             skip(f"there is no `{tool}` here (packages iproute2, nftables, util-linux)")
     if os.environ.get(INSIDE) != "1":
-        flags = ["--net", "--mount", "--fork", "--kill-child"]
+        flags = ["--net", "--mount", "--fork", "--kill-child", *more_flags]
         if os.geteuid() != 0:
             flags += ["--user", "--map-root-user"]
         tried = run("unshare", *flags, "true", check=False)
@@ -120,11 +122,19 @@ class Machine:
         return run("ip", "netns", "exec", self.name, *words, **more)
 
     def start(self, *words, **more):
-        process = subprocess.Popen(["ip", "netns", "exec", self.name, *words], text=True, **more)
+        # `ip netns exec` would give the process a copy of the mounts, in which it misses later changes.
+        process = subprocess.Popen(["nsenter", f"--net=/run/netns/{self.name}", *words], text=True, **more)
         self.processes.append(process)
         return process
 
+    def set_link(self, state):
+        run("ip", "link", "set", f"sw{self.number}", state)
+
     def end(self):
+        """Kills the processes of the machine, with their children."""
+        for pid in run("ip", "netns", "pids", self.name).stdout.split():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(int(pid), signal.SIGKILL)
         for process in self.processes:
             if process.poll() is None:
                 process.kill()
@@ -142,6 +152,7 @@ class World:
         self.machines = []
         run("ip", "link", "set", "lo", "up")
         run("ip", "link", "add", "switch", "type", "bridge")
+        run("ip", "addr", "add", "10.77.0.254/24", "dev", "switch")
         run("ip", "link", "set", "switch", "up")
         for number in range(1, machines + 1):
             self.machines.append(Machine(number))
