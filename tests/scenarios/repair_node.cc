@@ -49,7 +49,7 @@ void Roster::changed() {
   ++changes_;
   std::vector<dht::RingNode> nodes;
   for (const auto& [number, entry] : entries_)
-    if (!entry.draining && entry.health < HolderState::lost) nodes.push_back({id(number), 1, ""});
+    if (!entry.draining && entry.health < HolderState::lost) nodes.push_back({id(number), 1, {}});
   ring_ = dht::Ring(std::move(nodes));
   leaders_before_ = leaders_;
   leaders_.clear();

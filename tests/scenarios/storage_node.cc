@@ -16,7 +16,7 @@ namespace {
 
 dht::Ring ring_of(const ClusterFacts& facts) {
   std::vector<dht::RingNode> members;
-  for (std::size_t number = 1; number <= facts.nodes; ++number) members.push_back({facts.id(number), 1, ""});
+  for (std::size_t number = 1; number <= facts.nodes; ++number) members.push_back({facts.id(number), 1, {}});
   return dht::Ring(std::move(members));
 }
 
