@@ -89,7 +89,8 @@ struct IdentifyFileResponse {
 struct ReadPathRequest {
   Id directory;
   std::vector<std::string> names;
-  VORTEX_FIELDS(directory, names)
+  std::string name_in_root;  // unless empty: nothing is read if the directory does not certainly have this name
+  VORTEX_FIELDS(directory, names, name_in_root)
 };
 struct PathStep {
   std::uint64_t version = 0;  // of the entry; 0: it does not exist
@@ -99,7 +100,8 @@ struct PathStep {
 };
 struct ReadPathResponse {
   std::vector<PathStep> steps;
-  VORTEX_FIELDS(steps)
+  bool in_root = false;  // the directory had `name_in_root` at that moment
+  VORTEX_FIELDS(steps, in_root)
 };
 
 VORTEX_LOOKUP_MESSAGES(VORTEX_MESSAGE_TAG)

@@ -17,6 +17,15 @@ const dht::PackedRecord* certain(const dht::ReadResult& read) {
   return unsure ? nullptr : read.record.get();
 }
 
+// Whatever moves or removes a directory changes its header in the same transaction as its entry.
+bool has_name_in_root(const dht::Partition& state, const Id& directory, const std::string& name) {
+  const dht::ReadResult read = state.get(key_of(directory, RecordKind::header));
+  const dht::PackedRecord* record = certain(read);
+  if (!record) return false;
+  const auto header = decode_record<DirectoryHeader>(record->value());
+  return header.ok() && header->parent == kRootDirectory && header->name == name;
+}
+
 }  // namespace
 
 PathReader::PathReader(net::Dispatcher& dispatcher, dht::groups::Host& host, net::Peers& peers,
@@ -39,6 +48,10 @@ net::ReadPathResponse PathReader::read(const net::ReadPathRequest& request) {
   const dht::PartitionNumber partition = dht::partition_of(request.directory, table_.partitions());
   const dht::Partition* state = leads(partition);
   Id directory = request.directory;
+  if (!request.name_in_root.empty()) {
+    response.in_root = state && has_name_in_root(*state, directory, request.name_in_root);
+    if (!response.in_root) return response;
+  }
   for (const std::string& name : request.names) {
     if (!state || response.steps.size() == kPathStepsMax) break;
     if (dht::partition_of(directory, table_.partitions()) != partition) break;
@@ -68,17 +81,38 @@ net::ReadPathResponse PathReader::read(const net::ReadPathRequest& request) {
   return response;
 }
 
-Task<std::vector<PathStep>> PathReader::read_path(Id directory, std::vector<std::string> names, Duration timeout) {
-  if (table_.partitions() == 0) co_return std::vector<PathStep>();
-  const dht::PartitionNumber partition = dht::partition_of(directory, table_.partitions());
-  net::ReadPathRequest request{directory, std::move(names)};
-  if (leads(partition)) co_return read(request).steps;
+Task<net::ReadPathResponse> PathReader::ask_leader(net::ReadPathRequest request, Duration timeout) {
+  if (table_.partitions() == 0) co_return net::ReadPathResponse();
+  const dht::PartitionNumber partition = dht::partition_of(request.directory, table_.partitions());
+  if (leads(partition)) co_return read(request);
   auto leader = table_.next_target(partition, std::vector<NodeId>(), address_of_);
-  if (!leader) co_return std::vector<PathStep>();
+  if (!leader) co_return net::ReadPathResponse();
   const net::CallOptions options(std::min(timeout, kPathTimeout));
   auto reply = co_await peers_.call<net::ReadPath>(std::move(*leader), std::move(request), options);
-  if (!reply.ok()) co_return std::vector<PathStep>();
-  co_return std::move(reply->response.steps);
+  if (!reply.ok()) co_return net::ReadPathResponse();
+  co_return std::move(reply->response);
+}
+
+Task<std::vector<PathStep>> PathReader::read_path(Id directory, std::vector<std::string> names, Duration timeout) {
+  const std::string top = directory == kRootDirectory && names.size() > 1 ? names.front() : std::string();
+  net::ReadPathRequest request{directory, std::move(names)};
+  std::optional<PathStep> remembered;
+  if (const PathStep* known = top_directories_.find(top)) {
+    remembered = *known;
+    request.directory = known->entry->id;
+    request.name_in_root = top;
+    request.names.erase(request.names.begin());
+  }
+  net::ReadPathResponse response = co_await ask_leader(std::move(request), timeout);
+  std::vector<PathStep>& steps = response.steps;
+  if (remembered && response.in_root) {
+    steps.insert(steps.begin(), std::move(*remembered));
+  } else if (remembered) {
+    top_directories_.erase(top);
+  } else if (!top.empty() && !steps.empty() && steps[0].entry && steps[0].entry->kind == EntryKind::directory) {
+    top_directories_.put(top, PathStep{.version = steps[0].version, .entry = steps[0].entry});
+  }
+  co_return std::move(steps);
 }
 
 }  // namespace vnetfs::node

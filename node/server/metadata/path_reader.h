@@ -1,7 +1,9 @@
 // Reads the steps of a path from the leader of a partition. Directories are near each other, so that one request is
-// often enough for a path of any depth.
+// often enough for a path of any depth. Those in the root are in other partitions than their entries: their ids are
+// remembered, and their own leaders confirm their names. Otherwise the root's leader would take part in every request.
 #pragma once
 
+#include "base/lru_cache.h"
 #include "dht/groups/host.h"
 #include "dht/partition/partition.h"
 #include "dht/records_client/partition_table.h"
@@ -19,6 +21,8 @@ class PathReader final : public PathSource {
   Task<std::vector<PathStep>> read_path(Id directory, std::vector<std::string> names, Duration timeout) override;
 
  private:
+  // An empty response if the leader is not known or does not answer.
+  Task<net::ReadPathResponse> ask_leader(net::ReadPathRequest request, Duration timeout);
   // The steps that this node can answer now, as the leader of the directory's partition.
   net::ReadPathResponse read(const net::ReadPathRequest& request);
   const dht::Partition* leads(dht::PartitionNumber partition);
@@ -27,6 +31,8 @@ class PathReader final : public PathSource {
   net::Peers& peers_;
   const dht::PartitionTable& table_;
   const dht::AddressOf address_of_;
+  static constexpr std::size_t kTopDirectoriesMax = 4096;
+  LruCache<std::string, PathStep> top_directories_{kTopDirectoriesMax};  // by their names in the root; may be outdated
 };
 
 }  // namespace vnetfs::node

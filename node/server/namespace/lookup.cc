@@ -21,9 +21,7 @@ Task<Result<Slot>> Tree::slot(Id directory, std::string name, Duration timeout) 
 
 Task<Result<std::vector<Slot>>> Tree::slots(Id directory, std::vector<std::string> names, Duration timeout) {
   std::vector<Slot> slots;
-  // The directories below the root are in other partitions.
-  const bool several = names.size() > 1 && directory != kRootDirectory;
-  if (several && options_.paths != nullptr && !parts_.is_split(directory)) {
+  if (names.size() > 1 && options_.paths != nullptr && !parts_.is_split(directory)) {
     std::vector<PathStep> steps = co_await options_.paths->read_path(directory, names, timeout);
     Id at = directory;
     for (std::size_t i = 0; i < std::min(steps.size(), names.size()); ++i) {

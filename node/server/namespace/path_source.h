@@ -17,7 +17,8 @@ class PathSource {
  public:
   virtual ~PathSource() = default;
   // The entries of the names, each in the directory that the one before refers to, all at one moment. Returns as many
-  // as one node has, which may be none: then they are read one by one.
+  // as one node has, which may be none: then they are read one by one. The version of a directory's entry in the root
+  // may be an earlier one, unless it is the last name.
   virtual Task<std::vector<PathStep>> read_path(Id directory, std::vector<std::string> names, Duration timeout) = 0;
 };
 
