@@ -28,6 +28,8 @@ Task<Status> File::write_durable(std::uint64_t offset, std::span<const ByteView>
   co_return synced;
 }
 
+Task<Result<DiskHardware>> Disk::hardware(std::string) { co_return DiskHardware(); }
+
 Task<Result<ByteVector>> read_file(Disk& disk, std::string path, std::size_t bytes_max) {
   OpenOptions options;
   options.read_only = true;

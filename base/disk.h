@@ -56,6 +56,12 @@ struct DiskSpace {
   std::uint64_t available = 0;
 };
 
+// The hardware below a path, as far as it is known.
+struct DiskHardware {
+  std::uint64_t host = 0;            // equal for all processes of one running kernel; 0: unknown
+  std::vector<std::string> devices;  // whole ones, such as "sda"; the names are unique within the host
+};
+
 // Locked until destroyed.
 class FileLock {
  public:
@@ -75,6 +81,8 @@ class Disk {
   // Sorted by name, without "." and "..".
   virtual Task<Result<std::vector<DirectoryEntry>>> list(std::string path) = 0;
   virtual Task<Result<DiskSpace>> space(std::string path) = 0;
+  // `path` is a file, a directory or a block device.
+  virtual Task<Result<DiskHardware>> hardware(std::string path);
   // `in_use` if the file is locked already, by another process or by this one.
   virtual Task<Result<std::unique_ptr<FileLock>>> lock(std::string path) = 0;
 };

@@ -21,6 +21,7 @@ struct Address {
   // "10.0.0.7:7400", "[::1]:7400", "node-3:7400".
   static Result<Address> parse(std::string_view text);
   std::string to_string() const;
+  bool is_loopback() const { return host.starts_with("127.") || host == "::1" || host == "localhost"; }
   auto operator<=>(const Address&) const = default;
   VORTEX_FIELDS(host, port)
 };

@@ -198,6 +198,7 @@ Task<Status> Node::Parts::open() {
   revoked_key_monitor =
       std::make_unique<RevokedKeyMonitor>(env, registry->access(), registry->known_keys(), *connected_keys);
   membership->set_decision_duty([this] { return metadata->duty(); });
+  co_await managers->disk_reporter().find_devices(options.chunk_path(), options.metadata_path());
   watch_disks();
   co_return Status();
 }
@@ -222,7 +223,7 @@ Task<Status> Node::Parts::open_chunks() {
 }
 
 Task<Status> Node::Parts::open_metadata() {
-  std::string meta = options.meta_dir.empty() ? path("meta") : options.meta_dir;
+  std::string meta = options.metadata_path();
   CO_RETURN_IF_ERROR(co_await env.disk().make_directories(meta));
   std::string meta_lock_path = meta + "/" + kMetaLock;
   CO_ASSIGN_OR_RETURN(meta_lock, co_await env.disk().lock(std::move(meta_lock_path)));
@@ -413,7 +414,8 @@ Task<Result<bool>> Node::Parts::is_there(std::string name) {
 
 void Node::Parts::serve_status() {
   status = std::make_unique<StatusService>(env, dispatcher, *membership);
-  reporter = std::make_unique<NodeReporter>(env, *membership, *metadata, *chunks, *data_disk, options.version);
+  reporter = std::make_unique<NodeReporter>(env, *membership, *metadata, *chunks, *data_disk, options.location,
+                                            options.version);
   reporter->serve(dispatcher, *status);
   managers->report_to(*status);
   status->provide(net::status::kTrash, [this](auto& report) { report.trash = retention->trash_totals(); });

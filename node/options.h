@@ -66,6 +66,8 @@ struct NodeOptions {
   net::ConnectionLimits connections;
 
   NodeOptions();
+  std::string chunk_path() const { return device.empty() ? data + "/chunks" : device; }
+  std::string metadata_path() const { return meta_dir.empty() ? data + "/meta" : meta_dir; }
 };
 
 inline constexpr std::uint16_t kDefaultPort = 7400;

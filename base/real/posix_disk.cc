@@ -17,6 +17,7 @@
 #include <cstdio>
 #include <string>
 
+#include "base/real/disk_hardware.h"
 #include "base/real/system_error.h"
 #include "base/yield.h"
 
@@ -317,6 +318,10 @@ Task<Result<DiskSpace>> PosixDisk::space(std::string path) {
     const std::uint64_t block = status.f_frsize;
     return DiskSpace{.total = status.f_blocks * block, .available = status.f_bavail * block};
   });
+}
+
+Task<Result<DiskHardware>> PosixDisk::hardware(std::string path) {
+  return workers_.run([path] { return hardware_below(path); });
 }
 
 // flock() belongs to the open file, so a second lock by this process fails too.

@@ -20,6 +20,7 @@ class PosixDisk final : public Disk {
   Task<Status> sync_directory(std::string path) override;
   Task<Result<std::vector<DirectoryEntry>>> list(std::string path) override;
   Task<Result<DiskSpace>> space(std::string path) override;
+  Task<Result<DiskHardware>> hardware(std::string path) override;
   Task<Result<std::unique_ptr<FileLock>>> lock(std::string path) override;
 
  private:

@@ -122,7 +122,8 @@ Task<Result<net::Reply<net::Join>>> Membership::serve_join(net::RequestContext c
   Member member{.id = newcomer, .address = request.address, .boot_epoch = request.boot_epoch};
   set_decision(member, decision);
   CO_RETURN_IF_ERROR(directory_.merge(member));
-  env_.log().info("members", "node joined", Field("id", newcomer), Field("address", request.address.to_string()));
+  env_.log().info("members", "node joined", Field("member", node_name(newcomer, request.location)),
+                  Field("id", newcomer), Field("address", request.address.to_string()));
   net::JoinResponse response{.keys = state_.keys,
                              .settings = state_.settings,
                              .self = *directory_.find(newcomer),
@@ -144,7 +145,7 @@ Task<Status> Membership::replace_at(Address address, NodeId newcomer) {
   }
   for (const NodeId& old : before) {
     if (old == id()) co_return Error(Code::exists, "the address is this node's own");
-    std::string name = old.short_hex();
+    std::string name = directory_.name(old);
     Status there = co_await verify_node_at(env_, state_.identity, address, newcomer);
     if (there.is(Code::cancelled)) co_return there;
     if (!there.ok()) {
@@ -155,8 +156,8 @@ Task<Status> Membership::replace_at(Address address, NodeId newcomer) {
     }
     if (directory_.health(old) != Health::dead)
       co_return Error(Code::busy, "member " + name + ", which has this address, is not confirmed dead yet");
-    env_.log().info("members", "a new member replaces a dead one with the same address", Field("old", old),
-                    Field("new", newcomer));
+    env_.log().info("members", "a new member replaces a dead one with the same address", Field("member", name),
+                    Field("old", old), Field("new", newcomer));
     CO_RETURN_IF_ERROR(co_await decide(old, MembershipState::left, kDecideWithin));
   }
   co_return Status();

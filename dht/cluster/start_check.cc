@@ -212,7 +212,7 @@ Task<void> StartCheck::ask(net::Target whom, Duration timeout, Answers& answers)
 // Returns true if nothing that the other nodes said prevents this node from taking part.
 Task<Result<bool>> StartCheck::evaluate(const Answers& answers) {
   if (answers.rival && answers.rival_stays)
-    co_return Error(Code::exists, "node " + node_.id().short_hex() + " is running already, at " +
+    co_return Error(Code::exists, "node " + directory_.name(node_.id()) + " is running already, at " +
                                       answers.rival->to_string() + ": " + options_.directory +
                                       " is a copy of its data directory. Start this node with an empty directory to "
                                       "add it to the cluster");
@@ -229,7 +229,8 @@ Task<Result<bool>> StartCheck::evaluate(const Answers& answers) {
   auto lacks = [this](const auto& said) { return !history_->holds(said.second); };
   auto lacking = std::ranges::find_if(answers.marks, lacks);
   if (lacking != answers.marks.end() && !known_as_old) {
-    env_.log().warn("members", "another node has seen a later state of this disk", Field("node", lacking->first));
+    env_.log().warn("members", "another node has seen a later state of this disk",
+                    Field("member", directory_.name(lacking->first)));
     // The node that knows this may be down at the next start. On a full disk it must be asked again.
     (void)(co_await history_->note_lacking(lacking->second)).ok();
   }

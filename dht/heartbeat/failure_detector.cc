@@ -328,7 +328,8 @@ void FailureDetector::take_message(Link& link, net::GossipMessage& message) {
   correct_reports(link.id, message.changed);
   Status taken = link.gossip.merge_changes(directory_, message);
   if (!taken.ok())
-    env_.log().warn("members", "rejected invalid gossip", Field("from", link.id), Field("error", taken.error()));
+    env_.log().warn("members", "rejected invalid gossip", Field("from", directory_.name(link.id)),
+                    Field("error", taken.error()));
   refute();
   notice_difference(link, message, env_.now());
   bool behind = message.settings > settings_version_ || message.key_epoch > key_epoch_;

@@ -48,7 +48,7 @@ void FailureDetector::check_member(Link& link, Instant now) {
 void FailureDetector::declare_dead(Link& link, Instant now) {
   if (isolation_.suspected(link.monitor)) {
     env_.log().info("members", "member not reachable, nor is any other member: this node may be isolated",
-                    Field("id", link.id));
+                    Field("member", directory_.name(link.id)));
     isolation_.mark_unreachable(link.id);
   } else if (link.withheld) {
     // The member must get the chance to refute the suspicion first.
@@ -122,8 +122,8 @@ void FailureDetector::report_health(const NodeId& id, Health health) {
   auto member = directory_.find(id);
   if (!member || member->health >= health) return;
   member->health = health;
-  env_.log().info("members", health == Health::dead ? "member declared dead" : "member suspected", Field("id", id),
-                  Field("address", member->address.to_string()));
+  env_.log().info("members", health == Health::dead ? "member declared dead" : "member suspected",
+                  Field("member", directory_.name(id)), Field("id", id), Field("address", member->address.to_string()));
   auto merged = directory_.merge(*member);
   if (!merged.ok()) env_.log().error("members", "cannot record a member's health", Field("error", merged.error()));
 }

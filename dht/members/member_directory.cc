@@ -363,6 +363,16 @@ const NodeLocation& MemberDirectory::location(const NodeId& id) const {
   return locations_.at(index ? entry(*index).location : 0);
 }
 
+std::string MemberDirectory::name(const NodeId& id) const {
+  const NodeLocation& own = location(id);
+  for (std::size_t index = 0; index < size_ && !own.machine.empty(); ++index) {
+    const NodeLocation& other = locations_.at(entry(index).location);
+    if (other.machine == own.machine && other.disk == own.disk && id_at(index) != id && is_member(state_at(index)))
+      return qualified_node_name(id, own);
+  }
+  return node_name(id, own);
+}
+
 Health MemberDirectory::health(const NodeId& id) const {
   auto index = index_of(id);
   return index ? entry(*index).observed_health() : Health::dead;

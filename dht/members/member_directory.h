@@ -61,7 +61,8 @@ class MemberDirectory {
   bool in_maintenance(const NodeId& id) const;
   // An unknown member has the empty location. The reference is valid until the next merge.
   const NodeLocation& location(const NodeId& id) const;
-  std::string name(const NodeId& id) const { return node_name(id, location(id)); }
+  // For messages; qualified if another member has the same name. Takes linear time.
+  std::string name(const NodeId& id) const;
   FailureDomains domains(const NodeId& id) const { return domains_of(id, location(id)); }
   // Whether two different nodes are on one machine.
   bool are_siblings(const NodeId& a, const NodeId& b) const {

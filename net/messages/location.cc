@@ -15,6 +15,10 @@ std::string node_name(const NodeId& id, const NodeLocation& location) {
   return location.disk.empty() ? location.machine : location.machine + "/" + location.disk;
 }
 
+std::string qualified_node_name(const NodeId& id, const NodeLocation& location) {
+  return location.machine.empty() ? id.hex() : node_name(id, location) + "@" + id.short_hex();
+}
+
 FailureDomains domains_of(const NodeId& id, const NodeLocation& location) {
   const std::uint64_t zone = xxh3(as_bytes(location.zone)), own = xxh3(id.bytes);
   const std::uint64_t machine = location.machine.empty() ? own : xxh3(as_bytes(location.machine), zone);

@@ -31,6 +31,8 @@ struct NodeLocation {
 
 // "alpha/disk2", or the beginning of the id for a node without names.
 std::string node_name(const NodeId& id, const NodeLocation& location);
+// "alpha/disk2@3f2a91c0", for a node whose name another one has too. Commands accept it.
+std::string qualified_node_name(const NodeId& id, const NodeLocation& location);
 
 // Numbers that are equal for nodes that fail together. A disk is in one machine, and a machine in one zone.
 struct FailureDomains {

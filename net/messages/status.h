@@ -64,6 +64,13 @@ struct MetadataUsage {
   VORTEX_FIELDS(bytes, memory, memory_max, snapshots_full, kExtensions)
 };
 
+// What holds the chunks, or the metadata, of a node.
+struct StorageReport {
+  std::vector<std::string> devices;  // see DiskHardware
+  std::uint64_t sync_us = 0;         // the usual time of a sync in the last minutes; 0: there were too few
+  VORTEX_FIELDS(devices, sync_us, kExtensions)
+};
+
 struct DiskReport {
   NodeId node;
   std::uint64_t available = 0;        // on its disk; with a separate one for metadata, on the fuller one
@@ -74,8 +81,10 @@ struct DiskReport {
   std::vector<std::string> problems;  // found by the last start
   std::vector<DiskFailure> failures;  // of other nodes, as they announced before they ended
   MetadataUsage metadata;
-  VORTEX_FIELDS(node, available, nearly_full, full, bytes_dead, bytes_condemned, problems, failures, metadata,
-                kExtensions)
+  std::uint64_t host = 0;  // see DiskHardware
+  StorageReport chunk_storage, metadata_storage;
+  VORTEX_FIELDS(node, available, nearly_full, full, bytes_dead, bytes_condemned, problems, failures, metadata, host,
+                chunk_storage, metadata_storage, kExtensions)
 };
 
 // One interval. The samples of several nodes are added, except for the times.

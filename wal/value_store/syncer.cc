@@ -61,7 +61,9 @@ Task<void> Syncer::sync_one(std::shared_ptr<Segment> segment, Status& outcome) {
   if (!file && !segment->dirty) co_return;
   CHECK(file != nullptr);
   segment->dirty = false;
+  const Instant started = env_.now();
   Status status = co_await file->sync();
+  sync_seconds_.record(env_.now() - started);
   if (status.ok()) segment->durable = std::max(segment->durable, end);
   outcome = status;
 }

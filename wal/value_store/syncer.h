@@ -9,6 +9,7 @@
 
 #include "base/env.h"
 #include "base/event.h"
+#include "base/metrics.h"
 #include "base/task_group.h"
 #include "wal/value_store/segment.h"
 
@@ -39,6 +40,7 @@ class Syncer {
   Task<void> sync_one(std::shared_ptr<Segment> segment, Status& outcome);
 
   Env& env_;
+  Histogram& sync_seconds_ = env_.metrics().histogram("vortex_value_store_sync_seconds", "Time to sync a segment");
   std::string directory_;
   std::function<void(const Error&)> failed_;
   std::map<std::uint32_t, std::shared_ptr<Segment>> dirty_;

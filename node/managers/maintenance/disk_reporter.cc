@@ -35,7 +35,17 @@ DiskReporter::DiskReporter(Env& env, dht::Membership& membership, const ChunkSto
       disks_(disks),
       free_space_(free_space),
       events_(events),
+      chunk_syncs_(env.metrics().histogram("vortex_value_store_sync_seconds", "Time to sync a segment")),
+      metadata_syncs_(
+          env.metrics().histogram("vortex_wal_group_commit_seconds", "Time to write and sync a group commit")),
       tasks_(env.loop()) {}
+
+Task<void> DiskReporter::find_devices(std::string chunks, std::string metadata) {
+  auto found = co_await env_.disk().hardware(std::move(chunks));
+  if (found.ok()) chunk_hardware_ = *found;
+  found = co_await env_.disk().hardware(std::move(metadata));
+  if (found.ok()) metadata_hardware_ = *found;
+}
 
 void DiskReporter::add_problem(std::string text) {
   events_.add("damage", text);
@@ -65,6 +75,8 @@ Task<void> DiskReporter::announce() {
     publish_space(env_.metrics(), report(), chunks_, free_permille());
     Status slept = co_await sleep_for(env_, kAnnounceEvery);
     if (!slept.ok()) co_return;
+    chunk_syncs_.end_interval();
+    metadata_syncs_.end_interval();
     const std::uint32_t free = free_permille();
     free_space_.note(membership_.id(), free);
     if (free >= kScarcePermille) continue;
@@ -85,6 +97,9 @@ net::DiskReport DiskReporter::report() const {
   report.available = std::min(disks_.data->available(), disks_.metadata->available());
   report.nearly_full = disks_.data->nearly_full() || disks_.metadata->nearly_full();
   report.full = disks_.data->full() || disks_.metadata->full();
+  report.host = metadata_hardware_.host;
+  report.chunk_storage = {chunk_hardware_.devices, chunk_syncs_.median_us()};
+  report.metadata_storage = {metadata_hardware_.devices, metadata_syncs_.median_us()};
   if (condemned_bytes) report.bytes_condemned = condemned_bytes();
   if (metadata_usage) report.metadata = metadata_usage();
   for (const auto& [node, why] : failures_)
@@ -100,7 +115,7 @@ void DiskReporter::serve(net::Dispatcher& dispatcher) {
     if (!request.disk_failure) return Status();
     if (failures_.size() >= kFailuresKept) failures_.erase(failures_.begin());
     failures_[node] = request.disk_failure->substr(0, kFailureTextMax);
-    events_.add("disk", "node " + node.short_hex() + " ends: " + failures_[node]);
+    events_.add("disk", "node " + membership_.directory().name(node) + " ends: " + failures_[node]);
     return Status();
   });
 }

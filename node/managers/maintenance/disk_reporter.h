@@ -13,6 +13,7 @@
 #include "node/managers/maintenance/events.h"
 #include "node/server/disks/chunk_store.h"
 #include "node/server/disks/disk_monitor.h"
+#include "node/server/disks/recent_latency.h"
 #include "node/server/scan/free_space.h"
 
 namespace vnetfs::node {
@@ -33,6 +34,8 @@ class DiskReporter {
   void start() { tasks_.spawn(announce()); }
   Task<void> stop() { return tasks_.stop(); }
 
+  // Looks up the hardware below these paths, for the reports.
+  Task<void> find_devices(std::string chunks, std::string metadata);
   net::DiskReport report() const;
   // What nodes announce about their memory for metadata.
   FreeSpace& free_memory() { return free_memory_; }
@@ -59,6 +62,8 @@ class DiskReporter {
   EventLog& events_;
   std::vector<std::string> problems_;
   std::map<NodeId, std::string> failures_;  // of other nodes
+  DiskHardware chunk_hardware_, metadata_hardware_;
+  RecentLatency chunk_syncs_, metadata_syncs_;
   TaskGroup tasks_;
 };
 

@@ -169,7 +169,7 @@ Task<Status> GarbageCollector::erase(NodeId node, ChunkId chunk, CopyNumber up_t
   HolderState health = placement_.health(node);
   if (health >= HolderState::left) co_return Status();
   if (health != HolderState::available)
-    co_return Error(Code::unreachable, "node " + node.short_hex() + " is not available");
+    co_return Error(Code::unreachable, "node " + placement_.name(node) + " is not available");
   co_return co_await erase_(node, chunk, up_to);
 }
 

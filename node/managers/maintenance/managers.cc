@@ -197,7 +197,7 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
   removal_.on_event = repair_.on_event;
   repair_.on_repaired = [this](dht::PartitionNumber partition) { scanner_.prioritize(partition); };
   inventory_server_.on_gone = [this](const NodeId& node, const ChunkId& chunk) {
-    events_.add("missing", "node " + node.short_hex() + " has lost its copy of chunk " + chunk.short_hex());
+    events_.add("missing", "node " + placement_.name(node) + " has lost its copy of chunk " + chunk.short_hex());
     scanner_.prioritize(dht::partition_of(chunk, leaders_.partitions()));
   };
   scrub_.on_pass = [this](const net::ScrubWork& state) {
@@ -250,7 +250,7 @@ Task<void> Managers::stop() {
 }
 
 void Managers::restored(const std::string& replicas) {
-  events_.add("restored", "the disk of node " + membership_.id().short_hex() +
+  events_.add("restored", "the disk of node " + placement_.name(membership_.id()) +
                               " was restored to an earlier state: " + replicas + ", and its chunks are checked");
   scrub_.ask();
   tasks_.spawn(report_missing_copies(env_, inventory_));
@@ -268,7 +268,7 @@ void Managers::damaged(const wal::values::Damage& damage) {
 }
 
 void Managers::member_changed(const dht::Member& now, const dht::MemberChange& change) {
-  std::string who = "node " + now.id.short_hex() + " at " + now.address.to_string();
+  std::string who = "node " + placement_.name(now.id) + " at " + now.address.to_string();
   if (change.added) events_.add("member", who + " joined");
   if (change.health) events_.add("health", who + " is " + std::string(dht::to_string(now.health)));
   if (change.maintenance && dht::is_member(now.state))
@@ -303,7 +303,7 @@ Task<void> Managers::watch_disk() {
         disk_errors_.size() == kDiskErrorsMax && env_.now() - disk_errors_.front() < kDiskErrorsWithin;
     if (active && !failing_now) disk_warning_.clear();
     if (!active || !failing_now) continue;
-    const std::string failing = "the disk of node " + membership_.id().short_hex() + " reports errors";
+    const std::string failing = "the disk of node " + placement_.name(membership_.id()) + " reports errors";
     // Without this node, there would be too few nodes for all copies.
     bool needed = placement_.size() <= membership_.settings().metadata_replicas;
     if (!needed) {
@@ -342,7 +342,7 @@ Task<void> Managers::follow_settings() {
 std::string Managers::delay_reason(const std::string& waits, bool busy) const {
   if (busy && !waits.empty()) return waits;
   std::string full;
-  for (const NodeId& node : placement_.all_full()) full += (full.empty() ? "" : ", ") + node.short_hex();
+  for (const NodeId& node : placement_.all_full()) full += (full.empty() ? "" : ", ") + placement_.name(node);
   if (!full.empty()) return "no space left on " + full + ": other nodes store its share";
   if (!disk_warning_.empty()) return disk_warning_;
   return busy ? copier_.limit_reason() : std::string();

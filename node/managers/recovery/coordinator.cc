@@ -25,10 +25,10 @@ Task<void> keep_first_error(Task<Status> task, Status& first) {
   if (first.ok()) first = std::move(status);
 }
 
-Status check_absent(const Survey& survey) {
+Status check_absent(const Survey& survey, const dht::MemberDirectory& members) {
   for (const net::AbsentNode& absent : survey.absent)
     if (!absent.responds && !absent.why.empty())
-      return Error(Code::precondition_failed, "a majority may still exist: node " + absent.node.short_hex() + " at " +
+      return Error(Code::precondition_failed, "a majority may still exist: node " + members.name(absent.node) + " at " +
                                                   absent.address.to_string() + " may be running, since " + absent.why);
   return Status();
 }
@@ -111,7 +111,7 @@ Result<RecoveryCoordinator::Recoveries> RecoveryCoordinator::plan(const Survey& 
     recovery.time_ns = env_.clock().wall_now().time_since_epoch().count();
     set_source(recovery, *forecast);
   }
-  if (!planned.empty()) RETURN_IF_ERROR(check_absent(survey));
+  if (!planned.empty()) RETURN_IF_ERROR(check_absent(survey, membership_.directory()));
   return planned;
 }
 
@@ -128,7 +128,7 @@ Task<Result<RecoveryCoordinator::Recoveries>> RecoveryCoordinator::carry_out(con
   auto same_node = [](const auto& a, const auto& b) { return a.first == b.first; };
   if (!std::ranges::equal(before.responses, survey.responses, same_node))
     co_return try_again("a node has appeared or vanished during the recovery");
-  CO_RETURN_IF_ERROR(check_absent(survey));
+  CO_RETURN_IF_ERROR(check_absent(survey, membership_.directory()));
 
   Recoveries rebuilt;
   Status done;
@@ -168,7 +168,7 @@ Task<Status> RecoveryCoordinator::record_on(NodeId node, Recoveries recoveries) 
   if (node == membership_.id()) co_return co_await record(std::move(recoveries));
   net::RecordRecoveriesRequest request{std::move(recoveries)};
   auto recorded = co_await call_member<net::RecordRecoveries>(env_, membership_, node, request, kRecordWithin);
-  if (!recorded.ok()) co_return std::move(recorded).error().with_context("node " + node.short_hex());
+  if (!recorded.ok()) co_return std::move(recorded).error().with_context("node " + membership_.directory().name(node));
   co_return Status();
 }
 

@@ -129,7 +129,7 @@ Task<void> Surveyor::examine(net::AbsentNode& absent, const Survey& survey) {
   bool replaced = false;
   for (const auto& [node, response] : survey.responses) {
     if (std::ranges::count(response.running, absent.node) > 0) {
-      absent.why = "node " + node.short_hex() + " has not considered it dead for " +
+      absent.why = "node " + membership_.directory().name(node) + " has not considered it dead for " +
                    std::to_string(to_ms(kDeadBeforeRecovery) / 1000) + " s yet";
       co_return;
     }

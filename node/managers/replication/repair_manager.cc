@@ -307,7 +307,8 @@ Task<Result<std::uint64_t>> RepairManager::make_copy(NodeId target, ChunkId chun
   std::stable_partition(sources.begin(), sources.end(), stays);
   auto made = co_await port_.copy(target, chunk, size, std::move(sources), need.endangered);
   if (made.is(Code::no_space)) {
-    if (!placement_.full(target) && on_event) on_event("full", "node " + target.short_hex() + " has no space left");
+    if (!placement_.full(target) && on_event)
+      on_event("full", "node " + placement_.name(target) + " has no space left");
     placement_.note_full(target);
   }
   if (!made.ok()) co_return made.error();

@@ -8,7 +8,8 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::array<std::string_view, 5> kNodeEvents = {"disk", "health", "membership", "member", "restored"};
+constexpr std::array<std::string_view, 6> kNodeEvents = {"disk",       "health", "maintenance",
+                                                         "membership", "member", "restored"};
 // Whether disks are full is not among them, nor are the counters of HTTP, which reveal the sizes of files.
 constexpr std::array<std::string_view, 11> kNodeMetrics = {"vortex_dht_",
                                                            "vortex_heartbeats_",
@@ -50,6 +51,7 @@ void limit(net::StatusReport& report) {
   for (net::DiskReport& disk : report.disks) {
     disk.available = disk.bytes_dead = disk.bytes_condemned = 0;
     disk.nearly_full = disk.full = false;
+    disk.chunk_storage = disk.metadata_storage = net::StorageReport();
     disk.metadata = net::MetadataUsage();
   }
   std::erase_if(report.events, [](const net::EventReport& event) {

@@ -17,7 +17,7 @@ bool votes(const dht::raft::Configuration& decided, const dht::raft::Replica& re
 }  // namespace
 
 NodeReporter::NodeReporter(Env& env, dht::Membership& membership, Metadata& metadata, ChunkStore& chunks,
-                           const DiskMonitor& data_disk, std::string version)
+                           const DiskMonitor& data_disk, const net::NodeLocation& location, std::string version)
     : env_(env),
       membership_(membership),
       metadata_(metadata),
@@ -25,7 +25,9 @@ NodeReporter::NodeReporter(Env& env, dht::Membership& membership, Metadata& meta
       data_disk_(data_disk),
       version_(std::move(version)),
       started_(env.now()) {
-  Labels labels{{"node", membership.id().hex()}, {"version", version_}};
+  Labels labels{{"id", membership.id().hex()},  {"name", node_name(membership.id(), location)},
+                {"machine", location.machine},  {"zone", location.zone},
+                {"class", location.disk_class}, {"version", version_}};
   env.metrics().gauge("vortex_node_info", "Always 1; the labels identify the node", std::move(labels)).set(1);
 }
 

@@ -15,7 +15,7 @@ class NodeReporter {
  public:
   // The arguments must outlive it.
   NodeReporter(Env& env, dht::Membership& membership, Metadata& metadata, ChunkStore& chunks,
-               const DiskMonitor& data_disk, std::string version);
+               const DiskMonitor& data_disk, const net::NodeLocation& location, std::string version);
   // Registers the message handlers, so the dispatcher must not be in use yet.
   void serve(net::Dispatcher& dispatcher, StatusService& status);
   net::NodeReport report() const;

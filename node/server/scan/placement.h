@@ -65,6 +65,7 @@ class Placement {
   virtual std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) = 0;
   virtual HolderState health(const NodeId& node) const = 0;
   virtual net::FailureDomains domains(const NodeId& node) const { return net::domains_of(node, {}); }
+  virtual std::string name(const NodeId& node) const { return node.short_hex(); }
   // Whether the node has recently refused a copy for lack of space.
   virtual bool full(const NodeId& node) const = 0;
   virtual void note_full(const NodeId& node) = 0;
@@ -92,6 +93,7 @@ class MemberPlacement final : public Placement {
   std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override;
   HolderState health(const NodeId& node) const override;
   net::FailureDomains domains(const NodeId& node) const override { return directory_.domains(node); }
+  std::string name(const NodeId& node) const override { return directory_.name(node); }
   bool full(const NodeId& node) const override { return full_.full(node); }
   void note_full(const NodeId& node) override { full_.note(node); }
   std::vector<NodeId> all_full() const override { return full_.all(); }

@@ -352,3 +352,14 @@ TEST_CASE(
   take(there, with_health(member(1), Health::dead, 1));
   EXPECT_EQ(here.digest(), there.digest());
 }
+
+TEST_CASE("a name is qualified while another member has it") {
+  MemberDirectory directory;
+  Member old = member(0), fresh = member(1);
+  old.location.machine = fresh.location.machine = "alpha";
+  old.state = MembershipState::left;
+  take(directory, old);
+  take(directory, fresh);
+  EXPECT_EQ(directory.name(old.id), "alpha@" + old.id.short_hex());
+  EXPECT_EQ(directory.name(fresh.id), "alpha");
+}
