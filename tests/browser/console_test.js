@@ -199,6 +199,16 @@ const STEPS = {
     await health('Healthy');
   },
 
+  async 'the maintenance of a machine is started and stopped'() {
+    await nodeRow(3).getByRole('button').click();
+    await button('Start maintenance…').click();
+    await confirm('Start');
+    await health('Maintenance');
+    await button('Stop maintenance').first().click();
+    await health('Healthy');
+    await nodeRow(3).getByRole('button').first().click();
+  },
+
   async 'a node dies, its copies are replaced, and it is evicted'() {
     run(['store', '-', '/late.bin'], randomBytes(1 << 20));
     const place = () => vortex('where', '/late.bin').extents[0];
@@ -218,7 +228,7 @@ const STEPS = {
     await page.locator('.timeline').getByText(`${victim.address} is dead`).first().waitFor();
     await page.getByLabel('Background work').getByRole('button', {name: 'Resume repair'}).click();
     await shows('1 node is down, but no copy is missing.');
-    await shows(`vortex evict ${victim.id.slice(0, 8)}`);
+    await shows(`vortex evict ${victim.name}`);
     await button('Evict…').first().click();
     // The cluster refuses until the replicas of the node are replaced.
     await until('the node is evicted', async () => {

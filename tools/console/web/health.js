@@ -1,12 +1,20 @@
 // The health of the cluster in one sentence, and the doctor's findings.
 import {html, nothing} from './lib/lit-html.js';
-import {evict, planNode, steer} from './nodes.js';
-import {isFull} from './ring.js';
+import {isDead, isFull, machines, sum} from './machines.js';
+import {evict, planDisks, steer} from './nodes.js';
 import {may, state} from './state.js';
-import {capital, counted} from './text.js';
+import {capital, counted, shortId} from './text.js';
 import {icon, snippet} from './widgets.js';
 
 const FINDINGS_SHOWN = 2;
+
+// "Machine beta is", "2 machines are" or "3 nodes are".
+function those(holds) {
+  const count = state.overview.nodes.filter(holds).length, whole = machines().filter(one => one.nodes.every(holds));
+  if (count === whole.length || count > sum(whole, one => one.nodes.length))
+    return counted(count, 'node is', 'nodes are');
+  return whole.length === 1 ? `Machine ${whole[0].name} is` : `${whole.length} machines are`;
+}
 
 // {level, word, sentence}. The numbers of chunks are missing for keys that may not read everything.
 export function health() {
@@ -14,8 +22,8 @@ export function health() {
   if (state.failure) return say('critical', 'No contact', `The state of the cluster is unknown: ${state.failure}.`);
   if (!state.overview) return say('note', 'Connecting', 'Asking the nodes…');
   const {status, nodes, findings, problem} = state.overview;
-  const dead = nodes.filter(node => node.health === 'dead').length, full = nodes.filter(isFull).length;
-  const down = `${counted(dead, 'node is', 'nodes are')} down`;
+  const dead = nodes.filter(isDead).length, full = nodes.filter(isFull).length;
+  const down = `${those(isDead)} down`;
   const under = `${counted(status.chunks_underreplicated ?? 0, 'chunk lacks', 'chunks lack')} a copy`;
   const gravest = findings[0]?.severity ?? 'note';
   if (status.partitions_without_leader)
@@ -28,6 +36,9 @@ export function health() {
         : `${dead ? `${down}, and ` : ''}${counted(full, 'node is', 'nodes are')} running out of space.`);
   if (status.repair?.left && !status.repair.paused)
     return say('busy', 'Healing', `${dead ? `${down}; the` : 'The'} cluster is replacing the missing copies.`);
+  const maintained = node => node.maintenance;
+  if (gravest !== 'critical' && nodes.some(maintained) && nodes.filter(isDead).every(maintained))
+    return say('busy', 'Maintenance', `${those(maintained)} in maintenance.`);
   if (dead) {
     const level = gravest === 'critical' ? gravest : 'warning';
     if (!status.repair || status.partitions_not_counted) return say(level, 'Degraded', `${down}.`);
@@ -45,18 +56,23 @@ export function health() {
 
 // What the console can do in place of a command that a finding suggests: {label, run}.
 function remedy(command) {
-  const [, verb, object] = command.split(' ');
-  const node = verb === 'evict' && state.overview.nodes.find(one => one.id.startsWith(object));
-  if (node) return {label: 'Evict…', run: () => evict(node)};
+  const [, verb, object, arg] = command.split(' ');
+  if (verb === 'evict') {
+    // A node is named by its id: while the dialog is open, a new disk may take over its name.
+    const named = one => [one.name, `${one.name}@${shortId(one.id)}`].includes(object);
+    const subject = [...machines(), ...state.overview.nodes].find(named);
+    return subject && {label: 'Evict…', run: () => evict(subject)};
+  }
+  if (verb === 'maintenance') return {label: 'Stop maintenance', run: () => steer('maintenance/stop', {arg})};
   if (!['repair resume', 'rebalance resume', 'scrub start'].includes(`${verb} ${object}`)) return null;
   return {label: capital(`${object} ${verb}`), run: () => steer(`${verb}/${object}`)};
 }
 
 function finding({severity, message, fix}) {
   // Fixes have commands in quotes, or at their end.
-  const [, inside, last] = fix.match(/'(vortex [^']+)'|(?:^|: )(vortex [\w -]+)$/) ?? [];
+  const [, inside, last] = fix.match(/'(vortex [^']+)'|(?:^|: )(vortex [\w ./@-]+)$/) ?? [];
   const command = inside ?? last, grows = /\badd (a node|nodes)\b/i.test(fix) && may('r');
-  const offer = (command && may('a') && remedy(command)) || (grows && {label: 'Preview a node…', run: planNode});
+  const offer = (command && may('a') && remedy(command)) || (grows && {label: 'Preview disks…', run: planDisks});
   return html`<li class=${severity}>${icon(severity)}
     <div><strong><span class="unseen">${severity}: </span>${capital(message)}</strong>
       <span class="muted">${capital(last ? fix.slice(0, -last.length) : fix)}</span></div>

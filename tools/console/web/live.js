@@ -1,11 +1,13 @@
 // Keeps the state of the cluster up to date while the page is visible.
 import {get} from './api.js';
+import {byLocation} from './machines.js';
 import {may, state, update} from './state.js';
 
 const RETRY_MS = 3000, HISTORY_MS = 10000;
 let source = null, retry = 0, historyTimer = 0;
 
 function takeOverview(overview) {
+  overview.nodes.sort(byLocation);
   const before = state.overview, growth = new Map();
   const seconds = before ? (overview.time_ms - before.time_ms) / 1000 : 0;
   const used = new Map(before?.nodes.filter(node => node.responds).map(node => [node.id, node.used]));

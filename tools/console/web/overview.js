@@ -3,10 +3,11 @@ import {post} from './api.js';
 import {graphsView} from './graphs.js';
 import {healthView} from './health.js';
 import {html, nothing} from './lib/lit-html.js';
-import {nodesPanel, selectNode, steer} from './nodes.js';
+import {machines, nodesOf, sum} from './machines.js';
+import {nodesPanel, steer, toggle} from './nodes.js';
 import {ringView} from './ring.js';
 import {may, state, update} from './state.js';
-import {capital, counted, date, duration, number, parseTime, percent, rate, second, shortId, size} from './text.js';
+import {capital, counted, date, duration, number, parseTime, percent, rate, second, size} from './text.js';
 import {choice, complain, dialog, meter, toast} from './widgets.js';
 
 const SAME_EVENT_MS = 10000;
@@ -23,16 +24,16 @@ function centre() {
   if (!repair) return figure('Capacity', size(status.bytes_capacity), `on ${counted(nodes.length, 'node')}`);
   for (const [name, work] of [['Healing', repair], ['Rebalancing', rebalance]])
     if (work.left) return figure(name, percent(progress(work)), work.paused ? 'paused' : pace(work), 'busy');
-  const growth = [...state.growth.values()].reduce((sum, one) => sum + one, 0);
+  const growth = sum([...state.growth.values()], Number);
   return figure(growth ? `Storing ${rate(growth)}` : 'Used', size(status.bytes_stored),
     `of ${size(status.bytes_capacity)}`,
     growth ? 'good' : '');
 }
 
-// Each copy needs another node, so the room of a node that has much more than the others cannot all be used.
+// Each copy needs another machine or disk, so the room of one that has much more than the others cannot all be used.
 function roomForData(free, copies) {
-  const rest = [...free].sort((a, b) => b - a), sum = values => values.reduce((all, one) => all + one, 0);
-  return Math.min(...Array.from({length: copies}, (_, left) => sum(rest.slice(left)) / (copies - left)));
+  const rest = [...free].sort((a, b) => b - a);
+  return Math.min(...Array.from({length: copies}, (_, left) => sum(rest.slice(left), Number) / (copies - left)));
 }
 
 function totals() {
@@ -40,9 +41,10 @@ function totals() {
   const room = node => Math.max(0, Math.min(node.capacity - node.used, node.disk_available ?? 0));
   const total = (value, name) => html`<div><b>${value}</b><small>${name}</small></div>`;
   if (!status.repair) return nothing;
-  const free = nodes.filter(node => node.responds && node.state !== 'draining').map(room);
-  const mayFail = counted(status.tolerates.nodes, 'node') +
-    (nodes.some(node => node.zone) ? ` or ${counted(status.tolerates.zones, 'zone')}` : '');
+  const storing = nodes.filter(node => node.responds && node.state !== 'draining'), hosts = machines(storing);
+  const free = (hosts.length < replicas ? storing : hosts).map(subject => sum(nodesOf(subject), room));
+  const domain = ['zone', 'machine'].find(one => status.tolerates[`${one}s`]) ?? 'disk';
+  const mayFail = counted(status.tolerates[`${domain}s`], domain);
   return html`<div class="totals">${total(size(status.bytes_logical), 'data, counted once')}
     ${total(number(status.chunks), 'chunks')}
     ${total(`${replicas}×`, 'copies by default')}
@@ -117,13 +119,13 @@ const levelOf = ({kind, text}) => (/is dead$/.test(text) || ['damage', 'missing'
   : /is suspect$|is scarce/.test(text) || kind === 'full' ? 'warning'
   : /(is alive|joined)$/.test(text) ? 'good' : 'busy');
 
-function eventRow({time, kind, text, node, nodes}) {
+function eventRow({time, kind, text, name, nodes}) {
   const level = levelOf({kind, text});
   const readable = text.replace(/(\d+) bytes/, (_, bytes) => size(Number(bytes))).replace(/^1 chunks/, '1 chunk');
   const today = time.toDateString() === new Date().toDateString();
   return html`<li class=${level}><time>${today ? second(time) : date(time)}</time>
     <span>${capital(WORK_EVENTS.includes(kind) ? `${kind}: ${readable}` : text)}</span>
-    <small>${nodes.size > 1 ? `seen by ${nodes.size}` : shortId(node)}</small></li>`;
+    <small>${nodes.size > 1 ? `seen by ${nodes.size}` : name}</small></li>`;
 }
 
 function eventsView() {
@@ -145,7 +147,7 @@ function clusterView() {
       <section class="card cluster" aria-label="Nodes">
         <div class="stage">
           ${ringView({description, centre: centre(),
-            selected: state.preview ? null : state.node, select: selectNode, preview: state.preview})}
+            selected: state.preview ? null : state.node ?? state.machine, select: toggle, preview: state.preview})}
         </div>
         <div class="side">${totals()}${nodesPanel()}</div>
       </section>

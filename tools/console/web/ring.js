@@ -1,22 +1,12 @@
-// Draws the nodes as arcs of a ring: as long as their capacity, filled by use, coloured by health, grouped by zone.
+// Draws the nodes as arcs of a ring: as long as their capacity, filled by use, coloured by health, grouped by zone
+// and machine.
 import {html, nothing, svg} from './lib/lit-html.js';
+import {byLocation, condition, fill, hasTotals, isDead, machines, nodesOf, sum} from './machines.js';
 import {state} from './state.js';
-import {percent, shortId} from './text.js';
+import {counted, lastName, percent} from './text.js';
 
 const INNER = 168, OUTER = 208, ZONE = 224, LABEL = 252, TURN = 2 * Math.PI;
-const LABELS_MAX = 16, FLOWS_MAX = 20, CHUNKS_MAX = 200, LINKS_MAX = 48;
-
-export const fill = node => (node.capacity ? node.used / node.capacity : 0);
-// As the doctor sees it.
-export const isFull = node => Boolean(node.disk_full) || fill(node) > 0.9;
-
-// {level, word}
-export function condition(node) {
-  if (node.health === 'dead') return {level: 'critical', word: 'dead'};
-  if (node.health === 'suspect' || !node.responds) return {level: 'warning', word: 'not responding'};
-  if (node.state !== 'active') return {level: 'busy', word: node.state};
-  return isFull(node) ? {level: 'warning', word: 'nearly full'} : {level: 'good', word: 'alive'};
-}
+const LABELS_MAX = 16, LABEL_LETTERS = 10, FLOWS_MAX = 20, CHUNKS_MAX = 200, LINKS_MAX = 48;
 
 // Angles go clockwise from the top.
 const at = (angle, radius) => [Math.sin(angle) * radius, -Math.cos(angle) * radius].map(one => Number(one.toFixed(1)));
@@ -35,18 +25,19 @@ function chord(from, to, radius = INNER - 8) {
   return `M${at(from, radius)}C${at(from + 0.26 * turn, handle)} ${at(to - 0.26 * turn, handle)} ${at(to, radius)}`;
 }
 
-// The arcs by node id. The nodes are sorted by zone.
-function layOut(nodes) {
-  const gap = Math.min(0.075, 1.2 / nodes.length), total = nodes.reduce((sum, node) => sum + node.capacity, 0) || 1;
+// The arcs by node id. `parts` are the machines, or the nodes of the only one, sorted by zone.
+function layOut(parts) {
+  const nodes = parts.flatMap(nodesOf), total = sum(parts, part => part.capacity) || 1;
+  const gap = Math.min(0.075, 1.2 / parts.length), seam = Math.min(0.014, 0.9 / nodes.length);
   // A small node must stay large enough to be selected.
   const weight = node => Math.max(node.capacity / total, 0.15 / nodes.length);
-  const room = (TURN - gap * nodes.length) / nodes.reduce((sum, node) => sum + weight(node), 0);
-  let angle = gap / 2;
-  return new Map(nodes.map(node => {
-    const arc = {node, from: angle, to: angle + weight(node) * room};
-    angle = arc.to + gap;
-    return [node.id, arc];
-  }));
+  const room = (TURN - gap * parts.length - seam * (nodes.length - parts.length)) / sum(nodes, weight);
+  let angle = -gap / 2;
+  return new Map(parts.flatMap(part => nodesOf(part).map((node, index) => {
+    const from = angle + (index ? seam : gap);
+    angle = from + weight(node) * room;
+    return [node.id, {node, from, to: angle}];
+  })));
 }
 
 function zones(arcs) {
@@ -62,27 +53,37 @@ function zones(arcs) {
   });
 }
 
-function label(arc, detail) {
-  const angle = along(arc, 0.5), [x, y] = at(angle, LABEL + 26 * Math.abs(Math.sin(angle)));
-  return svg`<text class="label" x=${x} y=${y - 3}>${arc.node.name ?? shortId(arc.node.id)}</text>
+function label(part, angle, copies) {
+  const {level, word} = condition(part), [x, y] = at(angle, LABEL + 26 * Math.abs(Math.sin(angle)));
+  const detail = copies ? counted(sum(nodesOf(part), node => copies.get(node.id) ?? 0), 'copy', 'copies')
+    : level === 'good' && hasTotals(part) ? `${percent(fill(part))} full` : word;
+  // Host names usually differ at the end of their first part.
+  const name = part.nodes ? part.name.replace(/\.\D.*/, '') : lastName(part.name);
+  const short = name.length > LABEL_LETTERS ? `${name.slice(0, 3)}…${name.slice(4 - LABEL_LETTERS)}` : name;
+  return svg`<text class="label" x=${x} y=${y - 3}>${short}</text>
     <text class="detail" x=${x} y=${y + 13}>${detail}</text>`;
 }
 
-function nodeArc(arc, {selected, select, copies, labels}) {
-  const {node, from, to} = arc, {level, word} = node.planned ? {level: 'busy', word: 'planned'} : condition(node);
-  const share = Math.min(fill(node), 1), count = copies?.get(node.id) ?? 0;
-  const usual = level === 'critical' || node.chunks === undefined ? word : `${percent(fill(node))} full`;
+// The rim that joins the arcs of a machine, and its label.
+function outline(part, arcs, {select, copies, labels}) {
+  const nodes = nodesOf(part), {from} = arcs.get(nodes[0].id), {to} = arcs.get(nodes.at(-1).id);
+  const choose = select && !nodes.some(node => node.planned) ? () => select(nodes.length > 1 ? part : nodes[0]) : null;
+  return svg`<g class="outline ${condition(part).level}" @click=${choose}><title>${part.name}</title>
+    ${copies ? nothing : svg`<path class="rim" d=${line(from, to, OUTER + 4)}/>`}
+    ${labels ? label(part, (from + to) / 2, copies) : nothing}</g>`;
+}
+
+function nodeArc(arc, {selected, select, copies, dense}) {
+  const {node, from, to} = arc, {level, word} = condition(node), share = Math.min(fill(node), 1);
   // Narrow arcs fill from the inside.
-  const used = labels ? sector(from, along(arc, share)) : sector(from, to, INNER + (OUTER - INNER) * share);
-  const faded = copies ? !count : selected && selected !== node.id;
-  const marks = `${faded ? 'faded' : ''} ${node.planned || level === 'critical' ? 'absent' : ''}`;
+  const used = dense ? sector(from, to, INNER + (OUTER - INNER) * share) : sector(from, along(arc, share));
+  const faded = copies ? !copies.has(node.id) : selected.length && !selected.includes(node);
+  const marks = `${faded ? 'faded' : ''} ${node.planned || isDead(node) ? 'absent' : ''}`;
   // The list of nodes has the same for keyboards and screen readers.
-  return svg`<g class="arc ${level} ${marks}" @click=${select && !node.planned ? () => select(node.id) : null}>
-    <title>${node.address ?? ''} ${word}</title>
+  return svg`<g class="arc ${level} ${marks}" @click=${select && !node.planned ? () => select(node) : null}>
+    <title>${node.name}: ${word}${hasTotals(node) ? `, ${percent(fill(node))} full` : ''}</title>
     <path class="track" d=${sector(from, to)}/>
-    ${copies ? nothing : svg`<path class="rim" d=${line(from, to, OUTER + 2)}/>`}
     ${share > 0 && !copies ? svg`<path class="used" d=${used}/>` : nothing}
-    ${labels ? label(arc, copies ? `${count} ${count === 1 ? 'copy' : 'copies'}` : usual) : nothing}
   </g>`;
 }
 
@@ -110,9 +111,13 @@ const flow = ({kind, path, width = 1}) =>
   svg`<g class="flow ${kind}"><path class="way" stroke-width=${width} d=${path}/><path class="dots" d=${path}/></g>`;
 
 function plannedMoves(arcs, moves) {
-  const most = Math.max(...moves.map(move => move.bytes), 1), newcomer = arcs.get('planned');
+  const most = Math.max(...moves.map(move => move.bytes), 1), all = [...arcs.values()];
+  const span = name => {
+    const own = all.filter(({node}) => (name ? [node.name, node.machine].includes(name) : node.planned));
+    return own.length && {from: own[0].from, to: own.at(-1).to};
+  };
   return moves.slice(0, FLOWS_MAX).map((move, index, shown) => {
-    const from = arcs.get(move.from) ?? newcomer, to = arcs.get(move.to) ?? newcomer;
+    const from = span(move.from), to = span(move.to);
     const share = 0.2 + 0.6 * (index + 0.5) / shown.length;
     return from && to &&
       {kind: 'move', width: 2 + 9 * move.bytes / most, path: chord(along(from, share), along(to, 1 - share))};
@@ -134,23 +139,22 @@ function chunkDots(arcs, chunks) {
   });
 }
 
-// `centre`: a template. `chunks`: of a file, as `vortex where` has them. `preview`: as of `vortex ring --with`, and
-// `planned`, the new node.
+// `centre`: a template. `chunks`: of a file, as `vortex where` has them. `preview`: its `moves` between names, and
+// `planned`, the new nodes.
 export function ringView({description, centre, selected, select, chunks, preview}) {
-  const nodes = [...state.overview.nodes];
-  if (preview?.planned) {
-    const after = nodes.findLastIndex(node => node.zone === preview.planned.zone) + 1;
-    nodes.splice(after || nodes.length, 0,
-      {...preview.planned, id: 'planned', name: 'new node', planned: true, used: 0});
-  }
-  const arcs = layOut(nodes), copies = chunks && new Map();
+  const nodes = state.overview.nodes.concat(preview?.planned ?? []);
+  const all = machines(nodes).sort(byLocation), parts = all.length > 1 ? all : nodes;
+  const arcs = layOut(parts), copies = chunks && new Map();
   for (const id of chunks?.flatMap(chunk => chunk.holders) ?? []) copies.set(id, (copies.get(id) ?? 0) + 1);
-  const options = {selected: arcs.has(selected) && selected, select, copies, labels: nodes.length <= LABELS_MAX};
+  const labels = parts.length <= LABELS_MAX, dense = !labels || parts.length < nodes.length;
+  const chosen = nodes.filter(node => [node.id, node.machine].includes(selected));
+  const options = {selected: chosen, select, copies, labels, dense};
   const flows = preview ? plannedMoves(arcs, preview.moves) : chunks || state.failure ? [] : traffic(arcs);
-  return html`<div class="ring ${options.labels ? '' : 'dense'}">
+  return html`<div class="ring ${dense ? 'dense' : ''}">
     <svg viewBox="-322 -276 644 552" role="img" aria-label=${description}>
       <circle class="dial" r=${INNER - 16} pathLength="120"/>
       ${zones(arcs)}${flows.map(flow)}${[...arcs.values()].map(arc => nodeArc(arc, options))}
+      ${parts.map(part => outline(part, arcs, options))}
       ${chunks ? chunkDots(arcs, chunks) : nothing}
     </svg>
     <div class="centre">${centre}</div>

@@ -1,5 +1,6 @@
 // Settings for programs that use an access key, ready to be pasted.
 import {html} from './lib/lit-html.js';
+import {machines} from './machines.js';
 import {parseRule, state} from './state.js';
 import {quoted} from './text.js';
 import {choice, dialog, snippet} from './widgets.js';
@@ -9,8 +10,8 @@ function settings({s3_access_key_id: id, s3_secret_access_key: secret, key, rule
   const path = rules.map(parseRule).find(rule => /[rw]/.test(rule.rights))?.path ?? '/';
   const place = path === '/' ? 'BUCKET' : path.slice(1), endpoint = location.origin;
   const variables = `export AWS_ACCESS_KEY_ID=${id}\nexport AWS_SECRET_ACCESS_KEY=${secret}\n`;
-  const nodes = state.overview?.nodes.filter(node => node.health === 'alive')
-    .slice(0, 3).map(node => node.address) ?? [];
+  const nodes = machines(state.overview?.nodes.filter(node => node.health === 'alive') ?? [])
+    .slice(0, 3).map(machine => machine.nodes[0].address);
   const keep = (text, file) => `(umask 077; echo ${text} > ${file})\n`;
   return {
     aws: `${variables}export AWS_DEFAULT_REGION=us-east-1\n` +

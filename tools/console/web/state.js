@@ -11,6 +11,7 @@ export const state = {
   day: false,  // the range of the graphs
   problemsOnly: false,  // of the events
   node: null,  // the id of the selected one
+  machine: null,  // the id of the one whose nodes are listed
   preview: null,  // of a change of the ring
   toasts: [],
 };
